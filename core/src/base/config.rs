@@ -95,7 +95,7 @@ pub enum CrashDetection {
 
 impl CrashDetection {
     /// Returns `true` if refused connections count as evidence of a crash.
-    pub(crate) fn is_fast(self, tuning: &Tuning) -> bool {
+    pub(crate) fn trusts_refused_connections(self, tuning: &Tuning) -> bool {
         match self {
             Self::Auto => tuning.probe_us <= Duration::from_secs(1) && tuning.suspicion_mult <= 4,
             Self::Fast => true,
@@ -122,7 +122,7 @@ pub enum AckLimit {
 
 impl AckLimit {
     /// Returns `true` if a request for an acknowledgement can be sent without a token.
-    pub(crate) fn is_exempt(self, tuning: &Tuning) -> bool {
+    pub(crate) fn is_exempt_from_limiter(self, tuning: &Tuning) -> bool {
         match self {
             Self::Auto => tuning.limiter == LimiterConfig::default(),
             Self::Exempt => true,
@@ -149,7 +149,7 @@ macro_rules! words {
             fn from_str(word: &str) -> Result<Self, UnknownWord> {
                 match word {
                     $($word => Ok(Self::$value),)+
-                    _ => Err(UnknownWord { what: $what, allowed: &[$($word),+] }),
+                    _ => Err(UnknownWord { setting_name: $what, allowed_words: &[$($word),+] }),
                 }
             }
         }
@@ -163,13 +163,13 @@ words!(CrashDetection, "crash detection", "auto" => Auto, "fast" => Fast, "timeo
 /// The error returned when a string is not the name of a [`Strategy`], [`Mode`] or [`CrashDetection`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct UnknownWord {
-    what: &'static str,
-    allowed: &'static [&'static str],
+    setting_name: &'static str,
+    allowed_words: &'static [&'static str],
 }
 
 impl fmt::Display for UnknownWord {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "unknown {}; allowed: {}", self.what, self.allowed.join(", "))
+        write!(f, "unknown {}; allowed: {}", self.setting_name, self.allowed_words.join(", "))
     }
 }
 
@@ -318,7 +318,7 @@ pub const INTERVAL_MAX: Duration = Duration::from_secs(3_600);
 
 impl Tuning {
     /// Returns the direction of the exchanges in a gossip round. Only the random strategy uses `mode`.
-    pub(crate) fn round_mode(&self) -> Mode {
+    pub(crate) fn round_exchange_mode(&self) -> Mode {
         if self.strategy == Strategy::Random { self.mode } else { Mode::PushPull }
     }
 

@@ -111,7 +111,7 @@ macro_rules! text_newtype {
         }
         impl<'de> Deserialize<'de> for $name {
             fn deserialize<D: Deserializer<'de>>(d: D) -> Result<Self, D::Error> {
-                let text: Cow<'de, str> = de_text(d)?;
+                let text: Cow<'de, str> = deserialize_cow_str(d)?;
                 $name::new(&text).map_err(de::Error::custom)
             }
         }
@@ -127,9 +127,9 @@ text_newtype!(NodeId);
 text_newtype!(Address);
 
 /// Deserializes a string, borrowing it if the format allows, so that a name needs only one allocation.
-pub(crate) fn de_text<'de, D: Deserializer<'de>>(d: D) -> Result<Cow<'de, str>, D::Error> {
-    struct Text;
-    impl<'de> de::Visitor<'de> for Text {
+pub(crate) fn deserialize_cow_str<'de, D: Deserializer<'de>>(d: D) -> Result<Cow<'de, str>, D::Error> {
+    struct CowStrVisitor;
+    impl<'de> de::Visitor<'de> for CowStrVisitor {
         type Value = Cow<'de, str>;
         fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
             f.write_str("a string")
@@ -141,7 +141,7 @@ pub(crate) fn de_text<'de, D: Deserializer<'de>>(d: D) -> Result<Cow<'de, str>, 
             Ok(Cow::Owned(String::from(text)))
         }
     }
-    d.deserialize_str(Text)
+    d.deserialize_str(CowStrVisitor)
 }
 
 /// Identifies one start of a node's process. Later starts have larger numbers.

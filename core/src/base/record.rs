@@ -97,11 +97,11 @@ pub(crate) mod list {
         T: DeserializeOwned,
         D: serde::Deserializer<'de>,
     {
-        deserialize_upto(d, super::LIST_MAX, |_| 1)
+        deserialize_weighted_records(d, super::LIST_MAX, |_| 1)
     }
 
     /// Deserializes a list of records, and fails if their total `weight` exceeds `max`.
-    pub(crate) fn deserialize_upto<'de, T, D>(
+    pub(crate) fn deserialize_weighted_records<'de, T, D>(
         d: D,
         max: usize,
         weight: impl Fn(&T) -> usize,
@@ -110,7 +110,7 @@ pub(crate) mod list {
         T: DeserializeOwned,
         D: serde::Deserializer<'de>,
     {
-        let records = super::upto(d, max, |Record(value)| weight(value))?;
+        let records = super::deserialize_weighted_list(d, max, |Record(value)| weight(value))?;
         Ok(records.into_iter().map(|Record(value)| value).collect())
     }
 }
@@ -121,20 +121,24 @@ where
     T: Deserialize<'de>,
     D: serde::Deserializer<'de>,
 {
-    upto(d, MAX, |_| 1)
+    deserialize_weighted_list(d, MAX, |_| 1)
 }
 
 /// Deserializes a list, and fails if the total `weight` of its entries exceeds `max`.
 ///
 /// The weight of an entry should include any lists nested in it. Otherwise a frame could keep every list
 /// within its own limit and still decode to a hundred times its size.
-pub(crate) fn upto<'de, T, D>(d: D, max: usize, weight: impl Fn(&T) -> usize) -> Result<Vec<T>, D::Error>
+pub(crate) fn deserialize_weighted_list<'de, T, D>(
+    d: D,
+    max: usize,
+    weight: impl Fn(&T) -> usize,
+) -> Result<Vec<T>, D::Error>
 where
     T: Deserialize<'de>,
     D: serde::Deserializer<'de>,
 {
-    struct List<T, W>(usize, W, core::marker::PhantomData<T>);
-    impl<'de, T: Deserialize<'de>, W: Fn(&T) -> usize> Visitor<'de> for List<T, W> {
+    struct WeightedListVisitor<T, W>(usize, W, core::marker::PhantomData<T>);
+    impl<'de, T: Deserialize<'de>, W: Fn(&T) -> usize> Visitor<'de> for WeightedListVisitor<T, W> {
         type Value = Vec<T>;
         fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
             f.write_str("a list")
@@ -152,7 +156,7 @@ where
             Ok(list)
         }
     }
-    d.deserialize_seq(List(max, weight, core::marker::PhantomData))
+    d.deserialize_seq(WeightedListVisitor(max, weight, core::marker::PhantomData))
 }
 
 /// The error message for a list that exceeds its limit.
@@ -168,7 +172,7 @@ pub fn encode(value: &impl Serialize) -> Vec<u8> {
 
 /// Like [`encode`], but appends the record body to `bytes`.
 pub fn append(value: &impl Serialize, bytes: Vec<u8>) -> Vec<u8> {
-    postcard::serialize_with_flavor(value, ZeroTrimmingWriter { bytes, zeros: 0 })
+    postcard::serialize_with_flavor(value, ZeroTrimmingWriter { bytes, pending_zero_count: 0 })
         .expect("these types always encode")
 }
 
@@ -179,22 +183,22 @@ const INITIAL_CAPACITY: usize = 64;
 /// (numbers, tags and lengths), and not those at the end of a longer string.
 struct ZeroTrimmingWriter {
     bytes: Vec<u8>,
-    zeros: usize,
+    pending_zero_count: usize,
 }
 
 impl ser_flavors::Flavor for ZeroTrimmingWriter {
     type Output = Vec<u8>;
 
     fn try_push(&mut self, byte: u8) -> postcard::Result<()> {
-        self.zeros = if byte == 0 { self.zeros + 1 } else { 0 };
+        self.pending_zero_count = if byte == 0 { self.pending_zero_count + 1 } else { 0 };
         self.bytes.push(byte);
         Ok(())
     }
 
     fn try_extend(&mut self, bytes: &[u8]) -> postcard::Result<()> {
-        self.zeros = match bytes {
-            [] => self.zeros,
-            [0] => self.zeros + 1,
+        self.pending_zero_count = match bytes {
+            [] => self.pending_zero_count,
+            [0] => self.pending_zero_count + 1,
             _ => 0,
         };
         self.bytes.extend_from_slice(bytes);
@@ -202,30 +206,31 @@ impl ser_flavors::Flavor for ZeroTrimmingWriter {
     }
 
     fn finalize(mut self) -> postcard::Result<Vec<u8>> {
-        self.bytes.truncate(self.bytes.len() - self.zeros.min(usize::from(UNSENT_MAX)));
+        self.bytes.truncate(self.bytes.len() - self.pending_zero_count.min(usize::from(UNSENT_MAX)));
         Ok(self.bytes)
     }
 }
 
 /// Decodes a record body, which may have been written by a different version.
 pub fn decode<T: DeserializeOwned>(body: &[u8]) -> Result<T, String> {
-    decode_with::<T, ()>(body).map(|(value, ())| value)
+    decode_with_trailer::<T, ()>(body).map(|(value, ())| value)
 }
 
 /// Decodes a `T` followed by a `U`. Returns the default `U` if the remaining bytes are not a valid `U`, which
 /// can happen if a different version wrote them.
-pub(crate) fn decode_with<T: DeserializeOwned, U: DeserializeOwned + Default>(
+pub(crate) fn decode_with_trailer<T: DeserializeOwned, U: DeserializeOwned + Default>(
     body: &[u8],
 ) -> Result<(T, U), String> {
-    let mut reader = Deserializer::from_flavor(ZeroPaddingReader { rest: body, missing: 0 });
+    let mut reader =
+        Deserializer::from_flavor(ZeroPaddingReader { unread_bytes: body, padding_zeros_read: 0 });
     let value = T::deserialize(&mut reader).map_err(|error| alloc::format!("{error}"))?;
     Ok((value, U::deserialize(&mut reader).unwrap_or_default()))
 }
 
 /// A postcard input that yields up to `MISSING_MAX` zeros after the end of the data.
 struct ZeroPaddingReader<'de> {
-    rest: &'de [u8],
-    missing: u8,
+    unread_bytes: &'de [u8],
+    padding_zeros_read: u8,
 }
 
 impl<'de> Flavor<'de> for ZeroPaddingReader<'de> {
@@ -233,26 +238,27 @@ impl<'de> Flavor<'de> for ZeroPaddingReader<'de> {
     type Source = &'de [u8];
 
     fn pop(&mut self) -> postcard::Result<u8> {
-        if let Some((first, rest)) = self.rest.split_first() {
-            self.rest = rest;
+        if let Some((first, rest)) = self.unread_bytes.split_first() {
+            self.unread_bytes = rest;
             return Ok(*first);
         }
-        self.missing += 1;
-        if self.missing > MISSING_MAX { Err(Error::DeserializeUnexpectedEnd) } else { Ok(0) }
+        self.padding_zeros_read += 1;
+        if self.padding_zeros_read > MISSING_MAX { Err(Error::DeserializeUnexpectedEnd) } else { Ok(0) }
     }
 
     fn size_hint(&self) -> Option<usize> {
-        Some(self.rest.len())
+        Some(self.unread_bytes.len())
     }
 
     fn try_take_n(&mut self, count: usize) -> postcard::Result<&'de [u8]> {
         // The encoder omits trailing zero bytes, and cannot distinguish a string of one zero byte from the
         // number 0. Restore such a string if the input has ended.
-        if count == 1 && self.rest.is_empty() {
+        if count == 1 && self.unread_bytes.is_empty() {
             return self.pop().map(|_| &[0][..]);
         }
-        let (taken, rest) = self.rest.split_at_checked(count).ok_or(Error::DeserializeUnexpectedEnd)?;
-        self.rest = rest;
+        let (taken, rest) =
+            self.unread_bytes.split_at_checked(count).ok_or(Error::DeserializeUnexpectedEnd)?;
+        self.unread_bytes = rest;
         Ok(taken)
     }
 

@@ -17,13 +17,13 @@ pub const CIRCLES: usize = 3;
 /// The neighbours of one member in the overlay.
 #[derive(Debug, Clone)]
 pub struct Overlay {
-    own: NodeId,
+    own_id: NodeId,
     cycles: [Cycle; CIRCLES],
 }
 
 #[derive(Debug, Clone)]
 struct Cycle {
-    own: u64,
+    own_position_hash: u64,
     /// The successor and the predecessor of this member on the cycle.
     neighbours: Option<[CyclePosition; 2]>,
 }
@@ -35,20 +35,20 @@ type CyclePosition = (bool, u64, NodeId);
 impl Overlay {
     /// Computes the neighbours of `own` among `members`.
     pub fn new<'a>(own: &NodeId, members: impl Iterator<Item = &'a NodeId>) -> Self {
-        let keys = keys(own);
-        let cycles = keys.map(|own| Cycle { own, neighbours: None });
-        let mut overlay = Self { own: own.clone(), cycles };
+        let keys = cycle_position_hashes(own);
+        let cycles = keys.map(|own| Cycle { own_position_hash: own, neighbours: None });
+        let mut overlay = Self { own_id: own.clone(), cycles };
         members.for_each(|id| overlay.add(id));
         overlay
     }
 
     /// Adds a member. Adding it again has no effect.
     pub fn add(&mut self, id: &NodeId) {
-        if *id == self.own {
+        if *id == self.own_id {
             return;
         }
-        for (circle, key) in self.cycles.iter_mut().zip(keys(id)) {
-            circle.add(key, id, &self.own);
+        for (circle, key) in self.cycles.iter_mut().zip(cycle_position_hashes(id)) {
+            circle.consider_neighbour(key, id, &self.own_id);
         }
     }
 
@@ -74,8 +74,8 @@ impl Overlay {
 }
 
 impl Cycle {
-    fn add(&mut self, key: u64, id: &NodeId, own: &NodeId) {
-        let at = ((key, id) < (self.own, own), key, id);
+    fn consider_neighbour(&mut self, key: u64, id: &NodeId, own: &NodeId) {
+        let at = ((key, id) < (self.own_position_hash, own), key, id);
         let borrowed = |place: &CyclePosition| (place.0, place.1) == (at.0, at.1) && place.2 == *id;
         let owned = || (at.0, at.1, id.clone());
         match &mut self.neighbours {
@@ -96,7 +96,7 @@ impl Cycle {
 }
 
 /// Returns the hashes that determine a member's position on each cycle.
-fn keys(id: &NodeId) -> [u64; CIRCLES] {
+fn cycle_position_hashes(id: &NodeId) -> [u64; CIRCLES] {
     let name = hash::part(id.as_str(), &[]);
     array::from_fn(|circle| hash::chain(name, circle as u64))
 }

@@ -51,44 +51,44 @@ pub(crate) struct Plumtree<S: State> {
     overlay: Option<Overlay>,
     /// Members that are excluded from the overlay because they were unreachable. The next member on each
     /// cycle replaces them.
-    unreachable: Set<NodeId>,
+    unreachable_members: Set<NodeId>,
     /// Neighbours that receive only announcements.
     lazy_peers: Set<NodeId>,
     /// Pending announcements for each neighbour. They are sent at `announce_at`.
-    unannounced: Map<NodeId, Vec<WriteId>>,
+    announcements_to_send: Map<NodeId, Vec<WriteId>>,
     announce_at: Option<Instant>,
     /// Recent updates and their arrival times, cached to serve graft requests.
     cached_updates: VecDeque<(Instant, Part<S::Delta>)>,
     /// Announcements of writes that had not arrived yet, oldest first.
-    announcements: VecDeque<Announcement>,
+    received_announcements: VecDeque<Announcement>,
     graft_at: Option<Instant>,
     last_graft: Option<Graft>,
-    lateness: Lateness,
+    delay_after_announcement: DeliveryDelayEstimate,
 }
 
 /// Estimates the delay between an announcement and delivery through the tree, in the way that TCP estimates
 /// round-trip times (RFC 6298, §2). Grafting too early would add a slower path to the tree.
 #[derive(Debug, Clone, Default)]
-struct Lateness {
+struct DeliveryDelayEstimate {
     mean_us: u64,
-    spread_us: u64,
+    deviation_us: u64,
 }
 
-impl Lateness {
-    fn sample(&mut self, late: Duration) {
+impl DeliveryDelayEstimate {
+    fn add_sample(&mut self, late: Duration) {
         let late = late.as_micros();
         if self.mean_us == 0 {
             self.mean_us = late;
-            self.spread_us = late / 2;
+            self.deviation_us = late / 2;
             return;
         }
-        self.spread_us = (self.spread_us * 3 + self.mean_us.abs_diff(late)) / 4;
+        self.deviation_us = (self.deviation_us * 3 + self.mean_us.abs_diff(late)) / 4;
         self.mean_us = (self.mean_us * 7 + late) / 8;
     }
 
     /// Returns the graft timeout: the estimated delay, capped at `most` but never less than `GRAFT_AFTER`.
     fn graft_timeout(&self, most: Duration) -> Duration {
-        let expected = Duration::from_micros(self.mean_us + 4 * self.spread_us);
+        let expected = Duration::from_micros(self.mean_us + 4 * self.deviation_us);
         expected.min(most).max(GRAFT_AFTER)
     }
 }
@@ -104,22 +104,22 @@ struct Graft {
 struct Announcement {
     sender: NodeId,
     writes: Vec<WriteId>,
-    at: Instant,
+    received_at: Instant,
 }
 
 impl<S: State> Default for Plumtree<S> {
     fn default() -> Self {
         Self {
             overlay: None,
-            unreachable: Set::new(),
+            unreachable_members: Set::new(),
             lazy_peers: Set::new(),
-            unannounced: Map::new(),
+            announcements_to_send: Map::new(),
             announce_at: None,
             cached_updates: VecDeque::new(),
-            announcements: VecDeque::new(),
+            received_announcements: VecDeque::new(),
             graft_at: None,
             last_graft: None,
-            lateness: Lateness::default(),
+            delay_after_announcement: DeliveryDelayEstimate::default(),
         }
     }
 }
@@ -128,12 +128,12 @@ impl<S: State> Plumtree<S> {
     /// Creates the state for `own`. All links start as eager.
     pub(crate) fn new(own: &NodeId, members: &Members) -> Self {
         let mut plumtree = Self::default();
-        plumtree.rebuild(own, members);
+        plumtree.rebuild_overlay(own, members);
         plumtree
     }
 
     /// Returns `true` if Plumtree is the active strategy.
-    pub(crate) fn is_on(&self) -> bool {
+    pub(crate) fn is_enabled(&self) -> bool {
         self.overlay.is_some()
     }
 
@@ -156,21 +156,21 @@ impl<S: State> Plumtree<S> {
     }
 
     /// Discards announcements whose writes have all arrived.
-    fn forget_announced(&mut self, recent: &RecentWrites) {
-        self.announcements.retain(|announced| !recent.contains(&announced.writes));
+    fn discard_fulfilled_announcements(&mut self, recent: &RecentWrites) {
+        self.received_announcements.retain(|announced| !recent.contains_all(&announced.writes));
     }
 
     /// Cancels pending announcements of `writes` to the neighbour `by`, which already has them.
     pub(crate) fn cancel_announcements(&mut self, by: &NodeId, writes: &[WriteId]) {
-        if let Some(unannounced) = self.unannounced.get_mut(by) {
+        if let Some(unannounced) = self.announcements_to_send.get_mut(by) {
             unannounced.retain(|write| !writes.contains(write));
         }
     }
 
     /// Rebuilds the overlay from the reachable members.
-    fn rebuild(&mut self, own: &NodeId, members: &Members) {
+    fn rebuild_overlay(&mut self, own: &NodeId, members: &Members) {
         let reachable = members.iter().filter(|member| member.is_in_tree()).map(|member| &member.id);
-        let reachable = reachable.filter(|id| !self.unreachable.contains(*id));
+        let reachable = reachable.filter(|id| !self.unreachable_members.contains(*id));
         let overlay = Overlay::new(own, reachable);
         self.lazy_peers.retain(|id| overlay.is_neighbour(id));
         self.overlay = Some(overlay);
@@ -182,19 +182,25 @@ impl<S: State> Plumtree<S> {
     }
 
     /// Adds `id` to the overlay if `is_active` is `true`, and removes it otherwise.
-    pub(crate) fn on_member(&mut self, own: &NodeId, members: &Members, id: &NodeId, is_active: bool) {
+    pub(crate) fn on_member_changed(
+        &mut self,
+        own: &NodeId,
+        members: &Members,
+        id: &NodeId,
+        is_active: bool,
+    ) {
         let Some(overlay) = &mut self.overlay else { return };
-        self.unreachable.remove(id);
+        self.unreachable_members.remove(id);
         if is_active {
             overlay.add(id);
             self.lazy_peers.retain(|id| overlay.is_neighbour(id));
             return;
         }
         if overlay.is_neighbour(id) {
-            self.rebuild(own, members);
+            self.rebuild_overlay(own, members);
         }
-        self.unannounced.remove(id);
-        self.announcements.retain(|announced| announced.sender != *id);
+        self.announcements_to_send.remove(id);
+        self.received_announcements.retain(|announced| announced.sender != *id);
     }
 
     /// Replaces an unreachable neighbour with the next member on each cycle, in the way that HyParView
@@ -208,12 +214,12 @@ impl<S: State> Plumtree<S> {
         members: &Members,
         id: &NodeId,
     ) -> Option<Vec<NodeId>> {
-        if !self.is_neighbour(id) || self.unreachable.len() >= UNREACHABLE_MAX {
+        if !self.is_neighbour(id) || self.unreachable_members.len() >= UNREACHABLE_MAX {
             return None;
         }
         let before = self.neighbours();
-        self.unreachable.insert(id.clone());
-        self.rebuild(own, members);
+        self.unreachable_members.insert(id.clone());
+        self.rebuild_overlay(own, members);
         let mut now = self.neighbours();
         now.retain(|id| before.binary_search(id).is_err());
         Some(now)
@@ -222,18 +228,18 @@ impl<S: State> Plumtree<S> {
     /// Readmits `id` to the overlay if it was excluded as unreachable. Called when a link to it is
     /// established.
     pub(crate) fn readmit_neighbour(&mut self, own: &NodeId, members: &Members, id: &NodeId) {
-        if self.unreachable.contains(id)
+        if self.unreachable_members.contains(id)
             && let Some(member) = members.member(id)
         {
-            self.on_member(own, members, id, member.is_in_tree());
+            self.on_member_changed(own, members, id, member.is_in_tree());
         }
     }
 
     /// Readmits all unreachable members every `UNREACHABLE_ROUNDS` rounds.
     pub(crate) fn on_round(&mut self, own: &NodeId, members: &Members, round: u64) {
-        if round.is_multiple_of(UNREACHABLE_ROUNDS) && !self.unreachable.is_empty() {
-            self.unreachable.clear();
-            self.rebuild(own, members);
+        if round.is_multiple_of(UNREACHABLE_ROUNDS) && !self.unreachable_members.is_empty() {
+            self.unreachable_members.clear();
+            self.rebuild_overlay(own, members);
         }
     }
 
@@ -245,14 +251,14 @@ impl<S: State> Plumtree<S> {
     }
 
     /// Caches an update and schedules its announcement to all lazy neighbours except `from`.
-    pub(crate) fn on_update(&mut self, news: &Part<S::Delta>, from: Option<&NodeId>, now: Instant) {
+    pub(crate) fn cache_and_announce(&mut self, news: &Part<S::Delta>, from: Option<&NodeId>, now: Instant) {
         self.cached_updates.push_back((now, news.clone()));
         if self.cached_updates.len() > CACHED_UPDATES_MAX {
             self.cached_updates.pop_front();
         }
         for id in self.neighbours() {
             if Some(&id) != from && !self.is_eager(&id) {
-                self.unannounced.or_default(id).extend(&news.writes);
+                self.announcements_to_send.or_default(id).extend(&news.writes);
                 self.announce_at.get_or_insert(now + ANNOUNCE_AFTER);
             }
         }
@@ -261,7 +267,7 @@ impl<S: State> Plumtree<S> {
     /// Updates the tree after a rumor has arrived. The link becomes eager if the rumor was new, and lazy if
     /// it was a duplicate.
     pub(crate) fn on_rumor(&mut self, from: &NodeId, is_new: bool, recent: &RecentWrites, now: Instant) {
-        self.note_lateness(from, is_new, recent, now);
+        self.measure_delivery_delay(from, is_new, recent, now);
         if is_new {
             self.lazy_peers.remove(from);
         } else {
@@ -271,16 +277,17 @@ impl<S: State> Plumtree<S> {
 
     /// Measures how long the broadcast tree took to deliver a write, if a neighbour had announced that
     /// write earlier.
-    fn note_lateness(&mut self, from: &NodeId, is_new: bool, recent: &RecentWrites, now: Instant) {
+    fn measure_delivery_delay(&mut self, from: &NodeId, is_new: bool, recent: &RecentWrites, now: Instant) {
         let announced_at = if is_new {
-            let delivered = self.announcements.iter().find(|announced| recent.contains(&announced.writes));
-            delivered.map(|announced| announced.at)
+            let delivered =
+                self.received_announcements.iter().find(|announced| recent.contains_all(&announced.writes));
+            delivered.map(|announced| announced.received_at)
         } else {
             self.last_graft.take_if(|graft| graft.peer != *from).map(|graft| graft.announced_at)
         };
         let Some(announced_at) = announced_at else { return };
-        self.lateness.sample(now.since(announced_at));
-        self.forget_announced(recent);
+        self.delay_after_announcement.add_sample(now.since(announced_at));
+        self.discard_fulfilled_announcements(recent);
     }
 
     /// Makes the link to `from` lazy.
@@ -303,10 +310,14 @@ impl<S: State> Plumtree<S> {
         now: Instant,
     ) -> Option<NodeId> {
         self.cancel_announcements(from, writes);
-        let is_full = self.announcements.len() >= ANNOUNCED_MAX;
-        let dropped = if is_full { self.announcements.pop_front() } else { None };
-        self.announcements.push_back(Announcement { sender: from.clone(), writes: writes.to_vec(), at: now });
-        self.graft_at.get_or_insert(now + self.lateness.graft_timeout(timeout_max));
+        let is_full = self.received_announcements.len() >= ANNOUNCED_MAX;
+        let dropped = if is_full { self.received_announcements.pop_front() } else { None };
+        self.received_announcements.push_back(Announcement {
+            sender: from.clone(),
+            writes: writes.to_vec(),
+            received_at: now,
+        });
+        self.graft_at.get_or_insert(now + self.delay_after_announcement.graft_timeout(timeout_max));
         dropped.map(|dropped| dropped.sender)
     }
 
@@ -334,11 +345,11 @@ impl<S: State> Plumtree<S> {
     }
 
     /// Removes and returns the announcements that are due, grouped by neighbour.
-    pub(crate) fn due_announcements(&mut self, now: Instant) -> Vec<(NodeId, Vec<WriteId>)> {
+    pub(crate) fn take_due_announcements(&mut self, now: Instant) -> Vec<(NodeId, Vec<WriteId>)> {
         if self.announce_at.take_if(|at| now >= *at).is_none() {
             return Vec::new();
         }
-        let unannounced = core::mem::take(&mut self.unannounced).into_iter();
+        let unannounced = core::mem::take(&mut self.announcements_to_send).into_iter();
         unannounced.filter(|(_, writes)| !writes.is_empty()).collect()
     }
 
@@ -346,28 +357,28 @@ impl<S: State> Plumtree<S> {
     /// it.
     ///
     /// Other peers that announced missing writes are tried in turn, at intervals of `GRAFT_AGAIN`.
-    pub(crate) fn due_graft(
+    pub(crate) fn take_due_graft(
         &mut self,
         recent: &RecentWrites,
         timeout_max: Duration,
         now: Instant,
     ) -> Option<(NodeId, Vec<WriteId>)> {
         self.graft_at.take_if(|at| now >= *at)?;
-        self.forget_announced(recent);
-        let first = self.announcements.front()?;
-        let due = first.at + self.lateness.graft_timeout(timeout_max);
+        self.discard_fulfilled_announcements(recent);
+        let first = self.received_announcements.front()?;
+        let due = first.received_at + self.delay_after_announcement.graft_timeout(timeout_max);
         if due > now {
             self.graft_at = Some(due);
             return None;
         }
         let by = first.sender.clone();
-        self.last_graft = Some(Graft { peer: by.clone(), announced_at: first.at });
+        self.last_graft = Some(Graft { peer: by.clone(), announced_at: first.received_at });
         let is_requested = |announced: &Announcement| announced.sender == by;
         let (requested, others): (VecDeque<_>, _) =
-            core::mem::take(&mut self.announcements).into_iter().partition(is_requested);
-        self.announcements = others;
+            core::mem::take(&mut self.received_announcements).into_iter().partition(is_requested);
+        self.received_announcements = others;
         self.lazy_peers.remove(&by);
-        if !self.announcements.is_empty() {
+        if !self.received_announcements.is_empty() {
             self.graft_at = Some(now + GRAFT_AGAIN);
         }
         let missing = requested.iter().flat_map(|announced| recent.missing(&announced.writes)).collect();

@@ -7,9 +7,10 @@
 //! A node covers its range by splitting it at the members to which it has links, and sending each of them the
 //! subrange up to the next one. The first subrange always goes to the node's successor, even if that link
 //! must be dialled first. Subranges do not overlap, so no member receives a duplicate. With finger links at
-//! the offsets given by [`distances`], a broadcast takes at most ⌈log_k n⌉ hops. (El-Ansary, Alima, Brand and
-//! Haridi, "Efficient Broadcast in Structured P2P Networks", 2003, apply this scheme to Chord's fingers.) A
-//! node chooses k to fit its link budget. Nodes need not agree on it, because any split covers the range.
+//! the offsets given by [`finger_offsets`], a broadcast takes at most ⌈log_k n⌉ hops. (El-Ansary, Alima,
+//! Brand and Haridi, "Efficient Broadcast in Structured P2P Networks", 2003, apply this scheme to Chord's
+//! fingers.) A node chooses k to fit its link budget. Nodes need not agree on it, because any split covers
+//! the range.
 //!
 //! # Example
 //!
@@ -78,7 +79,7 @@ impl Ring for Members {
     }
 
     fn search(&self, id: &NodeId) -> (u32, bool) {
-        self.tree_place(id)
+        self.search_ring(id)
     }
 }
 
@@ -105,7 +106,7 @@ impl Ring for Vec<NodeId> {
 /// other nodes. The offsets are 1 to k − 1 times each power of k, for the largest base k that fits. If even
 /// base 2 does not fit, the d available offsets are the powers of r = ⌈count^(1/d)⌉, and a broadcast takes
 /// fewer than d·r hops.
-pub(crate) fn distances(count: u32, links_max: u32, gateways: u32) -> Vec<u32> {
+pub(crate) fn finger_offsets(count: u32, links_max: u32, gateways: u32) -> Vec<u32> {
     let most = (links_max / 2).saturating_sub(gateways).max(1);
     let offsets = |base: u32, multiples: u32| {
         let mut offsets = Vec::new();
@@ -125,7 +126,7 @@ pub(crate) fn distances(count: u32, links_max: u32, gateways: u32) -> Vec<u32> {
 }
 
 /// Returns the maximum number of gateways that a node in a cluster of `count` members may use. It leaves half
-/// of the budget of [`distances`] to the fingers, or less if that is enough for base 2.
+/// of the budget of [`finger_offsets`] to the fingers, or less if that is enough for base 2.
 pub(crate) fn gateways_max(count: u32, links_max: u32) -> u32 {
     let budget = links_max / 2;
     budget.saturating_sub((budget / 2).max(2).min(count.next_power_of_two().ilog2()))
@@ -133,7 +134,7 @@ pub(crate) fn gateways_max(count: u32, links_max: u32) -> u32 {
 
 /// Reduces the sorted `distances` to at most `most` offsets, spread evenly over `0..far`. Keeps the first
 /// one.
-pub(crate) fn downsample(distances: &mut Vec<u32>, far: u32, most: u32) {
+pub(crate) fn downsample_offsets(distances: &mut Vec<u32>, far: u32, most: u32) {
     if distances.len() as u32 <= most {
         return;
     }
@@ -155,7 +156,7 @@ pub(crate) fn downsample(distances: &mut Vec<u32>, far: u32, most: u32) {
 /// ```
 #[doc(alias = "parent offsets")]
 pub fn senders(count: u32, links_max: u32) -> Vec<u32> {
-    let fingers = distances(count, links_max, 0);
+    let fingers = finger_offsets(count, links_max, 0);
     let mut parents: Vec<u32> = Vec::new();
     for distance in 0..count {
         // The first hop takes the longest finger that does not pass the node. Its receiver does the same.
@@ -237,7 +238,7 @@ pub(crate) fn is_finger_to_keep(by: &NodeId, with: &NodeId, ring: &dyn Ring, dis
 ///
 /// If each is a finger of the other, the node with the smaller offset dials, and names break ties.
 /// Simultaneous dials would also result in one link, but would waste a handshake.
-pub(crate) fn dials(by: &NodeId, to: &NodeId, ring: &dyn Ring, distances: &[u32]) -> bool {
+pub(crate) fn should_dial_finger(by: &NodeId, to: &NodeId, ring: &dyn Ring, distances: &[u32]) -> bool {
     let ways = ring.distance(by, to).zip(ring.distance(to, by));
     ways.is_none_or(|(there, back)| !distances.contains(&back) || (there, by) < (back, to))
 }
@@ -295,7 +296,7 @@ pub(crate) fn split_range(
         useful.chain([first]).filter(|distance| (first..far).contains(distance)).collect();
     crate::sort::sort(&mut reach);
     reach.dedup();
-    downsample(&mut reach, far, most);
+    downsample_offsets(&mut reach, far, most);
     for (turn, distance) in reach.iter().enumerate() {
         let end = reach.get(turn + 1).and_then(|next| name(*next)).unwrap_or(until);
         targets.extend(name(*distance).map(|id| (id.clone(), end.clone())));
@@ -340,7 +341,7 @@ mod tests {
         let linked: BTreeMap<&NodeId, Vec<NodeId>> = lists
             .iter()
             .map(|(id, members)| {
-                (id, fingers_to_keep(id, *members, &[], &distances(members.tree_count(), 64, 0)))
+                (id, fingers_to_keep(id, *members, &[], &finger_offsets(members.tree_count(), 64, 0)))
             })
             .collect();
         let mut hops = BTreeMap::from([(name(origin), 0)]);
@@ -389,7 +390,7 @@ mod tests {
         for count in SIZES {
             for links_max in 4..=256 {
                 let fingers = links_max / 2;
-                assert!(distances(count, links_max, 0).len() as u32 <= fingers);
+                assert!(finger_offsets(count, links_max, 0).len() as u32 <= fingers);
                 let root = (1_u32..).find(|root| root.saturating_pow(fingers) >= count).expect("a root");
                 let binary = count.next_power_of_two().ilog2();
                 let bound = if fingers >= binary { binary } else { fingers * root };
@@ -406,7 +407,7 @@ mod tests {
         for count in SIZES {
             let ring: Vec<NodeId> = (0..count).map(name).collect();
             for links_max in [4, 6, 8, 16, 28, 52, 64, 256] {
-                let fingers = distances(count, links_max, 0);
+                let fingers = finger_offsets(count, links_max, 0);
                 let mut parents = alloc::vec![None; count as usize];
                 parents[0] = Some(0);
                 let mut due = alloc::vec![(0, name(0))];
@@ -461,7 +462,7 @@ mod tests {
         let members = list(0..300);
         for at in [0, 20, 200] {
             let until = if at == 0 { 0 } else { at + if at == 20 { 10 } else { 100 } };
-            let linked = fingers_to_keep(&name(at), &members, &[], &distances(300, 64, 0));
+            let linked = fingers_to_keep(&name(at), &members, &[], &finger_offsets(300, 64, 0));
             let targets =
                 split_range(&name(at), &name(until % 300), &members, &linked, |_| Role::Forwards, u32::MAX);
             assert!(!targets.is_empty());
@@ -483,7 +484,7 @@ mod tests {
     #[test]
     fn limited_fanout_still_covers_the_whole_ring() {
         let members = list(0..1_000);
-        let linked: Vec<NodeId> = distances(1_000, 64, 0).into_iter().map(name).collect();
+        let linked: Vec<NodeId> = finger_offsets(1_000, 64, 0).into_iter().map(name).collect();
         let role = |id: &NodeId| if *id == name(0) { Role::Informed } else { Role::Forwards };
         let targets = split_range(&name(0), &name(0), &members, &linked, role, 2);
         assert_eq!(targets, [(name(1), name(500)), (name(500), name(0))]);
@@ -517,7 +518,7 @@ mod tests {
         let after = list(0..1_000);
         let mut moved = 0;
         for at in (0..1_000).filter(|at| *at != 500) {
-            let distances = distances(1_000, 64, 0);
+            let distances = finger_offsets(1_000, 64, 0);
             let linked = fingers_to_keep(&name(at), &before, &[], &distances);
             moved += fingers_to_keep(&name(at), &after, &linked, &distances)
                 .iter()

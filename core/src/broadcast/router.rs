@@ -4,7 +4,7 @@
 
 use super::Broadcast;
 use super::ranges::{self, Ring, Role};
-use super::throttle::Pace;
+use super::throttle::ThrottleInputs;
 use super::tree::Tree;
 use crate::config::{EngineConfig, Strategy};
 use crate::id::NodeId;
@@ -65,8 +65,8 @@ pub(crate) struct Router<'a, S: State> {
     pub(crate) config: &'a EngineConfig,
     pub(crate) members: &'a Members,
     pub(crate) peers: &'a dyn Peers,
-    /// See [`Pace::overload`].
-    pub(crate) overload: Duration,
+    /// See [`ThrottleInputs::scheduling_delay`].
+    pub(crate) scheduling_delay: Duration,
     pub(crate) now: Instant,
 }
 
@@ -74,7 +74,7 @@ impl<S: State> Router<'_, S> {
     fn topology(&self) -> Topology {
         match self.config.tuning.strategy {
             Strategy::Random => Topology::None,
-            Strategy::Hybrid if self.broadcast.tree_s(self.now) == 0 => Topology::Ranges,
+            Strategy::Hybrid if self.broadcast.tree_fallback_seconds_left(self.now) == 0 => Topology::Ranges,
             Strategy::Tree | Strategy::Hybrid => Topology::Tree,
             Strategy::Plumtree => Topology::Plumtree,
         }
@@ -82,12 +82,12 @@ impl<S: State> Router<'_, S> {
 
     /// Returns `true` if each member receives a write over a single path, so that lost rumors must be detected
     /// and compensated for.
-    pub(crate) fn is_single_path(&self) -> bool {
+    pub(crate) fn delivers_over_single_path(&self) -> bool {
         self.topology() == Topology::Ranges
     }
 
     /// Returns `true` if a connected member does not support range broadcast.
-    pub(crate) fn has_old_peer(&self) -> bool {
+    pub(crate) fn has_peer_without_range_support(&self) -> bool {
         let is_on_ring = |id: &NodeId| self.members.member(id).is_some_and(Member::is_in_tree);
         self.peers.all().iter().any(|id| is_on_ring(id) && !self.peers.supports_ranges(id))
     }
@@ -96,18 +96,19 @@ impl<S: State> Router<'_, S> {
     pub(crate) fn neighbours(&self) -> Vec<NodeId> {
         match self.topology() {
             Topology::None => Vec::new(),
-            Topology::Tree => self.children(None),
+            Topology::Tree => self.tree_targets(None),
             Topology::Ranges => {
-                let mut neighbours = self.clients_or_relay(None);
+                let mut neighbours = self.attached_clients_or_own_relay(None);
                 let own = &self.config.id;
                 neighbours.extend(ranges::fingers_to_keep(
                     own,
                     self.ring(),
                     &self.peers.all(),
-                    &self.finger_distances(),
+                    &self.finger_offsets(),
                 ));
-                neighbours.extend(self.gateways());
-                neighbours.extend(self.successor(own).filter(|id| !neighbours.contains(id)).cloned());
+                neighbours.extend(self.zone_gateways());
+                neighbours
+                    .extend(self.unsuspected_successor(own).filter(|id| !neighbours.contains(id)).cloned());
                 neighbours
             }
             Topology::Plumtree => self.broadcast.plumtree.neighbours(),
@@ -118,10 +119,12 @@ impl<S: State> Router<'_, S> {
     /// mutual finger link dials.
     pub(crate) fn neighbours_to_dial(&self) -> Vec<NodeId> {
         let mut wanted = self.neighbours();
-        if self.topology() == Topology::Ranges && !self.broadcast.throttle.is_quiet(self.pace(), self.now) {
+        if self.topology() == Topology::Ranges
+            && !self.broadcast.throttle.is_member_list_stable(self.throttle_inputs(), self.now)
+        {
             let ring = self.ring();
-            let distances = self.finger_distances();
-            wanted.retain(|id| ranges::dials(&self.config.id, id, ring, &distances));
+            let distances = self.finger_offsets();
+            wanted.retain(|id| ranges::should_dial_finger(&self.config.id, id, ring, &distances));
         }
         wanted
     }
@@ -153,8 +156,8 @@ impl<S: State> Router<'_, S> {
             }
             Topology::Ranges => {
                 neighbours.contains(id)
-                    || self.successor(id) == Some(own)
-                    || ranges::is_finger_to_keep(id, own, self.ring(), &self.finger_distances())
+                    || self.unsuspected_successor(id) == Some(own)
+                    || ranges::is_finger_to_keep(id, own, self.ring(), &self.finger_offsets())
                     || self.broadcast.zones.gateways(id, members, |_| false).contains(own)
             }
             Topology::Plumtree => self.broadcast.plumtree.is_neighbour(id),
@@ -162,9 +165,9 @@ impl<S: State> Router<'_, S> {
     }
 
     /// Returns the members that must receive an important update, whether or not they are connected.
-    pub(crate) fn nearest(&self) -> Vec<NodeId> {
+    pub(crate) fn nearest_neighbours(&self) -> Vec<NodeId> {
         if self.topology() != Topology::Ranges {
-            return self.children(None);
+            return self.tree_targets(None);
         }
         let mut nearest = self.neighbours();
         nearest.retain(|id| !self.is_outbound_only(id));
@@ -177,17 +180,18 @@ impl<S: State> Router<'_, S> {
     pub(crate) fn write_targets(&self, until: Option<&NodeId>, from: Option<&NodeId>) -> Targets {
         match self.topology() {
             Topology::None => Vec::new(),
-            Topology::Tree if until.is_none() => without_ranges(self.children(from)),
+            Topology::Tree if until.is_none() => targets_without_ranges(self.tree_targets(from)),
             Topology::Tree | Topology::Ranges => self.range_targets(until, from, &[], u32::MAX),
-            Topology::Plumtree => without_ranges(
-                [self.clients_or_relay(from), self.broadcast.plumtree.eager_neighbours(from)].concat(),
+            Topology::Plumtree => targets_without_ranges(
+                [self.attached_clients_or_own_relay(from), self.broadcast.plumtree.eager_neighbours(from)]
+                    .concat(),
             ),
         }
     }
 
     /// Returns the recipients of the changed records of the members `ids`. `is_bulk` means that the other
     /// nodes probably have the records already.
-    pub(crate) fn record_targets(
+    pub(crate) fn member_record_targets(
         &self,
         ids: &[NodeId],
         until: Option<&NodeId>,
@@ -195,24 +199,26 @@ impl<S: State> Router<'_, S> {
         is_bulk: bool,
     ) -> Targets {
         match self.topology() {
-            _ if self.is_outbound_only(&self.config.id) => without_ranges(self.clients_or_relay(from)),
+            _ if self.is_outbound_only(&self.config.id) => {
+                targets_without_ranges(self.attached_clients_or_own_relay(from))
+            }
             Topology::None => Vec::new(),
             Topology::Tree | Topology::Plumtree if until.is_none() => {
-                let mut targets = [self.clients_or_relay(from), self.neighbours()].concat();
+                let mut targets = [self.attached_clients_or_own_relay(from), self.neighbours()].concat();
                 // Include the previous children: they are connected, while the new children may not be yet.
-                let before = self.broadcast.throttle.children().iter();
+                let before = self.broadcast.throttle.tree_children_at_last_dial().iter();
                 targets.extend(before.filter(|id| self.peers.contains(id)).cloned());
                 targets.retain(|id| Some(id) != from);
                 sort(&mut targets);
                 targets.dedup();
-                without_ranges(targets)
+                targets_without_ranges(targets)
             }
             _ => {
                 // Other nodes make the same observations and receive the same handshakes, so few recipients
                 // suffice. The exception is a forming cluster, in which joining nodes have no links to forward
                 // on yet.
                 let is_handshake =
-                    until.is_none() && matches!(ids, [id] if Some(id) == from) && !self.is_forming();
+                    until.is_none() && matches!(ids, [id] if Some(id) == from) && !self.is_cluster_forming();
                 let is_seen = is_handshake || (from.is_none() && !ids.contains(&self.config.id));
                 self.range_targets(until, from, ids, if is_bulk || is_seen { FEW } else { u32::MAX })
             }
@@ -221,22 +227,22 @@ impl<S: State> Router<'_, S> {
 
     /// Returns the peers to which the IDs of recent writes are announced.
     pub(crate) fn announcement_targets(&self) -> Set<NodeId> {
-        let targets = if self.now < self.broadcast.gaps_until {
+        let targets = if self.now < self.broadcast.may_miss_members_until {
             self.active_peers()
         } else if self.topology() != Topology::Ranges {
             self.neighbours()
-        } else if self.broadcast.recent.is_lossy(self.now) {
-            let distances = self.distances(ANNOUNCED_TO);
+        } else if self.broadcast.recent_writes.has_recent_rumor_loss(self.now) {
+            let distances = self.downsampled_finger_offsets(ANNOUNCED_TO);
             ranges::fingers_in_use(&self.config.id, self.ring(), &self.active_peers(), &distances)
         } else {
             // The range that missed the rumor may be on either side of this node.
             self.active_peers()
         };
-        targets.into_iter().chain(self.clients_or_relay(None)).collect()
+        targets.into_iter().chain(self.attached_clients_or_own_relay(None)).collect()
     }
 
     /// Returns the recipients that cover the range of the unreachable member `lost`, which ends at `until`.
-    pub(crate) fn replacements(&self, lost: &NodeId, until: &NodeId) -> Targets {
+    pub(crate) fn replacement_targets(&self, lost: &NodeId, until: &NodeId) -> Targets {
         self.split_range((lost, until), None, &[], u32::MAX)
     }
 
@@ -244,9 +250,9 @@ impl<S: State> Router<'_, S> {
     ///
     /// A suspected child may not forward anything, so its own children are included too. Otherwise the subtree
     /// of a failed member would receive nothing, not even the suspicion, until the member is declared down.
-    pub(crate) fn children(&self, from: Option<&NodeId>) -> Vec<NodeId> {
+    pub(crate) fn tree_targets(&self, from: Option<&NodeId>) -> Vec<NodeId> {
         let members = self.members;
-        let mut targets = self.clients_or_relay(from);
+        let mut targets = self.attached_clients_or_own_relay(from);
         let Some(position) = members.tree_position(&self.config.id) else { return targets };
         let tree = Tree::from(self.config.tuning);
         let count = members.tree_count();
@@ -268,7 +274,7 @@ impl<S: State> Router<'_, S> {
 
     /// Returns the peers that receive broadcasts regardless of the topology, except `from`: this node's
     /// client nodes, or its relay if it is a client node itself.
-    fn clients_or_relay(&self, from: Option<&NodeId>) -> Vec<NodeId> {
+    fn attached_clients_or_own_relay(&self, from: Option<&NodeId>) -> Vec<NodeId> {
         let is_in_tree = self.members.tree_position(&self.config.id).is_some();
         // This is a fast path, because the function runs for every forwarded record.
         if is_in_tree && !self.members.has_clients() {
@@ -306,25 +312,25 @@ impl<S: State> Router<'_, S> {
         most: u32,
     ) -> Targets {
         if self.is_client() {
-            return without_ranges(self.children(from));
+            return targets_without_ranges(self.tree_targets(from));
         }
         let own = &self.config.id;
         let whole_ring = |id: NodeId| (id.clone(), Some(id));
-        let mut targets = without_ranges(self.clients_or_relay(from));
-        let proxy = if from.is_none() { self.proxy() } else { None };
+        let mut targets = targets_without_ranges(self.attached_clients_or_own_relay(from));
+        let proxy = if from.is_none() { self.broadcast_proxy() } else { None };
         match proxy {
             Some(proxy) => targets.push(whole_ring(proxy)),
             None => targets.extend(self.split_range((own, until.unwrap_or(own)), from, about, most)),
         }
         if until.is_none() {
-            targets.extend(self.gateways().into_iter().map(whole_ring));
+            targets.extend(self.zone_gateways().into_iter().map(whole_ring));
         }
         targets
     }
 
     /// Returns a peer that broadcasts on this node's behalf while this node has no link to its nearest
     /// successors.
-    fn proxy(&self) -> Option<NodeId> {
+    fn broadcast_proxy(&self) -> Option<NodeId> {
         let ring = self.ring();
         let at = ring.position(&self.config.id)?;
         let mut next = (1..=NEAREST as u32).filter_map(|distance| ring.at((at + distance) % ring.count()));
@@ -357,7 +363,7 @@ impl<S: State> Router<'_, S> {
         let mut linked = self.peers.all();
         if *after == self.config.id {
             linked.retain(|id| role(id) == Role::Forwards);
-            linked = ranges::fingers_in_use(after, ring, &linked, &self.distances(u32::MAX));
+            linked = ranges::fingers_in_use(after, ring, &linked, &self.downsampled_finger_offsets(u32::MAX));
         }
         let targets = ranges::split_range(after, until, ring, &linked, role, most);
         targets.into_iter().map(|(id, until)| (id, Some(until))).collect()
@@ -369,13 +375,13 @@ impl<S: State> Router<'_, S> {
     }
 
     /// Returns this node's gateway in each other zone.
-    fn gateways(&self) -> Vec<NodeId> {
+    fn zone_gateways(&self) -> Vec<NodeId> {
         self.broadcast.zones.gateways(&self.config.id, self.members, |id| self.peers.contains(id))
     }
 
     /// Returns the first member after `of` on this node's ring that is not suspected. Only that member can
     /// cover the start of a range, so both ends keep this link even if it is not a finger.
-    fn successor(&self, of: &NodeId) -> Option<&NodeId> {
+    fn unsuspected_successor(&self, of: &NodeId) -> Option<&NodeId> {
         let ring = self.ring();
         let at = ring.position(of)?;
         let distances = 1..ring.count().min(ranges::RECEIVERS_MAX + 1);
@@ -385,17 +391,17 @@ impl<S: State> Router<'_, S> {
     }
 
     /// Returns this node's finger offsets, or at most `most` of them, spread evenly around the ring.
-    fn distances(&self, most: u32) -> Vec<u32> {
+    fn downsampled_finger_offsets(&self, most: u32) -> Vec<u32> {
         let count = self.ring().count();
         let gateways = self.broadcast.zones.gateway_count();
-        let mut distances = ranges::distances(count, self.config.tuning.links_max, gateways);
-        ranges::downsample(&mut distances, count, most);
+        let mut distances = ranges::finger_offsets(count, self.config.tuning.links_max, gateways);
+        ranges::downsample_offsets(&mut distances, count, most);
         distances
     }
 
     /// Returns the finger offsets at which this node keeps links.
-    fn finger_distances(&self) -> Vec<u32> {
-        self.distances(if self.is_forming() { FORMING } else { u32::MAX })
+    fn finger_offsets(&self) -> Vec<u32> {
+        self.downsampled_finger_offsets(if self.is_cluster_forming() { FORMING } else { u32::MAX })
     }
 
     /// Returns the connected peers that are active members.
@@ -406,16 +412,16 @@ impl<S: State> Router<'_, S> {
     }
 
     /// Returns the inputs of the topology throttle.
-    pub(crate) fn pace(&self) -> Pace {
-        Pace {
-            interval: self.config.tuning.interval_us,
-            members: self.members.len(),
-            overload: self.overload,
+    pub(crate) fn throttle_inputs(&self) -> ThrottleInputs {
+        ThrottleInputs {
+            gossip_interval: self.config.tuning.interval_us,
+            member_count: self.members.len(),
+            scheduling_delay: self.scheduling_delay,
         }
     }
 
-    fn is_forming(&self) -> bool {
-        self.broadcast.throttle.is_forming(self.pace())
+    fn is_cluster_forming(&self) -> bool {
+        self.broadcast.throttle.is_cluster_forming(self.throttle_inputs())
     }
 
     fn is_suspect(&self, id: &NodeId) -> bool {
@@ -431,6 +437,6 @@ impl<S: State> Router<'_, S> {
     }
 }
 
-fn without_ranges(ids: Vec<NodeId>) -> Targets {
+fn targets_without_ranges(ids: Vec<NodeId>) -> Targets {
     ids.into_iter().map(|id| (id, None)).collect()
 }

@@ -16,10 +16,10 @@ use alloc::vec::Vec;
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Zones {
     /// The name of the zone tag. An empty name disables zones.
-    tag: String,
+    zone_tag_name: String,
     built_from: Option<RingInputs>,
     /// The index in `rings` of each zone.
-    indices: BTreeMap<String, usize>,
+    ring_index_by_zone: BTreeMap<String, usize>,
     /// The broadcast members of each ring, sorted by name.
     rings: Vec<Vec<NodeId>>,
 }
@@ -34,7 +34,7 @@ struct RingInputs {
 impl Zones {
     /// Sets the name of the zone tag. It takes effect on the next call to `rebuild_if_changed`.
     pub(crate) fn set_tag(&mut self, tag: &str) {
-        self.tag = tag.into();
+        self.zone_tag_name = tag.into();
         self.built_from = None;
     }
 
@@ -45,42 +45,42 @@ impl Zones {
             return;
         }
         self.built_from = Some(inputs);
-        self.indices.clear();
+        self.ring_index_by_zone.clear();
         self.rings.clear();
-        if self.tag.is_empty() || !members.has_tags() {
+        if self.zone_tag_name.is_empty() || !members.has_tags() {
             return;
         }
         let all = || (0..members.tree_count()).filter_map(|at| members.tree_at(at));
         for member in all() {
-            if self.index(member).is_none() {
-                self.indices.insert(self.zone(member).into(), 0);
+            if self.ring_index_of(member).is_none() {
+                self.ring_index_by_zone.insert(self.zone(member).into(), 0);
             }
         }
-        let zones = self.indices.len();
+        let zones = self.ring_index_by_zone.len();
         let count = zones.min(ranges::gateways_max(members.tree_count(), links_max) as usize + 1);
         if count <= 1 {
-            return self.indices.clear();
+            return self.ring_index_by_zone.clear();
         }
-        self.indices.values_mut().enumerate().for_each(|(at, index)| *index = at * count / zones);
+        self.ring_index_by_zone.values_mut().enumerate().for_each(|(at, index)| *index = at * count / zones);
         self.rings.resize(count, Vec::new());
         for member in all() {
-            let index = self.indices[self.zone(member)];
+            let index = self.ring_index_by_zone[self.zone(member)];
             self.rings[index].push(member.id.clone());
         }
     }
 
     /// Returns the zone of `member`. After a restart, its previous tags apply until it publishes new ones.
     fn zone<'a>(&self, member: &'a Member) -> &'a str {
-        member.metadata.tags.get(&self.tag).map_or("", String::as_str)
+        member.metadata.tags.get(&self.zone_tag_name).map_or("", String::as_str)
     }
 
-    fn index(&self, member: &Member) -> Option<usize> {
-        self.indices.get(self.zone(member)).copied()
+    fn ring_index_of(&self, member: &Member) -> Option<usize> {
+        self.ring_index_by_zone.get(self.zone(member)).copied()
     }
 
     /// Returns the ring that contains `of`, or the ring of all members if there are no zones.
     pub(crate) fn ring<'a>(&'a self, of: &NodeId, members: &'a Members) -> &'a dyn Ring {
-        let ring = members.member(of).and_then(|member| self.rings.get(self.index(member)?));
+        let ring = members.member(of).and_then(|member| self.rings.get(self.ring_index_of(member)?));
         ring.map_or(members, |ring| ring)
     }
 
@@ -99,7 +99,9 @@ impl Zones {
         members: &Members,
         linked: impl Fn(&NodeId) -> bool,
     ) -> Vec<NodeId> {
-        let Some(own) = members.member(of).and_then(|member| self.index(member)) else { return Vec::new() };
+        let Some(own) = members.member(of).and_then(|member| self.ring_index_of(member)) else {
+            return Vec::new();
+        };
         let Some(at) = self.rings[own].position(of) else { return Vec::new() };
         let is_trusted = |id: &&NodeId| members.status(id) != Some(Status::Suspect);
         let gateway = |(_, ring): (usize, &Vec<NodeId>)| {

@@ -4,7 +4,7 @@
 //! directly. A request travels with the next rumor to that peer, or alone if none is pending. The wait selects
 //! more peers if the responses are late.
 
-use super::send::Outgoing;
+use super::send::OutgoingMessage;
 use super::{Engine, Lifecycle, Notice};
 use crate::config::AckLimit;
 use crate::id::{NodeId, Writer};
@@ -12,27 +12,35 @@ use crate::membership::{Member, Status};
 use crate::sort::sort;
 use crate::state::State;
 use crate::sync::PendingSummary;
-use crate::sync::acks::{ACKS_TIMEOUT, AckEvent, AckId, Response, SLOW_AFTER};
+use crate::sync::acks::{ACKS_TIMEOUT, AckEvent, AckId, AckResponse, SLOW_AFTER};
 use crate::time::{Duration, Instant};
-use crate::wire::{self, Cause, Extensions, Prefix};
+use crate::wire::{self, Cause, Extensions, WritePrefix};
 use alloc::vec::Vec;
 
 /// A step of a wait's search for peers that acknowledge.
-struct SelectionStage {
+struct AckPeerSelectionStage {
     /// The age of the wait at which the stage begins.
-    after: Duration,
+    starts_after: Duration,
     /// The number of connected peers to select beyond the requested number.
     extra_peers: usize,
     /// The number of members to dial beyond those that the requested number needs. A stage that dials also
     /// repeats the unanswered requests.
-    dials: usize,
+    extra_dials: usize,
 }
 
-const STAGES: [SelectionStage; 4] = [
-    SelectionStage { after: Duration::ZERO, extra_peers: 0, dials: 0 },
-    SelectionStage { after: SLOW_AFTER, extra_peers: 2, dials: 0 },
-    SelectionStage { after: Duration::from_millis(200), extra_peers: usize::MAX, dials: 0 },
-    SelectionStage { after: Duration::from_millis(800), extra_peers: usize::MAX, dials: 8 },
+const STAGES: [AckPeerSelectionStage; 4] = [
+    AckPeerSelectionStage { starts_after: Duration::ZERO, extra_peers: 0, extra_dials: 0 },
+    AckPeerSelectionStage { starts_after: SLOW_AFTER, extra_peers: 2, extra_dials: 0 },
+    AckPeerSelectionStage {
+        starts_after: Duration::from_millis(200),
+        extra_peers: usize::MAX,
+        extra_dials: 0,
+    },
+    AckPeerSelectionStage {
+        starts_after: Duration::from_millis(800),
+        extra_peers: usize::MAX,
+        extra_dials: 8,
+    },
 ];
 
 impl<S: State> Engine<S> {
@@ -44,8 +52,8 @@ impl<S: State> Engine<S> {
     /// A [`Notice::Ack`] reports the result, at the latest after [`ACKS_TIMEOUT`]. The wait ends
     /// earlier if all other members have acknowledged. Browser clients and leaving nodes do not count.
     pub fn request_acks(&mut self, count: u32, now: Instant) -> AckId {
-        self.tick(now);
-        let prefix = self.own_prefix();
+        self.advance_time(now);
+        let prefix = self.own_write_prefix();
         let dependencies = self.state.take_dependencies();
         let id = self.ack_waits.begin(prefix.unwrap_or_default(), dependencies, count, now);
         if prefix.is_none() || self.lifecycle == Lifecycle::Stopped {
@@ -57,9 +65,14 @@ impl<S: State> Engine<S> {
     /// Records that `peer` has received the writes of `writer` up to `sequence`, in response to
     /// [`AckEvent::Query`].
     pub fn report_ack(&mut self, peer: &NodeId, writer: &Writer, sequence: u32, now: Instant) {
-        self.tick(now);
-        if writer.node == self.config.id && writer.generation == self.ack_waits.generation() {
-            self.ack_waits.on_ack(peer, Prefix { generation: writer.generation, sequence }, 0, now);
+        self.advance_time(now);
+        if writer.node == self.config.id && writer.generation == self.ack_waits.own_writer_generation() {
+            self.ack_waits.on_ack(
+                peer,
+                WritePrefix { generation: writer.generation, last_sequence: sequence },
+                0,
+                now,
+            );
         } else {
             self.ack_waits.on_dependency_report(peer, writer, sequence, now);
         }
@@ -71,8 +84,10 @@ impl<S: State> Engine<S> {
         self.ack_limit = limit;
     }
 
-    fn own_prefix(&self) -> Option<Prefix> {
-        self.state.last_write().map(|(generation, sequence)| Prefix { generation, sequence })
+    fn own_write_prefix(&self) -> Option<WritePrefix> {
+        self.state
+            .last_write()
+            .map(|(generation, sequence)| WritePrefix { generation, last_sequence: sequence })
     }
 
     /// Handles the request and the acknowledgement in a frame's extensions.
@@ -81,15 +96,15 @@ impl<S: State> Engine<S> {
             self.ack_requests.on_request(from, request, extensions.ack_dependencies.clone(), now);
         }
         if let Some(ack) = extensions.ack {
-            self.ack_waits.on_ack(from, ack, extensions.ack_revision, now);
+            self.ack_waits.on_ack(from, ack, extensions.acked_dependency_revision, now);
             self.resume_ack_request(from);
         }
     }
 
     /// Flushes a request that may have been waiting for the response to the previous one.
     fn resume_ack_request(&mut self, from: &NodeId) {
-        if self.pending.get(from).is_some_and(|outbox| outbox.ack_request) {
-            self.pending.on_link(from);
+        if self.outboxes.get(from).is_some_and(|outbox| outbox.is_ack_request_pending) {
+            self.outboxes.schedule_flush(from);
         }
     }
 
@@ -100,49 +115,49 @@ impl<S: State> Engine<S> {
         }
         // After a restore from a snapshot, peers may have other writes under the same sequence numbers. Their
         // acknowledgements mean nothing until the state has confirmed its writes, or has renumbered them.
-        let prefix = self.own_prefix().unwrap_or_default();
+        let prefix = self.own_write_prefix().unwrap_or_default();
         let is_confirmed = self.state.may_tell();
-        if !is_confirmed || prefix.generation != self.ack_waits.generation() {
-            self.ack_waits.restart(prefix, now);
+        if !is_confirmed || prefix.generation != self.ack_waits.own_writer_generation() {
+            self.ack_waits.restart_all_waits(prefix, now);
         }
         for index in 0..self.ack_waits.waits.len() {
             let wait = self.ack_waits.waits[index].clone();
-            if wait.select_at > now {
+            if wait.reselect_peers_at > now {
                 continue;
             }
-            let next = STAGES.partition_point(|stage| stage.after <= now.since(wait.since));
+            let next = STAGES.partition_point(|stage| stage.starts_after <= now.since(wait.started_at));
             let stage = &STAGES[next - 1];
-            let peers = self.select_acknowledgers(wait.count as usize, stage, now);
+            let peers = self.select_acknowledgers(wait.requested_acks as usize, stage, now);
             if is_confirmed {
                 for peer in &peers {
-                    if self.ack_waits.request_ack(peer, &wait, stage.dials > 0, now) {
-                        self.outbox(peer).ack_request = true;
+                    if self.ack_waits.request_ack(peer, &wait, stage.extra_dials > 0, now) {
+                        self.outbox(peer).is_ack_request_pending = true;
                     }
                 }
             }
-            let next_at = wait.since + STAGES.get(next).map_or(ACKS_TIMEOUT, |stage| stage.after);
+            let next_at = wait.started_at + STAGES.get(next).map_or(ACKS_TIMEOUT, |stage| stage.starts_after);
             let wait = &mut self.ack_waits.waits[index];
-            wait.goal = wait.count.min(peers.len() as u32);
-            wait.select_at = if is_confirmed { next_at } else { now + SLOW_AFTER };
+            wait.acks_to_finish = wait.requested_acks.min(peers.len() as u32);
+            wait.reselect_peers_at = if is_confirmed { next_at } else { now + SLOW_AFTER };
         }
         self.finish_ack_waits(false, now);
-        self.ack_waits.prune(|peer| self.links.is_linked(peer));
+        self.ack_waits.remove_unlinked_peers(|peer| self.links.is_linked_or_dialling(peer));
     }
 
     /// Ends and reports the waits that are complete, or all waits if `all` is set.
     pub(super) fn finish_ack_waits(&mut self, all: bool, now: Instant) {
         for event in self.ack_waits.finish(all, now) {
-            self.notify(Notice::Ack(event));
+            self.queue_notice(Notice::Ack(event));
         }
     }
 
     /// Requests that the driver finds out whether `peer` has the writes of `writer` up to `sequence`.
-    fn query_through_driver(&mut self, peer: &NodeId, writer: Writer, sequence: u32) {
-        self.notify(Notice::Ack(AckEvent::Query { peer: peer.clone(), writer, sequence }));
+    fn query_ack_through_driver(&mut self, peer: &NodeId, writer: Writer, sequence: u32) {
+        self.queue_notice(Notice::Ack(AckEvent::Query { peer: peer.clone(), writer, sequence }));
     }
 
     /// Returns the members from which to request `count` acknowledgements.
-    fn select_acknowledgers(&self, count: usize, stage: &SelectionStage, now: Instant) -> Vec<NodeId> {
+    fn select_acknowledgers(&self, count: usize, stage: &AckPeerSelectionStage, now: Instant) -> Vec<NodeId> {
         let own = &self.config.id;
         let members = self.membership.list();
         let is_eligible = |member: &&Member| {
@@ -163,7 +178,7 @@ impl<S: State> Engine<S> {
         let mut connected: Vec<_> =
             peers.iter().filter_map(|id| members.member(id)).filter(is_eligible).map(rank).collect();
         sort(&mut connected);
-        let dials = count.saturating_sub(connected.len()) + stage.dials;
+        let dials = count.saturating_sub(connected.len()) + stage.extra_dials;
         let successors = members.iter().skip_while(|member| member.id <= *own);
         let ring = successors.chain(members.iter().take_while(|member| member.id < *own));
         let unconnected = ring.filter(is_eligible).filter(|member| !peers.contains(&member.id)).take(dials);
@@ -176,8 +191,8 @@ impl<S: State> Engine<S> {
     ///
     /// The peer's responses limit the rate of such messages, because only one can be unacknowledged.
     pub(super) fn is_exempt_from_limiter(&self, peer: &NodeId) -> bool {
-        self.pending.get(peer).is_some_and(|outbox| outbox.ack_request)
-            && self.ack_limit.is_exempt(&self.config.tuning)
+        self.outboxes.get(peer).is_some_and(|outbox| outbox.is_ack_request_pending)
+            && self.ack_limit.is_exempt_from_limiter(&self.config.tuning)
             && self.ack_waits.is_ready_for_request(peer)
     }
 
@@ -189,14 +204,14 @@ impl<S: State> Engine<S> {
             extensions.ack_request = Some(request);
         } else {
             let writer = Writer { node: self.config.id.clone(), generation: request.generation };
-            self.query_through_driver(peer, writer, request.sequence);
+            self.query_ack_through_driver(peer, writer, request.last_sequence);
         }
         let Some(request) = self.ack_waits.take_dependency_request(peer) else { return };
         if self.links.supports(peer, wire::DEPENDENCIES) {
             extensions.ack_dependencies = Some(request);
         } else {
             for dependency in request.dependencies {
-                self.query_through_driver(peer, dependency.writer, dependency.sequence);
+                self.query_ack_through_driver(peer, dependency.writer, dependency.sequence);
             }
         }
     }
@@ -210,23 +225,28 @@ impl<S: State> Engine<S> {
             }
             let Some(link) = self.links.preferred(&peer) else { continue };
             if self.links.get(link).is_none_or(|link| link.is_busy()) {
-                request.postpone(now);
+                request.postpone_repair(now);
             } else {
-                let generation = request.generation;
+                let generation = request.writer_generation;
                 let sequence = self.state.received_up_to(&Writer { node: peer.clone(), generation });
-                request.missing.dependencies.retain(|dependency| !self.state.has_received(dependency));
-                match request.respond(sequence, now) {
-                    Some(Response::Ack) => {
+                request
+                    .missing_dependencies
+                    .dependencies
+                    .retain(|dependency| !self.state.has_received(dependency));
+                match request.next_response(sequence, now) {
+                    Some(AckResponse::Ack) => {
                         let ack = Extensions {
-                            ack: Some(Prefix { generation, sequence }),
-                            ack_revision: request.missing.revision,
+                            ack: Some(WritePrefix { generation, last_sequence: sequence }),
+                            acked_dependency_revision: request.missing_dependencies.revision,
                             ..Default::default()
                         };
-                        self.send_extended(link, &peer, Outgoing::empty(Cause::Answer), ack);
+                        self.send_with_extensions(link, &peer, OutgoingMessage::empty(Cause::Answer), ack);
                     }
-                    Some(Response::Repair) => {
-                        self.outbox(&peer)
-                            .queue_summary(PendingSummary { store: true, cause: Cause::Missed });
+                    Some(AckResponse::Repair) => {
+                        self.outbox(&peer).queue_summary(PendingSummary {
+                            includes_state_hash: true,
+                            cause: Cause::Missed,
+                        });
                     }
                     None => {}
                 }

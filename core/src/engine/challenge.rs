@@ -21,7 +21,8 @@ impl<S: State> Engine<S> {
             return;
         }
         let Some(incarnation) = self.incarnation_to_exceed(reported) else { return };
-        if self.links.preferred(&reported.id).is_some() || !self.pending.take_token(Purpose::Repair, self.now)
+        if self.links.preferred(&reported.id).is_some()
+            || !self.outboxes.take_limiter_token(Purpose::Repair, self.now)
         {
             return;
         }

@@ -18,7 +18,7 @@ impl Engine<Store> {
         ttl: Option<Duration>,
         now: Instant,
     ) -> Result<(), WriteError> {
-        self.write(now, |store| store.set(key, value, ttl, now).map(without_result))
+        self.write(now, |store| store.set(key, value, ttl, now).map(with_unit_result))
     }
 
     /// Writes to a multi-value register, replacing all values that this node has seen in it.
@@ -29,12 +29,12 @@ impl Engine<Store> {
         ttl: Option<Duration>,
         now: Instant,
     ) -> Result<(), WriteError> {
-        self.write(now, |store| store.put(key, value, ttl, now).map(without_result))
+        self.write(now, |store| store.put(key, value, ttl, now).map(with_unit_result))
     }
 
     /// Writes several values to a multi-value register, as if they were concurrent writes.
     pub fn put_all(&mut self, key: &Key, values: Vec<Value>, now: Instant) -> Result<(), WriteError> {
-        self.write(now, |store| store.put_all(key, values, now).map(without_result))
+        self.write(now, |store| store.put_all(key, values, now).map(with_unit_result))
     }
 
     /// Adds to a counter and returns its new value on this node.
@@ -73,7 +73,7 @@ impl Engine<Store> {
     /// Starts to record [facts](crate::store::Fact), and keeps the latest `capacity` of them. Read them with
     /// [`Store::facts_after`].
     pub fn record_facts(&mut self, capacity: usize, now: Instant) {
-        self.state.record_facts(capacity, now);
+        self.state.start_recording_facts(capacity, now);
     }
 
     /// Passes the current wall-clock time to the engine.
@@ -81,10 +81,10 @@ impl Engine<Store> {
     /// Subsequent writes are timestamped with it. Timers keep using the monotonic `now`, so setting the
     /// system clock does not affect them.
     pub fn set_unix(&mut self, unix: Instant, now: Instant) {
-        self.state.set_unix(unix, now);
+        self.state.set_wall_clock(unix, now);
     }
 }
 
-fn without_result(written: Merged) -> ((), Merged) {
+fn with_unit_result(written: Merged) -> ((), Merged) {
     ((), written)
 }

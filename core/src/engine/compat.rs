@@ -30,6 +30,7 @@ impl<S: State> Engine<S> {
     /// Returns one service for each of the [instances](Self::instances). It is reported as down if its member
     /// is inactive or it is in maintenance.
     pub fn services(&self) -> impl Iterator<Item = (&NodeId, Service)> {
-        self.instances().map(|(member, instance)| (&member.id, instance.effective(member.status)))
+        self.instances()
+            .map(|(member, instance)| (&member.id, instance.service_with_effective_health(member.status)))
     }
 }

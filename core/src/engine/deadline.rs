@@ -46,7 +46,7 @@ const REPEATS_MAX: u32 = 20_000;
 #[derive(Debug, Clone, Default)]
 pub struct Watchdog {
     last_timer: Option<Timer>,
-    repeats: u32,
+    same_timer_count: u32,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -60,9 +60,10 @@ impl Watchdog {
     /// often.
     pub fn on_timeout(&mut self, due: Option<(Instant, Due)>) -> Option<Due> {
         let timer = due.map(|(deadline, kind)| Timer { deadline, kind });
-        self.repeats = if timer == self.last_timer { self.repeats.saturating_add(1) } else { 0 };
+        self.same_timer_count =
+            if timer == self.last_timer { self.same_timer_count.saturating_add(1) } else { 0 };
         self.last_timer = timer;
-        if self.repeats != REPEATS_MAX {
+        if self.same_timer_count != REPEATS_MAX {
             return None;
         }
         Some(timer?.kind)
@@ -72,45 +73,51 @@ impl Watchdog {
 impl<S: State> Engine<S> {
     /// Returns the next deadline and its cause, or `None` if the engine has stopped.
     pub fn due(&self) -> Option<(Instant, Due)> {
-        if self.must_flush && self.lifecycle != Lifecycle::Stopped {
+        if self.must_flush_outboxes && self.lifecycle != Lifecycle::Stopped {
             Some((self.now, Due::Output))
         } else {
-            self.next_due()
+            self.next_timer()
         }
     }
 
     /// Returns the next timer, ignoring pending output.
-    pub(super) fn next_due(&self) -> Option<(Instant, Due)> {
+    pub(super) fn next_timer(&self) -> Option<(Instant, Due)> {
         let expiry = (self.state.deadline(), Due::Expiry);
         let acks = (self.ack_waits.deadline(), Due::Ack);
         let due = match &self.lifecycle {
             Lifecycle::Stopped => return None,
             Lifecycle::HandingOff(_) | Lifecycle::Announcing { .. } => {
-                [expiry, (self.lifecycle.deadline(), Due::Departure), acks].into_iter().min_by_key(earliest)
+                [expiry, (self.lifecycle.deadline(), Due::Departure), acks]
+                    .into_iter()
+                    .min_by_key(timer_sort_key)
             }
             Lifecycle::Running => {
                 let broadcast = &self.broadcast;
-                let pace = self.pace();
+                let pace = self.throttle_inputs();
                 let all = [
                     expiry,
-                    (self.pending.deadline(), Due::Token),
+                    (self.outboxes.next_token_at(), Due::Token),
                     (self.detection_deadline(), Due::Answer),
-                    (self.uplinks.as_ref().map(|uplinks| uplinks.check_at), Due::Answer),
-                    (self.hub.check_at, Due::Answer),
-                    (self.claimants_deadline(), Due::Answer),
-                    ((!self.discarded_from.is_empty()).then_some(self.waking_until), Due::Answer),
-                    (broadcast.recent.deadline(), Due::Announcement),
+                    (self.uplinks.as_ref().map(|uplinks| uplinks.next_hub_check_at), Due::Answer),
+                    (self.hub.next_liveness_check_at, Due::Answer),
+                    (self.name_claimants_deadline(), Due::Answer),
+                    (
+                        (!self.peers_with_discarded_data.is_empty())
+                            .then_some(self.frames_may_be_stale_until),
+                        Due::Answer,
+                    ),
+                    (broadcast.recent_writes.announcement_deadline(), Due::Announcement),
                     (broadcast.graft_deadline(), Due::Graft),
                     (broadcast.throttle.dial_deadline(pace, self.now), Due::Neighbours),
-                    (broadcast.throttle.batch_deadline(pace), Due::Neighbours),
+                    (broadcast.throttle.record_batch_deadline(pace), Due::Neighbours),
                     (self.membership.metadata.deadline(), Due::Service),
-                    (self.membership.dial_at(), Due::Absent),
-                    (Some(self.next_round), Due::Round),
+                    (self.membership.absent_dial_deadline(), Due::Absent),
+                    (Some(self.next_round_at), Due::Round),
                     (self.first_sync.deadline(), Due::Sync),
                     acks,
                     (self.ack_requests.deadline(), Due::Ack),
                 ];
-                all.into_iter().min_by_key(earliest)
+                all.into_iter().min_by_key(timer_sort_key)
             }
         };
         due.and_then(|(at, what)| Some((at?, what)))
@@ -118,7 +125,7 @@ impl<S: State> Engine<S> {
 }
 
 /// Sort key that orders unset timers last.
-fn earliest((at, _): &(Option<Instant>, Due)) -> (bool, Option<Instant>) {
+fn timer_sort_key((at, _): &(Option<Instant>, Due)) -> (bool, Option<Instant>) {
     (at.is_none(), *at)
 }
 

@@ -5,46 +5,51 @@
 use super::{Engine, Lifecycle};
 use crate::config::INDIRECT_PROBES_MAX;
 use crate::id::{Incarnation, NodeId};
-use crate::membership::detector::Step;
+use crate::membership::detector::DetectorAction;
 use crate::membership::member::{ACCUSERS_MAX, Member, Status};
 use crate::membership::{CONFIRMERS, TRY_EVERY};
 use crate::state::State;
 use crate::sync::PendingSummary;
 use crate::time::{Duration, Instant};
-use crate::transport::links::Target;
+use crate::transport::links::DialTarget;
 use crate::wire::Cause;
 use crate::wire::Message;
 use alloc::vec::Vec;
 
 impl<S: State> Engine<S> {
     /// Performs the failure detector's steps that are due.
-    pub(super) fn detect(&mut self, now: Instant) {
-        for id in self.membership.take_refused(now) {
-            self.dial(Target::Peer(id), now);
+    pub(super) fn run_failure_detector(&mut self, now: Instant) {
+        for id in self.membership.take_refusing_members_to_redial(now) {
+            self.dial(DialTarget::Peer(id), now);
         }
-        for step in self.membership.detector.due(&self.config.tuning, self.assumed_probers(), now) {
+        for step in self.membership.detector.take_due_actions(
+            &self.config.tuning,
+            self.cluster_size_for_suspicion(),
+            now,
+        ) {
             match step {
                 // The probe itself may have been lost, so send the same request again.
-                Step::Ask(id) => {
+                DetectorAction::Ask(id) => {
                     let store = self.config.tuning.strategy.repairs();
-                    self.outbox(&id).queue_summary(PendingSummary { store, cause: Cause::Silence });
+                    self.outbox(&id)
+                        .queue_summary(PendingSummary { includes_state_hash: store, cause: Cause::Silence });
                 }
-                Step::Help(id) => self.request_indirect_probes(&id),
-                Step::Suspect(id) => {
+                DetectorAction::Help(id) => self.request_indirect_probes(&id),
+                DetectorAction::Suspect(id) => {
                     self.stats.probes_failed += 1;
-                    match self.membership.take_death(&id) {
+                    match self.membership.take_unverified_death_report(&id) {
                         Some(update) => self.mark_down(update),
                         None => self.suspect_member(&id),
                     }
                     if self.is_outbound_only() {
                         // A router that has forgotten the connection may drop its packets without a reset.
-                        self.close_silent_links(&id);
+                        self.close_links_to_down_member(&id);
                         // The duration of the outage must not count as a response time.
                         self.membership.detector.on_member_inactive(&id);
                     }
                 }
-                Step::Down(id) => self.declare_down(&id),
-                Step::Nack { target, requester } => {
+                DetectorAction::Down(id) => self.on_suspicion_timeout(&id),
+                DetectorAction::Nack { target, requester } => {
                     self.send_control(
                         &requester,
                         Message::ProbeReply { target, heard: false },
@@ -58,7 +63,7 @@ impl<S: State> Engine<S> {
     /// Records that a timer fired `late`.
     pub(super) fn record_timer_delay(&mut self, late: Duration, now: Instant) {
         let members = self.membership.list().prober_count();
-        self.membership.detector.load.on_timer(late, members, self.config.tuning.probe_us);
+        self.membership.detector.load.record_timer_delay(late, members, self.config.tuning.probe_us);
         self.membership.detector.on_late_timer(late, &self.config.tuning, now);
     }
 
@@ -66,16 +71,16 @@ impl<S: State> Engine<S> {
     ///
     /// A node that knows only its seed would use the shortest timeout, because no member could confirm a suspicion. If
     /// that node is overloaded, the seed is probably busy with many others.
-    pub(super) fn assumed_probers(&self) -> u32 {
+    pub(super) fn cluster_size_for_suspicion(&self) -> u32 {
         let known = self.membership.list().prober_count();
         if self.is_overloaded() { known.max(ACCUSERS_MAX as u32 + 1) } else { known }
     }
 
     /// Returns when the next failure detection step is due.
     pub(super) fn detection_deadline(&self) -> Option<Instant> {
-        let active = self.assumed_probers();
+        let active = self.cluster_size_for_suspicion();
         let answers = self.membership.detector.deadline(&self.config.tuning, active);
-        answers.into_iter().chain(self.membership.refused_deadline()).min()
+        answers.into_iter().chain(self.membership.refused_redial_deadline()).min()
     }
 
     /// Handles a refused connection to a member, which suggests that its process has exited.
@@ -83,7 +88,7 @@ impl<S: State> Engine<S> {
         let is_linked = self.links.preferred(id).is_some();
         if is_linked
             || self.lifecycle != Lifecycle::Running
-            || !self.membership.trusts_refusal(id, &self.config.tuning)
+            || !self.membership.is_refused_dial_crash_evidence(id, &self.config.tuning)
         {
             return;
         }
@@ -92,17 +97,17 @@ impl<S: State> Engine<S> {
             self.suspect_member(id);
             // Other nodes must confirm the refusal. Broadcasts use only existing links, so dial the nearest
             // members explicitly.
-            for other in self.router().nearest() {
+            for other in self.router().nearest_neighbours() {
                 if self.links.preferred(&other).is_none() {
-                    self.outbox(&other).members.insert(id.clone(), Cause::Silence);
+                    self.outbox(&other).member_records.insert(id.clone(), Cause::Silence);
                 }
             }
         }
         self.links.back_off(id, now + TRY_EVERY);
-        let is_down = self.membership.on_refused(id, now);
+        let is_down = self.membership.on_refused_dial(id, now);
         match self.membership.list().member(id).cloned() {
             Some(record) if is_down => self.mark_down(record),
-            Some(record) => self.find_witnesses(&record),
+            Some(record) => self.request_suspicion_confirmations(&record),
             None => {}
         }
     }
@@ -112,11 +117,12 @@ impl<S: State> Engine<S> {
     /// After most of a cluster has crashed, broadcasts may not reach the survivors. The dials also reveal which
     /// other members refuse connections. Clusters with more than `links_max` members rely on the timeout, so
     /// that an isolated node does not dial thousands of members.
-    fn find_witnesses(&mut self, suspect: &Member) {
+    fn request_suspicion_confirmations(&mut self, suspect: &Member) {
         let is_small = self.membership.list().tree_count() <= self.config.tuning.links_max;
-        if is_small && suspect.accusers.len() < CONFIRMERS && self.linked_partners().len() < CONFIRMERS {
-            for witness in self.membership.witnesses(suspect).filter(|id| **id != self.config.id) {
-                self.pending.outbox(witness).members.insert(suspect.id.clone(), Cause::Silence);
+        if is_small && suspect.accusers.len() < CONFIRMERS && self.linked_gossip_partners().len() < CONFIRMERS
+        {
+            for witness in self.membership.potential_confirmers(suspect).filter(|id| **id != self.config.id) {
+                self.outboxes.outbox(witness).member_records.insert(suspect.id.clone(), Cause::Silence);
             }
         }
     }
@@ -127,8 +133,8 @@ impl<S: State> Engine<S> {
     /// A leaving node does not send the record, because two leaving nodes would exchange their records
     /// forever.
     pub(super) fn on_message_from(&mut self, peer: &NodeId, incarnation: Incarnation) {
-        self.membership.on_answer(peer);
-        if self.membership.detector.may_be_marked_down(&self.config.tuning, self.now) {
+        self.membership.on_probe_response(peer);
+        if self.membership.detector.may_be_marked_down_by_peers(&self.config.tuning, self.now) {
             self.membership.mark_all_deaths_unconfirmed();
         }
         for requester in &self.membership.detector.on_message(peer, &self.config.tuning, self.now) {
@@ -140,33 +146,34 @@ impl<S: State> Engine<S> {
                 && record.incarnation >= incarnation
         });
         if was_suspected && self.lifecycle == Lifecycle::Running && !self.skips_suspect_notification(peer) {
-            self.outbox(peer).members.insert(peer.clone(), Cause::Correction);
+            self.outbox(peer).member_records.insert(peer.clone(), Cause::Correction);
         }
     }
 
     /// Handles a request to probe `target` on behalf of `from`.
-    pub(super) fn on_probe_request(&mut self, from: &NodeId, target: NodeId, now: Instant) {
+    pub(super) fn on_indirect_probe_request(&mut self, from: &NodeId, target: NodeId, now: Instant) {
         let is_self = target == self.config.id;
         let relayed = !is_self
             && self.membership.list().is_active(&target)
             && !self.membership.detector.has_failed_direct_probe(&target)
-            && self.membership.detector.relay(&target, from, &self.config.tuning, now);
+            && self.membership.detector.start_relayed_probe(&target, from, &self.config.tuning, now);
         if relayed {
-            self.outbox(&target).queue_summary(PendingSummary { store: false, cause: Cause::Relay });
+            self.outbox(&target)
+                .queue_summary(PendingSummary { includes_state_hash: false, cause: Cause::Relay });
         } else {
             self.send_control(from, Message::ProbeReply { target, heard: is_self }, Cause::Answer);
         }
     }
 
     /// Handles the result of an indirect probe.
-    pub(super) fn on_probe_reply(&mut self, from: &NodeId, target: &NodeId, heard: bool) {
+    pub(super) fn on_indirect_probe_reply(&mut self, from: &NodeId, target: &NodeId, heard: bool) {
         if heard && from == target {
             self.reject_name_claimant(target);
         }
         if heard {
-            self.settle_dispute(target);
-            self.membership.on_answer(target);
-            self.membership.detector.on_ack(target, from);
+            self.settle_disputed_death(target);
+            self.membership.on_probe_response(target);
+            self.membership.detector.on_indirect_ack(target, from);
         } else {
             self.membership.detector.on_nack(target);
         }
@@ -174,10 +181,11 @@ impl<S: State> Engine<S> {
 
     /// Notifies and probes a newly suspected member if it is connected, so that the suspicion is quickly
     /// refuted or confirmed.
-    pub(super) fn on_suspected(&mut self, id: &NodeId) {
+    pub(super) fn notify_and_probe_suspect(&mut self, id: &NodeId) {
         if self.links.preferred(id).is_some() && !self.skips_suspect_notification(id) {
-            self.outbox(id).members.insert(id.clone(), Cause::Correction);
-            self.outbox(id).queue_summary(PendingSummary { store: false, cause: Cause::Silence });
+            self.outbox(id).member_records.insert(id.clone(), Cause::Correction);
+            self.outbox(id)
+                .queue_summary(PendingSummary { includes_state_hash: false, cause: Cause::Silence });
         }
     }
 
@@ -199,14 +207,14 @@ impl<S: State> Engine<S> {
             record.status = Status::Suspect;
             let own = self.config.id.clone();
             record.accusers = alloc::vec![own.clone()];
-            self.on_member(record, None);
+            self.merge_and_broadcast_member(record, None);
             // Notify the other members that suspect this member directly. Their suspicion timers expire
             // first, and the confirmation shortens those timers.
             let named =
                 self.membership.list().member(id).map_or(Vec::new(), |member| member.accusers.clone());
             if named.contains(&own) {
                 for other in named.iter().filter(|other| **other != own) {
-                    self.outbox(other).members.insert(id.clone(), Cause::Silence);
+                    self.outbox(other).member_records.insert(id.clone(), Cause::Silence);
                 }
             }
         }
@@ -214,46 +222,51 @@ impl<S: State> Engine<S> {
 
     /// Marks a member as down after its suspicion has timed out. If this node has not probed the member
     /// itself, it does so first, because a refutation may still be in transit.
-    fn declare_down(&mut self, id: &NodeId) {
+    fn on_suspicion_timeout(&mut self, id: &NodeId) {
         let Some(record) = self.membership.list().member(id).cloned() else { return };
         if record.status != Status::Suspect || self.is_outbound_only() {
             return;
         }
-        let has_asked = record.accusers.contains(&self.config.id) || self.membership.detector.has_failed(id);
+        let has_asked =
+            record.accusers.contains(&self.config.id) || self.membership.detector.has_probe_timed_out(id);
         let can_ask = !record.is_light_client() || self.links.preferred(id).is_some();
         if can_ask && !has_asked {
-            self.check_death(record);
+            self.probe_reported_down_member(record);
         } else {
             self.mark_down(record);
         }
     }
 
     /// Probes a member to verify a report that it is down.
-    pub(super) fn check_death(&mut self, update: Member) {
-        self.outbox(&update.id).queue_summary(PendingSummary { store: false, cause: Cause::Silence });
-        self.membership.check_death(update, self.now);
+    pub(super) fn probe_reported_down_member(&mut self, update: Member) {
+        self.outbox(&update.id)
+            .queue_summary(PendingSummary { includes_state_hash: false, cause: Cause::Silence });
+        self.membership.begin_death_verification(update, self.now);
     }
 
     fn mark_down(&mut self, record: Member) {
         let id = record.id.clone();
-        self.on_member(Member { status: Status::Down, accusers: Vec::new(), ..record }, None);
-        self.close_silent_links(&id);
+        self.merge_and_broadcast_member(
+            Member { status: Status::Down, accusers: Vec::new(), ..record },
+            None,
+        );
+        self.close_links_to_down_member(&id);
     }
 
     /// Returns the connected peers that may be able to reach the target.
-    fn relay_candidates(&self, target: &NodeId) -> Vec<NodeId> {
+    fn probe_relay_candidates(&self, target: &NodeId) -> Vec<NodeId> {
         if self.is_outbound_only() {
             // This node needs to know whether its own link works.
             return Vec::new();
         }
-        let mut peers = self.linked_partners();
+        let mut peers = self.linked_gossip_partners();
         peers.retain(|id| id != target && !self.membership.detector.has_failed_direct_probe(id));
         if let Some(member) = self.membership.list().member(target).filter(|member| member.is_outbound_only())
         {
             let hubs = member.hubs();
             peers.retain(|id| hubs.contains(id));
         } else if peers.len() < usize::from(self.config.tuning.indirect_probes) {
-            peers.extend(self.peers_of_hub(target));
+            peers.extend(self.peers_linked_to_hub(target));
         }
         peers
     }
@@ -261,13 +274,14 @@ impl<S: State> Engine<S> {
     /// Requests indirect probes from random connected peers, and from the relay that last reached the target.
     fn request_indirect_probes(&mut self, target: &NodeId) {
         let detector = &self.membership.detector;
-        let mut linked = self.relay_candidates(target);
+        let mut linked = self.probe_relay_candidates(target);
         let is_uplink = self.is_outbound_only()
             || self.membership.list().member(target).is_some_and(Member::is_outbound_only);
         if is_uplink && linked.is_empty() {
             return self.membership.detector.skip_indirect_probes(target);
         }
-        let known = detector.last_relay(target).and_then(|id| linked.iter().position(|other| other == id));
+        let known =
+            detector.last_successful_relay(target).and_then(|id| linked.iter().position(|other| other == id));
         let mut helpers: Vec<NodeId> = known.map(|at| linked.remove(at)).into_iter().collect();
         let mut wanted = self.config.tuning.indirect_probes;
         if wanted > 0 && helpers.is_empty() && self.undiallable_members().any(|id| id == target) {
@@ -277,7 +291,7 @@ impl<S: State> Engine<S> {
         let count = u32::from(wanted).saturating_sub(helpers.len() as u32);
         let drawn = self.rng.sample(linked.len() as u32, count);
         helpers.extend(drawn.into_iter().map(|at| linked[at as usize].clone()));
-        self.membership.detector.set_indirect_probes(target, helpers.len() as u8);
+        self.membership.detector.set_indirect_probe_count(target, helpers.len() as u8);
         for helper in helpers {
             let request = Message::ProbeRequest { target: target.clone() };
             self.send_control(&helper, request, Cause::Indirect);

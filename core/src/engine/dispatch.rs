@@ -25,11 +25,11 @@ impl<S: State> Engine<S> {
         if self.lifecycle == Lifecycle::Stopped {
             return;
         }
-        self.tick(now);
-        let late = now.since(self.next_round.max(self.timed_out_at));
+        self.advance_time(now);
+        let late = now.since(self.next_round_at.max(self.last_timeout_handled_at));
         if self.lifecycle == Lifecycle::Running && late >= SLEPT_MIN {
-            self.timed_out_at = now;
-            self.waking_until = now + WAKING;
+            self.last_timeout_handled_at = now;
+            self.frames_may_be_stale_until = now + WAKING;
             // The suspension must not count towards the peers' response times.
             self.record_timer_delay(late, now);
         }
@@ -48,22 +48,22 @@ impl<S: State> Engine<S> {
             Input::LinkClosed { link, refusal } => {
                 self.on_link_down(link, Some(refusal.code), refusal.reason, now);
             }
-            Input::Received { link, frame } => self.on_received(link, &frame, now),
+            Input::Received { link, frame } => self.on_frame_received(link, &frame, now),
             Input::Invalid { link, refusal } => self.close(link, refusal),
-            Input::Sent { link } => self.on_sent(link),
+            Input::Sent { link } => self.on_frame_written(link),
             Input::Timeout => self.on_timeout(now),
         }
         self.update_hubs();
-        self.update_sync();
+        self.update_first_sync_state();
     }
 
     /// Returns the next action for the driver, or `None` if there is none at present.
     pub fn poll(&mut self) -> Option<Output> {
         if self.outputs.is_empty()
-            && core::mem::take(&mut self.must_flush)
+            && core::mem::take(&mut self.must_flush_outboxes)
             && self.lifecycle != Lifecycle::Stopped
         {
-            self.flush(self.now);
+            self.flush_outboxes(self.now);
         }
         self.outputs.pop_front()
     }
@@ -78,8 +78,8 @@ impl<S: State> Engine<S> {
     fn on_timeout(&mut self, now: Instant) {
         // The same timer can be due several times in a row, as when many values expire together. Its delay
         // must be counted only once.
-        let timed_out_at = core::mem::replace(&mut self.timed_out_at, now);
-        let late = self.next_due().map_or(Duration::ZERO, |(at, _)| now.since(at.max(timed_out_at)));
+        let timed_out_at = core::mem::replace(&mut self.last_timeout_handled_at, now);
+        let late = self.next_timer().map_or(Duration::ZERO, |(at, _)| now.since(at.max(timed_out_at)));
         if self.lifecycle != Lifecycle::Stopped && self.state.deadline().is_some_and(|at| now >= at) {
             let ended = self.state.expire(now);
             self.emit_changes(ended, None);
@@ -87,20 +87,20 @@ impl<S: State> Engine<S> {
         match &self.lifecycle {
             Lifecycle::HandingOff(_) | Lifecycle::Announcing { .. } => {
                 if self.lifecycle.deadline().is_some_and(|at| now >= at) {
-                    self.on_departure_due(now);
+                    self.advance_leave(now);
                 }
             }
             Lifecycle::Running => {
                 self.record_timer_delay(late, now);
-                self.detect(now);
+                self.run_failure_detector(now);
                 self.check_uplinks(now);
                 self.check_outbound_only_members(now);
-                self.admit_overdue_claimants(now);
-                self.request_discarded(now);
+                self.admit_overdue_name_claimants(now);
+                self.request_data_discarded_on_resume(now);
                 self.send_due_announcements_and_grafts(now);
                 self.expire_services(now);
-                self.dial_absent(now);
-                if now >= self.next_round {
+                self.dial_absent_members(now);
+                if now >= self.next_round_at {
                     self.on_round(now);
                 }
             }

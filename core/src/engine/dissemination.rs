@@ -6,14 +6,14 @@
 use super::{Engine, Lifecycle};
 use crate::broadcast::AssignedRange;
 use crate::broadcast::router::{Peers, Router, Targets};
-use crate::broadcast::throttle::Pace;
+use crate::broadcast::throttle::ThrottleInputs;
 use crate::config::Mode;
 use crate::id::NodeId;
 use crate::ordered::Map;
 use crate::state::{Part, State, WriteId};
 use crate::sync::PendingSummary;
 use crate::time::Instant;
-use crate::transport::links::{Links, Target};
+use crate::transport::links::{DialTarget, Links};
 use crate::wire::{self, Cause};
 use alloc::vec::Vec;
 
@@ -45,24 +45,24 @@ impl<S: State> Engine<S> {
             config,
             members: self.membership.list(),
             peers: links,
-            overload: self.overload_delay(),
+            scheduling_delay: self.overload_delay(),
             now: *now,
         }
     }
 
     /// Returns the inputs of the topology throttle.
-    pub(super) fn pace(&self) -> Pace {
-        self.router().pace()
+    pub(super) fn throttle_inputs(&self) -> ThrottleInputs {
+        self.router().throttle_inputs()
     }
 
     /// Returns `true` if broadcasts are waiting for rate limiter tokens. Anti-entropy then overtakes rumors
     /// that are merely delayed, and announcing those writes would use the tokens that the rumors need.
-    pub(super) fn is_congested(&self) -> bool {
-        self.router().is_single_path() && self.pending.deadline().is_some()
+    pub(super) fn is_broadcast_rate_limited(&self) -> bool {
+        self.router().delivers_over_single_path() && self.outboxes.next_token_at().is_some()
     }
 
     /// Broadcasts new writes up to the member `until`, or to all members if that is `None`.
-    pub(super) fn on_update(
+    pub(super) fn broadcast_new_writes(
         &mut self,
         news: Option<Part<S::Delta>>,
         until: Option<&NodeId>,
@@ -70,13 +70,15 @@ impl<S: State> Engine<S> {
         now: Instant,
     ) {
         let Some(news) = news else { return };
-        self.broadcast.refresh(self.membership.list(), &self.config.tuning);
-        self.broadcast.on_update(&news, from, now);
-        let is_lossy = self.broadcast.recent.is_lossy(now) && !self.is_outbound_only();
-        if now < self.broadcast.gaps_until || (is_lossy && self.router().is_single_path()) {
+        self.broadcast.refresh_zones(self.membership.list(), &self.config.tuning);
+        self.broadcast.on_new_writes(&news, from, now);
+        let is_lossy = self.broadcast.recent_writes.has_recent_rumor_loss(now) && !self.is_outbound_only();
+        if now < self.broadcast.may_miss_members_until
+            || (is_lossy && self.router().delivers_over_single_path())
+        {
             // If there are too many writes to announce, they are left to anti-entropy. A node with that many
             // new writes differs from every peer, so its next round starts a repair.
-            self.broadcast.recent.announce(&news.writes, now);
+            self.broadcast.recent_writes.schedule_announcement(&news.writes, now);
         }
         self.send_update(&news, self.router().write_targets(until, from), now);
     }
@@ -84,8 +86,8 @@ impl<S: State> Engine<S> {
     fn send_update(&mut self, news: &Part<S::Delta>, targets: Targets, now: Instant) {
         let mut forwarded = Vec::new();
         for (target, until) in targets {
-            let range = until.map(|until| AssignedRange { peer: target.clone(), until });
-            self.outbox(&target).push(news, range.as_ref(), now);
+            let range = until.map(|until| AssignedRange { peer: target.clone(), range_end: until });
+            self.outbox(&target).queue_update(news, range.as_ref(), now);
             forwarded.extend(range);
         }
         self.broadcast.record_forwarded(news, forwarded, now);
@@ -95,35 +97,41 @@ impl<S: State> Engine<S> {
     /// anti-entropy with any neighbour that replaces it.
     pub(super) fn route_around(&mut self, lost: &NodeId, now: Instant) {
         for (news, until) in self.broadcast.reclaim_ranges(lost, now) {
-            self.send_update(&news, self.router().replacements(lost, &until), now);
+            self.send_update(&news, self.router().replacement_targets(lost, &until), now);
         }
-        if let Some(added) = self.broadcast.replace(&self.config.id, self.membership.list(), lost) {
+        if let Some(added) =
+            self.broadcast.replace_unreachable_neighbour(&self.config.id, self.membership.list(), lost)
+        {
             for id in added {
-                self.outbox(&id).queue_summary(PendingSummary { store: true, cause: Cause::Reconnect });
+                self.outbox(&id)
+                    .queue_summary(PendingSummary { includes_state_hash: true, cause: Cause::Reconnect });
             }
             self.dial_neighbours(now);
         }
     }
 
     /// Announces writes that arrived through anti-entropy, and checks whether their rumors were lost.
-    pub(super) fn on_repaired(&mut self, writes: &[WriteId], from: &NodeId, now: Instant) {
+    pub(super) fn on_writes_repaired(&mut self, writes: &[WriteId], from: &NodeId, now: Instant) {
         if writes.is_empty() || !self.config.tuning.strategy.is_eager() {
             return;
         }
-        if !self.broadcast.recent.on_repaired(writes, now) && !self.is_congested() {
+        if !self.broadcast.recent_writes.on_writes_repaired(writes, now) && !self.is_broadcast_rate_limited()
+        {
             self.sync_with_neighbours(Some(from));
         }
         // A node that has just started was never sent these rumors, so they do not count as lost.
-        if self.router().is_single_path() && self.is_up_to_date() {
-            self.broadcast.recent.expect_rumor(writes[0], now);
+        if self.router().delivers_over_single_path() && self.is_up_to_date() {
+            self.broadcast.recent_writes.expect_rumor(writes[0], now);
         }
     }
 
     /// Notifies the connected peers if a rumor was lost.
-    pub(super) fn report_loss(&mut self, now: Instant) {
-        if self.broadcast.recent.take_loss(self.config.tuning.interval_us, now) && !self.is_congested() {
-            for peer in self.linked_partners() {
-                self.outbox(&peer).loss = true;
+    pub(super) fn report_rumor_loss(&mut self, now: Instant) {
+        if self.broadcast.recent_writes.take_rumor_loss_to_report(self.config.tuning.interval_us, now)
+            && !self.is_broadcast_rate_limited()
+        {
+            for peer in self.linked_gossip_partners() {
+                self.outbox(&peer).must_report_rumor_loss = true;
             }
         }
     }
@@ -131,12 +139,13 @@ impl<S: State> Engine<S> {
     /// Handles an announcement, and requests the writes if they are missing.
     pub(super) fn on_announce(&mut self, from: &NodeId, writes: &[WriteId], now: Instant) {
         let Some(peer) = self.broadcast.on_announce(from, writes, &self.config.tuning, now) else { return };
-        if self.router().is_single_path() && self.is_up_to_date() {
+        if self.router().delivers_over_single_path() && self.is_up_to_date() {
             // An announcement names few writes. Receiving those writes twice is cheaper than waiting for a
             // repair batch that may be lost.
-            self.outbox(&peer).digest.get_or_insert(Mode::Push);
+            self.outbox(&peer).pending_digest_mode.get_or_insert(Mode::Push);
         } else {
-            self.outbox(&peer).queue_summary(PendingSummary { store: true, cause: Cause::Missed });
+            self.outbox(&peer)
+                .queue_summary(PendingSummary { includes_state_hash: true, cause: Cause::Missed });
         }
     }
 
@@ -145,33 +154,33 @@ impl<S: State> Engine<S> {
         let (requested, is_all) = self.broadcast.on_graft(from, writes, now);
         let outbox = self.outbox(from);
         for news in &requested {
-            outbox.push(news, None, now);
+            outbox.queue_update(news, None, now);
         }
         if !is_all {
-            outbox.queue_summary(PendingSummary { store: true, cause: Cause::Missed });
+            outbox.queue_summary(PendingSummary { includes_state_hash: true, cause: Cause::Missed });
         }
     }
 
     /// Sends the announcements that are due, and requests announced writes that have not arrived.
     pub(super) fn send_due_announcements_and_grafts(&mut self, now: Instant) {
-        let writes = self.broadcast.recent.due(now);
-        if !writes.is_empty() && !self.is_congested() {
+        let writes = self.broadcast.recent_writes.take_due_announcements(now);
+        if !writes.is_empty() && !self.is_broadcast_rate_limited() {
             for target in self.router().announcement_targets() {
-                self.outbox(&target).announce.extend(&writes);
+                self.outbox(&target).writes_to_announce.extend(&writes);
             }
         }
-        for (id, writes) in self.broadcast.due_announcements(now) {
-            self.outbox(&id).announce.extend(writes);
+        for (id, writes) in self.broadcast.take_due_announcements(now) {
+            self.outbox(&id).writes_to_announce.extend(writes);
         }
-        if let Some((by, missing)) = self.broadcast.due_graft(&self.config.tuning, now) {
-            self.outbox(&by).graft.extend(missing);
+        if let Some((by, missing)) = self.broadcast.take_due_graft(&self.config.tuning, now) {
+            self.outbox(&by).writes_to_request.extend(missing);
         }
     }
 
     /// Switches to a new strategy, and starts anti-entropy with the new neighbours. Otherwise the `tree`
     /// strategy, which has no periodic anti-entropy, would lose writes that were still being broadcast.
-    pub(super) fn on_strategy(&mut self) {
-        self.broadcast.start(&self.config, self.membership.list());
+    pub(super) fn on_strategy_changed(&mut self) {
+        self.broadcast.reset_for_strategy(&self.config, self.membership.list());
         self.sync_with_neighbours(None);
     }
 
@@ -179,7 +188,8 @@ impl<S: State> Engine<S> {
     pub(super) fn sync_with_neighbours(&mut self, from: Option<&NodeId>) {
         for target in self.router().neighbours() {
             if Some(&target) != from {
-                self.outbox(&target).queue_summary(PendingSummary { store: true, cause: Cause::Tree });
+                self.outbox(&target)
+                    .queue_summary(PendingSummary { includes_state_hash: true, cause: Cause::Tree });
             }
         }
     }
@@ -199,14 +209,15 @@ impl<S: State> Engine<S> {
         if ids.is_empty() {
             return;
         }
-        self.broadcast.refresh(self.membership.list(), &self.config.tuning);
+        self.broadcast.refresh_zones(self.membership.list(), &self.config.tuning);
         let is_bulk = ids.len() > FORWARDED_RECORDS_MAX.max(self.membership.list().len() / FORWARDED_SHARE);
-        for (target, until) in self.router().record_targets(ids, until, from, is_bulk) {
+        for (target, until) in self.router().member_record_targets(ids, until, from, is_bulk) {
             if !is_bulk {
-                let range = until.map(|until| AssignedRange { peer: target.clone(), until });
+                let range = until.map(|until| AssignedRange { peer: target.clone(), range_end: until });
                 self.outbox(&target).queue_members(ids, patchable, range.as_ref());
             } else if self.links.preferred(&target).is_some() {
-                self.outbox(&target).queue_summary(PendingSummary { store: false, cause: Cause::Tree });
+                self.outbox(&target)
+                    .queue_summary(PendingSummary { includes_state_hash: false, cause: Cause::Tree });
             }
         }
     }
@@ -216,24 +227,24 @@ impl<S: State> Engine<S> {
         if self.lifecycle != Lifecycle::Running {
             return;
         }
-        self.broadcast.refresh(self.membership.list(), &self.config.tuning);
+        self.broadcast.refresh_zones(self.membership.list(), &self.config.tuning);
         let mut missing = self.router().neighbours_to_dial();
-        missing.retain(|id| !self.links.is_linked(id));
-        let allowed = self.broadcast.throttle.take_dials(missing.len(), self.pace(), now);
+        missing.retain(|id| !self.links.is_linked_or_dialling(id));
+        let allowed = self.broadcast.throttle.take_dial_allowance(missing.len(), self.throttle_inputs(), now);
         if allowed < missing.len() {
             // A random choice gives links of all lengths, and an unreachable member cannot block the others.
             let chosen = self.rng.sample(missing.len() as u32, allowed as u32);
             missing = chosen.into_iter().map(|index| missing[index as usize].clone()).collect();
         }
         for id in missing {
-            self.dial(Target::Peer(id), now);
+            self.dial(DialTarget::Peer(id), now);
         }
     }
 
     /// Dials the current neighbours and records the current children.
-    pub(super) fn connect_neighbours(&mut self, now: Instant) {
-        let children = self.router().children(None);
-        self.broadcast.throttle.on_dial(children, now);
+    pub(super) fn dial_neighbours_and_record_children(&mut self, now: Instant) {
+        let children = self.router().tree_targets(None);
+        self.broadcast.throttle.on_neighbours_dialled(children, now);
         self.dial_neighbours(now);
     }
 }

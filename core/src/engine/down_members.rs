@@ -7,7 +7,7 @@
 //! These records only fill gaps: they never mark an active member as down, and they are not broadcast. That makes it
 //! safe to include the records that the sender doubts because it was partitioned. The receiver doubts them too.
 
-use super::send::Outgoing;
+use super::send::OutgoingMessage;
 use super::{Engine, Lifecycle};
 use crate::base::record::Record;
 use crate::id::NodeId;
@@ -27,34 +27,36 @@ const REPEAT_ROUNDS: u64 = 8;
 
 /// A node's latest response to a differing hash.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct DownResponse {
-    round: u64,
+pub(super) struct DownRecordsResponse {
+    sent_in_round: u64,
     /// The peer's hash.
-    hash: u32,
+    peer_down_members_hash: u32,
 }
 
 impl<S: State> Engine<S> {
     /// Handles the hash of the `Down` records of a peer that lists the same active members as this node.
-    pub(super) fn on_down_hash(&mut self, from: &NodeId, hash: u32) {
-        let ours = self.membership.list().down_hash();
+    pub(super) fn on_down_members_hash(&mut self, from: &NodeId, hash: u32) {
+        let ours = self.membership.list().down_members_hash();
         // No round selects an outbound-only peer, so it sees this node's hash only in a response.
         let needs_summary = hash != 0 && self.links.is_outbound_only(from);
         if ours == hash || (ours == 0 && !needs_summary) || !self.exchanges_down_records(from) {
             return;
         }
         let round = self.stats.rounds;
-        if let Some(last) = self.down_response {
-            let pause = if last.hash == hash { REPEAT_ROUNDS } else { 1 };
-            if round < last.round + pause {
+        if let Some(last) = self.last_down_records_response {
+            let pause = if last.peer_down_members_hash == hash { REPEAT_ROUNDS } else { 1 };
+            if round < last.sent_in_round + pause {
                 return;
             }
         }
         if needs_summary {
-            self.outbox(from).queue_summary(PendingSummary { store: false, cause: Cause::Answer });
+            self.outbox(from)
+                .queue_summary(PendingSummary { includes_state_hash: false, cause: Cause::Answer });
         }
-        let records = self.down_records();
+        let records = self.down_records_for_frame();
         if records.is_empty() || self.send_down_records(from, records) {
-            self.down_response = Some(DownResponse { round, hash });
+            self.last_down_records_response =
+                Some(DownRecordsResponse { sent_in_round: round, peer_down_members_hash: hash });
         }
     }
 
@@ -65,7 +67,7 @@ impl<S: State> Engine<S> {
         }
         let mut corrections = Vec::new();
         for update in updates {
-            match self.departure_of(&update.member) {
+            match self.superseding_leave_record(&update.member) {
                 Some(departure) => corrections.push(Record(departure)),
                 None => self.merge_down_record(update, doubted.contains(&update.member.id)),
             }
@@ -84,14 +86,14 @@ impl<S: State> Engine<S> {
 
     /// Returns as many `Down` records as fit in a frame. They start at a random member, so that repeated responses
     /// deliver all of them.
-    fn down_records(&mut self) -> Vec<Record<MemberUpdate>> {
+    fn down_records_for_frame(&mut self) -> Vec<Record<MemberUpdate>> {
         let members = self.membership.list();
         let start = self.rng.below(members.len() as u64) as usize;
         let rotated = members.iter().skip(start).chain(members.iter().take(start));
         let mut records = Vec::new();
         let mut bytes = 0;
-        for member in rotated.filter(|member| member.is_down_node()) {
-            records.push(Record(self.member_update(member)));
+        for member in rotated.filter(|member| member.is_down_full_node()) {
+            records.push(Record(self.to_member_update(member)));
             bytes += wire::update_bytes_max(member);
             if bytes >= FRAME_BYTES {
                 break;
@@ -106,27 +108,30 @@ impl<S: State> Engine<S> {
     fn send_down_records(&mut self, peer: &NodeId, records: Vec<Record<MemberUpdate>>) -> bool {
         let Some(link) = self.links.preferred(peer) else { return false };
         let is_busy = self.links.get(link).is_none_or(|link| link.is_busy());
-        if is_busy || !self.pending.take_token(Purpose::Repair, self.now) {
+        if is_busy || !self.outboxes.take_limiter_token(Purpose::Repair, self.now) {
             return false;
         }
         let ids = records.iter().map(|Record(update)| &update.member.id);
         let doubted = ids.filter(|id| self.membership.is_death_unconfirmed(id)).cloned().collect();
-        let extensions = Extensions { down_records: Some(DownRecords { doubted }), ..Extensions::default() };
+        let extensions = Extensions {
+            down_records: Some(DownRecords { unconfirmed_deaths: doubted }),
+            ..Extensions::default()
+        };
         let instances = self.attach_instance_sync(peer, None, &records);
-        let mut next = Outgoing::new(Message::Members { records, compare: None }, Cause::Answer);
+        let mut next = OutgoingMessage::new(Message::Members { records, compare: None }, Cause::Answer);
         next.instances = instances;
-        self.send_extended(link, peer, next, extensions);
+        self.send_with_extensions(link, peer, next, extensions);
         true
     }
 
     /// Returns a record that supersedes a peer's `Down` record, if the member has left or was removed.
-    fn departure_of(&self, record: &Member) -> Option<MemberUpdate> {
+    fn superseding_leave_record(&self, record: &Member) -> Option<MemberUpdate> {
         let incarnation = self.membership.leave_incarnation(&record.id)?;
         if record.status != Status::Down || incarnation < record.incarnation {
             return None;
         }
         if let Some(listed) = self.membership.list().member(&record.id) {
-            return Some(self.member_update(listed));
+            return Some(self.to_member_update(listed));
         }
         // This node has purged the member, and this age makes the peer purge it too.
         let forget_s = self.config.tuning.forget_us.as_micros().div_ceil(1_000_000);

@@ -10,11 +10,11 @@ use crate::config::Mode;
 use crate::engine::event::Event;
 use crate::hash::StateHash;
 use crate::id::{LinkId, NodeId, Writer};
-use crate::membership::list::{MEMBERS_MAX, is_valid_part_count};
+use crate::membership::list::{MEMBERS_MAX, is_valid_bucket_count};
 use crate::membership::member::{AHEAD_MAX, Status};
 use crate::sort::sort;
 use crate::state::{Comparison, InvalidDelta, Merged, State};
-use crate::sync::lists::{self, ListSyncStep, RECORDS_MAX};
+use crate::sync::lists::{self, MemberListSyncStep, RECORDS_MAX};
 use crate::sync::{PendingDelta, PendingSummary};
 use crate::time::Instant;
 use crate::wire::{
@@ -35,8 +35,9 @@ impl<S: State> Engine<S> {
         }
         let anew = self.links.is_first_message_since_break(link);
         if self.state.on_heard(anew, now) {
-            self.pending.replace_updates_with_summaries();
-            self.outbox(peer).queue_summary(PendingSummary { store: true, cause: Cause::Missed });
+            self.outboxes.replace_updates_with_summaries();
+            self.outbox(peer)
+                .queue_summary(PendingSummary { includes_state_hash: true, cause: Cause::Missed });
         }
     }
 
@@ -52,25 +53,29 @@ impl<S: State> Engine<S> {
         let kind = frame.message.kind();
         // Member records do not show that the peer has admitted this node. A peer also sends them before it
         // rejects a node whose name is in use.
-        self.is_admitted |= kind != MessageKind::Members;
+        self.is_admitted_to_cluster |= kind != MessageKind::Members;
         self.stats.count_received(kind, bytes);
         if let Some(incarnation) = self.links.incarnation(from) {
             self.on_message_from(from, incarnation);
         }
         let before = self.outputs.len();
-        if extensions.has_gaps && !self.links.is_browser_client(from) {
-            self.on_gaps();
+        if extensions.has_undiallable_members && !self.links.is_browser_client(from) {
+            self.start_announcing_all_writes();
         }
-        self.broadcast.on_tree(extensions.tree_s, now);
+        self.broadcast.extend_tree_fallback(extensions.tree_fallback_seconds, now);
         if kind.has_sync_flag()
             && !self.first_sync.is_finished()
-            && let Some(peer) = self.sync_peer(from, extensions.sync)
+            && let Some(peer) = self.to_first_sync_peer(from, extensions.first_sync_flag)
         {
             self.first_sync.on_contact(peer, now);
         }
         if kind.is_payload() && self.state.uses_notes() {
             // A browser client must not be able to attribute its writes to another client.
-            self.state.on_notes(if self.links.is_browser_client(from) { &[] } else { &extensions.notes });
+            self.state.on_notes(if self.links.is_browser_client(from) {
+                &[]
+            } else {
+                &extensions.delta_notes
+            });
         }
         let news = self.on_message(from, frame.message, &extensions, now)?;
         self.on_ack_extensions(from, &extensions, now);
@@ -91,13 +96,13 @@ impl<S: State> Engine<S> {
         extensions: &Extensions,
         now: Instant,
     ) -> Result<bool, Refusal> {
-        let until = extensions.until.as_ref();
-        let flag = extensions.sync;
+        let until = extensions.forwarding_range_end.as_ref();
+        let flag = extensions.first_sync_flag;
         match message {
             // TTLs are sent as remaining time, and this message may have been queued during a suspension of
             // unknown length.
-            Message::Rumor { .. } | Message::Delta { .. } if now < self.waking_until => {
-                self.discarded_from.insert(from.clone());
+            Message::Rumor { .. } | Message::Delta { .. } if now < self.frames_may_be_stale_until => {
+                self.peers_with_discarded_data.insert(from.clone());
             }
             Message::Summary { store, members, mode } => {
                 let ours = self.state.version().hash;
@@ -111,15 +116,15 @@ impl<S: State> Engine<S> {
                     // The sender did not ask for a comparison of the state, so only acknowledge the probe.
                     None => self.send_control(from, Message::Deferred, Cause::Answer),
                     Some(hash) if hash == ours => self.send_control(from, Message::InSync, Cause::Answer),
-                    Some(hash) => self.on_difference(from, hash, mode, now),
+                    Some(hash) => self.on_state_hash_mismatch(from, hash, mode, now),
                 }
                 if members == self.membership.list().hash() {
                     if flag == SyncFlag::SYNCED && !self.links.is_browser_client(from) {
-                        self.instances.on_equal_members(self.membership.list());
+                        self.instance_lists.drop_targets_of_unknown_members(self.membership.list());
                     }
-                    self.on_down_hash(from, extensions.down_hash);
-                } else if self.broadcast.throttle.should_send_list(from, self.pace(), now) {
-                    self.outbox(from).list = Some(ListSyncStep::Parts);
+                    self.on_down_members_hash(from, extensions.down_members_hash);
+                } else if self.broadcast.throttle.should_send_member_list(from, self.throttle_inputs(), now) {
+                    self.outbox(from).member_list_step = Some(MemberListSyncStep::Parts);
                 }
             }
             // A browser client cannot forward other nodes' writes, so an equal store hash does not show that
@@ -137,7 +142,7 @@ impl<S: State> Engine<S> {
             Message::Rumor { delta } => {
                 let merged = self.merge(delta, from, now)?;
                 let is_new = merged.news.is_some();
-                self.on_update(merged.news, until, Some(from), now);
+                self.broadcast_new_writes(merged.news, until, Some(from), now);
                 if self.broadcast.on_rumor(from, is_new, now) {
                     self.send_control(from, Message::Prune, Cause::Duplicate);
                 }
@@ -155,26 +160,26 @@ impl<S: State> Engine<S> {
                     |Record(update): &Record<MemberUpdate>| update.member.clock_lead_ms(now) > 2 * AHEAD_MAX;
                 let is_comparable = match &compare {
                     None => true,
-                    Some(Compare::Parts(hashes)) => is_valid_part_count(hashes.len()),
+                    Some(Compare::Parts(hashes)) => is_valid_bucket_count(hashes.len()),
                     Some(Compare::Members { of, parts, hashes }) => {
-                        is_valid_part_count(usize::from(*of))
+                        is_valid_bucket_count(usize::from(*of))
                             && parts.is_sorted()
                             && hashes.len() <= MEMBERS_MAX
                     }
                     Some(Compare::Wanted(hashes)) => hashes.len() <= MEMBERS_MAX,
                 };
                 if !is_comparable || records.len() > RECORDS_MAX || records.iter().any(is_impossible) {
-                    return Err(refuse(TOO_MUCH));
+                    return Err(invalid_delta_refusal(TOO_MUCH));
                 }
-                let should_forward = self.on_members(from, &records, extensions);
+                let should_forward = self.on_member_records(from, &records, extensions);
                 if let Some(compare) = compare {
-                    self.on_compare(from, compare);
+                    self.on_member_list_comparison(from, compare);
                 }
                 return Ok(should_forward);
             }
-            Message::ProbeRequest { target } => self.on_probe_request(from, target, now),
+            Message::ProbeRequest { target } => self.on_indirect_probe_request(from, target, now),
             Message::ProbeReply { .. } if self.links.is_browser_client(from) => {}
-            Message::ProbeReply { target, heard } => self.on_probe_reply(from, &target, heard),
+            Message::ProbeReply { target, heard } => self.on_indirect_probe_reply(from, &target, heard),
             // The sender may be leaving too. It would take a status response to mean that this node has
             // accepted its data.
             Message::Survey if self.lifecycle != Lifecycle::Running => {}
@@ -183,7 +188,7 @@ impl<S: State> Engine<S> {
                 self.send_control(from, Message::Report(report), Cause::Answer);
             }
             Message::Announce { writes } | Message::Graft { writes } if writes.len() > NEWS_MAX => {
-                return Err(refuse(TOO_MUCH));
+                return Err(invalid_delta_refusal(TOO_MUCH));
             }
             Message::Announce { writes } => self.on_announce(from, &writes, now),
             Message::Graft { writes } => self.on_graft(from, &writes, now),
@@ -194,7 +199,7 @@ impl<S: State> Engine<S> {
                     self.on_handoff_complete(from, now);
                 }
                 if self.membership.list().is_active(from) {
-                    self.reports.insert(from.clone(), (now, report));
+                    self.status_reports.insert(from.clone(), (now, report));
                 }
             }
         }
@@ -203,10 +208,11 @@ impl<S: State> Engine<S> {
 
     /// Requests the data that was discarded after the process was suspended. The request waits until
     /// discarding has ended, because the response would otherwise be discarded too.
-    pub(super) fn request_discarded(&mut self, now: Instant) {
-        if now >= self.waking_until {
-            for peer in core::mem::take(&mut self.discarded_from) {
-                self.outbox(&peer).queue_summary(PendingSummary { store: true, cause: Cause::Missed });
+    pub(super) fn request_data_discarded_on_resume(&mut self, now: Instant) {
+        if now >= self.frames_may_be_stale_until {
+            for peer in core::mem::take(&mut self.peers_with_discarded_data) {
+                self.outbox(&peer)
+                    .queue_summary(PendingSummary { includes_state_hash: true, cause: Cause::Missed });
             }
         }
     }
@@ -214,11 +220,11 @@ impl<S: State> Engine<S> {
     /// Records that a peer's state is equal to this node's.
     fn on_in_sync(&mut self, from: &NodeId, flag: SyncFlag) {
         self.state.on_compared(None);
-        self.on_matched(from, flag);
+        self.on_caught_up_with_peer(from, flag);
     }
 
     /// Responds to a summary whose state hash differs from this node's.
-    fn on_difference(&mut self, from: &NodeId, hash: StateHash, mode: Mode, now: Instant) {
+    fn on_state_hash_mismatch(&mut self, from: &NodeId, hash: StateHash, mode: Mode, now: Instant) {
         let is_leaving = self.membership.list().status(from) == Some(Status::Leaving);
         if !is_leaving && (!self.repairs.may_begin(from, now) || self.repairs.awaits_batch(from, now)) {
             self.repairs.defer(from, Some(hash));
@@ -227,11 +233,11 @@ impl<S: State> Engine<S> {
         if mode.pushes() {
             self.repairs.begin(from, now);
         }
-        self.outbox(from).digest = Some(mode);
-        self.flush(now);
+        self.outbox(from).pending_digest_mode = Some(mode);
+        self.flush_outboxes(now);
         // The summary is also a probe, so it needs a response even if the rate limiter or a slow link delays
         // the digest.
-        let held_back = self.pending.get(from).is_some_and(|outbox| outbox.digest.is_some());
+        let held_back = self.outboxes.get(from).is_some_and(|outbox| outbox.pending_digest_mode.is_some());
         if held_back {
             self.send_control(from, Message::Deferred, Cause::Answer);
         }
@@ -239,7 +245,7 @@ impl<S: State> Engine<S> {
 
     /// Returns `true` if a repair from this peer may start now. A leaving peer has priority, because it
     /// cannot wait.
-    fn may_repair(&self, peer: &NodeId, now: Instant) -> bool {
+    fn may_start_repair_from(&self, peer: &NodeId, now: Instant) -> bool {
         self.membership.list().status(peer) == Some(Status::Leaving) || self.repairs.may_begin(peer, now)
     }
 
@@ -260,7 +266,7 @@ impl<S: State> Engine<S> {
         }
         let push = mode.pushes() && newer;
         if !older {
-            self.on_matched(from, flag);
+            self.on_caught_up_with_peer(from, flag);
             self.repairs.on_empty_response(from);
         }
         // A leaving node does not request data. A second request is also unnecessary if the peer has this
@@ -268,8 +274,8 @@ impl<S: State> Engine<S> {
         let lacks = mode.pulls()
             && older
             && self.lifecycle == Lifecycle::Running
-            && !self.repairs.is_requested(from, now);
-        let pull = lacks && self.may_repair(from, now);
+            && !self.repairs.awaits_response_from(from, now);
+        let pull = lacks && self.may_start_repair_from(from, now);
         if pull {
             self.repairs.begin(from, now);
         } else if lacks {
@@ -292,9 +298,9 @@ impl<S: State> Engine<S> {
     ) -> Result<bool, Refusal> {
         let is_page = delta.is_some();
         let is_outdated = delta.as_ref().is_some_and(|delta| self.state.is_outdated(delta));
-        let merged =
-            delta.map_or(Ok(Merged::default()), |delta| self.merge_batch(delta, from, extensions, now))?;
-        self.on_repaired(&merged.repaired, from, now);
+        let merged = delta
+            .map_or(Ok(Merged::default()), |delta| self.merge_repair_batch(delta, from, extensions, now))?;
+        self.on_writes_repaired(&merged.repaired, from, now);
         // Only the response to the latest request asks for the next batch. Otherwise each round would add
         // another concurrent transfer.
         let asks_more = merged.more.is_some() && !is_outdated;
@@ -303,22 +309,22 @@ impl<S: State> Engine<S> {
         if is_outdated {
             self.repairs.defer(from, None);
         } else {
-            self.repairs.on_page(from, merged.more, now);
+            self.repairs.on_batch(from, merged.more, now);
         }
         let is_new = merged.news.is_some() || !merged.repaired.is_empty();
-        self.on_update(merged.news, None, Some(from), now);
+        self.broadcast_new_writes(merged.news, None, Some(from), now);
         self.emit_changes(merged.changes, Some(from));
         match theirs {
             Some(theirs) => self.on_digest(
                 from,
-                extensions.sync,
+                extensions.first_sync_flag,
                 theirs,
                 if pulls { Mode::PushPull } else { Mode::Push },
                 now,
             ),
             None if asks_more => {
                 self.repairs.begin(from, now);
-                self.outbox(from).digest = Some(Mode::Push);
+                self.outbox(from).pending_digest_mode = Some(Mode::Push);
             }
             None => {}
         }
@@ -326,7 +332,7 @@ impl<S: State> Engine<S> {
     }
 
     /// Merges a repair batch, and reports it to the first sync while that is unfinished.
-    fn merge_batch(
+    fn merge_repair_batch(
         &mut self,
         delta: S::Delta,
         from: &NodeId,
@@ -336,11 +342,12 @@ impl<S: State> Engine<S> {
         if self.first_sync.is_finished() {
             return self.merge(delta, from, now);
         }
-        let Some(peer) = self.sync_peer(from, extensions.sync) else {
+        let Some(peer) = self.to_first_sync_peer(from, extensions.first_sync_flag) else {
             return self.merge(delta, from, now);
         };
-        let adopt = self.first_sync.extends_target(peer).then_some(&extensions.deficit[..]);
-        let (merged, batch) = self.state.merge_batch(delta, adopt, now).map_err(refuse)?;
+        let adopt =
+            self.first_sync.must_obtain_writes_of(peer).then_some(&extensions.encoded_missing_writes[..]);
+        let (merged, batch) = self.state.merge_batch(delta, adopt, now).map_err(invalid_delta_refusal)?;
         self.first_sync.on_batch(peer, (batch, merged.more), self.state.version().writes, now);
         if adopt.is_some() && !batch.is_first && merged.more.is_none() {
             // The repair began with another peer, so the current peer has not supplied the earlier keys.
@@ -357,7 +364,7 @@ impl<S: State> Engine<S> {
             Writer { node: from.clone(), generation: generation.unwrap_or_default() }
         };
         let only = self.links.is_browser_client(from).then(writer);
-        let merged = self.state.merge(delta, only.as_ref(), now).map_err(refuse)?;
+        let merged = self.state.merge(delta, only.as_ref(), now).map_err(invalid_delta_refusal)?;
         self.report_clock_skew(&merged, from);
         Ok(merged)
     }
@@ -368,7 +375,7 @@ impl<S: State> Engine<S> {
         }
     }
 
-    fn on_members(
+    fn on_member_records(
         &mut self,
         from: &NodeId,
         records: &[Record<MemberUpdate>],
@@ -385,7 +392,7 @@ impl<S: State> Engine<S> {
         let mut fresh: Vec<NodeId> = Vec::new();
         if let Some(down) = &extensions.down_records {
             let updates: Vec<&MemberUpdate> = update.collect();
-            self.on_down_records(from, &updates, &down.doubted);
+            self.on_down_records(from, &updates, &down.unconfirmed_deaths);
         } else {
             for update in update {
                 if update.member.id == self.config.id {
@@ -399,35 +406,38 @@ impl<S: State> Engine<S> {
         let patchable = self.on_instance_sync(from, records, extensions, &mut fresh);
         // Forward only after merging all records, because each of them can change this node's position on the
         // ring.
-        self.broadcast_members(&fresh, &patchable, extensions.until.as_ref(), Some(from));
+        self.broadcast_members(&fresh, &patchable, extensions.forwarding_range_end.as_ref(), Some(from));
         denied || !fresh.is_empty()
     }
 
     /// Performs the next step of a member list comparison.
-    fn on_compare(&mut self, from: &NodeId, compare: Compare) {
+    fn on_member_list_comparison(&mut self, from: &NodeId, compare: Compare) {
         let members = self.membership.list();
         let (missing, list) = match compare {
-            Compare::Parts(hashes) => (Vec::new(), ListSyncStep::differing(members, &hashes)),
+            Compare::Parts(hashes) => {
+                (Vec::new(), MemberListSyncStep::for_differing_buckets(members, &hashes))
+            }
             Compare::Members { of, parts, hashes } => {
-                let (missing, wanted) = lists::differences(members, usize::from(of), &parts, hashes);
-                let request = if wanted.is_empty() { None } else { Some(ListSyncStep::Wanted(wanted)) };
+                let (missing, wanted) = lists::diff_member_records(members, usize::from(of), &parts, hashes);
+                let request = if wanted.is_empty() { None } else { Some(MemberListSyncStep::Wanted(wanted)) };
                 (missing, request)
             }
             Compare::Wanted(mut hashes) => {
                 sort(&mut hashes);
-                let wanted =
-                    members.records_in_parts(1, &[0]).filter(|(hash, _)| hashes.binary_search(hash).is_ok());
+                let wanted = members
+                    .records_in_buckets(1, &[0])
+                    .filter(|(hash, _)| hashes.binary_search(hash).is_ok());
                 (wanted.map(|(_, member)| member.id.clone()).collect(), None)
             }
         };
         let outbox = self.outbox(from);
-        outbox.list = list.or(outbox.list.take());
+        outbox.member_list_step = list.or(outbox.member_list_step.take());
         for id in missing {
-            outbox.members.entry(id).or_insert(Cause::Answer);
+            outbox.member_records.entry(id).or_insert(Cause::Answer);
         }
     }
 }
 
-fn refuse(invalid: InvalidDelta) -> Refusal {
+fn invalid_delta_refusal(invalid: InvalidDelta) -> Refusal {
     Refusal::new(CloseCode::Malformed, invalid.0)
 }

@@ -3,7 +3,7 @@
 //! Name conflicts are resolved in `name_conflict` and `membership::refutation`.
 
 use super::event::Event;
-use super::send::Outgoing;
+use super::send::OutgoingMessage;
 use super::{Engine, Lifecycle};
 use crate::base::record::Record;
 use crate::id::{Incarnation, LinkId, NodeId};
@@ -11,7 +11,7 @@ use crate::membership::member::{AHEAD_MAX, Member, Status};
 use crate::membership::{OUTBOUND_ONLY_TAG, Tags};
 use crate::state::State;
 use crate::sync::PendingSummary;
-use crate::transport::links::{LinkState, Target};
+use crate::transport::links::{DialTarget, LinkState};
 use crate::wire::{self, Cause, CloseCode, Hello, Message, MessageKind, Refusal, SyncFlag};
 
 /// Number of members introduced to a joining node that is rejected at the link limit. Their records take a
@@ -21,12 +21,12 @@ const INTRODUCED: u32 = 32;
 impl<S: State> Engine<S> {
     /// Sends this node's `Hello` on a link, unless it has been sent already.
     pub(super) fn send_hello(&mut self, id: LinkId) {
-        if !self.links.begin_hello(id) {
+        if !self.links.mark_hello_sent(id) {
             return;
         }
         let Some(link) = self.links.get(id) else { return };
         let to = match &link.target {
-            Some(Target::Peer(peer)) => Some(peer.clone()),
+            Some(DialTarget::Peer(peer)) => Some(peer.clone()),
             _ => None,
         };
         let codec = link.codec;
@@ -43,10 +43,10 @@ impl<S: State> Engine<S> {
                 | wire::DOWN_RECORDS
                 | wire::HUB
                 | if self.is_outbound_only() { wire::OUTBOUND_ONLY } else { 0 }
-                | if self.instances.is_empty() { 0 } else { wire::INSTANCES }
+                | if self.instance_lists.is_empty() { 0 } else { wire::INSTANCES }
                 | if self.state.uses_notes() { wire::NOTES } else { 0 }
-                | self.sync_flag().to_features()
-                | if self.is_admitted { 0 } else { wire::JOINS },
+                | self.first_sync_flag().to_features()
+                | if self.is_admitted_to_cluster { 0 } else { wire::JOINS },
             node: record.id,
             incarnation: record.incarnation,
             generation: record.generation,
@@ -60,8 +60,8 @@ impl<S: State> Engine<S> {
     pub(super) fn on_hello(&mut self, id: LinkId, hello: Hello, bytes: usize) -> Result<(), Refusal> {
         let own = self.membership.own().clone();
         let target = self.links.get(id).and_then(|link| link.target.clone());
-        self.check_direction(target.as_ref(), &hello)?;
-        if self.must_wait(id, &hello, bytes) {
+        self.check_intended_endpoints(target.as_ref(), &hello)?;
+        if self.suspend_hello_on_name_conflict(id, &hello, bytes) {
             return Ok(());
         }
         let Hello { node: peer, incarnation, generation, address, features, .. } = hello;
@@ -93,8 +93,8 @@ impl<S: State> Engine<S> {
             ));
         }
         if peer == own.id {
-            if let Some(Target::Seed(address)) = &target {
-                self.seeds.on_self(address);
+            if let Some(DialTarget::Seed(address)) = &target {
+                self.seeds.mark_as_own_address(address);
             }
             return Err(self.on_own_name_hello(greeting, features));
         }
@@ -104,12 +104,12 @@ impl<S: State> Engine<S> {
         if is_replaced {
             return Err(Refusal::new(CloseCode::NameTaken, "a node that started later has this name"));
         }
-        if let Some(Target::Seed(address)) = &target
+        if let Some(DialTarget::Seed(address)) = &target
             && self.links.preferred(&peer).is_some()
         {
-            self.seeds.on_found(address, &peer);
+            self.seeds.on_node_responded(address, &peer);
         }
-        self.check_hub(&greeting, features)?;
+        self.check_peer_can_be_hub(&greeting, features)?;
         // A leaving or outbound-only node has waited for the peer's `Hello` before sending its own.
         self.send_hello(id);
         if is_outbound_only {
@@ -123,56 +123,57 @@ impl<S: State> Engine<S> {
             let bytes = bytes as u32;
             self.emit(Event::Received { from, number: 0, kind, bytes, news: false });
         }
-        self.drop_earlier_generations(&peer, incarnation);
+        self.close_earlier_incarnation_links(&peer, incarnation);
         let dialed = matches!(id, LinkId::Dialed(_));
         let was = self.membership.list().status(&peer);
         self.links.establish(id, &own.id, &peer, incarnation);
-        self.links.on_features(id, features);
-        self.ack_waits.reset(&peer, self.now);
-        self.send_origin(id, &greeting, features);
+        self.links.set_peer_features(id, features);
+        self.ack_waits.discard_peer_acks(&peer, self.now);
+        self.send_cluster_origin(id, &greeting, features);
         self.start_instance_sync(id, &greeting, features);
         if features & wire::RANGES == 0 && greeting.address.is_some() {
-            self.broadcast.on_old_peer(self.now);
+            self.broadcast.restart_tree_fallback(self.now);
         }
         self.on_peer_activity(id, &peer, self.now);
-        if let Some(peer) = self.sync_peer(&peer, SyncFlag::from_features(features)) {
+        if let Some(peer) = self.to_first_sync_peer(&peer, SyncFlag::from_features(features)) {
             self.first_sync.on_contact(peer, self.now);
         }
         self.emit(Event::LinkUp { peer: peer.clone(), dialed });
         self.broadcast.on_link_up(&own.id, self.membership.list(), &peer);
 
         if own.status == Status::Joining {
-            self.on_member(Member { status: Status::Alive, ..own }, None);
+            self.merge_and_broadcast_member(Member { status: Status::Alive, ..own }, None);
         }
-        if let Some(record) = self.membership.revive(&greeting) {
+        if let Some(record) = self.membership.on_purged_member_hello(&greeting) {
             self.merge_member(record);
         }
         let has_newer =
             self.membership.list().member(&peer).is_some_and(|known| known.standing() > greeting.standing());
         if has_newer {
-            self.outbox(&peer).members.insert(peer.clone(), Cause::Correction);
+            self.outbox(&peer).member_records.insert(peer.clone(), Cause::Correction);
         }
-        self.on_member(greeting, Some(&peer));
+        self.merge_and_broadcast_member(greeting, Some(&peer));
         self.on_message_from(&peer, incarnation);
         self.reject_name_claimant(&peer);
-        self.take_relay(&peer);
-        if let Some(Target::Seed(address)) = target {
-            self.seeds.on_found(&address, &peer);
+        self.adopt_relay_if_needed(&peer);
+        if let Some(DialTarget::Seed(address)) = target {
+            self.seeds.on_node_responded(&address, &peer);
         }
         // The dialling node starts anti-entropy. The accepting node does so too if it had marked the peer as
         // down or left.
         let is_new = !was.is_some_and(Status::is_active);
         if dialed || (is_new && was.is_some()) {
-            self.outbox(&peer).queue_summary(PendingSummary { store: true, cause: Cause::Join });
+            self.outbox(&peer)
+                .queue_summary(PendingSummary { includes_state_hash: true, cause: Cause::Join });
         }
         self.announce_leave(&peer, self.now);
-        self.broadcast.throttle.on_link(&peer, is_new);
+        self.broadcast.throttle.on_link_up(&peer, is_new);
         let has_own_limit = is_outbound_only || self.links.is_browser_client(&peer);
         if !dialed && !has_own_limit && self.links.node_link_count() > self.total_links_max() {
             self.send_member_sample(self.links.preferred(&peer).unwrap_or(id), &peer);
             return Err(Refusal::new(CloseCode::Busy, "too many links; connect to other members"));
         }
-        self.pending.on_link(&peer);
+        self.outboxes.schedule_flush(&peer);
         Ok(())
     }
 
@@ -180,25 +181,29 @@ impl<S: State> Engine<S> {
     pub(super) fn send_member_sample(&mut self, link: LinkId, peer: &NodeId) {
         let drawn = self.rng.sample(self.membership.list().tree_count(), INTRODUCED).into_iter();
         let others =
-            drawn.filter_map(|at| Some(Record(self.member_update(self.membership.list().tree_at(at)?))));
+            drawn.filter_map(|at| Some(Record(self.to_member_update(self.membership.list().tree_at(at)?))));
         let records = others.collect();
         self.send_message(
             link,
             peer,
-            Outgoing::new(Message::Members { records, compare: None }, Cause::Greeting),
+            OutgoingMessage::new(Message::Members { records, compare: None }, Cause::Greeting),
         );
     }
 
     /// Checks that the link connects the intended nodes. A node of another cluster may have taken over a
     /// member's address, and the two clusters must not learn of each other.
-    fn check_direction(&mut self, target: Option<&Target>, hello: &Hello) -> Result<(), Refusal> {
+    fn check_intended_endpoints(
+        &mut self,
+        target: Option<&DialTarget>,
+        hello: &Hello,
+    ) -> Result<(), Refusal> {
         let (answers, wanted) = match (target, &hello.to) {
-            (Some(Target::Peer(peer)), _) if *peer != hello.node => (&hello.node, peer),
+            (Some(DialTarget::Peer(peer)), _) if *peer != hello.node => (&hello.node, peer),
             (_, Some(to)) if *to != self.config.id => (&self.config.id, to),
             _ => return Ok(()),
         };
         let reason = alloc::format!("expected '{wanted}' at this address, but found '{answers}'");
-        if let Some(Target::Peer(peer)) = target
+        if let Some(DialTarget::Peer(peer)) = target
             && let Some(member) = self.membership.list().member(peer)
         {
             self.links.on_address_reused(peer, member.address.clone());
@@ -207,7 +212,7 @@ impl<S: State> Engine<S> {
     }
 
     /// Makes the peer this node's relay, if this node is a light client and has no connected relay.
-    pub(super) fn take_relay(&mut self, peer: &NodeId) {
+    pub(super) fn adopt_relay_if_needed(&mut self, peer: &NodeId) {
         let own = self.membership.own().clone();
         let has_relay = own.relay.as_ref().is_some_and(|relay| self.links.preferred(relay).is_some());
         let is_active_client = self.lifecycle == Lifecycle::Running && self.is_light_client();
@@ -222,13 +227,13 @@ impl<S: State> Engine<S> {
     pub(super) fn set_relay(&mut self, peer: &NodeId) {
         let own = self.membership.own();
         let incarnation = Incarnation(own.incarnation.0 + u64::from(own.relay.is_some()));
-        self.on_member(
+        self.merge_and_broadcast_member(
             Member { relay: Some(peer.clone()), ..self.membership.own_record_with_incarnation(incarnation) },
             None,
         );
     }
 
-    fn drop_earlier_generations(&mut self, peer: &NodeId, incarnation: Incarnation) {
+    fn close_earlier_incarnation_links(&mut self, peer: &NodeId, incarnation: Incarnation) {
         for link in self.links.established_to(peer).to_vec() {
             let state = self.links.get(link).map(|link| &link.state);
             if matches!(state, Some(LinkState::Established { incarnation: old, .. }) if *old < incarnation) {

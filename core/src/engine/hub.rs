@@ -9,7 +9,7 @@ use crate::membership::{Member, Status};
 use crate::state::State;
 use crate::sync::PendingSummary;
 use crate::time::Instant;
-use crate::transport::links::Target;
+use crate::transport::links::DialTarget;
 use crate::wire::{Cause, CloseCode, Refusal};
 use alloc::vec::Vec;
 
@@ -23,14 +23,14 @@ const SILENT_PERIODS_MAX: u64 = 3;
 /// The state of a node as a hub.
 #[derive(Debug, Clone)]
 pub(super) struct Hub {
-    peers_max: u32,
+    outbound_only_peers_max: u32,
     /// When `check_outbound_only_members` is next due. `None` while no such member is active.
-    pub(super) check_at: Option<Instant>,
+    pub(super) next_liveness_check_at: Option<Instant>,
 }
 
 impl Default for Hub {
     fn default() -> Self {
-        Self { peers_max: OUTBOUND_PEERS_MAX, check_at: None }
+        Self { outbound_only_peers_max: OUTBOUND_PEERS_MAX, next_liveness_check_at: None }
     }
 }
 
@@ -38,7 +38,7 @@ impl<S: State> Engine<S> {
     /// Sets the number of [outbound-only](Self::outbound_only) peers that this node accepts. They do not count towards
     /// `links_max`. Defaults to [`OUTBOUND_PEERS_MAX`].
     pub fn set_outbound_peers_max(&mut self, peers: u32) {
-        self.hub.peers_max = peers;
+        self.hub.outbound_only_peers_max = peers;
     }
 
     /// Returns the number of connected outbound-only peers.
@@ -52,47 +52,49 @@ impl<S: State> Engine<S> {
         for earlier in self.links.established_to(peer).to_vec() {
             self.close(earlier, Refusal::new(CloseCode::Superseded, "a newer link replaces this one"));
         }
-        self.pending.clear(peer);
+        self.outboxes.clear(peer);
         self.repairs.on_peer_lost(peer);
-        if self.links.outbound_only_link_count() < self.hub.peers_max {
+        if self.links.outbound_only_link_count() < self.hub.outbound_only_peers_max {
             return Ok(());
         }
         self.send_member_sample(link, peer);
-        let reason =
-            alloc::format!("the hub has reached its limit of {} outbound-only peers", self.hub.peers_max);
+        let reason = alloc::format!(
+            "the hub has reached its limit of {} outbound-only peers",
+            self.hub.outbound_only_peers_max
+        );
         Err(Refusal::new(CloseCode::Busy, reason))
     }
 
     /// Starts the periodic check when the first outbound-only member appears.
-    pub(super) fn watch_outbound_only(&mut self, member: &Member) {
+    pub(super) fn start_outbound_only_checks(&mut self, member: &Member) {
         if member.is_outbound_only() && !self.is_client() {
-            self.hub.check_at.get_or_insert(self.now + self.config.tuning.probe_us);
+            self.hub.next_liveness_check_at.get_or_insert(self.now + self.config.tuning.probe_us);
         }
     }
 
     /// Probes the outbound-only members that this node is responsible for and has not heard from.
     pub(super) fn check_outbound_only_members(&mut self, now: Instant) {
-        if self.hub.check_at.take_if(|at| now >= *at).is_none() {
+        if self.hub.next_liveness_check_at.take_if(|at| now >= *at).is_none() {
             return;
         }
-        let period = self.membership.detector.under_load(&self.config.tuning).probe_us;
+        let period = self.membership.detector.load_adjusted_tuning(&self.config.tuning).probe_us;
         let mut overdue = Vec::new();
         for member in self.membership.list().iter() {
             if !member.is_outbound_only() || !member.status.is_active() {
                 continue;
             }
-            self.hub.check_at = Some(now + period);
+            self.hub.next_liveness_check_at = Some(now + period);
             let is_silent = self
                 .links
                 .time_since_received(&member.id, now)
                 .is_none_or(|silence| silence >= period * SILENT_PERIODS_MAX);
-            if is_silent && self.is_responsible_for(member) {
+            if is_silent && self.is_responsible_for_probing(member) {
                 overdue.push(member.id.clone());
             }
         }
         for id in overdue {
             let is_suspect = self.membership.list().status(&id) == Some(Status::Suspect);
-            if self.membership.detector.has_failed(&id) && !is_suspect {
+            if self.membership.detector.has_probe_timed_out(&id) && !is_suspect {
                 // The member has restarted since that probe.
                 self.membership.detector.on_member_inactive(&id);
             }
@@ -102,18 +104,20 @@ impl<S: State> Engine<S> {
 
     /// Starts a probe of an outbound-only member, and dials its hubs for the indirect probe.
     pub(super) fn probe_outbound_only(&mut self, id: &NodeId) {
-        self.outbox(id).queue_summary(PendingSummary { store: false, cause: Cause::Silence });
+        self.outbox(id).queue_summary(PendingSummary { includes_state_hash: false, cause: Cause::Silence });
         for hub in self.membership.list().member(id).map(Member::hubs).unwrap_or_default() {
-            if hub != self.config.id && self.membership.list().is_active(&hub) && !self.links.is_linked(&hub)
+            if hub != self.config.id
+                && self.membership.list().is_active(&hub)
+                && !self.links.is_linked_or_dialling(&hub)
             {
-                self.dial(Target::Peer(hub), self.now);
+                self.dial(DialTarget::Peer(hub), self.now);
             }
         }
     }
 
     /// Returns `true` if this node must probe the outbound-only `member`. The member's hubs do that. If none of
     /// them is active, the first member of the ring does.
-    fn is_responsible_for(&self, member: &Member) -> bool {
+    fn is_responsible_for_probing(&self, member: &Member) -> bool {
         let members = self.membership.list();
         let mut hubs = member.hubs();
         hubs.retain(|hub| members.member(hub).is_some_and(Member::is_in_tree));
@@ -122,7 +126,7 @@ impl<S: State> Engine<S> {
     }
 
     /// Returns the connected outbound-only peers that also have a link to `hub`.
-    pub(super) fn peers_of_hub(&self, hub: &NodeId) -> Vec<NodeId> {
+    pub(super) fn peers_linked_to_hub(&self, hub: &NodeId) -> Vec<NodeId> {
         let members = self.membership.list();
         let mut peers = self.router().active_peers();
         peers.retain(|peer| members.member(peer).is_some_and(|member| member.hubs().contains(hub)));

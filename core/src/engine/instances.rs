@@ -4,19 +4,19 @@
 //! record from the patched list. Peers that do not support lists receive the record instead. A node that has a
 //! record without the matching list requests the difference.
 
-use super::send::Outgoing;
+use super::send::OutgoingMessage;
 use super::{Engine, Lifecycle};
 use crate::base::record::Record;
 use crate::id::{LinkId, NodeId};
-use crate::membership::instance_list::{InstanceList, Patch, is_listed};
+use crate::membership::instance_list::{InstanceList, InstancePatch, version_has_instance_list};
 use crate::membership::member::AHEAD_MAX;
 use crate::membership::{Member, Metadata};
 use crate::ordered::Map;
 use crate::state::State;
-use crate::sync::has_list;
 use crate::sync::lists::FRAME_BYTES;
+use crate::sync::publishes_instance_list;
 use crate::transport::links::Links;
-use crate::wire::{self, Cause, Extensions, InstanceSync, ListVersion, MemberUpdate, SyncFlag};
+use crate::wire::{self, Cause, Extensions, InstanceListVersion, InstanceSync, MemberUpdate, SyncFlag};
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
@@ -25,21 +25,25 @@ impl<S: State> Engine<S> {
     /// precede all anti-entropy messages on the link, so that peer cannot become ready before it has them.
     pub(super) fn start_instance_sync(&mut self, link: LinkId, peer: &Member, features: u64) {
         // The peer may have been restarted with another release.
-        self.instances.peers_with_list_support.remove(&peer.id);
+        self.instance_lists.peers_with_list_support.remove(&peer.id);
         if self.is_light_client() || peer.is_light_client() {
             return;
         }
         if features & wire::INSTANCES != 0 {
-            self.instances.peers_with_list_support.insert(peer.id.clone());
+            self.instance_lists.peers_with_list_support.insert(peer.id.clone());
         }
-        self.first_sync.has_released_peer |= features & wire::ORIGINS == 0;
+        self.first_sync.has_legacy_peer |= features & wire::ORIGINS == 0;
         if SyncFlag::from_features(features) == SyncFlag::SYNCED {
             return;
         }
-        let targets = self.instances.targets_for(&peer.id, features & wire::HUB != 0, self.membership.list());
+        let targets = self.instance_lists.first_sync_targets_for(
+            &peer.id,
+            features & wire::HUB != 0,
+            self.membership.list(),
+        );
         if !targets.is_empty() {
-            let mut next = Outgoing::empty(Cause::Greeting);
-            next.instances = Some(InstanceSync { targets, ..InstanceSync::default() });
+            let mut next = OutgoingMessage::empty(Cause::Greeting);
+            next.instances = Some(InstanceSync { first_sync_targets: targets, ..InstanceSync::default() });
             self.send_message(link, &peer.id, next);
         }
     }
@@ -61,99 +65,103 @@ impl<S: State> Engine<S> {
             return patchable;
         }
         if let Some(Record(sync)) = &extensions.instances {
-            self.instances.peers_with_list_support.insert(from.clone());
-            if sync.asks {
-                self.outbox(from).instances.confirm = true;
+            self.instance_lists.peers_with_list_support.insert(from.clone());
+            if sync.queries_list_support {
+                self.outbox(from).instances.must_confirm_list_support = true;
             }
-            for target in sync.targets.iter().filter(|target| target.node != self.config.id) {
-                self.instances.add_target(target.clone());
+            for target in sync.first_sync_targets.iter().filter(|target| target.node != self.config.id) {
+                self.instance_lists.add_first_sync_target(target.clone());
             }
             for Record(patch) in &sync.patches {
-                if let Some(before) = self.on_patch(from, patch)
+                if let Some(before) = self.apply_instance_patch(from, patch)
                     && !fresh.contains(&patch.node)
                 {
                     fresh.push(patch.node.clone());
                     patchable.insert(patch.node.clone(), before);
                 }
             }
-            sync.requests.iter().for_each(|request| self.on_list_request(from, request));
+            sync.requests.iter().for_each(|request| self.on_instance_list_request(from, request));
         }
         for Record(MemberUpdate { member, .. }) in records {
-            if self.instances.missing().contains(&member.id) {
-                self.request_list(&member.id, from);
+            if self.instance_lists.members_with_outdated_list().contains(&member.id) {
+                self.request_instance_list(&member.id, from);
             }
         }
         patchable
     }
 
     /// Applies a patch. Returns the previous metadata version if the member's record has changed.
-    fn on_patch(&mut self, from: &NodeId, patch: &Patch) -> Option<u64> {
+    fn apply_instance_patch(&mut self, from: &NodeId, patch: &InstancePatch) -> Option<u64> {
         let member = self.membership.list().member(&patch.node)?.clone();
-        let known = self.instances.version(&member);
+        let known = self.instance_lists.version(&member);
         let metadata = Metadata { version: patch.version, ..Metadata::default() };
         let is_applicable = member.id != self.config.id
             && !member.is_light_client()
             && patch.generation == member.generation
             && patch.version > known
-            && is_listed(patch.version)
+            && version_has_instance_list(patch.version)
             && Member { metadata, ..member.clone() }.clock_lead_ms(self.now) <= AHEAD_MAX;
         if !is_applicable {
             return None;
         }
-        if patch.since > known {
-            self.request_list(&member.id, from);
+        if patch.base_version > known {
+            self.request_instance_list(&member.id, from);
             return None;
         }
-        let Some(list) = self.instances.get(&member).unwrap_or(&InstanceList::default()).patched(patch)
+        let Some(list) =
+            self.instance_lists.get(&member).unwrap_or(&InstanceList::default()).with_patch_applied(patch)
         else {
-            self.instances.invalidate(&member);
-            self.request_list(&member.id, from);
+            self.instance_lists.invalidate(&member);
+            self.request_instance_list(&member.id, from);
             return None;
         };
         let before = member.metadata.version;
         let metadata = list.metadata();
-        self.store_list(&member, list);
-        for (peer, known) in self.instances.deferred.remove(&member.id).unwrap_or_default() {
-            self.outbox(&peer).instances.responses.insert(member.id.clone(), known);
+        self.store_instance_list(&member, list);
+        for (peer, known) in self.instance_lists.deferred_peer_requests.remove(&member.id).unwrap_or_default()
+        {
+            self.outbox(&peer).instances.lists_requested_by_peer.insert(member.id.clone(), known);
         }
-        if self.instances.missing().contains(&member.id) {
-            self.request_list(&member.id, from);
+        if self.instance_lists.members_with_outdated_list().contains(&member.id) {
+            self.request_instance_list(&member.id, from);
         }
         let has_changed = self.merge_member(Member { metadata, ..member });
         has_changed.then_some(before)
     }
 
     /// Queues the response to a request, or defers it until this node has a newer list than the peer.
-    fn on_list_request(&mut self, from: &NodeId, request: &ListVersion) {
+    fn on_instance_list_request(&mut self, from: &NodeId, request: &InstanceListVersion) {
         let Some(member) = self.membership.list().member(&request.node) else { return };
         let id = member.id.clone();
         let known = (request.generation, request.version);
         if self
-            .instances
+            .instance_lists
             .get(member)
             .is_some_and(|list| list.version != 0 && (list.generation, list.version) > known)
         {
-            self.outbox(from).instances.responses.insert(id, known);
+            self.outbox(from).instances.lists_requested_by_peer.insert(id, known);
         } else {
-            self.instances.deferred.or_default(id).insert(from.clone(), known);
+            self.instance_lists.deferred_peer_requests.or_default(id).insert(from.clone(), known);
         }
     }
 
     /// Requests a member's list, unless that has been done in this round. The peer `source` probably has it.
-    fn request_list(&mut self, id: &NodeId, source: &NodeId) {
-        if self.lifecycle != Lifecycle::Running || !self.instances.requested.insert(id.clone()) {
+    fn request_instance_list(&mut self, id: &NodeId, source: &NodeId) {
+        if self.lifecycle != Lifecycle::Running
+            || !self.instance_lists.requested_this_round.insert(id.clone())
+        {
             return;
         }
-        if let Some(peer) = self.list_source(id, source) {
-            self.outbox(&peer).instances.requests.insert(id.clone());
+        if let Some(peer) = self.choose_instance_list_source(id, source) {
+            self.outbox(&peer).instances.lists_to_request.insert(id.clone());
         }
     }
 
     /// Returns `source` if it can have the member's list, and otherwise a peer that is certain to obtain it.
-    fn list_source(&self, id: &NodeId, source: &NodeId) -> Option<NodeId> {
+    fn choose_instance_list_source(&self, id: &NodeId, source: &NodeId) -> Option<NodeId> {
         let member = self.membership.list().member(id)?;
-        if self.instances.peers_with_list_support.contains(source)
-            && replicates_list(source, member, &self.links)
+        if self.instance_lists.peers_with_list_support.contains(source)
+            && peer_replicates_instance_list(source, member, &self.links)
         {
             return Some(source.clone());
         }
@@ -172,14 +180,14 @@ impl<S: State> Engine<S> {
     /// Requests the lists that are still missing from a random peer that supports lists. Now and then, and
     /// always if there is no such peer, it requests them from the members themselves.
     pub(super) fn retry_instance_lists(&mut self) {
-        let is_due = self.instances.on_round(|peer| self.links.preferred(peer).is_some());
+        let is_due = self.instance_lists.on_round(|peer| self.links.preferred(peer).is_some());
         if !is_due || self.is_light_client() {
             return;
         }
-        let capable = &self.instances.peers_with_list_support;
+        let capable = &self.instance_lists.peers_with_list_support;
         let peer = capable.iter().nth(self.rng.below(capable.len() as u64 + 1) as usize).cloned();
-        for id in self.instances.missing().clone() {
-            self.request_list(&id, peer.as_ref().unwrap_or(&id));
+        for id in self.instance_lists.members_with_outdated_list().clone() {
+            self.request_instance_list(&id, peer.as_ref().unwrap_or(&id));
         }
     }
 
@@ -191,44 +199,51 @@ impl<S: State> Engine<S> {
         records: &mut BTreeMap<NodeId, Cause>,
     ) -> Option<InstanceSync> {
         let members = self.membership.list();
-        let lists = &self.instances;
-        let pending = &mut self.pending.get_mut(peer)?.instances;
+        let lists = &self.instance_lists;
+        let pending = &mut self.outboxes.get_mut(peer)?.instances;
         let list_of = |id: &NodeId| lists.get(members.member(id)?);
         let mut sync = InstanceSync::default();
         let mut room = FRAME_BYTES;
-        let mut add = |patch: Patch, room: &mut usize| {
-            *room = room.saturating_sub(patch.bytes());
+        let mut add = |patch: InstancePatch, room: &mut usize| {
+            *room = room.saturating_sub(patch.size_bytes());
             sync.patches.push(Record(patch));
         };
-        for (id, since) in core::mem::take(&mut pending.broadcasts) {
+        for (id, since) in core::mem::take(&mut pending.broadcast_base_versions) {
             let is_current = |list: &&InstanceList| {
-                list.reaches_back_to(since) && list.version > since && !lists.missing().contains(&id)
+                list.has_all_changes_since(since)
+                    && list.version > since
+                    && !lists.members_with_outdated_list().contains(&id)
             };
             if room > 0
                 && lists.peers_with_list_support.contains(peer)
-                && members.member(&id).is_some_and(|member| replicates_list(peer, member, &self.links))
+                && members
+                    .member(&id)
+                    .is_some_and(|member| peer_replicates_instance_list(peer, member, &self.links))
                 && records.get(&id) == Some(&Cause::Tree)
                 && let Some(list) = list_of(&id).filter(is_current)
             {
                 records.remove(&id);
-                add(list.patch(&id, since), &mut room);
+                add(list.patch_since(&id, since), &mut room);
             }
         }
         while room > 0
-            && let Some((id, (generation, version))) = pending.responses.pop_last()
+            && let Some((id, (generation, version))) = pending.lists_requested_by_peer.pop_last()
         {
             if let Some(list) = list_of(&id).filter(|list| list.version != 0) {
-                add(list.patch(&id, if generation == list.generation { version } else { 0 }), &mut room);
+                add(
+                    list.patch_since(&id, if generation == list.generation { version } else { 0 }),
+                    &mut room,
+                );
             }
         }
-        for node in core::mem::take(&mut pending.requests) {
+        for node in core::mem::take(&mut pending.lists_to_request) {
             if let Some(member) = members.member(&node) {
                 let generation = member.generation;
                 let version = lists.version(member);
-                sync.requests.push(ListVersion { node, generation, version });
+                sync.requests.push(InstanceListVersion { node, generation, version });
             }
         }
-        let must_confirm = core::mem::take(&mut pending.confirm);
+        let must_confirm = core::mem::take(&mut pending.must_confirm_list_support);
         if !must_confirm && sync == InstanceSync::default() {
             return None;
         }
@@ -243,16 +258,20 @@ impl<S: State> Engine<S> {
         sync: Option<InstanceSync>,
         records: &[Record<MemberUpdate>],
     ) -> Option<InstanceSync> {
-        let offers = !self.is_light_client() && records.iter().any(|Record(update)| has_list(&update.member));
+        let offers = !self.is_light_client()
+            && records.iter().any(|Record(update)| publishes_instance_list(&update.member));
         if sync.is_none() && !offers {
             return None;
         }
         let sync = sync.unwrap_or_default();
-        Some(InstanceSync { asks: !self.instances.peers_with_list_support.contains(peer), ..sync })
+        Some(InstanceSync {
+            queries_list_support: !self.instance_lists.peers_with_list_support.contains(peer),
+            ..sync
+        })
     }
 }
 
 /// Returns `false` if the peer runs 0.2.0 and the member is outbound-only. Such a peer needs the member's record.
-fn replicates_list(peer: &NodeId, member: &Member, links: &Links) -> bool {
+fn peer_replicates_instance_list(peer: &NodeId, member: &Member, links: &Links) -> bool {
     !member.is_client() || links.supports(peer, wire::HUB)
 }

@@ -43,8 +43,8 @@ impl<S: State> Engine<S> {
 
     /// Returns the pending suspicions with their deadlines, sorted by member name.
     pub fn suspicions(&self) -> impl Iterator<Item = Suspicion<'_>> {
-        let tuning = self.membership.detector.under_load(&self.config.tuning);
-        self.membership.detector.suspicions.iter(&tuning, self.assumed_probers())
+        let tuning = self.membership.detector.load_adjusted_tuning(&self.config.tuning);
+        self.membership.detector.suspicions.iter(&tuning, self.cluster_size_for_suspicion())
     }
 
     /// Returns the pending probes, sorted by member name.
@@ -66,15 +66,15 @@ impl<S: State> Engine<S> {
 
     /// Returns a summary of the messages pending for a peer, or `None` if there are none.
     pub fn backlog(&self, peer: &NodeId) -> Option<Backlog> {
-        let outbox = self.pending.get(peer)?;
+        let outbox = self.outboxes.get(peer)?;
         if outbox.is_empty() {
             return None;
         }
-        let blocked = outbox.blocked();
+        let blocked = outbox.awaited_limiter_token();
         Some(Backlog {
-            payload: outbox.has_payload(),
+            payload: outbox.has_updates_or_repair_batch(),
             denied: blocked.is_some(),
-            token_at: blocked.and_then(|purpose: Purpose| self.pending.limiter().ready_at(purpose)),
+            token_at: blocked.and_then(|purpose: Purpose| self.outboxes.limiter().ready_at(purpose)),
         })
     }
 
@@ -85,6 +85,6 @@ impl<S: State> Engine<S> {
 
     /// Returns when the next gossip round starts, on this node's clock.
     pub fn next_round(&self) -> Instant {
-        self.next_round
+        self.next_round_at
     }
 }

@@ -82,7 +82,7 @@ pub(super) struct Handoff {
     /// When the handoff ends regardless of progress.
     hard_deadline: Instant,
     /// When the handoff ends unless there is further progress.
-    until: Instant,
+    progress_deadline: Instant,
     /// When the handoff requests are sent to the targets again.
     retry_at: Instant,
     /// The current targets: members that were asked and have neither finished nor failed.
@@ -99,7 +99,9 @@ impl Lifecycle {
     pub(super) fn deadline(&self) -> Option<Instant> {
         match self {
             Self::Running | Self::Stopped => None,
-            Self::HandingOff(handoff) => Some(handoff.hard_deadline.min(handoff.until).min(handoff.retry_at)),
+            Self::HandingOff(handoff) => {
+                Some(handoff.hard_deadline.min(handoff.progress_deadline).min(handoff.retry_at))
+            }
             Self::Announcing { until } => Some(*until),
         }
     }
@@ -119,14 +121,14 @@ impl<S: State> Engine<S> {
         if self.lifecycle != Lifecycle::Running {
             return Err(LeaveError);
         }
-        self.tick(now);
-        self.pending.unblock();
+        self.advance_time(now);
+        self.outboxes.unblock_all();
         // A peer that was unreachable a moment ago may have restarted.
         self.links.clear_backoffs();
-        let notified = self.announce_status(Status::Leaving);
+        let notified = self.announce_own_status(Status::Leaving);
         self.lifecycle = Lifecycle::HandingOff(Handoff {
             hard_deadline: now + limit,
-            until: now + HANDOVER_MAX,
+            progress_deadline: now + HANDOVER_MAX,
             retry_at: now + HANDOFF_RETRY,
             ..Handoff::default()
         });
@@ -149,7 +151,7 @@ impl<S: State> Engine<S> {
                 let may_stay = self.membership.list().iter().any(may_stay);
                 self.state.lacking(self.handoff_target.as_ref().map(|target| &target.digest), may_stay)
             }
-            _ => self.left_behind,
+            _ => self.unreplicated_key_count,
         }
     }
 
@@ -159,7 +161,7 @@ impl<S: State> Engine<S> {
             return;
         }
         let own = self.config.id.clone();
-        self.outbox(peer).members.insert(own, Cause::Leave);
+        self.outbox(peer).member_records.insert(own, Cause::Leave);
         if self.can_accept_handoff(peer) {
             self.add_handoff_target(peer);
         } else {
@@ -188,8 +190,8 @@ impl<S: State> Engine<S> {
     /// summary.
     fn request_handoff(&mut self, peer: &NodeId) {
         let outbox = self.outbox(peer);
-        outbox.survey = true;
-        outbox.queue_summary(PendingSummary { store: true, cause: Cause::Leave });
+        outbox.is_status_request_pending = true;
+        outbox.queue_summary(PendingSummary { includes_state_hash: true, cause: Cause::Leave });
     }
 
     /// Adds handoff targets up to the limits, and ends the handoff if none is left.
@@ -216,7 +218,7 @@ impl<S: State> Engine<S> {
             };
             let Some(next) = next.map(|member| member.id.clone()) else { break };
             let own = self.config.id.clone();
-            self.outbox(&next).members.insert(own, Cause::Leave);
+            self.outbox(&next).member_records.insert(own, Cause::Leave);
             self.add_handoff_target(&next);
         }
         if let Lifecycle::HandingOff(handoff) = &self.lifecycle
@@ -263,7 +265,7 @@ impl<S: State> Engine<S> {
             && handoff.responsive_targets.contains(by)
             && can_accept_handoff
         {
-            handoff.until = now + HANDOVER_MAX;
+            handoff.progress_deadline = now + HANDOVER_MAX;
             handoff.retry_at = now + HANDOFF_RETRY;
             self.handoff_target = Some(HandoffTarget { id: by.clone(), digest: theirs.clone() });
         }
@@ -280,9 +282,9 @@ impl<S: State> Engine<S> {
     }
 
     /// Performs the step of the leave that is due.
-    pub(super) fn on_departure_due(&mut self, now: Instant) {
+    pub(super) fn advance_leave(&mut self, now: Instant) {
         match &mut self.lifecycle {
-            Lifecycle::HandingOff(handoff) if now >= handoff.hard_deadline.min(handoff.until) => {
+            Lifecycle::HandingOff(handoff) if now >= handoff.hard_deadline.min(handoff.progress_deadline) => {
                 self.finish_handoff(false, now)
             }
             Lifecycle::HandingOff(handoff) => {
@@ -296,20 +298,20 @@ impl<S: State> Engine<S> {
     }
 
     fn finish_handoff(&mut self, is_complete: bool, now: Instant) {
-        self.left_behind = if is_complete { 0 } else { self.left_behind() };
+        self.unreplicated_key_count = if is_complete { 0 } else { self.left_behind() };
         self.lifecycle = Lifecycle::Announcing { until: now + LEAVE_GRACE };
-        self.announce_status(Status::Left);
+        self.announce_own_status(Status::Left);
     }
 
     /// Announces this node's new status to all connected peers and its nearest neighbours, and returns them.
-    fn announce_status(&mut self, status: Status) -> Set<NodeId> {
+    fn announce_own_status(&mut self, status: Status) -> Set<NodeId> {
         let mut notified = self.links.peers();
-        notified.extend(self.router().nearest());
+        notified.extend(self.router().nearest_neighbours());
         let record = Member { status, accusers: Default::default(), ..self.membership.own().clone() };
         let id = record.id.clone();
         self.merge_member(record);
         for peer in &notified {
-            self.outbox(peer).members.insert(id.clone(), Cause::Leave);
+            self.outbox(peer).member_records.insert(id.clone(), Cause::Leave);
         }
         notified
     }

@@ -11,7 +11,7 @@ use crate::membership::member::Member;
 use crate::state::State;
 use crate::sync::PendingSummary;
 use crate::time::{Duration, Instant};
-use crate::transport::links::{LinkState, Target};
+use crate::transport::links::{DialTarget, LinkState};
 use crate::wire::{self, Cause, CloseCode, Codec, MessageKind, Refusal};
 use alloc::borrow::Cow;
 use alloc::vec::Vec;
@@ -33,10 +33,10 @@ const REFUSED_ROUNDS: u64 = 8;
 impl<S: State> Engine<S> {
     /// Dials the target unless it has no address, is being dialled already or is in backoff. Returns `false`
     /// if the link limit prevents the dial.
-    pub(super) fn dial(&mut self, target: Target, now: Instant) -> bool {
+    pub(super) fn dial(&mut self, target: DialTarget, now: Instant) -> bool {
         let address = match &target {
-            Target::Seed(address) => Some(address.clone()),
-            Target::Peer(id) => self.membership.address(id),
+            DialTarget::Seed(address) => Some(address.clone()),
+            DialTarget::Peer(id) => self.membership.address(id),
         };
         let Some(address) = address else { return true };
         if self.lifecycle == Lifecycle::Stopped
@@ -45,7 +45,8 @@ impl<S: State> Engine<S> {
         {
             return true;
         }
-        if !self.evict_if_full(self.config.tuning.links_max, now) && !self.may_exceed_limit(&target) {
+        if !self.evict_link_if_full(self.config.tuning.links_max, now) && !self.may_exceed_link_limit(&target)
+        {
             return false;
         }
         self.stats.dials += 1;
@@ -56,16 +57,16 @@ impl<S: State> Engine<S> {
 
     /// Returns `true` if the target is a neighbour and only incoming links leave no room for it. Otherwise the
     /// links that other nodes need could keep this node from forwarding their broadcasts.
-    fn may_exceed_limit(&self, target: &Target) -> bool {
-        self.links.outgoing() < self.config.tuning.links_max
+    fn may_exceed_link_limit(&self, target: &DialTarget) -> bool {
+        self.links.outgoing_count() < self.config.tuning.links_max
             && self.links.node_link_count() < self.total_links_max()
-            && matches!(target, Target::Peer(id) if self.router().neighbours().contains(id))
+            && matches!(target, DialTarget::Peer(id) if self.router().neighbours().contains(id))
     }
 
     /// Returns `true` if dialling this peer is in backoff, or if another node has taken over its address.
     /// Without the backoff, every write queued for a dead peer would cause another dial.
-    fn is_in_backoff(&self, target: &Target, now: Instant) -> bool {
-        let Target::Peer(id) = target else { return false };
+    fn is_in_backoff(&self, target: &DialTarget, now: Instant) -> bool {
+        let DialTarget::Peer(id) = target else { return false };
         self.links.is_in_backoff(id, now)
             || self
                 .membership
@@ -88,14 +89,14 @@ impl<S: State> Engine<S> {
             return;
         }
         let members = self.membership.list();
-        let due = self.seeds.due(now).filter(|seed| {
+        let due = self.seeds.due_for_dial(now).filter(|seed| {
             let found = seed.last_responder.as_ref().is_some_and(|id| members.is_active(id));
             let is_there = |member: &Member| member.address.as_ref() == Some(&seed.address);
             alone || !(found || members.iter().any(|member| member.status.is_active() && is_there(member)))
         });
         let due: Vec<_> = due.map(|seed| seed.address.clone()).collect();
         for address in due {
-            self.dial(Target::Seed(address), now);
+            self.dial(DialTarget::Seed(address), now);
         }
     }
 
@@ -110,7 +111,7 @@ impl<S: State> Engine<S> {
             // Beyond the limit, a link is still accepted for long enough to introduce the peer to other
             // members.
             let most = self.total_links_max();
-            if !self.evict_if_full(most, now)
+            if !self.evict_link_if_full(most, now)
                 && self.links.node_link_count() >= most.saturating_mul(PASSING_LINKS)
             {
                 return self.reject_link(id, "too many links; try again later");
@@ -133,7 +134,7 @@ impl<S: State> Engine<S> {
             return self.reject_link(id, "too many browser clients; connect to another node");
         }
         self.on_link_up(id, codec, now);
-        self.links.on_browser_client(id, name);
+        self.links.mark_as_browser_client(id, name);
     }
 
     /// Closes an incoming link without adding it to the table.
@@ -161,12 +162,13 @@ impl<S: State> Engine<S> {
         let is_replaced = code == Some(CloseCode::NameTaken)
             && link.browser_peer.is_none()
             && self.lifecycle == Lifecycle::Running
-            && (!self.is_admitted || self.membership.detector.may_be_replaced(&self.config.tuning, now));
+            && (!self.is_admitted_to_cluster
+                || self.membership.detector.was_recently_isolated(&self.config.tuning, now));
         if is_replaced {
-            return self.give_up_name(self.membership.own().incarnation, self.name_conflict.clone());
+            return self.give_up_name(self.membership.own().incarnation, self.name_conflict_address.clone());
         }
         let expected = matches!(code, Some(CloseCode::Idle | CloseCode::Superseded | CloseCode::Busy));
-        let is_persistent = code.is_some_and(CloseCode::is_persistent);
+        let is_persistent = code.is_some_and(CloseCode::would_recur_on_redial);
         self.back_off_seed(link.target.as_ref(), now);
         let peer = link.peer_or_target().cloned();
         // Dials to absent and purged members are expected to fail, so they are not counted or reported.
@@ -182,33 +184,33 @@ impl<S: State> Engine<S> {
             (Some(peer), LinkState::Established { .. }) => {
                 if !expected {
                     if link.browser_peer.is_none() {
-                        self.on_broken();
+                        self.probe_peers_after_link_break();
                     }
                     self.broadcast.on_link_down(peer);
                     // The peer may have lost data since it sent its digest. A delta against that digest would
                     // mark writes as seen that the peer no longer has.
-                    if let Some(outbox) = self.pending.get_mut(peer) {
+                    if let Some(outbox) = self.outboxes.get_mut(peer) {
                         outbox.delta = None;
                     }
                 }
-                self.ack_waits.reset(peer, now);
+                self.ack_waits.discard_peer_acks(peer, now);
                 self.on_peer_lost(peer, expected);
                 if self.is_outbound_only() && code == Some(CloseCode::Busy) {
                     self.on_full_hub(peer, link.target.as_ref(), reason.clone().into_owned());
                 }
                 if !expected && code.is_some() {
-                    self.on_refused(peer, now);
+                    self.drop_refused_handoff_target(peer, now);
                 }
             }
             (Some(peer), state) => {
                 if *state == LinkState::Dialing && !is_persistent {
                     let pause = self.membership.detector.resend_interval(peer, &self.config.tuning);
                     let pause = if is_absent { pause.min(DIAL_INTERVAL) } else { pause };
-                    self.links.back_off(peer, link.used_at + pause);
+                    self.links.back_off(peer, link.last_used_at + pause);
                     self.on_failed_dial(peer, now);
                 }
-                self.on_peer_unreachable(peer, now.since(link.used_at));
-                self.on_refused(peer, now);
+                self.on_peer_unreachable(peer, now.since(link.last_used_at));
+                self.drop_refused_handoff_target(peer, now);
                 self.admit_name_claimant(peer);
             }
             (None, _) => {}
@@ -218,7 +220,7 @@ impl<S: State> Engine<S> {
         }
         if !is_absent {
             let reason = match link.target {
-                Some(Target::Seed(address)) if peer.is_none() => {
+                Some(DialTarget::Seed(address)) if peer.is_none() => {
                     alloc::format!("{reason}, at {}", address.as_str()).into()
                 }
                 _ => reason,
@@ -231,18 +233,19 @@ impl<S: State> Engine<S> {
     ///
     /// If this node was restored from a snapshot, all of its links break. A response on an old link rules
     /// that out.
-    fn on_broken(&mut self) {
-        if self.links.on_broken() {
+    fn probe_peers_after_link_break(&mut self) {
+        if self.links.record_link_break() {
             let peers = self.links.peers();
             let (after, before): (Vec<_>, Vec<_>) = peers.iter().partition(|peer| **peer > self.config.id);
             for peer in after.into_iter().chain(before).take(PROBES_AFTER_BREAK) {
-                self.outbox(peer).queue_summary(PendingSummary { store: false, cause: Cause::Reconnect });
+                self.outbox(peer)
+                    .queue_summary(PendingSummary { includes_state_hash: false, cause: Cause::Reconnect });
             }
         }
     }
 
     /// Stops using a peer as a handoff target after either end has rejected its only link.
-    fn on_refused(&mut self, peer: &NodeId, now: Instant) {
+    fn drop_refused_handoff_target(&mut self, peer: &NodeId, now: Instant) {
         if self.links.preferred(peer).is_none() {
             self.on_handoff_target_lost(peer, now);
         }
@@ -266,13 +269,14 @@ impl<S: State> Engine<S> {
             return;
         }
         for other in self.links.peers() {
-            self.take_relay(&other);
+            self.adopt_relay_if_needed(&other);
         }
         let can_dial = self.membership.list().member(peer).is_some_and(|member| !member.is_client());
         if !can_dial && self.links.preferred(peer).is_none() {
             self.suspect_member(peer);
         } else if !expected {
-            self.outbox(peer).queue_summary(PendingSummary { store: true, cause: Cause::Reconnect });
+            self.outbox(peer)
+                .queue_summary(PendingSummary { includes_state_hash: true, cause: Cause::Reconnect });
         }
     }
 
@@ -287,15 +291,15 @@ impl<S: State> Engine<S> {
             return;
         }
         if self.probed_lost_member.as_ref() == Some(peer) && took * 2 >= self.config.tuning.interval_us {
-            self.pending.on_link(peer);
+            self.outboxes.schedule_flush(peer);
         } else {
-            self.pending.clear(peer);
+            self.outboxes.clear(peer);
         }
     }
 
-    pub(super) fn on_received(&mut self, id: LinkId, frame: &Bytes, now: Instant) {
+    pub(super) fn on_frame_received(&mut self, id: LinkId, frame: &Bytes, now: Instant) {
         self.links.on_received(id, now);
-        if self.buffer_suspended_frame(id, frame) {
+        if self.buffer_name_claimant_frame(id, frame) {
             return;
         }
         let Some(link) = self.links.get(id) else { return };
@@ -311,9 +315,9 @@ impl<S: State> Engine<S> {
             LinkState::Established { peer, .. } => {
                 let peer = peer.clone();
                 self.on_peer_activity(id, &peer, now);
-                wire::decode_with(frame, codec).and_then(|decoded| match decoded {
+                wire::decode_with_extensions(frame, codec).and_then(|decoded| match decoded {
                     Some(decoded) => {
-                        self.on_merge_extensions(id, &peer, &decoded.1);
+                        self.on_cluster_merge_extensions(id, &peer, &decoded.1);
                         self.on_frame(&peer, decoded, frame.len(), now)
                     }
                     None => Ok(()),
@@ -323,7 +327,7 @@ impl<S: State> Engine<S> {
         if let Err(refusal) = outcome {
             let target = self.links.get(id).and_then(|link| link.target.clone());
             self.back_off_seed(target.as_ref(), now);
-            if let (Some(Target::Peer(peer)), CloseCode::Misdirected | CloseCode::Cluster) =
+            if let (Some(DialTarget::Peer(peer)), CloseCode::Misdirected | CloseCode::Cluster) =
                 (&target, refusal.code)
             {
                 // Another node has taken over the address.
@@ -335,18 +339,18 @@ impl<S: State> Engine<S> {
     }
 
     /// Starts the backoff of a seed whose link failed.
-    fn back_off_seed(&mut self, target: Option<&Target>, now: Instant) {
-        if let Some(Target::Seed(address)) = target {
-            self.seeds.on_failed(address, &self.config.tuning, &mut self.rng, now);
+    fn back_off_seed(&mut self, target: Option<&DialTarget>, now: Instant) {
+        if let Some(DialTarget::Seed(address)) = target {
+            self.seeds.on_dial_failed(address, &self.config.tuning, &mut self.rng, now);
         }
     }
 
-    pub(super) fn on_sent(&mut self, id: LinkId) {
+    pub(super) fn on_frame_written(&mut self, id: LinkId) {
         self.links.on_written(id);
         if let Some(peer) = self.links.get(id).and_then(|link| link.peer())
-            && self.pending.get(peer).is_some_and(|outbox| !outbox.is_empty())
+            && self.outboxes.get(peer).is_some_and(|outbox| !outbox.is_empty())
         {
-            self.pending.on_link(peer);
+            self.outboxes.schedule_flush(peer);
         }
     }
 
@@ -384,14 +388,14 @@ impl<S: State> Engine<S> {
         });
         self.outputs.push_back(Output::Close { link: id, refusal });
         if let Some(peer) = peer {
-            self.on_refused(&peer, self.now);
+            self.drop_refused_handoff_target(&peer, self.now);
         }
     }
 
     /// Closes the links to a member that is down.
-    pub(super) fn close_silent_links(&mut self, peer: &NodeId) {
+    pub(super) fn close_links_to_down_member(&mut self, peer: &NodeId) {
         for link in self.links.established_to(peer).to_vec() {
-            self.on_broken();
+            self.probe_peers_after_link_break();
             self.close(link, Refusal::new(CloseCode::Silent, "the peer is unresponsive"));
         }
     }
@@ -402,20 +406,20 @@ impl<S: State> Engine<S> {
         let link_idle = self.config.tuning.link_idle_us;
         let router = self.router();
         let neighbours = router.neighbours();
-        let unneeded = self.links.unneeded(link_idle, |peer| router.needs_link(peer, &neighbours), now);
+        let unneeded = self.links.links_to_close(link_idle, |peer| router.needs_link(peer, &neighbours), now);
         for (id, refusal) in unneeded {
             self.close(id, refusal);
         }
     }
 
     /// Evicts a link if there are `links_max` or more. Returns `false` if none can be evicted.
-    fn evict_if_full(&mut self, links_max: u32, now: Instant) -> bool {
+    fn evict_link_if_full(&mut self, links_max: u32, now: Instant) -> bool {
         if self.links.node_link_count() < links_max {
             return true;
         }
         let router = self.router();
         let neighbours = router.neighbours();
-        let evictable = self.links.evictable(|peer| router.needs_link(peer, &neighbours), now);
+        let evictable = self.links.eviction_candidate(|peer| router.needs_link(peer, &neighbours), now);
         let has_room = evictable.is_some();
         if let Some((id, refusal)) = evictable {
             self.close(id, refusal);

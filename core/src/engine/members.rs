@@ -5,11 +5,11 @@ use super::{Engine, Lifecycle};
 use crate::engine::event::Event;
 use crate::id::{Address, Incarnation, NodeId};
 use crate::membership::list::News;
-use crate::membership::{Claim, Due, Member, Status, Verdict};
+use crate::membership::{DeathReportVerdict, InactiveAction, Member, OwnRecordVerdict, Status};
 use crate::ordered::Map;
 use crate::state::State;
 use crate::time::{Duration, Instant};
-use crate::transport::links::Target;
+use crate::transport::links::DialTarget;
 use crate::wire::{Cause, CloseCode, JOINS, MemberUpdate, Refusal};
 
 /// How long a removed member stays in the list as `Left`, so that the removal reaches all nodes. Gossip
@@ -34,7 +34,7 @@ impl<S: State> Engine<S> {
     /// works for one of the [purged members](Self::purged_members). If the member is in fact alive, it
     /// rejoins when it next connects.
     pub fn forget(&mut self, id: &NodeId, now: Instant) -> Result<(), ForgetError> {
-        self.tick(now);
+        self.advance_time(now);
         let listed = self.membership.list().member(id);
         let member = listed.or_else(|| self.membership.redials.get(id)).ok_or(ForgetError::Unknown)?;
         // A record that is already `Left` or purged needs a greater incarnation. Otherwise other nodes would
@@ -48,12 +48,12 @@ impl<S: State> Engine<S> {
         let remembered = self.config.tuning.forget_us.as_micros();
         let inactive_for = Duration::from_micros(remembered.saturating_sub(FORGET_AFTER.as_micros()));
         self.membership.is_obsolete_record(&record, inactive_for, &self.config.tuning, now);
-        self.on_member(record, None);
+        self.merge_and_broadcast_member(record, None);
         Ok(())
     }
 
     /// Merges a member record and broadcasts it if it is new. Returns `true` if it was.
-    pub(super) fn on_member(&mut self, record: Member, from: Option<&NodeId>) -> bool {
+    pub(super) fn merge_and_broadcast_member(&mut self, record: Member, from: Option<&NodeId>) -> bool {
         let id = record.id.clone();
         if !self.merge_member(record) {
             return false;
@@ -65,43 +65,43 @@ impl<S: State> Engine<S> {
     /// Merges a member record without broadcasting it. Returns `true` if it should be forwarded.
     pub(super) fn merge_member(&mut self, record: Member) -> bool {
         if let Some(gone) = self.membership.eviction_candidate(&record) {
-            self.purge(&gone);
+            self.purge_member(&gone);
         }
         let Some(news) = self.membership.merge(record, &self.config.tuning, self.now) else { return false };
         let News { before, after } = news;
         let before = before.as_deref();
         let id = &after.id;
-        self.broadcast.on_member(&self.config.id, self.membership.list(), (before, &after), self.now);
+        self.broadcast.on_member_changed(&self.config.id, self.membership.list(), (before, &after), self.now);
         self.saved_contacts.retain(|address| Some(address) != after.address.as_ref());
-        self.watch_outbound_only(&after);
+        self.start_outbound_only_checks(&after);
         let incarnation = after.incarnation;
         let status = after.status;
         let was = before.map(|before| before.status);
         if was != Some(status) || before.is_some_and(|before| before.incarnation != incarnation) {
             self.emit(Event::Member { id: id.clone(), incarnation, status, was });
             if *id != self.config.id {
-                self.on_status(id, status);
+                self.on_member_status_changed(id, status);
             }
         }
-        self.on_record_changed(before, &after);
+        self.emit_instance_changes(before, &after);
         // A record that only adds a confirmation of a suspicion is not forwarded. Only the suspecting members
         // need it, and they are notified directly.
         before.is_none_or(|before| before.standing() != after.standing() || before.metadata != after.metadata)
     }
 
-    fn on_status(&mut self, id: &NodeId, status: Status) {
+    fn on_member_status_changed(&mut self, id: &NodeId, status: Status) {
         if status == Status::Suspect {
-            self.on_suspected(id);
+            self.notify_and_probe_suspect(id);
         }
         if !status.is_active() {
-            self.reports.remove(id);
-            self.pending.clear(id);
+            self.status_reports.remove(id);
+            self.outboxes.clear(id);
             self.on_handoff_target_lost(id, self.now);
         }
     }
 
     /// Returns a member's record in the form in which it is sent.
-    pub(super) fn member_update(&self, member: &Member) -> MemberUpdate {
+    pub(super) fn to_member_update(&self, member: &Member) -> MemberUpdate {
         let inactive_for = self.membership.inactive_for(&member.id, self.now);
         MemberUpdate {
             member: member.clone(),
@@ -115,17 +115,17 @@ impl<S: State> Engine<S> {
     /// sender's `Down` or `Left` record, it therefore replies with a correction. It does not reply to an
     /// equal record, which would cause an endless exchange.
     pub(super) fn on_member_update(&mut self, update: &MemberUpdate, from: &NodeId) -> Option<NodeId> {
-        if self.on_purged_record(update, from) {
+        if self.on_purged_member_record(update, from) {
             return None;
         }
         let member = &update.member;
         let id = member.id.clone();
         let is_gone = member.status.is_gone();
         if is_gone {
-            match self.membership.assess_report(member, from, self.now) {
-                Verdict::Believe => {}
-                Verdict::Check => return self.verify_death(member, from).then_some(id),
-                Verdict::Ignore => return None,
+            match self.membership.assess_death_report(member, from, self.now) {
+                DeathReportVerdict::Believe => {}
+                DeathReportVerdict::Check => return self.verify_death(member, from).then_some(id),
+                DeathReportVerdict::Ignore => return None,
             }
         }
         let knows_better =
@@ -146,7 +146,7 @@ impl<S: State> Engine<S> {
             self.on_disputed_death(&id, from);
         }
         if corrects {
-            self.outbox(from).members.entry(id.clone()).or_insert(Cause::Correction);
+            self.outbox(from).member_records.entry(id.clone()).or_insert(Cause::Correction);
         }
         should_forward.then_some(id)
     }
@@ -156,16 +156,18 @@ impl<S: State> Engine<S> {
     /// Only the member can resolve this, by refuting the record, so this node sends it the record or dials
     /// it. Nothing is done while the list is changing, because the refutation is then probably in transit.
     fn on_disputed_death(&mut self, id: &NodeId, from: &NodeId) {
-        if self.lifecycle != Lifecycle::Running || !self.broadcast.throttle.is_quiet(self.pace(), self.now) {
+        if self.lifecycle != Lifecycle::Running
+            || !self.broadcast.throttle.is_member_list_stable(self.throttle_inputs(), self.now)
+        {
             return;
         }
         if self.links.preferred(id).is_some() {
-            self.outbox(id).members.insert(id.clone(), Cause::Correction);
+            self.outbox(id).member_records.insert(id.clone(), Cause::Correction);
             return;
         }
-        self.verify_through_peer(id, from);
-        if !self.links.is_linked(id) && !self.is_outbound_only() {
-            self.dial(Target::Peer(id.clone()), self.now);
+        self.verify_death_through_peer(id, from);
+        if !self.links.is_linked_or_dialling(id) && !self.is_outbound_only() {
+            self.dial(DialTarget::Peer(id.clone()), self.now);
         }
     }
 
@@ -179,7 +181,7 @@ impl<S: State> Engine<S> {
             return self.merge_member(Member { status: Status::Suspect, accusers, ..known });
         }
         let should_forward = self.merge_member(known);
-        self.check_death(update.clone());
+        self.probe_reported_down_member(update.clone());
         should_forward
     }
 
@@ -187,22 +189,22 @@ impl<S: State> Engine<S> {
     pub(super) fn purge_inactive_members(&mut self, now: Instant) {
         for due in self.membership.due_inactive_actions(&self.config.tuning, now) {
             match due {
-                Due::Left(record) => drop(self.on_member(record, None)),
-                Due::Purge(id) if self.awaits_report_from_hub(&id) => {}
-                Due::Purge(id) => {
+                InactiveAction::Left(record) => drop(self.merge_and_broadcast_member(record, None)),
+                InactiveAction::Purge(id) if self.awaits_report_from_hub(&id) => {}
+                InactiveAction::Purge(id) => {
                     // If the member is alive, it rejoins with a new handshake.
-                    self.close_silent_links(&id);
-                    self.purge(&id);
+                    self.close_links_to_down_member(&id);
+                    self.purge_member(&id);
                 }
             }
         }
     }
 
-    fn purge(&mut self, id: &NodeId) {
+    fn purge_member(&mut self, id: &NodeId) {
         self.membership.purge(id);
-        self.instances.forget(id);
-        self.reports.remove(id);
-        self.pending.forget(id);
+        self.instance_lists.forget(id);
+        self.status_reports.remove(id);
+        self.outboxes.remove(id);
         self.links.forget(id);
         self.stats.forgotten += 1;
     }
@@ -210,30 +212,30 @@ impl<S: State> Engine<S> {
     /// Handles a received record about this node. Returns `true` if it was refuted.
     pub(super) fn on_own_record(&mut self, record: Member) -> bool {
         let own = self.membership.own();
-        if !self.is_admitted && record.address != own.address {
-            self.name_conflict.clone_from(&record.address);
+        if !self.is_admitted_to_cluster && record.address != own.address {
+            self.name_conflict_address.clone_from(&record.address);
         }
         if self.lifecycle != Lifecycle::Running || !record.adds_to(own) {
             return false;
         }
         if record.metadata.version >= own.metadata.version && record.metadata != own.metadata {
             // Peers may have a list that this node never published, so a patch would not correct it.
-            self.instances.invalidate(own);
-            self.membership.metadata.advance_past(record.metadata.version);
+            self.instance_lists.invalidate(own);
+            self.membership.metadata.advance_version_past(record.metadata.version);
             self.broadcast_metadata();
         }
-        match self.membership.on_claim(&record, &self.config.tuning, self.now) {
-            Claim::Known => false,
-            Claim::Lost => {
+        match self.membership.assess_record_about_self(&record, &self.config.tuning, self.now) {
+            OwnRecordVerdict::Known => false,
+            OwnRecordVerdict::Lost => {
                 self.give_up_name(record.incarnation, record.address);
                 false
             }
-            Claim::Refuted { by, was_wronged } => {
+            OwnRecordVerdict::Refuted { by, was_wronged } => {
                 self.stats.refutations += u64::from(was_wronged);
                 if record.status == Status::Down {
                     self.membership.mark_all_deaths_unconfirmed();
                 }
-                self.on_member(self.membership.own_record_with_incarnation(by), None)
+                self.merge_and_broadcast_member(self.membership.own_record_with_incarnation(by), None)
             }
         }
     }
@@ -244,7 +246,7 @@ impl<S: State> Engine<S> {
         let is_refuted =
             record.status == Status::Suspect && self.membership.own().incarnation > record.incarnation;
         if is_refuted && self.lifecycle == Lifecycle::Running && !self.config.tuning.strategy.is_eager() {
-            self.outbox(from).members.insert(record.id.clone(), Cause::Correction);
+            self.outbox(from).member_records.insert(record.id.clone(), Cause::Correction);
         }
     }
 
@@ -254,7 +256,7 @@ impl<S: State> Engine<S> {
         let own = self.membership.own().clone();
         if greeting.generation == own.generation && greeting.address == own.address {
             if own.status == Status::Joining && self.seeds.are_all_self() {
-                self.on_member(Member { status: Status::Alive, ..own }, None);
+                self.merge_and_broadcast_member(Member { status: Status::Alive, ..own }, None);
             }
             return Refusal::new(CloseCode::Myself, "a node dialled itself");
         }
@@ -264,7 +266,7 @@ impl<S: State> Engine<S> {
         let Member { incarnation, generation, address, .. } = greeting;
         // An admitted member keeps its name against a joining node. A node of version 0.1.0 does not report
         // whether it is joining, so against such a node the earlier generation wins.
-        let gives_up = match (self.is_admitted, features & JOINS != 0) {
+        let gives_up = match (self.is_admitted_to_cluster, features & JOINS != 0) {
             (true, true) => false,
             (false, false) if features != 0 => true,
             _ => (generation, &address) < (own.generation, &own.address),

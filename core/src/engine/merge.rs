@@ -15,7 +15,7 @@
 //!   restarts.
 //! - The node is still joining. Its origin then leaves out the writes that it has accepted since it started.
 
-use super::send::Outgoing;
+use super::send::OutgoingMessage;
 use super::{Engine, Notice};
 use crate::hash;
 use crate::id::{Address, LinkId, NodeId};
@@ -23,7 +23,7 @@ use crate::membership::{Member, Status};
 use crate::sort::sort;
 use crate::state::State;
 use crate::time::{Duration, Instant};
-use crate::wire::{self, Cause, Extensions, MergeReport, ORIGIN_MAX, Origin};
+use crate::wire::{self, Cause, ClusterMergeReport, ClusterOrigin, Extensions, ORIGIN_MAX};
 use alloc::vec::Vec;
 
 /// Number of writer IDs that a store contributes to the *origin*, which identifies a cluster's data.
@@ -40,17 +40,17 @@ const REPORTED_MAX: usize = 8;
 
 /// The state of merge detection. None of it is saved.
 #[derive(Debug, Clone, Default)]
-pub(super) struct MergeDetection {
+pub(super) struct ClusterMergeDetection {
     started_at: Instant,
     was_started_with_seeds: bool,
     /// Addresses of the members that the previous generation of this node knew.
-    pub(super) contacts: Vec<Address>,
+    pub(super) addresses_before_restart: Vec<Address>,
     /// The origin of this node's data: hashes of the oldest writers' names, from this node's store and from
     /// peers. The latest additions come last.
-    origin: Vec<u32>,
-    /// Whether `origin` includes hashes from a peer to which this node was unknown, as when this node joined
-    /// an existing cluster.
-    has_adopted: bool,
+    oldest_writer_hashes: Vec<u32>,
+    /// Whether `oldest_writer_hashes` includes hashes from a peer to which this node was unknown, as when
+    /// this node joined an existing cluster.
+    has_adopted_peer_origin: bool,
     reported_merge_ids: Vec<u32>,
 }
 
@@ -67,37 +67,37 @@ fn insert_most_recent(list: &mut Vec<u32>, item: u32, max: usize) -> bool {
 
 impl<S: State> Engine<S> {
     /// Records which cluster the initial data came from, for example if the store was loaded from disk.
-    pub(super) fn start_merge_detection(&mut self) {
-        self.merges.started_at = self.now;
-        self.merges.was_started_with_seeds = !self.config.join.is_empty();
-        self.add_own_writers();
+    pub(super) fn start_cluster_merge_detection(&mut self) {
+        self.cluster_merge_detection.started_at = self.now;
+        self.cluster_merge_detection.was_started_with_seeds = !self.config.join.is_empty();
+        self.add_store_writers_to_origin();
     }
 
     /// Updates the origin (the hashes of the oldest writers) from the store, unless this node is
     /// still joining.
-    pub(super) fn update_origin(&mut self) {
+    pub(super) fn update_cluster_origin(&mut self) {
         let members = self.membership.list();
         let is_member =
             |address: &Address| members.iter().any(|member| member.address.as_ref() == Some(address));
         let is_unsynced = match members.active_count() {
-            0 | 1 => self.merges.was_started_with_seeds,
+            0 | 1 => self.cluster_merge_detection.was_started_with_seeds,
             _ => !self.has_caught_up(),
         };
         let is_joining = self.membership.own().status == Status::Joining
-            || (self.now.since(self.merges.started_at) < JOINING_MAX
+            || (self.now.since(self.cluster_merge_detection.started_at) < JOINING_MAX
                 && (is_unsynced || !self.seeds.unanswered().all(is_member)));
         if !is_joining {
-            self.add_own_writers();
+            self.add_store_writers_to_origin();
         }
     }
 
-    fn add_own_writers(&mut self) {
+    fn add_store_writers_to_origin(&mut self) {
         let writers = self.state.writers().into_iter();
         let mut writers: Vec<_> =
             writers.map(|writer| (writer.generation, hash::part(writer.node.as_str(), &[]) as u32)).collect();
         sort(&mut writers);
         for (_, name) in writers.into_iter().take(OLDEST_WRITERS) {
-            insert_most_recent(&mut self.merges.origin, name, ORIGIN_MAX);
+            insert_most_recent(&mut self.cluster_merge_detection.oldest_writer_hashes, name, ORIGIN_MAX);
         }
     }
 
@@ -105,75 +105,93 @@ impl<S: State> Engine<S> {
     ///
     /// A known peer that is joining also receives it, because it may have restarted without its data and with
     /// an additional join address.
-    pub(super) fn send_origin(&mut self, link: LinkId, peer: &Member, features: u64) {
+    pub(super) fn send_cluster_origin(&mut self, link: LinkId, peer: &Member, features: u64) {
         if features & wire::ORIGINS == 0 || self.is_light_client() || peer.is_light_client() {
             return;
         }
-        let is_known = self.membership.has_known(&peer.id)
-            || peer.address.as_ref().is_some_and(|address| self.merges.contacts.contains(address));
+        let is_known = self.membership.is_listed_or_purged(&peer.id)
+            || peer.address.as_ref().is_some_and(|address| {
+                self.cluster_merge_detection.addresses_before_restart.contains(address)
+            });
         if !is_known {
             self.links.set_first_contact(link, true);
         } else if features & wire::JOINS == 0 {
             return;
         }
-        self.update_origin();
-        if !self.merges.origin.is_empty() {
-            let origin = Some(Origin { writers: self.merges.origin.clone(), knows_receiver: is_known });
-            self.send_extended(
+        self.update_cluster_origin();
+        if !self.cluster_merge_detection.oldest_writer_hashes.is_empty() {
+            let origin = Some(ClusterOrigin {
+                oldest_writer_hashes: self.cluster_merge_detection.oldest_writer_hashes.clone(),
+                knows_receiver: is_known,
+            });
+            self.send_with_extensions(
                 link,
                 &peer.id,
-                Outgoing::empty(Cause::Greeting),
+                OutgoingMessage::empty(Cause::Greeting),
                 Extensions { origin, ..Extensions::default() },
             );
         }
     }
 
     /// Handles the origin or the merge report in a frame's extensions, if there is one.
-    pub(super) fn on_merge_extensions(&mut self, link: LinkId, from: &NodeId, extensions: &Extensions) {
+    pub(super) fn on_cluster_merge_extensions(
+        &mut self,
+        link: LinkId,
+        from: &NodeId,
+        extensions: &Extensions,
+    ) {
         if let Some(theirs) = &extensions.origin
             && self.links.set_first_contact(link, false)
         {
-            self.on_origin(theirs, from);
+            self.on_cluster_origin(theirs, from);
         }
-        if let Some(report) = &extensions.merge
+        if let Some(report) = &extensions.cluster_merge
             && !self.links.is_browser_client(from)
         {
-            self.report_merge(report);
+            self.report_cluster_merge(report);
         }
     }
 
-    fn on_origin(&mut self, theirs: &Origin, from: &NodeId) {
-        let ours = &self.merges.origin;
+    fn on_cluster_origin(&mut self, theirs: &ClusterOrigin, from: &NodeId) {
+        let ours = &self.cluster_merge_detection.oldest_writer_hashes;
         // A peer that knows this node belongs to the same cluster. Its origin can therefore conflict only
         // with hashes that this node adopted from another peer.
-        if (!theirs.knows_receiver || self.merges.has_adopted)
-            && !theirs.writers.iter().any(|writer| ours.contains(writer))
-            && let (Some(a), Some(b)) = (ours.iter().min(), theirs.writers.iter().min())
+        if (!theirs.knows_receiver || self.cluster_merge_detection.has_adopted_peer_origin)
+            && !theirs.oldest_writer_hashes.iter().any(|writer| ours.contains(writer))
+            && let (Some(a), Some(b)) = (ours.iter().min(), theirs.oldest_writer_hashes.iter().min())
         {
-            self.report_merge(&MergeReport { id: a ^ b, via: self.config.id.clone(), peer: from.clone() });
+            self.report_cluster_merge(&ClusterMergeReport {
+                id: a ^ b,
+                detected_by: self.config.id.clone(),
+                foreign_peer: from.clone(),
+            });
         }
-        self.merges.has_adopted |= !theirs.knows_receiver;
-        for writer in &theirs.writers {
-            insert_most_recent(&mut self.merges.origin, *writer, ORIGIN_MAX);
+        self.cluster_merge_detection.has_adopted_peer_origin |= !theirs.knows_receiver;
+        for writer in &theirs.oldest_writer_hashes {
+            insert_most_recent(&mut self.cluster_merge_detection.oldest_writer_hashes, *writer, ORIGIN_MAX);
         }
     }
 
-    fn report_merge(&mut self, report: &MergeReport) {
-        if !insert_most_recent(&mut self.merges.reported_merge_ids, report.id, REPORTED_MAX) {
+    fn report_cluster_merge(&mut self, report: &ClusterMergeReport) {
+        if !insert_most_recent(&mut self.cluster_merge_detection.reported_merge_ids, report.id, REPORTED_MAX)
+        {
             return;
         }
-        self.notify(Notice::ClustersMerged { via: report.via.clone(), peer: report.peer.clone() });
+        self.queue_notice(Notice::ClustersMerged {
+            via: report.detected_by.clone(),
+            peer: report.foreign_peer.clone(),
+        });
         for peer in self.links.peers() {
             if let Some(link) = self.links.preferred(&peer)
                 && self.links.supports(&peer, wire::ORIGINS)
                 && !self.links.is_browser_client(&peer)
             {
                 let merge = Some(report.clone());
-                self.send_extended(
+                self.send_with_extensions(
                     link,
                     &peer,
-                    Outgoing::empty(Cause::Greeting),
-                    Extensions { merge, ..Extensions::default() },
+                    OutgoingMessage::empty(Cause::Greeting),
+                    Extensions { cluster_merge: merge, ..Extensions::default() },
                 );
             }
         }

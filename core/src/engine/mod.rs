@@ -77,7 +77,7 @@ use crate::ordered::{Map, Set};
 use crate::rng::Rng;
 use crate::state::{Change, Merged, State};
 use crate::sync::acks::{AckRequests, AckWaits};
-use crate::sync::{FirstSync, InstanceLists, Pending, Repairs};
+use crate::sync::{FirstSync, InstanceLists, Outboxes, Repairs};
 use crate::time::{Duration, Instant};
 use crate::transport::links::Links;
 use crate::transport::seeds::Seeds;
@@ -85,7 +85,7 @@ use crate::wire::{CloseCode, Message, Refusal, Report};
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
 use leave::{HandoffTarget, Lifecycle};
-use merge::MergeDetection;
+use merge::ClusterMergeDetection;
 use name_conflict::NameClaimant;
 
 /// The protocol state of one node.
@@ -117,10 +117,10 @@ pub struct Engine<S: State> {
     membership: Membership,
     rng: Rng,
     links: Links,
-    pending: Pending<S>,
+    outboxes: Outboxes<S>,
     repairs: Repairs,
     first_sync: FirstSync,
-    instances: InstanceLists,
+    instance_lists: InstanceLists,
     broadcast: Broadcast<S>,
     seeds: Seeds,
     /// Set if this node is outbound-only.
@@ -128,41 +128,41 @@ pub struct Engine<S: State> {
     hub: hub::Hub,
     failed_dials: Map<NodeId, undiallable::FailedDials>,
     /// Down members that a peer lists as alive, each with the round from which a peer is asked to probe it.
-    disputes: Map<NodeId, u64>,
-    merges: MergeDetection,
+    disputed_death_probe_rounds: Map<NodeId, u64>,
+    cluster_merge_detection: ClusterMergeDetection,
     ack_waits: AckWaits,
     ack_requests: AckRequests,
     ack_limit: AckLimit,
     /// The lost member that the current round is trying to reach.
     probed_lost_member: Option<NodeId>,
-    down_response: Option<down_members::DownResponse>,
-    reports: BTreeMap<NodeId, (Instant, Report)>,
+    last_down_records_response: Option<down_members::DownRecordsResponse>,
+    status_reports: BTreeMap<NodeId, (Instant, Report)>,
     /// The latest time that the driver has supplied.
     now: Instant,
-    next_round: Instant,
+    next_round_at: Instant,
     /// Whether a peer has admitted this node, by sending more than a handshake and member records. A node
     /// without seeds is admitted from the start.
-    is_admitted: bool,
+    is_admitted_to_cluster: bool,
     /// The address of another node with this node's name, as reported before this node was admitted.
-    name_conflict: Option<Address>,
+    name_conflict_address: Option<Address>,
     /// Joining nodes that wait while the member with the same name is probed.
     name_claimants: Map<NodeId, NameClaimant>,
     /// When the engine last handled a timeout or detected a suspension.
-    timed_out_at: Instant,
+    last_timeout_handled_at: Instant,
     /// Until when received frames may have been queued during a suspension.
-    waking_until: Instant,
+    frames_may_be_stale_until: Instant,
     /// Peers whose data was discarded as possibly outdated after a suspension, and must be requested again.
-    discarded_from: Set<NodeId>,
+    peers_with_discarded_data: Set<NodeId>,
     /// The peer addresses that the node saved before its restart, and at which it has listed no member since.
     saved_contacts: Vec<Address>,
     /// When the node stops saving those addresses again, if it knows other members.
     saved_contacts_expire_at: Instant,
-    last_number: u64,
+    last_frame_number: u64,
     lifecycle: Lifecycle,
     handoff_target: Option<HandoffTarget<S::Digest>>,
-    left_behind: u64,
+    unreplicated_key_count: u64,
     /// Whether the outboxes may have changed since they were last flushed.
-    must_flush: bool,
+    must_flush_outboxes: bool,
     outputs: VecDeque<Output>,
     notices: VecDeque<Notice>,
     stats: Stats,
@@ -201,48 +201,48 @@ impl<S: State> Engine<S> {
             state,
             membership: Membership::new(own, members, now),
             links: Links::default(),
-            pending: Pending::new(config.tuning.limiter, now),
+            outboxes: Outboxes::new(config.tuning.limiter, now),
             repairs: Repairs::default(),
             first_sync: FirstSync::new(now),
-            instances: InstanceLists::default(),
+            instance_lists: InstanceLists::default(),
             broadcast: Broadcast::new(now),
             seeds: Seeds::default(),
             uplinks: None,
             hub: hub::Hub::default(),
             failed_dials: Map::default(),
-            disputes: Map::default(),
-            merges: MergeDetection::default(),
+            disputed_death_probe_rounds: Map::default(),
+            cluster_merge_detection: ClusterMergeDetection::default(),
             ack_waits: AckWaits::default(),
             ack_requests: AckRequests::default(),
             ack_limit: AckLimit::default(),
             probed_lost_member: None,
-            down_response: None,
-            reports: BTreeMap::new(),
+            last_down_records_response: None,
+            status_reports: BTreeMap::new(),
             now,
-            next_round: now + first,
-            is_admitted: config.join.is_empty(),
-            name_conflict: None,
+            next_round_at: now + first,
+            is_admitted_to_cluster: config.join.is_empty(),
+            name_conflict_address: None,
             name_claimants: Map::default(),
-            timed_out_at: now,
-            waking_until: now,
-            discarded_from: Set::default(),
+            last_timeout_handled_at: now,
+            frames_may_be_stale_until: now,
+            peers_with_discarded_data: Set::default(),
             saved_contacts: Vec::new(),
             saved_contacts_expire_at: now,
-            last_number: 0,
+            last_frame_number: 0,
             lifecycle: Lifecycle::Running,
             handoff_target: None,
-            left_behind: 0,
-            must_flush: false,
+            unreplicated_key_count: 0,
+            must_flush_outboxes: false,
             outputs: VecDeque::new(),
             notices: VecDeque::new(),
             stats: Stats::default(),
             rng,
             config,
         };
-        engine.broadcast.start(&engine.config, engine.membership.list());
-        engine.start_merge_detection();
-        let pace = engine.pace();
-        engine.broadcast.throttle.on_round(pace);
+        engine.broadcast.reset_for_strategy(&engine.config, engine.membership.list());
+        engine.start_cluster_merge_detection();
+        let pace = engine.throttle_inputs();
+        engine.broadcast.throttle.track_cluster_growth(pace);
         for address in core::mem::take(&mut engine.config.join) {
             engine.join(address, now);
         }
@@ -253,7 +253,7 @@ impl<S: State> Engine<S> {
     /// Starts an additional exchange with a random active member, and returns that member. Returns `None` if
     /// there is no other active member.
     pub fn gossip_once(&mut self, now: Instant) -> Option<NodeId> {
-        self.tick(now);
+        self.advance_time(now);
         self.sync_random_partners(1).pop()
     }
 
@@ -263,12 +263,12 @@ impl<S: State> Engine<S> {
         now: Instant,
         write: impl FnOnce(&mut S) -> Result<(T, Merged<S::Delta>), E>,
     ) -> Result<T, E> {
-        self.tick(now);
+        self.advance_time(now);
         let writes = self.state.version().writes;
         let (result, merged) = write(&mut self.state)?;
-        self.first_sync.own_writes += self.state.version().writes.saturating_sub(writes);
+        self.first_sync.own_write_count += self.state.version().writes.saturating_sub(writes);
         if self.state.may_tell() {
-            self.on_update(merged.news, None, None, now);
+            self.broadcast_new_writes(merged.news, None, None, now);
         } else if merged.news.is_some() {
             self.sync_with_neighbours(None);
         }
@@ -292,7 +292,7 @@ impl<S: State> Engine<S> {
     /// Without sharing, ten thousand simulated nodes would store a hundred million records. Pass the same,
     /// initially empty, `pool` to all engines.
     pub fn share_member(&mut self, id: &NodeId, pool: &mut MemberMap) {
-        self.membership.share(id, pool);
+        self.membership.intern_record(id, pool);
     }
 
     /// Returns this node's name.
@@ -306,16 +306,16 @@ impl<S: State> Engine<S> {
     }
 
     /// Advances the engine's time, which never goes backwards, and schedules a flush.
-    fn tick(&mut self, now: Instant) {
+    fn advance_time(&mut self, now: Instant) {
         self.now = self.now.max(now);
-        self.must_flush = true;
+        self.must_flush_outboxes = true;
     }
 
     fn stop(&mut self, code: CloseCode, reason: &'static str) {
         for link in self.links.drain() {
             self.outputs.push_back(Output::Close { link, refusal: Refusal::new(code, reason) });
         }
-        self.pending.clear_all();
+        self.outboxes.clear_all();
         self.finish_ack_waits(true, self.now);
         self.broadcast = Broadcast::new(self.now);
         self.lifecycle = Lifecycle::Stopped;

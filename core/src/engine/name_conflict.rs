@@ -5,7 +5,7 @@
 //! handles conflicts between two existing members, for example after a partition.
 
 use super::Engine;
-use super::send::Outgoing;
+use super::send::OutgoingMessage;
 use crate::base::record::Record;
 use crate::id::{LinkId, NodeId};
 use crate::membership::member::{Member, Status};
@@ -24,16 +24,21 @@ const FRAMES_MAX: usize = 16;
 pub(super) struct NameClaimant {
     link: LinkId,
     hello: Hello,
-    bytes: usize,
+    hello_size_bytes: usize,
     /// The frames received since its `Hello`.
-    frames: Vec<Bytes>,
+    buffered_frames: Vec<Bytes>,
     /// When the node is admitted if the member has not responded.
-    until: Instant,
+    admit_at: Instant,
 }
 
 impl<S: State> Engine<S> {
     /// Returns `true` if the handshake must wait because a member has the same name, and probes that member.
-    pub(super) fn must_wait(&mut self, link: LinkId, hello: &Hello, bytes: usize) -> bool {
+    pub(super) fn suspend_hello_on_name_conflict(
+        &mut self,
+        link: LinkId,
+        hello: &Hello,
+        bytes: usize,
+    ) -> bool {
         let member = self.membership.list().member(&hello.node);
         let is_elsewhere = |member: &Member| match member.address {
             Some(_) => member.address != hello.address,
@@ -52,28 +57,37 @@ impl<S: State> Engine<S> {
         if self.links.preferred(&name).is_some() {
             self.send_control(&name, Message::ProbeRequest { target: name.clone() }, Cause::Greeting);
         } else {
-            self.outbox(&name).queue_summary(PendingSummary { store: false, cause: Cause::Greeting });
+            self.outbox(&name)
+                .queue_summary(PendingSummary { includes_state_hash: false, cause: Cause::Greeting });
         }
         let until = self.now + self.config.tuning.probe_us;
-        self.name_claimants
-            .insert(name, NameClaimant { link, hello: hello.clone(), bytes, frames: Vec::new(), until });
+        self.name_claimants.insert(
+            name,
+            NameClaimant {
+                link,
+                hello: hello.clone(),
+                hello_size_bytes: bytes,
+                buffered_frames: Vec::new(),
+                admit_at: until,
+            },
+        );
         true
     }
 
     /// Buffers a frame from a waiting node. Returns `false` if the link is not waiting or the buffer is full.
-    pub(super) fn buffer_suspended_frame(&mut self, link: LinkId, frame: &Bytes) -> bool {
+    pub(super) fn buffer_name_claimant_frame(&mut self, link: LinkId, frame: &Bytes) -> bool {
         let claimant = self.name_claimants.values_mut().find(|claimant| claimant.link == link);
-        let claimant = claimant.filter(|claimant| claimant.frames.len() < FRAMES_MAX);
-        claimant.map(|claimant| claimant.frames.push(frame.clone())).is_some()
+        let claimant = claimant.filter(|claimant| claimant.buffered_frames.len() < FRAMES_MAX);
+        claimant.map(|claimant| claimant.buffered_frames.push(frame.clone())).is_some()
     }
 
     /// Rejects any node that is waiting for this name, because the member has responded.
     pub(super) fn reject_name_claimant(&mut self, name: &NodeId) {
         if let Some(claimant) = self.name_claimants.remove(name) {
             let records =
-                self.membership.list().member(name).map(|member| Record(self.member_update(member)));
+                self.membership.list().member(name).map(|member| Record(self.to_member_update(member)));
             let holder = Message::Members { records: records.into_iter().collect(), compare: None };
-            self.send_message(claimant.link, name, Outgoing::new(holder, Cause::Greeting));
+            self.send_message(claimant.link, name, OutgoingMessage::new(holder, Cause::Greeting));
             let reason = alloc::format!("the name '{name}' is taken; start this node with another --name");
             self.close(claimant.link, Refusal::new(CloseCode::NameTaken, reason));
         }
@@ -81,25 +95,27 @@ impl<S: State> Engine<S> {
 
     /// Admits any node that is waiting for this name, because the member is unreachable.
     pub(super) fn admit_name_claimant(&mut self, name: &NodeId) {
-        if let Some(NameClaimant { link, mut hello, bytes, frames, .. }) = self.name_claimants.remove(name)
+        if let Some(NameClaimant {
+            link, mut hello, hello_size_bytes: bytes, buffered_frames: frames, ..
+        }) = self.name_claimants.remove(name)
             && self.links.get(link).is_some()
         {
             hello.features &= !wire::JOINS;
             if let Err(refusal) = self.on_hello(link, hello, bytes) {
                 return self.close(link, refusal);
             }
-            frames.iter().for_each(|frame| self.on_received(link, frame, self.now));
+            frames.iter().for_each(|frame| self.on_frame_received(link, frame, self.now));
         }
     }
 
     /// Returns when the next waiting node is admitted.
-    pub(super) fn claimants_deadline(&self) -> Option<Instant> {
-        self.name_claimants.values().map(|claimant| claimant.until).min()
+    pub(super) fn name_claimants_deadline(&self) -> Option<Instant> {
+        self.name_claimants.values().map(|claimant| claimant.admit_at).min()
     }
 
     /// Admits the nodes whose wait has expired.
-    pub(super) fn admit_overdue_claimants(&mut self, now: Instant) {
-        let due = self.name_claimants.iter().filter(|(_, claimant)| now >= claimant.until);
+    pub(super) fn admit_overdue_name_claimants(&mut self, now: Instant) {
+        let due = self.name_claimants.iter().filter(|(_, claimant)| now >= claimant.admit_at);
         for name in due.map(|(name, _)| name.clone()).collect::<Vec<_>>() {
             self.admit_name_claimant(&name);
         }

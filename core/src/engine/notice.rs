@@ -76,7 +76,7 @@ impl<S: State> Engine<S> {
         self.notices.pop_front()
     }
 
-    pub(super) fn notify(&mut self, notice: Notice) {
+    pub(super) fn queue_notice(&mut self, notice: Notice) {
         let is_droppable = |notice: &Notice| !notice.is_ack();
         if is_droppable(&notice) {
             let unread = self.notices.iter().filter(|notice| is_droppable(notice)).count();
@@ -110,7 +110,7 @@ mod tests {
         for _ in 0..WAITS {
             engine.request_acks(1, Instant::ZERO);
             while engine.poll().is_some() {}
-            engine.notify(Notice::Sync(SyncState::Syncing));
+            engine.queue_notice(Notice::Sync(SyncState::Syncing));
         }
         engine
     }

@@ -15,7 +15,7 @@ use crate::ordered::Map;
 use crate::state::State;
 use crate::sync::PendingSummary;
 use crate::time::{Duration, Instant};
-use crate::transport::links::Target;
+use crate::transport::links::DialTarget;
 use crate::wire::{self, Cause, CloseCode, Refusal};
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -37,19 +37,19 @@ const LIST_EXCHANGE_MAX: Duration = Duration::from_secs(10);
 #[derive(Debug, Clone, Default)]
 pub(super) struct Uplinks {
     /// The connected hubs.
-    hubs: Vec<NodeId>,
+    connected_hubs: Vec<NodeId>,
     /// The hubs that were lost most recently, oldest first.
     former_hubs: Vec<NodeId>,
     /// The members that cannot be hubs until they restart with a newer version.
-    outdated: Map<NodeId, Generation>,
+    members_without_hub_support: Map<NodeId, Generation>,
     /// When the node last lost a hub.
-    lost_at: Instant,
+    last_hub_lost_at: Instant,
     /// When the node last noticed that it had no hub.
     last_isolated_at: Instant,
     /// When the node next tries a random member, if it lacks a hub.
-    search_at: Instant,
+    next_hub_search_at: Instant,
     /// When `check_uplinks` is next due.
-    pub(super) check_at: Instant,
+    pub(super) next_hub_check_at: Instant,
 }
 
 impl<S: State> Engine<S> {
@@ -64,8 +64,9 @@ impl<S: State> Engine<S> {
         now: Instant,
     ) -> Result<Self, ConfigError> {
         let mut engine = Self::new(EngineConfig { address: None, ..config }, state, seed, now)?;
-        engine.uplinks = Some(Uplinks { lost_at: now, check_at: now, ..Uplinks::default() });
-        engine.membership.metadata.allow_list();
+        engine.uplinks =
+            Some(Uplinks { last_hub_lost_at: now, next_hub_check_at: now, ..Uplinks::default() });
+        engine.membership.metadata.allow_instance_list();
         engine.publish_hubs();
         Ok(engine)
     }
@@ -77,7 +78,7 @@ impl<S: State> Engine<S> {
 
     /// Returns this node's connected hubs.
     pub(super) fn hubs(&self) -> &[NodeId] {
-        self.uplinks.as_ref().map_or(&[], |uplinks| &uplinks.hubs)
+        self.uplinks.as_ref().map_or(&[], |uplinks| &uplinks.connected_hubs)
     }
 
     /// Adds the reserved tag if this node is outbound-only. Fails if the other tags leave no room for its longest value.
@@ -99,10 +100,10 @@ impl<S: State> Engine<S> {
 
     /// Checks the `Hello` of a peer before this node sends its own. A released node that has seen this node's `Hello`
     /// would suspect it when the link closes.
-    pub(super) fn check_hub(&mut self, peer: &Member, features: u64) -> Result<(), Refusal> {
+    pub(super) fn check_peer_can_be_hub(&mut self, peer: &Member, features: u64) -> Result<(), Refusal> {
         let Some(uplinks) = &mut self.uplinks else { return Ok(()) };
         if features & wire::HUB == 0 {
-            uplinks.outdated.insert(peer.id.clone(), peer.generation);
+            uplinks.members_without_hub_support.insert(peer.id.clone(), peer.generation);
             let reason =
                 alloc::format!("'{}' needs version 0.3 to be the hub of an outbound-only node", peer.id);
             return Err(Refusal::new(CloseCode::Version, reason));
@@ -114,13 +115,13 @@ impl<S: State> Engine<S> {
     }
 
     /// Handles a member that has no room for another outbound-only peer.
-    pub(super) fn on_full_hub(&mut self, hub: &NodeId, target: Option<&Target>, reason: String) {
+    pub(super) fn on_full_hub(&mut self, hub: &NodeId, target: Option<&DialTarget>, reason: String) {
         let until = self.now + self.config.tuning.probe_us * FULL_HUB_PERIODS;
         self.links.back_off(hub, until);
-        if let Some(Target::Seed(address)) = target {
+        if let Some(DialTarget::Seed(address)) = target {
             self.seeds.postpone(address, until);
         }
-        self.notify(Notice::HubFull { hub: hub.clone(), reason });
+        self.queue_notice(Notice::HubFull { hub: hub.clone(), reason });
     }
 
     /// Chooses the hubs and the relay among the connected peers, and announces a change.
@@ -132,53 +133,58 @@ impl<S: State> Engine<S> {
         let members = self.membership.list();
         let mut peers = self.links.peers();
         peers.retain(|peer| !matches!(members.status(peer), Some(Status::Leaving | Status::Left)));
-        let previous = uplinks.hubs.clone();
-        for lost in uplinks.hubs.extract_if(.., |hub| !peers.contains(hub)) {
+        let previous = uplinks.connected_hubs.clone();
+        for lost in uplinks.connected_hubs.extract_if(.., |hub| !peers.contains(hub)) {
             uplinks.former_hubs.retain(|former| *former != lost);
             uplinks.former_hubs.push(lost);
             if uplinks.former_hubs.len() > HUBS {
                 uplinks.former_hubs.remove(0);
             }
-            uplinks.lost_at = self.now;
-            uplinks.check_at = uplinks.check_at.min(self.now + DIAL_INTERVAL);
+            uplinks.last_hub_lost_at = self.now;
+            uplinks.next_hub_check_at = uplinks.next_hub_check_at.min(self.now + DIAL_INTERVAL);
         }
         for peer in peers {
-            if uplinks.hubs.len() < HUBS && !uplinks.hubs.contains(&peer) {
-                uplinks.hubs.push(peer);
+            if uplinks.connected_hubs.len() < HUBS && !uplinks.connected_hubs.contains(&peer) {
+                uplinks.connected_hubs.push(peer);
             }
         }
-        if uplinks.hubs == previous {
+        if uplinks.connected_hubs == previous {
             return;
         }
-        let hubs = uplinks.hubs.clone();
+        let hubs = uplinks.connected_hubs.clone();
         if let Some(relay) = hubs.first()
             && self.membership.own().relay.as_ref() != Some(relay)
         {
             self.set_relay(relay);
             // The previous relay may have lost writes in either direction.
-            self.outbox(relay).queue_summary(PendingSummary { store: true, cause: Cause::Reconnect });
+            self.outbox(relay)
+                .queue_summary(PendingSummary { includes_state_hash: true, cause: Cause::Reconnect });
         }
         self.publish_hubs();
-        self.notify(Notice::HubsChanged { hubs });
+        self.queue_notice(Notice::HubsChanged { hubs });
     }
 
     /// Probes silent hubs, and looks for replacements of lost ones.
     pub(super) fn check_uplinks(&mut self, now: Instant) {
-        let tuning = self.membership.detector.under_load(&self.config.tuning);
-        let Some(uplinks) = self.uplinks.as_mut().filter(|uplinks| now >= uplinks.check_at) else { return };
-        let isolation = if uplinks.hubs.is_empty() { Some(now.since(uplinks.lost_at)) } else { None };
+        let tuning = self.membership.detector.load_adjusted_tuning(&self.config.tuning);
+        let Some(uplinks) = self.uplinks.as_mut().filter(|uplinks| now >= uplinks.next_hub_check_at) else {
+            return;
+        };
+        let isolation =
+            if uplinks.connected_hubs.is_empty() { Some(now.since(uplinks.last_hub_lost_at)) } else { None };
         let period = match isolation {
             Some(isolation) if isolation < FAST_REDIAL_PERIOD => tuning.probe_us.min(DIAL_INTERVAL),
             _ => tuning.probe_us,
         };
-        uplinks.check_at = now + period;
+        uplinks.next_hub_check_at = now + period;
         if isolation.is_some() {
             uplinks.last_isolated_at = now;
         }
         // These probes also keep the mappings of NAT routers alive.
-        for hub in uplinks.hubs.clone() {
+        for hub in uplinks.connected_hubs.clone() {
             if self.links.time_since_received(&hub, now) >= Some(tuning.probe_us) {
-                self.outbox(&hub).queue_summary(PendingSummary { store: false, cause: Cause::Silence });
+                self.outbox(&hub)
+                    .queue_summary(PendingSummary { includes_state_hash: false, cause: Cause::Silence });
             }
         }
         if self.hubs().len() < HUBS {
@@ -193,30 +199,30 @@ impl<S: State> Engine<S> {
     fn dial_hubs(&mut self, now: Instant) {
         let Some(uplinks) = &mut self.uplinks else { return };
         let members = self.membership.list();
-        uplinks.outdated.retain(|id, generation| {
+        uplinks.members_without_hub_support.retain(|id, generation| {
             members.member(id).is_some_and(|member| member.generation == *generation)
         });
         let mut peers = uplinks.former_hubs.clone();
-        if now >= uplinks.search_at {
-            uplinks.search_at = now + self.config.tuning.probe_us;
+        if now >= uplinks.next_hub_search_at {
+            uplinks.next_hub_search_at = now + self.config.tuning.probe_us;
             let is_candidate = |member: &&Member| {
                 // An isolated node has marked all members as down.
-                let may_run = member.status.is_active() || uplinks.hubs.is_empty();
+                let may_run = member.status.is_active() || uplinks.connected_hubs.is_empty();
                 may_run
                     && !member.is_client()
-                    && !self.links.is_linked(&member.id)
-                    && !uplinks.outdated.contains_key(&member.id)
+                    && !self.links.is_linked_or_dialling(&member.id)
+                    && !uplinks.members_without_hub_support.contains_key(&member.id)
             };
             let candidates: Vec<&Member> = members.iter().filter(is_candidate).collect();
             let choice = self.rng.below(candidates.len() as u64) as usize;
             peers.extend(candidates.get(choice).map(|member| member.id.clone()));
         }
-        peers.retain(|peer| !self.links.is_linked(peer));
-        let mut targets: Vec<Target> = peers.into_iter().map(Target::Peer).collect();
-        for seed in self.seeds.due(now) {
+        peers.retain(|peer| !self.links.is_linked_or_dialling(peer));
+        let mut targets: Vec<DialTarget> = peers.into_iter().map(DialTarget::Peer).collect();
+        for seed in self.seeds.due_for_dial(now) {
             let is_needless = |id: &NodeId| self.links.preferred(id).is_some();
             if !seed.last_responder.as_ref().is_some_and(is_needless) {
-                targets.push(Target::Seed(seed.address.clone()));
+                targets.push(DialTarget::Seed(seed.address.clone()));
             }
         }
         for target in targets {
@@ -229,7 +235,7 @@ impl<S: State> Engine<S> {
     pub(super) fn awaits_report_from_hub(&self, id: &NodeId) -> bool {
         let Some(uplinks) = &self.uplinks else { return false };
         let was_isolated =
-            uplinks.hubs.is_empty() || self.now.since(uplinks.last_isolated_at) < LIST_EXCHANGE_MAX;
+            uplinks.connected_hubs.is_empty() || self.now.since(uplinks.last_isolated_at) < LIST_EXCHANGE_MAX;
         was_isolated && self.membership.is_death_unconfirmed(id)
     }
 

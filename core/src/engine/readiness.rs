@@ -5,7 +5,7 @@ use crate::id::NodeId;
 use crate::membership::Status;
 use crate::state::State;
 use crate::store::Store;
-use crate::sync::first_sync::{Peer, SyncConditions, SyncState, SyncStatus};
+use crate::sync::first_sync::{SyncConditions, SyncPeer, SyncState, SyncStatus};
 use crate::time::{Duration, Instant};
 use crate::wire::SyncFlag;
 
@@ -20,7 +20,7 @@ impl<S: State> Engine<S> {
     /// [incomplete](SyncState::Incomplete). The default is 120 s.
     pub fn set_sync_timeout(&mut self, timeout: Duration) {
         self.first_sync.timeout = timeout;
-        self.update_sync();
+        self.update_first_sync_state();
     }
 
     /// Sets whether a node without data stays in [`SyncState::Starting`] until it has reached a seed. A node that has
@@ -36,26 +36,26 @@ impl<S: State> Engine<S> {
     ///
     /// Returns `false`, and changes nothing, if the node is in any other state.
     pub fn accept_data_loss(&mut self, now: Instant) -> bool {
-        self.tick(now);
+        self.advance_time(now);
         let is_incomplete = self.sync_status().state == SyncState::Incomplete;
         if is_incomplete {
             self.state.clear_deficit();
-            self.first_sync.accept();
-            self.instances.complete();
-            self.update_sync();
+            self.first_sync.accept_incomplete_store();
+            self.instance_lists.complete_first_sync();
+            self.update_first_sync_state();
         }
         is_incomplete
     }
 
-    pub(super) fn update_sync(&mut self) {
+    pub(super) fn update_first_sync_state(&mut self) {
         if self.sync_status().state == SyncState::Synced && !self.state.has_deficit() {
             return;
         }
         if let Some(state) = self.first_sync.update(self.sync_conditions(), self.now) {
             if state == SyncState::Synced {
-                self.instances.complete();
+                self.instance_lists.complete_first_sync();
             }
-            self.notify(Notice::Sync(state));
+            self.queue_notice(Notice::Sync(state));
         }
     }
 
@@ -65,13 +65,14 @@ impl<S: State> Engine<S> {
             is_alone: self.members().active_count() <= 1,
             has_reached_seed: self.has_reached_seed(),
             has_deficit: self.state.has_deficit(),
-            awaits_instances: !self.is_light_client() && self.instances.is_awaited(self.members()),
-            writes: self.state.version().writes,
+            awaits_service_instances: !self.is_light_client()
+                && self.instance_lists.blocks_first_sync(self.members()),
+            seen_write_count: self.state.version().writes,
         }
     }
 
     fn has_reached_seed(&self) -> bool {
-        if !self.first_sync.requires_seed || self.seeds.has_found_any() || self.seeds.are_all_self() {
+        if !self.first_sync.requires_seed || self.seeds.has_any_responded() || self.seeds.are_all_self() {
             return true;
         }
         // A seed that has dialled this node is not dialled in return.
@@ -80,30 +81,30 @@ impl<S: State> Engine<S> {
         addresses.any(|address| self.seeds.unanswered().any(|seed| seed == address))
     }
 
-    pub(super) fn sync_flag(&self) -> SyncFlag {
-        self.first_sync.flag(self.state.has_deficit())
+    pub(super) fn first_sync_flag(&self) -> SyncFlag {
+        self.first_sync.flag_to_send(self.state.has_deficit())
     }
 
     /// Describes the sender of a message for the first sync. Returns `None` for a browser client, which may
     /// forward only its own writes.
-    pub(super) fn sync_peer<'a>(&self, id: &'a NodeId, flag: SyncFlag) -> Option<Peer<'a>> {
+    pub(super) fn to_first_sync_peer<'a>(&self, id: &'a NodeId, flag: SyncFlag) -> Option<SyncPeer<'a>> {
         if self.links.is_browser_client(id) {
             return None;
         }
         let is_leaving = matches!(self.members().status(id), Some(Status::Leaving | Status::Left));
-        Some(Peer { id, flag, is_leaving })
+        Some(SyncPeer { id, first_sync_flag: flag, is_leaving })
     }
 
     /// Records that the store contains everything that the peer has.
-    pub(super) fn on_matched(&mut self, id: &NodeId, flag: SyncFlag) {
-        if let Some(peer) = self.sync_peer(id, flag) {
-            self.first_sync.on_match(peer, self.state.version().writes);
+    pub(super) fn on_caught_up_with_peer(&mut self, id: &NodeId, flag: SyncFlag) {
+        if let Some(peer) = self.to_first_sync_peer(id, flag) {
+            self.first_sync.on_caught_up_with_peer(peer, self.state.version().writes);
         }
     }
 
     /// Returns `true` if the store has reached the state of a peer at least once.
     pub(super) fn has_caught_up(&self) -> bool {
-        self.first_sync.has_compared() && !self.state.has_deficit()
+        self.first_sync.has_compared_with_peer() && !self.state.has_deficit()
     }
 
     /// Returns `true` if the store is missing at most one repair batch, as far as this node knows.

@@ -14,7 +14,7 @@ use crate::membership::{Member, Status};
 use crate::state::State;
 use crate::time::Instant;
 use crate::transport::limiter::Purpose;
-use crate::transport::links::Target;
+use crate::transport::links::DialTarget;
 use crate::wire::{Cause, MemberUpdate, Message};
 
 /// The value of `MemberUpdate::gone_s` in a query about a purged member, and in the reply.
@@ -28,36 +28,40 @@ impl<S: State> Engine<S> {
     }
 
     /// Dials at most one purged member. Called once per round.
-    pub(super) fn redial(&mut self, now: Instant) {
+    pub(super) fn redial_purged_member(&mut self, now: Instant) {
         let active = self.membership.list().prober_count();
         let due = self.membership.redials.take_due(&self.config.tuning, active, &mut self.rng, now);
         let Some(member) = due else { return };
-        self.dial(Target::Peer(member.id.clone()), now);
-        let mut peers = self.linked_partners();
+        self.dial(DialTarget::Peer(member.id.clone()), now);
+        let mut peers = self.linked_gossip_partners();
         peers.retain(|peer| !self.links.is_browser_client(peer));
         if let Some(peer) = peers.get(self.rng.below(peers.len() as u64) as usize) {
             // The query uses incarnation 0, so that it cannot supersede the peer's record of the member.
-            self.send_purged(peer, Member { incarnation: Incarnation(0), ..member }, Cause::Return);
+            self.send_purged_member_record(
+                peer,
+                Member { incarnation: Incarnation(0), ..member },
+                Cause::Return,
+            );
         }
     }
 
     /// Applies a received record to the redial list. Returns `true` if the record must not be merged,
     /// because it is a query or a reply about a purged member.
-    pub(super) fn on_purged_record(&mut self, update: &MemberUpdate, from: &NodeId) -> bool {
+    pub(super) fn on_purged_member_record(&mut self, update: &MemberUpdate, from: &NodeId) -> bool {
         let member = &update.member;
         let is_purged = update.gone_s == PURGED;
         if member.status == Status::Left {
             self.membership.cancel_redial(member);
         } else if is_purged && let Some(incarnation) = self.membership.leave_incarnation(&member.id) {
             let left = Member { incarnation, status: Status::Left, ..member.clone() };
-            self.send_purged(from, left, Cause::Answer);
+            self.send_purged_member_record(from, left, Cause::Answer);
         }
         is_purged
     }
 
     /// Sends a query or a reply, unless the rate limiter denies it. The next attempt repeats the query.
-    fn send_purged(&mut self, peer: &NodeId, member: Member, cause: Cause) {
-        if !self.pending.take_token(Purpose::Repair, self.now) {
+    fn send_purged_member_record(&mut self, peer: &NodeId, member: Member, cause: Cause) {
+        if !self.outboxes.take_limiter_token(Purpose::Repair, self.now) {
             return;
         }
         let records = alloc::vec![Record(MemberUpdate { member, gone_s: PURGED })];

@@ -25,7 +25,7 @@ impl<S: State> Engine<S> {
         for address in &contacts {
             self.join(address.clone(), now);
         }
-        self.merges.contacts.clone_from(&contacts);
+        self.cluster_merge_detection.addresses_before_restart.clone_from(&contacts);
         self.saved_contacts = contacts;
         self.saved_contacts_expire_at = now + DIAL_PERIOD;
     }
@@ -45,8 +45,8 @@ impl<S: State> Engine<S> {
         if !remaining.is_empty() {
             departed.retain(|member| self.membership.inactive_for(&member.id, self.now) < DIAL_PERIOD);
         }
-        let mut contacts = self.select_contacts(&remaining);
-        contacts.extend(self.select_contacts(&departed));
+        let mut contacts = self.select_addresses_to_save(&remaining);
+        contacts.extend(self.select_addresses_to_save(&departed));
         if contacts.is_empty() {
             return self.saved_contacts.clone();
         }
@@ -57,7 +57,7 @@ impl<S: State> Engine<S> {
     }
 
     /// Returns the addresses to save of these members, which are sorted by name.
-    fn select_contacts(&self, members: &[&Member]) -> Vec<Address> {
+    fn select_addresses_to_save(&self, members: &[&Member]) -> Vec<Address> {
         let count = members.len();
         if count <= CONTACTS_ALL {
             return members.iter().filter_map(|member| member.address.clone()).collect();
@@ -115,7 +115,7 @@ mod tests {
     fn saved_contacts_are_kept_until_a_member_is_known() {
         let mut engine = engine(0, core::iter::empty());
         engine.rejoin(Vec::from([address(0), address(1)]), Instant::ZERO);
-        engine.tick(Instant::ZERO + DIAL_PERIOD);
+        engine.advance_time(Instant::ZERO + DIAL_PERIOD);
         assert_eq!(engine.contacts(), [address(1)]);
         engine.merge_member(member(2, Status::Alive));
         assert_eq!(engine.contacts(), [address(2)]);
@@ -127,7 +127,7 @@ mod tests {
         engine.rejoin(Vec::from([address(1), address(2)]), Instant::ZERO);
         engine.merge_member(member(2, Status::Alive));
         assert_eq!(engine.contacts(), [address(2), address(1)]);
-        engine.tick(Instant::ZERO + DIAL_PERIOD);
+        engine.advance_time(Instant::ZERO + DIAL_PERIOD);
         assert_eq!(engine.contacts(), [address(2)]);
     }
 
@@ -135,7 +135,7 @@ mod tests {
     fn last_node_to_leave_keeps_departed_members_as_contacts() {
         let members = [Status::Left, Status::Leaving, Status::Alive].into_iter().enumerate();
         let mut engine = engine(2, members.map(|(number, status)| member(number, status)));
-        engine.tick(Instant::ZERO + DIAL_PERIOD);
+        engine.advance_time(Instant::ZERO + DIAL_PERIOD);
         assert_eq!(engine.contacts(), [address(0), address(1)]);
     }
 
@@ -145,7 +145,7 @@ mod tests {
         let members = statuses.into_iter().enumerate().map(|(number, status)| member(number, status));
         let mut engine = engine(4, members);
         assert_eq!(engine.contacts(), [address(0), address(1), address(3), address(2)]);
-        engine.tick(Instant::ZERO + DIAL_PERIOD);
+        engine.advance_time(Instant::ZERO + DIAL_PERIOD);
         assert_eq!(engine.contacts(), [address(0), address(1), address(3)]);
     }
 

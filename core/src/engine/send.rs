@@ -8,39 +8,39 @@ use crate::engine::event::Event;
 use crate::id::{LinkId, NodeId};
 use crate::membership::Member;
 use crate::state::State;
-use crate::sync::lists::take_records;
+use crate::sync::lists::take_records_for_frame;
 use crate::sync::{Outbox, PendingDelta, PendingSummary};
 use crate::time::Instant;
 use crate::transport::limiter::Purpose;
-use crate::transport::links::Target;
+use crate::transport::links::DialTarget;
 use crate::wire::{self, Cause, Codec, Extensions, Frame, InstanceSync, Message, MessageKind};
 use alloc::vec::Vec;
 
 /// A message that is about to be sent.
-pub(super) struct Outgoing<S: State> {
+pub(super) struct OutgoingMessage<S: State> {
     pub(super) message: MessageOf<S>,
     pub(super) cause: Cause,
     /// The number of writes in the message.
-    writes: usize,
+    write_count: usize,
     /// The end of the ring range to which the recipient must forward the contents.
-    until: Option<NodeId>,
+    forwarding_range_end: Option<NodeId>,
     /// Whether the message requests an acknowledgement.
     requests_ack: bool,
     pub(super) instances: Option<InstanceSync>,
     /// The state's notes on the message's delta.
-    notes: Vec<u8>,
+    delta_notes: Vec<u8>,
 }
 
-impl<S: State> Outgoing<S> {
+impl<S: State> OutgoingMessage<S> {
     pub(super) fn new(message: MessageOf<S>, cause: Cause) -> Self {
         Self {
             message,
             cause,
-            writes: 0,
-            until: None,
+            write_count: 0,
+            forwarding_range_end: None,
             requests_ack: false,
             instances: None,
-            notes: Vec::new(),
+            delta_notes: Vec::new(),
         }
     }
 
@@ -53,30 +53,32 @@ impl<S: State> Outgoing<S> {
 impl<S: State> Engine<S> {
     /// Returns a peer's outbox for adding to it.
     pub(super) fn outbox(&mut self, peer: &NodeId) -> &mut Outbox<S> {
-        self.pending.outbox(peer)
+        self.outboxes.outbox(peer)
     }
 
     /// Flushes the outboxes: first those that were waiting for a token, and then those that have changed.
-    pub(super) fn flush(&mut self, now: Instant) {
+    pub(super) fn flush_outboxes(&mut self, now: Instant) {
         self.respond_to_ack_requests(now);
         self.advance_ack_waits(now);
         let same = self.has_caught_up().then(|| self.state.version().hash);
         for id in self.repairs.take_deferred(same, now) {
-            if self.links.preferred(&id).is_some() && !self.is_congested() {
-                self.outbox(&id).queue_summary(PendingSummary { store: true, cause: Cause::Missed });
+            if self.links.preferred(&id).is_some() && !self.is_broadcast_rate_limited() {
+                self.outbox(&id)
+                    .queue_summary(PendingSummary { includes_state_hash: true, cause: Cause::Missed });
             }
         }
-        while let Some(id) = self.pending.take_waiting(now) {
+        while let Some(id) = self.outboxes.unblock_next_peer(now) {
             self.flush_peer(&id, now);
         }
-        for id in self.broadcast.throttle.take_due_batch(self.pace(), now) {
-            self.pending.on_link(&id);
+        for id in self.broadcast.throttle.take_peers_with_due_batch(self.throttle_inputs(), now) {
+            self.outboxes.schedule_flush(&id);
         }
-        while let Some(id) = self.pending.take_changed() {
+        while let Some(id) = self.outboxes.next_peer_to_flush() {
             self.flush_peer(&id, now);
         }
-        if self.broadcast.throttle.dial_deadline(self.pace(), self.now).is_some_and(|at| now >= at) {
-            self.connect_neighbours(now);
+        if self.broadcast.throttle.dial_deadline(self.throttle_inputs(), self.now).is_some_and(|at| now >= at)
+        {
+            self.dial_neighbours_and_record_children(now);
         }
     }
 
@@ -84,15 +86,15 @@ impl<S: State> Engine<S> {
     /// acknowledgements and status requests.
     pub(super) fn send_control(&mut self, to: &NodeId, message: MessageOf<S>, cause: Cause) {
         if let Some(link) = self.links.preferred(to) {
-            self.send_message(link, to, Outgoing::new(message, cause));
+            self.send_message(link, to, OutgoingMessage::new(message, cause));
         }
     }
 
     fn flush_peer(&mut self, id: &NodeId, now: Instant) {
-        let pace = self.pace();
-        let Some(outbox) = self.pending.get_mut(id) else { return };
-        if outbox.overflows() {
-            outbox.queue_summary(PendingSummary { store: true, cause: Cause::Tree });
+        let pace = self.throttle_inputs();
+        let Some(outbox) = self.outboxes.get_mut(id) else { return };
+        if outbox.discard_on_overflow() {
+            outbox.queue_summary(PendingSummary { includes_state_hash: true, cause: Cause::Tree });
             self.stats.overflows += 1;
         }
         if self.is_exempt_from_limiter(id)
@@ -101,82 +103,89 @@ impl<S: State> Engine<S> {
         {
             self.send_next(link, id, Purpose::Eager, now);
         }
-        let Some(outbox) = self.pending.get_mut(id) else { return };
-        if outbox.is_empty() || outbox.blocked() == Some(Purpose::Repair) {
+        let Some(outbox) = self.outboxes.get_mut(id) else { return };
+        if outbox.is_empty() || outbox.awaited_limiter_token() == Some(Purpose::Repair) {
             return;
         }
         let Some(link) = self.links.preferred(id) else {
-            let is_linked = self.links.is_linked(id);
+            let is_linked = self.links.is_linked_or_dialling(id);
             if self.membership.list().member(id).is_some_and(Member::is_outbound_only) {
                 // The peer cannot be dialled, but its hubs may complete the probe.
-                self.note_probe(id, true, now);
-                return self.pending.clear(id);
+                self.start_or_pause_probe_timeout(id, true, now);
+                return self.outboxes.clear(id);
             }
-            if self.uplinks.is_some() && self.lifecycle == Lifecycle::Running && !outbox.ack_request {
+            if self.uplinks.is_some()
+                && self.lifecycle == Lifecycle::Running
+                && !outbox.is_ack_request_pending
+            {
                 // An outbound-only node dials only hubs, acknowledgers and handoff targets.
                 return outbox.clear();
             }
             if !is_linked && outbox.has_only_member_updates() {
                 // Do not dial only to forward member records. They may be outdated once the link is up, and
                 // the comparison of member lists delivers them anyway.
-                outbox.members.clear();
-                return self.broadcast.throttle.on_records_unsent();
+                outbox.member_records.clear();
+                return self.broadcast.throttle.schedule_neighbour_dials();
             }
-            let possible = is_linked || self.dial(Target::Peer(id.clone()), now);
-            return self.note_probe(id, possible, now);
+            let possible = is_linked || self.dial(DialTarget::Peer(id.clone()), now);
+            return self.start_or_pause_probe_timeout(id, possible, now);
         };
         if outbox.has_only_member_updates()
             && self.lifecycle == Lifecycle::Running
-            && !self.broadcast.throttle.may_send_records(id, pace, now)
+            && !self.broadcast.throttle.may_send_member_records(id, pace, now)
         {
             return;
         }
-        if core::mem::take(&mut outbox.survey) {
+        if core::mem::take(&mut outbox.is_status_request_pending) {
             self.send_control(id, Message::Survey, Cause::Survey);
         }
         loop {
-            let Some(outbox) = self.pending.get(id) else { return };
-            let purpose = match (outbox.has_repair(), outbox.has_eager()) {
+            let Some(outbox) = self.outboxes.get(id) else { return };
+            let purpose = match (outbox.needs_repair_token(), outbox.needs_eager_token()) {
                 (true, _) => Purpose::Repair,
-                (false, true) if outbox.blocked().is_none() => Purpose::Eager,
+                (false, true) if outbox.awaited_limiter_token().is_none() => Purpose::Eager,
                 _ => return,
             };
             if self.links.get(link).is_none_or(|link| link.is_busy()) {
-                return self.note_probe(id, true, now);
+                return self.start_or_pause_probe_timeout(id, true, now);
             }
             let leaving = self.lifecycle != Lifecycle::Running;
-            if !leaving && !self.take_token(id, purpose, now) {
-                self.note_probe(id, false, now);
-                if self.pending.block(id, purpose) {
+            if !leaving && !self.take_limiter_token(id, purpose, now) {
+                self.start_or_pause_probe_timeout(id, false, now);
+                if self.outboxes.wait_for_token(id, purpose) {
                     self.stats.throttled += 1;
                     self.emit(Event::Throttled { to: id.clone(), purpose });
                 }
                 return;
             }
-            self.note_probe(id, true, now);
+            self.start_or_pause_probe_timeout(id, true, now);
             self.send_next(link, id, purpose, now);
         }
     }
 
-    fn take_token(&mut self, peer: &NodeId, purpose: Purpose, now: Instant) -> bool {
+    fn take_limiter_token(&mut self, peer: &NodeId, purpose: Purpose, now: Instant) -> bool {
         if self.links.is_outbound_only(peer) {
-            return self.pending.take_share(purpose, || self.links.outbound_only_link_count(), now);
+            return self.outboxes.take_shared_limiter_token(
+                purpose,
+                || self.links.outbound_only_link_count(),
+                now,
+            );
         }
-        self.pending.take_token(purpose, now)
+        self.outboxes.take_limiter_token(purpose, now)
     }
 
     /// Sends the next message in a peer's outbox.
     fn send_next(&mut self, link: LinkId, id: &NodeId, purpose: Purpose, now: Instant) {
         if let Some(next) = self.next_message(id, purpose, now) {
-            self.links.on_used(link, now);
+            self.links.reset_idle_timer(link, now);
             self.send_message(link, id, next);
         }
     }
 
     /// Starts the probe timeout at the first attempt to send a probe. Pauses it while this node has no token
     /// or no room for a link, since the member cannot respond then.
-    fn note_probe(&mut self, id: &NodeId, possible: bool, now: Instant) {
-        let is_probe = self.pending.get(id).is_some_and(Outbox::is_probe);
+    fn start_or_pause_probe_timeout(&mut self, id: &NodeId, possible: bool, now: Instant) {
+        let is_probe = self.outboxes.get(id).is_some_and(Outbox::has_pending_probe);
         if is_probe && !possible {
             self.membership.detector.on_probe_blocked(id, now);
         } else if is_probe && self.membership.list().is_active(id) {
@@ -185,47 +194,62 @@ impl<S: State> Engine<S> {
     }
 
     /// Removes the next item from the outbox and builds its message.
-    fn next_message(&mut self, id: &NodeId, purpose: Purpose, now: Instant) -> Option<Outgoing<S>> {
+    fn next_message(&mut self, id: &NodeId, purpose: Purpose, now: Instant) -> Option<OutgoingMessage<S>> {
         let summary: fn(&mut S, Option<&S::Digest>) -> S::Digest =
             if self.links.supports(id, wire::LEAVES_OUT) { S::brief_digest } else { S::digest };
         let has_notes = self.state.uses_notes()
             && self.links.supports(id, wire::NOTES)
             && !self.links.is_browser_client(id);
-        let outbox = self.pending.get_mut(id)?;
+        let outbox = self.outboxes.get_mut(id)?;
         if purpose == Purpose::Eager {
-            let requests_ack = core::mem::take(&mut outbox.ack_request);
+            let requests_ack = core::mem::take(&mut outbox.is_ack_request_pending);
             if let Some((news, until)) = outbox.take_updates(now) {
                 let notes = if has_notes { self.state.notes(&news.delta, None) } else { Vec::new() };
-                let rumor = Outgoing::new(Message::Rumor { delta: news.delta }, Cause::Tree);
-                return Some(Outgoing { writes: news.writes.len(), until, requests_ack, notes, ..rumor });
+                let rumor = OutgoingMessage::new(Message::Rumor { delta: news.delta }, Cause::Tree);
+                return Some(OutgoingMessage {
+                    write_count: news.writes.len(),
+                    forwarding_range_end: until,
+                    requests_ack,
+                    delta_notes: notes,
+                    ..rumor
+                });
             }
             if requests_ack {
-                return Some(Outgoing { requests_ack, ..Outgoing::empty(Cause::Tree) });
+                return Some(OutgoingMessage { requests_ack, ..OutgoingMessage::empty(Cause::Tree) });
             }
-            if !outbox.announce.is_empty() {
-                let writes = core::mem::take(&mut outbox.announce);
-                return Some(Outgoing::new(Message::Announce { writes }, Cause::News));
+            if !outbox.writes_to_announce.is_empty() {
+                let writes = core::mem::take(&mut outbox.writes_to_announce);
+                return Some(OutgoingMessage::new(Message::Announce { writes }, Cause::News));
             }
-            if core::mem::take(&mut outbox.loss) {
-                return Some(Outgoing::new(Message::Announce { writes: Default::default() }, Cause::Missed));
+            if core::mem::take(&mut outbox.must_report_rumor_loss) {
+                return Some(OutgoingMessage::new(
+                    Message::Announce { writes: Default::default() },
+                    Cause::Missed,
+                ));
             }
         } else {
-            if !outbox.members.is_empty() || outbox.list.is_some() || outbox.instances.has_exchange() {
-                return self.next_members(id);
+            if !outbox.member_records.is_empty()
+                || outbox.member_list_step.is_some()
+                || outbox.instances.has_request_or_response()
+            {
+                return self.next_members_message(id);
             }
-            if !outbox.graft.is_empty() {
-                let writes = core::mem::take(&mut outbox.graft);
-                return Some(Outgoing::new(Message::Graft { writes }, Cause::Missed));
+            if !outbox.writes_to_request.is_empty() {
+                let writes = core::mem::take(&mut outbox.writes_to_request);
+                return Some(OutgoingMessage::new(Message::Graft { writes }, Cause::Missed));
             }
-            if let Some(mode) = outbox.digest.take() {
+            if let Some(mode) = outbox.pending_digest_mode.take() {
                 let digest = summary(&mut self.state, None);
-                return Some(Outgoing::new(Message::Digest { digest, mode }, Cause::Answer));
+                return Some(OutgoingMessage::new(Message::Digest { digest, mode }, Cause::Answer));
             }
         }
         if let Some(PendingDelta { peer_digest: theirs, push, pull }) = outbox.delta.take() {
             if !push {
                 let digest = summary(&mut self.state, Some(&theirs));
-                return Some(Outgoing::new(Message::Digest { digest, mode: Mode::PushPull }, Cause::Answer));
+                return Some(OutgoingMessage::new(
+                    Message::Digest { digest, mode: Mode::PushPull },
+                    Cause::Answer,
+                ));
             }
             let part = self.state.delta(&theirs, now);
             let notes = match &part {
@@ -239,97 +263,120 @@ impl<S: State> Engine<S> {
             };
             let writes = part.as_ref().map_or(0, |part| part.writes.len());
             let delta = part.map(|part| part.delta);
-            return Some(Outgoing {
-                writes,
-                notes: notes.unwrap_or_default(),
-                ..Outgoing::new(Message::Delta { delta, digest }, Cause::Answer)
+            return Some(OutgoingMessage {
+                write_count: writes,
+                delta_notes: notes.unwrap_or_default(),
+                ..OutgoingMessage::new(Message::Delta { delta, digest }, Cause::Answer)
             });
         }
         let summary = outbox.take_summary()?;
         let is_round = matches!(summary.cause, Cause::Round | Cause::Silence);
         // No peer chooses an outbound-only node in its rounds, so that node needs both directions.
         let mode = if is_round && !self.is_outbound_only() {
-            self.config.tuning.round_mode()
+            self.config.tuning.round_exchange_mode()
         } else {
             Mode::PushPull
         };
-        let store = summary.store.then(|| self.state.version().hash);
+        let store = summary.includes_state_hash.then(|| self.state.version().hash);
         let members = self.membership.list().hash();
-        Some(Outgoing::new(Message::Summary { store, members, mode }, summary.cause))
+        Some(OutgoingMessage::new(Message::Summary { store, members, mode }, summary.cause))
     }
 
     /// Builds a message with the pending member records and the next step of the list comparison.
-    fn next_members(&mut self, id: &NodeId) -> Option<Outgoing<S>> {
-        let outbox = self.pending.get_mut(id)?;
-        let mut pending = core::mem::take(&mut outbox.members);
-        let list = outbox.list.take();
-        let until = outbox.members_until.take();
+    fn next_members_message(&mut self, id: &NodeId) -> Option<OutgoingMessage<S>> {
+        let outbox = self.outboxes.get_mut(id)?;
+        let mut pending = core::mem::take(&mut outbox.member_records);
+        let list = outbox.member_list_step.take();
+        let until = outbox.member_forwarding_range_end.take();
         let cause = pending.values().next().copied().unwrap_or(Cause::Answer);
         // A `Down` record that this node created while partitioned may be wrong. It is sent only to the
         // member itself, which can refute it.
         pending.retain(|member, _| member == id || !self.membership.is_death_unconfirmed(member));
         let sync = self.next_instance_sync(id, &mut pending);
         let members = self.membership.list();
-        let records = take_records(&mut pending, members, |member| self.member_update(member));
+        let records = take_records_for_frame(&mut pending, members, |member| self.to_member_update(member));
         let instances = self.attach_instance_sync(id, sync, &records);
         let compare = list.map(|list| list.into_message(members));
-        let outbox = self.pending.get_mut(id)?;
-        outbox.members_until = if pending.is_empty() { None } else { until.clone() };
-        outbox.members = pending;
-        Some(Outgoing { until, instances, ..Outgoing::new(Message::Members { records, compare }, cause) })
+        let outbox = self.outboxes.get_mut(id)?;
+        outbox.member_forwarding_range_end = if pending.is_empty() { None } else { until.clone() };
+        outbox.member_records = pending;
+        Some(OutgoingMessage {
+            forwarding_range_end: until,
+            instances,
+            ..OutgoingMessage::new(Message::Members { records, compare }, cause)
+        })
     }
 
-    pub(super) fn send_message(&mut self, link: LinkId, to: &NodeId, next: Outgoing<S>) {
-        self.send_extended(link, to, next, Extensions::default());
+    pub(super) fn send_message(&mut self, link: LinkId, to: &NodeId, next: OutgoingMessage<S>) {
+        self.send_with_extensions(link, to, next, Extensions::default());
     }
 
     /// Sends a message with the fields in `extra`, in addition to the usual extensions.
-    pub(super) fn send_extended(&mut self, link: LinkId, to: &NodeId, next: Outgoing<S>, extra: Extensions) {
-        let Outgoing { message, cause, writes, until, requests_ack, instances, notes } = next;
+    pub(super) fn send_with_extensions(
+        &mut self,
+        link: LinkId,
+        to: &NodeId,
+        next: OutgoingMessage<S>,
+        extra: Extensions,
+    ) {
+        let OutgoingMessage {
+            message,
+            cause,
+            write_count: writes,
+            forwarding_range_end: until,
+            requests_ack,
+            instances,
+            delta_notes: notes,
+        } = next;
         let instances = instances.map(Record);
-        let mut extensions =
-            Extensions { until, instances, notes, tree_s: self.broadcast.tree_s(self.now), ..extra };
+        let mut extensions = Extensions {
+            forwarding_range_end: until,
+            instances,
+            delta_notes: notes,
+            tree_fallback_seconds: self.broadcast.tree_fallback_seconds_left(self.now),
+            ..extra
+        };
         if requests_ack {
             self.attach_ack_request(to, &mut extensions);
         }
         if message.kind().has_sync_flag() {
-            extensions.sync = self.sync_flag();
+            extensions.first_sync_flag = self.first_sync_flag();
         }
         if message.kind() == MessageKind::Summary && self.exchanges_down_records(to) {
-            extensions.down_hash = self.membership.list().down_hash();
+            extensions.down_members_hash = self.membership.list().down_members_hash();
         }
-        extensions.has_gaps =
+        extensions.has_undiallable_members =
             message.kind() == MessageKind::Announce && self.undiallable_members().next().is_some();
         if self.state.has_deficit() && matches!(message, Message::Delta { delta: Some(_), .. }) {
-            extensions.deficit = self.state.deficit();
+            extensions.encoded_missing_writes = self.state.deficit();
         }
         let Some(codec) = self.links.get(link).map(|link| link.codec) else { return };
         let kind = message.kind();
-        self.last_number += 1;
-        let frame = Frame { number: self.last_number, message };
+        self.last_frame_number += 1;
+        let frame = Frame { number: self.last_frame_number, message };
         let is_preview = self.config.preview && codec == Codec::Postcard;
         let encode = |extensions: &Extensions| {
             if is_preview {
-                wire::preview(&frame, extensions)
+                wire::encode_with_unknown_field(&frame, extensions)
             } else {
-                wire::encode_with(&frame, extensions, codec)
+                wire::encode_with_extensions(&frame, extensions, codec)
             }
         };
         let mut frame = encode(&extensions);
-        if frame.len() > wire::FRAME_BYTES_MAX && !extensions.notes.is_empty() {
+        if frame.len() > wire::FRAME_BYTES_MAX && !extensions.delta_notes.is_empty() {
             // Notes are optional, so they must not keep a large entry from being replicated.
-            frame = encode(&Extensions { notes: Vec::new(), ..extensions });
+            frame = encode(&Extensions { delta_notes: Vec::new(), ..extensions });
         }
         if frame.len() > wire::FRAME_BYTES_MAX {
             return match kind {
                 // Anti-entropy transfers these writes in batches instead.
-                MessageKind::Rumor => {
-                    self.outbox(to).queue_summary(PendingSummary { store: true, cause: Cause::Tree })
-                }
+                MessageKind::Rumor => self
+                    .outbox(to)
+                    .queue_summary(PendingSummary { includes_state_hash: true, cause: Cause::Tree }),
                 // Starting anti-entropy now would produce the same oversized message in an endless loop.
                 _ => self.send_control(to, Message::Deferred, Cause::Answer),
             };
         }
-        self.send_frame(link, Some(to), (self.last_number, kind, writes as u32, cause), frame);
+        self.send_frame(link, Some(to), (self.last_frame_number, kind, writes as u32, cause), frame);
     }
 }

@@ -6,7 +6,7 @@ use crate::engine::event::Event;
 use crate::id::NodeId;
 use crate::membership::CheckResult;
 use crate::membership::instance::Instance;
-use crate::membership::instance_list::{InstanceList, is_listed};
+use crate::membership::instance_list::{InstanceList, version_has_instance_list};
 use crate::membership::member::{Member, Status};
 use crate::membership::metadata::{Health, InvalidMetadata, Tags};
 use crate::ordered::Map;
@@ -27,7 +27,7 @@ impl<S: State> Engine<S> {
     /// An instance that is in maintenance stays in it, so that an application that registers periodically
     /// does not override an operator.
     pub fn register(&mut self, mut instance: Instance, now: Instant) -> Result<(), InvalidMetadata> {
-        self.tick(now);
+        self.advance_time(now);
         if instance.maintenance.is_none() {
             instance.maintenance = self.own_instance(&instance.id).and_then(|old| old.maintenance.clone());
         }
@@ -59,10 +59,10 @@ impl<S: State> Engine<S> {
         reason: Option<&str>,
         now: Instant,
     ) -> Result<bool, InvalidMetadata> {
-        self.tick(now);
+        self.advance_time(now);
         let Some(mut instance) = self.own_instance(id).cloned() else { return Ok(false) };
         instance.maintenance = reason.map(Into::into);
-        if self.membership.metadata.update(instance, now)? {
+        if self.membership.metadata.update_keeping_ttl(instance, now)? {
             self.broadcast_metadata();
         }
         Ok(true)
@@ -70,8 +70,8 @@ impl<S: State> Engine<S> {
 
     /// Withdraws the instance of this node whose ID is `name`. Returns `false` if there is none.
     pub fn withdraw(&mut self, name: &str, now: Instant) -> bool {
-        self.tick(now);
-        let was_there = self.membership.metadata.withdraw(name);
+        self.advance_time(now);
+        let was_there = self.membership.metadata.deregister(name);
         if was_there {
             self.broadcast_metadata();
         }
@@ -86,7 +86,7 @@ impl<S: State> Engine<S> {
         node_checks: Vec<CheckResult>,
         now: Instant,
     ) -> Result<(), InvalidMetadata> {
-        self.tick(now);
+        self.advance_time(now);
         let mut by_id = Map::new();
         for instance in instances {
             by_id.insert(instance.id.clone(), instance);
@@ -99,12 +99,12 @@ impl<S: State> Engine<S> {
 
     /// Returns the results of the checks that apply to a whole member. The health of its instances includes them.
     pub fn node_checks(&self, member: &Member) -> &[CheckResult] {
-        self.instances.get(member).map_or(&[], |list| &list.node_checks)
+        self.instance_lists.get(member).map_or(&[], |list| &list.node_checks)
     }
 
     /// Replaces this node's tags.
     pub fn set_tags(&mut self, mut tags: Tags, now: Instant) -> Result<(), InvalidMetadata> {
-        self.tick(now);
+        self.advance_time(now);
         self.add_hubs_tag(&mut tags)?;
         if self.membership.metadata.set_tags(tags)? {
             self.broadcast_metadata();
@@ -128,7 +128,7 @@ impl<S: State> Engine<S> {
     /// A browser client sees only the [services in the member records](Member::services).
     pub fn instances(&self) -> impl Iterator<Item = (&Member, Arc<Instance>)> {
         self.membership.list().iter().flat_map(|member| {
-            let mut instances = self.instances.instances(member);
+            let mut instances = self.instance_lists.instances(member);
             sort_by(&mut instances, |a, b| (&a.service.name, &a.id).cmp(&(&b.service.name, &b.id)));
             instances.into_iter().map(move |instance| (member, instance))
         })
@@ -144,17 +144,17 @@ impl<S: State> Engine<S> {
     /// Stores a new version of this node's metadata in its record and its list, and broadcasts it.
     pub(super) fn broadcast_metadata(&mut self) {
         let own = self.membership.own().clone();
-        let metadata = self.membership.metadata.next(own.generation);
+        let metadata = self.membership.metadata.build_next_version(own.generation);
         let id = own.id.clone();
         let mut patchable = Map::new();
-        if is_listed(metadata.version) {
+        if version_has_instance_list(metadata.version) {
             let empty = InstanceList::default();
-            let list = self.instances.get(&own).filter(|list| list.version != 0).unwrap_or(&empty);
+            let list = self.instance_lists.get(&own).filter(|list| list.version != 0).unwrap_or(&empty);
             let mut patch = list.diff(&id, &metadata, self.membership.metadata.instances());
             patch.node_checks = self.membership.metadata.node_checks().to_vec();
-            let list = list.patched(&patch).expect("this node's instances are within the limits");
-            patchable.insert(id.clone(), patch.since);
-            self.store_list(&own, list);
+            let list = list.with_patch_applied(&patch).expect("this node's instances are within the limits");
+            patchable.insert(id.clone(), patch.base_version);
+            self.store_instance_list(&own, list);
         }
         if self.merge_member(Member { metadata, ..own }) {
             self.broadcast_members(&[id], &patchable, None, None);
@@ -162,21 +162,21 @@ impl<S: State> Engine<S> {
     }
 
     /// Stores a newer list of a member, and emits an event for each instance that changed.
-    pub(super) fn store_list(&mut self, member: &Member, list: InstanceList) {
+    pub(super) fn store_instance_list(&mut self, member: &Member, list: InstanceList) {
         if self.node_checks(member) != list.node_checks {
-            self.notify(Notice::NodeChecksChanged { node: member.id.clone() });
+            self.queue_notice(Notice::NodeChecksChanged { node: member.id.clone() });
         }
-        let old = self.instances.instances(member);
-        self.instances.insert(member, list);
-        let new = self.instances.instances(member);
+        let old = self.instance_lists.instances(member);
+        self.instance_lists.insert(member, list);
+        let new = self.instance_lists.instances(member);
         self.emit_service_events(&member.id, (member.status, &old), (member.status, &new));
     }
 
     /// Emits an event for each instance that changed with a member's record.
-    pub(super) fn on_record_changed(&mut self, before: Option<&Member>, after: &Member) {
-        let old = before.map(|before| self.instances.instances(before)).unwrap_or_default();
-        self.instances.on_record(after);
-        let new = self.instances.instances(after);
+    pub(super) fn emit_instance_changes(&mut self, before: Option<&Member>, after: &Member) {
+        let old = before.map(|before| self.instance_lists.instances(before)).unwrap_or_default();
+        self.instance_lists.on_member_record_changed(after);
+        let new = self.instance_lists.instances(after);
         self.emit_service_events(&after.id, (before.unwrap_or(after).status, &old), (after.status, &new));
     }
 

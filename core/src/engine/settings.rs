@@ -5,28 +5,28 @@ use crate::config::{ConfigError, CrashDetection, Tuning};
 use crate::id::{Address, NodeId};
 use crate::state::State;
 use crate::time::Instant;
-use crate::transport::links::Target;
+use crate::transport::links::DialTarget;
 
 impl<S: State> Engine<S> {
     /// Adds a seed and dials it immediately. It is redialled with backoff while it does not lead to an active
     /// member. The address may be this node's own.
     pub fn join(&mut self, address: Address, now: Instant) {
-        self.tick(now);
+        self.advance_time(now);
         // A node without peers becomes a joining node again. If its name is in use in the new cluster, it
         // gives up the name, even if it started first.
-        self.is_admitted &= self.membership.list().active_count() > 1;
+        self.is_admitted_to_cluster &= self.membership.list().active_count() > 1;
         // The origin of a joining node's data is not updated, so record the origin before the seed is added.
-        self.update_origin();
+        self.update_cluster_origin();
         self.seeds.add(address.clone());
         if self.lifecycle == Lifecycle::Running {
-            self.dial(Target::Seed(address), now);
+            self.dial(DialTarget::Seed(address), now);
         }
     }
 
     /// Returns the node that last responded at a seed address, which may be this node. Returns `None` if no
     /// node has responded yet.
     pub fn found_at(&self, address: &Address) -> Option<&NodeId> {
-        self.seeds.found_at(address, &self.config.id)
+        self.seeds.last_responder_at(address, &self.config.id)
     }
 
     /// Removes a seed.
@@ -37,15 +37,15 @@ impl<S: State> Engine<S> {
     /// Applies new tuning parameters. If they are invalid, nothing is changed.
     pub fn tune(&mut self, tuning: Tuning, now: Instant) -> Result<(), ConfigError> {
         tuning.check()?;
-        self.tick(now);
+        self.advance_time(now);
         if tuning.limiter != self.config.tuning.limiter {
-            self.pending.set_limiter(tuning.limiter, now);
+            self.outboxes.set_limiter(tuning.limiter, now);
         }
         let strategy_before = core::mem::replace(&mut self.config.tuning, tuning).strategy;
         if strategy_before != tuning.strategy {
-            self.on_strategy();
+            self.on_strategy_changed();
         }
-        self.next_round = self.next_round.min(now + tuning.interval_us);
+        self.next_round_at = self.next_round_at.min(now + tuning.interval_us);
         self.dial_neighbours(now);
         Ok(())
     }

@@ -27,7 +27,7 @@ impl Tally {
 pub struct Stats {
     sent: [Tally; MessageKind::ALL.len()],
     received: [Tally; MessageKind::ALL.len()],
-    closed: Map<CloseCode, u64>,
+    closed_link_counts: Map<CloseCode, u64>,
     /// Gossip rounds started.
     pub rounds: u64,
     /// Messages that the rate limiter deferred.
@@ -70,7 +70,7 @@ impl Stats {
 
     /// Returns the number of links that this node closed with the given code.
     pub fn closed(&self, code: CloseCode) -> u64 {
-        self.closed.get(&code).copied().unwrap_or(0)
+        self.closed_link_counts.get(&code).copied().unwrap_or(0)
     }
 
     pub(super) fn count_sent(&mut self, kind: MessageKind, bytes: usize) {
@@ -82,7 +82,7 @@ impl Stats {
     }
 
     pub(super) fn count_closed(&mut self, code: CloseCode) {
-        *self.closed.or_default(code) += 1;
+        *self.closed_link_counts.or_default(code) += 1;
     }
 }
 

@@ -33,14 +33,14 @@ impl<S: State> Engine<S> {
     /// Returns Lifeguard's local health score. 0 is healthy, and a score of `n` multiplies the probe timeout
     /// by `n + 1`.
     pub fn local_health(&self) -> u8 {
-        self.membership.detector.health()
+        self.membership.detector.local_health_penalty()
     }
 
     /// Returns the recent delay of this node's timers if it shows that the node is short of CPU time, and otherwise zero.
     ///
     /// An overloaded node extends its timeouts and postpones optional work in proportion to this delay.
     pub fn overload_delay(&self) -> Duration {
-        self.membership.detector.load.delay()
+        self.membership.detector.load.scheduling_delay()
     }
 
     pub(super) fn is_overloaded(&self) -> bool {
@@ -49,13 +49,13 @@ impl<S: State> Engine<S> {
 
     /// Returns the number of peers whose outbox is not empty.
     pub fn pending_peers(&self) -> u32 {
-        self.pending.count()
+        self.outboxes.non_empty_count()
     }
 
     /// Returns `true` if a rumor or a delta is pending for any peer.
     #[doc(alias = "has pending data")]
     pub fn owes_payload(&self) -> bool {
-        self.pending.has_payload()
+        self.outboxes.has_updates_or_repair_batch()
     }
 
     /// Returns `true` if the node has left or has lost its name.
@@ -65,7 +65,7 @@ impl<S: State> Engine<S> {
 
     /// Returns the number of rate limiter tokens left, or `None` if there is no limit.
     pub fn tokens(&self, now: Instant) -> Option<u32> {
-        self.pending.limiter().tokens(now)
+        self.outboxes.limiter().tokens(now)
     }
 
     /// Returns this node's response to a status request.
@@ -79,22 +79,22 @@ impl<S: State> Engine<S> {
             sent_messages: self.stats.sent_total().messages,
             sent_bytes: self.stats.sent_total().bytes,
             throttled: self.stats.throttled,
-            tokens: self.pending.limiter().tokens(now),
+            tokens: self.outboxes.limiter().tokens(now),
         }
     }
 
     /// Returns the latest status response of each member, with the time at which it was received.
     pub fn reports(&self) -> &BTreeMap<NodeId, (Instant, Report)> {
-        &self.reports
+        &self.status_reports
     }
 
     /// Sends a status request to the next `count` active members, in round-robin order. The responses appear
     /// in [`reports`](Self::reports).
     #[doc(alias = "status request")]
     pub fn survey(&mut self, count: u32, now: Instant) {
-        self.tick(now);
-        for id in self.membership.next_status_target(count) {
-            self.outbox(&id).survey = true;
+        self.advance_time(now);
+        for id in self.membership.next_status_request_targets(count) {
+            self.outbox(&id).is_status_request_pending = true;
         }
     }
 }

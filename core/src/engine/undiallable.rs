@@ -26,17 +26,17 @@ const REPORT_ROUNDS: u64 = 16;
 /// The dials of one member that have failed since it last had a link.
 #[derive(Debug, Clone)]
 pub(super) struct FailedDials {
-    generation: Generation,
+    member_generation: Generation,
     first_at: Instant,
     last_at: Instant,
-    last_round: u64,
-    is_reported: bool,
+    last_failure_round: u64,
+    is_reported_undiallable: bool,
 }
 
 impl<S: State> Engine<S> {
     /// Returns the members that are alive, but that this node has been unable to dial for several probe periods.
     pub fn undiallable_members(&self) -> impl Iterator<Item = &NodeId> {
-        self.failed_dials.iter().filter(|(_, dials)| dials.is_reported).map(|(id, _)| id)
+        self.failed_dials.iter().filter(|(_, dials)| dials.is_reported_undiallable).map(|(id, _)| id)
     }
 
     /// Records that a dial failed, or reached another node.
@@ -46,22 +46,23 @@ impl<S: State> Engine<S> {
             return;
         }
         let first = FailedDials {
-            generation: member.generation,
+            member_generation: member.generation,
             first_at: now,
             last_at: now,
-            last_round: 0,
-            is_reported: false,
+            last_failure_round: 0,
+            is_reported_undiallable: false,
         };
         let dials = self.failed_dials.or_insert_with(id.clone(), || first);
         dials.last_at = now;
-        dials.last_round = self.stats.rounds;
+        dials.last_failure_round = self.stats.rounds;
     }
 
     /// Asks a peer to probe a member that it lists as alive and this node as down, if dialling the member has not
     /// resolved that dispute.
-    pub(super) fn verify_through_peer(&mut self, id: &NodeId, peer: &NodeId) {
+    pub(super) fn verify_death_through_peer(&mut self, id: &NodeId, peer: &NodeId) {
         let round = self.stats.rounds;
-        let next_round = self.disputes.or_insert_with(id.clone(), || round + DISPUTE_ROUNDS);
+        let next_round =
+            self.disputed_death_probe_rounds.or_insert_with(id.clone(), || round + DISPUTE_ROUNDS);
         if round >= *next_round {
             *next_round = round + 1;
             self.send_control(peer, Message::ProbeRequest { target: id.clone() }, Cause::Indirect);
@@ -69,53 +70,55 @@ impl<S: State> Engine<S> {
     }
 
     /// Handles a successful indirect probe. If the member's failure is disputed, the next report revives it.
-    pub(super) fn settle_dispute(&mut self, id: &NodeId) {
-        if self.disputes.remove(id).is_some() {
+    pub(super) fn settle_disputed_death(&mut self, id: &NodeId) {
+        if self.disputed_death_probe_rounds.remove(id).is_some() {
             self.membership.mark_death_unconfirmed(id);
         }
     }
 
     /// Updates the set of undiallable members. Called once per round.
-    pub(super) fn review_failed_dials(&mut self, now: Instant) {
-        self.disputes.retain(|id, _| self.membership.list().status(id) == Some(Status::Down));
+    pub(super) fn update_undiallable_members(&mut self, now: Instant) {
+        self.disputed_death_probe_rounds
+            .retain(|id, _| self.membership.list().status(id) == Some(Status::Down));
         let is_first_report = self.undiallable_members().next().is_none();
         let mut notices = Vec::new();
         self.failed_dials.retain(|id, dials| {
             let Some(member) = self.membership.list().member(id) else { return false };
             let Some(address) = &member.address else { return false };
-            if !member.status.is_active() || member.generation != dials.generation {
+            if !member.status.is_active() || member.generation != dials.member_generation {
                 return false;
             }
             // Sites often use the same private addresses. Such a member is not dialled again.
             if self.links.is_address_reused(id, &member.address) {
                 dials.last_at = now;
-                dials.last_round = self.stats.rounds;
+                dials.last_failure_round = self.stats.rounds;
             }
             let has_lasted =
                 dials.last_at.since(dials.first_at) >= self.config.tuning.probe_us * FAILING_PERIODS_MIN;
-            if has_lasted && !dials.is_reported && member.status == Status::Alive {
-                dials.is_reported = true;
+            if has_lasted && !dials.is_reported_undiallable && member.status == Status::Alive {
+                dials.is_reported_undiallable = true;
                 notices.push(Notice::Undiallable { member: id.clone(), address: address.clone() });
             }
-            self.stats.rounds - dials.last_round < REMEMBERED_ROUNDS
+            self.stats.rounds - dials.last_failure_round < REMEMBERED_ROUNDS
         });
         for notice in notices {
-            self.notify(notice);
+            self.queue_notice(notice);
         }
         if self.undiallable_members().next().is_some() && self.config.tuning.strategy.is_eager() {
-            self.on_gaps();
+            self.start_announcing_all_writes();
             if is_first_report || self.stats.rounds.is_multiple_of(REPORT_ROUNDS) {
-                for peer in self.linked_partners() {
-                    self.outbox(&peer).loss = true;
+                for peer in self.linked_gossip_partners() {
+                    self.outbox(&peer).must_report_rumor_loss = true;
                 }
             }
         }
     }
 
     /// Announces all writes until a few reports have failed to arrive.
-    pub(super) fn on_gaps(&mut self) {
+    pub(super) fn start_announcing_all_writes(&mut self) {
         if !self.is_client() {
-            self.broadcast.gaps_until = self.now + self.config.tuning.interval_us * (3 * REPORT_ROUNDS);
+            self.broadcast.may_miss_members_until =
+                self.now + self.config.tuning.interval_us * (3 * REPORT_ROUNDS);
         }
     }
 }

@@ -23,65 +23,70 @@ const DIALLERS: u32 = 3;
 
 /// When each absent member was first missed, and when this node next dials them.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Absent {
-    since: Map<NodeId, Instant>,
-    dial_at: Option<Instant>,
+pub(crate) struct AbsentMembers {
+    absent_since: Map<NodeId, Instant>,
+    next_dial_at: Option<Instant>,
 }
 
 impl Membership {
     /// Updates the set of absent members from a changed record.
-    pub(super) fn note_absent(&mut self, member: &Member, now: Instant) {
+    pub(super) fn update_absent_members(&mut self, member: &Member, now: Instant) {
         if matches!(member.status, Status::Joining | Status::Alive) || member.is_client() {
-            self.absent.since.remove(&member.id);
+            self.absent.absent_since.remove(&member.id);
             return;
         }
-        if !self.absent.since.contains_key(&member.id) {
-            self.absent.since.insert(member.id.clone(), now - self.inactive_for(&member.id, now));
+        if !self.absent.absent_since.contains_key(&member.id) {
+            self.absent.absent_since.insert(member.id.clone(), now - self.inactive_for(&member.id, now));
         }
-        if self.is_dialler_of(&member.id) {
+        if self.is_responsible_for_dialling(&member.id) {
             // Wait a little longer at first, because a leaving member still accepts connections for a moment.
-            self.absent.dial_at.get_or_insert(now + DIAL_INTERVAL * 2);
+            self.absent.next_dial_at.get_or_insert(now + DIAL_INTERVAL * 2);
         }
     }
 
     /// Returns `true` if this node is one of the successors of `id` on the ring, which are responsible for
     /// dialling it.
-    fn is_dialler_of(&self, id: &NodeId) -> bool {
+    fn is_responsible_for_dialling(&self, id: &NodeId) -> bool {
         let count = self.list.tree_count();
-        let own = self.list.tree_position(&self.id);
-        let (before, is_there) = self.list.tree_place(id);
+        let own = self.list.tree_position(&self.own_id);
+        let (before, is_there) = self.list.search_ring(id);
         own.is_some_and(|own| (own + count - before - u32::from(is_there)) % count < DIALLERS)
     }
 
     /// Returns when this node next dials absent members, or `None` if it is responsible for none.
-    pub(crate) fn dial_at(&self) -> Option<Instant> {
-        self.absent.dial_at
+    pub(crate) fn absent_dial_deadline(&self) -> Option<Instant> {
+        self.absent.next_dial_at
     }
 
     /// Returns the absent members to dial now, and schedules the next attempt.
-    pub(crate) fn take_absent(&mut self, now: Instant) -> Vec<NodeId> {
-        self.absent.since.retain(|_, since| now.since(*since) < DIAL_PERIOD);
-        let wanted =
-            self.absent.since.keys().filter(|id| self.is_dialler_of(id)).cloned().collect::<Vec<_>>();
-        self.absent.dial_at = (!wanted.is_empty()).then_some(now + DIAL_INTERVAL);
+    pub(crate) fn take_absent_members_to_dial(&mut self, now: Instant) -> Vec<NodeId> {
+        self.absent.absent_since.retain(|_, since| now.since(*since) < DIAL_PERIOD);
+        let wanted = self
+            .absent
+            .absent_since
+            .keys()
+            .filter(|id| self.is_responsible_for_dialling(id))
+            .cloned()
+            .collect::<Vec<_>>();
+        self.absent.next_dial_at = (!wanted.is_empty()).then_some(now + DIAL_INTERVAL);
         wanted
     }
 
     /// Schedules a check of which absent members this node is responsible for, since the ring may have
     /// changed.
     pub(crate) fn schedule_absent_check(&mut self, now: Instant) {
-        if self.absent.dial_at.is_none() && !self.absent.since.is_empty() {
-            self.absent.dial_at = Some(now);
+        if self.absent.next_dial_at.is_none() && !self.absent.absent_since.is_empty() {
+            self.absent.next_dial_at = Some(now);
         }
     }
 
     /// Returns `true` if the member has recently left or become unresponsive.
     pub(crate) fn is_absent(&self, id: &NodeId) -> bool {
-        self.absent.since.contains_key(id)
+        self.absent.absent_since.contains_key(id)
     }
 
     /// Stops tracking a purged member.
     pub(super) fn forget_absent(&mut self, id: &NodeId) {
-        self.absent.since.remove(id);
+        self.absent.absent_since.remove(id);
     }
 }

@@ -56,10 +56,10 @@ impl CheckResult {
 
     /// Checks the result against all limits.
     pub fn check(&self) -> Result<(), InvalidMetadata> {
-        if !metadata::is_text(&self.id, 2 * TEXT_BYTES_MAX) {
+        if !metadata::is_valid_text(&self.id, 2 * TEXT_BYTES_MAX) {
             return Err(InvalidMetadata::CheckId);
         }
-        if !metadata::is_name(&self.kind, KIND_BYTES_MAX) {
+        if !metadata::is_valid_name(&self.kind, KIND_BYTES_MAX) {
             return Err(InvalidMetadata::Name("kind of check"));
         }
         metadata::check_text("a reason", &self.output)?;
@@ -68,23 +68,23 @@ impl CheckResult {
     }
 
     /// Returns the size that counts towards the limits. It does not depend on the health or the output.
-    fn bytes(&self) -> usize {
+    fn size_bytes(&self) -> usize {
         KIND_BYTES_MAX + TEXT_BYTES_MAX + self.id.len() + self.name.len() + self.notes.len()
     }
 }
 
-pub(super) fn check_results(results: &[CheckResult]) -> Result<(), InvalidMetadata> {
+pub(super) fn validate_results(results: &[CheckResult]) -> Result<(), InvalidMetadata> {
     if results.len() > RESULTS_MAX {
         return Err(InvalidMetadata::Limit { what: "check results", max: RESULTS_MAX });
     }
     results.iter().try_for_each(CheckResult::check)
 }
 
-pub(super) fn bytes_of(results: &[CheckResult]) -> usize {
-    results.iter().map(CheckResult::bytes).sum()
+pub(super) fn results_size_bytes(results: &[CheckResult]) -> usize {
+    results.iter().map(CheckResult::size_bytes).sum()
 }
 
 /// Deserializes at most [`RESULTS_MAX`] results.
 pub(super) fn read_results<'de, D: Deserializer<'de>>(d: D) -> Result<Vec<CheckResult>, D::Error> {
-    record::list::deserialize_upto(d, RESULTS_MAX, |_| 1)
+    record::list::deserialize_weighted_records(d, RESULTS_MAX, |_| 1)
 }

@@ -12,7 +12,7 @@
 //! - **A node accounts for its own health.** A node that receives no responses is probably the slow one, so
 //!   it waits longer (Lifeguard; Dadgar et al. 2018, §4.1). So does a node that is overloaded (`load`).
 
-use super::load::Load;
+use super::load::SchedulerLoad;
 use super::suspicion::Suspicions;
 use crate::config::Tuning;
 use crate::id::NodeId;
@@ -46,10 +46,10 @@ pub(super) const RETURNING: Duration = Duration::from_secs(10);
 
 /// An action that the engine must perform.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Step {
+pub(crate) enum DetectorAction {
     /// Resend the probe.
     Ask(NodeId),
-    /// Request indirect probes, and report their number with [`Detector::set_indirect_probes`].
+    /// Request indirect probes, and report their number with [`Detector::set_indirect_probe_count`].
     Help(NodeId),
     /// Suspect the member.
     Suspect(NodeId),
@@ -62,14 +62,14 @@ pub(crate) enum Step {
 /// A probe that is waiting for a response.
 #[derive(Debug, Clone, Copy)]
 struct Probe {
-    since: Instant,
+    started_at: Instant,
     resend_at: Instant,
     /// Since when this node has been unable to send the probe. That time does not count towards the timeout.
-    blocked_since: Option<Instant>,
+    send_blocked_since: Option<Instant>,
     /// The number of indirect probes requested, or `None` if that step has not been reached.
-    indirect_probes: Option<u8>,
+    indirect_probe_count: Option<u8>,
     /// The number of relays that reported no response.
-    nacks: u8,
+    nack_count: u8,
     /// Whether the probe tests one link of an outbound-only node.
     is_direct_only: bool,
     /// Whether the probe has timed out. It is kept because a late response still measures the response time.
@@ -79,17 +79,17 @@ struct Probe {
 impl Probe {
     /// Returns how long the member has had to respond.
     fn time_waited(&self, now: Instant) -> Duration {
-        self.blocked_since.unwrap_or(now).since(self.since)
+        self.send_blocked_since.unwrap_or(now).since(self.started_at)
     }
 }
 
 /// An indirect probe that this node performs for other nodes.
 #[derive(Debug, Clone)]
-struct Relay {
+struct RelayedProbe {
     requesters: Set<NodeId>,
     /// When to send a negative acknowledgement, or `None` once it has been sent.
     nack_at: Option<Instant>,
-    until: Instant,
+    expires_at: Instant,
 }
 
 /// The state of the failure detector.
@@ -97,24 +97,24 @@ struct Relay {
 pub(crate) struct Detector {
     pending_probes: Map<NodeId, Probe>,
     /// Moving average of recent response times.
-    round_trip: Duration,
+    mean_round_trip: Duration,
     /// The recent delay of this node's timers. The node processes responses with the same delay.
-    lag: Duration,
-    pub(crate) load: Load,
+    timer_lag: Duration,
+    pub(crate) load: SchedulerLoad,
     /// Probe timeouts of the members that have a longer one than the default.
     probe_timeouts: Map<NodeId, Duration>,
-    relays: Map<NodeId, Relay>,
+    relayed_probes: Map<NodeId, RelayedProbe>,
     /// Members that are alive but did not respond to this node's last direct probe, each with the relay that
     /// reached it, if any.
     indirect_only_members: Map<NodeId, Option<NodeId>>,
     pub(crate) suspicions: Suspicions,
     /// Lifeguard's local health multiplier minus one. 0 means healthy.
-    health: u8,
+    local_health_penalty: u8,
     /// When this node last received a message after a period of isolation.
-    returned_at: Option<Instant>,
+    isolation_ended_at: Option<Instant>,
     /// When this node last received any message, and whether it has since attributed failed probes to its own
     /// health.
-    received_at: Instant,
+    last_message_at: Instant,
     suspects_own_network: bool,
 }
 
@@ -122,18 +122,18 @@ impl Detector {
     /// Records that the member is being probed. Resumes the timeout if it was paused.
     pub(crate) fn on_probe_sent(&mut self, id: &NodeId, tuning: &Tuning, now: Instant) {
         if let Some(probe) = self.pending_probes.get_mut(id) {
-            if let Some(at) = probe.blocked_since.take() {
-                probe.since = probe.since + now.since(at);
+            if let Some(at) = probe.send_blocked_since.take() {
+                probe.started_at = probe.started_at + now.since(at);
             }
             return;
         }
         let resend_at = now + self.resend_interval(id, tuning);
         let probe = Probe {
-            since: now,
+            started_at: now,
             resend_at,
-            blocked_since: None,
-            indirect_probes: None,
-            nacks: 0,
+            send_blocked_since: None,
+            indirect_probe_count: None,
+            nack_count: 0,
             is_direct_only: false,
             has_timed_out: false,
         };
@@ -143,23 +143,24 @@ impl Detector {
     /// Pauses the probe's timeout because this node is currently unable to send it.
     pub(crate) fn on_probe_blocked(&mut self, id: &NodeId, now: Instant) {
         if let Some(probe) = self.pending_probes.get_mut(id) {
-            probe.blocked_since.get_or_insert(now);
+            probe.send_blocked_since.get_or_insert(now);
         }
     }
 
     /// Records a message from the member, which resolves its probe. Returns the nodes that requested an
     /// indirect probe of it.
     pub(crate) fn on_message(&mut self, id: &NodeId, tuning: &Tuning, now: Instant) -> Set<NodeId> {
-        if self.may_be_marked_down(tuning, now) {
-            self.returned_at = Some(now);
+        if self.may_be_marked_down_by_peers(tuning, now) {
+            self.isolation_ended_at = Some(now);
         }
-        self.received_at = now;
+        self.last_message_at = now;
         self.suspects_own_network = false;
         self.indirect_only_members.remove(id);
         if let Some(probe) = self.pending_probes.remove(id) {
-            self.health = self.health.saturating_sub(u8::from(probe.indirect_probes.is_none()));
+            self.local_health_penalty =
+                self.local_health_penalty.saturating_sub(u8::from(probe.indirect_probe_count.is_none()));
             let took = probe.time_waited(now);
-            self.round_trip = (self.round_trip * 7 + took) / 8;
+            self.mean_round_trip = (self.mean_round_trip * 7 + took) / 8;
             // The probe timeout shrinks slowly, because one fast response does not show that the member
             // has recovered.
             let before = self.probe_timeouts.remove(id).unwrap_or_default().as_micros();
@@ -169,24 +170,24 @@ impl Detector {
                     .insert(id.clone(), probe_timeouts.min(tuning.probe_us * TIMEOUT_FACTOR_MAX));
             }
         }
-        self.relays.remove(id).map(|relay| relay.requesters).unwrap_or_default()
+        self.relayed_probes.remove(id).map(|relay| relay.requesters).unwrap_or_default()
     }
 
     /// Returns `true` if this node is isolated or was until recently. Another node may then have replaced it.
-    pub(crate) fn may_be_replaced(&self, tuning: &Tuning, now: Instant) -> bool {
-        let has_just_returned = self.returned_at.is_some_and(|at| now.since(at) < RETURNING);
-        has_just_returned || self.may_be_marked_down(tuning, now)
+    pub(crate) fn was_recently_isolated(&self, tuning: &Tuning, now: Instant) -> bool {
+        let has_just_returned = self.isolation_ended_at.is_some_and(|at| now.since(at) < RETURNING);
+        has_just_returned || self.may_be_marked_down_by_peers(tuning, now)
     }
 
     /// Returns `true` if this node has received nothing for so long that other nodes may have marked it as
     /// down.
-    pub(crate) fn may_be_marked_down(&self, tuning: &Tuning, now: Instant) -> bool {
+    pub(crate) fn may_be_marked_down_by_peers(&self, tuning: &Tuning, now: Instant) -> bool {
         // This is the shortest duration of a suspicion.
-        self.received_at > Instant::ZERO && now.since(self.received_at) >= tuning.probe_us * 4
+        self.last_message_at > Instant::ZERO && now.since(self.last_message_at) >= tuning.probe_us * 4
     }
 
     /// Records that an indirect probe through `helper` succeeded.
-    pub(crate) fn on_ack(&mut self, id: &NodeId, helper: &NodeId) {
+    pub(crate) fn on_indirect_ack(&mut self, id: &NodeId, helper: &NodeId) {
         if self.pending_probes.remove(id).is_some() {
             self.indirect_only_members.insert(id.clone(), Some(helper.clone()));
         }
@@ -195,11 +196,11 @@ impl Detector {
     /// Returns `true` if the member did not respond to this node's last direct probe. It is then neither used
     /// as a relay nor probed for other nodes.
     pub(crate) fn has_failed_direct_probe(&self, id: &NodeId) -> bool {
-        self.indirect_only_members.contains_key(id) || self.has_failed(id)
+        self.indirect_only_members.contains_key(id) || self.has_probe_timed_out(id)
     }
 
     /// Returns `true` if the member's probe timed out and no response has arrived since.
-    pub(crate) fn has_failed(&self, id: &NodeId) -> bool {
+    pub(crate) fn has_probe_timed_out(&self, id: &NodeId) -> bool {
         self.pending_probes.get(id).is_some_and(|probe| probe.has_timed_out)
     }
 
@@ -209,7 +210,7 @@ impl Detector {
     }
 
     /// Returns the relay that reached the member when this node could not.
-    pub(crate) fn last_relay(&self, target: &NodeId) -> Option<&NodeId> {
+    pub(crate) fn last_successful_relay(&self, target: &NodeId) -> Option<&NodeId> {
         self.indirect_only_members.get(target)?.as_ref()
     }
 
@@ -232,16 +233,16 @@ impl Detector {
     }
 
     /// Records the number of indirect probes that were requested.
-    pub(crate) fn set_indirect_probes(&mut self, id: &NodeId, indirect_probes: u8) {
+    pub(crate) fn set_indirect_probe_count(&mut self, id: &NodeId, indirect_probes: u8) {
         if let Some(probe) = self.pending_probes.get_mut(id) {
-            probe.indirect_probes = Some(indirect_probes);
+            probe.indirect_probe_count = Some(indirect_probes);
         }
     }
 
     /// Records that no indirect probe is possible, so that a failure of the probe says nothing about this node's health.
     pub(crate) fn skip_indirect_probes(&mut self, id: &NodeId) {
         if let Some(probe) = self.pending_probes.get_mut(id) {
-            probe.indirect_probes = Some(0);
+            probe.indirect_probe_count = Some(0);
             probe.is_direct_only = true;
         }
     }
@@ -249,12 +250,13 @@ impl Detector {
     /// Records that a relay received no response either.
     pub(crate) fn on_nack(&mut self, id: &NodeId) {
         if let Some(probe) = self.pending_probes.get_mut(id) {
-            probe.nacks = probe.nacks.saturating_add(1).min(probe.indirect_probes.unwrap_or_default());
+            probe.nack_count =
+                probe.nack_count.saturating_add(1).min(probe.indirect_probe_count.unwrap_or_default());
         }
     }
 
     /// Starts an indirect probe of `target` for `requester`. Returns `false` if there are too many already.
-    pub(crate) fn relay(
+    pub(crate) fn start_relayed_probe(
         &mut self,
         target: &NodeId,
         requester: &NodeId,
@@ -262,39 +264,52 @@ impl Detector {
         now: Instant,
     ) -> bool {
         let nack_at = now + self.resend_interval(target, tuning);
-        let until = now + self.probe_timeouts(target, tuning);
-        if self.relays.len() >= RELAYS_MAX && !self.relays.contains_key(target) {
+        let until = now + self.probe_timeout(target, tuning);
+        if self.relayed_probes.len() >= RELAYS_MAX && !self.relayed_probes.contains_key(target) {
             return false;
         }
-        let fresh = || Relay { requesters: Set::new(), nack_at: None, until };
-        let relay = self.relays.or_insert_with(target.clone(), fresh);
+        let fresh = || RelayedProbe { requesters: Set::new(), nack_at: None, expires_at: until };
+        let relay = self.relayed_probes.or_insert_with(target.clone(), fresh);
         if relay.requesters.len() >= RELAYS_MAX {
             return false;
         }
         relay.requesters.insert(requester.clone());
         relay.nack_at = Some(relay.nack_at.unwrap_or(nack_at).min(nack_at));
-        relay.until = relay.until.max(until);
+        relay.expires_at = relay.expires_at.max(until);
         true
     }
 
     /// Returns the steps that are due at `now` in a cluster of `active` members.
-    pub(crate) fn due(&mut self, tuning: &Tuning, active: u32, now: Instant) -> Vec<Step> {
-        let mut steps: Vec<Step> = Vec::new();
+    pub(crate) fn take_due_actions(
+        &mut self,
+        tuning: &Tuning,
+        active: u32,
+        now: Instant,
+    ) -> Vec<DetectorAction> {
+        let mut steps: Vec<DetectorAction> = Vec::new();
         steps.extend(
-            self.suspicions.take_ended(&self.under_load(tuning), active, now).into_iter().map(Step::Down),
+            self.suspicions
+                .take_timed_out(&self.load_adjusted_tuning(tuning), active, now)
+                .into_iter()
+                .map(DetectorAction::Down),
         );
         let failed = self.pending_probes.iter().filter(|(id, probe)| {
-            !probe.has_timed_out && probe.time_waited(now) >= self.probe_timeouts(id, tuning)
+            !probe.has_timed_out && probe.time_waited(now) >= self.probe_timeout(id, tuning)
         });
         let failed: Vec<(NodeId, Probe)> = failed.map(|(id, probe)| (id.clone(), *probe)).collect();
         // If several probes fail together and nothing has been received since they began, this node may be
         // the faulty one.
-        let is_alone = failed.len() > 1 && failed.iter().all(|(_, probe)| probe.since >= self.received_at);
+        let is_alone =
+            failed.len() > 1 && failed.iter().all(|(_, probe)| probe.started_at >= self.last_message_at);
         if is_alone && !self.suspects_own_network {
             self.suspects_own_network = true;
             self.worsen_local_health(1, tuning);
         } else {
-            for (id, Probe { indirect_probes, nacks, is_direct_only, .. }) in failed {
+            for (
+                id,
+                Probe { indirect_probe_count: indirect_probes, nack_count: nacks, is_direct_only, .. },
+            ) in failed
+            {
                 // A relay that sent no negative acknowledgement suggests a fault at this node, so it worsens
                 // the local health score. Having no relay does so too.
                 let silent = match indirect_probes {
@@ -305,15 +320,15 @@ impl Detector {
                     self.worsen_local_health(silent, tuning);
                 }
                 self.pending_probes.get_mut(&id).expect("the probe is pending").has_timed_out = true;
-                steps.push(Step::Suspect(id));
+                steps.push(DetectorAction::Suspect(id));
             }
         }
         let mut again = Vec::new();
         for (id, probe) in self.pending_probes.iter().filter(|(_, probe)| !probe.has_timed_out) {
-            if probe.indirect_probes.is_none()
-                && probe.time_waited(now) * 2 >= self.probe_timeouts(id, tuning)
+            if probe.indirect_probe_count.is_none()
+                && probe.time_waited(now) * 2 >= self.probe_timeout(id, tuning)
             {
-                steps.push(Step::Help(id.clone()));
+                steps.push(DetectorAction::Help(id.clone()));
             }
             if now >= probe.resend_at {
                 again.push((id.clone(), now + self.resend_interval(id, tuning)));
@@ -321,16 +336,18 @@ impl Detector {
         }
         for (id, resend_at) in again {
             self.pending_probes.get_mut(&id).expect("the probe is pending").resend_at = resend_at;
-            steps.push(Step::Ask(id));
+            steps.push(DetectorAction::Ask(id));
         }
-        for (target, relay) in &mut self.relays {
+        for (target, relay) in &mut self.relayed_probes {
             if relay.nack_at.take_if(|at| now >= *at).is_some() {
-                let nack =
-                    |requester: &NodeId| Step::Nack { target: target.clone(), requester: requester.clone() };
+                let nack = |requester: &NodeId| DetectorAction::Nack {
+                    target: target.clone(),
+                    requester: requester.clone(),
+                };
                 steps.extend(relay.requesters.iter().map(nack));
             }
         }
-        self.relays.retain(|_, relay| relay.nack_at.is_some() || now < relay.until);
+        self.relayed_probes.retain(|_, relay| relay.nack_at.is_some() || now < relay.expires_at);
         steps
     }
 
@@ -338,8 +355,8 @@ impl Detector {
     pub(crate) fn deadline(&self, tuning: &Tuning, active: u32) -> Option<Instant> {
         let probes =
             self.pending_probes.values().filter(|probe| !probe.has_timed_out).map(|probe| probe.resend_at);
-        let relays = self.relays.values().map(|relay| relay.nack_at.unwrap_or(relay.until));
-        probes.chain(relays).chain(self.suspicions.deadline(&self.under_load(tuning), active)).min()
+        let relays = self.relayed_probes.values().map(|relay| relay.nack_at.unwrap_or(relay.expires_at));
+        probes.chain(relays).chain(self.suspicions.deadline(&self.load_adjusted_tuning(tuning), active)).min()
     }
 
     /// Records that this node's timer fired `late`.
@@ -347,32 +364,32 @@ impl Detector {
     /// A long delay means that the process was paused or its machine is overloaded, so the delay is not
     /// counted against other members.
     pub(crate) fn on_late_timer(&mut self, late: Duration, tuning: &Tuning, now: Instant) {
-        self.lag = late.min(tuning.probe_us).max(self.lag / 8 * 7);
+        self.timer_lag = late.min(tuning.probe_us).max(self.timer_lag / 8 * 7);
         if late * 2 < tuning.probe_us {
             return;
         }
         for probe in self.pending_probes.values_mut() {
             // If a probe began during the delay, extend its timeout only by the remainder of the delay.
-            let late = late.min(now.since(probe.since));
-            probe.since = probe.since + late;
+            let late = late.min(now.since(probe.started_at));
+            probe.started_at = probe.started_at + late;
             probe.resend_at = probe.resend_at + late;
-            probe.blocked_since = probe.blocked_since.map(|at| at + late);
+            probe.send_blocked_since = probe.send_blocked_since.map(|at| at + late);
         }
-        for relay in self.relays.values_mut() {
-            relay.until = relay.until + late;
+        for relay in self.relayed_probes.values_mut() {
+            relay.expires_at = relay.expires_at + late;
         }
-        self.suspicions.shift(late, now);
+        self.suspicions.extend_timeouts(late, now);
         self.worsen_local_health(1, tuning);
     }
 
     /// Worsens the local health by `by`, up to the configured maximum.
     pub(crate) fn worsen_local_health(&mut self, by: u8, tuning: &Tuning) {
-        self.health = self.health.saturating_add(by).min(tuning.local_health_max);
+        self.local_health_penalty = self.local_health_penalty.saturating_add(by).min(tuning.local_health_max);
     }
 
     /// Returns the local health multiplier minus one.
-    pub(crate) fn health(&self) -> u8 {
-        self.health
+    pub(crate) fn local_health_penalty(&self) -> u8 {
+        self.local_health_penalty
     }
 
     /// Returns the pending probes as tuples of member, start time, deadline and number of indirect probes.
@@ -381,30 +398,31 @@ impl Detector {
         tuning: &Tuning,
     ) -> impl Iterator<Item = (&NodeId, Instant, Instant, u8)> {
         self.pending_probes.iter().filter(|(_, probe)| !probe.has_timed_out).map(|(id, probe)| {
-            let until = probe.since + self.probe_timeouts(id, tuning);
-            (id, probe.since, until, probe.indirect_probes.unwrap_or_default())
+            let until = probe.started_at + self.probe_timeout(id, tuning);
+            (id, probe.started_at, until, probe.indirect_probe_count.unwrap_or_default())
         })
     }
 
     /// Returns the member's probe timeout, adjusted for the local health.
-    fn probe_timeouts(&self, id: &NodeId, tuning: &Tuning) -> Duration {
-        let usual = tuning.probe_us.max((self.round_trip + self.lag) * SPARE) * (u64::from(self.health) + 1);
+    fn probe_timeout(&self, id: &NodeId, tuning: &Tuning) -> Duration {
+        let usual = tuning.probe_us.max((self.mean_round_trip + self.timer_lag) * SPARE)
+            * (u64::from(self.local_health_penalty) + 1);
         self.probe_timeouts
             .get(id)
             .copied()
             .unwrap_or_default()
             .max(usual)
-            .max(self.under_load(tuning).probe_us)
+            .max(self.load_adjusted_tuning(tuning).probe_us)
     }
 
     /// Returns the settings with a probe period that allows for this node's load.
-    pub(crate) fn under_load(&self, tuning: &Tuning) -> Tuning {
-        Tuning { probe_us: tuning.probe_us.max(self.load.delay() * DELAYS_PER_PROBE), ..*tuning }
+    pub(crate) fn load_adjusted_tuning(&self, tuning: &Tuning) -> Tuning {
+        Tuning { probe_us: tuning.probe_us.max(self.load.scheduling_delay() * DELAYS_PER_PROBE), ..*tuning }
     }
 
     /// Returns the interval at which a probe of this member is resent.
     pub(crate) fn resend_interval(&self, id: &NodeId, tuning: &Tuning) -> Duration {
-        self.probe_timeouts(id, tuning) / PROBE_ATTEMPTS
+        self.probe_timeout(id, tuning) / PROBE_ATTEMPTS
     }
 }
 
@@ -421,8 +439,8 @@ mod tests {
     }
 
     /// Returns the steps that are due in a cluster of five.
-    fn due(detector: &mut Detector, ms: u64) -> Vec<Step> {
-        detector.due(&Tuning::default(), 5, at(ms))
+    fn due(detector: &mut Detector, ms: u64) -> Vec<DetectorAction> {
+        detector.take_due_actions(&Tuning::default(), 5, at(ms))
     }
 
     fn on_probe_sent(detector: &mut Detector, name: &str, ms: u64) {
@@ -439,14 +457,14 @@ mod tests {
         on_probe_sent(&mut detector, "a", 0);
         on_probe_sent(&mut detector, "a", 100);
         assert_eq!(detector.deadline(&Tuning::default(), 5), Some(at(250)), "a resend is not a new probe");
-        assert_eq!(due(&mut detector, 250), [Step::Ask(id("a"))]);
-        assert_eq!(due(&mut detector, 500), [Step::Help(id("a")), Step::Ask(id("a"))]);
-        detector.set_indirect_probes(&id("a"), 3);
+        assert_eq!(due(&mut detector, 250), [DetectorAction::Ask(id("a"))]);
+        assert_eq!(due(&mut detector, 500), [DetectorAction::Help(id("a")), DetectorAction::Ask(id("a"))]);
+        detector.set_indirect_probe_count(&id("a"), 3);
         detector.on_nack(&id("a"));
-        assert_eq!(due(&mut detector, 750), [Step::Ask(id("a"))]);
+        assert_eq!(due(&mut detector, 750), [DetectorAction::Ask(id("a"))]);
         assert_eq!(due(&mut detector, 999), []);
-        assert_eq!(due(&mut detector, 1_000), [Step::Suspect(id("a"))]);
-        assert_eq!(detector.health(), 2, "two of three relays did not respond");
+        assert_eq!(due(&mut detector, 1_000), [DetectorAction::Suspect(id("a"))]);
+        assert_eq!(detector.local_health_penalty(), 2, "two of three relays did not respond");
         assert_eq!(detector.deadline(&Tuning::default(), 5), None);
         assert_eq!(due(&mut detector, 60_000), [], "once");
     }
@@ -455,14 +473,14 @@ mod tests {
     fn local_health_is_capped_and_recovers_with_each_response() {
         let mut detector = Detector::default();
         detector.worsen_local_health(50, &Tuning::default());
-        assert_eq!(detector.health(), 8);
+        assert_eq!(detector.local_health_penalty(), 8);
         receive_from(&mut detector, "a", 0);
-        assert_eq!(detector.health(), 8, "the member was not probed");
+        assert_eq!(detector.local_health_penalty(), 8, "the member was not probed");
         for _ in 0..9 {
             on_probe_sent(&mut detector, "a", 0);
             receive_from(&mut detector, "a", 1);
         }
-        assert_eq!(detector.health(), 0);
+        assert_eq!(detector.local_health_penalty(), 0);
     }
 
     #[test]
@@ -470,14 +488,14 @@ mod tests {
         let mut detector = Detector::default();
         for name in ["a", "b"] {
             on_probe_sent(&mut detector, name, 0);
-            detector.set_indirect_probes(&id(name), 1);
+            detector.set_indirect_probe_count(&id(name), 1);
             detector.on_nack(&id(name));
         }
-        assert!(!due(&mut detector, 1_000).contains(&Step::Suspect(id("a"))));
+        assert!(!due(&mut detector, 1_000).contains(&DetectorAction::Suspect(id("a"))));
         let steps = due(&mut detector, 2_000);
         assert_eq!(
             steps,
-            [Step::Suspect(id("a")), Step::Suspect(id("b"))],
+            [DetectorAction::Suspect(id("a")), DetectorAction::Suspect(id("b"))],
             "the members are suspected eventually"
         );
         // If another member responds in the meantime, the probed members are at fault.
@@ -485,14 +503,14 @@ mod tests {
         on_probe_sent(&mut detector, "a", 0);
         on_probe_sent(&mut detector, "b", 0);
         receive_from(&mut detector, "c", 500);
-        assert!(due(&mut detector, 1_000).contains(&Step::Suspect(id("b"))));
+        assert!(due(&mut detector, 1_000).contains(&DetectorAction::Suspect(id("b"))));
     }
 
     #[test]
     fn probe_timeout_adapts_to_the_member() {
         let mut detector = Detector::default();
         let tuning = Tuning::default();
-        let probe_timeouts = |detector: &Detector| detector.probe_timeouts(&id("a"), &tuning).as_millis();
+        let probe_timeouts = |detector: &Detector| detector.probe_timeout(&id("a"), &tuning).as_millis();
         assert_eq!(probe_timeouts(&detector), 1_000);
         for expected in [2_000, 4_000, 8_000, 16_000, 32_000, 64_000, 64_000] {
             detector.on_refuted(&id("a"), &tuning);
@@ -508,7 +526,7 @@ mod tests {
         assert_eq!(probe_timeouts(&detector), 1_000, "the timeout is reset");
         // A response that arrives after the suspicion still measures the response time.
         on_probe_sent(&mut detector, "a", 0);
-        assert!(due(&mut detector, 1_000).contains(&Step::Suspect(id("a"))));
+        assert!(due(&mut detector, 1_000).contains(&DetectorAction::Suspect(id("a"))));
         receive_from(&mut detector, "a", 3_000);
         assert_eq!(probe_timeouts(&detector), 9_000);
     }
@@ -517,13 +535,13 @@ mod tests {
     fn relay_sends_nack_and_then_forwards_a_late_response() {
         let mut detector = Detector::default();
         let tuning = Tuning::default();
-        assert!(detector.relay(&id("t"), &id("a"), &tuning, at(0)));
-        assert!(detector.relay(&id("t"), &id("b"), &tuning, at(50)));
-        let nack = |requester| Step::Nack { target: id("t"), requester: id(requester) };
+        assert!(detector.start_relayed_probe(&id("t"), &id("a"), &tuning, at(0)));
+        assert!(detector.start_relayed_probe(&id("t"), &id("b"), &tuning, at(50)));
+        let nack = |requester| DetectorAction::Nack { target: id("t"), requester: id(requester) };
         assert_eq!(due(&mut detector, 250), [nack("a"), nack("b")]);
         assert_eq!(due(&mut detector, 260), [], "once");
         assert_eq!(receive_from(&mut detector, "t", 300), 2);
-        assert!(detector.relay(&id("t"), &id("a"), &tuning, at(600)));
+        assert!(detector.start_relayed_probe(&id("t"), &id("a"), &tuning, at(600)));
         due(&mut detector, 900);
         due(&mut detector, 1_600);
         assert_eq!(receive_from(&mut detector, "t", 1_700), 0, "too late");
@@ -534,12 +552,12 @@ mod tests {
         let mut detector = Detector::default();
         on_probe_sent(&mut detector, "a", 0);
         assert!(!detector.has_failed_direct_probe(&id("a")), "the probe is still pending");
-        detector.on_ack(&id("a"), &id("c"));
+        detector.on_indirect_ack(&id("a"), &id("c"));
         assert!(detector.has_failed_direct_probe(&id("a")), "the member is reachable only indirectly");
-        assert_eq!(detector.last_relay(&id("a")), Some(&id("c")));
+        assert_eq!(detector.last_successful_relay(&id("a")), Some(&id("c")));
         receive_from(&mut detector, "a", 500);
         assert!(!detector.has_failed_direct_probe(&id("a")));
-        assert!(detector.last_relay(&id("a")).is_none());
+        assert!(detector.last_successful_relay(&id("a")).is_none());
         on_probe_sent(&mut detector, "a", 1_000);
         due(&mut detector, 2_000);
         assert!(detector.has_failed_direct_probe(&id("a")), "it was suspected");
@@ -551,10 +569,16 @@ mod tests {
         on_probe_sent(&mut detector, "a", 0);
         detector.on_probe_blocked(&id("a"), at(900));
         detector.on_probe_blocked(&id("a"), at(5_000));
-        assert!(!due(&mut detector, 9_000).contains(&Step::Suspect(id("a"))), "the probe could not be sent");
+        assert!(
+            !due(&mut detector, 9_000).contains(&DetectorAction::Suspect(id("a"))),
+            "the probe could not be sent"
+        );
         on_probe_sent(&mut detector, "a", 10_000);
-        assert!(!due(&mut detector, 10_099).contains(&Step::Suspect(id("a"))));
-        assert!(due(&mut detector, 10_100).contains(&Step::Suspect(id("a"))), "one second in total");
+        assert!(!due(&mut detector, 10_099).contains(&DetectorAction::Suspect(id("a"))));
+        assert!(
+            due(&mut detector, 10_100).contains(&DetectorAction::Suspect(id("a"))),
+            "one second in total"
+        );
     }
 
     #[test]

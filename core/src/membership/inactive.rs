@@ -22,26 +22,26 @@ const PURGED_MAX: usize = 4_096;
 
 /// Members that are leaving, have left, are down or have been purged.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct DeadNodes {
-    since: Map<NodeId, Instant>,
+pub(crate) struct InactiveMembers {
+    inactive_since: Map<NodeId, Instant>,
     purged: Map<NodeId, (Incarnation, Status)>,
     /// The purged members, oldest first.
-    order: VecDeque<NodeId>,
+    purge_order: VecDeque<NodeId>,
 }
 
-impl DeadNodes {
+impl InactiveMembers {
     /// Records the member's current status.
     pub(super) fn track_status(&mut self, id: &NodeId, status: Status, now: Instant) {
         if status.is_active() {
-            self.since.remove(id);
-        } else if !self.since.contains_key(id) {
-            self.since.insert(id.clone(), now);
+            self.inactive_since.remove(id);
+        } else if !self.inactive_since.contains_key(id) {
+            self.inactive_since.insert(id.clone(), now);
         }
     }
 
     /// Returns how long the member has been inactive, or zero if it is active.
     pub(crate) fn inactive_for(&self, id: &NodeId, now: Instant) -> Duration {
-        self.since.get(id).map_or(Duration::ZERO, |since| now.since(*since))
+        self.inactive_since.get(id).map_or(Duration::ZERO, |since| now.since(*since))
     }
 
     /// Returns `true` if a received record must be ignored, because the member has been purged or is unknown
@@ -71,23 +71,32 @@ impl DeadNodes {
         // incarnation.
         if known.is_none_or(|ours| received.standing() > ours.standing()) {
             let since = now - inactive_for;
-            let at = self.since.or_insert_with(received.id.clone(), || since);
+            let at = self.inactive_since.or_insert_with(received.id.clone(), || since);
             *at = since.min(*at);
         }
         false
     }
 
     /// Returns the actions that are due, sorted by member name.
-    pub(super) fn due(&self, members: &Members, forget: Duration, now: Instant) -> Vec<Due> {
-        let due = self.since.iter().map(|(id, since)| (id, now.since(*since)));
+    pub(super) fn due_actions(
+        &self,
+        members: &Members,
+        forget: Duration,
+        now: Instant,
+    ) -> Vec<InactiveAction> {
+        let due = self.inactive_since.iter().map(|(id, since)| (id, now.since(*since)));
         let due = due.filter(|(_, inactive_for)| *inactive_for >= LEAVING_MAX.min(forget));
         let steps = due.filter_map(|(id, inactive_for)| {
             let record = members.member(id)?;
             match record.status {
-                Status::Down | Status::Left if inactive_for >= forget => Some(Due::Purge(id.clone())),
-                Status::Leaving => Some(Due::Left(as_left(record))),
+                Status::Down | Status::Left if inactive_for >= forget => {
+                    Some(InactiveAction::Purge(id.clone()))
+                }
+                Status::Leaving => Some(InactiveAction::Left(with_left_status(record))),
                 // A browser client cannot be dialled, so there is no reason to keep it as down.
-                Status::Down if record.is_light_client() => Some(Due::Left(as_left(record))),
+                Status::Down if record.is_light_client() => {
+                    Some(InactiveAction::Left(with_left_status(record)))
+                }
                 _ => None,
             }
         });
@@ -95,43 +104,43 @@ impl DeadNodes {
     }
 
     /// Returns the member that has been inactive longest.
-    pub(super) fn oldest(&self) -> Option<&NodeId> {
-        let oldest = self.since.iter().min_by_key(|(id, since)| (**since, (*id).clone()));
+    pub(super) fn longest_inactive(&self) -> Option<&NodeId> {
+        let oldest = self.inactive_since.iter().min_by_key(|(id, since)| (**since, (*id).clone()));
         oldest.map(|(id, _)| id)
     }
 
     /// Records that the member was purged with this incarnation and status.
     pub(super) fn purge(&mut self, id: &NodeId, incarnation: Incarnation, status: Status) {
-        self.since.remove(id);
+        self.inactive_since.remove(id);
         if self.purged.insert(id.clone(), (incarnation, status)).is_none() {
-            self.order.push_back(id.clone());
+            self.purge_order.push_back(id.clone());
         }
-        if self.order.len() > PURGED_MAX
-            && let Some(oldest) = self.order.pop_front()
+        if self.purge_order.len() > PURGED_MAX
+            && let Some(oldest) = self.purge_order.pop_front()
         {
             self.purged.remove(&oldest);
         }
     }
 
     /// Forgets that a member was purged, because it has connected again. Returns its purged incarnation.
-    pub(super) fn revive(&mut self, id: &NodeId) -> Option<Incarnation> {
-        self.order.retain(|purged| purged != id);
+    pub(super) fn remove_purged_record(&mut self, id: &NodeId) -> Option<Incarnation> {
+        self.purge_order.retain(|purged| purged != id);
         self.purged.remove(id).map(|(incarnation, _)| incarnation)
     }
 
     /// Returns the last incarnation and status of a purged member.
-    pub(super) fn purged(&self, id: &NodeId) -> Option<(Incarnation, Status)> {
+    pub(super) fn purged_record(&self, id: &NodeId) -> Option<(Incarnation, Status)> {
         self.purged.get(id).copied()
     }
 }
 
-fn as_left(record: &Member) -> Member {
+fn with_left_status(record: &Member) -> Member {
     Member { status: Status::Left, ..record.clone() }
 }
 
 /// An action for an inactive member.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Due {
+pub(crate) enum InactiveAction {
     /// Merge this record, which marks the member as left.
     Left(Member),
     /// Purge the member.
@@ -151,7 +160,7 @@ mod tests {
 
     #[test]
     fn purged_member_is_not_reintroduced_by_a_stale_record() {
-        let mut dead = DeadNodes::default();
+        let mut dead = InactiveMembers::default();
         let forget = Duration::from_secs(60);
         let at = |s| Instant::ZERO + Duration::from_secs(s);
         let down = member("a", Status::Down);
@@ -159,10 +168,10 @@ mod tests {
         let mut members: Members = [down.clone(), leaving.clone()].into_iter().collect();
         dead.track_status(&down.id, down.status, at(0));
         dead.track_status(&leaving.id, leaving.status, at(5));
-        assert_eq!(dead.due(&members, forget, at(14)), []);
-        let left = Due::Left(Member { status: Status::Left, ..leaving });
-        assert_eq!(dead.due(&members, forget, at(15)), [left]);
-        assert!(dead.due(&members, forget, at(60)).contains(&Due::Purge(down.id.clone())));
+        assert_eq!(dead.due_actions(&members, forget, at(14)), []);
+        let left = InactiveAction::Left(Member { status: Status::Left, ..leaving });
+        assert_eq!(dead.due_actions(&members, forget, at(15)), [left]);
+        assert!(dead.due_actions(&members, forget, at(60)).contains(&InactiveAction::Purge(down.id.clone())));
         members.forget(&down.id);
         dead.purge(&down.id, down.incarnation, down.status);
         let alive = Member { status: Status::Alive, ..down.clone() };
@@ -172,18 +181,18 @@ mod tests {
         );
         let later = Member { incarnation: Incarnation(down.incarnation.0 + 1), ..alive };
         assert!(!dead.is_obsolete_record(&later, Duration::ZERO, &members, forget, at(61)));
-        assert_eq!(dead.revive(&down.id), Some(down.incarnation));
+        assert_eq!(dead.remove_purged_record(&down.id), Some(down.incarnation));
     }
 
     #[test]
     fn down_browser_client_is_soon_marked_left() {
-        let mut dead = DeadNodes::default();
+        let mut dead = InactiveMembers::default();
         let forget = Duration::from_secs(60);
         let page = Member { address: None, ..member("tab", Status::Down) };
         let members: Members = [page.clone()].into_iter().collect();
         dead.track_status(&page.id, page.status, Instant::ZERO);
-        let due = |s| dead.due(&members, forget, Instant::ZERO + Duration::from_secs(s));
-        assert_eq!((due(9), due(10)), (vec![], vec![Due::Left(as_left(&page))]));
-        assert_eq!(due(60), [Due::Purge(page.id.clone())]);
+        let due = |s| dead.due_actions(&members, forget, Instant::ZERO + Duration::from_secs(s));
+        assert_eq!((due(9), due(10)), (vec![], vec![InactiveAction::Left(with_left_status(&page))]));
+        assert_eq!(due(60), [InactiveAction::Purge(page.id.clone())]);
     }
 }

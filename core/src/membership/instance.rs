@@ -42,7 +42,7 @@ const ITEM_BYTES: usize = 16;
 /// One instance of a service on a member.
 #[non_exhaustive]
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(into = "Encoded", try_from = "Encoded")]
+#[serde(into = "EncodedInstance", try_from = "EncodedInstance")]
 pub struct Instance {
     /// Identifies the instance on its member. Defaults to the name of the service.
     pub id: String,
@@ -133,9 +133,9 @@ impl TtlCheck {
         Self { id: id.to_owned(), ..Self::default() }
     }
 
-    fn check(&self) -> Result<(), InvalidMetadata> {
+    fn validate(&self) -> Result<(), InvalidMetadata> {
         // The default ID is `service:` followed by the instance's ID, so it needs more room than that ID.
-        if self.id.is_empty() || !metadata::is_text(&self.id, 2 * TEXT_BYTES_MAX) {
+        if self.id.is_empty() || !metadata::is_valid_text(&self.id, 2 * TEXT_BYTES_MAX) {
             return Err(InvalidMetadata::CheckId);
         }
         metadata::check_text("a check's name", &self.name)?;
@@ -175,23 +175,25 @@ impl Instance {
     pub fn check(&self) -> Result<(), InvalidMetadata> {
         self.service.check_without_tags()?;
         // IDs are used in URL paths, and clients and proxies normalise these segments away.
-        if matches!(self.id.as_str(), "" | "." | "..") || !metadata::is_text(&self.id, TEXT_BYTES_MAX) {
+        if matches!(self.id.as_str(), "" | "." | "..") || !metadata::is_valid_text(&self.id, TEXT_BYTES_MAX) {
             return Err(InvalidMetadata::Id);
         }
         let is_tag = |(name, value): (&String, &String)| {
-            metadata::is_name(name, TAG_NAME_BYTES_MAX) && metadata::is_text(value, TAG_VALUE_BYTES_MAX)
+            metadata::is_valid_name(name, TAG_NAME_BYTES_MAX)
+                && metadata::is_valid_text(value, TAG_VALUE_BYTES_MAX)
         };
         if self.service.tags.len() > INSTANCE_TAGS_MAX || !self.service.tags.iter().all(is_tag) {
             return Err(InvalidMetadata::InstanceTags);
         }
         let labels = self.labels.as_deref().unwrap_or_default();
-        if labels.len() > LABELS_MAX || !labels.iter().all(|label| metadata::is_text(label, LABEL_BYTES_MAX))
+        if labels.len() > LABELS_MAX
+            || !labels.iter().all(|label| metadata::is_valid_text(label, LABEL_BYTES_MAX))
         {
             return Err(InvalidMetadata::Labels);
         }
-        self.check.as_ref().map_or(Ok(()), TtlCheck::check)?;
+        self.check.as_ref().map_or(Ok(()), TtlCheck::validate)?;
         metadata::check_text("a maintenance reason", self.maintenance.as_deref().unwrap_or_default())?;
-        check::check_results(&self.checks)?;
+        check::validate_results(&self.checks)?;
         if self.tagged_addresses.len() > TAGGED_ADDRESSES_MAX {
             return Err(InvalidMetadata::Limit { what: "tagged addresses", max: TAGGED_ADDRESSES_MAX });
         }
@@ -221,7 +223,7 @@ impl Instance {
     }
 
     /// Returns the service with the health that other nodes report for it.
-    pub(crate) fn effective(&self, status: Status) -> Service {
+    pub(crate) fn service_with_effective_health(&self, status: Status) -> Service {
         match self.held_down(status) {
             Some(reason) => self.service.clone().with_health(Health::Down, reason),
             None => self.service.clone(),
@@ -229,7 +231,7 @@ impl Instance {
     }
 
     /// Returns `true` if a [`Service`] in the member record can represent the instance completely.
-    pub(crate) fn is_plain(&self) -> bool {
+    pub(crate) fn fits_in_member_record(&self) -> bool {
         let Self {
             id,
             service,
@@ -249,8 +251,8 @@ impl Instance {
     }
 
     /// Returns the size including the results of checks.
-    pub(crate) fn bytes(&self) -> usize {
-        self.definition_bytes() + check::bytes_of(&self.checks)
+    pub(crate) fn size_bytes(&self) -> usize {
+        self.definition_bytes() + check::results_size_bytes(&self.checks)
     }
 
     /// Returns the size that counts towards the limits. Both reasons count with their maximum length, so that
@@ -270,12 +272,14 @@ impl Instance {
 }
 
 /// Checks the limits that apply to all instances of a member together.
-pub(super) fn check_totals<'a>(instances: impl Iterator<Item = &'a Instance>) -> Result<(), InvalidMetadata> {
+pub(super) fn check_total_limits<'a>(
+    instances: impl Iterator<Item = &'a Instance>,
+) -> Result<(), InvalidMetadata> {
     let mut bytes = 0;
     let mut result_bytes = 0;
     for (position, instance) in instances.enumerate() {
         bytes += instance.definition_bytes();
-        result_bytes += check::bytes_of(&instance.checks);
+        result_bytes += check::results_size_bytes(&instance.checks);
         if position >= INSTANCES_MAX || bytes > INSTANCES_BYTES_MAX {
             return Err(InvalidMetadata::TooManyInstances);
         }
@@ -295,11 +299,13 @@ impl From<Service> for Instance {
 /// The serialised form of an [`Instance`], on the wire and in the data directory.
 #[derive(Default, Serialize, Deserialize)]
 #[serde(default)]
-struct Encoded {
+struct EncodedInstance {
     id: String,
-    name: String,
+    #[serde(rename = "name")]
+    service_name: String,
     health: Health,
-    reason: String,
+    #[serde(rename = "reason")]
+    health_reason: String,
     address: Option<String>,
     port: Option<u16>,
     #[serde(deserialize_with = "read_tags")]
@@ -307,14 +313,22 @@ struct Encoded {
     ttl_ms: Option<u64>,
     labels: Option<Labels>,
     weights: Option<Weights>,
-    check: Option<record::Record<TtlCheck>>,
-    maintenance: Option<String>,
-    persist: bool,
-    #[serde(serialize_with = "record::list::serialize", deserialize_with = "check::read_results")]
-    checks: Vec<CheckResult>,
+    #[serde(rename = "check")]
+    ttl_check: Option<record::Record<TtlCheck>>,
+    #[serde(rename = "maintenance")]
+    maintenance_reason: Option<String>,
+    #[serde(rename = "persist")]
+    is_persistent: bool,
+    #[serde(
+        rename = "checks",
+        serialize_with = "record::list::serialize",
+        deserialize_with = "check::read_results"
+    )]
+    check_results: Vec<CheckResult>,
     #[serde(deserialize_with = "record::bounded::<TAGGED_ADDRESSES_MAX, _, _>")]
     tagged_addresses: Vec<TaggedAddress>,
-    tag_override: bool,
+    #[serde(rename = "tag_override")]
+    allows_tag_override: bool,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -324,7 +338,7 @@ fn read_tags<'de, D: Deserializer<'de>>(d: D) -> Result<Tags, D::Error> {
     metadata::read_tags_upto(d, INSTANCE_TAGS_MAX, InvalidMetadata::InstanceTags)
 }
 
-impl From<Instance> for Encoded {
+impl From<Instance> for EncodedInstance {
     fn from(instance: Instance) -> Self {
         let Instance { id, service, labels, weights, check, maintenance, persist, .. } = instance;
         let Service { name, health, reason, address, port, tags, ttl_ms } = service;
@@ -332,41 +346,51 @@ impl From<Instance> for Encoded {
         let check = check.map(record::Record);
         Self {
             id,
-            name,
+            service_name: name,
             health,
-            reason,
+            health_reason: reason,
             address,
             port,
             tags,
             ttl_ms,
             labels,
             weights,
-            check,
-            maintenance,
-            persist,
-            checks: instance.checks,
+            ttl_check: check,
+            maintenance_reason: maintenance,
+            is_persistent: persist,
+            check_results: instance.checks,
             tagged_addresses: instance.tagged_addresses,
-            tag_override: instance.tag_override,
+            allows_tag_override: instance.tag_override,
         }
     }
 }
 
-impl TryFrom<Encoded> for Instance {
+impl TryFrom<EncodedInstance> for Instance {
     type Error = InvalidMetadata;
 
-    fn try_from(encoded: Encoded) -> Result<Self, InvalidMetadata> {
-        let Encoded { id, name, health, reason, address, port, tags, ttl_ms, .. } = encoded;
+    fn try_from(encoded: EncodedInstance) -> Result<Self, InvalidMetadata> {
+        let EncodedInstance {
+            id,
+            service_name: name,
+            health,
+            health_reason: reason,
+            address,
+            port,
+            tags,
+            ttl_ms,
+            ..
+        } = encoded;
         let instance = Self {
             id,
             service: Service { name, health, reason, address, port, tags, ttl_ms },
             labels: encoded.labels.map(|labels| labels.0),
             weights: encoded.weights,
-            check: encoded.check.map(|check| check.0),
-            maintenance: encoded.maintenance,
-            persist: encoded.persist,
-            checks: encoded.checks,
+            check: encoded.ttl_check.map(|check| check.0),
+            maintenance: encoded.maintenance_reason,
+            persist: encoded.is_persistent,
+            checks: encoded.check_results,
             tagged_addresses: encoded.tagged_addresses,
-            tag_override: encoded.tag_override,
+            tag_override: encoded.allows_tag_override,
         };
         instance.check().map(|()| instance)
     }

@@ -6,7 +6,7 @@
 //! ordered.
 
 use super::check::{self, CheckResult, RESULTS_BYTES_MAX};
-use super::instance::{INSTANCES_BYTES_MAX, Instance, check_totals};
+use super::instance::{INSTANCES_BYTES_MAX, Instance, check_total_limits};
 use super::member::Status;
 use super::metadata::{self, Health, METADATA_BYTES_MAX, Metadata, SERVICES_MAX, Service, Tags};
 use crate::base::record::{self, Record};
@@ -28,7 +28,7 @@ const MARKED_STEP: u64 = 1 << 12;
 /// Number of removed IDs that a list remembers. A peer that has missed more removals receives the whole list.
 const REMOVED_MAX: usize = 64;
 
-/// Maximum [size](Patch::bytes) of the changes in a patch.
+/// Maximum [size](InstancePatch::bytes) of the changes in a patch.
 pub(crate) const PATCH_BYTES_MAX: usize =
     INSTANCES_BYTES_MAX + RESULTS_BYTES_MAX + REMOVED_MAX * CHANGE_BYTES;
 
@@ -41,15 +41,15 @@ pub(crate) type Instances = Map<String, Arc<Instance>>;
 /// Returns `true` if metadata with this version summarises a list.
 ///
 /// The mark is part of the version because released nodes drop unknown fields when they relay a record.
-pub(crate) fn is_listed(version: u64) -> bool {
+pub(crate) fn version_has_instance_list(version: u64) -> bool {
     version >= MARKED_MIN && version.is_multiple_of(MARKED_STEP)
 }
 
 /// Returns the first version after `version` that is marked if `listed` is set, and unmarked otherwise.
-pub(crate) fn next_version(version: u64, listed: bool) -> u64 {
+pub(crate) fn next_metadata_version(version: u64, listed: bool) -> u64 {
     match version + 1 {
         next if listed => next.max(MARKED_MIN).next_multiple_of(MARKED_STEP),
-        next => next + u64::from(is_listed(next)),
+        next => next + u64::from(version_has_instance_list(next)),
     }
 }
 
@@ -57,7 +57,10 @@ pub(crate) fn next_version(version: u64, listed: bool) -> u64 {
 ///
 /// Each service is represented by its healthiest instance. If space is short, tags and reasons are omitted
 /// before services are. Every node derives the record from the list, so this function is part of the protocol.
-pub(crate) fn summarize<'a>(tags: &Tags, instances: impl Iterator<Item = &'a Instance>) -> Arc<[Service]> {
+pub(crate) fn summarize_as_services<'a>(
+    tags: &Tags,
+    instances: impl Iterator<Item = &'a Instance>,
+) -> Arc<[Service]> {
     let rank = |instance: &Instance| (instance.maintenance.is_some(), instance.service.health);
     let mut best: Map<&str, &Instance> = Map::new();
     for instance in instances {
@@ -66,15 +69,17 @@ pub(crate) fn summarize<'a>(tags: &Tags, instances: impl Iterator<Item = &'a Ins
             *chosen = instance;
         }
     }
-    let mut room = METADATA_BYTES_MAX.saturating_sub(metadata::bytes_of(tags));
+    let mut room = METADATA_BYTES_MAX.saturating_sub(metadata::tags_size_bytes(tags));
     let mut take = |bytes: usize| room.checked_sub(bytes).map(|left| room = left).is_some();
     let fitting = best.values().filter(|Instance { service, .. }| {
         take(service.name.len() + service.address.as_ref().map_or(0, String::len))
     });
-    let mut services: Vec<Service> =
-        fitting.take(SERVICES_MAX).map(|instance| instance.effective(Status::Alive)).collect();
+    let mut services: Vec<Service> = fitting
+        .take(SERVICES_MAX)
+        .map(|instance| instance.service_with_effective_health(Status::Alive))
+        .collect();
     for service in &mut services {
-        if metadata::check_tags(&service.tags).is_err() || !take(metadata::bytes_of(&service.tags)) {
+        if metadata::check_tags(&service.tags).is_err() || !take(metadata::tags_size_bytes(&service.tags)) {
             service.tags.clear();
         }
     }
@@ -98,42 +103,44 @@ pub(crate) struct InstanceList {
     tags_version: u64,
     /// The results of the checks that apply to the whole member.
     pub(crate) node_checks: Vec<CheckResult>,
-    entries: Map<String, Entry>,
+    entries: Map<String, VersionedInstance>,
     /// The IDs that were removed after `oldest_patchable_version`, oldest first.
-    removed: Vec<Removal>,
+    removals: Vec<InstanceRemoval>,
 }
 
 /// The ID of a removed instance, and the version of the list that removed it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-struct Removal {
-    version: u64,
+struct InstanceRemoval {
+    removed_in_version: u64,
     id: String,
 }
 
 /// An instance, with upper bounds on the versions in which it changed.
 #[derive(Debug, Clone)]
-struct Entry {
+struct VersionedInstance {
     instance: Arc<Instance>,
     changed_in_version: u64,
     /// The last change of anything but the health and its reason.
-    defined_in_version: u64,
+    definition_changed_in_version: u64,
 }
 
-/// The changes that bring a member's list from the version `since`, or any later one, to `version`.
+/// The changes that bring a member's list from the version `base_version`, or any later one, to `version`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Patch {
+pub(crate) struct InstancePatch {
     pub(crate) node: NodeId,
     pub(crate) generation: Generation,
     /// 0 if the patch contains the whole list.
-    pub(crate) since: u64,
+    #[serde(rename = "since")]
+    pub(crate) base_version: u64,
     pub(crate) version: u64,
     /// The `checksum` of the resulting list.
-    checksum: u32,
+    #[serde(rename = "checksum")]
+    resulting_list_checksum: u32,
     #[serde(deserialize_with = "read_changes")]
     changes: Vec<InstanceChange>,
     /// The member's tags, if they have changed.
-    #[serde(default)]
-    tags: Option<MemberTags>,
+    #[serde(rename = "tags", default)]
+    changed_member_tags: Option<MemberTags>,
     /// The results of the checks that apply to the whole member. Every patch has all of them, so that none stays
     /// outdated after version 0.2.0 has relayed a patch without this field.
     #[serde(default, serialize_with = "record::list::serialize", deserialize_with = "check::read_results")]
@@ -152,13 +159,13 @@ enum InstanceChange {
 }
 
 impl InstanceChange {
-    fn health(Instance { id, service, .. }: &Instance) -> Self {
+    fn from_health_of(Instance { id, service, .. }: &Instance) -> Self {
         Self::Health { id: id.clone(), health: service.health, reason: service.reason.clone() }
     }
 
-    fn bytes(&self) -> usize {
+    fn size_bytes(&self) -> usize {
         match self {
-            Self::Put(Record(instance)) => instance.bytes(),
+            Self::Put(Record(instance)) => instance.size_bytes(),
             Self::Health { id, reason, .. } => CHANGE_BYTES.max(id.len() + reason.len()),
             Self::Remove(id) => CHANGE_BYTES.max(id.len()),
         }
@@ -166,17 +173,20 @@ impl InstanceChange {
 }
 
 fn read_changes<'de, D: Deserializer<'de>>(d: D) -> Result<Vec<InstanceChange>, D::Error> {
-    record::upto(d, PATCH_BYTES_MAX, InstanceChange::bytes)
+    record::deserialize_weighted_list(d, PATCH_BYTES_MAX, InstanceChange::size_bytes)
 }
 
-impl Patch {
+impl InstancePatch {
     /// Returns the size that counts towards the limits of a frame.
-    pub(crate) fn bytes(&self) -> usize {
-        let tags = self.tags.as_ref().map_or(0, |tags| metadata::bytes_of(&tags.0) + 64 * tags.0.len());
+    pub(crate) fn size_bytes(&self) -> usize {
+        let tags = self
+            .changed_member_tags
+            .as_ref()
+            .map_or(0, |tags| metadata::tags_size_bytes(&tags.0) + 64 * tags.0.len());
         CHANGE_BYTES
             + tags
-            + check::bytes_of(&self.node_checks)
-            + self.changes.iter().map(InstanceChange::bytes).sum::<usize>()
+            + check::results_size_bytes(&self.node_checks)
+            + self.changes.iter().map(InstanceChange::size_bytes).sum::<usize>()
     }
 }
 
@@ -188,70 +198,72 @@ impl InstanceList {
 
     /// Returns the metadata of the member's record at this list's version.
     pub(crate) fn metadata(&self) -> Metadata {
-        let services = summarize(&self.tags, self.instances().map(|instance| &**instance));
+        let services = summarize_as_services(&self.tags, self.instances().map(|instance| &**instance));
         Metadata { version: self.version, generation: self.generation, tags: self.tags.clone(), services }
     }
 
     /// Returns the patch that gives the list these tags and instances in its next version.
-    pub(crate) fn diff(&self, node: &NodeId, next: &Metadata, instances: &Instances) -> Patch {
+    pub(crate) fn diff(&self, node: &NodeId, next: &Metadata, instances: &Instances) -> InstancePatch {
         let removed = self.instances().filter(|old| !instances.contains_key(&old.id));
         let changed = instances.values().filter_map(|new| match self.entries.get(&new.id) {
             Some(old) if old.instance == *new => None,
-            Some(old) if differs_only_in_health(&old.instance, new) => Some(InstanceChange::health(new)),
+            Some(old) if differs_only_in_health(&old.instance, new) => {
+                Some(InstanceChange::from_health_of(new))
+            }
             _ => Some(InstanceChange::Put(Record(new.clone()))),
         });
-        Patch {
+        InstancePatch {
             node: node.clone(),
             generation: next.generation,
-            since: self.version,
+            base_version: self.version,
             version: next.version,
-            checksum: checksum(instances.values()),
+            resulting_list_checksum: checksum(instances.values()),
             changes: removed.map(|old| InstanceChange::Remove(old.id.clone())).chain(changed).collect(),
-            tags: (next.tags != self.tags).then(|| MemberTags((*next.tags).clone())),
+            changed_member_tags: (next.tags != self.tags).then(|| MemberTags((*next.tags).clone())),
             node_checks: self.node_checks.clone(),
         }
     }
 
     /// Returns `true` if the list knows all changes after the version `since`.
-    pub(crate) fn reaches_back_to(&self, since: u64) -> bool {
+    pub(crate) fn has_all_changes_since(&self, since: u64) -> bool {
         since >= self.oldest_patchable_version
     }
 
     /// Returns the patch for a peer whose list has at least the version `since`.
-    pub(crate) fn patch(&self, node: &NodeId, since: u64) -> Patch {
-        let since = if self.reaches_back_to(since) { since } else { 0 };
-        let removed = self.removed.iter().filter(|removal| since != 0 && removal.version > since);
+    pub(crate) fn patch_since(&self, node: &NodeId, since: u64) -> InstancePatch {
+        let since = if self.has_all_changes_since(since) { since } else { 0 };
+        let removed = self.removals.iter().filter(|removal| since != 0 && removal.removed_in_version > since);
         let changed = self.entries.values().filter(|entry| entry.changed_in_version > since).map(|entry| {
-            let Entry { instance, defined_in_version: defined, .. } = entry;
+            let VersionedInstance { instance, definition_changed_in_version: defined, .. } = entry;
             if *defined > since {
                 InstanceChange::Put(Record(instance.clone()))
             } else {
-                InstanceChange::health(instance)
+                InstanceChange::from_health_of(instance)
             }
         });
-        Patch {
+        InstancePatch {
             node: node.clone(),
             generation: self.generation,
-            since,
+            base_version: since,
             version: self.version,
-            checksum: checksum(self.instances()),
+            resulting_list_checksum: checksum(self.instances()),
             changes: removed
                 .map(|removal| InstanceChange::Remove(removal.id.clone()))
                 .chain(changed)
                 .collect(),
-            tags: (self.tags_version > since).then(|| MemberTags((*self.tags).clone())),
+            changed_member_tags: (self.tags_version > since).then(|| MemberTags((*self.tags).clone())),
             node_checks: self.node_checks.clone(),
         }
     }
 
-    /// Applies a patch whose `since` is at most this list's version. Returns `None` if the patch is
+    /// Applies a patch whose `base_version` is at most this list's version. Returns `None` if the patch is
     /// inconsistent with the list, or if the result exceeds a limit.
     ///
     /// Everything that the patch mentions counts as changed, even if this list already has that value. A peer
     /// may have a version that this list skipped, in which the value was different.
-    pub(crate) fn patched(&self, patch: &Patch) -> Option<Self> {
-        let Patch { generation, version, .. } = *patch;
-        let mut next = if patch.since == 0 {
+    pub(crate) fn with_patch_applied(&self, patch: &InstancePatch) -> Option<Self> {
+        let InstancePatch { generation, version, .. } = *patch;
+        let mut next = if patch.base_version == 0 {
             Self { oldest_patchable_version: version, ..Self::default() }
         } else {
             self.clone()
@@ -261,10 +273,10 @@ impl InstanceList {
         for change in &patch.changes {
             match change {
                 InstanceChange::Put(Record(instance)) => {
-                    let entry = Entry {
+                    let entry = VersionedInstance {
                         instance: instance.clone(),
                         changed_in_version: version,
-                        defined_in_version: version,
+                        definition_changed_in_version: version,
                     };
                     next.entries.insert(instance.id.clone(), entry);
                 }
@@ -279,21 +291,21 @@ impl InstanceList {
                 InstanceChange::Remove(id) => {
                     metadata::check_text("an ID", id).ok()?;
                     next.entries.remove(id);
-                    next.removed.push(Removal { version, id: id.clone() });
+                    next.removals.push(InstanceRemoval { removed_in_version: version, id: id.clone() });
                 }
             }
         }
-        let forgotten = next.removed.drain(..next.removed.len().saturating_sub(REMOVED_MAX));
+        let forgotten = next.removals.drain(..next.removals.len().saturating_sub(REMOVED_MAX));
         next.oldest_patchable_version =
-            forgotten.map(|removal| removal.version).fold(next.oldest_patchable_version, u64::max);
-        if let Some(MemberTags(tags)) = &patch.tags {
+            forgotten.map(|removal| removal.removed_in_version).fold(next.oldest_patchable_version, u64::max);
+        if let Some(MemberTags(tags)) = &patch.changed_member_tags {
             next.tags = Arc::new(tags.clone());
             next.tags_version = version;
         }
         next.node_checks.clone_from(&patch.node_checks);
-        let is_valid = checksum(next.instances()) == patch.checksum
-            && check_totals(next.instances().map(Arc::as_ref)).is_ok()
-            && check::check_results(&next.node_checks).is_ok()
+        let is_valid = checksum(next.instances()) == patch.resulting_list_checksum
+            && check_total_limits(next.instances().map(Arc::as_ref)).is_ok()
+            && check::validate_results(&next.node_checks).is_ok()
             && Metadata { tags: next.tags.clone(), ..Metadata::default() }.check().is_ok();
         is_valid.then_some(next)
     }

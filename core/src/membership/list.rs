@@ -25,12 +25,12 @@ const PART_MEMBERS: usize = 4;
 
 /// Returns `true` if `parts` is a valid number of parts. It must be a power of two, so that each part of a
 /// coarse division is a union of parts of a finer one.
-pub(crate) fn is_valid_part_count(parts: usize) -> bool {
+pub(crate) fn is_valid_bucket_count(parts: usize) -> bool {
     parts.is_power_of_two() && parts <= PARTS_MAX
 }
 
 /// Returns the index of the member's hash bucket when the list is divided into `PARTS_MAX` parts.
-fn part_of(id: &NodeId) -> u16 {
+fn hash_bucket_of(id: &NodeId) -> u16 {
     (hash_of(id) % PARTS_MAX as u64) as u16
 }
 
@@ -53,30 +53,30 @@ pub struct News {
 /// Cloning is cheap because lists and records are copy-on-write. This lets the simulator start a thousand
 /// nodes that all know each other.
 #[derive(Debug, Clone, Default)]
-pub struct Members(Arc<List>);
+pub struct Members(Arc<MemberList>);
 
 #[derive(Debug, Clone, Default)]
-struct List {
+struct MemberList {
     records: Vec<Arc<Member>>,
     /// The hash bucket of each record, cached so that selecting buckets does not have to read the records.
-    parts: Vec<u16>,
+    record_buckets: Vec<u16>,
     /// Each record's hash. It is cached because lists are compared much more often than they change.
-    hashes: Vec<u64>,
+    record_hashes: Vec<u64>,
     /// An index of the records by name. In a large cluster, lookups are much more frequent than changes.
     by_name: MemberMap,
     /// The ring: indices of the active records that have an address, in ascending order.
-    in_tree: Vec<u32>,
+    ring_record_indices: Vec<u32>,
     /// The number of active records, and the number of records that have tags.
     active_count: u32,
     tagged_count: u32,
     /// Hash of all records except those that are down or have left. Nodes purge those at different times,
     /// which must not make their lists differ.
-    hash: StateHash,
-    /// The hash of each of the `PARTS_MAX` buckets, computed like `hash`. Empty until the first record
-    /// is added.
-    part_hashes: Vec<u32>,
+    live_members_hash: StateHash,
+    /// The hash of each of the `PARTS_MAX` buckets, computed like `live_members_hash`. Empty until the first
+    /// record is added.
+    bucket_hashes: Vec<u32>,
     /// Hash of the records that are down, except those of light clients.
-    down_hash: u32,
+    down_members_hash: u32,
 }
 
 impl Members {
@@ -128,7 +128,7 @@ impl Members {
     /// Returns the number of members on the ring, from which broadcast trees are built. These are the active
     /// members that have an address.
     pub fn tree_count(&self) -> u32 {
-        self.0.in_tree.len() as u32
+        self.0.ring_record_indices.len() as u32
     }
 
     /// Returns the number of members that probe other members, which excludes client nodes. The result is at
@@ -139,36 +139,36 @@ impl Members {
 
     /// Returns the member at a position on the ring.
     pub fn tree_at(&self, position: u32) -> Option<&Member> {
-        let at = *self.0.in_tree.get(position as usize)?;
+        let at = *self.0.ring_record_indices.get(position as usize)?;
         Some(&self.0.records[at as usize])
     }
 
     /// Returns a member's position on the ring, or `None` if it is not on the ring.
     pub fn tree_position(&self, id: &NodeId) -> Option<u32> {
-        let (before, is_there) = self.tree_place(id);
+        let (before, is_there) = self.search_ring(id);
         is_there.then_some(before)
     }
 
     /// Returns the number of ring members whose names sort before `id`, and whether `id` itself is on the
     /// ring.
-    pub(crate) fn tree_place(&self, id: &NodeId) -> (u32, bool) {
+    pub(crate) fn search_ring(&self, id: &NodeId) -> (u32, bool) {
         let (at, is_known) = self.position(id).map_or_else(|next| (next, false), |at| (at, true));
-        let found = self.0.in_tree.binary_search(&(at as u32));
+        let found = self.0.ring_record_indices.binary_search(&(at as u32));
         (found.unwrap_or_else(|before| before) as u32, is_known && found.is_ok())
     }
 
     /// Returns a hash of the list, ignoring members that are down or have left.
     pub fn hash(&self) -> StateHash {
-        self.0.hash
+        self.0.live_members_hash
     }
 
     /// Returns a hash of the members that are down, ignoring light clients. It is 0 if there are none.
-    pub(crate) fn down_hash(&self) -> u32 {
-        self.0.down_hash
+    pub(crate) fn down_members_hash(&self) -> u32 {
+        self.0.down_members_hash
     }
 
     /// Returns the number of parts into which to divide this list for comparison. A short list has one part.
-    pub(crate) fn parts(&self) -> usize {
+    pub(crate) fn hash_bucket_count(&self) -> usize {
         match self.len() / PART_MEMBERS {
             0..4 => 1,
             parts => parts.next_power_of_two().min(PARTS_MAX),
@@ -177,10 +177,10 @@ impl Members {
 
     /// Divides the list into `parts` parts and returns the hash of each, ignoring members that are down or
     /// have left.
-    pub(crate) fn part_hashes(&self, parts: usize) -> Vec<u32> {
+    pub(crate) fn bucket_hashes(&self, parts: usize) -> Vec<u32> {
         // Each of these parts combines several of the `PARTS_MAX` buckets.
         let mut hashes = alloc::vec![0; parts];
-        for (part, hash) in self.0.part_hashes.iter().enumerate() {
+        for (part, hash) in self.0.bucket_hashes.iter().enumerate() {
             hashes[part % parts] ^= hash;
         }
         hashes
@@ -188,13 +188,13 @@ impl Members {
 
     /// Divides the list into `of` parts and returns the records in the selected `parts`, sorted by name, each
     /// with its hash.
-    pub(crate) fn records_in_parts<'a>(
+    pub(crate) fn records_in_buckets<'a>(
         &'a self,
         of: usize,
         parts: &'a [u16],
     ) -> impl Iterator<Item = (u32, &'a Member)> {
-        let hashed = self.0.hashes.iter().zip(&self.0.records);
-        let placed = self.0.parts.iter().map(move |part| part % of as u16).zip(hashed);
+        let hashed = self.0.record_hashes.iter().zip(&self.0.records);
+        let placed = self.0.record_buckets.iter().map(move |part| part % of as u16).zip(hashed);
         let wanted = placed.filter(|(part, _)| parts.binary_search(part).is_ok());
         wanted.map(|(_, (hash, member))| (*hash as u32, &**member))
     }
@@ -218,17 +218,17 @@ impl Members {
         match found {
             Ok(at) => {
                 list.remove_from_indexes(at);
-                list.hashes[at] = after.hash();
+                list.record_hashes[at] = after.hash();
                 list.replace(at, after.clone());
-                list.count(at);
+                list.add_to_indexes(at);
             }
             Err(at) => {
                 list.records.insert(at, after.clone());
-                list.parts.insert(at, part_of(&after.id));
-                list.hashes.insert(at, after.hash());
+                list.record_buckets.insert(at, hash_bucket_of(&after.id));
+                list.record_hashes.insert(at, after.hash());
                 list.by_name.put(after.clone());
-                list.in_tree_from(at).iter_mut().for_each(|place| *place += 1);
-                list.count(at);
+                list.ring_indices_from(at).iter_mut().for_each(|place| *place += 1);
+                list.add_to_indexes(at);
             }
         }
         Some(News { before, after })
@@ -236,7 +236,7 @@ impl Members {
 
     /// Replaces this list's record with the pool's copy if the two are equal. Otherwise stores this list's
     /// record in the pool.
-    pub(crate) fn share(&mut self, id: &NodeId, pool: &mut MemberMap) {
+    pub(crate) fn intern_record(&mut self, id: &NodeId, pool: &mut MemberMap) {
         let Some(record) = self.0.by_name.get(id) else { return };
         match pool.get(id) {
             Some(shared) if shared == record => {
@@ -256,10 +256,10 @@ impl Members {
             let list = Arc::make_mut(&mut self.0);
             list.remove_from_indexes(at);
             list.records.remove(at);
-            list.parts.remove(at);
-            list.hashes.remove(at);
+            list.record_buckets.remove(at);
+            list.record_hashes.remove(at);
             list.by_name.remove(id);
-            list.in_tree_from(at).iter_mut().for_each(|place| *place -= 1);
+            list.ring_indices_from(at).iter_mut().for_each(|place| *place -= 1);
         }
     }
 
@@ -293,58 +293,58 @@ impl MemberMap {
     }
 }
 
-impl List {
+impl MemberList {
     /// Replaces the record at index `at` with another record of the same member.
     fn replace(&mut self, at: usize, member: Arc<Member>) {
         self.by_name.put(member.clone());
         self.records[at] = member;
     }
 
-    /// Returns the entries of `in_tree` that refer to index `at` or later.
-    fn in_tree_from(&mut self, at: usize) -> &mut [u32] {
-        let first = self.in_tree.partition_point(|place| (*place as usize) < at);
-        &mut self.in_tree[first..]
+    /// Returns the entries of `ring_record_indices` that refer to index `at` or later.
+    fn ring_indices_from(&mut self, at: usize) -> &mut [u32] {
+        let first = self.ring_record_indices.partition_point(|place| (*place as usize) < at);
+        &mut self.ring_record_indices[first..]
     }
 
     /// Adds the record at index `at` to the counts, the ring and the hashes.
-    fn count(&mut self, at: usize) {
+    fn add_to_indexes(&mut self, at: usize) {
         let member = &self.records[at];
         self.active_count += u32::from(member.status.is_active());
         self.tagged_count += u32::from(!member.metadata.tags.is_empty());
         if member.is_in_tree()
-            && let Err(place) = self.in_tree.binary_search(&(at as u32))
+            && let Err(place) = self.ring_record_indices.binary_search(&(at as u32))
         {
-            self.in_tree.insert(place, at as u32);
+            self.ring_record_indices.insert(place, at as u32);
         }
-        self.toggle_hashes(at);
+        self.toggle_record_in_hashes(at);
     }
 
     /// Removes the record at index `at` from the counts, the ring and the hashes, before it is replaced or
     /// removed.
     fn remove_from_indexes(&mut self, at: usize) {
-        self.toggle_hashes(at);
+        self.toggle_record_in_hashes(at);
         self.active_count -= u32::from(self.records[at].status.is_active());
         self.tagged_count -= u32::from(!self.records[at].metadata.tags.is_empty());
-        if let Ok(place) = self.in_tree.binary_search(&(at as u32)) {
-            self.in_tree.remove(place);
+        if let Ok(place) = self.ring_record_indices.binary_search(&(at as u32)) {
+            self.ring_record_indices.remove(place);
         }
     }
 
-    fn toggle_hashes(&mut self, at: usize) {
+    fn toggle_record_in_hashes(&mut self, at: usize) {
         if !self.records[at].status.is_gone() {
-            let hash = self.hashes[at];
-            self.hash.toggle(hash);
-            self.part_hashes.resize(PARTS_MAX, 0);
-            self.part_hashes[usize::from(self.parts[at])] ^= hash as u32;
-        } else if self.records[at].is_down_node() {
-            self.down_hash ^= self.hashes[at] as u32;
+            let hash = self.record_hashes[at];
+            self.live_members_hash.toggle(hash);
+            self.bucket_hashes.resize(PARTS_MAX, 0);
+            self.bucket_hashes[usize::from(self.record_buckets[at])] ^= hash as u32;
+        } else if self.records[at].is_down_full_node() {
+            self.down_members_hash ^= self.record_hashes[at] as u32;
         }
     }
 }
 
 impl FromIterator<Member> for Members {
     fn from_iter<I: IntoIterator<Item = Member>>(members: I) -> Self {
-        let mut list = List::default();
+        let mut list = MemberList::default();
         let mut sorted: Vec<Member> = members.into_iter().collect();
         sort_by(&mut sorted, |a, b| a.id.cmp(&b.id));
         for member in sorted {
@@ -355,11 +355,11 @@ impl FromIterator<Member> for Members {
         }
         list.records.truncate(MEMBERS_MAX);
         for member in &list.records {
-            list.parts.push(part_of(&member.id));
-            list.hashes.push(member.hash());
+            list.record_buckets.push(hash_bucket_of(&member.id));
+            list.record_hashes.push(member.hash());
             list.by_name.put(member.clone());
         }
-        (0..list.records.len()).for_each(|at| list.count(at));
+        (0..list.records.len()).for_each(|at| list.add_to_indexes(at));
         Self(Arc::new(list))
     }
 }
@@ -440,9 +440,9 @@ mod tests {
         for parts in [1, 4, 64, PARTS_MAX] {
             let mut hashes = alloc::vec![0; parts];
             for member in list.iter().filter(|member| !member.status.is_gone()) {
-                hashes[usize::from(part_of(&member.id)) % parts] ^= member.hash() as u32;
+                hashes[usize::from(hash_bucket_of(&member.id)) % parts] ^= member.hash() as u32;
             }
-            assert_eq!(list.part_hashes(parts), hashes, "{parts} parts");
+            assert_eq!(list.bucket_hashes(parts), hashes, "{parts} parts");
         }
     }
 

@@ -23,31 +23,31 @@ const FACTOR_STEP: u64 = 4;
 
 /// The recent delay of a node's timers.
 #[derive(Debug, Clone, Copy, Default)]
-pub(crate) struct Load {
-    previous: Duration,
+pub(crate) struct SchedulerLoad {
+    previous_timer_delay: Duration,
     /// The highest recent delay. It decays in each round.
-    peak: Duration,
+    peak_timer_delay: Duration,
 }
 
-impl Load {
+impl SchedulerLoad {
     /// Records the delay of a timer. A single late timer is a pause, so it takes two to raise the estimate, which
     /// stays within `limit`.
-    pub(crate) fn on_timer(&mut self, delay: Duration, members: u32, limit: Duration) {
-        let repeated = delay.min(self.previous);
-        self.previous = delay;
+    pub(crate) fn record_timer_delay(&mut self, delay: Duration, members: u32, limit: Duration) {
+        let repeated = delay.min(self.previous_timer_delay);
+        self.previous_timer_delay = delay;
         if repeated >= DELAY_MIN {
             let factor = (u64::from(members) / LARGE_CLUSTER * FACTOR_STEP).max(1);
-            self.peak = self.peak.max(repeated * factor).min(limit);
+            self.peak_timer_delay = self.peak_timer_delay.max(repeated * factor).min(limit);
         }
     }
 
-    pub(crate) fn on_round(&mut self) {
-        self.peak = self.peak / 8 * 7;
+    pub(crate) fn decay_peak_delay(&mut self) {
+        self.peak_timer_delay = self.peak_timer_delay / 8 * 7;
     }
 
     /// Returns how long this node waits for the scheduler, or zero if it is not overloaded.
-    pub(crate) fn delay(self) -> Duration {
-        if self.peak < OVERLOAD_MIN { Duration::ZERO } else { self.peak }
+    pub(crate) fn scheduling_delay(self) -> Duration {
+        if self.peak_timer_delay < OVERLOAD_MIN { Duration::ZERO } else { self.peak_timer_delay }
     }
 }
 
@@ -59,26 +59,26 @@ mod tests {
 
     #[test]
     fn large_cluster_multiplies_only_unusual_delays() {
-        let mut load = Load::default();
+        let mut load = SchedulerLoad::default();
         for (delay_ms, estimate_ms) in [(3, 0), (4, 112), (20, 560), (100, 1_000)] {
-            load.on_timer(Duration::from_millis(delay_ms), 1_000, LIMIT);
-            load.on_timer(Duration::from_millis(delay_ms), 1_000, LIMIT);
-            assert_eq!(load.delay(), Duration::from_millis(estimate_ms));
+            load.record_timer_delay(Duration::from_millis(delay_ms), 1_000, LIMIT);
+            load.record_timer_delay(Duration::from_millis(delay_ms), 1_000, LIMIT);
+            assert_eq!(load.scheduling_delay(), Duration::from_millis(estimate_ms));
         }
     }
 
     #[test]
     fn only_repeated_delays_count_as_overload_and_they_decay() {
-        let mut load = Load::default();
+        let mut load = SchedulerLoad::default();
         for delay_ms in [2, 900, 3, 15, 15, 400] {
-            load.on_timer(Duration::from_millis(delay_ms), 100, LIMIT);
-            assert_eq!(load.delay(), Duration::ZERO);
+            load.record_timer_delay(Duration::from_millis(delay_ms), 100, LIMIT);
+            assert_eq!(load.scheduling_delay(), Duration::ZERO);
         }
-        load.on_timer(Duration::from_millis(300), 100, LIMIT);
-        assert_eq!(load.delay(), Duration::from_millis(300));
+        load.record_timer_delay(Duration::from_millis(300), 100, LIMIT);
+        assert_eq!(load.scheduling_delay(), Duration::from_millis(300));
         for _ in 0..21 {
-            load.on_round();
+            load.decay_peak_delay();
         }
-        assert_eq!(load.delay(), Duration::ZERO);
+        assert_eq!(load.scheduling_delay(), Duration::ZERO);
     }
 }

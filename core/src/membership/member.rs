@@ -162,7 +162,7 @@ impl Member {
     }
 
     /// Returns `true` if the member is down and is not a light client, which would soon be marked as left.
-    pub(crate) fn is_down_node(&self) -> bool {
+    pub(crate) fn is_down_full_node(&self) -> bool {
         self.status == Status::Down && !self.is_light_client()
     }
 
@@ -182,12 +182,12 @@ impl Member {
                 (joined, other)
             }
         };
-        joined.join_metadata(lesser);
+        joined.adopt_newer_metadata(lesser);
         joined
     }
 
     /// Adopts the tags and services of another record of the same member if they are newer.
-    pub(super) fn join_metadata(&mut self, other: &Self) {
+    pub(super) fn adopt_newer_metadata(&mut self, other: &Self) {
         if self.metadata < other.metadata {
             self.metadata = other.metadata.clone();
         }

@@ -212,9 +212,9 @@ impl Service {
         }
     }
 
-    pub(super) fn bytes(&self) -> usize {
+    pub(super) fn size_bytes(&self) -> usize {
         let address = self.address.as_ref().map_or(0, String::len);
-        self.name.len() + self.reason.len() + address + bytes_of(&self.tags)
+        self.name.len() + self.reason.len() + address + tags_size_bytes(&self.tags)
     }
 }
 
@@ -240,8 +240,8 @@ pub(super) fn read_tags_upto<'de, D: Deserializer<'de>>(
     max: usize,
     error: InvalidMetadata,
 ) -> Result<Tags, D::Error> {
-    struct Few(usize, InvalidMetadata);
-    impl<'de> de::Visitor<'de> for Few {
+    struct BoundedTagsVisitor(usize, InvalidMetadata);
+    impl<'de> de::Visitor<'de> for BoundedTagsVisitor {
         type Value = Tags;
         fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
             f.write_str("tags by name")
@@ -257,12 +257,12 @@ pub(super) fn read_tags_upto<'de, D: Deserializer<'de>>(
             Ok(tags)
         }
     }
-    d.deserialize_map(Few(max, error))
+    d.deserialize_map(BoundedTagsVisitor(max, error))
 }
 
 /// Deserializes at most [`SERVICES_MAX`] services.
 fn read_services<'de, D: Deserializer<'de>>(d: D) -> Result<Vec<Service>, D::Error> {
-    record::list::deserialize_upto(d, SERVICES_MAX, |_| 1)
+    record::list::deserialize_weighted_records(d, SERVICES_MAX, |_| 1)
 }
 
 /// Parses a tag of the form `zone=eu-1` or `canary`.
@@ -274,10 +274,10 @@ pub fn read_tag(text: &str) -> Result<(String, String), InvalidMetadata> {
 }
 
 fn check_name(of: &'static str, name: &str) -> Result<(), InvalidMetadata> {
-    if is_name(name, NAME_BYTES_MAX) { Ok(()) } else { Err(InvalidMetadata::Name(of)) }
+    if is_valid_name(name, NAME_BYTES_MAX) { Ok(()) } else { Err(InvalidMetadata::Name(of)) }
 }
 
-pub(super) fn is_name(name: &str, bytes_max: usize) -> bool {
+pub(super) fn is_valid_name(name: &str, bytes_max: usize) -> bool {
     let allowed = |b: u8| b.is_ascii_alphanumeric() || b"-_./".contains(&b);
     // Names are used in URL paths, and clients and proxies normalise these segments away.
     let is_lost = |part: &str| matches!(part, "" | "." | "..");
@@ -285,14 +285,14 @@ pub(super) fn is_name(name: &str, bytes_max: usize) -> bool {
 }
 
 pub(super) fn check_text(what: &'static str, text: &str) -> Result<(), InvalidMetadata> {
-    if is_text(text, TEXT_BYTES_MAX) { Ok(()) } else { Err(InvalidMetadata::Text(what)) }
+    if is_valid_text(text, TEXT_BYTES_MAX) { Ok(()) } else { Err(InvalidMetadata::Text(what)) }
 }
 
-pub(super) fn is_text(text: &str, bytes_max: usize) -> bool {
+pub(super) fn is_valid_text(text: &str, bytes_max: usize) -> bool {
     text.len() <= bytes_max && !text.chars().any(char::is_control)
 }
 
-pub(super) fn bytes_of(tags: &Tags) -> usize {
+pub(super) fn tags_size_bytes(tags: &Tags) -> usize {
     tags.iter().map(|(name, value)| name.len() + value.len()).sum()
 }
 
@@ -328,7 +328,7 @@ impl Metadata {
 
     /// Returns the total size of all strings, in bytes.
     pub fn bytes(&self) -> usize {
-        bytes_of(&self.tags) + self.services.iter().map(Service::bytes).sum::<usize>()
+        tags_size_bytes(&self.tags) + self.services.iter().map(Service::size_bytes).sum::<usize>()
     }
 }
 
@@ -336,7 +336,7 @@ impl<'de> Deserialize<'de> for Metadata {
     fn deserialize<D: Deserializer<'de>>(d: D) -> Result<Self, D::Error> {
         #[derive(Deserialize)]
         #[serde(rename = "Metadata")]
-        struct Unchecked {
+        struct UncheckedMetadata {
             version: u64,
             generation: Generation,
             #[serde(deserialize_with = "read_tags")]
@@ -344,7 +344,7 @@ impl<'de> Deserialize<'de> for Metadata {
             #[serde(deserialize_with = "read_services")]
             services: Vec<Service>,
         }
-        let Unchecked { version, generation, tags, services } = Unchecked::deserialize(d)?;
+        let UncheckedMetadata { version, generation, tags, services } = UncheckedMetadata::deserialize(d)?;
         if !services.is_sorted_by(|a, b| a.name < b.name) {
             return Err(de::Error::custom("services must be unique and sorted by name"));
         }
@@ -381,7 +381,7 @@ mod tests {
         assert_eq!(own.set_tags(many(TAGS_MAX + 1)), Err(InvalidMetadata::TooManyTags));
         assert_eq!(own.set_tags(many(TAGS_MAX)), Err(InvalidMetadata::TooLarge));
         assert_eq!(own.set_tags(many(8)), Ok(true));
-        let json = serde_json::to_string(&own.next(Generation(1))).expect("it encodes");
+        let json = serde_json::to_string(&own.build_next_version(Generation(1))).expect("it encodes");
         assert!(serde_json::from_str::<Metadata>(&json).is_ok());
         let forged = json.replace("\"t0\"", "\"t 0\"");
         assert!(serde_json::from_str::<Metadata>(&forged).is_err());

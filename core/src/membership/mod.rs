@@ -24,23 +24,23 @@ mod suspicion;
 
 pub(crate) use absent::{DIAL_INTERVAL, DIAL_PERIOD};
 pub use check::CheckResult;
-pub(crate) use death_reports::Verdict;
-pub(crate) use inactive::Due;
+pub(crate) use death_reports::DeathReportVerdict;
+pub(crate) use inactive::InactiveAction;
 pub use instance::{Instance, TaggedAddress, TtlCheck, Weights};
 pub use list::{MemberMap, Members};
 pub use member::{Member, OUTBOUND_ONLY_TAG, Status};
 pub use metadata::{Health, InvalidMetadata, Metadata, Service, Tags};
 pub(crate) use refused::{CONFIRMERS, TRY_EVERY};
-pub(crate) use refutation::Claim;
+pub(crate) use refutation::OwnRecordVerdict;
 
 use crate::config::{CrashDetection, Tuning};
 use crate::id::{Address, Incarnation, NodeId};
 use crate::time::{Duration, Instant};
-use absent::Absent;
+use absent::AbsentMembers;
 use alloc::vec::Vec;
-use death_reports::Deaths;
+use death_reports::DeathReports;
 use detector::Detector;
-use inactive::DeadNodes;
+use inactive::InactiveMembers;
 use list::{MEMBERS_MAX, News};
 use own_metadata::OwnMetadata;
 use redial::Redials;
@@ -49,19 +49,19 @@ use refused::RefusedDials;
 /// A node's membership state. The list includes the node itself.
 #[derive(Debug, Clone)]
 pub(crate) struct Membership {
-    id: NodeId,
+    own_id: NodeId,
     list: Members,
     pub(crate) detector: Detector,
-    dead: DeadNodes,
+    inactive: InactiveMembers,
     pub(crate) redials: Redials,
-    deaths: Deaths,
-    absent: Absent,
+    death_reports: DeathReports,
+    absent: AbsentMembers,
     refused_dials: RefusedDials,
     pub(crate) crash_detection: CrashDetection,
     pub(crate) metadata: OwnMetadata,
     /// The incarnation with which this node refuted another node's claim to its name.
-    name_claimed: Option<Incarnation>,
-    last_status_target: Option<NodeId>,
+    name_claim_refuted_with: Option<Incarnation>,
+    last_status_request_target: Option<NodeId>,
 }
 
 impl Membership {
@@ -75,18 +75,18 @@ impl Membership {
         }
         list.merge(own);
         let mut membership = Self {
-            id,
+            own_id: id,
             list,
             detector: Detector::default(),
-            dead: DeadNodes::default(),
+            inactive: InactiveMembers::default(),
             redials: Redials::default(),
-            deaths: Deaths::default(),
-            absent: Absent::default(),
+            death_reports: DeathReports::default(),
+            absent: AbsentMembers::default(),
             refused_dials: RefusedDials::default(),
             crash_detection: CrashDetection::default(),
             metadata,
-            name_claimed: None,
-            last_status_target: None,
+            name_claim_refuted_with: None,
+            last_status_request_target: None,
         };
         for member in membership.list.clone().iter() {
             membership.track_status(member, now);
@@ -101,12 +101,12 @@ impl Membership {
 
     /// Returns this node's record.
     pub(crate) fn own(&self) -> &Member {
-        self.list.member(&self.id).expect("a node is always in its own list")
+        self.list.member(&self.own_id).expect("a node is always in its own list")
     }
 
     /// Shares a record's memory with other engines in this process.
-    pub(crate) fn share(&mut self, id: &NodeId, pool: &mut MemberMap) {
-        self.list.share(id, pool);
+    pub(crate) fn intern_record(&mut self, id: &NodeId, pool: &mut MemberMap) {
+        self.list.intern_record(id, pool);
     }
 
     /// Merges a record. Returns the previous and the resulting record, or `None` if nothing changed.
@@ -131,26 +131,26 @@ impl Membership {
                 self.detector.on_refuted(&after.id, tuning);
             }
             let was_gone = is_back && before.as_ref().is_some_and(|before| before.status.is_gone());
-            self.note_death(after, was_gone, now);
-            self.note_refused(after);
+            self.update_death_tracking(after, was_gone, now);
+            self.clear_refusals_unless_suspect(after);
             self.track_status(after, now);
         } else if after.status == Status::Suspect {
-            self.detector.suspicions.confirm(&after.id, effective_accusers(after, &self.list));
+            self.detector.suspicions.set_accuser_count(&after.id, effective_accuser_count(after, &self.list));
         }
         Some(news)
     }
 
     /// Updates the suspicion timers and the sets of absent and departed members from a record.
     fn track_status(&mut self, member: &Member, now: Instant) {
-        if member.id == self.id {
+        if member.id == self.own_id {
             return;
         }
-        self.dead.track_status(&member.id, member.status, now);
-        self.note_absent(member, now);
+        self.inactive.track_status(&member.id, member.status, now);
+        self.update_absent_members(member, now);
         let suspicions = &mut self.detector.suspicions;
         if member.status == Status::Suspect {
             suspicions.begin(&member.id, member.incarnation, now);
-            suspicions.confirm(&member.id, effective_accusers(member, &self.list));
+            suspicions.set_accuser_count(&member.id, effective_accuser_count(member, &self.list));
         } else {
             suspicions.end(&member.id);
         }
@@ -161,11 +161,11 @@ impl Membership {
 
     /// Returns how long the member has been inactive, or zero if it is active.
     pub(crate) fn inactive_for(&self, id: &NodeId, now: Instant) -> Duration {
-        self.dead.inactive_for(id, now)
+        self.inactive.inactive_for(id, now)
     }
 
     /// Returns `true` if a received record must be ignored because the member has been purged or is due to
-    /// be. See `DeadNodes::is_obsolete_record`.
+    /// be. See `InactiveMembers::is_obsolete_record`.
     pub(crate) fn is_obsolete_record(
         &mut self,
         received: &Member,
@@ -173,12 +173,12 @@ impl Membership {
         tuning: &Tuning,
         now: Instant,
     ) -> bool {
-        self.dead.is_obsolete_record(received, inactive_for, &self.list, tuning.forget_us, now)
+        self.inactive.is_obsolete_record(received, inactive_for, &self.list, tuning.forget_us, now)
     }
 
     /// Returns the actions that are due for inactive members.
-    pub(crate) fn due_inactive_actions(&self, tuning: &Tuning, now: Instant) -> Vec<Due> {
-        self.dead.due(&self.list, tuning.forget_us, now)
+    pub(crate) fn due_inactive_actions(&self, tuning: &Tuning, now: Instant) -> Vec<InactiveAction> {
+        self.inactive.due_actions(&self.list, tuning.forget_us, now)
     }
 
     /// Returns the member to purge if the list is full and `record` is new.
@@ -188,9 +188,10 @@ impl Membership {
         if self.list.len() < MEMBERS_MAX || self.list.member(&record.id).is_some() {
             return None;
         }
-        let oldest = self.dead.oldest().and_then(|id| self.list.member(id));
-        let is_client =
-            |member: &&Member| member.is_light_client() && !record.is_light_client() && member.id != self.id;
+        let oldest = self.inactive.longest_inactive().and_then(|id| self.list.member(id));
+        let is_client = |member: &&Member| {
+            member.is_light_client() && !record.is_light_client() && member.id != self.own_id
+        };
         let gone = oldest.filter(|member| member.status.is_gone());
         gone.or_else(|| self.list.iter().rfind(is_client)).map(|member| member.id.clone())
     }
@@ -198,7 +199,7 @@ impl Membership {
     /// Removes a member's record. A member that was down is added to the redial list.
     pub(crate) fn purge(&mut self, id: &NodeId) {
         if let Some(member) = self.list.member(id) {
-            self.dead.purge(id, member.incarnation, member.status);
+            self.inactive.purge(id, member.incarnation, member.status);
             if !self.own().is_outbound_only() {
                 self.redials.add(member);
             }
@@ -212,25 +213,27 @@ impl Membership {
         let purged = self.redials.get(&record.id).map(|member| member.incarnation);
         if let Some(incarnation) = purged.filter(|purged| *purged <= record.incarnation) {
             self.redials.remove(&record.id);
-            self.dead.purge(&record.id, incarnation, Status::Left);
+            self.inactive.purge(&record.id, incarnation, Status::Left);
         }
     }
 
     /// Returns the incarnation in which the member left or was removed, even if it has been purged since.
     pub(crate) fn leave_incarnation(&self, id: &NodeId) -> Option<Incarnation> {
         let listed = self.list.member(id).map(|member| (member.incarnation, member.status));
-        let (incarnation, status) = listed.or_else(|| self.dead.purged(id))?;
+        let (incarnation, status) = listed.or_else(|| self.inactive.purged_record(id))?;
         (status == Status::Left).then_some(incarnation)
     }
 
     /// Returns the last incarnation of a purged member.
     pub(crate) fn purged_incarnation(&self, id: &NodeId) -> Option<Incarnation> {
-        self.dead.purged(id).map(|(incarnation, _)| incarnation)
+        self.inactive.purged_record(id).map(|(incarnation, _)| incarnation)
     }
 
     /// Returns `true` if the node is a member or is remembered as a purged one.
-    pub(crate) fn has_known(&self, id: &NodeId) -> bool {
-        self.list.member(id).is_some() || self.dead.purged(id).is_some() || self.redials.get(id).is_some()
+    pub(crate) fn is_listed_or_purged(&self, id: &NodeId) -> bool {
+        self.list.member(id).is_some()
+            || self.inactive.purged_record(id).is_some()
+            || self.redials.get(id).is_some()
     }
 
     /// Returns the address at which to dial a member, including a purged member on the redial list.
@@ -242,11 +245,11 @@ impl Membership {
     ///
     /// Unless the handshake has a later incarnation than the purged record, this returns a `Down` record. The
     /// member then refutes it, which makes other nodes accept the member again too.
-    pub(crate) fn revive(&mut self, greeting: &Member) -> Option<Member> {
+    pub(crate) fn on_purged_member_hello(&mut self, greeting: &Member) -> Option<Member> {
         if self.list.member(&greeting.id).is_some() {
             return None;
         }
-        let incarnation = self.dead.revive(&greeting.id)?;
+        let incarnation = self.inactive.remove_purged_record(&greeting.id)?;
         let is_past = incarnation >= greeting.incarnation;
         is_past.then(|| Member { incarnation, status: Status::Down, ..greeting.clone() })
     }
@@ -254,7 +257,7 @@ impl Membership {
 
 /// Returns the number of accusers that determines the timeout of a suspicion. Only its hubs can reach an
 /// outbound-only member, so their agreement is a full confirmation.
-fn effective_accusers(suspect: &Member, members: &Members) -> usize {
+fn effective_accuser_count(suspect: &Member, members: &Members) -> usize {
     let mut hubs = suspect.hubs();
     hubs.retain(|hub| members.is_active(hub));
     if !hubs.is_empty() && hubs.iter().all(|hub| suspect.accusers.contains(hub)) {

@@ -1,7 +1,7 @@
 //! This node's own tags and instances, their timers, and the metadata that it publishes for them.
 
-use super::check::{CheckResult, check_results};
-use super::instance::{Instance, check_totals};
+use super::check::{CheckResult, validate_results};
+use super::instance::{Instance, check_total_limits};
 use super::instance_list::{self, Instances};
 use super::metadata::{Health, InvalidMetadata, METADATA_BYTES_MAX, Metadata, SERVICES_MAX, Tags};
 use crate::id::Generation;
@@ -20,23 +20,23 @@ pub(crate) struct OwnMetadata {
     instances: Instances,
     node_checks: Vec<CheckResult>,
     /// When the health of each instance with a TTL expires.
-    expiries: Map<String, Instant>,
+    ttl_deadlines: Map<String, Instant>,
     /// When each instance whose health is down is deregistered, if its check requests that.
-    removals: Map<String, Instant>,
+    deregistration_deadlines: Map<String, Instant>,
     /// Whether this node may publish an instance list. A light client is limited to its member record.
-    may_list: bool,
+    may_publish_instance_list: bool,
     /// Whether this node publishes an instance list. Once it does, it continues until it restarts.
-    is_listed: bool,
+    publishes_instance_list: bool,
 }
 
 impl OwnMetadata {
     pub(crate) fn new(may_list: bool) -> Self {
-        Self { may_list, ..Self::default() }
+        Self { may_publish_instance_list: may_list, ..Self::default() }
     }
 
     /// Lifts the limits of a light client.
-    pub(crate) fn allow_list(&mut self) {
-        self.may_list = true;
+    pub(crate) fn allow_instance_list(&mut self) {
+        self.may_publish_instance_list = true;
     }
 
     pub(crate) fn tags(&self) -> &Tags {
@@ -68,19 +68,19 @@ impl OwnMetadata {
                 is_change = true;
             }
         }
-        check_totals(instances.values().map(Arc::as_ref))?;
-        check_results(&node_checks)?;
-        if !self.may_list {
-            check_record(&self.tags, instances.values().map(Arc::as_ref))?;
+        check_total_limits(instances.values().map(Arc::as_ref))?;
+        validate_results(&node_checks)?;
+        if !self.may_publish_instance_list {
+            check_fits_in_member_record(&self.tags, instances.values().map(Arc::as_ref))?;
             if !node_checks.is_empty() {
                 return Err(InvalidMetadata::ClientInstance);
             }
         }
-        self.is_listed |= !node_checks.is_empty();
+        self.publishes_instance_list |= !node_checks.is_empty();
         self.instances = instances;
         self.node_checks = node_checks;
-        self.expiries = Map::new();
-        self.removals = Map::new();
+        self.ttl_deadlines = Map::new();
+        self.deregistration_deadlines = Map::new();
         Ok(is_change)
     }
 
@@ -91,8 +91,8 @@ impl OwnMetadata {
         }
         let alone = Metadata { tags: tags.into(), ..Metadata::default() };
         alone.check()?;
-        if !self.may_list {
-            check_record(&alone.tags, self.instances.values().map(|instance| &**instance))?;
+        if !self.may_publish_instance_list {
+            check_fits_in_member_record(&alone.tags, self.instances.values().map(|instance| &**instance))?;
         }
         self.tags = alone.tags;
         Ok(true)
@@ -102,35 +102,39 @@ impl OwnMetadata {
     pub(crate) fn register(&mut self, instance: Instance, now: Instant) -> Result<bool, InvalidMetadata> {
         let id = instance.id.clone();
         let ttl = instance.service.ttl_ms;
-        let is_change = self.update(instance, now)?;
+        let is_change = self.update_keeping_ttl(instance, now)?;
         match ttl {
-            Some(ttl) => self.expiries.insert(id, now + Duration::from_millis(ttl)),
-            None => self.expiries.remove(&id),
+            Some(ttl) => self.ttl_deadlines.insert(id, now + Duration::from_millis(ttl)),
+            None => self.ttl_deadlines.remove(&id),
         };
         Ok(is_change)
     }
 
     /// Like `register`, but leaves the TTL running.
-    pub(crate) fn update(&mut self, instance: Instance, now: Instant) -> Result<bool, InvalidMetadata> {
+    pub(crate) fn update_keeping_ttl(
+        &mut self,
+        instance: Instance,
+        now: Instant,
+    ) -> Result<bool, InvalidMetadata> {
         let is_change = self.instance(&instance.id) != Some(&instance);
         if is_change {
-            self.check(&instance)?;
-            self.store(instance, now);
+            self.validate_instance(&instance)?;
+            self.store_instance(instance, now);
         }
         Ok(is_change)
     }
 
     /// Removes an instance. Returns `false` if there is none with that ID.
-    pub(crate) fn withdraw(&mut self, id: &str) -> bool {
+    pub(crate) fn deregister(&mut self, id: &str) -> bool {
         let id = id.to_owned();
-        self.expiries.remove(&id);
-        self.removals.remove(&id);
+        self.ttl_deadlines.remove(&id);
+        self.deregistration_deadlines.remove(&id);
         self.instances.remove(&id).is_some()
     }
 
     /// Returns when the next TTL expires or the next instance is deregistered.
     pub(crate) fn deadline(&self) -> Option<Instant> {
-        self.expiries.values().chain(self.removals.values()).min().copied()
+        self.ttl_deadlines.values().chain(self.deregistration_deadlines.values()).min().copied()
     }
 
     /// Marks the instances whose TTL has expired as down, and removes those that have been down for too long.
@@ -139,60 +143,64 @@ impl OwnMetadata {
         let due = |timers: &Map<String, Instant>| -> Vec<String> {
             timers.iter().filter(|(_, at)| now >= **at).map(|(id, _)| id.clone()).collect()
         };
-        let expired = due(&self.expiries);
-        let removed = due(&self.removals);
+        let expired = due(&self.ttl_deadlines);
+        let removed = due(&self.deregistration_deadlines);
         for id in &expired {
-            self.expiries.remove(id);
+            self.ttl_deadlines.remove(id);
             let mut instance = Instance::clone(&self.instances[id]);
             let ttl = Duration::from_millis(instance.service.ttl_ms.unwrap_or_default());
             instance.service.health = Health::Down;
             instance.service.reason = alloc::format!("TTL expired: no health update for {ttl}");
-            self.store(instance, now);
+            self.store_instance(instance, now);
         }
         for id in &removed {
-            self.withdraw(id);
+            self.deregister(id);
         }
         !(expired.is_empty() && removed.is_empty())
     }
 
     /// Increases the version and returns the metadata for this node's record.
-    pub(crate) fn next(&mut self, generation: Generation) -> Metadata {
+    pub(crate) fn build_next_version(&mut self, generation: Generation) -> Metadata {
         let instances = || self.instances.values().map(|instance| &**instance);
-        self.is_listed = self.is_listed || (self.may_list && check_record(&self.tags, instances()).is_err());
-        self.version = instance_list::next_version(self.version, self.is_listed);
-        let services = instance_list::summarize(&self.tags, instances());
+        self.publishes_instance_list = self.publishes_instance_list
+            || (self.may_publish_instance_list
+                && check_fits_in_member_record(&self.tags, instances()).is_err());
+        self.version = instance_list::next_metadata_version(self.version, self.publishes_instance_list);
+        let services = instance_list::summarize_as_services(&self.tags, instances());
         Metadata { version: self.version, generation, tags: self.tags.clone(), services }
     }
 
     /// Ensures that the next version is greater than `version`, which an earlier generation of this node
     /// published.
-    pub(crate) fn advance_past(&mut self, version: u64) {
+    pub(crate) fn advance_version_past(&mut self, version: u64) {
         self.version = self.version.max(version);
     }
 
     /// Checks an instance, and the limits that apply to it together with the others.
-    fn check(&self, instance: &Instance) -> Result<(), InvalidMetadata> {
+    fn validate_instance(&self, instance: &Instance) -> Result<(), InvalidMetadata> {
         instance.check()?;
         let others = || self.instances.values().map(|other| &**other).filter(|other| other.id != instance.id);
-        if !self.may_list {
-            return check_record(&self.tags, others().chain([instance]));
+        if !self.may_publish_instance_list {
+            return check_fits_in_member_record(&self.tags, others().chain([instance]));
         }
         if let Some(check) = &instance.check
             && others().filter_map(|other| other.check.as_ref()).any(|other| other.id == check.id)
         {
             return Err(InvalidMetadata::DuplicateCheck);
         }
-        check_totals(others().chain([instance]))
+        check_total_limits(others().chain([instance]))
     }
 
-    fn store(&mut self, instance: Instance, now: Instant) {
+    fn store_instance(&mut self, instance: Instance, now: Instant) {
         let id = instance.id.clone();
-        let delay = removal_delay(&instance);
+        let delay = deregistration_delay_ms(&instance);
         // Further failures do not postpone the removal.
-        if delay != self.instance(&id).and_then(removal_delay) {
+        if delay != self.instance(&id).and_then(deregistration_delay_ms) {
             match delay {
-                Some(delay) => self.removals.insert(id.clone(), now + Duration::from_millis(delay)),
-                None => self.removals.remove(&id),
+                Some(delay) => {
+                    self.deregistration_deadlines.insert(id.clone(), now + Duration::from_millis(delay))
+                }
+                None => self.deregistration_deadlines.remove(&id),
             };
         }
         self.instances.insert(id, Arc::new(instance));
@@ -200,25 +208,25 @@ impl OwnMetadata {
 }
 
 /// Checks that a member record can represent these tags and instances completely.
-fn check_record<'a>(
+fn check_fits_in_member_record<'a>(
     tags: &Tags,
     instances: impl Iterator<Item = &'a Instance>,
 ) -> Result<(), InvalidMetadata> {
-    let mut bytes = super::metadata::bytes_of(tags);
+    let mut bytes = super::metadata::tags_size_bytes(tags);
     for (count, instance) in instances.enumerate() {
         if count >= SERVICES_MAX {
             return Err(InvalidMetadata::TooManyServices);
         }
-        if !instance.is_plain() {
+        if !instance.fits_in_member_record() {
             return Err(InvalidMetadata::ClientInstance);
         }
-        bytes += instance.service.bytes();
+        bytes += instance.service.size_bytes();
     }
     if bytes > METADATA_BYTES_MAX { Err(InvalidMetadata::TooLarge) } else { Ok(()) }
 }
 
 /// Returns the time in milliseconds after which an instance is deregistered, if it is down and its check sets one.
-fn removal_delay(instance: &Instance) -> Option<u64> {
+fn deregistration_delay_ms(instance: &Instance) -> Option<u64> {
     if instance.service.health != Health::Down {
         return None;
     }
@@ -245,8 +253,8 @@ mod tests {
         assert_eq!(names(&own), ["api", "web"]);
         assert_eq!(own.register(Service::new("web").into(), NOW), Ok(false));
         assert_eq!(own.register(Service::new("web").with_health(Health::Down, "why").into(), NOW), Ok(true));
-        assert!(!own.withdraw("db"));
-        assert!(own.withdraw("api"));
+        assert!(!own.deregister("db"));
+        assert!(own.deregister("api"));
         for n in 1..SERVICES_MAX {
             assert_eq!(own.register(Service::new(&alloc::format!("s{n}")).into(), NOW), Ok(true));
         }

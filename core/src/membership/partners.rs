@@ -39,7 +39,7 @@ impl Membership {
     /// Returns up to `count` distinct random active members other than this node.
     ///
     /// If `keeps_links` is set, most are drawn from `linked`. A client node draws only from `linked`.
-    pub(crate) fn partners(
+    pub(crate) fn pick_gossip_partners(
         &self,
         count: u32,
         linked: &[NodeId],
@@ -72,7 +72,7 @@ impl Membership {
     /// Returns up to `count` distinct random members of the ring, other than this node.
     fn sample_ring_members(&self, count: u32, rng: &mut Rng) -> Vec<NodeId> {
         let members = self.list();
-        let own = members.tree_position(&self.id);
+        let own = members.tree_position(&self.own_id);
         let others = members.tree_count() - u32::from(own.is_some());
         let drawn = rng.sample(others, count);
         let positions = drawn.into_iter().map(|at| at + u32::from(own.is_some_and(|own| at >= own)));
@@ -105,7 +105,7 @@ impl Membership {
             member.status == Status::Suspect
                 && member.accusers.len() < ACCUSERS_MAX
                 && !member.is_client()
-                && !member.accusers.contains(&self.id)
+                && !member.accusers.contains(&self.own_id)
         };
         let suspects: Vec<&NodeId> = self.list().iter().filter(doubted).map(|member| &member.id).collect();
         // This node's share of the probes that the whole cluster should send.
@@ -117,16 +117,16 @@ impl Membership {
     }
 
     /// Returns the next `count` active members to send a status request to, in round-robin order.
-    pub(crate) fn next_status_target(&mut self, count: u32) -> Vec<NodeId> {
+    pub(crate) fn next_status_request_targets(&mut self, count: u32) -> Vec<NodeId> {
         let others = self.list.iter().filter(|member| member.status.is_active());
-        let others: Vec<&NodeId> = others.map(|member| &member.id).filter(|id| **id != self.id).collect();
-        let start = match &self.last_status_target {
+        let others: Vec<&NodeId> = others.map(|member| &member.id).filter(|id| **id != self.own_id).collect();
+        let start = match &self.last_status_request_target {
             Some(last) => others.iter().position(|id| *id > last).unwrap_or(0),
             None => 0,
         };
         let turn = others[start..].iter().chain(&others[..start]);
         let ids: Vec<NodeId> = turn.take(count as usize).map(|id| (*id).clone()).collect();
-        self.last_status_target = ids.last().cloned();
+        self.last_status_request_target = ids.last().cloned();
         ids
     }
 }

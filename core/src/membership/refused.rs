@@ -34,8 +34,8 @@ impl Membership {
     ///
     /// It does not count if the member has an extended probe timeout, for example after refuting a suspicion,
     /// because something between the nodes is then the likely cause.
-    pub(crate) fn trusts_refusal(&self, id: &NodeId, tuning: &Tuning) -> bool {
-        self.crash_detection.is_fast(tuning)
+    pub(crate) fn is_refused_dial_crash_evidence(&self, id: &NodeId, tuning: &Tuning) -> bool {
+        self.crash_detection.trusts_refused_connections(tuning)
             && !self.own().is_client()
             && self.list.is_active(id)
             && !self.detector.has_extended_timeout(id)
@@ -43,18 +43,22 @@ impl Membership {
 
     /// Records a refused connection. Returns `true` if the refusals have lasted long enough and enough
     /// members confirm them.
-    pub(crate) fn on_refused(&mut self, id: &NodeId, now: Instant) -> bool {
+    pub(crate) fn on_refused_dial(&mut self, id: &NodeId, now: Instant) -> bool {
         let (since, again_at) = self.refused_dials.0.or_insert_with(id.clone(), || (now, now));
         *again_at = now + TRY_EVERY;
         let has_lasted = now.since(*since) >= REFUSED_MIN;
-        let is_confirmed =
-            |member: &Member| member.accusers.len() >= CONFIRMERS || self.witnesses(member).next().is_none();
+        let is_confirmed = |member: &Member| {
+            member.accusers.len() >= CONFIRMERS || self.potential_confirmers(member).next().is_none()
+        };
         has_lasted && self.list.member(id).is_some_and(is_confirmed)
     }
 
     /// Returns the members that could still confirm the suspicion of `suspect`: those on the ring that have not
     /// done so and do not refuse connections themselves.
-    pub(crate) fn witnesses<'a>(&'a self, suspect: &'a Member) -> impl Iterator<Item = &'a NodeId> {
+    pub(crate) fn potential_confirmers<'a>(
+        &'a self,
+        suspect: &'a Member,
+    ) -> impl Iterator<Item = &'a NodeId> {
         let ring = self.list.iter().filter(|member| member.is_in_tree()).map(|member| &member.id);
         ring.filter(|id| {
             **id != suspect.id && !suspect.accusers.contains(id) && !self.refused_dials.0.contains_key(*id)
@@ -62,7 +66,7 @@ impl Membership {
     }
 
     /// Returns the members that are due to be dialled again, and schedules their next dial.
-    pub(crate) fn take_refused(&mut self, now: Instant) -> Vec<NodeId> {
+    pub(crate) fn take_refusing_members_to_redial(&mut self, now: Instant) -> Vec<NodeId> {
         let due = self.refused_dials.0.iter_mut().filter(|(_, (_, again_at))| now >= *again_at);
         let due = due.map(|(id, (_, again_at))| {
             *again_at = now + TRY_EVERY;
@@ -72,12 +76,12 @@ impl Membership {
     }
 
     /// Returns the time of the next such dial.
-    pub(crate) fn refused_deadline(&self) -> Option<Instant> {
+    pub(crate) fn refused_redial_deadline(&self) -> Option<Instant> {
         self.refused_dials.0.values().map(|(_, again_at)| *again_at).min()
     }
 
     /// Stops tracking a member that is no longer suspected.
-    pub(super) fn note_refused(&mut self, member: &Member) {
+    pub(super) fn clear_refusals_unless_suspect(&mut self, member: &Member) {
         if member.status != Status::Suspect {
             self.refused_dials.0.remove(&member.id);
         }

@@ -21,7 +21,7 @@ use crate::time::Instant;
 
 /// The result of receiving a record about this node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Claim {
+pub(crate) enum OwnRecordVerdict {
     /// The record contains nothing new.
     Known,
     /// Another node has the same name and keeps it.
@@ -37,37 +37,42 @@ pub(crate) enum Claim {
 
 impl Membership {
     /// Decides how to respond to a received record about this node.
-    pub(crate) fn on_claim(&mut self, record: &Member, tuning: &Tuning, now: Instant) -> Claim {
+    pub(crate) fn assess_record_about_self(
+        &mut self,
+        record: &Member,
+        tuning: &Tuning,
+        now: Instant,
+    ) -> OwnRecordVerdict {
         let own = self.own();
         if record.standing() <= own.standing() {
-            return Claim::Known;
+            return OwnRecordVerdict::Known;
         }
         // Only one node can listen at an address, so a record with this node's address describes this node.
         // Client nodes have no address, so their records may always describe another node.
         let is_elsewhere = record.address.is_none() || record.address != own.address;
         let is_other = record.generation != own.generation && is_elsewhere;
         let is_gone = matches!(record.status, Status::Down | Status::Left);
-        if is_other && !is_gone && self.name_is_lost(record, tuning, now) {
-            return Claim::Lost;
+        if is_other && !is_gone && self.has_lost_name_conflict(record, tuning, now) {
+            return OwnRecordVerdict::Lost;
         }
         let was_wronged = !is_other && record.generation == own.generation;
         let by = record.incarnation.next();
         if is_other {
-            self.name_claimed = Some(by);
+            self.name_claim_refuted_with = Some(by);
         } else if was_wronged {
             // A false suspicion suggests that this node is slow (Lifeguard).
             self.detector.worsen_local_health(1, tuning);
         }
-        Claim::Refuted { by, was_wronged }
+        OwnRecordVerdict::Refuted { by, was_wronged }
     }
 
-    fn name_is_lost(&self, record: &Member, tuning: &Tuning, now: Instant) -> bool {
+    fn has_lost_name_conflict(&self, record: &Member, tuning: &Tuning, now: Instant) -> bool {
         let own = self.own();
         let is_later = (own.generation, &own.address) > (record.generation, &record.address);
-        if !is_later && self.detector.may_be_replaced(tuning, now) {
+        if !is_later && self.detector.was_recently_isolated(tuning, now) {
             return true;
         }
-        is_later && self.name_claimed.is_some_and(|claimed| record.incarnation > claimed)
+        is_later && self.name_claim_refuted_with.is_some_and(|claimed| record.incarnation > claimed)
     }
 
     /// Returns this node's record with the given incarnation and without any suspicion.

@@ -33,7 +33,7 @@ pub(crate) struct Suspicions {
     by_member: Map<NodeId, SuspicionTimer>,
     /// Start times, grouped by the number of confirmations. All suspicions in a group have the same timeout,
     /// so only the oldest of each group determines the deadline.
-    starts_by_confirmations: [Set<(Instant, NodeId)>; ACCUSERS_MAX],
+    start_times_by_confirmations: [Set<(Instant, NodeId)>; ACCUSERS_MAX],
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -53,7 +53,7 @@ impl Suspicions {
     }
 
     /// Updates the number of accusers of a suspected member.
-    pub(crate) fn confirm(&mut self, id: &NodeId, accusers: usize) {
+    pub(crate) fn set_accuser_count(&mut self, id: &NodeId, accusers: usize) {
         let confirmations = accusers.saturating_sub(1).min(ACCUSERS_MAX - 1);
         let known = self.by_member.get(id).copied();
         if let Some(known) = known.filter(|known| known.confirmations != confirmations) {
@@ -71,7 +71,7 @@ impl Suspicions {
     /// Ends the suspicion of a member.
     pub(crate) fn end(&mut self, id: &NodeId) {
         if let Some(SuspicionTimer { since, confirmations, .. }) = self.by_member.remove(id) {
-            self.starts_by_confirmations[confirmations].remove(&(since, id.clone()));
+            self.start_times_by_confirmations[confirmations].remove(&(since, id.clone()));
         }
     }
 
@@ -89,27 +89,28 @@ impl Suspicions {
         let tuning = *tuning;
         self.by_member.iter().map(move |(id, known)| Suspicion {
             id,
-            ends_at: known.since + timeout_for_cluster(&tuning, active, known.confirmations),
+            ends_at: known.since + suspicion_timeout_for_cluster(&tuning, active, known.confirmations),
             confirmations: known.confirmations as u32,
         })
     }
 
     /// Returns when the next suspicion times out.
     pub(crate) fn deadline(&self, tuning: &Tuning, active: u32) -> Option<Instant> {
-        let ends = self.starts_by_confirmations.iter().enumerate().filter_map(|(confirmations, oldest)| {
-            let (since, _) = oldest.first()?;
-            Some(*since + timeout_for_cluster(tuning, active, confirmations))
-        });
+        let ends =
+            self.start_times_by_confirmations.iter().enumerate().filter_map(|(confirmations, oldest)| {
+                let (since, _) = oldest.first()?;
+                Some(*since + suspicion_timeout_for_cluster(tuning, active, confirmations))
+            });
         ends.min()
     }
 
     /// Returns the members whose suspicion has timed out since the last call, sorted by name. They remain
     /// suspected until their status changes.
-    pub(crate) fn take_ended(&mut self, tuning: &Tuning, active: u32, now: Instant) -> Vec<NodeId> {
+    pub(crate) fn take_timed_out(&mut self, tuning: &Tuning, active: u32, now: Instant) -> Vec<NodeId> {
         let mut over = Vec::new();
-        for (confirmations, oldest) in self.starts_by_confirmations.iter_mut().enumerate() {
+        for (confirmations, oldest) in self.start_times_by_confirmations.iter_mut().enumerate() {
             while let Some((since, _)) = oldest.first()
-                && now >= *since + timeout_for_cluster(tuning, active, confirmations)
+                && now >= *since + suspicion_timeout_for_cluster(tuning, active, confirmations)
             {
                 over.extend(oldest.pop_first().map(|(_, id)| id));
             }
@@ -119,27 +120,27 @@ impl Suspicions {
     }
 
     /// Extends all suspicions because this node was paused for `by` and could not have received a refutation.
-    pub(crate) fn shift(&mut self, by: Duration, now: Instant) {
+    pub(crate) fn extend_timeouts(&mut self, by: Duration, now: Instant) {
         for (id, known) in core::mem::take(self).by_member {
             self.insert(&id, SuspicionTimer { since: (known.since + by).min(now), ..known });
         }
     }
 
     fn insert(&mut self, id: &NodeId, suspicion: SuspicionTimer) {
-        self.starts_by_confirmations[suspicion.confirmations].insert((suspicion.since, id.clone()));
+        self.start_times_by_confirmations[suspicion.confirmations].insert((suspicion.since, id.clone()));
         self.by_member.insert(id.clone(), suspicion);
     }
 }
 
 /// Returns the timeout of a suspicion, measured from when this node learned of it.
-fn timeout_for_cluster(tuning: &Tuning, active: u32, confirmations: usize) -> Duration {
+fn suspicion_timeout_for_cluster(tuning: &Tuning, active: u32, confirmations: usize) -> Duration {
     let others = active.saturating_sub(2) as usize;
-    timeout(tuning, active, others, confirmations)
+    suspicion_timeout(tuning, active, others, confirmations)
 }
 
 /// Returns the timeout of a suspicion in a cluster of `members`, of which `others` could confirm it and
 /// `confirmations` have.
-fn timeout(tuning: &Tuning, members: u32, others: usize, confirmations: usize) -> Duration {
+fn suspicion_timeout(tuning: &Tuning, members: u32, others: usize, confirmations: usize) -> Duration {
     let shortest =
         tuning.probe_us.as_micros() * u64::from(tuning.suspicion_mult) * log10_thousandths(members) / 1_000;
     let longest = shortest.saturating_mul(u64::from(tuning.suspicion_max_mult));
@@ -164,15 +165,15 @@ mod tests {
     #[test]
     fn suspicion_timeout_follows_lifeguard() {
         let tuning = Tuning::default();
-        let secs = |members, confirmations| timeout(&tuning, members, 3, confirmations).as_millis();
+        let secs = |members, confirmations| suspicion_timeout(&tuning, members, 3, confirmations).as_millis();
         assert_eq!((secs(5, 0), secs(5, 3)), (24_000, 4_000));
         assert_eq!(secs(5, 1), 14_000, "halfway: log 2 / log 4");
         assert_eq!(secs(5, 2), 8_160);
         assert!((7_800..=8_000).contains(&secs(100, 3)), "{}", secs(100, 3));
         assert!((11_400..=12_000).contains(&secs(1_000, 3)), "{}", secs(1_000, 3));
-        assert_eq!(timeout(&tuning, 2, 0, 0).as_millis(), 4_000, "no member can confirm it");
+        assert_eq!(suspicion_timeout(&tuning, 2, 0, 0).as_millis(), 4_000, "no member can confirm it");
         let fixed = Tuning { suspicion_max_mult: 1, ..tuning };
-        assert_eq!(timeout(&fixed, 5, 3, 0), timeout(&fixed, 5, 3, 3));
+        assert_eq!(suspicion_timeout(&fixed, 5, 3, 0), suspicion_timeout(&fixed, 5, 3, 3));
     }
 
     #[test]
@@ -185,10 +186,10 @@ mod tests {
         suspicions.begin(&id, Incarnation(1), at(12));
         assert_eq!(suspicions.deadline(&tuning, 0), Some(at(14)));
         suspicions.begin(&id, Incarnation(2), at(13));
-        suspicions.shift(Duration::from_secs(1), at(60));
-        suspicions.confirm(&id, 1);
-        assert!(suspicions.take_ended(&tuning, 0, at(17)).is_empty());
-        assert_eq!(suspicions.take_ended(&tuning, 0, at(18)), [id]);
+        suspicions.extend_timeouts(Duration::from_secs(1), at(60));
+        suspicions.set_accuser_count(&id, 1);
+        assert!(suspicions.take_timed_out(&tuning, 0, at(17)).is_empty());
+        assert_eq!(suspicions.take_timed_out(&tuning, 0, at(18)), [id]);
         assert_eq!(suspicions.deadline(&tuning, 0), None);
     }
 }

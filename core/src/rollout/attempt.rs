@@ -12,20 +12,20 @@ use alloc::vec::Vec;
 pub(super) enum Attempt {
     NotStarted,
     SavingMark,
-    Staging(Trial),
+    Staging(StagedValueTrial),
     Ended,
 }
 
 /// The state of a participant whose consumers have the value.
 #[derive(Debug, Clone)]
-pub(super) struct Trial {
+pub(super) struct StagedValueTrial {
     /// The numbers of the consumers at the start.
-    consumers: Vec<u64>,
-    phase: Phase,
+    initial_consumer_ids: Vec<u64>,
+    phase: TrialPhase,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Phase {
+enum TrialPhase {
     Applying,
     Soaking {
         until: Instant,
@@ -39,14 +39,14 @@ enum Phase {
 }
 
 /// A step of an attempt that the driver or the cluster must learn of.
-pub(super) enum Step {
+pub(super) enum AttemptStep {
     SaveMark,
     Start,
     Pass,
     Fail { cause: Cause, output: String },
 }
 
-impl Step {
+impl AttemptStep {
     fn fail(cause: Cause, output: &str) -> Self {
         Self::Fail { cause, output: output.into() }
     }
@@ -61,30 +61,33 @@ impl Attempt {
         is_service_free: bool,
         machine: &dyn Machine,
         now: Instant,
-    ) -> Option<Step> {
+    ) -> Option<AttemptStep> {
         let plan = &status.plan;
         let service = machine.service(&plan.service, &plan.key);
         let is_ready = service.health.is_ok() && !service.consumers.is_empty();
         match self {
             // A node without a data directory has no marks, but can receive its own report from a peer.
             Self::NotStarted if machine.mark(plan.id) == Mark::Saved || status.reports.contains_key(node) => {
-                Some(Step::fail(Cause::Restart, ""))
+                Some(AttemptStep::fail(Cause::Restart, ""))
             }
             Self::NotStarted if is_ready && is_service_free && status.is_in_current_wave(node) => {
                 *self = Self::SavingMark;
-                Some(Step::SaveMark)
+                Some(AttemptStep::SaveMark)
             }
             Self::SavingMark => match machine.mark(plan.id) {
                 Mark::Saved if is_ready => {
                     let consumers = service.consumers.iter().map(|consumer| consumer.number).collect();
-                    *self = Self::Staging(Trial { consumers, phase: Phase::Applying });
-                    Some(Step::Start)
+                    *self = Self::Staging(StagedValueTrial {
+                        initial_consumer_ids: consumers,
+                        phase: TrialPhase::Applying,
+                    });
+                    Some(AttemptStep::Start)
                 }
-                Mark::Failed(reason) => Some(Step::fail(Cause::Disk, &reason)),
+                Mark::Failed(reason) => Some(AttemptStep::fail(Cause::Disk, &reason)),
                 Mark::Saved | Mark::Absent => None,
             },
             Self::Staging(trial) => {
-                trial.failure(plan, &service).or_else(|| trial.advance(plan, &service, now))
+                trial.detect_failure(plan, &service).or_else(|| trial.advance(plan, &service, now))
             }
             Self::NotStarted | Self::Ended => None,
         }
@@ -96,45 +99,46 @@ impl Attempt {
     }
 
     /// Returns the consumers that must use the value, if it is staged.
-    pub(super) fn consumers(&self) -> Option<&[u64]> {
+    pub(super) fn staged_consumer_ids(&self) -> Option<&[u64]> {
         match self {
-            Self::Staging(trial) => Some(&trial.consumers),
+            Self::Staging(trial) => Some(&trial.initial_consumer_ids),
             _ => None,
         }
     }
 }
 
-impl Trial {
-    fn failure(&self, plan: &Plan, service: &ServiceState) -> Option<Step> {
+impl StagedValueTrial {
+    fn detect_failure(&self, plan: &Plan, service: &ServiceState) -> Option<AttemptStep> {
         let mut rejections = service.consumers.iter().filter_map(|consumer| consumer.rejection.as_ref());
         if let Some(rejection) = rejections.find(|rejection| rejection.id == plan.id) {
-            return Some(Step::fail(Cause::Command, &rejection.output));
+            return Some(AttemptStep::fail(Cause::Command, &rejection.output));
         }
         if let Err(output) = &service.health {
-            return Some(Step::fail(Cause::Check, output));
+            return Some(AttemptStep::fail(Cause::Check, output));
         }
-        let have_changed = service.consumers.iter().map(|consumer| &consumer.number).ne(&self.consumers);
-        let has_withdrawn = self.phase != Phase::Applying && !is_confirmed(plan, service);
+        let have_changed =
+            service.consumers.iter().map(|consumer| &consumer.number).ne(&self.initial_consumer_ids);
+        let has_withdrawn = self.phase != TrialPhase::Applying && !have_all_consumers_applied(plan, service);
         if have_changed || has_withdrawn {
-            return Some(Step::fail(Cause::Consumer, ""));
+            return Some(AttemptStep::fail(Cause::Consumer, ""));
         }
         None
     }
 
-    fn advance(&mut self, plan: &Plan, service: &ServiceState, now: Instant) -> Option<Step> {
+    fn advance(&mut self, plan: &Plan, service: &ServiceState, now: Instant) -> Option<AttemptStep> {
         let has_checks = service.checks.covers_all_instances || plan.allows_unchecked;
         match self.phase {
-            Phase::Applying if is_confirmed(plan, service) => {
-                self.phase = Phase::Soaking { until: now + plan.soak };
+            TrialPhase::Applying if have_all_consumers_applied(plan, service) => {
+                self.phase = TrialPhase::Soaking { until: now + plan.soak };
             }
-            Phase::Soaking { until } if has_checks && service.checks.passed_since >= Some(until) => {
-                self.phase = Phase::Reconfirming { since: now };
+            TrialPhase::Soaking { until } if has_checks && service.checks.passed_since >= Some(until) => {
+                self.phase = TrialPhase::Reconfirming { since: now };
             }
-            Phase::Reconfirming { since }
+            TrialPhase::Reconfirming { since }
                 if service.consumers.iter().all(|consumer| consumer.polled_at > since) =>
             {
-                self.phase = Phase::Passed;
-                return Some(Step::Pass);
+                self.phase = TrialPhase::Passed;
+                return Some(AttemptStep::Pass);
             }
             _ => {}
         }
@@ -142,6 +146,6 @@ impl Trial {
     }
 }
 
-fn is_confirmed(plan: &Plan, service: &ServiceState) -> bool {
+fn have_all_consumers_applied(plan: &Plan, service: &ServiceState) -> bool {
     service.consumers.iter().all(|consumer| consumer.applied == Some(plan.id))
 }

@@ -1,7 +1,7 @@
 //! The operator's commands: start, abort and purge.
 
 use super::plan::{Cause, Failure, OUTPUT_BYTES_MAX, Outcome, Plan, Report, RolloutId, ValueVersion};
-use super::registers::{PLANNED_KEY_BYTES_MAX, PlanRecord, Write, close, planned_keys, write_report};
+use super::registers::{PLANNED_KEY_BYTES_MAX, PlanRecord, Write, closing_write, planned_keys, write_report};
 use super::status::Status;
 use crate::hash::part;
 use crate::id::NodeId;
@@ -92,8 +92,8 @@ pub fn start(proposal: Proposal, store: &Store, now: Instant) -> Result<(Plan, W
     let id = RolloutId { stamp, origin };
     let target = ValueVersion::new(&value, stamp);
     let plan = Plan { id, key, base, target, service, waves, soak, deadline, allows_unchecked, token };
-    let record = PlanRecord { plan, value: Some(value), outcome: Outcome::default() };
-    match record.write() {
+    let record = PlanRecord { plan, staged_value: Some(value), outcome: Outcome::default() };
+    match record.to_write() {
         Some(write) if write.value.len() <= PLAN_BYTES_MAX => Ok((record.plan, write)),
         _ => Err(StartError::TooLarge),
     }
@@ -117,7 +117,7 @@ fn stable_version(store: &Store, key: &Key) -> Result<ValueVersion, StartError> 
 pub fn abort(key: &Key, token: &str, store: &Store, now: Instant) -> Option<Write> {
     let status = Status::read(store, key).filter(Status::is_running)?;
     let failure = Failure::new(Cause::Abort, None, token, store.unix(now));
-    close(&status.plan, Outcome { committed_at: None, failure: Some(failure) })
+    closing_write(&status.plan, Outcome { committed_at: None, failure: Some(failure) })
 }
 
 /// Returns the writes that remove the value of an ended rollout, and the outputs that may quote it.
@@ -129,7 +129,7 @@ pub fn purge(key: &Key, store: &Store, now: Instant) -> Vec<Write> {
     let without_output = |failure: &Failure| Failure { output: String::new(), ..failure.clone() };
     let mut outcome = status.outcome(store.unix(now));
     outcome.failure = outcome.failure.as_ref().map(without_output);
-    let mut writes = Vec::from_iter(close(&status.plan, outcome));
+    let mut writes = Vec::from_iter(closing_write(&status.plan, outcome));
     for (node, report) in status.reports.iter() {
         if let Report::Failed(failure) = report {
             writes.push(write_report(&status.plan, node, &Report::Failed(without_output(failure))));

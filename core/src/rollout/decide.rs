@@ -1,9 +1,9 @@
 //! Decides a node's next actions for all plans in its replica.
 
-use super::attempt::{Attempt, Step};
+use super::attempt::{Attempt, AttemptStep};
 use super::machine::Machine;
 use super::plan::{Cause, Failure, Plan, Report, RolloutId};
-use super::registers::{PlanRecord, Write, close, plan_revisions, write_report};
+use super::registers::{PlanRecord, Write, closing_write, plan_revisions, write_report};
 use super::status::{Stage, Status};
 use crate::hash::part;
 use crate::id::NodeId;
@@ -54,27 +54,27 @@ pub struct Staged<'a> {
 #[derive(Debug, Clone, Default)]
 pub struct Rollouts {
     /// The hash of each plan's register when it was last read.
-    revisions: Map<Key, u64>,
+    plan_register_hashes: Map<Key, u64>,
     /// The plans that can still require an action.
-    active: Vec<ActivePlan>,
+    active: Vec<ActiveRollout>,
 }
 
 #[derive(Debug, Clone)]
-struct ActivePlan {
+struct ActiveRollout {
     record: PlanRecord,
     /// Whether the register contains a value, possibly of a plan that has lost against this one.
     needs_closing: bool,
     /// The new value. It stays staged if the closed plan arrives before the commit.
-    value: Option<Value>,
+    staged_value: Option<Value>,
     expires_at: Instant,
-    was_live: bool,
+    has_reached_live_stage: bool,
     /// Whether this node has written the commit.
     has_committed: bool,
     attempt: Attempt,
     /// A failure that this node has noticed. It is final, even if the key returns to its stable value.
     failure: Option<Failure>,
     /// When this node commits or closes the plan, unless another node has done so.
-    turn_at: Option<Instant>,
+    commit_or_close_at: Option<Instant>,
 }
 
 impl Rollouts {
@@ -93,7 +93,7 @@ impl Rollouts {
             self.active[index].decide(is_service_free, &mut actions, store, machine, now);
         }
         self.active.retain(|active| {
-            active.needs_closing || active.turn_at.is_some() || active.attempt.occupies_service()
+            active.needs_closing || active.commit_or_close_at.is_some() || active.attempt.occupies_service()
         });
         actions
     }
@@ -103,8 +103,8 @@ impl Rollouts {
         self.active.iter().filter_map(|active| {
             Some(Staged {
                 plan: &active.record.plan,
-                value: active.value.as_ref()?,
-                consumers: active.attempt.consumers()?,
+                value: active.staged_value.as_ref()?,
+                consumers: active.attempt.staged_consumer_ids()?,
                 expires_at: active.expires_at,
             })
         })
@@ -122,7 +122,7 @@ impl Rollouts {
 
     /// Returns the latest time for the next decision.
     pub fn deadline(&self) -> Option<Instant> {
-        self.active.iter().map(ActivePlan::deadline).min()
+        self.active.iter().map(ActiveRollout::deadline).min()
     }
 
     /// Returns `true` if no attempt uses the service. A check could not tell which of two values had broken it.
@@ -133,37 +133,39 @@ impl Rollouts {
 
     fn read_plans(&mut self, store: &Store, now: Instant) {
         for revision in plan_revisions(store, "") {
-            if self.revisions.insert(revision.key.clone(), revision.hash) == Some(revision.hash) {
+            if self.plan_register_hashes.insert(revision.key.clone(), revision.register_hash)
+                == Some(revision.register_hash)
+            {
                 continue;
             }
             let position = self.active.iter().position(|active| active.record.plan.key == revision.key);
             let previous = position.map(|position| self.active.remove(position));
             let records = PlanRecord::read_all(store, &revision.key);
-            let needs_closing = records.iter().any(|record| record.value.is_some());
-            let Some(record) = PlanRecord::winner(records) else { continue };
+            let needs_closing = records.iter().any(|record| record.staged_value.is_some());
+            let Some(record) = PlanRecord::winning_record(records) else { continue };
             match previous {
                 Some(previous) if previous.record.plan.id == record.plan.id => {
-                    self.active.push(ActivePlan { record, needs_closing, ..previous });
+                    self.active.push(ActiveRollout { record, needs_closing, ..previous });
                 }
-                _ if needs_closing => self.active.push(ActivePlan::new(record, &store.writer().node, now)),
+                _ if needs_closing => self.active.push(ActiveRollout::new(record, &store.writer().node, now)),
                 _ => {}
             }
         }
     }
 }
 
-impl ActivePlan {
+impl ActiveRollout {
     fn new(record: PlanRecord, node: &NodeId, now: Instant) -> Self {
         let participates = record.plan.participants().any(|participant| participant == node);
         Self {
             needs_closing: true,
-            value: record.value.clone(),
+            staged_value: record.staged_value.clone(),
             expires_at: now + record.plan.deadline,
-            was_live: false,
+            has_reached_live_stage: false,
             has_committed: false,
             attempt: if participates { Attempt::NotStarted } else { Attempt::Ended },
             failure: None,
-            turn_at: None,
+            commit_or_close_at: None,
             record,
         }
     }
@@ -178,7 +180,7 @@ impl ActivePlan {
     ) {
         let node = &store.writer().node;
         let unix = store.unix(now);
-        let status = self.observe(store, now);
+        let status = self.local_status(store, now);
         let plan = &status.plan;
         match status.stage() {
             Stage::Live => {
@@ -195,28 +197,28 @@ impl ActivePlan {
         let can_commit = self.can_commit(&status);
         let can_close = self.needs_closing && !status.is_running();
         if !can_commit && !can_close {
-            self.turn_at = None;
+            self.commit_or_close_at = None;
             return;
         }
-        if now < *self.turn_at.get_or_insert_with(|| now + turn_delay(plan, node)) {
+        if now < *self.commit_or_close_at.get_or_insert_with(|| now + commit_or_close_delay(plan, node)) {
             return;
         }
         let mut outcome = status.outcome(unix);
-        if can_commit && let Some(value) = self.value.clone() {
+        if can_commit && let Some(value) = self.staged_value.clone() {
             let write = Write { key: plan.key.clone(), value, ttl: None, stamp: Some(plan.id.stamp) };
             actions.push(Action::Commit { id: plan.id, write, token: plan.token.clone() });
             outcome.committed_at.get_or_insert(unix);
             self.has_committed = true;
         }
         if self.needs_closing {
-            actions.extend(close(plan, outcome).map(Action::Write));
+            actions.extend(closing_write(plan, outcome).map(Action::Write));
         }
         self.needs_closing = false;
-        self.turn_at = None;
+        self.commit_or_close_at = None;
     }
 
     fn can_commit(&self, status: &Status) -> bool {
-        if self.has_committed || self.value.is_none() {
+        if self.has_committed || self.staged_value.is_none() {
             return false;
         }
         match status.stage() {
@@ -228,19 +230,21 @@ impl ActivePlan {
     }
 
     /// Returns the status in the replica, together with the failures that depend on this node's memory and clock.
-    fn observe(&mut self, store: &Store, now: Instant) -> Status {
+    fn local_status(&mut self, store: &Store, now: Instant) -> Status {
         let mut status = Status::new(store, self.record.clone());
         let unix = store.unix(now);
         let failure = match status.stage() {
             Stage::Committed => return status,
             Stage::Stopped(_) => status.outcome(unix).failure,
-            Stage::AwaitingBase if self.was_live => Some(Failure::new(Cause::Write, None, "", unix)),
+            Stage::AwaitingBase if self.has_reached_live_stage => {
+                Some(Failure::new(Cause::Write, None, "", unix))
+            }
             _ if now >= self.expires_at => {
                 Some(Failure::new(Cause::Deadline, status.first_pending(), "", unix))
             }
             _ => None,
         };
-        self.was_live |= status.stage() == Stage::Live;
+        self.has_reached_live_stage |= status.stage() == Stage::Live;
         self.failure = self.failure.take().or(failure);
         if self.record.outcome.failure.is_none() {
             status.failure.clone_from(&self.failure);
@@ -248,12 +252,12 @@ impl ActivePlan {
         status
     }
 
-    fn action_for(&mut self, step: Step, node: &NodeId, unix: Instant) -> Action {
+    fn action_for(&mut self, step: AttemptStep, node: &NodeId, unix: Instant) -> Action {
         let report = match step {
-            Step::SaveMark => return Action::SaveMark(self.record.plan.id),
-            Step::Start => Report::Started,
-            Step::Pass => Report::Passed,
-            Step::Fail { cause, output } => {
+            AttemptStep::SaveMark => return Action::SaveMark(self.record.plan.id),
+            AttemptStep::Start => Report::Started,
+            AttemptStep::Pass => Report::Passed,
+            AttemptStep::Fail { cause, output } => {
                 let failure = Failure::new(cause, Some(node), &output, unix);
                 self.failure = Some(failure.clone());
                 self.attempt = Attempt::Ended;
@@ -264,7 +268,7 @@ impl ActivePlan {
     }
 
     fn deadline(&self) -> Instant {
-        match self.turn_at {
+        match self.commit_or_close_at {
             Some(turn_at) if self.attempt.occupies_service() => turn_at.min(self.expires_at),
             Some(turn_at) => turn_at,
             None => self.expires_at,
@@ -276,7 +280,7 @@ impl ActivePlan {
 ///
 /// Duplicates are safe, but every node would store and broadcast each of them. The first participant therefore acts
 /// immediately, and each later turn has twice as many participants as the previous one.
-fn turn_delay(plan: &Plan, node: &NodeId) -> Duration {
+fn commit_or_close_delay(plan: &Plan, node: &NodeId) -> Duration {
     let delay_of = |position: usize| TURN * u64::from(usize::BITS - position.leading_zeros());
     match plan.participants().position(|participant| participant == node) {
         Some(position) => delay_of(position),

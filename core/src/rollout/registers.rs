@@ -57,7 +57,8 @@ impl Write {
 pub(super) struct PlanRecord {
     pub(super) plan: Plan,
     /// The new value, or `None` if the plan is closed.
-    pub(super) value: Option<Value>,
+    #[serde(rename = "value")]
+    pub(super) staged_value: Option<Value>,
     pub(super) outcome: Outcome,
 }
 
@@ -73,27 +74,27 @@ impl PlanRecord {
     }
 
     /// Returns the winning plan, with everything that the records state about it.
-    pub(super) fn winner(records: Vec<Self>) -> Option<Self> {
+    pub(super) fn winning_record(records: Vec<Self>) -> Option<Self> {
         let id = records.iter().map(|record| record.plan.id).max()?;
         let mut copies = records.into_iter().filter(|record| record.plan.id == id);
         let mut winner = copies.next()?;
         for copy in copies {
-            winner.value = winner.value.and(copy.value);
+            winner.staged_value = winner.staged_value.and(copy.staged_value);
             winner.outcome.merge(copy.outcome);
         }
         Some(winner)
     }
 
     /// Returns the write that stores this record, or `None` if the key or the record is too long.
-    pub(super) fn write(&self) -> Option<Write> {
+    pub(super) fn to_write(&self) -> Option<Write> {
         let value = Value::bytes(&record::encode(self)).ok()?;
         Some(Write { key: plan_key(&self.plan.key)?, value, ttl: None, stamp: None })
     }
 }
 
 /// Returns the write that replaces a plan's value with its outcome. Every plan from `start` has room for that.
-pub(super) fn close(plan: &Plan, outcome: Outcome) -> Option<Write> {
-    PlanRecord { plan: plan.clone(), value: None, outcome }.write()
+pub(super) fn closing_write(plan: &Plan, outcome: Outcome) -> Option<Write> {
+    PlanRecord { plan: plan.clone(), staged_value: None, outcome }.to_write()
 }
 
 fn plan_key(key: &Key) -> Option<Key> {
@@ -108,7 +109,7 @@ pub fn planned_keys(store: &Store, prefix: &str) -> Vec<Key> {
 /// A key that has a plan, with a hash that changes with every write to the plan's register.
 pub(super) struct PlanRevision {
     pub(super) key: Key,
-    pub(super) hash: u64,
+    pub(super) register_hash: u64,
 }
 
 pub(super) fn plan_revisions(store: &Store, prefix: &str) -> Vec<PlanRevision> {
@@ -121,23 +122,23 @@ pub(super) fn plan_revisions(store: &Store, prefix: &str) -> Vec<PlanRevision> {
         let Ok(key) = Key::new(&register.as_str()[PLAN_PREFIX.len()..]) else { continue };
         let (writes, _) = store.register_writes(&register);
         let hash = writes.iter().map(|write| write.id).fold(0, chain);
-        revisions.push(PlanRevision { key, hash });
+        revisions.push(PlanRevision { key, register_hash: hash });
     }
     revisions
 }
 
-fn report_prefix(plan: &Plan) -> String {
+fn report_key_prefix(plan: &Plan) -> String {
     format!("{PREFIX}report:{}:", plan.id)
 }
 
 pub(super) fn write_report(plan: &Plan, node: &NodeId, report: &Report) -> Write {
-    let key = Key::new(&format!("{}{node}", report_prefix(plan))).expect("a node name is valid in a key");
+    let key = Key::new(&format!("{}{node}", report_key_prefix(plan))).expect("a node name is valid in a key");
     let value = Value::bytes(&record::encode(report)).expect("the output of a failure is bounded");
     Write { key, value, ttl: Some(plan.deadline + REPORT_RETENTION), stamp: None }
 }
 
 pub(super) fn read_reports(store: &Store, plan: &Plan) -> Map<NodeId, Report> {
-    let prefix = report_prefix(plan);
+    let prefix = report_key_prefix(plan);
     let mut reports = Map::new();
     for (key, reading) in store.scan_from(&prefix) {
         let Some(name) = key.as_str().strip_prefix(&prefix) else { break };
@@ -152,7 +153,7 @@ pub(super) fn read_reports(store: &Store, plan: &Plan) -> Map<NodeId, Report> {
 }
 
 pub(super) fn last_report_stamp(store: &Store, plan: &Plan) -> Option<Hlc> {
-    let prefix = report_prefix(plan);
+    let prefix = report_key_prefix(plan);
     let reports = store.register_writes_from(&prefix).take_while(|(key, _)| key.starts_with(&prefix));
     reports.map(|(_, write)| Hlc(write.stamp_us)).max()
 }

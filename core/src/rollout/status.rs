@@ -40,17 +40,17 @@ pub enum Stage {
 impl Status {
     /// Reads the latest rollout of `key`.
     pub fn read(store: &Store, key: &Key) -> Option<Self> {
-        let record = PlanRecord::winner(PlanRecord::read_all(store, key))?;
+        let record = PlanRecord::winning_record(PlanRecord::read_all(store, key))?;
         Some(Self::new(store, record))
     }
 
     /// Returns the status that a plan has when it starts.
     pub fn initial(store: &Store, plan: Plan, value: Value) -> Self {
-        Self::new(store, PlanRecord { plan, value: Some(value), outcome: Outcome::default() })
+        Self::new(store, PlanRecord { plan, staged_value: Some(value), outcome: Outcome::default() })
     }
 
     pub(super) fn new(store: &Store, record: PlanRecord) -> Self {
-        let PlanRecord { plan, value, mut outcome } = record;
+        let PlanRecord { plan, staged_value: value, mut outcome } = record;
         let reports = read_reports(store, &plan);
         // A node that reports a failure after the plan was stopped does not change the reason.
         if outcome.failure.is_none() {

@@ -6,10 +6,10 @@ use core::str::FromStr;
 
 /// The sizes of a rollout's waves, such as `1,10%,100%`.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Waves(Vec<Size>);
+pub struct Waves(Vec<WaveSize>);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Size {
+enum WaveSize {
     Count(u16),
     /// A share of all participants, rounded up.
     Percent(u16),
@@ -24,12 +24,12 @@ impl FromStr for Waves {
     type Err = InvalidWaves;
 
     fn from_str(text: &str) -> Result<Self, InvalidWaves> {
-        let sizes: Option<Vec<Size>> = text.split(',').map(|size| Size::parse(size.trim())).collect();
+        let sizes: Option<Vec<WaveSize>> = text.split(',').map(|size| WaveSize::parse(size.trim())).collect();
         sizes.map(Self).ok_or(InvalidWaves)
     }
 }
 
-impl Size {
+impl WaveSize {
     fn parse(text: &str) -> Option<Self> {
         match text.strip_suffix('%') {
             Some(percent) => {
@@ -45,13 +45,13 @@ impl Waves {
     pub fn assign(&self, participants: &[NodeId]) -> Vec<Vec<NodeId>> {
         let mut waves = Vec::new();
         let mut remaining = participants;
-        for size in self.0.iter().chain([&Size::Percent(100)]) {
+        for size in self.0.iter().chain([&WaveSize::Percent(100)]) {
             if remaining.is_empty() {
                 break;
             }
             let count = match *size {
-                Size::Count(count) => usize::from(count),
-                Size::Percent(percent) => (participants.len() * usize::from(percent)).div_ceil(100),
+                WaveSize::Count(count) => usize::from(count),
+                WaveSize::Percent(percent) => (participants.len() * usize::from(percent)).div_ceil(100),
             };
             let (wave, rest) = remaining.split_at(count.min(remaining.len()));
             waves.push(wave.to_vec());

@@ -34,7 +34,7 @@ pub enum Comparison {
 
 impl Comparison {
     /// Derives the order from whether each state includes all writes of the other.
-    pub(crate) fn of(covers: bool, is_covered: bool) -> Self {
+    pub(crate) fn from_inclusion(covers: bool, is_covered: bool) -> Self {
         match (covers, is_covered) {
             (true, true) => Self::Equal,
             (true, false) => Self::Newer,
@@ -125,7 +125,8 @@ pub struct Dependency {
     /// A peer that has every write of `writer` up to this sequence number satisfies the dependency.
     pub(crate) sequence: u32,
     /// The exact set of required writes, which can have gaps, in the state's own encoding.
-    pub(crate) writes: Vec<u8>,
+    #[serde(rename = "writes")]
+    pub(crate) encoded_required_writes: Vec<u8>,
 }
 
 /// The error returned for a malformed delta, such as one with an out-of-range sequence number or an oversized

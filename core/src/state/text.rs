@@ -67,7 +67,11 @@ impl Text {
         self.current.stamp = self.clock.tick(now);
         self.current.author = Some(self.writer.clone());
         self.current.seen.increment(&self.writer);
-        Ok(Merged { news: Some(self.current.part()), changes: Vec::from([change()]), ..Merged::default() })
+        Ok(Merged {
+            news: Some(self.current.to_delta_part()),
+            changes: Vec::from([change_notification()]),
+            ..Merged::default()
+        })
     }
 }
 
@@ -88,13 +92,13 @@ impl Written {
         self.seen = seen;
     }
 
-    fn part(&self) -> Part<Self> {
+    fn to_delta_part(&self) -> Part<Self> {
         Part { delta: self.clone(), writes: Vec::from([WriteId(self.seen.hash().0)]) }
     }
 }
 
 /// Returns the change notification for the only key, `text`.
-fn change() -> Change {
+fn change_notification() -> Change {
     Change { key: Key::new("text").expect("a literal that is a valid key"), kind: Kind::Register }
 }
 
@@ -115,7 +119,7 @@ impl State for Text {
     }
 
     fn delta(&self, _theirs: &VersionVector, _now: Instant) -> Option<Part<Written>> {
-        Some(self.current.part())
+        Some(self.current.to_delta_part())
     }
 
     fn merge(
@@ -135,9 +139,10 @@ impl State for Text {
             return Ok(Merged { ahead, ..Merged::default() });
         }
         let before = self.current.value.clone();
-        let news = Some(delta.part());
+        let news = Some(delta.to_delta_part());
         self.current.merge(delta);
-        let changes = if self.current.value == before { Vec::new() } else { Vec::from([change()]) };
+        let changes =
+            if self.current.value == before { Vec::new() } else { Vec::from([change_notification()]) };
         Ok(Merged { news, changes, ahead, ..Merged::default() })
     }
 

@@ -72,7 +72,7 @@ impl VersionVector {
 
     /// Returns the causal order of this vector relative to `other`.
     pub fn compare(&self, other: &Self) -> Comparison {
-        Comparison::of(self.covers(other), other.covers(self))
+        Comparison::from_inclusion(self.covers(other), other.covers(self))
     }
 
     /// Returns the total number of writes from all writers.

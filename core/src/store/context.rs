@@ -28,7 +28,7 @@
 //! merged when they contain the same sequence numbers, so a writer normally has a single range.
 
 use super::entry_key::Place;
-use super::runs::Runs;
+use super::runs::SequenceSet;
 use super::write::Dot;
 use crate::base::record;
 use crate::hash::{chain, part};
@@ -41,8 +41,8 @@ use core::cmp::Ordering;
 use serde::{Deserialize, Serialize, Serializer};
 
 /// Maximum number of sequence number intervals that one message may cause the store to process. The intervals
-/// of the local and the received causal context are counted as in `Seen::len_with`. At this limit, the merged
-/// causal context can use about a gigabyte.
+/// of the local and the received causal context are counted as in `SeenSequences::join_cost_bound`. At this
+/// limit, the merged causal context can use about a gigabyte.
 pub(super) const SEEN_MAX: u64 = 1 << 24;
 
 /// Maximum number of writer IDs in one message. A writer ID whose causal context is split into several key
@@ -53,99 +53,111 @@ pub(super) const WRITERS_MAX: usize = 1 << 18;
 /// The causal context for one writer: the sequence numbers seen in each key range.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(try_from = "UncheckedSeen")]
-pub(super) struct Seen {
-    /// The sequence numbers seen in the first key range. That range covers all keys if the `from` field is
-    /// empty.
-    all: Runs,
+pub(super) struct SeenSequences {
+    /// The sequence numbers seen in the first key range. That range covers all keys if the `later_key_ranges`
+    /// field is empty.
+    #[serde(rename = "all")]
+    first_key_range: SequenceSet,
     /// The key ranges after the first. Adjacent ranges never have equal sequence numbers.
-    from: Vec<SeenRange>,
+    #[serde(rename = "from")]
+    later_key_ranges: Vec<SeenRange>,
 }
 
 /// The sequence numbers seen in one key range. It is encoded as a tuple.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
-#[serde(from = "(Arc<str>, Runs)")]
+#[serde(from = "(Arc<str>, SequenceSet)")]
 struct SeenRange {
     /// The inclusive start key. The range ends where the next range starts.
-    start: Arc<str>,
-    runs: Runs,
+    start_key: Arc<str>,
+    sequences: SequenceSet,
 }
 
-impl From<(Arc<str>, Runs)> for SeenRange {
-    fn from((start, runs): (Arc<str>, Runs)) -> Self {
-        Self { start, runs }
+impl From<(Arc<str>, SequenceSet)> for SeenRange {
+    fn from((start, runs): (Arc<str>, SequenceSet)) -> Self {
+        Self { start_key: start, sequences: runs }
     }
 }
 
 impl Serialize for SeenRange {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        (&self.start, &self.runs).serialize(serializer)
+        (&self.start_key, &self.sequences).serialize(serializer)
     }
 }
 
-/// A deserialized `Seen` whose ranges have not been validated yet.
+/// A deserialized `SeenSequences` whose ranges have not been validated yet.
 #[derive(Deserialize)]
 struct UncheckedSeen {
-    all: Runs,
-    #[serde(deserialize_with = "record::bounded::<WRITERS_MAX, _, _>")]
-    from: Vec<SeenRange>,
+    #[serde(rename = "all")]
+    first_key_range: SequenceSet,
+    #[serde(rename = "from", deserialize_with = "record::bounded::<WRITERS_MAX, _, _>")]
+    later_key_ranges: Vec<SeenRange>,
 }
 
-impl TryFrom<UncheckedSeen> for Seen {
+impl TryFrom<UncheckedSeen> for SeenSequences {
     type Error = &'static str;
 
-    fn try_from(UncheckedSeen { all, from }: UncheckedSeen) -> Result<Self, Self::Error> {
-        let ascends = from.first().is_none_or(|range| !range.start.is_empty())
-            && from.is_sorted_by(|a, b| a.start < b.start);
-        if ascends { Ok(Self { all, from }) } else { Err("key ranges must be in ascending order") }
+    fn try_from(
+        UncheckedSeen { first_key_range: all, later_key_ranges: from }: UncheckedSeen,
+    ) -> Result<Self, Self::Error> {
+        let ascends = from.first().is_none_or(|range| !range.start_key.is_empty())
+            && from.is_sorted_by(|a, b| a.start_key < b.start_key);
+        if ascends {
+            Ok(Self { first_key_range: all, later_key_ranges: from })
+        } else {
+            Err("key ranges must be in ascending order")
+        }
     }
 }
 
 /// An empty causal context, used for a writer from which no write has been seen.
-pub(super) static NOTHING: Seen = Seen { all: Runs::EMPTY, from: Vec::new() };
+pub(super) static NOTHING: SeenSequences =
+    SeenSequences { first_key_range: SequenceSet::EMPTY, later_key_ranges: Vec::new() };
 
-impl Seen {
+impl SeenSequences {
     /// Returns the sequence numbers seen in the key range that contains the entry key `place`.
-    pub(super) fn at(&self, place: &str) -> &Runs {
-        match self.from.partition_point(|range| *range.start <= *place) {
-            0 => &self.all,
-            n => &self.from[n - 1].runs,
+    pub(super) fn at_entry_key(&self, place: &str) -> &SequenceSet {
+        match self.later_key_ranges.partition_point(|range| *range.start_key <= *place) {
+            0 => &self.first_key_range,
+            n => &self.later_key_ranges[n - 1].sequences,
         }
     }
 
     /// Returns `true` if no write has been seen.
     pub(super) fn is_empty(&self) -> bool {
-        self.all.is_empty() && self.from.is_empty()
+        self.first_key_range.is_empty() && self.later_key_ranges.is_empty()
     }
 
     /// Returns the highest sequence number seen in any key range, or 0 if there is none.
-    pub(super) fn last(&self) -> u32 {
-        let parts = self.from.iter().map(|range| &range.runs);
-        parts.chain([&self.all]).filter_map(Runs::last).max().unwrap_or(0)
+    pub(super) fn highest_sequence(&self) -> u32 {
+        let parts = self.later_key_ranges.iter().map(|range| &range.sequences);
+        parts.chain([&self.first_key_range]).filter_map(SequenceSet::last).max().unwrap_or(0)
     }
 
     /// Returns the highest `n` such that the sequence numbers `1..=n` have been seen in every key range, or 0
     /// if there is no such `n`.
-    pub(super) fn up_to(&self) -> u32 {
-        let parts = self.from.iter().map(|range| &range.runs).chain([&self.all]);
-        let up_to =
-            |runs: &Runs| runs.iter().next().map_or(0, |(first, last)| if first == 1 { last } else { 0 });
+    pub(super) fn contiguous_up_to(&self) -> u32 {
+        let parts = self.later_key_ranges.iter().map(|range| &range.sequences).chain([&self.first_key_range]);
+        let up_to = |runs: &SequenceSet| {
+            runs.iter().next().map_or(0, |(first, last)| if first == 1 { last } else { 0 })
+        };
         parts.map(up_to).min().unwrap_or(0)
     }
 
     /// Returns the number of writes seen in the first key range, which is normally the only one.
-    pub(super) fn count(&self) -> u64 {
-        self.all.count()
+    pub(super) fn write_count(&self) -> u64 {
+        self.first_key_range.sequence_count()
     }
 
     /// Returns the number of intervals of consecutive sequence numbers, summed over all key ranges. Most
-    /// operations on a `Seen` take time proportional to this number.
-    pub(super) fn len(&self) -> usize {
-        self.all.len() + self.from.iter().map(|range| range.runs.len()).sum::<usize>()
+    /// operations on a `SeenSequences` take time proportional to this number.
+    pub(super) fn interval_count(&self) -> usize {
+        self.first_key_range.interval_count()
+            + self.later_key_ranges.iter().map(|range| range.sequences.interval_count()).sum::<usize>()
     }
 
     /// Returns the number of key ranges.
-    pub(super) fn parts(&self) -> usize {
-        1 + self.from.len()
+    pub(super) fn key_range_count(&self) -> usize {
+        1 + self.later_key_ranges.len()
     }
 
     /// Returns an upper bound on the cost of joining or comparing `self` and `other`.
@@ -153,31 +165,33 @@ impl Seen {
     /// The result is the number of sequence number intervals in both, after each has been split at the key
     /// range boundaries of the other.
     #[inline(never)]
-    pub(super) fn len_with(&self, other: &Self) -> u64 {
-        let len_at = |place: &str| (self.at(place).len() + other.at(place).len()) as u64;
-        let ranges = self.from.iter().chain(&other.from);
-        len_at("") + ranges.map(|range| len_at(&range.start)).sum::<u64>()
+    pub(super) fn join_cost_bound(&self, other: &Self) -> u64 {
+        let len_at = |place: &str| {
+            (self.at_entry_key(place).interval_count() + other.at_entry_key(place).interval_count()) as u64
+        };
+        let ranges = self.later_key_ranges.iter().chain(&other.later_key_ranges);
+        len_at("") + ranges.map(|range| len_at(&range.start_key)).sum::<u64>()
     }
 
     /// Marks `sequence` as seen in all key ranges. Call this only after the write has been applied. A write
     /// affects a single entry, so no other key range can still be missing it.
     pub(super) fn add_one(&mut self, sequence: u32) {
-        self.all.insert(sequence, sequence);
-        self.from.iter_mut().for_each(|range| range.runs.insert(sequence, sequence));
+        self.first_key_range.insert(sequence, sequence);
+        self.later_key_ranges.iter_mut().for_each(|range| range.sequences.insert(sequence, sequence));
         self.merge_equal_ranges();
     }
 
     /// Marks the sequence numbers in `runs` as seen in all key ranges. Their writes must have been applied.
-    pub(super) fn add(&mut self, runs: &Runs) {
-        self.all.join(runs);
-        self.from.iter_mut().for_each(|range| range.runs.join(runs));
+    pub(super) fn add(&mut self, runs: &SequenceSet) {
+        self.first_key_range.join(runs);
+        self.later_key_ranges.iter_mut().for_each(|range| range.sequences.join(runs));
         self.merge_equal_ranges();
     }
 
     /// Removes the sequence numbers in `runs` from all key ranges.
-    pub(super) fn remove(&mut self, runs: &Runs) {
-        self.all = self.all.without(runs);
-        self.from.iter_mut().for_each(|range| range.runs = range.runs.without(runs));
+    pub(super) fn remove(&mut self, runs: &SequenceSet) {
+        self.first_key_range = self.first_key_range.without(runs);
+        self.later_key_ranges.iter_mut().for_each(|range| range.sequences = range.sequences.without(runs));
         self.merge_equal_ranges();
     }
 
@@ -185,20 +199,24 @@ impl Seen {
     /// key range has no upper bound.
     #[inline(never)]
     pub(super) fn join(&mut self, other: &Self, start: &str, end: Option<&str>) {
-        if self.from.is_empty() && other.from.is_empty() && start.is_empty() && end.is_none() {
-            return self.all.join(&other.all);
+        if self.later_key_ranges.is_empty()
+            && other.later_key_ranges.is_empty()
+            && start.is_empty()
+            && end.is_none()
+        {
+            return self.first_key_range.join(&other.first_key_range);
         }
         let mut joined = Self::default();
         let mut next = Some("");
         while let Some(place) = next {
-            let mut runs = self.at(place).clone();
+            let mut runs = self.at_entry_key(place).clone();
             if place >= start && end.is_none_or(|end| place < end) {
-                runs.join(other.at(place));
+                runs.join(other.at_entry_key(place));
             }
             if place.is_empty() {
-                joined.all = runs;
+                joined.first_key_range = runs;
             } else {
-                joined.from.push(SeenRange { start: place.into(), runs });
+                joined.later_key_ranges.push(SeenRange { start_key: place.into(), sequences: runs });
             }
             let bounds = [Some(start), end].map(|bound| bound.filter(|bound| *bound > place));
             next = [self.next_range_start(place), other.next_range_start(place)]
@@ -213,59 +231,75 @@ impl Seen {
 
     /// Returns the start of the first key range that begins after the entry key `place`.
     fn next_range_start(&self, place: &str) -> Option<&str> {
-        let at = self.from.partition_point(|range| *range.start <= *place);
-        self.from.get(at).map(|range| &*range.start)
+        let at = self.later_key_ranges.partition_point(|range| *range.start_key <= *place);
+        self.later_key_ranges.get(at).map(|range| &*range.start_key)
     }
 
     /// Merges adjacent key ranges that contain the same sequence numbers.
     fn merge_equal_ranges(&mut self) {
-        self.from.dedup_by(|next, before| next.runs == before.runs);
-        if self.from.first().is_some_and(|range| range.runs == self.all) {
-            self.from.remove(0);
+        self.later_key_ranges.dedup_by(|next, before| next.sequences == before.sequences);
+        if self.later_key_ranges.first().is_some_and(|range| range.sequences == self.first_key_range) {
+            self.later_key_ranges.remove(0);
         }
     }
 
     /// Returns the sequence numbers that `self` has seen and `other` has not, in any key range from `start`
     /// onwards.
-    pub(super) fn without(&self, other: &Self, start: &str) -> Runs {
-        let mut rest = self.at(start).without(other.at(start));
+    pub(super) fn without(&self, other: &Self, start: &str) -> SequenceSet {
+        let mut rest = self.at_entry_key(start).without(other.at_entry_key(start));
         // Collect the sequence numbers from all key ranges and add them to `rest` in one step. Adding them
         // separately for each key range would take quadratic time.
         let mut more = Vec::new();
-        for range in self.from.iter().chain(&other.from).filter(|range| *range.start > *start) {
-            more.extend(self.at(&range.start).without(other.at(&range.start)).iter());
+        for range in self
+            .later_key_ranges
+            .iter()
+            .chain(&other.later_key_ranges)
+            .filter(|range| *range.start_key > *start)
+        {
+            more.extend(
+                self.at_entry_key(&range.start_key).without(other.at_entry_key(&range.start_key)).iter(),
+            );
         }
         if !more.is_empty() {
-            rest.join_all(&more);
+            rest.insert_intervals(&more);
         }
         rest
     }
 
     /// Returns the sequence numbers that have been seen in every key range and are not in `other`.
-    pub(super) fn everywhere_without(&self, other: &Runs) -> Runs {
-        let first = self.all.without(other);
-        self.from.iter().fold(first, |common, range| common.without(&common.without(&range.runs)))
+    pub(super) fn in_all_ranges_without(&self, other: &SequenceSet) -> SequenceSet {
+        let first = self.first_key_range.without(other);
+        self.later_key_ranges
+            .iter()
+            .fold(first, |common, range| common.without(&common.without(&range.sequences)))
     }
 
     /// Returns `true` if `self` and `there` contain the same sequence numbers for the keys from `start`
     /// onwards. `there` must already be restricted to those keys.
-    pub(super) fn is_same(&self, there: &Self, start: &str) -> bool {
-        if self.from.is_empty() { *self == *there } else { self.between(start, None) == *there }
+    pub(super) fn is_equal_from_key(&self, there: &Self, start: &str) -> bool {
+        if self.later_key_ranges.is_empty() {
+            *self == *there
+        } else {
+            self.restricted_to_keys(start, None) == *there
+        }
     }
 
     /// Returns a copy of this causal context that is restricted to the keys in `start..end`.
-    pub(super) fn between(&self, start: &str, end: Option<&str>) -> Self {
+    pub(super) fn restricted_to_keys(&self, start: &str, end: Option<&str>) -> Self {
         let within = |place: &str| place > start && end.is_none_or(|end| place < end);
-        let from = self.from.iter().filter(|range| within(&range.start));
-        Self { all: self.at(start).clone(), from: from.cloned().collect() }
+        let from = self.later_key_ranges.iter().filter(|range| within(&range.start_key));
+        Self { first_key_range: self.at_entry_key(start).clone(), later_key_ranges: from.cloned().collect() }
     }
 
     fn hash(&self, identity: u64) -> u64 {
         if self.is_empty() {
             return 0;
         }
-        let parts = self.from.iter().map(|range| part(&range.start, &[identity, range.runs.hash()]));
-        parts.fold(chain(identity, self.all.hash()), |hash, part| hash ^ part)
+        let parts = self
+            .later_key_ranges
+            .iter()
+            .map(|range| part(&range.start_key, &[identity, range.sequences.hash()]));
+        parts.fold(chain(identity, self.first_key_range.hash()), |hash, part| hash ^ part)
     }
 }
 
@@ -274,14 +308,15 @@ impl Seen {
 /// Writers are numbered in the order in which this replica learns of them. A write ID (`Dot`) stores this
 /// local index instead of the node name and generation, so it takes only eight bytes.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Context {
+pub(super) struct CausalContext {
     writers: Vec<WriterState>,
-    ids: BTreeMap<Writer, u32>,
-    last_generations: BTreeMap<NodeId, u32>,
+    index_by_writer: BTreeMap<Writer, u32>,
+    latest_writer_index_by_node: BTreeMap<NodeId, u32>,
     hash: u64,
     /// The total number of writes seen.
-    count: u64,
-    /// The writers that `record` has updated since `pop_updated` returned them, if updates are tracked.
+    write_count: u64,
+    /// The writers that `update_seen` has updated since `pop_updated_writer` returned them, if updates are
+    /// tracked.
     updated_writers: Option<Vec<u32>>,
 }
 
@@ -291,51 +326,51 @@ pub(super) struct WriterState {
     /// The node name and generation.
     pub(super) writer: Writer,
     /// A hash of `writer`, which is the same on all replicas.
-    pub(super) identity: u64,
+    pub(super) writer_id_hash: u64,
     /// Whether `writer` has the highest generation that is known for its node name.
     pub(super) is_last_generation: bool,
     /// The sequence numbers of this writer's writes that the replica has seen.
-    pub(super) seen: Seen,
+    pub(super) seen: SeenSequences,
     /// The last time that `seen` was updated.
-    pub(super) seen_at: Instant,
+    pub(super) seen_updated_at: Instant,
     /// Whether a sync request has covered this writer only by a hash, instead of listing it, since `seen` was
     /// last updated.
-    pub(super) is_omitted_from_request: bool,
+    pub(super) is_omitted_from_sync_request: bool,
     /// The highest sequence number of this writer whose tombstone may have been purged. A peer that is
     /// missing any write up to this number may have missed a delete, and so may still store the deleted
     /// value.
-    pub(super) purged: u32,
+    pub(super) tombstones_purged_up_to: u32,
 }
 
 impl WriterState {
     /// Returns a hash of the writer ID and the sequence numbers seen from it, or 0 if none have been seen.
     pub(super) fn hash(&self) -> u64 {
-        self.seen.hash(self.identity)
+        self.seen.hash(self.writer_id_hash)
     }
 }
 
-impl Context {
+impl CausalContext {
     /// Returns a hash of the writer's node name and generation.
-    pub(super) fn identity(writer: &Writer) -> u64 {
+    pub(super) fn writer_id_hash(writer: &Writer) -> u64 {
         part(writer.node.as_str(), &[writer.generation.0])
     }
 
     /// Returns the number of known writer IDs.
-    pub(super) fn len(&self) -> u32 {
+    pub(super) fn writer_count(&self) -> u32 {
         self.writers.len() as u32
     }
 
     /// Returns the local index of `writer`. Assigns the next free index if `writer` is new.
-    pub(super) fn id(&mut self, writer: &Writer) -> u32 {
-        if let Some(id) = self.ids.get(writer) {
+    pub(super) fn intern_writer(&mut self, writer: &Writer) -> u32 {
+        if let Some(id) = self.index_by_writer.get(writer) {
             return *id;
         }
         let id = self.writers.len() as u32;
-        let identity = Self::identity(writer);
-        let last = self.last_generations.get(&writer.node).copied();
+        let identity = Self::writer_id_hash(writer);
+        let last = self.latest_writer_index_by_node.get(&writer.node).copied();
         let is_last_generation = last.is_none_or(|last| self.writer(last).generation < writer.generation);
         if is_last_generation {
-            self.last_generations.insert(writer.node.clone(), id);
+            self.latest_writer_index_by_node.insert(writer.node.clone(), id);
             last.into_iter().for_each(|last| self.writers[last as usize].is_last_generation = false);
         }
         let writer = writer.clone();
@@ -344,25 +379,25 @@ impl Context {
         let is_omitted_from_request = false;
         self.writers.push(WriterState {
             writer,
-            identity,
+            writer_id_hash: identity,
             is_last_generation,
             seen,
-            seen_at,
-            is_omitted_from_request,
-            purged: 0,
+            seen_updated_at: seen_at,
+            is_omitted_from_sync_request: is_omitted_from_request,
+            tombstones_purged_up_to: 0,
         });
-        self.ids.insert(self.writer(id).clone(), id);
+        self.index_by_writer.insert(self.writer(id).clone(), id);
         id
     }
 
     /// Returns the local index of `writer`, or `None` if `writer` is unknown.
-    pub(super) fn find(&self, writer: &Writer) -> Option<u32> {
-        self.ids.get(writer).copied()
+    pub(super) fn index_of(&self, writer: &Writer) -> Option<u32> {
+        self.index_by_writer.get(writer).copied()
     }
 
     /// Returns the highest known generation of `node`.
     pub(super) fn last_generation(&self, node: &NodeId) -> Option<Generation> {
-        self.last_generations.get(node).map(|id| self.writer(*id).generation)
+        self.latest_writer_index_by_node.get(node).map(|id| self.writer(*id).generation)
     }
 
     /// Returns the state of the writer with the local index `id`.
@@ -382,61 +417,67 @@ impl Context {
 
     /// Returns `true` if the write `dot` has been seen in the key range that contains the entry key `place`.
     pub(super) fn contains(&self, dot: Dot, place: &Place) -> bool {
-        self.get(dot.writer).seen.at(place.as_str()).contains(dot.sequence)
+        self.get(dot.writer).seen.at_entry_key(place.as_str()).contains(dot.sequence)
     }
 
     /// Records that a sync request does not list the writers with the local indexes `ids`.
     pub(super) fn mark_omitted_from_request(&mut self, ids: &[u32]) {
-        ids.iter().for_each(|id| self.writers[*id as usize].is_omitted_from_request = true);
+        ids.iter().for_each(|id| self.writers[*id as usize].is_omitted_from_sync_request = true);
     }
 
     /// Calls `record` to modify the sequence numbers seen from writer `id`, and updates the cached hash and
     /// write count. Returns `true` if a sync request has omitted this writer since the previous call for
     /// `id`.
-    pub(super) fn record(&mut self, id: u32, now: Instant, record: impl FnOnce(&mut Seen)) -> bool {
+    pub(super) fn update_seen(
+        &mut self,
+        id: u32,
+        now: Instant,
+        record: impl FnOnce(&mut SeenSequences),
+    ) -> bool {
         if let Some(updated) = &mut self.updated_writers
             && updated.last() != Some(&id)
         {
             updated.push(id);
         }
         let known = &mut self.writers[id as usize];
-        known.seen_at = now;
-        let was_left_out = core::mem::take(&mut known.is_omitted_from_request);
+        known.seen_updated_at = now;
+        let was_left_out = core::mem::take(&mut known.is_omitted_from_sync_request);
         self.hash ^= known.hash();
-        self.count -= known.seen.count();
+        self.write_count -= known.seen.write_count();
         record(&mut known.seen);
         self.hash ^= known.hash();
-        self.count += known.seen.count();
+        self.write_count += known.seen.write_count();
         was_left_out
     }
 
-    /// Starts to track which writers `record` updates. All known writers count as updated.
-    pub(super) fn track_updates(&mut self) {
-        self.updated_writers = Some((0..self.len()).collect());
+    /// Starts to track which writers `update_seen` updates. All known writers count as updated.
+    pub(super) fn start_tracking_updated_writers(&mut self) {
+        self.updated_writers = Some((0..self.writer_count()).collect());
     }
 
     /// Returns the local index of a writer that has been updated, and stops listing it.
-    pub(super) fn pop_updated(&mut self) -> Option<u32> {
+    pub(super) fn pop_updated_writer(&mut self) -> Option<u32> {
         self.updated_writers.as_mut()?.pop()
     }
 
-    /// Records that the tombstone `dot` has been purged from this store. Unlike `note_purged`, this also
-    /// works for an unconfirmed write, whose sequence number is not in the causal context.
+    /// Records that the tombstone `dot` has been purged from this store. Unlike
+    /// `note_tombstones_purged_up_to`, this also works for an unconfirmed write, whose sequence number is not
+    /// in the causal context.
     pub(super) fn note_tombstone_purged(&mut self, dot: Dot) {
-        let purged = &mut self.writers[dot.writer as usize].purged;
+        let purged = &mut self.writers[dot.writer as usize].tombstones_purged_up_to;
         *purged = dot.sequence.max(*purged);
     }
 
     /// Records that the tombstones of writer `id` with sequence numbers up to `upto` may have been purged.
     /// `upto` is capped at the highest sequence number seen from that writer.
-    pub(super) fn note_purged(&mut self, id: u32, upto: u32) {
-        let WriterState { purged, seen, .. } = &mut self.writers[id as usize];
-        *purged = upto.min(seen.last()).max(*purged);
+    pub(super) fn note_tombstones_purged_up_to(&mut self, id: u32, upto: u32) {
+        let WriterState { tombstones_purged_up_to: purged, seen, .. } = &mut self.writers[id as usize];
+        *purged = upto.min(seen.highest_sequence()).max(*purged);
     }
 
     /// Returns the total number of writes seen.
-    pub(super) fn count(&self) -> u64 {
-        self.count
+    pub(super) fn write_count(&self) -> u64 {
+        self.write_count
     }
 
     /// Returns a hash of the causal context. Replicas that have seen the same writes have the same hash.
@@ -446,7 +487,7 @@ impl Context {
 
     /// Returns a hash of `dot` that is the same on all replicas.
     pub(super) fn hash_dot(&self, dot: Dot) -> u64 {
-        chain(self.get(dot.writer).identity, u64::from(dot.sequence))
+        chain(self.get(dot.writer).writer_id_hash, u64::from(dot.sequence))
     }
 
     /// Compares two dots in an order that is the same on all replicas.
@@ -463,15 +504,15 @@ mod tests {
     use alloc::collections::BTreeSet;
     use alloc::string::ToString;
 
-    /// Checks the operations of `Seen` against a reference model that has one `BTreeSet` of sequence numbers
-    /// for each key range.
+    /// Checks the operations of `SeenSequences` against a reference model that has one `BTreeSet` of sequence
+    /// numbers for each key range.
     #[test]
     fn key_range_operations_match_the_model() {
         let mut rng = Rng::new(1);
         let places = ["", "a", "b", "c", "d"];
         for _ in 0..500 {
             let mut draw = || {
-                let mut seen = Seen::default();
+                let mut seen = SeenSequences::default();
                 let mut sets = [const { BTreeSet::new() }; 5];
                 for _ in 0..rng.below(6) {
                     let number = 1 + rng.below(5) as u32;
@@ -480,7 +521,7 @@ mod tests {
                     let runs = [(number, number + 1)].into_iter().collect();
                     if start < end {
                         seen.join(
-                            &Seen { all: runs, from: Vec::new() },
+                            &SeenSequences { first_key_range: runs, later_key_ranges: Vec::new() },
                             places[start],
                             places.get(end).copied(),
                         );
@@ -491,9 +532,10 @@ mod tests {
             };
             let (a, in_a) = draw();
             let (b, in_b) = draw();
-            let numbers = |runs: &Runs| -> BTreeSet<u32> { runs.iter().flat_map(|(a, b)| a..=b).collect() };
+            let numbers =
+                |runs: &SequenceSet| -> BTreeSet<u32> { runs.iter().flat_map(|(a, b)| a..=b).collect() };
             for n in 0..5 {
-                assert_eq!(numbers(a.at(places[n])), in_a[n]);
+                assert_eq!(numbers(a.at_entry_key(places[n])), in_a[n]);
                 let rest = (n..5).flat_map(|n| &in_a[n] - &in_b[n]).collect::<BTreeSet<u32>>();
                 assert_eq!(numbers(&a.without(&b, places[n])), rest);
             }
@@ -501,14 +543,18 @@ mod tests {
             let end = 1 + rng.below(5) as usize;
             let mut joined = a.clone();
             let end_text = places.get(end).map(ToString::to_string);
-            joined.join(&b.between(places[start], end_text.as_deref()), places[start], end_text.as_deref());
+            joined.join(
+                &b.restricted_to_keys(places[start], end_text.as_deref()),
+                places[start],
+                end_text.as_deref(),
+            );
             for n in 0..5 {
                 let within = (start..end).contains(&n);
                 let expected = if within { &in_a[n] | &in_b[n] } else { in_a[n].clone() };
-                assert_eq!(numbers(joined.at(places[n])), expected);
+                assert_eq!(numbers(joined.at_entry_key(places[n])), expected);
             }
             assert!(
-                joined.from.windows(2).all(|pair| pair[0].runs != pair[1].runs),
+                joined.later_key_ranges.windows(2).all(|pair| pair[0].sequences != pair[1].sequences),
                 "adjacent ranges differ"
             );
         }

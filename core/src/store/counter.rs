@@ -15,28 +15,28 @@
 //! exists, the amounts are kept for 30 days by default. An increment that arrives after that may be
 //! overcounted, and replicas may then disagree.
 
-use super::runs::Runs;
+use super::runs::SequenceSet;
 use super::write::{Content, TAKEN_MAX, Taken, Write};
 use crate::sort::sort_by;
 use alloc::vec::Vec;
 
 /// Returns the counter subtotal in `entry`, less any deleted amounts. Returns `None` if the entry has no
 /// increments that survive the deletes.
-pub(super) fn read(entry: &[Write]) -> Option<i64> {
+pub(super) fn counter_subtotal(entry: &[Write]) -> Option<i64> {
     let taken = removed_amounts(entry);
-    let shares = totals(entry).filter_map(|run| match find(&taken, run.start) {
+    let shares = increment_series_totals(entry).filter_map(|run| match find_series(&taken, run.start) {
         Some(taken) if taken.last >= run.last => None,
         Some(taken) => Some(Taken { last: 0, total: run.total.saturating_sub(taken.total), ..run }),
         None => Some(Taken { last: 0, ..run }),
     });
     // If a node loses a counter total through corruption, two peers may both write it again. The same series
-    // of increments then appears twice, so `latest` removes the duplicate.
-    latest(shares.collect()).iter().map(|run| run.total).reduce(i64::saturating_add)
+    // of increments then appears twice, so `latest_per_series` removes the duplicate.
+    latest_per_series(shares.collect()).iter().map(|run| run.total).reduce(i64::saturating_add)
 }
 
 /// Returns the running total of each series of increments in `entry`, as the `Taken` record that a delete of
 /// that series would store.
-fn totals(entry: &[Write]) -> impl Iterator<Item = Taken> {
+fn increment_series_totals(entry: &[Write]) -> impl Iterator<Item = Taken> {
     entry.iter().filter_map(|write| match write.content {
         Content::Total { start, total } => Some(Taken { start, last: write.dot.sequence, total }),
         _ => None,
@@ -54,13 +54,13 @@ fn removed_amounts(entry: &[Write]) -> Vec<Taken> {
             all.extend_from_slice(taken);
         }
     }
-    latest(all)
+    latest_per_series(all)
 }
 
 /// Keeps only the latest record for each series of increments, and sorts the records by the first sequence
 /// number of their series.
 #[inline(never)]
-fn latest(mut all: Vec<Taken>) -> Vec<Taken> {
+fn latest_per_series(mut all: Vec<Taken>) -> Vec<Taken> {
     sort_by(&mut all, |a, b| (a.start, a.last, a.total).cmp(&(b.start, b.last, b.total)));
     all.dedup_by(|next, kept| {
         let is_same = next.start == kept.start;
@@ -72,7 +72,7 @@ fn latest(mut all: Vec<Taken>) -> Vec<Taken> {
     all
 }
 
-fn find(runs: &[Taken], start: u32) -> Option<&Taken> {
+fn find_series(runs: &[Taken], start: u32) -> Option<&Taken> {
     runs.binary_search_by_key(&start, |run| run.start).ok().map(|at| &runs[at])
 }
 
@@ -81,18 +81,18 @@ fn find(runs: &[Taken], start: u32) -> Option<&Taken> {
 ///
 /// A series is omitted if none of its increments can still arrive. That is the case if its writer has started
 /// a later series, and `seen` contains all sequence numbers in between.
-pub(super) fn take(entry: &[Write], seen: &Runs) -> Content {
+pub(super) fn counter_tombstone(entry: &[Write], seen: &SequenceSet) -> Content {
     let mut all = removed_amounts(entry);
-    all.extend(totals(entry));
-    let all = latest(all);
+    all.extend(increment_series_totals(entry));
+    let all = latest_per_series(all);
     let is_over =
-        |start: u32, next: u32| [(start, next)].into_iter().collect::<Runs>().without(seen).is_empty();
+        |start: u32, next: u32| [(start, next)].into_iter().collect::<SequenceSet>().without(seen).is_empty();
     let is_open = |n: &usize| all.get(n + 1).is_none_or(|next| !is_over(all[*n].start, next.start));
     Content::Taken((0..all.len()).filter(is_open).take(TAKEN_MAX).map(|n| all[n]).collect())
 }
 
 /// Returns `true` if a removed amount in `taken` must still be subtracted from a counter total in `entry`.
-pub(super) fn is_needed(taken: &[Taken], entry: &[Write]) -> bool {
-    let taken = latest(taken.to_vec());
-    totals(entry).any(|run| find(&taken, run.start).is_some())
+pub(super) fn is_removed_amount_needed(taken: &[Taken], entry: &[Write]) -> bool {
+    let taken = latest_per_series(taken.to_vec());
+    increment_series_totals(entry).any(|run| find_series(&taken, run.start).is_some())
 }

@@ -7,8 +7,8 @@
 //! A collected tombstone no longer has a key, so every removal depends on all collected tombstones.
 
 use super::Store;
-use super::context::{NOTHING, SEEN_MAX, Seen};
-use super::runs::Runs;
+use super::context::{NOTHING, SEEN_MAX, SeenSequences};
+use super::runs::SequenceSet;
 use super::write::Dot;
 use crate::base::record;
 use crate::ordered::Map;
@@ -17,19 +17,19 @@ use alloc::vec::Vec;
 
 /// The tombstones that local removals have found.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Removals {
+pub(super) struct RemovalDependencies {
     /// The highest sequence number of such a tombstone, by local writer index.
-    highest: Map<u32, u32>,
+    highest_tombstone_by_writer: Map<u32, u32>,
     /// Whether there has been a removal since the dependencies were last computed.
-    is_pending: bool,
+    has_new_removal: bool,
 }
 
-impl Removals {
+impl RemovalDependencies {
     /// Records a removal, after which its key or element has only these `tombstones`.
     pub(super) fn record(&mut self, tombstones: &[Dot]) {
-        self.is_pending = true;
+        self.has_new_removal = true;
         for dot in tombstones {
-            let highest = self.highest.or_default(dot.writer);
+            let highest = self.highest_tombstone_by_writer.or_default(dot.writer);
             *highest = dot.sequence.max(*highest);
         }
     }
@@ -39,32 +39,38 @@ impl Store {
     /// Implements [`State::take_dependencies`](crate::State::take_dependencies).
     pub(super) fn removal_dependencies(&mut self) -> Vec<Dependency> {
         let mut dependencies = Vec::new();
-        if !core::mem::take(&mut self.removals.is_pending) {
+        if !core::mem::take(&mut self.removals.has_new_removal) {
             return dependencies;
         }
         for (id, known) in self.context.iter() {
-            let found = self.removals.highest.get(&id).copied().unwrap_or(0);
-            let sequence = found.max(known.purged);
-            if sequence == 0 || id == self.own {
+            let found = self.removals.highest_tombstone_by_writer.get(&id).copied().unwrap_or(0);
+            let sequence = found.max(known.tombstones_purged_up_to);
+            if sequence == 0 || id == self.own_writer_index {
                 continue;
             }
             // Require only the writes that this store has seen. The others may have been lost with their writer.
-            let mut required = self.seen_of(id).into_owned();
-            let last = required.last();
+            let mut required = self.seen_including_unconfirmed(id).into_owned();
+            let last = required.highest_sequence();
             if last > sequence {
-                required.remove(&Runs::from_iter([(sequence + 1, last)]));
+                required.remove(&SequenceSet::from_iter([(sequence + 1, last)]));
             }
             let writes = record::encode(&required);
-            dependencies.push(Dependency { writer: known.writer.clone(), sequence, writes });
+            dependencies.push(Dependency {
+                writer: known.writer.clone(),
+                sequence,
+                encoded_required_writes: writes,
+            });
         }
         dependencies
     }
 
     /// Implements [`State::has_received`](crate::State::has_received).
     pub(super) fn has_seen_dependency(&self, dependency: &Dependency) -> bool {
-        let Ok(required) = record::decode::<Seen>(&dependency.writes) else { return false };
-        let seen = self.context.find(&dependency.writer).map(|id| self.seen_of(id));
+        let Ok(required) = record::decode::<SeenSequences>(&dependency.encoded_required_writes) else {
+            return false;
+        };
+        let seen = self.context.index_of(&dependency.writer).map(|id| self.seen_including_unconfirmed(id));
         let seen = seen.as_deref().unwrap_or(&NOTHING);
-        required.len_with(seen) <= SEEN_MAX && required.without(seen, "").is_empty()
+        required.join_cost_bound(seen) <= SEEN_MAX && required.without(seen, "").is_empty()
     }
 }

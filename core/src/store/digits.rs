@@ -19,34 +19,38 @@ pub(super) fn may_lose_precision(text: &str) -> bool {
 }
 
 /// Serializes `value` without whitespace and without losing the precision of any number.
-pub(super) fn compact(value: &RawValue) -> String {
+pub(super) fn to_compact_json(value: &RawValue) -> String {
     let text = value.get();
     match text.as_bytes().first() {
         Some(b'{') => {
             let fields: BTreeMap<String, &RawValue> = serde_json::from_str(text).unwrap_or_default();
             let field = |(name, value): (String, &RawValue)| {
-                serde_json::Value::String(name).to_string() + ":" + &compact(value)
+                serde_json::Value::String(name).to_string() + ":" + &to_compact_json(value)
             };
             let fields: Vec<String> = fields.into_iter().map(field).collect();
             "{".to_owned() + &fields.join(",") + "}"
         }
         Some(b'[') => {
             let items: Vec<&RawValue> = serde_json::from_str(text).unwrap_or_default();
-            let items: Vec<String> = items.into_iter().map(compact).collect();
+            let items: Vec<String> = items.into_iter().map(to_compact_json).collect();
             "[".to_owned() + &items.join(",") + "]"
         }
         _ => {
             let plain = serde_json::from_str::<serde_json::Value>(text).unwrap_or_default();
             let is_number = plain.is_number();
             let plain = plain.to_string();
-            if is_number && number(text) != number(&plain) { text.to_owned() } else { plain }
+            if is_number && canonical_number(text) != canonical_number(&plain) {
+                text.to_owned()
+            } else {
+                plain
+            }
         }
     }
 }
 
 /// Returns a canonical form of a JSON number: its sign, its significant digits, and the exponent of the last
 /// digit.
-fn number(text: &str) -> (bool, String, i64) {
+fn canonical_number(text: &str) -> (bool, String, i64) {
     let (text, exponent) = text.split_once(['e', 'E']).unwrap_or((text, "0"));
     let (whole, part) =
         text.trim_start_matches('-').split_once('.').unwrap_or((text.trim_start_matches('-'), ""));

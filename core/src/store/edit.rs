@@ -48,9 +48,9 @@ const LEAP: u64 = 1 << 20;
 #[derive(Default)]
 struct Edit {
     rumors: Vec<Rumor>,
-    merged: Merged,
+    outcome: Merged,
     /// The timestamp to use instead of the clock's.
-    stamp: Option<Hlc>,
+    timestamp_override: Option<Hlc>,
 }
 
 impl Store {
@@ -63,7 +63,7 @@ impl Store {
         ttl: Option<Duration>,
         now: Instant,
     ) -> Result<Merged, WriteError> {
-        self.replace(key, Kind::Register, value, ttl, now)
+        self.replace_value(key, Kind::Register, value, ttl, now)
     }
 
     /// Sets a register with an earlier timestamp, so that the value loses against concurrent writes since that time.
@@ -76,10 +76,10 @@ impl Store {
     ) -> Result<Merged, WriteError> {
         self.check_kind(key, Kind::Register)?;
         let place = Place::new(key, Kind::Register, "");
-        let mut edit = self.begin(now);
-        edit.stamp = Some(stamp);
-        self.write(&mut edit, &place, Content::Value(value), NEVER, self.dots(&place));
-        Ok(self.finish(edit))
+        let mut edit = self.begin_edit(now);
+        edit.timestamp_override = Some(stamp);
+        self.write(&mut edit, &place, Content::Value(value), NEVER, self.dots_of_entry(&place));
+        Ok(self.finish_edit(edit))
     }
 
     /// Returns the timestamp that a write at `now` would get.
@@ -97,7 +97,7 @@ impl Store {
         ttl: Option<Duration>,
         now: Instant,
     ) -> Result<Merged, WriteError> {
-        self.replace(key, Kind::MultiValue, value, ttl, now)
+        self.replace_value(key, Kind::MultiValue, value, ttl, now)
     }
 
     /// Writes several values to a multi-value register as if they were concurrent, superseding all values
@@ -105,12 +105,12 @@ impl Store {
     pub fn put_all(&mut self, key: &Key, values: Vec<Value>, now: Instant) -> Result<Merged, WriteError> {
         self.check_kind(key, Kind::MultiValue)?;
         let place = Place::new(key, Kind::MultiValue, "");
-        let mut edit = self.begin(now);
-        let mut replaced = self.dots(&place);
+        let mut edit = self.begin_edit(now);
+        let mut replaced = self.dots_of_entry(&place);
         for value in values {
             self.write(&mut edit, &place, Content::Value(value), NEVER, core::mem::take(&mut replaced));
         }
-        Ok(self.finish(edit))
+        Ok(self.finish_edit(edit))
     }
 
     /// Adds an element to a set, optionally with a TTL. The returned flag is `false` if the element was
@@ -124,16 +124,19 @@ impl Store {
     ) -> Result<(bool, Merged), WriteError> {
         self.check_kind(key, Kind::Set)?;
         let place = Place::of_element(key, element);
-        let was_in = self.is_element(&place);
-        let size = self.groups.get(place.group()).map_or(0, |group| group.parts);
+        let was_in = self.is_live_set_element(&place);
+        let size = self
+            .set_and_counter_totals
+            .get(place.key_and_kind_prefix())
+            .map_or(0, |group| group.visible_entry_count);
         if size >= self.limits.elements && !was_in {
             return Err(WriteError::SetFull(key.clone(), self.limits.elements));
         }
         // Adding an existing element is still a write, because it must win against a concurrent remove.
-        let mut edit = self.begin(now);
-        let replaced = self.dots(&place);
+        let mut edit = self.begin_edit(now);
+        let replaced = self.dots_of_entry(&place);
         self.write(&mut edit, &place, Content::Element, self.expiry_time(ttl), replaced);
-        Ok((!was_in, self.finish(edit)))
+        Ok((!was_in, self.finish_edit(edit)))
     }
 
     /// Removes an element from a set. Only the adds that this node has seen are removed.
@@ -142,14 +145,14 @@ impl Store {
     pub fn remove(&mut self, key: &Key, element: &Value, now: Instant) -> Result<(bool, Merged), WriteError> {
         self.check_kind(key, Kind::Set)?;
         let place = Place::of_element(key, element);
-        let was_in = self.is_element(&place);
-        let mut edit = self.begin(now);
+        let was_in = self.is_live_set_element(&place);
+        let mut edit = self.begin_edit(now);
         if was_in {
-            self.clear(&mut edit, &place);
+            self.write_tombstone(&mut edit, &place);
         }
-        let tombstones = self.dots(&place);
+        let tombstones = self.dots_of_entry(&place);
         self.removals.record(&tombstones);
-        Ok((was_in, self.finish(edit)))
+        Ok((was_in, self.finish_edit(edit)))
     }
 
     /// Adds `by`, which may be negative, to a counter and returns the new sum on this node.
@@ -164,14 +167,19 @@ impl Store {
         now: Instant,
     ) -> Result<(i64, Merged), WriteError> {
         self.check_kind(key, Kind::Counter)?;
-        let mut edit = self.begin(now);
+        let mut edit = self.begin_edit(now);
         self.renew_writer_if_exhausted();
         let place = Place::new(key, Kind::Counter, &self.writer().to_string());
-        let sum = self.groups.get(place.group()).map_or(0, |group| group.sum);
+        let sum = self
+            .set_and_counter_totals
+            .get(place.key_and_kind_prefix())
+            .map_or(0, |group| group.counter_value);
         let overflow = || WriteError::CounterOverflow(key.clone());
         let sum = i64::try_from(sum + i128::from(by)).map_err(|_| overflow())?;
         let standing = self.entry(&place).iter().find_map(|write| match write.content {
-            Content::Total { start, total } if write.dot.writer == self.own => Some((write, start, total)),
+            Content::Total { start, total } if write.dot.writer == self.own_writer_index => {
+                Some((write, start, total))
+            }
             _ => None,
         });
         let (replaced, ends, start, total) = match standing {
@@ -180,24 +188,24 @@ impl Store {
             }
             None => {
                 let over = self.entry(&place).iter().filter(|write| write.content == Content::Deleted);
-                (over.map(|write| write.dot).collect(), self.expiry_time(ttl), self.sequence + 1, by)
+                (over.map(|write| write.dot).collect(), self.expiry_time(ttl), self.last_own_sequence + 1, by)
             }
         };
         self.write(&mut edit, &place, Content::Total { start, total }, ends, replaced);
-        Ok((sum, self.finish(edit)))
+        Ok((sum, self.finish_edit(edit)))
     }
 
     /// Deletes all values under a key. Only the writes that this node has seen are deleted.
     ///
     /// If the key has no value, nothing is written and the returned flag is `false`.
     pub fn delete(&mut self, key: &Key, now: Instant) -> (bool, Merged) {
-        let mut edit = self.begin(now);
-        for place in self.visible_places(key) {
-            self.clear(&mut edit, &place);
+        let mut edit = self.begin_edit(now);
+        for place in self.visible_entry_keys(key) {
+            self.write_tombstone(&mut edit, &place);
         }
         let tombstones = self.dots_of_key(key);
         self.removals.record(&tombstones);
-        (!edit.rumors.is_empty(), self.finish(edit))
+        (!edit.rumors.is_empty(), self.finish_edit(edit))
     }
 
     /// Deletes the values of the register `key` that have lost a conflict and whose IDs are in `ids`. Reads return the
@@ -206,20 +214,20 @@ impl Store {
     pub fn delete_losers(&mut self, key: &Key, ids: &[u64], now: Instant) -> Merged {
         let place = Place::new(key, Kind::Register, "");
         let (_, winner) = self.register_writes(key);
-        let mut losers = self.dots(&place);
+        let mut losers = self.dots_of_entry(&place);
         losers.retain(|dot| {
             let id = self.context.hash_dot(*dot);
             Some(id) != winner && ids.contains(&id)
         });
-        let mut edit = self.begin(now);
+        let mut edit = self.begin_edit(now);
         if !losers.is_empty() {
             let ends = self.tombstone_purge_time(&Content::Deleted);
             self.write(&mut edit, &place, Content::Deleted, ends, losers);
         }
-        self.finish(edit)
+        self.finish_edit(edit)
     }
 
-    fn replace(
+    fn replace_value(
         &mut self,
         key: &Key,
         kind: Kind,
@@ -235,9 +243,9 @@ impl Store {
         if !standing.iter().any(|write| matches!(write.content, Content::Value(_))) {
             self.check_kind(key, kind)?;
         }
-        let mut edit = self.begin(now);
+        let mut edit = self.begin_edit(now);
         self.write(&mut edit, &place, Content::Value(value), self.expiry_time(ttl), replaced);
-        Ok(self.finish(edit))
+        Ok(self.finish_edit(edit))
     }
 
     /// Rewrites the value of the write `lost` under a new write ID, so that it replicates again. This
@@ -250,17 +258,17 @@ impl Store {
         }
         let mut edit = Edit::default();
         self.write(&mut edit, place, write.content, write.expires_at, Vec::from([lost]));
-        self.repair.restored_count += 1;
+        self.repair.restored_value_count += 1;
         edit.rumors.pop()
     }
 
-    fn begin(&mut self, now: Instant) -> Edit {
+    fn begin_edit(&mut self, now: Instant) -> Edit {
         self.advance_time(now);
         Edit::default()
     }
 
-    fn finish(&mut self, edit: Edit) -> Merged {
-        let Edit { rumors, merged, .. } = edit;
+    fn finish_edit(&mut self, edit: Edit) -> Merged {
+        let Edit { rumors, outcome: merged, .. } = edit;
         Merged { news: self.pack_rumors(rumors), ..merged }
     }
 
@@ -273,40 +281,40 @@ impl Store {
     /// When deleting another writer's counter subtotal, the tombstone records the removed amount, because
     /// concurrent increments may still arrive. That cannot happen for this store's own subtotal, which gets a
     /// plain tombstone.
-    fn clear(&mut self, edit: &mut Edit, place: &Place) {
+    fn write_tombstone(&mut self, edit: &mut Edit, place: &Place) {
         let content = match place.kind() {
-            Kind::Counter if place.part() != self.writer().to_string() => {
-                counter::take(self.entry(place), &self.seen_of_owner(place))
+            Kind::Counter if place.element_or_writer_suffix() != self.writer().to_string() => {
+                counter::counter_tombstone(self.entry(place), &self.seen_from_subtotal_writer(place))
             }
             _ => Content::Deleted,
         };
         let ends = self.tombstone_purge_time(&content);
-        self.write(edit, place, content, ends, self.dots(place));
+        self.write(edit, place, content, ends, self.dots_of_entry(place));
     }
 
     /// Acknowledges that peers have deleted this store's own counter subtotals, and returns the rumors to
     /// broadcast. Each acknowledgement replaces a long-lived counter tombstone with an ordinary tombstone.
-    pub(super) fn confirm(&mut self, merged: &mut Merged) -> Vec<Rumor> {
+    pub(super) fn acknowledge_subtotal_deletes(&mut self, merged: &mut Merged) -> Vec<Rumor> {
         let mut edit = Edit::default();
-        for place in core::mem::take(&mut self.deleted_subtotals) {
+        for place in core::mem::take(&mut self.own_subtotals_deleted_by_peers) {
             let entry = self.entry(&place);
             let is_noted = entry.iter().any(|write| matches!(write.content, Content::Taken(_)));
-            if is_noted && counter::read(entry).is_none() {
-                self.clear(&mut edit, &place);
+            if is_noted && counter::counter_subtotal(entry).is_none() {
+                self.write_tombstone(&mut edit, &place);
             }
         }
-        merged.changes.append(&mut edit.merged.changes);
+        merged.changes.append(&mut edit.outcome.changes);
         edit.rumors
     }
 
     /// Returns the IDs of the writes stored under the entry key `place`.
-    fn dots(&self, place: &Place) -> Vec<Dot> {
+    fn dots_of_entry(&self, place: &Place) -> Vec<Dot> {
         self.entry(place).iter().map(|write| write.dot).collect()
     }
 
     /// Returns the IDs of the writes of every kind that are stored under `key`.
     fn dots_of_key(&self, key: &Key) -> Vec<Dot> {
-        let start = Place::group_text(key.as_str(), Kind::ALL[0]);
+        let start = Place::format_key_and_kind_prefix(key.as_str(), Kind::ALL[0]);
         let entries = self.entries.iter_from(&start).take_while(|(place, _)| place.key() == key.as_str());
         entries.flat_map(|(_, entry)| entry).map(|write| write.dot).collect()
     }
@@ -314,21 +322,21 @@ impl Store {
     /// Makes a local write that supersedes `replaced`.
     fn write(&mut self, edit: &mut Edit, place: &Place, content: Content, ends: Instant, replaced: Vec<Dot>) {
         self.renew_writer_if_exhausted();
-        self.sequence += 1;
-        let dot = Dot { writer: self.own, sequence: self.sequence };
-        let stamp = if let Some(stamp) = edit.stamp {
+        self.last_own_sequence += 1;
+        let dot = Dot { writer: self.own_writer_index, sequence: self.last_own_sequence };
+        let stamp = if let Some(stamp) = edit.timestamp_override {
             stamp
-        } else if matches!(content, Content::Value(_)) || self.recording.covers(place) {
+        } else if matches!(content, Content::Value(_)) || self.recording.records_entry(place) {
             self.clock.tick(self.unix(self.now))
         } else {
             Hlc::default()
         };
         let write = Write { dot, stamp, expires_at: ends, content };
-        let rumor = self.rumor(place, &write, &replaced);
-        self.report_receipt(dot, Some(place), stamp, ChangeSource::Local);
-        self.recording.source = ChangeSource::Local;
-        edit.merged.changes.extend(self.change_entry(place, &replaced, Vec::from([write])));
-        self.note_own(place, &rumor.writes[0]);
+        let rumor = self.create_local_rumor(place, &write, &replaced);
+        self.report_write_receipt(dot, Some(place), stamp, ChangeSource::Local);
+        self.recording.next_change_source = ChangeSource::Local;
+        edit.outcome.changes.extend(self.change_entry(place, &replaced, Vec::from([write])));
+        self.record_own_write(place, &rumor.writes[0]);
         self.mark_removed_as_seen();
         edit.rumors.push(rumor);
     }
@@ -336,25 +344,27 @@ impl Store {
     /// Switches to a new writer ID if the sequence numbers are exhausted, or if another process has written
     /// under the current writer ID.
     pub(super) fn renew_writer_if_exhausted(&mut self) {
-        if self.sequence >= SEQUENCE_MAX || self.context.get(self.own).seen.last() > self.sequence {
+        if self.last_own_sequence >= SEQUENCE_MAX
+            || self.context.get(self.own_writer_index).seen.highest_sequence() > self.last_own_sequence
+        {
             self.renew_writer();
         }
     }
 
     /// Switches to a new writer ID with a later generation, and restarts the sequence numbers.
     pub(super) fn renew_writer(&mut self) {
-        let writer = self.next_writer(&self.writer().clone());
-        self.own = self.context.id(&writer);
-        self.sequence = 0;
-        if !self.unconfirmed.is_own_open() {
-            self.unconfirmed.begin(self.own, 1);
+        let writer = self.next_generation_writer(&self.writer().clone());
+        self.own_writer_index = self.context.intern_writer(&writer);
+        self.last_own_sequence = 0;
+        if !self.unconfirmed.awaits_own_write_confirmation() {
+            self.unconfirmed.restart_tracking_own_writes(self.own_writer_index, 1);
         }
     }
 
     /// Returns a writer ID with the same node name as `writer`, and a generation later than all known
     /// generations of that node. The increase is derived from the current time, so two clones of a machine
     /// are unlikely to choose the same generation.
-    pub(super) fn next_writer(&self, writer: &Writer) -> Writer {
+    pub(super) fn next_generation_writer(&self, writer: &Writer) -> Writer {
         let now = self.unix(self.now).as_micros();
         let mixed = chain(chain(now, writer.generation.0), self.context.hash());
         let mut generation = self.context.last_generation(&writer.node).unwrap_or_default();
@@ -363,14 +373,14 @@ impl Store {
             // node.
             generation = Generation(generation.0.wrapping_add(1 + mixed % LEAP));
             let next = Writer { node: writer.node.clone(), generation };
-            if self.context.find(&next).is_none() {
+            if self.context.index_of(&next).is_none() {
                 return next;
             }
         }
     }
 
     fn check_kind(&self, key: &Key, kind: Kind) -> Result<(), WriteError> {
-        let kinds = self.kinds(key);
+        let kinds = self.visible_kinds(key);
         match kinds.first() {
             Some(existing) if !kinds.contains(&kind) => {
                 Err(WriteError::WrongKind { key: key.clone(), existing: *existing })

@@ -22,7 +22,7 @@ const BLOCK_SLOTS: usize = 16 * 1024 / size_of::<Slot>();
 pub(super) struct Entries {
     slots: Slots,
     /// The slot numbers, ordered by entry key.
-    by_key: SortedList<SmallStr, KeyItem>,
+    by_key: SortedList<SmallStr, KeyIndexItem>,
     /// The ID and slot number of each write, ordered by ID. Anti-entropy repair uses this index to find the
     /// writes that a peer is missing without scanning all entries.
     by_dot: SortedList<Dot, (Dot, u32)>,
@@ -30,30 +30,34 @@ pub(super) struct Entries {
 
 #[derive(Debug, Clone)]
 struct Slot {
-    place: Place,
+    entry_key: Place,
     writes: Siblings,
 }
 
 /// An item of the index by entry key.
 #[derive(Debug, Clone, Copy)]
-struct KeyItem {
+struct KeyIndexItem {
     slot: u32,
     /// The abbreviated entry key, which decides most comparisons without reading the slot.
-    abbreviation: u32,
+    abbreviated_key: u32,
 }
 
-impl Order<SmallStr, KeyItem> for Slots {
-    fn key_of(&self, item: KeyItem) -> SmallStr {
-        self[item.slot].place.text().clone()
+impl Order<SmallStr, KeyIndexItem> for Slots {
+    fn key_of(&self, item: KeyIndexItem) -> SmallStr {
+        self[item.slot].entry_key.as_small_str().clone()
     }
 
-    fn compare_to(&self, key: &SmallStr, bound: Option<&SmallStr>) -> impl Fn(KeyItem) -> Ordering {
-        let abbreviation = key.abbreviate(bound);
-        move |item| item.abbreviation.cmp(&abbreviation).then_with(|| self[item.slot].place.text().cmp(key))
+    fn compare_to(&self, key: &SmallStr, bound: Option<&SmallStr>) -> impl Fn(KeyIndexItem) -> Ordering {
+        let abbreviation = key.abbreviated_sort_key(bound);
+        move |item| {
+            item.abbreviated_key
+                .cmp(&abbreviation)
+                .then_with(|| self[item.slot].entry_key.as_small_str().cmp(key))
+        }
     }
 
-    fn rebase(&self, item: &mut KeyItem, bound: Option<&SmallStr>) {
-        item.abbreviation = self[item.slot].place.text().abbreviate(bound);
+    fn rebase(&self, item: &mut KeyIndexItem, bound: Option<&SmallStr>) {
+        item.abbreviated_key = self[item.slot].entry_key.as_small_str().abbreviated_sort_key(bound);
     }
 }
 
@@ -83,7 +87,8 @@ impl Entries {
 
     /// Returns the writes stored under `place`, or an empty slice if there is no such entry.
     pub(super) fn get(&self, place: &Place) -> &[Write] {
-        self.search_key(place.text()).map_or(&[], |position| &self.slots[self.by_key[position].slot].writes)
+        self.search_key(place.as_small_str())
+            .map_or(&[], |position| &self.slots[self.by_key[position].slot].writes)
     }
 
     /// Returns an iterator over all entries, in key order.
@@ -97,19 +102,19 @@ impl Entries {
         self.by_key
             .iter_from(position)
             .map(|item| &self.slots[item.slot])
-            .map(|slot| (&slot.place, &*slot.writes))
+            .map(|slot| (&slot.entry_key, &*slot.writes))
     }
 
     /// Returns the entry key of the write `dot`, or `None` if the write is not stored.
-    pub(super) fn place_of(&self, dot: Dot) -> Option<&Place> {
-        self.slot_of(dot).map(|slot| &self.slots[slot].place)
+    pub(super) fn entry_key_of(&self, dot: Dot) -> Option<&Place> {
+        self.slot_of(dot).map(|slot| &self.slots[slot].entry_key)
     }
 
     /// Returns the ID and entry key of each stored write in `dots`, ordered by ID.
-    pub(super) fn places_of(&self, dots: RangeInclusive<Dot>) -> impl Iterator<Item = (Dot, &Place)> {
+    pub(super) fn entry_keys_of(&self, dots: RangeInclusive<Dot>) -> impl Iterator<Item = (Dot, &Place)> {
         let (Ok(position) | Err(position)) = self.search_dot(*dots.start());
         let within = self.by_dot.iter_from(position).take_while(move |(dot, _)| dot <= dots.end());
-        within.map(|(dot, slot)| (dot, &self.slots[slot].place))
+        within.map(|(dot, slot)| (dot, &self.slots[slot].entry_key))
     }
 
     /// Sets the expiry time of the write `dot`. Returns the previous time, or `None` if the write is not stored.
@@ -122,19 +127,19 @@ impl Entries {
     /// Creates or removes the entry as needed.
     ///
     /// Returns the removed writes, and the results of `summarize` for the entry before and after the change.
-    pub(super) fn replace<T>(
+    pub(super) fn replace_writes<T>(
         &mut self,
         place: &Place,
         gone: &[Dot],
         more: Vec<Write>,
         summarize: impl Fn(&[Write]) -> T,
     ) -> (Vec<Write>, T, T) {
-        let slot = match self.search_key(place.text()) {
+        let slot = match self.search_key(place.as_small_str()) {
             Ok(position) => self.by_key[position].slot,
             Err(position) => {
                 let slot = u32::try_from(self.len()).expect("a store has fewer than 2^32 entries");
-                self.slots.push(Slot { place: place.clone(), writes: Siblings::default() });
-                self.by_key.insert(position, KeyItem { slot, abbreviation: 0 }, &self.slots);
+                self.slots.push(Slot { entry_key: place.clone(), writes: Siblings::default() });
+                self.by_key.insert(position, KeyIndexItem { slot, abbreviated_key: 0 }, &self.slots);
                 slot
             }
         };
@@ -170,7 +175,7 @@ impl Entries {
     }
 
     fn key_position(&self, slot: u32) -> Position {
-        self.search_key(self.slots[slot].place.text()).expect("every slot is indexed")
+        self.search_key(self.slots[slot].entry_key.as_small_str()).expect("every slot is indexed")
     }
 
     fn search_key(&self, key: &SmallStr) -> Result<Position, Position> {

@@ -7,7 +7,7 @@
 
 use super::small_str::SmallStr;
 use super::value::Value;
-use crate::id::de_text;
+use crate::id::deserialize_cow_str;
 use crate::state::key::{Key, Kind};
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -29,7 +29,7 @@ impl Place {
     /// Creates an entry key. `part` is the encoded element for a set, the writer ID for a counter, and empty
     /// for registers and multi-value registers.
     pub(super) fn new(key: &Key, kind: Kind, part: &str) -> Self {
-        let mut text = Self::group_text(key.as_str(), kind);
+        let mut text = Self::format_key_and_kind_prefix(key.as_str(), kind);
         text.push_str(part);
         Self(SmallStr::new(&text))
     }
@@ -46,7 +46,7 @@ impl Place {
     }
 
     /// Returns the prefix that all entry keys of this key and kind share.
-    pub(super) fn group_text(key: &str, kind: Kind) -> String {
+    pub(super) fn format_key_and_kind_prefix(key: &str, kind: Kind) -> String {
         let mut text = String::with_capacity(key.len() + 2);
         text.push_str(key);
         text.push('\0');
@@ -82,7 +82,7 @@ impl Place {
     }
 
     /// Returns the encoded entry key in its stored form.
-    pub(super) fn text(&self) -> &SmallStr {
+    pub(super) fn as_small_str(&self) -> &SmallStr {
         &self.0
     }
 
@@ -92,13 +92,13 @@ impl Place {
     }
 
     /// Returns the prefix that all entry keys of the same key and kind share.
-    pub(super) fn group(&self) -> &str {
+    pub(super) fn key_and_kind_prefix(&self) -> &str {
         &self.as_str()[..self.separator_index() + 2]
     }
 
     /// Returns the suffix after the key and kind: the encoded element for a set, or the writer ID for a
     /// counter.
-    pub(super) fn part(&self) -> &str {
+    pub(super) fn element_or_writer_suffix(&self) -> &str {
         &self.as_str()[self.separator_index() + 2..]
     }
 
@@ -109,7 +109,7 @@ impl Place {
 
     /// Returns the set element that the entry key encodes, or `None` if it does not encode one.
     pub fn element(&self) -> Option<Value> {
-        let part = self.part();
+        let part = self.element_or_writer_suffix();
         if let Some(text) = part.strip_prefix('j') {
             return Some(Value::Json(text.into()));
         }
@@ -143,7 +143,7 @@ impl Serialize for Place {
 
 impl<'de> Deserialize<'de> for Place {
     fn deserialize<D: Deserializer<'de>>(d: D) -> Result<Self, D::Error> {
-        Self::parse(&de_text(d)?).map_err(de::Error::custom)
+        Self::parse(&deserialize_cow_str(d)?).map_err(de::Error::custom)
     }
 }
 

@@ -25,13 +25,13 @@ impl Store {
     /// Returns the next time at which a value expires, a tombstone can be purged, or the store stops waiting
     /// for a peer to confirm its writes or expiry times.
     pub(super) fn expiry_deadline(&self) -> Option<Instant> {
-        let next = [self.expiring.first(), self.tombstones.first(), self.counter_tombstones.first()];
+        let next = [self.expiring_values.first(), self.tombstones.first(), self.counter_tombstones.first()];
         let next = next.into_iter().flatten().map(|(at, _)| *at).chain(self.unconfirmed.deadline());
-        if self.surplus_tombstone().is_some() { Some(self.now) } else { next.min() }
+        if self.tombstone_over_count_limit().is_some() { Some(self.now) } else { next.min() }
     }
 
     /// Returns the oldest tombstone if tombstones outnumber values by more than `Limits::deletes`.
-    fn surplus_tombstone(&self) -> Option<Dot> {
+    fn tombstone_over_count_limit(&self) -> Option<Dot> {
         let values = self.entries.write_count() - self.tombstones.len() - self.counter_tombstones.len();
         if self.tombstones.len() <= values + self.limits.deletes as usize {
             return None;
@@ -46,19 +46,20 @@ impl Store {
     pub(super) fn expire_until(&mut self, now: Instant) -> Vec<Change> {
         self.advance_time(now);
         let mut changes = Vec::new();
-        if self.unconfirmed.is_open() {
-            self.settle_due(&mut changes);
+        if self.unconfirmed.awaits_confirmation() {
+            self.end_overdue_confirmations(&mut changes);
         }
         for _ in 0..self.limits.ended_at_once {
             let due = |all: &BTreeSet<(Instant, Dot)>| {
                 all.first().filter(|(at, _)| *at <= self.now).map(|(_, dot)| *dot)
             };
-            if let Some(dot) = due(&self.expiring) {
+            if let Some(dot) = due(&self.expiring_values) {
                 changes.extend(self.expire_write(dot));
-            } else if let Some(dot) =
-                due(&self.tombstones).or_else(|| due(&self.counter_tombstones)).or(self.surplus_tombstone())
+            } else if let Some(dot) = due(&self.tombstones)
+                .or_else(|| due(&self.counter_tombstones))
+                .or(self.tombstone_over_count_limit())
             {
-                self.purge(dot);
+                self.purge_tombstone(dot);
             } else {
                 break;
             }
@@ -71,7 +72,7 @@ impl Store {
     /// Unlike a deleted counter, an expired counter needs no record of the removed amount. A delayed
     /// increment has the same expiry time as the total that it continues, so it expires too.
     pub(super) fn expire_write(&mut self, dot: Dot) -> Option<Change> {
-        let (place, write) = self.find(dot)?;
+        let (place, write) = self.find_write(dot)?;
         let content = Content::Deleted;
         let ends = self.tombstone_purge_time(&content);
         let change = self.change_entry_with_cause(&place, &[dot], Vec::new(), ChangeCause::Expiry, None);
@@ -85,22 +86,22 @@ impl Store {
     ///
     /// A replica that has missed the tombstone still learns of the delete: repair sends it a list of all
     /// stored writes, from which the deleted write is absent.
-    pub(super) fn purge(&mut self, dot: Dot) {
-        let Some((place, write)) = self.find(dot) else { return };
+    pub(super) fn purge_tombstone(&mut self, dot: Dot) {
+        let Some((place, write)) = self.find_write(dot) else { return };
         self.change_entry(&place, &[dot], Vec::new());
         if let Content::Taken(taken) = &write.content
-            && counter::is_needed(taken, self.entry(&place))
+            && counter::is_removed_amount_needed(taken, self.entry(&place))
         {
             let ends = self.tombstone_purge_time(&write.content);
             self.change_entry(&place, &[], Vec::from([Write { expires_at: ends, ..write }]));
             return;
         }
-        self.unsaved.note_writer(dot.writer);
+        self.unsaved.note_writer_changed(dot.writer);
         self.context.note_tombstone_purged(dot);
     }
 
-    pub(super) fn find(&self, dot: Dot) -> Option<(Place, Write)> {
-        let place = self.entries.place_of(dot)?;
+    pub(super) fn find_write(&self, dot: Dot) -> Option<(Place, Write)> {
+        let place = self.entries.entry_key_of(dot)?;
         let write = self.entry(place).iter().find(|write| write.dot == dot)?;
         Some((place.clone(), write.clone()))
     }

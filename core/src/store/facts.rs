@@ -5,7 +5,7 @@
 //! supply this information, so that a trace shows replication without inference. They never affect the store.
 
 use super::Store;
-use super::runs::Runs;
+use super::runs::SequenceSet;
 use super::write::{Dot, Write};
 use crate::id::{NodeId, Writer};
 use crate::state::Change;
@@ -84,27 +84,27 @@ pub(super) struct FactLog {
     records: VecDeque<FactRecord>,
     capacity: usize,
     /// The number of facts that have been recorded, including evicted ones.
-    count: u64,
+    total_recorded: u64,
     /// The number of facts whose sender has been filled in.
-    attributed_count: u64,
+    sender_attributed_count: u64,
     /// The time of the latest evicted fact.
-    evicted_at: Option<Instant>,
+    last_evicted_fact_at: Option<Instant>,
     /// The sequence numbers that have been reported as applied, by local writer index.
-    reported_sequences: Vec<Runs>,
+    reported_sequences_by_writer: Vec<SequenceSet>,
 }
 
 impl FactLog {
     fn push(&mut self, at: Instant, fact: Fact) {
         if self.records.len() >= self.capacity {
-            self.evicted_at = self.records.pop_front().map(|record| record.at);
+            self.last_evicted_fact_at = self.records.pop_front().map(|record| record.at);
         }
         self.records.push_back(FactRecord { at, fact });
-        self.count += 1;
+        self.total_recorded += 1;
     }
 
     /// Returns the position in `records` of the first fact after the first `count` facts.
-    fn position(&self, count: u64) -> usize {
-        let later = self.count.saturating_sub(count).min(self.records.len() as u64);
+    fn position_after(&self, count: u64) -> usize {
+        let later = self.total_recorded.saturating_sub(count).min(self.records.len() as u64);
         self.records.len() - later as usize
     }
 }
@@ -121,42 +121,44 @@ pub(super) fn cause_of(writes: &[Write]) -> (ChangeCause, Option<Dot>) {
 impl Store {
     /// Starts to record facts, and keeps the latest `capacity` of them. The first facts list the writes that
     /// the store already has.
-    pub(crate) fn record_facts(&mut self, capacity: usize, now: Instant) {
+    pub(crate) fn start_recording_facts(&mut self, capacity: usize, now: Instant) {
         self.advance_time(now);
         let records = VecDeque::new();
         let reported = Vec::new();
         let fact_log = FactLog {
             records,
             capacity,
-            count: 0,
-            attributed_count: 0,
-            evicted_at: None,
-            reported_sequences: reported,
+            total_recorded: 0,
+            sender_attributed_count: 0,
+            last_evicted_fact_at: None,
+            reported_sequences_by_writer: reported,
         };
         self.fact_log = Some(Box::new(fact_log));
-        self.context.track_updates();
+        self.context.start_tracking_updated_writers();
         self.attribute_facts(None);
     }
 
     /// Returns the number of facts that have been recorded, including those that were evicted.
     pub fn fact_count(&self) -> u64 {
-        self.fact_log.as_ref().map_or(0, |fact_log| fact_log.count)
+        self.fact_log.as_ref().map_or(0, |fact_log| fact_log.total_recorded)
     }
 
     /// Returns the retained facts that were recorded after the first `count` facts, oldest first.
     ///
     /// A store records facts only after [`Engine::record_facts`](crate::Engine::record_facts).
     pub fn facts_after(&self, count: u64) -> impl Iterator<Item = &FactRecord> {
-        self.fact_log.iter().flat_map(move |fact_log| fact_log.records.range(fact_log.position(count)..))
+        self.fact_log
+            .iter()
+            .flat_map(move |fact_log| fact_log.records.range(fact_log.position_after(count)..))
     }
 
     /// Returns the time of the latest evicted fact, or `None` if all facts are retained.
     pub fn facts_evicted_at(&self) -> Option<Instant> {
-        self.fact_log.as_ref()?.evicted_at
+        self.fact_log.as_ref()?.last_evicted_fact_at
     }
 
     /// Records a visible change. `attribute_facts` fills in its sender.
-    pub(super) fn record_change(&mut self, change: &Change, cause: ChangeCause, dot: Option<Dot>) {
+    pub(super) fn record_change_fact(&mut self, change: &Change, cause: ChangeCause, dot: Option<Dot>) {
         let at = self.unix(self.now);
         let Some(fact_log) = &mut self.fact_log else { return };
         let write = dot.map(|dot| (self.context.writer(dot.writer).clone(), dot.sequence));
@@ -169,21 +171,24 @@ impl Store {
     pub(super) fn attribute_facts(&mut self, sender: Option<&NodeId>) {
         let at = self.unix(self.now);
         let Some(fact_log) = &mut self.fact_log else { return };
-        for record in fact_log.records.range_mut(fact_log.position(fact_log.attributed_count)..) {
+        for record in fact_log.records.range_mut(fact_log.position_after(fact_log.sender_attributed_count)..)
+        {
             if let Fact::Changed { from, .. } = &mut record.fact {
                 *from = sender.cloned();
             }
         }
-        fact_log.reported_sequences.resize(self.context.len() as usize, Runs::EMPTY);
-        while let Some(id) = self.context.pop_updated() {
+        fact_log
+            .reported_sequences_by_writer
+            .resize(self.context.writer_count() as usize, SequenceSet::EMPTY);
+        while let Some(id) = self.context.pop_updated_writer() {
             let known = self.context.get(id);
-            let added = known.seen.everywhere_without(&fact_log.reported_sequences[id as usize]);
-            fact_log.reported_sequences[id as usize].join(&added);
+            let added = known.seen.in_all_ranges_without(&fact_log.reported_sequences_by_writer[id as usize]);
+            fact_log.reported_sequences_by_writer[id as usize].join(&added);
             for (first, last) in added.iter() {
-                let from = if id == self.own { None } else { sender.cloned() };
+                let from = if id == self.own_writer_index { None } else { sender.cloned() };
                 fact_log.push(at, Fact::Applied { writer: known.writer.clone(), first, last, from });
             }
         }
-        fact_log.attributed_count = fact_log.count;
+        fact_log.sender_attributed_count = fact_log.total_recorded;
     }
 }

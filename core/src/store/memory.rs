@@ -25,7 +25,7 @@ const WRITE_BYTES: usize = 104;
 /// Bytes per entry of an index that is ordered by expiry time.
 const EXPIRY_BYTES: usize = 40;
 
-/// Bytes per set or counter in `Store::groups`, without its name.
+/// Bytes per set or counter in `Store::set_and_counter_totals`, without its name.
 const GROUP_BYTES: usize = 112;
 
 /// Estimated bytes per known writer ID in the causal context.
@@ -37,37 +37,41 @@ const TOMBSTONE_DIVISOR: usize = 16;
 
 /// Running totals of the store's estimated memory use, and the memory limit, in bytes.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Memory {
-    live: usize,
-    tombstones: usize,
-    max: Option<usize>,
+pub(super) struct MemoryUsage {
+    live_bytes: usize,
+    tombstone_bytes: usize,
+    bytes_max: Option<usize>,
 }
 
-impl Memory {
+impl MemoryUsage {
     pub(super) fn add(&mut self, place: &Place, write: &Write) {
-        *self.total_for(write) += write_bytes(place, write);
+        *self.byte_total_for(write) += estimated_write_size(place, write);
     }
 
     pub(super) fn remove(&mut self, place: &Place, write: &Write) {
-        *self.total_for(write) -= write_bytes(place, write);
+        *self.byte_total_for(write) -= estimated_write_size(place, write);
     }
 
-    pub(super) fn add_group(&mut self, name: &str) {
-        self.live += GROUP_BYTES + arc_bytes(name.len());
+    pub(super) fn add_set_or_counter(&mut self, name: &str) {
+        self.live_bytes += GROUP_BYTES + arc_bytes(name.len());
     }
 
-    pub(super) fn remove_group(&mut self, name: &str) {
-        self.live -= GROUP_BYTES + arc_bytes(name.len());
+    pub(super) fn remove_set_or_counter(&mut self, name: &str) {
+        self.live_bytes -= GROUP_BYTES + arc_bytes(name.len());
     }
 
     /// Returns the running total that accounts for `write`. A counter tombstone ([`Content::Taken`]) cannot
     /// be collected early, so it is counted with the values.
-    fn total_for(&mut self, write: &Write) -> &mut usize {
-        if matches!(write.content, Content::Deleted) { &mut self.tombstones } else { &mut self.live }
+    fn byte_total_for(&mut self, write: &Write) -> &mut usize {
+        if matches!(write.content, Content::Deleted) {
+            &mut self.tombstone_bytes
+        } else {
+            &mut self.live_bytes
+        }
     }
 }
 
-fn write_bytes(place: &Place, write: &Write) -> usize {
+fn estimated_write_size(place: &Place, write: &Write) -> usize {
     let content = match &write.content {
         Content::Value(value) => arc_bytes(value.len()),
         Content::Taken(taken) => arc_bytes(size_of_val(&**taken)),
@@ -89,13 +93,13 @@ impl Store {
     ///
     /// Tombstones that can be collected early are counted by [`tombstone_memory`](Self::tombstone_memory) instead.
     pub fn memory(&self) -> usize {
-        let expiring = self.expiring.len() + self.counter_tombstones.len();
-        self.memory.live + expiring * EXPIRY_BYTES + self.context.len() as usize * WRITER_BYTES
+        let expiring = self.expiring_values.len() + self.counter_tombstones.len();
+        self.memory.live_bytes + expiring * EXPIRY_BYTES + self.context.writer_count() as usize * WRITER_BYTES
     }
 
     /// Returns the estimated heap memory of the tombstones that can be collected early, in bytes.
     pub fn tombstone_memory(&self) -> usize {
-        self.memory.tombstones + self.tombstones.len() * EXPIRY_BYTES
+        self.memory.tombstone_bytes + self.tombstones.len() * EXPIRY_BYTES
     }
 
     /// Makes the store collect its oldest tombstones early when they do not fit into `bytes` together with
@@ -103,12 +107,12 @@ impl Store {
     ///
     /// The store never rejects a write because of this limit; that is up to the caller.
     pub fn collect_tombstones_above(&mut self, bytes: usize) {
-        self.memory.max = Some(bytes);
+        self.memory.bytes_max = Some(bytes);
     }
 
     /// Returns `true` if the set under `key` contains `element`.
     pub fn contains(&self, key: &Key, element: &Value) -> bool {
-        self.is_element(&Place::of_element(key, element))
+        self.is_live_set_element(&Place::of_element(key, element))
     }
 
     /// Returns `true` if the counter under `key` already has a subtotal for this store's writer ID. An
@@ -119,8 +123,8 @@ impl Store {
     }
 
     /// Returns the oldest tombstone if the tombstones use more memory than the limit leaves for them.
-    pub(super) fn excess_tombstone(&self) -> Option<Dot> {
-        let max = self.memory.max?;
+    pub(super) fn tombstone_over_memory_limit(&self) -> Option<Dot> {
+        let max = self.memory.bytes_max?;
         let allowed = max.saturating_sub(self.memory()).max(max / TOMBSTONE_DIVISOR);
         if self.tombstone_memory() <= allowed {
             return None;
@@ -132,8 +136,8 @@ impl Store {
     /// `Limits::ended_at_once` per call.
     pub(super) fn collect_excess_tombstones(&mut self) {
         for _ in 0..self.limits.ended_at_once {
-            let Some(dot) = self.excess_tombstone() else { break };
-            self.purge(dot);
+            let Some(dot) = self.tombstone_over_memory_limit() else { break };
+            self.purge_tombstone(dot);
         }
     }
 }

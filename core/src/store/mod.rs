@@ -9,7 +9,7 @@
 //! generation. Each write is identified by a *dot*, which is a writer ID and a sequence number. The *causal
 //! context* is the set of dots that a replica has seen.
 //!
-//! This file defines the map and `Store::change`, through which every modification goes. Read the other
+//! This file defines the map and `Store::change_entry`, through which every modification goes. Read the other
 //! modules in this order: `runs` and `context` (the causal context), `entry_key` and `write` (entry keys and
 //! their writes), `entries` (the table that stores them), `delta` (the transfer format), `rumors` (broadcast
 //! of single writes), `repair` and `sync_request` (anti-entropy in batches), `edit` (local writes), `counter`,
@@ -20,10 +20,11 @@
 //!
 //! 1. A write is stored under exactly one entry key, once.
 //! 2. The index by write ID maps exactly the live writes to their entry keys, and entry keys are in order.
-//! 3. `expiring` contains exactly the values with a TTL, `tombstones` the tombstones, and `counter_tombstones` the counter
-//!    tombstones, each with its expiry time.
+//! 3. `expiring_values` contains exactly the values with a TTL, `tombstones` the tombstones, and
+//!    `counter_tombstones` the counter tombstones, each with its expiry time.
 //! 4. Every live write is in the causal context or is unconfirmed.
-//! 5. `groups`, `len`, `bytes` and `contents` match the entries, and no entry is empty.
+//! 5. `set_and_counter_totals`, `visible_value_count`, `key_and_value_bytes` and `permanent_values_hash`
+//!    match the entries, and no entry is empty.
 //! 6. The cached hash and write count of the causal context match the writes seen from each writer.
 
 mod runs;
@@ -85,18 +86,18 @@ use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::sync::Arc;
 use alloc::vec::Vec;
-use context::Context;
-use deficit::Deficit;
-use dependencies::Removals;
+use context::CausalContext;
+use deficit::SyncDeficit;
+use dependencies::RemovalDependencies;
 use entries::Entries;
 use facts::FactLog;
-use memory::Memory;
+use memory::MemoryUsage;
 use recorder::Recording;
 use repair::Repair;
 use rumors::Rumors;
-use save::Unsaved;
-use sync_request::SentRequests;
-use unconfirmed::Unconfirmed;
+use save::UnsavedChanges;
+use sync_request::SentSyncRequests;
+use unconfirmed::UnconfirmedWrites;
 use write::{Dot, NEVER, Write};
 
 /// If the system clock jumps by at least this much, expiry times are saved to disk again. They are stored as
@@ -134,43 +135,44 @@ pub type Merged = state::Merged<Delta>;
 pub struct Store {
     limits: Limits,
     /// Index in `context` of the writer ID under which this store makes its own writes.
-    own: u32,
+    own_writer_index: u32,
     /// Sequence number of the last local write.
-    sequence: u32,
+    last_own_sequence: u32,
     clock: Hlc,
     /// The latest monotonic time that the caller has passed in.
     now: Instant,
     /// Offset of the system clock from `now`, in microseconds. It changes when the system clock is stepped.
-    unix_ahead: i64,
-    context: Shared<Context>,
+    wall_clock_offset_us: i64,
+    context: Shared<CausalContext>,
     entries: Shared<Entries>,
     /// Values with a TTL, ordered by expiry time.
-    expiring: Shared<BTreeSet<(Instant, Dot)>>,
+    expiring_values: Shared<BTreeSet<(Instant, Dot)>>,
     /// Tombstones, ordered by the time at which they may be collected.
     tombstones: Shared<BTreeSet<(Instant, Dot)>>,
     /// Tombstones of deleted counters, ordered by the time at which they may be collected. Unlike ordinary
     /// tombstones, they must not be collected early.
     counter_tombstones: Shared<BTreeSet<(Instant, Dot)>>,
-    /// Entry keys of this node's counter subtotals that a peer has deleted. `Store::confirm` acknowledges
-    /// these deletes after the current message has been merged.
-    deleted_subtotals: Vec<Place>,
+    /// Entry keys of this node's counter subtotals that a peer has deleted.
+    /// `Store::acknowledge_subtotal_deletes` acknowledges these deletes after the current message has been
+    /// merged.
+    own_subtotals_deleted_by_peers: Vec<Place>,
     /// The element count of each set and the sum of each counter, by entry key prefix.
-    groups: Shared<BTreeMap<Arc<str>, Group>>,
+    set_and_counter_totals: Shared<BTreeMap<Arc<str>, SetOrCounterTotals>>,
     /// Number of values that are visible to reads. A whole set or counter counts as one value.
-    len: usize,
+    visible_value_count: usize,
     /// Total size of the entry keys and values, in bytes.
-    bytes: usize,
-    memory: Memory,
+    key_and_value_bytes: usize,
+    memory: MemoryUsage,
     /// Hash of all values without a TTL.
-    contents: StateHash,
+    permanent_values_hash: StateHash,
     rumors: Rumors,
     recording: Recording,
-    sent_requests: SentRequests,
+    sent_requests: SentSyncRequests,
     repair: Repair,
-    deficit: Deficit,
-    removals: Removals,
-    unsaved: Unsaved,
-    unconfirmed: Unconfirmed,
+    first_sync_deficit: SyncDeficit,
+    removals: RemovalDependencies,
+    unsaved: UnsavedChanges,
+    unconfirmed: UnconfirmedWrites,
     /// The recent facts, if they are recorded.
     fact_log: Option<Box<FactLog>>,
 }
@@ -178,11 +180,11 @@ pub struct Store {
 /// Cached totals of one counter or set. Each set element and each writer's counter subtotal is a separate
 /// entry, so computing these totals would need a scan.
 #[derive(Debug, Clone, Default)]
-struct Group {
+struct SetOrCounterTotals {
     /// Number of visible elements in a set, or of visible per-writer subtotals in a counter.
-    parts: u32,
+    visible_entry_count: u32,
     /// The value of a counter.
-    sum: i128,
+    counter_value: i128,
 }
 
 /// A summary of what one entry contributes to the value of its key. Comparing the summaries from before and
@@ -191,7 +193,7 @@ struct Group {
 struct VisibleValue {
     is_visible: bool,
     /// The amount that the entry adds to its counter, or 0 if it does not belong to a counter.
-    sum: i64,
+    counter_contribution: i64,
     /// Hash of the writes that a read returns.
     hash: u64,
     /// Whether the entry is a register whose winning write has a TTL.
@@ -200,7 +202,7 @@ struct VisibleValue {
 
 impl VisibleValue {
     /// Returns the ID of a register's winning write.
-    fn id(self) -> Option<u64> {
+    fn winning_write_id(self) -> Option<u64> {
         self.is_visible.then_some(self.hash)
     }
 }
@@ -217,35 +219,35 @@ impl Store {
 
     /// Creates an empty store with custom limits. See [`Store::new`].
     pub fn with_limits(writer: Writer, limits: Limits) -> Self {
-        let mut context = Context::default();
-        let own = context.id(&writer);
-        let mut unconfirmed = Unconfirmed::default();
-        unconfirmed.begin(own, 1);
+        let mut context = CausalContext::default();
+        let own = context.intern_writer(&writer);
+        let mut unconfirmed = UnconfirmedWrites::default();
+        unconfirmed.restart_tracking_own_writes(own, 1);
         Self {
             limits,
-            own,
-            sequence: 0,
+            own_writer_index: own,
+            last_own_sequence: 0,
             clock: Hlc::default(),
             now: Instant::ZERO,
-            unix_ahead: 0,
+            wall_clock_offset_us: 0,
             context: Shared::new(context),
             entries: Shared::default(),
-            expiring: Shared::default(),
+            expiring_values: Shared::default(),
             tombstones: Shared::default(),
             counter_tombstones: Shared::default(),
-            deleted_subtotals: Vec::new(),
-            groups: Shared::default(),
-            len: 0,
-            bytes: 0,
-            memory: Memory::default(),
-            contents: StateHash::default(),
+            own_subtotals_deleted_by_peers: Vec::new(),
+            set_and_counter_totals: Shared::default(),
+            visible_value_count: 0,
+            key_and_value_bytes: 0,
+            memory: MemoryUsage::default(),
+            permanent_values_hash: StateHash::default(),
             rumors: Rumors::default(),
             recording: Recording::default(),
-            sent_requests: SentRequests::default(),
+            sent_requests: SentSyncRequests::default(),
             repair: Repair::default(),
-            deficit: Deficit::default(),
-            removals: Removals::default(),
-            unsaved: Unsaved::default(),
+            first_sync_deficit: SyncDeficit::default(),
+            removals: RemovalDependencies::default(),
+            unsaved: UnsavedChanges::default(),
             unconfirmed,
             fact_log: None,
         }
@@ -253,7 +255,7 @@ impl Store {
 
     /// Returns the writer ID (node name and generation) under which this store makes its own writes.
     pub fn writer(&self) -> &Writer {
-        &self.context.get(self.own).writer
+        &self.context.get(self.own_writer_index).writer
     }
 
     /// Returns the total size of all keys and values, in bytes.
@@ -262,7 +264,7 @@ impl Store {
     /// Tombstones do not count. Bookkeeping is not included either, so a store of small values uses many
     /// times this much memory; see [`Store::memory`].
     pub fn bytes(&self) -> usize {
-        self.bytes
+        self.key_and_value_bytes
     }
 
     /// Returns the number of tombstones.
@@ -272,24 +274,24 @@ impl Store {
 
     /// Converts a monotonic instant to Unix time, using the current offset of the system clock.
     pub fn unix(&self, at: Instant) -> Instant {
-        Instant::from_micros(at.as_micros().saturating_add_signed(self.unix_ahead))
+        Instant::from_micros(at.as_micros().saturating_add_signed(self.wall_clock_offset_us))
     }
 
     /// Records the current system time, `unix`.
     ///
     /// System time is used for write timestamps, and to expire values that were loaded from disk until a peer
     /// reports their remaining TTL. All other timing uses the monotonic clock.
-    pub(crate) fn set_unix(&mut self, unix: Instant, now: Instant) {
+    pub(crate) fn set_wall_clock(&mut self, unix: Instant, now: Instant) {
         self.advance_time(now);
         let ahead = unix.as_micros().wrapping_sub(now.as_micros()).cast_signed();
-        let by = core::mem::replace(&mut self.unix_ahead, ahead).abs_diff(ahead);
+        let by = core::mem::replace(&mut self.wall_clock_offset_us, ahead).abs_diff(ahead);
         self.report_clock_step();
         self.recompute_expiries();
         if by >= CLOCK_STEP_MIN.as_micros() {
             // Expiry times are stored on disk as system time, so the clock jump has made them wrong. Mark
             // every value with a TTL to be saved again.
-            let ends = self.expiring.iter().filter_map(|(_, dot)| self.entries.place_of(*dot));
-            ends.for_each(|place| self.unsaved.note_place(place));
+            let ends = self.expiring_values.iter().filter_map(|(_, dot)| self.entries.entry_key_of(*dot));
+            ends.for_each(|place| self.unsaved.note_entry_changed(place));
         }
     }
 
@@ -311,7 +313,7 @@ impl Store {
         self.change_entry_with_cause(place, gone, more, cause, causing_write)
     }
 
-    /// Like `change`, with the cause that the facts report.
+    /// Like `change_entry`, with the cause that the facts report.
     fn change_entry_with_cause(
         &mut self,
         place: &Place,
@@ -320,28 +322,28 @@ impl Store {
         cause: ChangeCause,
         causing_write: Option<Dot>,
     ) -> Option<Change> {
-        self.unsaved.note_place(place);
-        more.iter().for_each(|write| self.note_write(place, write));
+        self.unsaved.note_entry_changed(place);
+        more.iter().for_each(|write| self.track_added_write(place, write));
         let kind = place.kind();
-        let recorded = self.recording.begin(place, &more);
+        let recorded = self.recording.capture_change(place, &more);
         let visible = |entry: &[Write]| read::visible_value(kind, entry, &self.context);
-        let (removed, before, after) = self.entries.replace(place, gone, more, visible);
-        removed.iter().for_each(|write| self.forget_write(place, write));
-        let len = self.len;
-        self.count(place, before, after);
+        let (removed, before, after) = self.entries.replace_writes(place, gone, more, visible);
+        removed.iter().for_each(|write| self.track_removed_write(place, write));
+        let len = self.visible_value_count;
+        self.update_value_totals(place, before, after);
         if before.has_ttl != after.has_ttl {
-            self.report_presence(place, after.has_ttl);
-        } else if kind != Kind::Register && self.len != len {
-            self.report_presence(place, self.len > len);
+            self.report_unrecorded_create_or_delete(place, after.has_ttl);
+        } else if kind != Kind::Register && self.visible_value_count != len {
+            self.report_unrecorded_create_or_delete(place, self.visible_value_count > len);
         }
         if let Some(recorded) = recorded {
-            self.report_change(place, recorded, &removed, before, after);
+            self.report_change_to_recorder(place, recorded, &removed, before, after);
         }
         if before == after {
             return None;
         }
         let change = Change { key: Key::from_validated(place.key()), kind };
-        self.record_change(&change, cause, causing_write);
+        self.record_change_fact(&change, cause, causing_write);
         Some(change)
     }
 
@@ -360,7 +362,7 @@ impl Store {
         let mut met = BTreeSet::new();
         received.retain(|write| {
             let dot = dot(write);
-            match self.entries.place_of(dot).cloned() {
+            match self.entries.entry_key_of(dot).cloned() {
                 None => !are_several || met.insert(dot),
                 Some(other) => {
                     let is_lesser = *place < other;
@@ -380,61 +382,64 @@ impl Store {
         });
     }
 
-    fn note_write(&mut self, place: &Place, write: &Write) {
-        self.bytes += write.size_at(place);
+    fn track_added_write(&mut self, place: &Place, write: &Write) {
+        self.key_and_value_bytes += write.key_and_value_bytes(place);
         self.memory.add(place, write);
         if let Content::Taken(_) = write.content {
             self.counter_tombstones.insert((write.expires_at, write.dot));
         } else if write.content.is_delete() {
             self.tombstones.insert((write.expires_at, write.dot));
         } else if write.expires_at != NEVER {
-            self.expiring.insert((write.expires_at, write.dot));
+            self.expiring_values.insert((write.expires_at, write.dot));
         }
-        self.toggle_contents(place, write);
+        self.toggle_in_values_hash(place, write);
     }
 
-    fn toggle_contents(&mut self, place: &Place, write: &Write) {
+    fn toggle_in_values_hash(&mut self, place: &Place, write: &Write) {
         if !write.content.is_delete() && write.expires_at == NEVER {
-            self.contents.toggle(part(place.as_str(), &[self.context.hash_dot(write.dot)]));
+            self.permanent_values_hash.toggle(part(place.as_str(), &[self.context.hash_dot(write.dot)]));
         }
     }
 
-    fn forget_write(&mut self, place: &Place, write: &Write) {
-        self.bytes -= write.size_at(place);
+    fn track_removed_write(&mut self, place: &Place, write: &Write) {
+        self.key_and_value_bytes -= write.key_and_value_bytes(place);
         self.memory.remove(place, write);
         if let Content::Taken(_) = write.content {
             self.counter_tombstones.remove(&(write.expires_at, write.dot));
         } else if write.content.is_delete() {
             self.tombstones.remove(&(write.expires_at, write.dot));
         } else if write.expires_at != NEVER {
-            self.expiring.remove(&(write.expires_at, write.dot));
-            self.unconfirmed.forget(write.dot);
+            self.expiring_values.remove(&(write.expires_at, write.dot));
+            self.unconfirmed.on_write_removed(write.dot);
         }
-        self.toggle_contents(place, write);
+        self.toggle_in_values_hash(place, write);
     }
 
     /// Updates the number of values and the totals of sets and counters.
-    fn count(&mut self, place: &Place, before: VisibleValue, after: VisibleValue) {
+    fn update_value_totals(&mut self, place: &Place, before: VisibleValue, after: VisibleValue) {
         if matches!(place.kind(), Kind::Register | Kind::MultiValue) {
-            self.len = self.len + usize::from(after.is_visible) - usize::from(before.is_visible);
+            self.visible_value_count =
+                self.visible_value_count + usize::from(after.is_visible) - usize::from(before.is_visible);
             return;
         }
         if before == after {
             return;
         }
-        let groups = &mut *self.groups;
-        if !groups.contains_key(place.group()) {
-            groups.insert(place.group().into(), Group::default());
-            self.memory.add_group(place.group());
-            self.len += 1;
+        let groups = &mut *self.set_and_counter_totals;
+        if !groups.contains_key(place.key_and_kind_prefix()) {
+            groups.insert(place.key_and_kind_prefix().into(), SetOrCounterTotals::default());
+            self.memory.add_set_or_counter(place.key_and_kind_prefix());
+            self.visible_value_count += 1;
         }
-        let group = groups.get_mut(place.group()).expect("the group was just inserted");
-        group.parts = group.parts + u32::from(after.is_visible) - u32::from(before.is_visible);
-        group.sum += i128::from(after.sum) - i128::from(before.sum);
-        if group.parts == 0 {
-            groups.remove(place.group());
-            self.memory.remove_group(place.group());
-            self.len -= 1;
+        let group = groups.get_mut(place.key_and_kind_prefix()).expect("the group was just inserted");
+        group.visible_entry_count =
+            group.visible_entry_count + u32::from(after.is_visible) - u32::from(before.is_visible);
+        group.counter_value +=
+            i128::from(after.counter_contribution) - i128::from(before.counter_contribution);
+        if group.visible_entry_count == 0 {
+            groups.remove(place.key_and_kind_prefix());
+            self.memory.remove_set_or_counter(place.key_and_kind_prefix());
+            self.visible_value_count -= 1;
         }
     }
 }
@@ -444,8 +449,8 @@ impl State for Store {
     type Delta = Delta;
 
     fn version(&self) -> Version {
-        let hash = chain(self.seen_hash(), self.contents.0);
-        Version { hash: StateHash(hash), writes: self.version_writes() }
+        let hash = chain(self.causal_context_hash(), self.permanent_values_hash.0);
+        Version { hash: StateHash(hash), writes: self.seen_write_count() }
     }
 
     fn writers(&self) -> Vec<&Writer> {
@@ -454,11 +459,11 @@ impl State for Store {
     }
 
     fn digest(&mut self, theirs: Option<&Question>) -> Question {
-        self.request(theirs)
+        self.create_sync_request(theirs)
     }
 
     fn brief_digest(&mut self, theirs: Option<&Question>) -> Question {
-        self.request_with(theirs, true)
+        self.create_sync_request_with(theirs, true)
     }
 
     fn compare(&self, theirs: &Question) -> Comparison {
@@ -483,7 +488,7 @@ impl State for Store {
         adopt: Option<&[u8]>,
         now: Instant,
     ) -> Result<(Merged, Batch), InvalidDelta> {
-        self.merge_tracked(delta, adopt, now)
+        self.merge_first_sync_batch(delta, adopt, now)
     }
 
     fn uses_notes(&self) -> bool {
@@ -491,7 +496,7 @@ impl State for Store {
     }
 
     fn notes(&self, delta: &Delta, theirs: Option<&Question>) -> Vec<u8> {
-        self.notes_for(delta, theirs)
+        self.recorder_notes_for(delta, theirs)
     }
 
     fn on_notes(&mut self, notes: &[u8]) {
@@ -499,7 +504,7 @@ impl State for Store {
     }
 
     fn has_deficit(&self) -> bool {
-        !self.deficit.is_empty()
+        !self.first_sync_deficit.is_empty()
     }
 
     fn deficit(&self) -> Vec<u8> {
@@ -511,11 +516,11 @@ impl State for Store {
     }
 
     fn is_outdated(&self, delta: &Delta) -> bool {
-        delta.page.as_ref().is_some_and(|page| self.is_outdated_page(page))
+        delta.repair_batch.as_ref().is_some_and(|page| self.is_outdated_batch(page))
     }
 
     fn join(waiting: &mut Delta, waited: Duration, more: Option<Delta>) {
-        waiting.age(waited);
+        waiting.reduce_ttls(waited);
         more.into_iter().for_each(|more| waiting.join(more));
     }
 
@@ -532,7 +537,7 @@ impl State for Store {
     }
 
     fn on_compared(&mut self, theirs: Option<&Question>) {
-        self.confirm_own(theirs);
+        self.confirm_own_writes_if_not_reused(theirs);
     }
 
     fn on_changed(&mut self, from: Option<&NodeId>) {
@@ -540,7 +545,7 @@ impl State for Store {
     }
 
     fn last_write(&self) -> Option<(Generation, u32)> {
-        Some((self.writer().generation, self.sequence))
+        Some((self.writer().generation, self.last_own_sequence))
     }
 
     fn received_up_to(&self, writer: &Writer) -> u32 {
@@ -556,11 +561,11 @@ impl State for Store {
     }
 
     fn may_tell(&self) -> bool {
-        !self.unconfirmed.is_own_open()
+        !self.unconfirmed.awaits_own_write_confirmation()
     }
 
     fn deadline(&self) -> Option<Instant> {
-        if self.excess_tombstone().is_some() { Some(self.now) } else { self.expiry_deadline() }
+        if self.tombstone_over_memory_limit().is_some() { Some(self.now) } else { self.expiry_deadline() }
     }
 
     fn expire(&mut self, now: Instant) -> Vec<Change> {

@@ -2,10 +2,10 @@
 //!
 //! Values are read from the local replica. Deleted and expired values are not visible.
 
-use super::context::Context;
+use super::context::CausalContext;
 use super::delta::Question;
 use super::entry_key::Place;
-use super::runs::Runs;
+use super::runs::SequenceSet;
 use super::sync_request::RequesterContext;
 use super::value::Value;
 use super::write::{Content, Dot, NEVER, Write};
@@ -71,7 +71,7 @@ impl Reading<'_> {
 }
 
 /// Returns the writes in `entry` that contain a register value, each with that value.
-fn values(entry: &[Write]) -> impl Iterator<Item = (&Write, &Value)> {
+fn register_values(entry: &[Write]) -> impl Iterator<Item = (&Write, &Value)> {
     entry.iter().filter_map(|write| {
         if let Content::Value(value) = &write.content { Some((write, value)) } else { None }
     })
@@ -79,31 +79,36 @@ fn values(entry: &[Write]) -> impl Iterator<Item = (&Write, &Value)> {
 
 /// Returns the winning write of a register, which is the write with the latest timestamp. Ties are broken by
 /// writer ID and then by sequence number, so all replicas choose the same write.
-fn latest<'a>(entry: &'a [Write], context: &Context) -> Option<(&'a Write, &'a Value)> {
-    values(entry).max_by(|(a, _), (b, _)| a.stamp.cmp(&b.stamp).then_with(|| context.compare(a.dot, b.dot)))
+fn winning_write<'a>(entry: &'a [Write], context: &CausalContext) -> Option<(&'a Write, &'a Value)> {
+    register_values(entry)
+        .max_by(|(a, _), (b, _)| a.stamp.cmp(&b.stamp).then_with(|| context.compare(a.dot, b.dot)))
 }
 
 /// Returns the contribution of one entry to the visible value of its key.
-pub(super) fn visible_value(kind: Kind, entry: &[Write], context: &Context) -> VisibleValue {
+pub(super) fn visible_value(kind: Kind, entry: &[Write], context: &CausalContext) -> VisibleValue {
     let one = |hash: Option<u64>| VisibleValue {
         is_visible: hash.is_some(),
         hash: hash.unwrap_or(0),
         ..VisibleValue::default()
     };
     match kind {
-        Kind::Register => match latest(entry, context) {
+        Kind::Register => match winning_write(entry, context) {
             Some((write, _)) => {
                 VisibleValue { has_ttl: write.expires_at != NEVER, ..one(Some(context.hash_dot(write.dot))) }
             }
             None => VisibleValue::default(),
         },
         Kind::MultiValue => {
-            one(values(entry).map(|(write, _)| context.hash_dot(write.dot)).reduce(|a, b| a ^ b))
+            one(register_values(entry).map(|(write, _)| context.hash_dot(write.dot)).reduce(|a, b| a ^ b))
         }
         Kind::Set => one(entry.iter().any(|write| write.content == Content::Element).then_some(0)),
         Kind::Counter => {
-            let sum = counter::read(entry);
-            VisibleValue { is_visible: sum.is_some(), sum: sum.unwrap_or(0), ..VisibleValue::default() }
+            let sum = counter::counter_subtotal(entry);
+            VisibleValue {
+                is_visible: sum.is_some(),
+                counter_contribution: sum.unwrap_or(0),
+                ..VisibleValue::default()
+            }
         }
     }
 }
@@ -113,14 +118,14 @@ impl Store {
     ///
     /// A key has several kinds only if nodes concurrently created it with different kinds.
     pub fn get(&self, key: &Key) -> impl Iterator<Item = Reading<'_>> {
-        self.kinds(key)
+        self.visible_kinds(key)
             .into_iter()
             .map(|kind| self.read(key.as_str(), kind).expect("`kinds` returns visible kinds"))
     }
 
     /// Returns the value of the register at `key`, if there is one.
     pub fn register(&self, key: &Key) -> Option<&Value> {
-        latest(self.entry(&Place::new(key, Kind::Register, "")), &self.context).map(|(_, value)| value)
+        winning_write(self.entry(&Place::new(key, Kind::Register, "")), &self.context).map(|(_, value)| value)
     }
 
     /// Returns the sum of the counter at `key`, if there is one.
@@ -166,8 +171,9 @@ impl Store {
     pub fn scan_from(&self, text: &str) -> impl Iterator<Item = (Key, Option<Reading<'_>>)> {
         let mut group = "";
         let places = self.entries.iter_from(text);
-        let firsts =
-            places.filter(move |(place, _)| core::mem::replace(&mut group, place.group()) != place.group());
+        let firsts = places.filter(move |(place, _)| {
+            core::mem::replace(&mut group, place.key_and_kind_prefix()) != place.key_and_kind_prefix()
+        });
         firsts.map(|(place, entry)| {
             // This test is much cheaper than a read.
             let is_visible = self.is_visible(place, entry);
@@ -182,21 +188,21 @@ impl Store {
     /// none.
     #[cfg_attr(not(semver_checks), doc(hidden))]
     pub fn sequence(&self) -> u32 {
-        self.sequence
+        self.last_own_sequence
     }
 
     /// Returns the entry key of a write, or `None` if the write is not stored.
     #[cfg_attr(not(semver_checks), doc(hidden))]
     pub fn place(&self, writer: &Writer, sequence: u32) -> Option<&Place> {
-        let writer = self.context.find(writer)?;
-        self.entries.place_of(Dot { writer, sequence })
+        let writer = self.context.index_of(writer)?;
+        self.entries.entry_key_of(Dot { writer, sequence })
     }
 
     /// Returns `true` if the store has seen the given write to the entry `place`, even if the write is
     /// unconfirmed or superseded.
     #[cfg_attr(not(semver_checks), doc(hidden))]
     pub fn has_seen(&self, writer: &Writer, sequence: u32, place: &Place) -> bool {
-        self.context.find(writer).is_some_and(|writer| {
+        self.context.index_of(writer).is_some_and(|writer| {
             let dot = Dot { writer, sequence };
             self.context.contains(dot, place) || self.unconfirmed.contains(dot)
         })
@@ -205,7 +211,7 @@ impl Store {
     /// Returns the highest sequence number up to which the store has seen every write of `writer`.
     #[cfg_attr(not(semver_checks), doc(hidden))]
     pub fn seen_up_to(&self, writer: &Writer) -> u32 {
-        self.context.find(writer).map_or(0, |id| self.seen_of(id).up_to())
+        self.context.index_of(writer).map_or(0, |id| self.seen_including_unconfirmed(id).contiguous_up_to())
     }
 
     /// Returns all known writer IDs of `node`, one for each generation.
@@ -220,13 +226,13 @@ impl Store {
     /// A non-zero result indicates a bug or memory corruption.
     #[doc(alias = "restored")]
     pub fn mended(&self) -> u64 {
-        self.repair.restored_count
+        self.repair.restored_value_count
     }
 
     /// Returns the highest sequence number of `writer` whose tombstone may have been purged from this store.
     #[cfg_attr(not(semver_checks), doc(hidden))]
     pub fn purged(&self, writer: &Writer) -> u32 {
-        self.context.find(writer).map_or(0, |id| self.context.get(id).purged)
+        self.context.index_of(writer).map_or(0, |id| self.context.get(id).tombstones_purged_up_to)
     }
 
     /// Counts the values for which the sender of `question` is missing a write, or all values if `question`
@@ -235,37 +241,40 @@ impl Store {
         let theirs = question.map(|question| self.requester_context(question));
         let lacks = |place: &Place, write: &Write| {
             let has = |theirs: &RequesterContext<'_>| {
-                let seen = theirs.seen.get(&write.dot.writer);
-                seen.is_none_or(|seen| seen.at(place.as_str()).contains(write.dot.sequence))
+                let seen = theirs.seen_by_writer.get(&write.dot.writer);
+                seen.is_none_or(|seen| seen.at_entry_key(place.as_str()).contains(write.dot.sequence))
             };
             (with_deletes || !write.content.is_delete()) && !theirs.as_ref().is_some_and(has)
         };
-        let start = question.map_or("", |question| &question.start);
+        let start = question.map_or("", |question| &question.start_key);
         let places = self.entries.iter_from(start);
         let lacking = places.filter(|(place, entry)| entry.iter().any(|write| lacks(place, write)));
         // A set or counter consists of several adjacent entries. Count only the first, so that each value
         // counts once.
         let mut group = "";
-        lacking.filter(|(place, _)| core::mem::replace(&mut group, place.group()) != place.group()).count()
-            as u64
+        lacking
+            .filter(|(place, _)| {
+                core::mem::replace(&mut group, place.key_and_kind_prefix()) != place.key_and_kind_prefix()
+            })
+            .count() as u64
     }
 
     /// Returns the number of visible values.
     pub fn len(&self) -> usize {
-        self.len
+        self.visible_value_count
     }
 
     /// Returns `true` if the store has no visible values.
     pub fn is_empty(&self) -> bool {
-        self.len == 0
+        self.visible_value_count == 0
     }
 
     /// Returns the kinds of the visible values of `key`.
-    pub(super) fn kinds(&self, key: &Key) -> Vec<Kind> {
+    pub(super) fn visible_kinds(&self, key: &Key) -> Vec<Kind> {
         let mut kinds = Vec::new();
         let mut next = Kind::ALL.first();
         while let Some(kind) = next {
-            let group = Place::group_text(key.as_str(), *kind);
+            let group = Place::format_key_and_kind_prefix(key.as_str(), *kind);
             let rest = self.entries.iter_from(&group);
             next = None;
             for (place, entry) in rest.take_while(|(place, _)| place.key() == key.as_str()) {
@@ -284,35 +293,38 @@ impl Store {
     /// Returns `true` if the value to which this entry belongs is visible.
     fn is_visible(&self, place: &Place, entry: &[Write]) -> bool {
         match place.kind() {
-            Kind::Register | Kind::MultiValue => values(entry).next().is_some(),
-            Kind::Counter | Kind::Set => self.groups.contains_key(place.group()),
+            Kind::Register | Kind::MultiValue => register_values(entry).next().is_some(),
+            Kind::Counter | Kind::Set => {
+                self.set_and_counter_totals.contains_key(place.key_and_kind_prefix())
+            }
         }
     }
 
     /// Returns the entry keys that contribute to the visible values of `key`.
-    pub(super) fn visible_places(&self, key: &Key) -> Vec<Place> {
-        let places = self.kinds(key).into_iter().flat_map(|kind| self.parts(key.as_str(), kind));
+    pub(super) fn visible_entry_keys(&self, key: &Key) -> Vec<Place> {
+        let places =
+            self.visible_kinds(key).into_iter().flat_map(|kind| self.entries_of_value(key.as_str(), kind));
         let visible =
             places.filter(|(place, entry)| visible_value(place.kind(), entry, &self.context).is_visible);
         visible.map(|(place, _)| place.clone()).collect()
     }
 
     /// Returns `true` if the entry `place` contains a live set element.
-    pub(super) fn is_element(&self, place: &Place) -> bool {
+    pub(super) fn is_live_set_element(&self, place: &Place) -> bool {
         self.entry(place).iter().any(|write| write.content == Content::Element)
     }
 
     /// Returns the sequence numbers seen from the writer whose counter subtotal is stored at `place`.
-    pub(super) fn seen_of_owner(&self, place: &Place) -> Runs {
+    pub(super) fn seen_from_subtotal_writer(&self, place: &Place) -> SequenceSet {
         let total = self.entry(place).iter().find(|write| matches!(write.content, Content::Total { .. }));
-        let seen = total.map(|write| self.context.get(write.dot.writer).seen.at(place.as_str()));
+        let seen = total.map(|write| self.context.get(write.dot.writer).seen.at_entry_key(place.as_str()));
         seen.cloned().unwrap_or_default()
     }
 
     /// Returns the entries that make up the value of kind `kind` under `key`. A set or counter can have
     /// several.
-    fn parts(&self, key: &str, kind: Kind) -> impl Iterator<Item = (&Place, &[Write])> {
-        let group = Place::group_text(key, kind);
+    fn entries_of_value(&self, key: &str, kind: Kind) -> impl Iterator<Item = (&Place, &[Write])> {
+        let group = Place::format_key_and_kind_prefix(key, kind);
         let places = self.entries.iter_from(&group);
         places.take_while(move |(place, _)| place.as_bytes().starts_with(group.as_bytes()))
     }
@@ -321,26 +333,30 @@ impl Store {
         let author = |write: &Write| self.context.writer(write.dot.writer);
         match kind {
             Kind::Register => {
-                let (_, entry) = self.parts(key, kind).next()?;
-                let (write, value) = latest(entry, &self.context)?;
+                let (_, entry) = self.entries_of_value(key, kind).next()?;
+                let (write, value) = winning_write(entry, &self.context)?;
                 let expires =
                     Some(write.expires_at).filter(|ends| *ends != NEVER).map(|ends| self.unix(ends));
                 Some(Reading::Register { value, stamp: write.stamp, author: author(write), expires })
             }
             Kind::Counter => {
-                let group = self.groups.get(Place::group_text(key, kind).as_str())?;
-                Some(Reading::Counter { sum: group.sum.clamp(i64::MIN.into(), i64::MAX.into()) as i64 })
+                let group =
+                    self.set_and_counter_totals.get(Place::format_key_and_kind_prefix(key, kind).as_str())?;
+                Some(Reading::Counter {
+                    sum: group.counter_value.clamp(i64::MIN.into(), i64::MAX.into()) as i64,
+                })
             }
             Kind::MultiValue => {
-                let (_, entry) = self.parts(key, kind).next()?;
-                let mut writes: Vec<_> = values(entry).collect();
+                let (_, entry) = self.entries_of_value(key, kind).next()?;
+                let mut writes: Vec<_> = register_values(entry).collect();
                 sort_by(&mut writes, |(a, _), (b, _)| self.context.compare(a.dot, b.dot));
                 let values: Vec<_> =
                     writes.into_iter().map(|(write, value)| (value, author(write))).collect();
                 (!values.is_empty()).then_some(Reading::MultiValue { values })
             }
             Kind::Set => {
-                let elements = self.parts(key, kind).filter(|(place, _)| self.is_element(place));
+                let elements =
+                    self.entries_of_value(key, kind).filter(|(place, _)| self.is_live_set_element(place));
                 let elements: Vec<Value> = elements.filter_map(|(place, _)| place.element()).collect();
                 (!elements.is_empty()).then_some(Reading::Set { elements })
             }

@@ -4,11 +4,11 @@
 //! recorder attach *notes* to the deltas that it sends. The format of the notes is up to the recorder. A store
 //! without a recorder behaves as if this module did not exist.
 
-use super::context::{Context, Seen};
+use super::context::{CausalContext, SeenSequences};
 use super::delta::{Delta, Question, Rumor};
 use super::entry_key::Place;
 use super::read;
-use super::runs::Runs;
+use super::runs::SequenceSet;
 use super::sync_request::FIRST;
 use super::value::Value;
 use super::write::{Content, Dot, NEVER, Siblings, Write};
@@ -70,7 +70,7 @@ pub struct RegisterWrite<'a> {
 }
 
 impl<'a> RegisterWrite<'a> {
-    fn new(write: &'a Write, context: &'a Context) -> Self {
+    fn new(write: &'a Write, context: &'a CausalContext) -> Self {
         let value = if let Content::Value(value) = &write.content { Some(value) } else { None };
         Self {
             id: context.hash_dot(write.dot),
@@ -139,7 +139,7 @@ pub struct RegisterChange<'a> {
     pub has_ttl: bool,
     added: &'a [Write],
     removed: &'a [Write],
-    context: &'a Context,
+    context: &'a CausalContext,
 }
 
 impl RegisterChange<'_> {
@@ -169,7 +169,7 @@ impl KeyRange<'_> {
 
     /// Returns `true` if the register `key` follows the range.
     pub fn ends_before(&self, key: &str) -> bool {
-        self.end.is_some_and(|end| *end <= *Place::group_text(key, Kind::Register))
+        self.end.is_some_and(|end| *end <= *Place::format_key_and_kind_prefix(key, Kind::Register))
     }
 }
 
@@ -189,7 +189,7 @@ pub struct SentDelta<'a> {
 impl SentDelta<'_> {
     /// Returns `true` for a repair batch, and `false` for rumors.
     pub fn is_repair(&self) -> bool {
-        self.delta.page.is_some()
+        self.delta.repair_batch.is_some()
     }
 
     /// Returns the key and the ID of each write to a register, and whether the write is a tombstone.
@@ -198,7 +198,8 @@ impl SentDelta<'_> {
         let mut last: Option<(&Writer, u64)> = None;
         writes.map(move |(writer, sequence, place, content)| {
             let known = last.filter(|(last, _)| core::ptr::eq(*last, writer));
-            let (_, identity) = *last.insert(known.unwrap_or_else(|| (writer, Context::identity(writer))));
+            let (_, identity) =
+                *last.insert(known.unwrap_or_else(|| (writer, CausalContext::writer_id_hash(writer))));
             (place.key(), chain(identity, sequence.into()), content.is_delete())
         })
     }
@@ -206,7 +207,7 @@ impl SentDelta<'_> {
     /// Returns the writes of any kind that the rumors contain or mark as seen, each as a
     /// [writer hash](Receipt::writer_hash) and a sequence number.
     pub fn rumored(&self) -> impl Iterator<Item = (u64, u32)> {
-        let hashes: Vec<u64> = self.delta.writers.iter().map(Context::identity).collect();
+        let hashes: Vec<u64> = self.delta.writers.iter().map(CausalContext::writer_id_hash).collect();
         let dots = self.delta.rumors.iter().flat_map(Rumor::dots);
         dots.map(move |dot| (hashes[dot.writer as usize], dot.sequence))
     }
@@ -216,7 +217,7 @@ impl SentDelta<'_> {
 #[derive(Debug, Default)]
 pub(super) struct Recording {
     pub(super) recorder: Option<Arc<dyn Recorder>>,
-    pub(super) source: ChangeSource,
+    pub(super) next_change_source: ChangeSource,
 }
 
 impl Clone for Recording {
@@ -228,14 +229,18 @@ impl Clone for Recording {
 
 impl Recording {
     /// Returns `true` if changes of the entry `place` are recorded.
-    pub(super) fn covers(&self, place: &Place) -> bool {
+    pub(super) fn records_entry(&self, place: &Place) -> bool {
         self.recorder.is_some() && place.kind() == Kind::Register
     }
 
     /// Returns the origin of the current change and a copy of its new writes, if it is recorded.
-    pub(super) fn begin(&mut self, place: &Place, added: &[Write]) -> Option<(ChangeSource, Siblings)> {
-        let source = core::mem::take(&mut self.source);
-        if !self.covers(place) {
+    pub(super) fn capture_change(
+        &mut self,
+        place: &Place,
+        added: &[Write],
+    ) -> Option<(ChangeSource, Siblings)> {
+        let source = core::mem::take(&mut self.next_change_source);
+        if !self.records_entry(place) {
             return None;
         }
         let siblings = match added {
@@ -259,7 +264,7 @@ impl Store {
         let entry = self.entry(&Place::new(key, Kind::Register, ""));
         let visible = read::visible_value(Kind::Register, entry, &self.context);
         let writes = entry.iter().map(|write| RegisterWrite::new(write, &self.context));
-        (writes.collect(), visible.id())
+        (writes.collect(), visible.winning_write_id())
     }
 
     /// Returns the live writes of all registers, each with its key, in key order from `start`.
@@ -271,7 +276,7 @@ impl Store {
         })
     }
 
-    pub(super) fn report_change(
+    pub(super) fn report_change_to_recorder(
         &self,
         place: &Place,
         (source, added): (ChangeSource, Siblings),
@@ -283,8 +288,8 @@ impl Store {
         recorder.on_change(&RegisterChange {
             key: place.key(),
             source,
-            before: before.id(),
-            after: after.id(),
+            before: before.winning_write_id(),
+            after: after.winning_write_id(),
             now_us: self.unix(self.now).as_micros(),
             had_ttl: before.has_ttl,
             has_ttl: after.has_ttl,
@@ -295,7 +300,7 @@ impl Store {
     }
 
     /// Reports that reads have started or stopped returning a value that has no history.
-    pub(super) fn report_presence(&self, place: &Place, is_present: bool) {
+    pub(super) fn report_unrecorded_create_or_delete(&self, place: &Place, is_present: bool) {
         let Some(recorder) = &self.recording.recorder else { return };
         let now_us = self.unix(self.now).as_micros();
         if is_present {
@@ -306,7 +311,13 @@ impl Store {
     }
 
     /// Reports a write that is about to be marked as seen.
-    pub(super) fn report_receipt(&self, dot: Dot, place: Option<&Place>, stamp: Hlc, source: ChangeSource) {
+    pub(super) fn report_write_receipt(
+        &self,
+        dot: Dot,
+        place: Option<&Place>,
+        stamp: Hlc,
+        source: ChangeSource,
+    ) {
         let Some(recorder) = &self.recording.recorder else { return };
         if source != ChangeSource::Local && self.unconfirmed.contains(dot) {
             return;
@@ -314,7 +325,7 @@ impl Store {
         let known = self.context.get(dot.writer);
         recorder.on_receipt(&Receipt {
             writer: &known.writer,
-            writer_hash: known.identity,
+            writer_hash: known.writer_id_hash,
             sequence: dot.sequence,
             key: place.map(Place::key),
             stamp_us: stamp.0,
@@ -324,40 +335,42 @@ impl Store {
     }
 
     /// Reports the unseen writes of a rumor that is about to be applied.
-    pub(super) fn report_rumor(&mut self, rumor: &Rumor) {
+    pub(super) fn report_rumor_receipts(&mut self, rumor: &Rumor) {
         if self.recording.recorder.is_none() {
             return;
         }
-        let place = &rumor.place;
-        self.recording.source = ChangeSource::Rumor;
-        for dot in &rumor.passed {
+        let place = &rumor.entry_key;
+        self.recording.next_change_source = ChangeSource::Rumor;
+        for dot in &rumor.superseded_skippable {
             if !self.context.contains(*dot, place) {
-                self.recording.source = ChangeSource::CoalescedRumor;
-                self.report_receipt(*dot, Some(place), Hlc::default(), ChangeSource::CoalescedRumor);
+                self.recording.next_change_source = ChangeSource::CoalescedRumor;
+                self.report_write_receipt(*dot, Some(place), Hlc::default(), ChangeSource::CoalescedRumor);
             }
         }
         for write in rumor.writes.iter().filter(|write| !self.context.contains(write.dot, place)) {
-            self.report_receipt(write.dot, Some(place), write.stamp, ChangeSource::Rumor);
+            self.report_write_receipt(write.dot, Some(place), write.stamp, ChangeSource::Rumor);
         }
     }
 
     /// Reports the first write of `writer` that a repair batch is about to mark as seen without having delivered it.
-    pub(super) fn report_skipped(
+    pub(super) fn report_first_skipped_write(
         &self,
         writer: u32,
-        seen: &Seen,
-        delivered: Option<&Runs>,
+        seen: &SeenSequences,
+        delivered: Option<&SequenceSet>,
         range: KeyRange<'_>,
     ) {
         if self.recording.recorder.is_none() {
             return;
         }
-        let mut skipped = seen.between(range.start, range.end).without(&self.seen_of(writer), range.start);
+        let mut skipped = seen
+            .restricted_to_keys(range.start, range.end)
+            .without(&self.seen_including_unconfirmed(writer), range.start);
         if let Some(delivered) = delivered {
             skipped = skipped.without(delivered);
         }
         if let Some(sequence) = skipped.first() {
-            self.report_receipt(Dot { writer, sequence }, None, Hlc::default(), ChangeSource::Repair);
+            self.report_write_receipt(Dot { writer, sequence }, None, Hlc::default(), ChangeSource::Repair);
         }
     }
 
@@ -367,35 +380,43 @@ impl Store {
         }
     }
 
-    pub(super) fn report_listing(&self, range: KeyRange<'_>) {
+    pub(super) fn report_deletes_without_tombstones(&self, range: KeyRange<'_>) {
         if let Some(recorder) = &self.recording.recorder {
             recorder.on_listing(range, self.unix(self.now).as_micros());
         }
     }
 
     /// Returns the recorder's notes for `delta`, which responds to `question` if it is a repair batch.
-    pub(super) fn notes_for(&self, delta: &Delta, question: Option<&Question>) -> Vec<u8> {
+    pub(super) fn recorder_notes_for(&self, delta: &Delta, question: Option<&Question>) -> Vec<u8> {
         let Some(recorder) = &self.recording.recorder else { return Vec::new() };
-        let listed = delta.page.as_ref().filter(|page| page.others.is_some()).zip(question);
+        let listed =
+            delta.repair_batch.as_ref().filter(|page| page.other_stored_dots.is_some()).zip(question);
         let theirs = question.map(|question| self.requester_context(question));
         let is_missing = |key: &Key, writer: &Writer, sequence| {
-            let seen =
-                self.context.find(writer).zip(theirs.as_ref()).and_then(|(id, theirs)| theirs.seen.get(&id));
+            let seen = self
+                .context
+                .index_of(writer)
+                .zip(theirs.as_ref())
+                .and_then(|(id, theirs)| theirs.seen_by_writer.get(&id));
             seen.is_some_and(|seen| {
-                !seen.at(&Place::group_text(key.as_str(), Kind::Register)).contains(sequence)
+                !seen
+                    .at_entry_key(&Place::format_key_and_kind_prefix(key.as_str(), Kind::Register))
+                    .contains(sequence)
             })
         };
-        let listing =
-            listed.map(|(page, question)| KeyRange { start: &question.start, end: page.end.as_deref() });
+        let listing = listed
+            .map(|(page, question)| KeyRange { start: &question.start_key, end: page.end_key.as_deref() });
         let mut first_missing = Vec::new();
         if let Some((question, theirs)) = question.zip(theirs.as_ref()) {
-            for (id, seen) in &theirs.seen {
-                if let Some(sequence) = self.seen_of(*id).without(seen, &question.start).first() {
-                    first_missing.push((self.context.get(*id).identity, sequence));
+            for (id, seen) in &theirs.seen_by_writer {
+                if let Some(sequence) =
+                    self.seen_including_unconfirmed(*id).without(seen, &question.start_key).first()
+                {
+                    first_missing.push((self.context.get(*id).writer_id_hash, sequence));
                 }
             }
         }
-        let starts_repair = question.is_some_and(|question| *question.start <= *FIRST);
+        let starts_repair = question.is_some_and(|question| *question.start_key <= *FIRST);
         recorder.notes(&SentDelta { delta, listing, is_missing: &is_missing, first_missing, starts_repair })
     }
 }

@@ -1,7 +1,7 @@
 //! Anti-entropy repair, which transfers the writes that rumors did not deliver.
 //!
 //! The requester sends a sync request (`Question`) with its causal context and a cursor. The responder walks
-//! its entries in key order from that cursor, and returns a batch (`Page`) of limited size. The batch
+//! its entries in key order from that cursor, and returns a `RepairBatch` of limited size. The batch
 //! contains the entries in which the requester is missing a write, and the responder's causal context
 //! wherever it differs from the requester's. The requester then:
 //!
@@ -37,15 +37,17 @@
 //!
 //! If `a:5` had been a delete whose tombstone the responder has purged, there would be no entry to send.
 //! Whenever the requester may have missed such a tombstone, the batch therefore also lists the dots of all
-//! other live writes in its range (`Page::others`). The requester finds that `a:3` is in the responder's
-//! context but not in that list, and removes it.
+//! other live writes in its range (`RepairBatch::other_stored_dots`). The requester finds that `a:3` is in
+//! the responder's context but not in that list, and removes it.
 
-use super::context::{NOTHING, Seen};
-use super::delta::{Delta, ENTRIES_MAX, Page, PageWrite, Question, Rumor, WriterContext, WriterTable};
+use super::context::{NOTHING, SeenSequences};
+use super::delta::{
+    BatchWrite, Delta, ENTRIES_MAX, Question, RepairBatch, Rumor, WriterContext, WriterTable,
+};
 use super::entry_key::Place;
 use super::recorder::{ChangeSource, KeyRange};
-use super::runs::Runs;
-use super::write::{Dot, NEVER, WireWrite, Write, sorted};
+use super::runs::SequenceSet;
+use super::write::{Dot, NEVER, WireWrite, Write, sorted_unique};
 use super::{Merged, Store};
 use crate::ordered::{Map, Set};
 use crate::sort::sort;
@@ -60,28 +62,29 @@ use alloc::vec::Vec;
 #[derive(Debug, Clone, Default)]
 pub(super) struct Repair {
     /// The entry key at which the next request starts. Empty for the start of the store.
-    pub(super) cursor: Arc<str>,
-    /// Whether the current repair restores values that were lost through corruption. See [`Page::mends`].
+    pub(super) next_start_key: Arc<str>,
+    /// Whether the current repair restores values that were lost through corruption. See
+    /// [`RepairBatch::restores_lost_values`].
     pub(super) restores_lost_values: bool,
     /// The number of values that were written again because a peer had lost them.
-    pub(super) restored_count: u64,
+    pub(super) restored_value_count: u64,
 }
 
 /// Sets of sequence numbers by local writer index. Usually these identify the writes that the sender of a
 /// sync request is missing.
-type SequencesByWriter = Map<u32, Runs>;
+type SequencesByWriter = Map<u32, SequenceSet>;
 
 fn contains_dot(lacking: &SequencesByWriter, dot: Dot) -> bool {
     lacking.get(&dot.writer).is_some_and(|runs| runs.contains(dot.sequence))
 }
 
 /// Groups `dots` by writer.
-pub(super) fn by_writer(mut dots: Vec<Dot>) -> Vec<(u32, Runs)> {
+pub(super) fn group_by_writer(mut dots: Vec<Dot>) -> Vec<(u32, SequenceSet)> {
     sort(&mut dots);
-    let mut all: Vec<(u32, Runs)> = Vec::new();
+    let mut all: Vec<(u32, SequenceSet)> = Vec::new();
     for Dot { writer, sequence } in dots {
         if all.last().is_none_or(|(last, _)| *last != writer) {
-            all.push((writer, Runs::default()));
+            all.push((writer, SequenceSet::default()));
         }
         all.last_mut().expect("pushed above").1.insert(sequence, sequence);
     }
@@ -94,7 +97,7 @@ impl Store {
     /// Returns `None` if the hashes in the request are not enough to determine which writes are missing. The
     /// caller then responds with this store's own sync request, which lists the writers in question.
     pub(super) fn next_repair_batch(&self, question: &Question, now: Instant) -> Option<Part<Delta>> {
-        let start = &*question.start;
+        let start = &*question.start_key;
         let theirs = self.requester_context(question);
         if theirs.has_unexplained_difference {
             return None;
@@ -102,51 +105,53 @@ impl Store {
         let mut lacking = SequencesByWriter::new();
         let mut differing = Vec::new();
         let mut may_lack_purged = false;
-        for (id, seen) in theirs.seen {
-            // `seen_of` includes the writes that this store has not confirmed yet. They must be sent too,
-            // because they may supersede writes that the requester still has.
-            let known = self.seen_of(id);
-            if known.is_same(seen, start) {
+        for (id, seen) in theirs.seen_by_writer {
+            // `seen_including_unconfirmed` includes the writes that this store has not confirmed yet. They
+            // must be sent too, because they may supersede writes that the requester still has.
+            let known = self.seen_including_unconfirmed(id);
+            if known.is_equal_from_key(seen, start) {
                 continue;
             }
             let missed = known.without(seen, start);
-            may_lack_purged |= missed.first().is_some_and(|first| first <= self.context.get(id).purged);
+            may_lack_purged |=
+                missed.first().is_some_and(|first| first <= self.context.get(id).tombstones_purged_up_to);
             lacking.insert(id, missed);
             differing.push(id);
         }
-        let mends = self.indicates_corruption(question, differing.is_empty() && !theirs.is_ahead);
-        let mut page = Page {
-            asker: question.asker.clone(),
-            number: question.number,
-            end: None,
-            skips: false,
-            len: self.len as u64,
-            context: Vec::new(),
+        let restores_lost_values =
+            self.indicates_corruption(question, differing.is_empty() && !theirs.has_writes_of_unknown_writer);
+        let mut page = RepairBatch {
+            requester: question.requester.clone(),
+            request_number: question.request_number,
+            end_key: None,
+            skips_oversized_entry: false,
+            sender_value_count: self.visible_value_count as u64,
+            sender_context: Vec::new(),
             entries: Vec::new(),
-            others: (may_lack_purged || mends).then(Vec::new),
-            mends,
-            doubts_ends: self.unconfirmed.is_expiry_open(),
+            other_stored_dots: (may_lack_purged || restores_lost_values).then(Vec::new),
+            restores_lost_values,
+            has_unconfirmed_expiries: self.unconfirmed.awaits_expiry_confirmation(),
         };
-        self.fill_page(&mut page, start, &lacking, 32 * differing.len(), now);
+        self.fill_repair_batch(&mut page, start, &lacking, 32 * differing.len(), now);
         // The first batch carries the causal context for all keys, not only for its own key range. A starting
         // node uses it to learn which writes its first sync must deliver.
-        let end = if start.is_empty() { None } else { page.end.clone() };
+        let end = if start.is_empty() { None } else { page.end_key.clone() };
         let context = |writer| WriterContext {
-            writer,
-            seen: self.seen_of(writer).between(start, end.as_deref()),
-            purged: self.context.get(writer).purged,
+            writer_index: writer,
+            seen: self.seen_including_unconfirmed(writer).restricted_to_keys(start, end.as_deref()),
+            tombstones_purged_up_to: self.context.get(writer).tombstones_purged_up_to,
         };
-        page.context = differing.into_iter().map(context).collect();
-        let item = page.entries.iter().flat_map(|(_, item)| item).map(PageWrite::dot);
+        page.sender_context = differing.into_iter().map(context).collect();
+        let item = page.entries.iter().flat_map(|(_, item)| item).map(BatchWrite::dot);
         let writes = item.filter(|dot| contains_dot(&lacking, *dot)).map(|dot| self.write_id(dot)).collect();
-        Some(Part { delta: self.address(page, question), writes })
+        Some(Part { delta: self.wrap_batch_in_delta(page, question), writes })
     }
 
     /// Adds the entries that contain a write in `lacking` to `page`, in key order from `start`. If a size or
-    /// scan limit is reached, stops and sets `page.end`.
-    fn fill_page(
+    /// scan limit is reached, stops and sets `page.end_key`.
+    fn fill_repair_batch(
         &self,
-        page: &mut Page,
+        page: &mut RepairBatch,
         start: &str,
         lacking: &SequencesByWriter,
         context_bytes: usize,
@@ -155,7 +160,11 @@ impl Store {
         // Every batch repeats the causal context. Allow at least four times its size for entries, so that a
         // large causal context does not dominate the transfer.
         let room = (self.limits.page_bytes as usize).max(4 * context_bytes);
-        let few = if page.others.is_none() { self.look_up_missing_places(lacking, start) } else { None };
+        let few = if page.other_stored_dots.is_none() {
+            self.look_up_missing_entry_keys(lacking, start)
+        } else {
+            None
+        };
         let places: Box<dyn Iterator<Item = (&Place, &[Write])>> = match &few {
             Some(places) => Box::new(places.iter().map(|place| (*place, self.entry(place)))),
             None => Box::new(self.entries.iter_from(start)),
@@ -166,7 +175,10 @@ impl Store {
         for (looked_at, (place, entry)) in places.enumerate() {
             let is_missed = entry.iter().any(|write| contains_dot(lacking, write.dot));
             let (size, more) = if is_missed {
-                (place.as_bytes().len() + entry.iter().map(|w| w.size()).sum::<usize>(), entry.len())
+                (
+                    place.as_bytes().len() + entry.iter().map(|w| w.encoded_size_estimate()).sum::<usize>(),
+                    entry.len(),
+                )
             } else {
                 (0, 0)
             };
@@ -177,42 +189,42 @@ impl Store {
                     || writes + more > ENTRIES_MAX
                     || is_too_large)
             {
-                page.end = Some(place.as_str().into());
+                page.end_key = Some(place.as_str().into());
                 break;
             }
             if is_too_large {
-                page.end = Some(place.as_str().into());
-                page.skips = true;
+                page.end_key = Some(place.as_str().into());
+                page.skips_oversized_entry = true;
                 break;
             }
             bytes += size;
             writes += more;
             if is_missed {
                 let item = entry.iter().map(|write| match contains_dot(lacking, write.dot) {
-                    true => PageWrite::Missed(write.to_wire(now)),
-                    false => PageWrite::Known(write.dot),
+                    true => BatchWrite::Missed(write.to_wire(now)),
+                    false => BatchWrite::Known(write.dot),
                 });
                 page.entries.push((place.clone(), item.collect()));
-            } else if page.others.is_some() {
+            } else if page.other_stored_dots.is_some() {
                 others.extend(entry.iter().map(|write| write.dot));
                 bytes += 3 * entry.len();
             }
         }
-        if page.others.is_some() {
-            page.others = Some(by_writer(others));
+        if page.other_stored_dots.is_some() {
+            page.other_stored_dots = Some(group_by_writer(others));
         }
     }
 
     /// Returns the entry keys of the writes in `lacking`, from `start` onwards, by looking up each write ID.
     /// Returns `None` if there are so many writes that scanning all entries is as fast.
-    fn look_up_missing_places(&self, lacking: &SequencesByWriter, start: &str) -> Option<Set<&Place>> {
+    fn look_up_missing_entry_keys(&self, lacking: &SequencesByWriter, start: &str) -> Option<Set<&Place>> {
         let most = self.limits.looked_at as usize / 10;
         let mut places = Vec::new();
         let mut looked_at = 0;
         for (writer, runs) in lacking {
             for (first, last) in runs.iter() {
                 let dot = |sequence| Dot { writer: *writer, sequence };
-                for (_, place) in self.entries.places_of(dot(first)..=dot(last)) {
+                for (_, place) in self.entries.entry_keys_of(dot(first)..=dot(last)) {
                     looked_at += 1;
                     if looked_at > most {
                         return None;
@@ -231,75 +243,83 @@ impl Store {
     /// Also adds an empty causal context for each writer that `question` lists but this store does not know.
     /// If the batch omitted such a writer, the requester would assume that both stores have seen the same
     /// writes from it.
-    fn address(&self, mut page: Page, question: &Question) -> Delta {
+    fn wrap_batch_in_delta(&self, mut page: RepairBatch, question: &Question) -> Delta {
         let mut table = WriterTable::default();
-        let mut number = |id: &mut u32| *id = table.number(*id, self.context.writer(*id));
-        page.context.iter_mut().for_each(|context| number(&mut context.writer));
-        page.others.iter_mut().flatten().for_each(|(id, _)| number(id));
+        let mut number = |id: &mut u32| *id = table.intern_writer(*id, self.context.writer(*id));
+        page.sender_context.iter_mut().for_each(|context| number(&mut context.writer_index));
+        page.other_stored_dots.iter_mut().flatten().for_each(|(id, _)| number(id));
         for item in page.entries.iter_mut().flat_map(|(_, item)| item) {
             match item {
-                PageWrite::Missed(sent) => number(&mut sent.dot.writer),
-                PageWrite::Known(dot) => number(&mut dot.writer),
+                BatchWrite::Missed(sent) => number(&mut sent.dot.writer),
+                BatchWrite::Known(dot) => number(&mut dot.writer),
             }
         }
         let mut writers = table.writers;
-        for (writer, _) in question.seen.iter().filter(|(writer, _)| self.context.find(writer).is_none()) {
-            page.context.push(WriterContext {
-                writer: writers.len() as u32,
+        for (writer, _) in question.seen.iter().filter(|(writer, _)| self.context.index_of(writer).is_none())
+        {
+            page.sender_context.push(WriterContext {
+                writer_index: writers.len() as u32,
                 seen: NOTHING.clone(),
-                purged: 0,
+                tombstones_purged_up_to: 0,
             });
             writers.push(writer.clone());
         }
-        Delta { writers, rumors: Vec::new(), page: Some(page) }
+        Delta { writers, rumors: Vec::new(), repair_batch: Some(page) }
     }
 
     /// Returns `true` if `page` responds to an old sync request, and this store's repair has advanced since.
-    pub(super) fn is_outdated_page(&self, page: &Page) -> bool {
-        page.asker == *self.writer()
-            && match self.sent_requests.find(page.number) {
-                Some(request) => request.start() != &*self.repair.cursor,
-                None => self.sent_requests.has_later(page.number),
+    pub(super) fn is_outdated_batch(&self, page: &RepairBatch) -> bool {
+        page.requester == *self.writer()
+            && match self.sent_requests.find(page.request_number) {
+                Some(request) => request.start_key() != &*self.repair.next_start_key,
+                None => self.sent_requests.has_later(page.request_number),
             }
     }
 
     /// Merges a repair batch, which may be delayed or duplicated. If `only` is set, accepts only the writes
     /// of the writer with that local index.
-    pub(super) fn merge_page(
+    pub(super) fn merge_repair_batch(
         &mut self,
-        page: Page,
+        page: RepairBatch,
         only: Option<u32>,
         merged: &mut Merged,
         news: &mut Vec<Rumor>,
     ) {
         let is_taken = |writer: u32| only.is_none_or(|only| writer == only);
-        let request = if page.asker == *self.writer() { self.sent_requests.find(page.number) } else { None };
+        let request = if page.requester == *self.writer() {
+            self.sent_requests.find(page.request_number)
+        } else {
+            None
+        };
         let Some(request) = request else {
             // A batch contains only differences from the sync request, and this store no longer has a record
             // of that request. Ignore the batch and report that there is more to fetch, so that the caller
             // sends a new request.
-            merged.more = only.is_none().then_some(Progress { here: self.len as u64, there: page.len });
+            merged.more = only.is_none().then_some(Progress {
+                here: self.visible_value_count as u64,
+                there: page.sender_value_count,
+            });
             return;
         };
-        let start = request.start();
-        let context: Map<u32, (Seen, u32)> = page
-            .context
+        let start = request.start_key();
+        let context: Map<u32, (SeenSequences, u32)> = page
+            .sender_context
             .into_iter()
-            .map(|context| (context.writer, (context.seen, context.purged)))
+            .map(|context| (context.writer_index, (context.seen, context.tombstones_purged_up_to)))
             .collect();
-        if self.unconfirmed.is_open() {
+        if self.unconfirmed.awaits_confirmation() {
             let item =
                 page.entries.iter().flat_map(|(place, item)| item.iter().map(move |item| (place, item)));
-            let missed = item.filter_map(|(place, item)| item.missed(place));
-            self.compare_own(missed, &mut merged.changes);
+            let missed = item.filter_map(|(place, item)| item.as_missed(place));
+            self.detect_reused_sequences(missed, &mut merged.changes);
         }
         let known = self.context.clone();
         let has_sender_seen = |place: &Place, dot: Dot| {
             let seen = match context.get(&dot.writer) {
                 Some((seen, _)) => seen,
-                None => request.seen(dot.writer, known.get(dot.writer)),
+                None => request.seen_at_request_time(dot.writer, known.get(dot.writer)),
             };
-            seen.at(place.as_str()).contains(dot.sequence)
+            seen.at_entry_key(place.as_str()).contains(dot.sequence)
         };
 
         // Collects the tombstones and expiring values that are removed here because the sender no longer
@@ -321,11 +341,11 @@ impl Store {
                 gone
             };
 
-        let mut end = page.end;
-        let listed: Map<Place, Vec<PageWrite>> = page.entries.into_iter().collect();
+        let mut end = page.end_key;
+        let listed: Map<Place, Vec<BatchWrite>> = page.entries.into_iter().collect();
         let mut deleted: Vec<(Place, Vec<Dot>)> = Vec::new();
-        let is_listing = page.others.is_some() && only.is_none();
-        if let Some(others) = page.others {
+        let is_listing = page.other_stored_dots.is_some() && only.is_none();
+        if let Some(others) = page.other_stored_dots {
             let others: SequencesByWriter = others.into_iter().collect();
             let from = self.entries.iter_from(start);
             let within = from.take_while(|(place, _)| end.as_deref().is_none_or(|end| place.as_str() < end));
@@ -347,18 +367,18 @@ impl Store {
         let is_within =
             |place: &Place| place.as_str() >= start && end.as_deref().is_none_or(|end| place.as_str() < end);
         for (place, gone) in deleted {
-            if page.mends {
+            if page.restores_lost_values {
                 news.extend(gone.into_iter().filter_map(|dot| self.rewrite_lost_value(&place, dot)));
             } else {
-                self.recording.source = ChangeSource::Repair;
+                self.recording.next_change_source = ChangeSource::Repair;
                 merged.changes.extend(self.change_entry(&place, &gone, Vec::new()));
             }
         }
         let mut delivered = Vec::new();
         for (place, item) in listed.into_iter().filter(|(place, _)| is_within(place)) {
-            let standing = sorted(item.iter().map(PageWrite::dot).collect());
-            let received: Vec<WireWrite> = item.into_iter().filter_map(PageWrite::into_missed).collect();
-            if self.unconfirmed.is_expiry_open() && !page.doubts_ends {
+            let standing = sorted_unique(item.iter().map(BatchWrite::dot).collect());
+            let received: Vec<WireWrite> = item.into_iter().filter_map(BatchWrite::into_missed).collect();
+            if self.unconfirmed.awaits_expiry_confirmation() && !page.has_unconfirmed_expiries {
                 self.confirm_expiries(&place, &received, &mut merged.changes);
             }
             let gone =
@@ -366,60 +386,69 @@ impl Store {
             let is_missed = |sent: &WireWrite| {
                 is_taken(sent.dot.writer)
                     && has_sender_seen(&place, sent.dot)
-                    && (!self.context.contains(sent.dot, &place) || self.entries.place_of(sent.dot).is_some())
+                    && (!self.context.contains(sent.dot, &place)
+                        || self.entries.entry_key_of(sent.dot).is_some())
             };
             let mut missed: Vec<WireWrite> = received.into_iter().filter(is_missed).collect();
             self.resolve_dot_conflicts(&place, &mut missed, |sent| sent.dot, &mut merged.changes);
             let mut writes = Vec::with_capacity(missed.len());
             for sent in missed {
                 if self.recording.recorder.is_some() {
-                    self.report_receipt(sent.dot, Some(&place), sent.stamp, ChangeSource::Repair);
+                    self.report_write_receipt(sent.dot, Some(&place), sent.stamp, ChangeSource::Repair);
                     delivered.push(sent.dot);
                 }
-                self.rumors.note_repaired(sent.dot, &self.limits, self.now);
+                self.rumors.record_repaired_write(sent.dot, &self.limits, self.now);
                 merged.repaired.push(self.write_id(sent.dot));
-                writes.push(self.receive(&place, sent, merged));
+                writes.push(self.receive_write(&place, sent, merged));
             }
-            self.recording.source = ChangeSource::Repair;
+            self.recording.next_change_source = ChangeSource::Repair;
             merged.changes.extend(self.change_entry(&place, &gone, writes));
         }
         let range = KeyRange { start, end: end.as_deref() };
         if is_listing {
-            self.report_listing(range);
+            self.report_deletes_without_tombstones(range);
         }
         drop(known);
         if only.is_none() {
             self.mark_removed_as_seen();
         }
-        let delivered: Map<u32, Runs> = by_writer(delivered).into_iter().collect();
+        let delivered: Map<u32, SequenceSet> = group_by_writer(delivered).into_iter().collect();
         for (id, (seen, purged)) in context.iter().filter(|(id, _)| is_taken(**id)) {
-            self.report_skipped(*id, seen, delivered.get(id), range);
-            self.record(*id, |own| own.join(seen, start, end.as_deref()));
-            self.context.note_purged(*id, *purged);
+            self.report_first_skipped_write(*id, seen, delivered.get(id), range);
+            self.update_seen(*id, |own| own.join(seen, start, end.as_deref()));
+            self.context.note_tombstones_purged_up_to(*id, *purged);
         }
         for Dot { writer, sequence } in forgotten {
-            self.unsaved.note_writer(writer);
-            self.context.note_purged(writer, sequence);
+            self.unsaved.note_writer_changed(writer);
+            self.context.note_tombstones_purged_up_to(writer, sequence);
         }
         if only.is_some() {
             // The sender may submit only its own writes, so the writes of other writers were ignored. The key
             // range is therefore not fully repaired, and the cursor must not advance.
             return;
         }
-        if self.unconfirmed.is_open() {
-            self.settle_after_batch(page.doubts_ends, end.is_none(), &mut merged.changes);
+        if self.unconfirmed.awaits_confirmation() {
+            self.update_unconfirmed_after_batch(
+                page.has_unconfirmed_expiries,
+                end.is_none(),
+                &mut merged.changes,
+            );
         }
-        merged.more = end.is_some().then_some(Progress { here: self.len as u64, there: page.len });
-        if *self.repair.cursor == *start {
-            let next =
-                end.as_deref().map(|end| if page.skips { String::from(end) + "\0" } else { end.into() });
-            self.repair.cursor = next.unwrap_or_default().into();
-            self.repair.restores_lost_values = page.mends && !self.repair.cursor.is_empty();
+        merged.more = end
+            .is_some()
+            .then_some(Progress { here: self.visible_value_count as u64, there: page.sender_value_count });
+        if *self.repair.next_start_key == *start {
+            let next = end
+                .as_deref()
+                .map(|end| if page.skips_oversized_entry { String::from(end) + "\0" } else { end.into() });
+            self.repair.next_start_key = next.unwrap_or_default().into();
+            self.repair.restores_lost_values =
+                page.restores_lost_values && !self.repair.next_start_key.is_empty();
         }
-        let waiting = self.rumors.waiting_from(start);
+        let waiting = self.rumors.deferred_entry_keys_from(start);
         for place in waiting.into_iter().filter(|place| end.as_deref().is_none_or(|end| place.as_str() < end))
         {
-            self.retry(&place, merged);
+            self.retry_deferred_rumors(&place, merged);
         }
     }
 }

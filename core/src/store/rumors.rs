@@ -36,70 +36,83 @@ pub(super) struct Rumors {
     received: BTreeMap<Dot, ReceivedWrite>,
     /// The IDs of recently received writes with their arrival times, oldest first. Used to evict old items
     /// from `received`.
-    order: VecDeque<(Instant, Dot)>,
+    eviction_order: VecDeque<(Instant, Dot)>,
     /// Rumors that arrived before a write that they supersede, by entry key. Each is stored with the time at
     /// which it was buffered.
-    waiting: Map<Place, Vec<(Instant, Rumor)>>,
-    waiting_len: u32,
+    awaiting_predecessors: Map<Place, Vec<(Instant, Rumor)>>,
+    deferred_rumor_count: u32,
     /// The chain of all writes that superseded nothing.
-    empty_chain: Arc<Predecessors>,
+    shared_empty_predecessors: Arc<Predecessors>,
     /// The work spent on the rumors of the current message; see `WORK_MAX`.
-    work_spent: usize,
+    work_spent_on_message: usize,
 }
 
 #[derive(Debug, Clone)]
 struct ReceivedWrite {
     /// Whether the write has arrived in a rumor. If `false`, only anti-entropy repair has delivered the
     /// write, so its rumor must still be forwarded when it arrives.
-    is_rumored: bool,
+    has_arrived_in_rumor: bool,
     /// The earlier writes that this write superseded, if its rumor listed them in order.
     predecessors: Option<Arc<Predecessors>>,
 }
 
 /// The earlier writes that a write superseded, newest first. The fields are copied from its rumor; see
-/// [`Rumor::only_whole`].
+/// [`Rumor::is_history_unordered`].
 #[derive(Debug, Default)]
 struct Predecessors {
-    passed: Vec<Dot>,
-    replaced: Vec<Dot>,
+    superseded_skippable: Vec<Dot>,
+    superseded_prerequisites: Vec<Dot>,
 }
 
 impl Rumors {
     /// Records a write that arrived in a rumor or a repair batch, and evicts old records.
     fn record_received(&mut self, dot: Dot, received: ReceivedWrite, limits: &Limits, now: Instant) {
         if self.received.insert(dot, received).is_none() {
-            self.order.push_back((now, dot));
+            self.eviction_order.push_back((now, dot));
         }
-        while let Some((at, oldest)) = self.order.front().copied()
-            && (now.since(at) > DEDUPLICATION_WINDOW || self.order.len() > limits.heard as usize)
+        while let Some((at, oldest)) = self.eviction_order.front().copied()
+            && (now.since(at) > DEDUPLICATION_WINDOW || self.eviction_order.len() > limits.heard as usize)
         {
-            self.order.pop_front();
+            self.eviction_order.pop_front();
             self.received.remove(&oldest);
         }
     }
 
-    pub(super) fn note_repaired(&mut self, dot: Dot, limits: &Limits, now: Instant) {
+    pub(super) fn record_repaired_write(&mut self, dot: Dot, limits: &Limits, now: Instant) {
         if !self.received.contains_key(&dot) {
-            self.record_received(dot, ReceivedWrite { is_rumored: false, predecessors: None }, limits, now);
+            self.record_received(
+                dot,
+                ReceivedWrite { has_arrived_in_rumor: false, predecessors: None },
+                limits,
+                now,
+            );
         }
     }
 
     fn note_rumor(&mut self, rumor: &Rumor, limits: &Limits, now: Instant) {
-        for dot in &rumor.passed {
+        for dot in &rumor.superseded_skippable {
             let before = self.received.get(dot).and_then(|received| received.predecessors.clone());
-            self.record_received(*dot, ReceivedWrite { is_rumored: true, predecessors: before }, limits, now);
+            self.record_received(
+                *dot,
+                ReceivedWrite { has_arrived_in_rumor: true, predecessors: before },
+                limits,
+                now,
+            );
         }
-        let before = if rumor.only_whole {
+        let before = if rumor.is_history_unordered {
             None
-        } else if rumor.passed.is_empty() && rumor.replaced.is_empty() {
-            Some(self.empty_chain.clone())
+        } else if rumor.superseded_skippable.is_empty() && rumor.superseded_prerequisites.is_empty() {
+            Some(self.shared_empty_predecessors.clone())
         } else {
-            Some(Arc::new(Predecessors { passed: rumor.passed.clone(), replaced: rumor.replaced.clone() }))
+            Some(Arc::new(Predecessors {
+                superseded_skippable: rumor.superseded_skippable.clone(),
+                superseded_prerequisites: rumor.superseded_prerequisites.clone(),
+            }))
         };
         for write in &rumor.writes {
             self.record_received(
                 write.dot,
-                ReceivedWrite { is_rumored: true, predecessors: before.clone() },
+                ReceivedWrite { has_arrived_in_rumor: true, predecessors: before.clone() },
                 limits,
                 now,
             );
@@ -110,36 +123,37 @@ impl Rumors {
     /// the same entry as seen. A receiver buffers a rumor until it has seen the superseded write, so without
     /// this, one lost rumor would block all later rumors for a frequently written key.
     fn add_predecessors(&self, rumor: &mut Rumor, limits: &Limits) {
-        let [last] = rumor.replaced[..] else { return };
+        let [last] = rumor.superseded_prerequisites[..] else { return };
         let Some(chain) = self.received.get(&last).and_then(|received| received.predecessors.as_ref()) else {
             return;
         };
-        rumor.passed = core::iter::once(last).chain(chain.passed.iter().copied()).collect();
-        rumor.replaced = chain.replaced.clone();
+        rumor.superseded_skippable =
+            core::iter::once(last).chain(chain.superseded_skippable.iter().copied()).collect();
+        rumor.superseded_prerequisites = chain.superseded_prerequisites.clone();
         let most = limits.told_again as usize;
-        if let Some(next) = rumor.passed.get(most).copied() {
-            rumor.passed.truncate(most);
-            rumor.replaced = Vec::from([next]);
+        if let Some(next) = rumor.superseded_skippable.get(most).copied() {
+            rumor.superseded_skippable.truncate(most);
+            rumor.superseded_prerequisites = Vec::from([next]);
         }
     }
 
     fn defer_rumor(&mut self, rumor: Rumor, limits: &Limits, now: Instant) {
-        if self.waiting_len < limits.waiting {
-            self.waiting_len += 1;
-            self.waiting.or_default(rumor.place.clone()).push((now, rumor));
+        if self.deferred_rumor_count < limits.waiting {
+            self.deferred_rumor_count += 1;
+            self.awaiting_predecessors.or_default(rumor.entry_key.clone()).push((now, rumor));
         }
     }
 
-    fn take_waiting(&mut self, place: &Place, now: Instant) -> Vec<Rumor> {
-        let mut waiting = self.waiting.remove(place).unwrap_or_default();
-        self.waiting_len -= waiting.len() as u32;
-        waiting.iter_mut().for_each(|(since, rumor)| rumor.age(now.since(*since)));
+    fn take_deferred(&mut self, place: &Place, now: Instant) -> Vec<Rumor> {
+        let mut waiting = self.awaiting_predecessors.remove(place).unwrap_or_default();
+        self.deferred_rumor_count -= waiting.len() as u32;
+        waiting.iter_mut().for_each(|(since, rumor)| rumor.reduce_ttls(now.since(*since)));
         waiting.into_iter().map(|(_, rumor)| rumor).collect()
     }
 
     /// Returns the entry keys from `start` onwards that have buffered rumors.
-    pub(super) fn waiting_from(&self, start: &str) -> Vec<Place> {
-        self.waiting.keys().filter(|place| place.as_str() >= start).cloned().collect()
+    pub(super) fn deferred_entry_keys_from(&self, start: &str) -> Vec<Place> {
+        self.awaiting_predecessors.keys().filter(|place| place.as_str() >= start).cloned().collect()
     }
 }
 
@@ -156,8 +170,9 @@ impl Store {
         // If `only` is set, the sender may submit only its own writes, and must not add other writer IDs to
         // the causal context. References to unknown writers can safely be dropped, because this store has
         // none of their writes to supersede.
-        let is_taken =
-            |writer: &Writer| only.is_none_or(|only| writer == only) || self.context.find(writer).is_some();
+        let is_taken = |writer: &Writer| {
+            only.is_none_or(|only| writer == only) || self.context.index_of(writer).is_some()
+        };
         let taken: Vec<bool> = delta.writers.iter().map(is_taken).collect();
         if taken.contains(&false) {
             delta.retain_writers(|writer| taken.get(writer as usize) != Some(&false));
@@ -165,35 +180,38 @@ impl Store {
         let context = &mut *self.context;
         // Dropped writers get the placeholder index `u32::MAX`. It is never used, because all references to
         // them were removed from the delta above.
-        let id = |(writer, taken): (&Writer, bool)| if taken { context.id(writer) } else { u32::MAX };
+        let id =
+            |(writer, taken): (&Writer, bool)| if taken { context.intern_writer(writer) } else { u32::MAX };
         let ids: Vec<u32> = delta.writers.iter().zip(taken).map(id).collect();
-        delta.renumber(&ids)?;
-        let context = delta.page.iter().flat_map(|page| &page.context);
-        let mut pairs = context.map(|theirs| (&self.context.get(theirs.writer).seen, &theirs.seen));
-        let runs = pairs.clone().map(|(ours, theirs)| ours.len_with(theirs)).sum::<u64>();
+        delta.remap_writer_indexes(&ids)?;
+        let context = delta.repair_batch.iter().flat_map(|page| &page.sender_context);
+        let mut pairs = context.map(|theirs| (&self.context.get(theirs.writer_index).seen, &theirs.seen));
+        let runs = pairs.clone().map(|(ours, theirs)| ours.join_cost_bound(theirs)).sum::<u64>();
         // Reject a delta that would make the causal context exceed the decoder's size limits. Otherwise peers
         // could not decode this node's messages, and this node could not load its own data after a restart.
-        if runs > SEEN_MAX || pairs.any(|(ours, theirs)| ours.parts() + theirs.parts() > WRITERS_MAX) {
+        if runs > SEEN_MAX
+            || pairs.any(|(ours, theirs)| ours.key_range_count() + theirs.key_range_count() > WRITERS_MAX)
+        {
             return Err(InvalidDelta("causal context is too fragmented"));
         }
-        let only = only.map(|only| self.context.id(only));
+        let only = only.map(|only| self.context.intern_writer(only));
         if let Some(only) = only {
-            delta.restrict(only);
+            delta.restrict_to_writer(only);
         }
         let mut merged = Merged::default();
         let mut news = Vec::new();
-        self.rumors.work_spent = 0;
+        self.rumors.work_spent_on_message = 0;
         for rumor in delta.rumors {
             if self.should_forward(&rumor) {
                 news.push(rumor.clone());
             }
             self.rumors.note_rumor(&rumor, &self.limits, self.now);
-            self.apply(rumor, &mut merged);
+            self.apply_rumor(rumor, &mut merged);
         }
-        if let Some(page) = delta.page {
-            self.merge_page(page, only, &mut merged, &mut news);
+        if let Some(page) = delta.repair_batch {
+            self.merge_repair_batch(page, only, &mut merged, &mut news);
         }
-        news.extend(self.confirm(&mut merged));
+        news.extend(self.acknowledge_subtotal_deletes(&mut merged));
         merged.news = self.pack_rumors(news);
         Ok(merged)
     }
@@ -204,8 +222,8 @@ impl Store {
     /// just delivered the same write, because downstream nodes still need the rumor.
     fn should_forward(&self, rumor: &Rumor) -> bool {
         rumor.writes.iter().any(|write| match self.rumors.received.get(&write.dot) {
-            Some(received) => !received.is_rumored,
-            None => !self.context.contains(write.dot, &rumor.place),
+            Some(received) => !received.has_arrived_in_rumor,
+            None => !self.context.contains(write.dot, &rumor.entry_key),
         })
     }
 
@@ -214,11 +232,11 @@ impl Store {
         let ids = rumors.iter().flat_map(Rumor::dots).map(|dot| self.write_id(dot)).collect();
         let mut table = WriterTable::default();
         for rumor in &mut rumors {
-            rumor
-                .dots_mut()
-                .for_each(|dot| dot.writer = table.number(dot.writer, self.context.writer(dot.writer)));
+            rumor.dots_mut().for_each(|dot| {
+                dot.writer = table.intern_writer(dot.writer, self.context.writer(dot.writer))
+            });
         }
-        let delta = Delta { writers: table.writers, rumors, page: None };
+        let delta = Delta { writers: table.writers, rumors, repair_batch: None };
         (!delta.is_empty()).then_some(Part { delta, writes: ids })
     }
 
@@ -227,13 +245,13 @@ impl Store {
     }
 
     /// Creates and records the rumor for a local write.
-    pub(super) fn rumor(&mut self, place: &Place, write: &Write, replaced: &[Dot]) -> Rumor {
+    pub(super) fn create_local_rumor(&mut self, place: &Place, write: &Write, replaced: &[Dot]) -> Rumor {
         let mut rumor = Rumor {
-            place: place.clone(),
+            entry_key: place.clone(),
             writes: Vec::from([write.to_wire(self.now)]),
-            passed: Vec::new(),
-            replaced: replaced.to_vec(),
-            only_whole: false,
+            superseded_skippable: Vec::new(),
+            superseded_prerequisites: replaced.to_vec(),
+            is_history_unordered: false,
         };
         self.rumors.add_predecessors(&mut rumor, &self.limits);
         self.rumors.note_rumor(&rumor, &self.limits, self.now);
@@ -241,18 +259,19 @@ impl Store {
     }
 
     /// Applies a rumor, followed by any buffered rumors that it unblocks.
-    fn apply(&mut self, rumor: Rumor, merged: &mut Merged) {
-        let place = rumor.place.clone();
-        if self.apply_one(rumor, merged) {
-            self.retry(&place, merged);
+    fn apply_rumor(&mut self, rumor: Rumor, merged: &mut Merged) {
+        let place = rumor.entry_key.clone();
+        if self.apply_or_defer_rumor(rumor, merged) {
+            self.retry_deferred_rumors(&place, merged);
         }
     }
 
     /// Applies the buffered rumors for `place` until none of the remaining ones can be applied.
-    pub(super) fn retry(&mut self, place: &Place, merged: &mut Merged) {
+    pub(super) fn retry_deferred_rumors(&mut self, place: &Place, merged: &mut Merged) {
         loop {
-            let waiting = self.rumors.take_waiting(place, self.now);
-            let applied = waiting.into_iter().filter(|rumor| self.apply_one(rumor.clone(), merged)).count();
+            let waiting = self.rumors.take_deferred(place, self.now);
+            let applied =
+                waiting.into_iter().filter(|rumor| self.apply_or_defer_rumor(rumor.clone(), merged)).count();
             if applied == 0 {
                 return;
             }
@@ -261,42 +280,48 @@ impl Store {
 
     /// Applies a rumor and returns `true` on success. If the rumor supersedes a write that has not been seen
     /// yet, buffers the rumor and returns `false`.
-    fn apply_one(&mut self, rumor: Rumor, merged: &mut Merged) -> bool {
-        let place = rumor.place.clone();
-        if self.unconfirmed.is_open() {
-            self.compare_own(rumor.writes.iter().map(|sent| (&place, sent)), &mut merged.changes);
+    fn apply_or_defer_rumor(&mut self, rumor: Rumor, merged: &mut Merged) -> bool {
+        let place = rumor.entry_key.clone();
+        if self.unconfirmed.awaits_confirmation() {
+            self.detect_reused_sequences(rumor.writes.iter().map(|sent| (&place, sent)), &mut merged.changes);
         }
         let is_seen = |store: &Self, dot: Dot| store.context.contains(dot, &place);
-        let is_elsewhere = |store: &Self, dot: Dot| store.entries.place_of(dot).is_some_and(|at| place < *at);
+        let is_elsewhere =
+            |store: &Self, dot: Dot| store.entries.entry_key_of(dot).is_some_and(|at| place < *at);
         let is_known = rumor.dots().all(|dot| is_seen(self, dot));
         if is_known && !rumor.writes.iter().any(|write| is_elsewhere(self, write.dot)) {
             // The writes are already known, but a repair batch may have marked them as seen only within its
             // own key range. The rumor shows that they belong to this entry and no other, so they can now be
             // marked as seen for all keys.
             for dot in rumor.dots() {
-                if self.context.get(dot.writer).seen.parts() > 1 {
+                if self.context.get(dot.writer).seen.key_range_count() > 1 {
                     self.mark_seen(dot);
                 }
             }
             return false;
         }
-        let gaps = rumor.dots().map(|dot| self.context.get(dot.writer).seen.len()).sum::<usize>();
-        self.rumors.work_spent += gaps + 8 * (self.entry(&place).len() + rumor.replaced.len());
-        if self.rumors.work_spent > WORK_MAX {
+        let gaps = rumor.dots().map(|dot| self.context.get(dot.writer).seen.interval_count()).sum::<usize>();
+        self.rumors.work_spent_on_message +=
+            gaps + 8 * (self.entry(&place).len() + rumor.superseded_prerequisites.len());
+        if self.rumors.work_spent_on_message > WORK_MAX {
             return false;
         }
-        if !rumor.replaced.iter().all(|dot| is_seen(self, *dot) || self.unconfirmed.contains(*dot)) {
+        if !rumor
+            .superseded_prerequisites
+            .iter()
+            .all(|dot| is_seen(self, *dot) || self.unconfirmed.contains(*dot))
+        {
             self.rumors.defer_rumor(rumor, &self.limits, self.now);
             return false;
         }
-        if self.unconfirmed.is_expiry_open() {
+        if self.unconfirmed.awaits_expiry_confirmation() {
             self.confirm_expiries(&place, &rumor.writes, &mut merged.changes);
         }
         let is_missed = |write: &&WireWrite| !is_seen(self, write.dot) || is_elsewhere(self, write.dot);
         let mut missed = rumor.writes.iter().filter(is_missed).cloned().collect::<Vec<WireWrite>>();
         self.resolve_dot_conflicts(&place, &mut missed, |sent| sent.dot, &mut merged.changes);
-        let writes = missed.into_iter().map(|sent| self.receive(&place, sent, merged)).collect();
-        self.report_rumor(&rumor);
+        let writes = missed.into_iter().map(|sent| self.receive_write(&place, sent, merged)).collect();
+        self.report_rumor_receipts(&rumor);
         merged.changes.extend(self.change_entry(&place, &rumor.superseded_dots(), writes));
         rumor.dots().for_each(|dot| self.mark_seen(dot));
         self.mark_removed_as_seen();
@@ -304,15 +329,15 @@ impl Store {
     }
 
     /// Converts a received write to its stored form, and advances the hybrid logical clock.
-    pub(super) fn receive(&mut self, place: &Place, sent: WireWrite, merged: &mut Merged) -> Write {
-        let WireWrite { dot, stamp, left, content } = sent;
+    pub(super) fn receive_write(&mut self, place: &Place, sent: WireWrite, merged: &mut Merged) -> Write {
+        let WireWrite { dot, stamp, remaining_ttl: left, content } = sent;
         if !self.clock.observe(stamp, self.unix(self.now)) {
             merged.ahead += 1;
         }
         if let Content::Taken(_) = content
-            && place.part() == self.writer().to_string()
+            && place.element_or_writer_suffix() == self.writer().to_string()
         {
-            self.deleted_subtotals.push(place.clone());
+            self.own_subtotals_deleted_by_peers.push(place.clone());
         }
         let ends = match left {
             _ if content.is_delete() => self.tombstone_purge_time(&content),

@@ -14,53 +14,53 @@ pub const SEQUENCE_MAX: u32 = u32::MAX - 1;
 
 /// A set of sequence numbers.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(super) struct Runs {
+pub(super) struct SequenceSet {
     /// The first and last sequence number of each interval, in ascending order. Intervals neither overlap nor
     /// touch.
-    runs: Vec<(u32, u32)>,
-    /// The XOR of the hashes of all intervals in `runs`.
+    intervals: Vec<(u32, u32)>,
+    /// The XOR of the hashes of all intervals.
     hash: u64,
 }
 
-impl Runs {
+impl SequenceSet {
     /// The empty set.
-    pub(super) const EMPTY: Self = Self { runs: Vec::new(), hash: 0 };
+    pub(super) const EMPTY: Self = Self { intervals: Vec::new(), hash: 0 };
 
     /// Returns `true` if the set contains `sequence`.
     pub(super) fn contains(&self, sequence: u32) -> bool {
-        let at = self.runs.partition_point(|(_, last)| *last < sequence);
-        self.runs.get(at).is_some_and(|(first, _)| *first <= sequence)
+        let at = self.intervals.partition_point(|(_, last)| *last < sequence);
+        self.intervals.get(at).is_some_and(|(first, _)| *first <= sequence)
     }
 
     /// Returns `true` if the set is empty.
     pub(super) fn is_empty(&self) -> bool {
-        self.runs.is_empty()
+        self.intervals.is_empty()
     }
 
-    /// Returns the number of intervals of consecutive sequence numbers. Use `count` for the number of
+    /// Returns the number of intervals of consecutive sequence numbers. Use `sequence_count` for the number of
     /// sequence numbers.
-    pub(super) fn len(&self) -> usize {
-        self.runs.len()
+    pub(super) fn interval_count(&self) -> usize {
+        self.intervals.len()
     }
 
     /// Returns the smallest sequence number in the set.
     pub(super) fn first(&self) -> Option<u32> {
-        self.runs.first().map(|(first, _)| *first)
+        self.intervals.first().map(|(first, _)| *first)
     }
 
     /// Returns the largest sequence number in the set.
     pub(super) fn last(&self) -> Option<u32> {
-        self.runs.last().map(|(_, last)| *last)
+        self.intervals.last().map(|(_, last)| *last)
     }
 
     /// Returns how many sequence numbers the set contains.
-    pub(super) fn count(&self) -> u64 {
-        self.runs.iter().map(|(first, last)| u64::from(last - first) + 1).sum()
+    pub(super) fn sequence_count(&self) -> u64 {
+        self.intervals.iter().map(|(first, last)| u64::from(last - first) + 1).sum()
     }
 
     /// Returns the first and last sequence number of each interval, in ascending order.
     pub(super) fn iter(&self) -> impl ExactSizeIterator<Item = (u32, u32)> {
-        self.runs.iter().copied()
+        self.intervals.iter().copied()
     }
 
     /// Returns a hash of the set. Equal sets have equal hashes.
@@ -70,33 +70,34 @@ impl Runs {
 
     /// Adds the sequence numbers `first..=last`.
     pub(super) fn insert(&mut self, first: u32, last: u32) {
-        let from = self.runs.partition_point(|run| run.1 < first.saturating_sub(1));
-        let upto = self.runs.partition_point(|run| run.0 <= last.saturating_add(1));
-        let touching = &self.runs[from..upto];
+        let from = self.intervals.partition_point(|run| run.1 < first.saturating_sub(1));
+        let upto = self.intervals.partition_point(|run| run.0 <= last.saturating_add(1));
+        let touching = &self.intervals[from..upto];
         let joined =
             touching.iter().fold((first, last), |joined, run| (joined.0.min(run.0), joined.1.max(run.1)));
-        self.hash = touching.iter().fold(self.hash, |hash, run| hash ^ hash_run(*run)) ^ hash_run(joined);
+        self.hash =
+            touching.iter().fold(self.hash, |hash, run| hash ^ hash_interval(*run)) ^ hash_interval(joined);
         if touching.len() == 1 {
-            self.runs[from] = joined;
+            self.intervals[from] = joined;
         } else {
-            self.runs.splice(from..upto, [joined]);
+            self.intervals.splice(from..upto, [joined]);
         }
     }
 
     /// Adds all sequence numbers in `other`.
     pub(super) fn join(&mut self, other: &Self) {
-        match other.runs[..] {
+        match other.intervals[..] {
             [] => return,
             [(first, last)] => return self.insert(first, last),
             _ => {}
         }
-        self.join_all(&other.runs);
+        self.insert_intervals(&other.intervals);
     }
 
     /// Adds the inclusive intervals of sequence numbers in `others`, which may be in any order.
     #[inline(never)]
-    pub(super) fn join_all(&mut self, others: &[(u32, u32)]) {
-        let mut runs = core::mem::take(&mut self.runs);
+    pub(super) fn insert_intervals(&mut self, others: &[(u32, u32)]) {
+        let mut runs = core::mem::take(&mut self.intervals);
         runs.extend_from_slice(others);
         sort(&mut runs);
         *self = runs.into_iter().collect();
@@ -105,10 +106,10 @@ impl Runs {
     /// Returns the sequence numbers that are in `self` but not in `other`.
     pub(super) fn without(&self, other: &Self) -> Self {
         let mut rest = Self::default();
-        for &(first, last) in &self.runs {
+        for &(first, last) in &self.intervals {
             let mut next = first;
-            let from = other.runs.partition_point(|run| run.1 < first);
-            for run in other.runs[from..].iter().take_while(|run| run.0 <= last) {
+            let from = other.intervals.partition_point(|run| run.1 < first);
+            for run in other.intervals[from..].iter().take_while(|run| run.0 <= last) {
                 if run.0 > next {
                     rest.insert(next, run.0 - 1);
                 }
@@ -122,7 +123,7 @@ impl Runs {
     }
 }
 
-impl FromIterator<(u32, u32)> for Runs {
+impl FromIterator<(u32, u32)> for SequenceSet {
     fn from_iter<I: IntoIterator<Item = (u32, u32)>>(runs: I) -> Self {
         let mut set = Self::default();
         runs.into_iter().for_each(|(first, last)| set.insert(first, last));
@@ -130,16 +131,16 @@ impl FromIterator<(u32, u32)> for Runs {
     }
 }
 
-fn hash_run((first, last): (u32, u32)) -> u64 {
+fn hash_interval((first, last): (u32, u32)) -> u64 {
     chain(u64::from(first), u64::from(last))
 }
 
 /// Encodes each interval of sequence numbers as a pair: its distance from the end of the previous interval,
 /// and its length minus one.
-impl Serialize for Runs {
+impl Serialize for SequenceSet {
     fn serialize<S: Serializer>(&self, s: S) -> Result<S::Ok, S::Error> {
         let mut before = 0;
-        s.collect_seq(self.runs.iter().map(|(first, last)| {
+        s.collect_seq(self.intervals.iter().map(|(first, last)| {
             let pair = (first - before, last - first);
             before = *last;
             pair
@@ -147,7 +148,7 @@ impl Serialize for Runs {
     }
 }
 
-impl<'de> Deserialize<'de> for Runs {
+impl<'de> Deserialize<'de> for SequenceSet {
     fn deserialize<D: Deserializer<'de>>(d: D) -> Result<Self, D::Error> {
         let mut runs = Vec::<(u32, u32)>::deserialize(d)?;
         let mut before = 0_u32;
@@ -163,8 +164,8 @@ impl<'de> Deserialize<'de> for Runs {
             *run = (first, last);
             before = last;
         }
-        let hash = runs.iter().fold(0, |hash, run| hash ^ hash_run(*run));
-        Ok(Self { runs, hash })
+        let hash = runs.iter().fold(0, |hash, run| hash ^ hash_interval(*run));
+        Ok(Self { intervals: runs, hash })
     }
 }
 
@@ -174,14 +175,14 @@ mod tests {
     use crate::rng::Rng;
     use alloc::collections::BTreeSet;
 
-    /// Checks the operations of `Runs` against a `BTreeSet`. The sequence numbers are small, so that
+    /// Checks the operations of `SequenceSet` against a `BTreeSet`. The sequence numbers are small, so that
     /// intervals often merge and split.
     #[test]
     fn set_operations_match_btree_set() {
         let mut rng = Rng::new(1);
         for _ in 0..300 {
             let mut draw = || {
-                let mut runs = Runs::default();
+                let mut runs = SequenceSet::default();
                 let mut set = BTreeSet::new();
                 for _ in 0..rng.below(8) {
                     let first = 1 + rng.below(24) as u32;
@@ -193,17 +194,18 @@ mod tests {
             };
             let (a, in_a) = draw();
             let (b, in_b) = draw();
-            let numbers = |runs: &Runs| -> BTreeSet<u32> { runs.iter().flat_map(|(a, b)| a..=b).collect() };
+            let numbers =
+                |runs: &SequenceSet| -> BTreeSet<u32> { runs.iter().flat_map(|(a, b)| a..=b).collect() };
             assert_eq!(numbers(&a), in_a);
             assert!((0..40).all(|n| a.contains(n) == in_a.contains(&n)));
             assert_eq!(numbers(&a.without(&b)), &in_a - &in_b);
             let mut joined = a.clone();
             joined.join(&b);
             assert_eq!(numbers(&joined), &in_a | &in_b);
-            let again: Runs = (&in_a | &in_b).into_iter().rev().map(|n| (n, n)).collect();
+            let again: SequenceSet = (&in_a | &in_b).into_iter().rev().map(|n| (n, n)).collect();
             assert_eq!(joined, again, "equal sets have equal runs and hashes");
             let bytes = postcard::to_allocvec(&joined).expect("encoding to memory does not fail");
-            assert_eq!(postcard::from_bytes::<Runs>(&bytes), Ok(joined));
+            assert_eq!(postcard::from_bytes::<SequenceSet>(&bytes), Ok(joined));
         }
     }
 }

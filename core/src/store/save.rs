@@ -5,7 +5,7 @@
 //! records from one call must be committed atomically.
 
 use super::Store;
-use super::context::{Context, Seen};
+use super::context::{CausalContext, SeenSequences};
 use super::entry_key::Place;
 use super::limits::Limits;
 use super::write::{NEVER, Write};
@@ -31,33 +31,33 @@ pub struct Saved {
 
 /// The changes since the last save.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Unsaved {
+pub(super) struct UnsavedChanges {
     /// Whether the store has been saved or loaded at least once. Until then, changes are not tracked, because
     /// the first save writes everything.
-    is_saved: bool,
-    places: BTreeSet<Place>,
-    writers: Set<u32>,
+    was_ever_saved_or_loaded: bool,
+    entry_keys: BTreeSet<Place>,
+    writer_indexes: Set<u32>,
     /// The number of writer IDs that were known at the last save. Writers with a higher index have not been
     /// saved yet.
     saved_writer_count: u32,
 }
 
-impl Unsaved {
-    pub(super) fn note_place(&mut self, place: &Place) {
-        if self.is_saved && !self.places.contains(place) {
-            self.places.insert(place.clone());
+impl UnsavedChanges {
+    pub(super) fn note_entry_changed(&mut self, place: &Place) {
+        if self.was_ever_saved_or_loaded && !self.entry_keys.contains(place) {
+            self.entry_keys.insert(place.clone());
         }
     }
 
-    /// Marks an entry as needing to be saved. Unlike `note_place`, this also works while the store is being
-    /// loaded.
+    /// Marks an entry as needing to be saved. Unlike `note_entry_changed`, this also works while the store is
+    /// being loaded.
     pub(super) fn mark_unsaved(&mut self, place: &Place) {
-        self.places.insert(place.clone());
+        self.entry_keys.insert(place.clone());
     }
 
-    pub(super) fn note_writer(&mut self, id: u32) {
-        if self.is_saved {
-            self.writers.insert(id);
+    pub(super) fn note_writer_changed(&mut self, id: u32) {
+        if self.was_ever_saved_or_loaded {
+            self.writer_indexes.insert(id);
         }
     }
 }
@@ -74,7 +74,7 @@ fn encode_record(kind: u8, key: &[u8], value: Option<&impl Serialize>) -> Saved 
     Saved { key: [&[kind], key].concat(), value: value.map(bytes) }
 }
 
-fn read<'a, T: Deserialize<'a>>(bytes: &'a [u8]) -> Result<T, DecodeError> {
+fn decode<'a, T: Deserialize<'a>>(bytes: &'a [u8]) -> Result<T, DecodeError> {
     postcard::from_bytes(bytes).map_err(|_| DecodeError)
 }
 
@@ -83,21 +83,24 @@ impl Store {
     ///
     /// The first call returns the whole store, unless the store was created by [`load`](Self::load).
     pub fn save(&mut self) -> Vec<Saved> {
-        if !self.unsaved.is_saved {
-            self.unsaved =
-                Unsaved { is_saved: true, saved_writer_count: self.context.len(), ..Unsaved::default() };
-            return self.records().collect();
+        if !self.unsaved.was_ever_saved_or_loaded {
+            self.unsaved = UnsavedChanges {
+                was_ever_saved_or_loaded: true,
+                saved_writer_count: self.context.writer_count(),
+                ..UnsavedChanges::default()
+            };
+            return self.all_saved_records().collect();
         }
-        let mut writers = core::mem::take(&mut self.unsaved.writers);
-        let places = core::mem::take(&mut self.unsaved.places);
-        for id in self.unsaved.saved_writer_count..self.context.len() {
+        let mut writers = core::mem::take(&mut self.unsaved.writer_indexes);
+        let places = core::mem::take(&mut self.unsaved.entry_keys);
+        for id in self.unsaved.saved_writer_count..self.context.writer_count() {
             writers.insert(id);
         }
-        self.unsaved.saved_writer_count = self.context.len();
+        self.unsaved.saved_writer_count = self.context.writer_count();
         if writers.is_empty() && places.is_empty() {
             return Vec::new();
         }
-        let places = places.iter().map(|place| self.place_record(place, self.entry(place)));
+        let places = places.iter().map(|place| self.entry_record(place, self.entry(place)));
         [self.clock_record()]
             .into_iter()
             .chain(writers.into_iter().map(|id| self.writer_record(id)))
@@ -108,12 +111,12 @@ impl Store {
     /// Returns the number of entries that have changed since the last [`save`](Self::save), or the total
     /// number of entries if the store has not been saved. Takes constant time.
     pub fn unsaved(&self) -> usize {
-        if self.unsaved.is_saved { self.unsaved.places.len() } else { self.entries.len() }
+        if self.unsaved.was_ever_saved_or_loaded { self.unsaved.entry_keys.len() } else { self.entries.len() }
     }
 
     /// Makes the next [`save`](Self::save) return the whole store. Call it if the saved records were lost.
     pub fn forget_saved(&mut self) {
-        self.unsaved = Unsaved::default();
+        self.unsaved = UnsavedChanges::default();
     }
 
     /// Restores a store from its saved records, which must be in key order.
@@ -129,40 +132,40 @@ impl Store {
         let mut store = Self::with_limits(writer.clone(), limits);
         // The records refer to writers by index, and indexes are assigned in insertion order. Start with an
         // empty causal context, so that loading assigns the same indexes again.
-        store.context = Shared::new(Context::default());
+        store.context = Shared::new(CausalContext::default());
         for (key, value) in records {
             let (kind, key) = key.as_ref().split_first().ok_or(DecodeError)?;
             store.load_record(*kind, key, value.as_ref())?;
         }
-        let known = store.context.len();
+        let known = store.context.writer_count();
         // Generations are derived from the wall clock. If the clock has moved backwards, the records can
         // contain a higher generation than `writer`, and a later one must be chosen.
         let is_last = store.context.last_generation(&writer.node).is_none_or(|last| last < writer.generation);
-        let writer = if is_last { writer } else { store.next_writer(&writer) };
-        store.own = store.context.id(&writer);
-        store.unconfirmed.begin(store.own, 1);
-        store.unsaved.is_saved = true;
+        let writer = if is_last { writer } else { store.next_generation_writer(&writer) };
+        store.own_writer_index = store.context.intern_writer(&writer);
+        store.unconfirmed.restart_tracking_own_writes(store.own_writer_index, 1);
+        store.unsaved.was_ever_saved_or_loaded = true;
         store.unsaved.saved_writer_count = known;
         Ok(store)
     }
 
     /// Serializes the whole store into one buffer.
     pub fn encode(&self) -> Vec<u8> {
-        let records: Vec<Saved> = self.records().collect();
+        let records: Vec<Saved> = self.all_saved_records().collect();
         postcard::to_allocvec(&records).expect("encoding to memory does not fail")
     }
 
     /// Restores a store from the output of [`encode`](Self::encode). See [`Store::load`] for the meaning of
     /// `writer`.
     pub fn decode(bytes: &[u8], writer: Writer, limits: Limits) -> Result<Self, DecodeError> {
-        let records: Vec<Saved> = read(bytes)?;
+        let records: Vec<Saved> = decode(bytes)?;
         let standing = records.into_iter().filter_map(|Saved { key, value }| Some((key, value?)));
         Self::load(standing, writer, limits)
     }
 
-    fn records(&self) -> impl Iterator<Item = Saved> {
-        let writers = (0..self.context.len()).map(|id| self.writer_record(id));
-        let places = self.entries.iter().map(|(place, entry)| self.place_record(place, entry));
+    fn all_saved_records(&self) -> impl Iterator<Item = Saved> {
+        let writers = (0..self.context.writer_count()).map(|id| self.writer_record(id));
+        let places = self.entries.iter().map(|(place, entry)| self.entry_record(place, entry));
         [self.clock_record()].into_iter().chain(writers).chain(places)
     }
 
@@ -173,19 +176,19 @@ impl Store {
     fn writer_record(&self, id: u32) -> Saved {
         let known = self.context.get(id);
         let key = id.to_be_bytes();
-        let base = (&known.writer, &*self.seen_of(id), known.purged);
+        let base = (&known.writer, &*self.seen_including_unconfirmed(id), known.tombstones_purged_up_to);
         // If the first sync still expects writes from this writer, append their sequence numbers to the
         // record. Releases before 0.2.0 ignore these trailing bytes.
-        match self.deficit.get(&id) {
+        match self.first_sync_deficit.get(&id) {
             Some(target) => encode_record(WRITER, &key, Some(&(base, target))),
             None => encode_record(WRITER, &key, Some(&base)),
         }
     }
 
-    fn place_record(&self, place: &Place, entry: &[Write]) -> Saved {
+    fn entry_record(&self, place: &Place, entry: &[Write]) -> Saved {
         // Convert expiry times to wall-clock time. Monotonic times are meaningless after a restart, when the
         // engine's clock starts again from the wall clock.
-        let by_clock = |write: &Write| match self.unconfirmed.expiry_by_clock(write.dot) {
+        let by_clock = |write: &Write| match self.unconfirmed.wall_clock_expiry(write.dot) {
             Some(end) => end,
             None if write.expires_at == NEVER => NEVER,
             None => self.unix(write.expires_at),
@@ -201,25 +204,25 @@ impl Store {
 
     fn load_record(&mut self, kind: u8, key: &[u8], value: &[u8]) -> Result<(), DecodeError> {
         match kind {
-            CLOCK => self.clock = read::<Hlc>(value)?,
+            CLOCK => self.clock = decode::<Hlc>(value)?,
             WRITER => {
-                let ((writer, seen, purged), target): ((Writer, Seen, u32), _) =
+                let ((writer, seen, purged), target): ((Writer, SeenSequences, u32), _) =
                     postcard::take_from_bytes(value).map_err(|_| DecodeError)?;
-                let id = self.context.id(&writer);
+                let id = self.context.intern_writer(&writer);
                 if key != id.to_be_bytes() {
                     return Err(DecodeError);
                 }
-                self.context.record(id, Instant::ZERO, |own| *own = seen);
-                self.context.note_purged(id, purged);
+                self.context.update_seen(id, Instant::ZERO, |own| *own = seen);
+                self.context.note_tombstones_purged_up_to(id, purged);
                 if !target.is_empty() {
-                    self.deficit.insert(id, read(target)?);
+                    self.first_sync_deficit.insert(id, decode(target)?);
                 }
             }
             PLACE => {
                 let place = core::str::from_utf8(key).ok().and_then(|text| Place::parse(text).ok());
                 let place = place.ok_or(DecodeError)?;
-                let mut writes: Vec<Write> = read(value)?;
-                let is_known = |write: &Write| write.dot.writer < self.context.len();
+                let mut writes: Vec<Write> = decode(value)?;
+                let is_known = |write: &Write| write.dot.writer < self.context.writer_count();
                 if !self.entry(&place).is_empty() || !writes.iter().all(is_known) {
                     return Err(DecodeError);
                 }
@@ -227,7 +230,7 @@ impl Store {
                 for write in
                     writes.iter().filter(|write| write.expires_at != NEVER && !write.content.is_delete())
                 {
-                    self.unconfirmed.note_expiry(write.dot, write.expires_at);
+                    self.unconfirmed.record_wall_clock_expiry(write.dot, write.expires_at);
                 }
                 self.change_entry(&place, &[], writes);
             }

@@ -48,7 +48,7 @@ impl SmallStr {
     ///
     /// The number encodes the length of the prefix that the string shares with `base`, and the next three bytes.
     /// A longer shared prefix means a smaller string (offset-value coding).
-    pub(super) fn abbreviate(&self, base: Option<&Self>) -> u32 {
+    pub(super) fn abbreviated_sort_key(&self, base: Option<&Self>) -> u32 {
         let bytes = self.as_bytes();
         let base = base.map_or(&[][..], Self::as_bytes);
         let shared = bytes.iter().zip(base).take(u8::MAX.into()).take_while(|(a, b)| a == b).count();
@@ -58,7 +58,7 @@ impl SmallStr {
 
     /// Returns the first 16 bytes, padded with zeros, as a number that sorts like the string.
     #[inline]
-    fn prefix(&self) -> u128 {
+    fn sortable_prefix(&self) -> u128 {
         let bytes = match self {
             Self::Inline { bytes, .. } => bytes,
             Self::Shared(text) => text.as_bytes(),
@@ -84,7 +84,9 @@ impl PartialOrd for SmallStr {
 impl Ord for SmallStr {
     #[inline]
     fn cmp(&self, other: &Self) -> Ordering {
-        self.prefix().cmp(&other.prefix()).then_with(|| self.as_bytes().cmp(other.as_bytes()))
+        self.sortable_prefix()
+            .cmp(&other.sortable_prefix())
+            .then_with(|| self.as_bytes().cmp(other.as_bytes()))
     }
 }
 
@@ -100,12 +102,15 @@ mod tests {
         let texts = [0, 1, 21, 254, 255, 256, 300].map(|len| ends.map(|end| "a".repeat(len) + end));
         let mut texts: Vec<SmallStr> = texts.as_flattened().iter().map(|text| SmallStr::new(text)).collect();
         texts.sort();
-        assert!(texts.is_sorted_by_key(|text| text.abbreviate(None)));
+        assert!(texts.is_sorted_by_key(|text| text.abbreviated_sort_key(None)));
         for (at, base) in texts.iter().enumerate() {
-            assert!(texts[at..].is_sorted_by_key(|text| text.abbreviate(Some(base))), "{base:?}");
+            assert!(texts[at..].is_sorted_by_key(|text| text.abbreviated_sort_key(Some(base))), "{base:?}");
         }
         let [base, a, b] = ["service/web/1", "service/web/2", "service/web/3"].map(SmallStr::new);
-        assert!(a.abbreviate(Some(&base)) < b.abbreviate(Some(&base)), "a shared prefix is skipped");
+        assert!(
+            a.abbreviated_sort_key(Some(&base)) < b.abbreviated_sort_key(Some(&base)),
+            "a shared prefix is skipped"
+        );
     }
 
     #[test]

@@ -35,8 +35,9 @@ pub(super) trait Order<K, T> {
 pub(super) struct SortedList<K, T> {
     /// A chunk is empty only if it is the only one.
     chunks: Vec<Vec<T>>,
-    /// `bounds[n]` is greater than the keys in `chunks[n]`, and less than or equal to those in `chunks[n + 1]`.
-    bounds: Vec<K>,
+    /// `chunk_separator_keys[n]` is greater than the keys in `chunks[n]`, and less than or equal to those in
+    /// `chunks[n + 1]`.
+    chunk_separator_keys: Vec<K>,
     len: usize,
 }
 
@@ -54,8 +55,8 @@ impl<K: Ord, T: Copy> SortedList<K, T> {
 
     /// Returns the position of the item with the given key, or else the position at which it belongs.
     pub(super) fn search(&self, key: &K, order: &impl Order<K, T>) -> Result<Position, Position> {
-        let chunk = self.bounds.partition_point(|bound| bound <= key);
-        let compare = order.compare_to(key, self.bounds[..chunk].last());
+        let chunk = self.chunk_separator_keys.partition_point(|bound| bound <= key);
+        let compare = order.compare_to(key, self.chunk_separator_keys[..chunk].last());
         let items = self.chunks.get(chunk).map_or(&[][..], Vec::as_slice);
         let mut offset = 0;
         for step in STEPS {
@@ -88,7 +89,7 @@ impl<K: Ord, T: Copy> SortedList<K, T> {
                 offset -= CHUNK_MAX / 2;
             }
         }
-        order.rebase(&mut item, self.bounds[..chunk].last());
+        order.rebase(&mut item, self.chunk_separator_keys[..chunk].last());
         self.chunks[chunk].insert(offset, item);
         self.len += 1;
     }
@@ -114,7 +115,7 @@ impl<K: Ord, T: Copy> SortedList<K, T> {
         right.iter_mut().for_each(|item| order.rebase(item, Some(&bound)));
         self.chunks[chunk] = left;
         self.chunks.insert(chunk + 1, right);
-        self.bounds.insert(chunk, bound);
+        self.chunk_separator_keys.insert(chunk, bound);
     }
 
     /// Merges a chunk with the next one if either is empty, or if together they fill at most half a chunk.
@@ -124,17 +125,17 @@ impl<K: Ord, T: Copy> SortedList<K, T> {
         if !left.is_empty() && !right.is_empty() && left.len() + right.len() > CHUNK_MAX / 2 {
             return false;
         }
-        right.iter_mut().for_each(|item| order.rebase(item, self.bounds[..chunk].last()));
+        right.iter_mut().for_each(|item| order.rebase(item, self.chunk_separator_keys[..chunk].last()));
         *left = [&left[..], &right[..]].concat();
         self.chunks.remove(chunk + 1);
-        self.bounds.remove(chunk);
+        self.chunk_separator_keys.remove(chunk);
         true
     }
 }
 
 impl<K, T> Default for SortedList<K, T> {
     fn default() -> Self {
-        Self { chunks: Vec::new(), bounds: Vec::new(), len: 0 }
+        Self { chunks: Vec::new(), chunk_separator_keys: Vec::new(), len: 0 }
     }
 }
 
@@ -217,7 +218,7 @@ mod tests {
             for key in keys.filter(|key| kept == 0 || key % 100 != 0) {
                 list.remove(list.search(&key, &Checked).expect("a listed key"), &Checked);
             }
-            assert_eq!((list.len(), list.chunks.len(), list.bounds.len()), (kept, 1, 0));
+            assert_eq!((list.len(), list.chunks.len(), list.chunk_separator_keys.len()), (kept, 1, 0));
             assert!(list.chunks[0].capacity() <= 3 * kept + 2);
         }
     }

@@ -10,7 +10,7 @@
 //! and hashes only earlier generations.
 
 use super::Store;
-use super::context::{Context, NOTHING, SEEN_MAX, Seen, WriterState};
+use super::context::{CausalContext, NOTHING, SEEN_MAX, SeenSequences, WriterState};
 use super::delta::Question;
 use super::limits::Limits;
 use super::write::Dot;
@@ -23,7 +23,7 @@ use alloc::sync::Arc;
 use alloc::vec;
 use alloc::vec::Vec;
 
-/// A value for `Question::start` that sorts before every entry key. Like an empty string, it requests all
+/// A value for `Question::start_key` that sorts before every entry key. Like an empty string, it requests all
 /// keys. Unlike an empty string, it stops the responder from comparing content hashes to detect corruption.
 pub(super) const FIRST: &str = "\u{1}";
 
@@ -33,24 +33,24 @@ const NAMED_FOR: Duration = Duration::from_secs(60);
 
 /// The outstanding sync requests, oldest first.
 #[derive(Debug, Clone, Default)]
-pub(super) struct SentRequests {
+pub(super) struct SentSyncRequests {
     last_number: u32,
-    requests: VecDeque<Arc<SentRequest>>,
+    requests: VecDeque<Arc<SentSyncRequest>>,
 }
 
 /// A record of a sync request that this store has sent. The response contains only differences from the
 /// request, so it cannot be interpreted without this record.
 #[derive(Debug)]
-pub(super) struct SentRequest {
+pub(super) struct SentSyncRequest {
     number: u32,
-    start: Arc<str>,
-    listed_writers: Map<u32, Seen>,
+    start_key: Arc<str>,
+    listed_writers: Map<u32, SeenSequences>,
     /// The number of writer IDs that this store knew when it made the request.
-    writers: u32,
+    known_writer_count: u32,
 }
 
-impl SentRequests {
-    pub(super) fn find(&self, number: u32) -> Option<Arc<SentRequest>> {
+impl SentSyncRequests {
+    pub(super) fn find(&self, number: u32) -> Option<Arc<SentSyncRequest>> {
         self.requests.iter().find(|request| request.number == number).cloned()
     }
 
@@ -66,13 +66,13 @@ impl SentRequests {
     }
 
     /// Discards all outstanding requests, so that their responses are ignored.
-    pub(super) fn forget(&mut self) {
+    pub(super) fn clear(&mut self) {
         self.requests.clear();
     }
 
     /// Discards the oldest requests until the limits are met.
     fn enforce_limits(&mut self, limits: &Limits) {
-        let asked_of = |request: &VecDeque<Arc<SentRequest>>| {
+        let asked_of = |request: &VecDeque<Arc<SentSyncRequest>>| {
             request.iter().map(|request| request.listed_writers.len()).sum::<usize>()
         };
         while self.requests.len() > limits.questions as usize
@@ -85,21 +85,26 @@ impl SentRequests {
     /// Handles a change in the sequence numbers seen from writer `id`, by discarding the outstanding requests
     /// that covered this writer only by a hash. Interpreting their responses would need the sequence numbers
     /// from before the change, which were not recorded.
-    fn on_seen(&mut self, id: u32) {
-        self.requests.retain(|request| request.listed_writers.contains_key(&id) || id >= request.writers);
+    fn discard_requests_omitting_writer(&mut self, id: u32) {
+        self.requests
+            .retain(|request| request.listed_writers.contains_key(&id) || id >= request.known_writer_count);
     }
 }
 
-impl SentRequest {
+impl SentSyncRequest {
     /// Returns the entry key at which the request starts, or an empty string for the start of the store.
-    pub(super) fn start(&self) -> &str {
-        if *self.start == *FIRST { "" } else { &self.start }
+    pub(super) fn start_key(&self) -> &str {
+        if *self.start_key == *FIRST { "" } else { &self.start_key }
     }
 
     /// Returns the sequence numbers that this store had seen from writer `id` when it made the request. If
     /// the response omits that writer, the responder has seen the same sequence numbers.
-    pub(super) fn seen<'a>(&'a self, id: u32, now: &'a WriterState) -> &'a Seen {
-        self.listed_writers.get(&id).unwrap_or(if id < self.writers { &now.seen } else { &NOTHING })
+    pub(super) fn seen_at_request_time<'a>(&'a self, id: u32, now: &'a WriterState) -> &'a SeenSequences {
+        self.listed_writers.get(&id).unwrap_or(if id < self.known_writer_count {
+            &now.seen
+        } else {
+            &NOTHING
+        })
     }
 }
 
@@ -109,15 +114,15 @@ pub(super) struct RequesterContext<'a> {
     /// The sequence numbers that the requester has seen, by local writer index. For a writer that is not in
     /// this map, the requester is assumed to have seen the same writes as this store, none of which is
     /// unconfirmed.
-    pub(super) seen: Map<u32, &'a Seen>,
+    pub(super) seen_by_writer: Map<u32, &'a SeenSequences>,
     /// Whether the requester has seen writes from a writer ID that this store does not know.
-    pub(super) is_ahead: bool,
+    pub(super) has_writes_of_unknown_writer: bool,
     /// Whether one of the request's bucket hashes differs from the local hash for an unknown reason. If so,
     /// this store cannot determine which writes the requester is missing.
     pub(super) has_unexplained_difference: bool,
     /// The local indexes of the writers that this store should list in its own sync request. Their hash
     /// bucket either differs from the requester's, or contains a writer that only the requester knows.
-    writers_to_list: Set<u32>,
+    writers_to_list_in_own_request: Set<u32>,
     /// The local indexes of the writers whose hash bucket differs from the requester's.
     differing_writers: Set<u32>,
     /// Writer IDs that the request lists and that this store does not know.
@@ -126,21 +131,21 @@ pub(super) struct RequesterContext<'a> {
 
 /// Returns the index of the hash bucket for the writer whose ID hashes to `identity`. `groups` is the number
 /// of buckets.
-fn group(identity: u64, groups: usize) -> usize {
+fn writer_hash_bucket(identity: u64, groups: usize) -> usize {
     (identity % groups as u64) as usize
 }
 
 impl RequesterContext<'_> {
     /// Returns `true` if the requester may have seen other writes of the writer `id` than `ours`. Its request covers
     /// the keys from `start` onwards.
-    fn may_differ(&self, id: u32, ours: &Seen, start: &str) -> bool {
+    fn may_differ(&self, id: u32, ours: &SeenSequences, start: &str) -> bool {
         if self.differing_writers.contains(&id) {
             return true;
         }
-        let Some(theirs) = self.seen.get(&id) else { return false };
+        let Some(theirs) = self.seen_by_writer.get(&id) else { return false };
         // A request that starts in the middle of the key space does not describe earlier keys. Assume that the
         // stores differ for every writer that it lists.
-        !start.is_empty() || !ours.is_same(theirs, start)
+        !start.is_empty() || !ours.is_equal_from_key(theirs, start)
     }
 }
 
@@ -149,37 +154,44 @@ impl Store {
     ///
     /// If `peer` is the peer's own request, the result lists every writer for which the two stores may
     /// differ.
-    pub(super) fn request(&mut self, peer: Option<&Question>) -> Question {
-        self.request_with(peer, false)
+    pub(super) fn create_sync_request(&mut self, peer: Option<&Question>) -> Question {
+        self.create_sync_request_with(peer, false)
     }
 
-    /// Creates a sync request like `request`. If `leaves_out` is set, idle writers are covered only by hashes
-    /// instead of being listed. Set it only if the peer supports such brief requests.
-    pub(super) fn request_with(&mut self, peer: Option<&Question>, leaves_out: bool) -> Question {
-        let is_first = self.repair.cursor.is_empty();
+    /// Creates a sync request like `create_sync_request`. If `may_omit_writers` is set, idle writers are
+    /// covered only by hashes instead of being listed. Set it only if the peer supports such brief requests.
+    pub(super) fn create_sync_request_with(
+        &mut self,
+        peer: Option<&Question>,
+        may_omit_writers: bool,
+    ) -> Question {
+        let is_first = self.repair.next_start_key.is_empty();
         // Unconfirmed writes are stored but are not in the causal context, so a peer that compared content
         // hashes would suspect corruption. Starting at `FIRST` disables that comparison.
-        let start =
-            if is_first && self.unconfirmed.has_any() { FIRST.into() } else { self.repair.cursor.clone() };
+        let start = if is_first && self.unconfirmed.has_any() {
+            FIRST.into()
+        } else {
+            self.repair.next_start_key.clone()
+        };
         let theirs = peer.map(|question| self.requester_context(question));
         let old_generations = self.context.iter().filter(|(_, known)| !known.is_last_generation).count();
         // If a repair is in progress, this request lists at least the same writers as the previous request.
         let before = if is_first { None } else { self.sent_requests.requests.back().cloned() };
-        let peer_start = peer.map_or("", |question| &question.start);
+        let peer_start = peer.map_or("", |question| &question.start_key);
         let was_listed =
             |id: u32| before.as_ref().is_some_and(|before| before.listed_writers.contains_key(&id));
         let is_needed = |id: u32, known: &WriterState| {
-            let is_new = !known.seen.is_empty() && self.now.since(known.seen_at) < NAMED_FOR;
+            let is_new = !known.seen.is_empty() && self.now.since(known.seen_updated_at) < NAMED_FOR;
             is_new
                 || was_listed(id)
                 || theirs.as_ref().is_some_and(|theirs| theirs.may_differ(id, &known.seen, peer_start))
         };
         let is_named = |id: u32, known: &WriterState| {
-            if leaves_out {
+            if may_omit_writers {
                 return is_needed(id, known);
             }
             let differs = |theirs: &RequesterContext<'_>| {
-                theirs.seen.contains_key(&id) || theirs.writers_to_list.contains(&id)
+                theirs.seen_by_writer.contains_key(&id) || theirs.writers_to_list_in_own_request.contains(&id)
             };
             known.is_last_generation
                 || old_generations <= self.limits.named as usize
@@ -191,16 +203,16 @@ impl Store {
         let mut left_out = Vec::new();
         for (id, known) in self.context.iter() {
             if is_named(id, known) {
-                let between = known.seen.between(&start, None);
+                let between = known.seen.restricted_to_keys(&start, None);
                 seen.push((known.writer.clone(), between.clone()));
                 named.insert(id, between);
             } else {
                 left_out.push(id);
             }
         }
-        let groups = match peer.map_or(0, |question| question.others.len()) {
+        let groups = match peer.map_or(0, |question| question.unlisted_writer_hashes.len()) {
             _ if left_out.is_empty() => 0,
-            _ if !leaves_out => self.limits.groups as usize,
+            _ if !may_omit_writers => self.limits.groups as usize,
             // Choose the number of hash buckets. Each bucket adds about 10 bytes to every request. With fewer
             // buckets, each contains more writers, which cost about 30 bytes each to list if the hash
             // differs. A square root balances the two costs.
@@ -211,19 +223,21 @@ impl Store {
         };
         let mut others = vec![0; groups];
         for known in left_out.iter().map(|id| self.context.get(*id)) {
-            others[group(known.identity, groups)] ^= known.hash();
+            others[writer_hash_bucket(known.writer_id_hash, groups)] ^= known.hash();
         }
-        if leaves_out {
+        if may_omit_writers {
             let unknown_writers = theirs.iter().flat_map(|theirs| &theirs.unknown_writers);
             seen.extend(unknown_writers.map(|writer| ((*writer).clone(), NOTHING.clone())));
         }
-        left_out.retain(|id| !self.context.get(*id).is_omitted_from_request);
+        left_out.retain(|id| !self.context.get(*id).is_omitted_from_sync_request);
         if !left_out.is_empty() {
             self.context.mark_omitted_from_request(&left_out);
         }
-        let writers = self.context.len();
-        let is_same = |request: &Arc<SentRequest>| {
-            request.writers == writers && request.start == start && request.listed_writers == named
+        let writers = self.context.writer_count();
+        let is_same = |request: &Arc<SentSyncRequest>| {
+            request.known_writer_count == writers
+                && request.start_key == start
+                && request.listed_writers == named
         };
         let questions = &mut self.sent_requests;
         // If an identical request is outstanding, reuse its number and record. The number of records is
@@ -232,25 +246,25 @@ impl Store {
             questions.requests.iter().position(is_same).and_then(|at| questions.requests.remove(at));
         let request = earlier_request.unwrap_or_else(|| {
             questions.last_number = questions.last_number.wrapping_add(1);
-            Arc::new(SentRequest {
+            Arc::new(SentSyncRequest {
                 number: questions.last_number,
-                start: start.clone(),
+                start_key: start.clone(),
                 listed_writers: named,
-                writers,
+                known_writer_count: writers,
             })
         });
         let number = request.number;
         questions.requests.push_back(request);
         questions.enforce_limits(&self.limits);
         Question {
-            asker: self.writer().clone(),
-            number,
-            start,
+            requester: self.writer().clone(),
+            request_number: number,
+            start_key: start,
             seen,
-            others,
-            contents: self.contents.0,
-            mends: self.repair.restores_lost_values,
-            leaves_out,
+            unlisted_writer_hashes: others,
+            values_hash: self.permanent_values_hash.0,
+            restores_lost_values: self.repair.restores_lost_values,
+            may_omit_writers,
         }
     }
 
@@ -260,56 +274,57 @@ impl Store {
         // A request that starts in the middle of the key space does not describe earlier keys, and an
         // ambiguous request hides some writers. In both cases, assume that each store has writes that the
         // other is missing.
-        let is_part = theirs.has_unexplained_difference || !question.start.is_empty();
-        let mut is_older = is_part || theirs.is_ahead;
+        let is_part = theirs.has_unexplained_difference || !question.start_key.is_empty();
+        let mut is_older = is_part || theirs.has_writes_of_unknown_writer;
         let mut is_newer = is_part;
-        for (id, seen) in &theirs.seen {
+        for (id, seen) in &theirs.seen_by_writer {
             let ours = &self.context.get(*id).seen;
-            is_newer |= !ours.without(seen, &question.start).is_empty();
-            is_older |= !seen.without(ours, &question.start).is_empty();
+            is_newer |= !ours.without(seen, &question.start_key).is_empty();
+            is_older |= !seen.without(ours, &question.start_key).is_empty();
         }
         if self.indicates_corruption(question, !is_newer && !is_older) {
             return Comparison::Conflict;
         }
-        Comparison::of(!is_older, !is_newer)
+        Comparison::from_inclusion(!is_older, !is_newer)
     }
 
     /// Returns `true` if this store and the sender of `question` have seen the same writes (`is_same`) but
     /// store different values, which indicates corruption.
     pub(super) fn indicates_corruption(&self, question: &Question, is_same: bool) -> bool {
-        let differ = question.start.is_empty() && question.contents != self.contents.0;
-        is_same && !self.unconfirmed.has_any() && (question.mends || differ)
+        let differ = question.start_key.is_empty() && question.values_hash != self.permanent_values_hash.0;
+        is_same && !self.unconfirmed.has_any() && (question.restores_lost_values || differ)
     }
 
     /// Reconstructs the causal context of the sender of `question`. The result can be incomplete, because the
     /// request covers some writers only by hashes.
     pub(super) fn requester_context<'a>(&'a self, question: &'a Question) -> RequesterContext<'a> {
         let mut theirs = RequesterContext::default();
-        let mut others = question.others.clone();
+        let mut others = question.unlisted_writer_hashes.clone();
         let count = others.len().max(1);
         others.resize(count, 0);
         let is_whole: Vec<bool> = others.iter().map(|hash| *hash == 0).collect();
-        let named = question.seen.iter().map(|(writer, seen)| (writer, self.context.find(writer), seen));
+        let named = question.seen.iter().map(|(writer, seen)| (writer, self.context.index_of(writer), seen));
         let lives: Map<(&NodeId, Generation), ()> =
             named.clone().map(|(writer, ..)| ((&writer.node, writer.generation), ())).collect();
         let unknown = named.clone().filter(|(_, id, _)| id.is_none());
         theirs.unknown_writers = unknown.clone().map(|(writer, ..)| writer).collect();
-        theirs.is_ahead = unknown.clone().any(|(.., seen)| !seen.is_empty());
-        let unknown: Set<usize> =
-            unknown.map(|(writer, ..)| group(Context::identity(writer), count)).collect();
+        theirs.has_writes_of_unknown_writer = unknown.clone().any(|(.., seen)| !seen.is_empty());
+        let unknown: Set<usize> = unknown
+            .map(|(writer, ..)| writer_hash_bucket(CausalContext::writer_id_hash(writer), count))
+            .collect();
         let mut room = SEEN_MAX;
         let named = named.filter_map(|(_, id, seen)| {
             let id = id?;
-            room = room.saturating_sub(self.context.get(id).seen.len_with(seen));
+            room = room.saturating_sub(self.context.get(id).seen.join_cost_bound(seen));
             // Once the work limit for comparing causal contexts is used up, assume that the requester has
             // seen nothing from this writer. At worst, it then receives writes that it already has.
             Some((id, if room == 0 { &NOTHING } else { seen }))
         });
-        let named: Map<u32, &Seen> = named.collect();
-        let mut unseen = Vec::<(u32, &Seen)>::new();
+        let named: Map<u32, &SeenSequences> = named.collect();
+        let mut unseen = Vec::<(u32, &SeenSequences)>::new();
         let mut confirmed_only = Vec::new();
         for (id, known) in self.context.iter() {
-            if known.seen.is_empty() && !self.unconfirmed.is_open() {
+            if known.seen.is_empty() && !self.unconfirmed.awaits_confirmation() {
                 continue;
             }
             if named.contains_key(&id) {
@@ -317,8 +332,8 @@ impl Store {
             }
             let Writer { node, generation } = &known.writer;
             let is_later = lives.range((node, *generation)..=(node, Generation(u64::MAX))).next().is_none();
-            let group = group(known.identity, count);
-            if (is_later && !question.leaves_out) || is_whole[group] {
+            let group = writer_hash_bucket(known.writer_id_hash, count);
+            if (is_later && !question.may_omit_writers) || is_whole[group] {
                 unseen.push((id, &NOTHING));
             } else {
                 others[group] ^= known.hash();
@@ -329,7 +344,7 @@ impl Store {
         }
         if others.iter().any(|hash| *hash != 0) {
             for (id, known) in self.context.iter().filter(|(id, _)| !named.contains_key(id)) {
-                let rest = &mut others[group(known.identity, count)];
+                let rest = &mut others[writer_hash_bucket(known.writer_id_hash, count)];
                 // `rest` is the XOR of the local and the requester's hash for this bucket. If it equals the
                 // hash of a single writer, the requester has seen nothing from that writer and agrees on the
                 // rest of the bucket.
@@ -340,31 +355,32 @@ impl Store {
             }
         }
         // For a writer that is in both lists, the map keeps the item from `unseen`.
-        theirs.seen = named.into_iter().chain(confirmed_only).chain(unseen).collect();
+        theirs.seen_by_writer = named.into_iter().chain(confirmed_only).chain(unseen).collect();
         theirs.has_unexplained_difference = others.iter().any(|hash| *hash != 0);
-        let differs = |known: &WriterState| others[group(known.identity, count)] != 0;
-        let is_to_name =
-            |known: &WriterState| differs(known) || unknown.contains(&group(known.identity, count));
+        let differs = |known: &WriterState| others[writer_hash_bucket(known.writer_id_hash, count)] != 0;
+        let is_to_name = |known: &WriterState| {
+            differs(known) || unknown.contains(&writer_hash_bucket(known.writer_id_hash, count))
+        };
         let ids = |is_one: &dyn Fn(&WriterState) -> bool| -> Set<u32> {
             self.context.iter().filter(|(_, known)| is_one(known)).map(|(id, _)| id).collect()
         };
-        theirs.writers_to_list = ids(&is_to_name);
+        theirs.writers_to_list_in_own_request = ids(&is_to_name);
         theirs.differing_writers = ids(&differs);
         theirs
     }
 
     /// Marks the write `dot` as seen in the causal context, for all keys.
     pub(super) fn mark_seen(&mut self, dot: Dot) {
-        self.record(dot.writer, |seen| seen.add_one(dot.sequence));
+        self.update_seen(dot.writer, |seen| seen.add_one(dot.sequence));
     }
 
     /// Calls `record` to modify the sequence numbers seen from writer `id`, and discards the outstanding sync
     /// requests that the change invalidates.
-    pub(super) fn record(&mut self, id: u32, record: impl FnOnce(&mut Seen)) {
-        self.unsaved.note_writer(id);
-        if self.context.record(id, self.now, record) {
-            self.sent_requests.on_seen(id);
+    pub(super) fn update_seen(&mut self, id: u32, record: impl FnOnce(&mut SeenSequences)) {
+        self.unsaved.note_writer_changed(id);
+        if self.context.update_seen(id, self.now, record) {
+            self.sent_requests.discard_requests_omitting_writer(id);
         }
-        self.shrink_deficit(id);
+        self.clear_writer_deficit_if_met(id);
     }
 }

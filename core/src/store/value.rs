@@ -46,7 +46,7 @@ pub enum InvalidValue {
 impl Value {
     /// Creates a JSON value. Fails if it is too large or too deeply nested.
     pub fn json(value: &serde_json::Value) -> Result<Self, InvalidValue> {
-        if !is_within(value, VALUE_DEPTH_MAX) {
+        if !is_within_depth(value, VALUE_DEPTH_MAX) {
             return Err(InvalidValue::TooDeep);
         }
         let text = value.to_string();
@@ -69,7 +69,7 @@ impl Value {
         if !digits::may_lose_precision(value.get()) {
             return Ok(plain);
         }
-        let text = digits::compact(value);
+        let text = digits::to_compact_json(value);
         if text.len() > VALUE_BYTES_MAX { Err(InvalidValue::TooLong) } else { Ok(Self::Json(text.into())) }
     }
 
@@ -89,7 +89,7 @@ impl Value {
             // JSON text that a peer sent in the binary wire format has not been validated. If the text is
             // invalid or too deeply nested, return it as a JSON string.
             Self::Json(text) => match serde_json::from_str(text) {
-                Ok(value) if is_within(&value, VALUE_DEPTH_MAX) => value,
+                Ok(value) if is_within_depth(&value, VALUE_DEPTH_MAX) => value,
                 _ => serde_json::Value::String(text.to_string()),
             },
             Self::Bytes(bytes) => bytes.iter().copied().collect(),
@@ -100,7 +100,7 @@ impl Value {
     pub fn to_raw(&self) -> Box<RawValue> {
         let kept = match self {
             Self::Json(text) => serde_json::from_str::<serde_json::Value>(text)
-                .is_ok_and(|value| is_within(&value, VALUE_DEPTH_MAX))
+                .is_ok_and(|value| is_within_depth(&value, VALUE_DEPTH_MAX))
                 .then(|| RawValue::from_string(text.to_string()).ok())
                 .flatten(),
             Self::Bytes(_) => None,
@@ -123,8 +123,8 @@ impl Value {
 }
 
 /// Returns `true` if arrays and objects are nested at most `depth` levels deep.
-fn is_within(value: &serde_json::Value, depth: usize) -> bool {
-    let within = |value: &serde_json::Value| is_within(value, depth - 1);
+fn is_within_depth(value: &serde_json::Value, depth: usize) -> bool {
+    let within = |value: &serde_json::Value| is_within_depth(value, depth - 1);
     match value {
         serde_json::Value::Array(values) => depth > 0 && values.iter().all(within),
         serde_json::Value::Object(fields) => depth > 0 && fields.values().all(within),

@@ -29,7 +29,7 @@ pub(super) struct Dot {
 
 /// Sorts the dots and removes duplicates.
 #[inline(never)]
-pub(super) fn sorted(mut dots: Vec<Dot>) -> Vec<Dot> {
+pub(super) fn sorted_unique(mut dots: Vec<Dot>) -> Vec<Dot> {
     sort(&mut dots);
     dots.dedup();
     dots
@@ -68,7 +68,7 @@ pub enum Content {
         total: i64,
     },
     /// A counter tombstone, with the amounts that the delete removed.
-    Taken(#[serde(deserialize_with = "read_taken")] Arc<[Taken]>),
+    Taken(#[serde(deserialize_with = "read_removed_amounts")] Arc<[Taken]>),
 }
 
 /// The amount that a counter delete removed from one writer's series of increments.
@@ -92,7 +92,7 @@ pub struct Taken {
 /// limit, because they record an amount only for a series of increments that may still be continued.
 pub(super) const TAKEN_MAX: usize = 1 << 18;
 
-fn read_taken<'de, D: Deserializer<'de>>(d: D) -> Result<Arc<[Taken]>, D::Error> {
+fn read_removed_amounts<'de, D: Deserializer<'de>>(d: D) -> Result<Arc<[Taken]>, D::Error> {
     record::bounded::<TAKEN_MAX, _, _>(d).map(Arc::from)
 }
 
@@ -103,7 +103,7 @@ impl Content {
     }
 
     /// Returns the size of the value in bytes, or 0 for other content.
-    pub(super) fn len(&self) -> usize {
+    pub(super) fn value_size_bytes(&self) -> usize {
         if let Self::Value(value) = self { value.len() } else { 0 }
     }
 }
@@ -119,7 +119,8 @@ pub(super) struct WireWrite {
     pub(super) stamp: Hlc,
     pub(super) content: Content,
     /// The remaining TTL, if the value has one.
-    pub(super) left: Option<Duration>,
+    #[serde(rename = "left")]
+    pub(super) remaining_ttl: Option<Duration>,
 }
 
 impl Write {
@@ -128,16 +129,16 @@ impl Write {
     pub(super) fn to_wire(&self, now: Instant) -> WireWrite {
         let expiring = self.expires_at != NEVER && !self.content.is_delete();
         let left = expiring.then(|| self.expires_at.since(now));
-        WireWrite { dot: self.dot, stamp: self.stamp, content: self.content.clone(), left }
+        WireWrite { dot: self.dot, stamp: self.stamp, content: self.content.clone(), remaining_ttl: left }
     }
 
     /// Returns the size of the entry key and the value in bytes, or 0 for a tombstone.
-    pub(super) fn size_at(&self, place: &Place) -> usize {
-        if self.content.is_delete() { 0 } else { place.as_bytes().len() + self.content.len() }
+    pub(super) fn key_and_value_bytes(&self, place: &Place) -> usize {
+        if self.content.is_delete() { 0 } else { place.as_bytes().len() + self.content.value_size_bytes() }
     }
 
     /// Returns the approximate encoded size in bytes.
-    pub(super) fn size(&self) -> usize {
+    pub(super) fn encoded_size_estimate(&self) -> usize {
         24 + match &self.content {
             Content::Value(value) => value.len(),
             Content::Taken(taken) => 16 * taken.len(),
@@ -188,7 +189,7 @@ impl Siblings {
             mem::swap(write, &mut more[0]);
             return more;
         }
-        let gone = sorted(gone.to_vec());
+        let gone = sorted_unique(gone.to_vec());
         let before = match mem::take(self) {
             Self::One(write) => Vec::from([write]),
             Self::Many(writes) => writes.into_vec(),

@@ -4,12 +4,12 @@
 //! write of the requesting node. One response therefore completes all earlier waits. The same applies to the
 //! revisions of the [dependencies](super::dependencies). `engine::acks` selects the peers and sends the messages.
 
-use super::dependencies::Dependencies;
+use super::dependencies::AckDependencies;
 use crate::id::{Generation, NodeId, Writer};
 use crate::ordered::Map;
 use crate::state::Dependency;
 use crate::time::{Duration, Instant};
-use crate::wire::{DependencyRequest, Prefix};
+use crate::wire::{DependencyRequest, WritePrefix};
 use alloc::vec::Vec;
 
 /// Time after which a wait for acknowledgements ends, however many it has received.
@@ -56,19 +56,20 @@ pub enum AckEvent {
 
 /// A caller's wait for acknowledgements.
 #[derive(Debug, Clone)]
-pub(crate) struct Wait {
+pub(crate) struct AckWait {
     id: AckId,
     /// The sequence number of the last write that must be acknowledged.
-    sequence: u32,
+    required_sequence: u32,
     /// The revision of the dependencies that must be confirmed.
-    revision: u64,
+    dependency_revision: u64,
     /// The requested number of acknowledgements.
-    pub(crate) count: u32,
-    /// The number of acknowledgements that ends the wait. It is below `count` if there are too few members.
-    pub(crate) goal: u32,
-    pub(crate) since: Instant,
+    pub(crate) requested_acks: u32,
+    /// The number of acknowledgements that ends the wait. It is below `requested_acks` if there are too few
+    /// members.
+    pub(crate) acks_to_finish: u32,
+    pub(crate) started_at: Instant,
     /// When peers must be selected again.
-    pub(crate) select_at: Instant,
+    pub(crate) reselect_peers_at: Instant,
 }
 
 /// The sequence numbers that have been exchanged with a peer from which acknowledgements are wanted.
@@ -78,9 +79,9 @@ struct PeerAcks {
     sent_sequence: Option<u32>,
     acked_sequence: Option<u32>,
     /// The revisions of the dependencies that are wanted from the peer, were sent to it, and were confirmed by it.
-    wanted_revision: u64,
-    sent_revision: u64,
-    acked_revision: u64,
+    wanted_dependency_revision: u64,
+    sent_dependency_revision: u64,
+    acked_dependency_revision: u64,
     /// The results of the driver's queries about other writers, if the peer cannot confirm dependencies itself.
     reported_sequences: Map<Writer, u32>,
     /// Since when the peer's next acknowledgement has been awaited.
@@ -89,12 +90,14 @@ struct PeerAcks {
 }
 
 impl PeerAcks {
-    fn has_acknowledged(&self, wait: &Wait) -> bool {
-        self.acked_sequence >= Some(wait.sequence) && self.acked_revision >= wait.revision
+    fn has_acknowledged(&self, wait: &AckWait) -> bool {
+        self.acked_sequence >= Some(wait.required_sequence)
+            && self.acked_dependency_revision >= wait.dependency_revision
     }
 
     fn is_awaited(&self) -> bool {
-        self.acked_sequence < Some(self.wanted_sequence) || self.acked_revision < self.wanted_revision
+        self.acked_sequence < Some(self.wanted_sequence)
+            || self.acked_dependency_revision < self.wanted_dependency_revision
     }
 
     fn has_reported(&self, dependency: &Dependency) -> bool {
@@ -104,12 +107,12 @@ impl PeerAcks {
     }
 
     /// Records that the peer has this node's writes up to `sequence`, and the dependencies up to `revision`.
-    fn advance(&mut self, sequence: Option<u32>, revision: u64, now: Instant) {
-        if sequence <= self.acked_sequence && revision <= self.acked_revision {
+    fn record_ack(&mut self, sequence: Option<u32>, revision: u64, now: Instant) {
+        if sequence <= self.acked_sequence && revision <= self.acked_dependency_revision {
             return;
         }
         self.acked_sequence = self.acked_sequence.max(sequence);
-        self.acked_revision = self.acked_revision.max(revision);
+        self.acked_dependency_revision = self.acked_dependency_revision.max(revision);
         self.slow_until = self.is_overdue(now).then(|| now + SLOW_FOR);
         self.awaited_since = self.is_awaited().then_some(now);
     }
@@ -124,9 +127,9 @@ impl PeerAcks {
 pub(crate) struct AckWaits {
     last_id: u64,
     /// The generation of the writer ID to which all sequence numbers refer.
-    generation: Generation,
-    dependencies: Dependencies,
-    pub(crate) waits: Vec<Wait>,
+    own_writer_generation: Generation,
+    dependencies: AckDependencies,
+    pub(crate) waits: Vec<AckWait>,
     peers: Map<NodeId, PeerAcks>,
 }
 
@@ -134,81 +137,91 @@ impl AckWaits {
     /// Starts a wait for the writes in `prefix`, for `dependencies`, and for the dependencies of all earlier waits.
     pub(crate) fn begin(
         &mut self,
-        prefix: Prefix,
+        prefix: WritePrefix,
         dependencies: Vec<Dependency>,
         count: u32,
         now: Instant,
     ) -> AckId {
-        if prefix.generation != self.generation {
-            self.restart(prefix, now);
+        if prefix.generation != self.own_writer_generation {
+            self.restart_all_waits(prefix, now);
         }
         self.last_id += 1;
         let id = AckId(self.last_id);
-        let sequence = prefix.sequence;
+        let sequence = prefix.last_sequence;
         self.dependencies.update(dependencies);
         let revision = self.dependencies.revision();
-        self.waits.push(Wait { id, sequence, revision, count, goal: count, since: now, select_at: now });
+        self.waits.push(AckWait {
+            id,
+            required_sequence: sequence,
+            dependency_revision: revision,
+            requested_acks: count,
+            acks_to_finish: count,
+            started_at: now,
+            reselect_peers_at: now,
+        });
         id
     }
 
-    pub(crate) fn generation(&self) -> Generation {
-        self.generation
+    pub(crate) fn own_writer_generation(&self) -> Generation {
+        self.own_writer_generation
     }
 
     /// Discards all acknowledgements, and extends all waits to the writes in `prefix`.
-    pub(crate) fn restart(&mut self, prefix: Prefix, now: Instant) {
-        self.generation = prefix.generation;
+    pub(crate) fn restart_all_waits(&mut self, prefix: WritePrefix, now: Instant) {
+        self.own_writer_generation = prefix.generation;
         self.peers.clear();
         for wait in &mut self.waits {
-            wait.sequence = prefix.sequence;
-            wait.select_at = now;
+            wait.required_sequence = prefix.last_sequence;
+            wait.reselect_peers_at = now;
         }
     }
 
     /// Discards the acknowledgements of a peer whose links have changed. It may have restarted without its
     /// data, or a message may have been lost.
-    pub(crate) fn reset(&mut self, peer: &NodeId, now: Instant) {
+    pub(crate) fn discard_peer_acks(&mut self, peer: &NodeId, now: Instant) {
         if self.peers.remove(peer).is_some() {
-            self.waits.iter_mut().for_each(|wait| wait.select_at = now);
+            self.waits.iter_mut().for_each(|wait| wait.reselect_peers_at = now);
         }
     }
 
     /// Records that `peer` should acknowledge `wait`. Returns `true` if a request must be queued. With
     /// `repeat`, that includes a request that has been sent already.
-    pub(crate) fn request_ack(&mut self, peer: &NodeId, wait: &Wait, repeat: bool, now: Instant) -> bool {
+    pub(crate) fn request_ack(&mut self, peer: &NodeId, wait: &AckWait, repeat: bool, now: Instant) -> bool {
         let peer = self.peers.or_default(peer.clone());
         if peer.has_acknowledged(wait) {
             return false;
         }
-        peer.wanted_sequence = peer.wanted_sequence.max(wait.sequence);
-        peer.wanted_revision = peer.wanted_revision.max(wait.revision);
+        peer.wanted_sequence = peer.wanted_sequence.max(wait.required_sequence);
+        peer.wanted_dependency_revision = peer.wanted_dependency_revision.max(wait.dependency_revision);
         peer.awaited_since.get_or_insert(now);
-        repeat || peer.sent_sequence < Some(wait.sequence) || peer.sent_revision < wait.revision
+        repeat
+            || peer.sent_sequence < Some(wait.required_sequence)
+            || peer.sent_dependency_revision < wait.dependency_revision
     }
 
     /// Returns the request to send to `peer`, and records it as sent.
-    pub(crate) fn take_request(&mut self, peer: &NodeId) -> Option<Prefix> {
+    pub(crate) fn take_request(&mut self, peer: &NodeId) -> Option<WritePrefix> {
         let peer = self.peers.get_mut(peer)?;
         peer.sent_sequence = Some(peer.wanted_sequence);
-        Some(Prefix { generation: self.generation, sequence: peer.wanted_sequence })
+        Some(WritePrefix { generation: self.own_writer_generation, last_sequence: peer.wanted_sequence })
     }
 
     /// Returns the dependencies that `peer` has yet to confirm, and records them as sent.
     pub(crate) fn take_dependency_request(&mut self, peer: &NodeId) -> Option<DependencyRequest> {
         let peer = self.peers.get_mut(peer)?;
-        if peer.acked_revision >= peer.wanted_revision {
+        if peer.acked_dependency_revision >= peer.wanted_dependency_revision {
             return None;
         }
-        peer.sent_revision = self.dependencies.revision();
-        let dependencies = self.dependencies.after(peer.acked_revision).cloned().collect();
-        Some(DependencyRequest { revision: peer.sent_revision, dependencies })
+        peer.sent_dependency_revision = self.dependencies.revision();
+        let dependencies = self.dependencies.changed_after(peer.acked_dependency_revision).cloned().collect();
+        Some(DependencyRequest { revision: peer.sent_dependency_revision, dependencies })
     }
 
     /// Returns `true` if `peer` has acknowledged every request that was sent to it, and another one is needed.
     pub(crate) fn is_ready_for_request(&self, peer: &NodeId) -> bool {
         let Some(peer) = self.peers.get(peer) else { return false };
         peer.sent_sequence <= peer.acked_sequence
-            && peer.sent_revision <= peer.acked_revision
+            && peer.sent_dependency_revision <= peer.acked_dependency_revision
             && peer.is_awaited()
     }
 
@@ -217,10 +230,14 @@ impl AckWaits {
     }
 
     /// Records an acknowledgement. It counts only for the writes that were requested from this peer.
-    pub(crate) fn on_ack(&mut self, from: &NodeId, ack: Prefix, revision: u64, now: Instant) {
+    pub(crate) fn on_ack(&mut self, from: &NodeId, ack: WritePrefix, revision: u64, now: Instant) {
         let Some(peer) = self.peers.get_mut(from) else { return };
-        if ack.generation == self.generation {
-            peer.advance(peer.sent_sequence.min(Some(ack.sequence)), peer.sent_revision.min(revision), now);
+        if ack.generation == self.own_writer_generation {
+            peer.record_ack(
+                peer.sent_sequence.min(Some(ack.last_sequence)),
+                peer.sent_dependency_revision.min(revision),
+                now,
+            );
         }
     }
 
@@ -234,7 +251,11 @@ impl AckWaits {
     ) {
         let Some(peer) = self.peers.get_mut(from) else { return };
         peer.reported_sequences.insert(writer.clone(), sequence);
-        if self.dependencies.after(peer.acked_revision).all(|dependency| peer.has_reported(dependency)) {
+        if self
+            .dependencies
+            .changed_after(peer.acked_dependency_revision)
+            .all(|dependency| peer.has_reported(dependency))
+        {
             self.confirm_dependencies(from, now);
         }
     }
@@ -242,7 +263,7 @@ impl AckWaits {
     /// Records that `peer` satisfies all current dependencies.
     pub(crate) fn confirm_dependencies(&mut self, peer: &NodeId, now: Instant) {
         if let Some(peer) = self.peers.get_mut(peer) {
-            peer.advance(None, self.dependencies.revision(), now);
+            peer.record_ack(None, self.dependencies.revision(), now);
         }
     }
 
@@ -252,9 +273,9 @@ impl AckWaits {
         let Self { waits, peers, .. } = self;
         waits.retain(|wait| {
             let acks = peers.values().filter(|peer| peer.has_acknowledged(wait)).count() as u32;
-            let is_done = all || acks >= wait.goal || now >= wait.since + ACKS_TIMEOUT;
+            let is_done = all || acks >= wait.acks_to_finish || now >= wait.started_at + ACKS_TIMEOUT;
             if is_done {
-                events.push(AckEvent::Done { id: wait.id, acks: acks.min(wait.count) });
+                events.push(AckEvent::Done { id: wait.id, acks: acks.min(wait.requested_acks) });
             }
             !is_done
         });
@@ -262,96 +283,96 @@ impl AckWaits {
     }
 
     /// Removes the peers without a link, unless a wait may still need them.
-    pub(crate) fn prune(&mut self, is_linked: impl Fn(&NodeId) -> bool) {
-        let oldest = self.waits.iter().map(|wait| wait.sequence).min();
+    pub(crate) fn remove_unlinked_peers(&mut self, is_linked: impl Fn(&NodeId) -> bool) {
+        let oldest = self.waits.iter().map(|wait| wait.required_sequence).min();
         self.peers
             .retain(|id, peer| oldest.is_some_and(|oldest| peer.wanted_sequence >= oldest) || is_linked(id));
     }
 
     pub(crate) fn deadline(&self) -> Option<Instant> {
-        self.waits.iter().map(|wait| wait.select_at.min(wait.since + ACKS_TIMEOUT)).min()
+        self.waits.iter().map(|wait| wait.reselect_peers_at.min(wait.started_at + ACKS_TIMEOUT)).min()
     }
 }
 
 /// A peer's unanswered requests, coalesced.
 #[derive(Debug, Clone)]
-pub(crate) struct Request {
-    pub(crate) generation: Generation,
+pub(crate) struct ReceivedAckRequest {
+    pub(crate) writer_generation: Generation,
     /// The lowest sequence number that is worth a response.
-    lowest: u32,
+    lowest_sequence_to_ack: u32,
     /// The highest requested sequence number.
-    highest: u32,
+    highest_requested_sequence: u32,
     /// The latest requested revision, with those of its dependencies that have not arrived yet.
-    pub(crate) missing: DependencyRequest,
+    pub(crate) missing_dependencies: DependencyRequest,
     /// When to start anti-entropy with the peer.
-    repair_at: Option<Instant>,
+    start_repair_at: Option<Instant>,
 }
 
-/// The next step for a [`Request`].
-pub(crate) enum Response {
+/// The next step for a [`ReceivedAckRequest`].
+pub(crate) enum AckResponse {
     /// Send an acknowledgement.
     Ack,
     /// Fetch the missing writes by anti-entropy.
     Repair,
 }
 
-impl Request {
+impl ReceivedAckRequest {
     /// Returns the next step, given that the peer's writes have been received up to `received`.
-    pub(crate) fn respond(&mut self, received: u32, now: Instant) -> Option<Response> {
-        if received >= self.lowest && self.missing.dependencies.is_empty() {
-            self.lowest = received.saturating_add(1);
-            self.repair_at = Some(now + REPAIR_AFTER);
-            return Some(Response::Ack);
+    pub(crate) fn next_response(&mut self, received: u32, now: Instant) -> Option<AckResponse> {
+        if received >= self.lowest_sequence_to_ack && self.missing_dependencies.dependencies.is_empty() {
+            self.lowest_sequence_to_ack = received.saturating_add(1);
+            self.start_repair_at = Some(now + REPAIR_AFTER);
+            return Some(AckResponse::Ack);
         }
-        if self.repair_at? > now {
+        if self.start_repair_at? > now {
             return None;
         }
-        self.repair_at = None;
-        Some(Response::Repair)
+        self.start_repair_at = None;
+        Some(AckResponse::Repair)
     }
 
     /// Postpones the repair, because the link cannot take a message now.
-    pub(crate) fn postpone(&mut self, now: Instant) {
-        self.repair_at = Some(now + REPAIR_AFTER);
+    pub(crate) fn postpone_repair(&mut self, now: Instant) {
+        self.start_repair_at = Some(now + REPAIR_AFTER);
     }
 
     pub(crate) fn is_answered(&self) -> bool {
-        self.lowest > self.highest
+        self.lowest_sequence_to_ack > self.highest_requested_sequence
     }
 }
 
 /// The requests that this node has not fully answered, at most one for each connected peer.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct AckRequests(pub(crate) Map<NodeId, Request>);
+pub(crate) struct AckRequests(pub(crate) Map<NodeId, ReceivedAckRequest>);
 
 impl AckRequests {
     pub(crate) fn on_request(
         &mut self,
         from: &NodeId,
-        Prefix { generation, sequence }: Prefix,
+        WritePrefix { generation, last_sequence: sequence }: WritePrefix,
         dependencies: Option<DependencyRequest>,
         now: Instant,
     ) {
         let mut request = match self.0.remove(from) {
-            Some(known) if known.generation == generation => known,
-            _ => Request {
-                generation,
-                lowest: sequence,
-                highest: sequence,
-                missing: DependencyRequest::default(),
-                repair_at: None,
+            Some(known) if known.writer_generation == generation => known,
+            _ => ReceivedAckRequest {
+                writer_generation: generation,
+                lowest_sequence_to_ack: sequence,
+                highest_requested_sequence: sequence,
+                missing_dependencies: DependencyRequest::default(),
+                start_repair_at: None,
             },
         };
-        request.lowest = request.lowest.min(sequence);
-        request.highest = request.highest.max(sequence);
-        request.repair_at.get_or_insert(now + REPAIR_AFTER);
+        request.lowest_sequence_to_ack = request.lowest_sequence_to_ack.min(sequence);
+        request.highest_requested_sequence = request.highest_requested_sequence.max(sequence);
+        request.start_repair_at.get_or_insert(now + REPAIR_AFTER);
         if let Some(dependencies) = dependencies {
-            request.missing = dependencies;
+            request.missing_dependencies = dependencies;
         }
         self.0.insert(from.clone(), request);
     }
 
     pub(crate) fn deadline(&self) -> Option<Instant> {
-        self.0.values().filter_map(|request| request.repair_at).min()
+        self.0.values().filter_map(|request| request.start_repair_at).min()
     }
 }

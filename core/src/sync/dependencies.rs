@@ -10,7 +10,7 @@ use alloc::vec::Vec;
 
 /// The latest dependency on each writer.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Dependencies {
+pub(super) struct AckDependencies {
     revision: u64,
     by_writer: Map<Writer, RevisedDependency>,
 }
@@ -19,10 +19,10 @@ pub(super) struct Dependencies {
 struct RevisedDependency {
     dependency: Dependency,
     /// The revision in which the dependency last changed.
-    revision: u64,
+    changed_in_revision: u64,
 }
 
-impl Dependencies {
+impl AckDependencies {
     /// Returns the current revision, which is 0 while there are no dependencies.
     pub(super) fn revision(&self) -> u64 {
         self.revision
@@ -36,15 +36,15 @@ impl Dependencies {
                 self.revision += 1;
                 self.by_writer.insert(
                     dependency.writer.clone(),
-                    RevisedDependency { dependency, revision: self.revision },
+                    RevisedDependency { dependency, changed_in_revision: self.revision },
                 );
             }
         }
     }
 
     /// Returns the dependencies that have changed after `revision`.
-    pub(super) fn after(&self, revision: u64) -> impl Iterator<Item = &Dependency> {
-        let changed = self.by_writer.values().filter(move |known| known.revision > revision);
+    pub(super) fn changed_after(&self, revision: u64) -> impl Iterator<Item = &Dependency> {
+        let changed = self.by_writer.values().filter(move |known| known.changed_in_revision > revision);
         changed.map(|known| &known.dependency)
     }
 }

@@ -87,9 +87,9 @@ pub struct SyncStatus {
 
 /// The sender of an anti-entropy message. Browser clients are never sources.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Peer<'a> {
+pub(crate) struct SyncPeer<'a> {
     pub(crate) id: &'a NodeId,
-    pub(crate) flag: SyncFlag,
+    pub(crate) first_sync_flag: SyncFlag,
     /// A leaving peer does not fetch new writes, so its store may lag behind the cluster.
     pub(crate) is_leaving: bool,
 }
@@ -103,9 +103,9 @@ pub(crate) struct SyncConditions {
     pub(crate) has_reached_seed: bool,
     pub(crate) has_deficit: bool,
     /// Whether the instances of an active member are known to be missing.
-    pub(crate) awaits_instances: bool,
+    pub(crate) awaits_service_instances: bool,
     /// Number of writes that the store has seen.
-    pub(crate) writes: u64,
+    pub(crate) seen_write_count: u64,
 }
 
 /// The most trustworthy kind of peer with which the node has compared its store.
@@ -119,23 +119,23 @@ enum ComparedPeerKind {
 #[derive(Debug, Clone)]
 pub(crate) struct FirstSync {
     status: SyncStatus,
-    started: Instant,
+    started_at: Instant,
     deadline: Option<Instant>,
     pub(crate) timeout: Duration,
     /// Whether a node without data waits for a seed without a time limit.
     pub(crate) requires_seed: bool,
     /// Number of local writes since the start. These writes do not show that the cluster's data has arrived.
-    pub(crate) own_writes: u64,
+    pub(crate) own_write_count: u64,
     best_compared_peer: ComparedPeerKind,
     /// Set if a synced peer is known to exist, directly or through a peer that is waiting for one.
     knows_synced_peer: bool,
     has_synced_source: bool,
     /// Set if the store had data after a comparison. Until then [`SyncState::Synced`] is provisional.
-    is_confirmed: bool,
-    sources: Vec<NodeId>,
+    had_data_after_comparison: bool,
+    source_peers: Vec<NodeId>,
     /// Set if a peer runs a release that does not report which members have instances. The node then allows
     /// [`ALONE_MIN`] for the member records to arrive.
-    pub(crate) has_released_peer: bool,
+    pub(crate) has_legacy_peer: bool,
 }
 
 impl FirstSync {
@@ -149,17 +149,17 @@ impl FirstSync {
         };
         Self {
             status,
-            started: now,
+            started_at: now,
             deadline: Some(now + ALONE_MIN),
             timeout: STALL_TIMEOUT,
             requires_seed: false,
-            own_writes: 0,
+            own_write_count: 0,
             best_compared_peer: ComparedPeerKind::None,
             knows_synced_peer: false,
             has_synced_source: false,
-            is_confirmed: false,
-            sources: Vec::new(),
-            has_released_peer: false,
+            had_data_after_comparison: false,
+            source_peers: Vec::new(),
+            has_legacy_peer: false,
         }
     }
 
@@ -174,18 +174,18 @@ impl FirstSync {
 
     /// Returns `true` if the node is synced and that result is not provisional.
     pub(crate) fn is_finished(&self) -> bool {
-        self.is_confirmed && self.status.state == SyncState::Synced
+        self.had_data_after_comparison && self.status.state == SyncState::Synced
     }
 
     /// Returns `true` if the node has compared its store with a peer that is not leaving.
-    pub(crate) fn has_compared(&self) -> bool {
+    pub(crate) fn has_compared_with_peer(&self) -> bool {
         self.best_compared_peer == ComparedPeerKind::Staying
     }
 
     /// Returns `true` if the node has found a peer and is still not synced after the initial wait.
     pub(crate) fn is_overdue(&self, now: Instant) -> bool {
         matches!(self.status.state, SyncState::Syncing | SyncState::Incomplete)
-            && now >= self.started + ALONE_MIN
+            && now >= self.started_at + ALONE_MIN
     }
 
     fn awaits_synced_peer(&self) -> bool {
@@ -193,13 +193,13 @@ impl FirstSync {
     }
 
     fn awaits_seed(&self, facts: SyncConditions) -> bool {
-        let has_data = facts.writes > self.own_writes;
+        let has_data = facts.seen_write_count > self.own_write_count;
         let has_joined = facts.has_reached_seed && self.status.progressed_at.is_some();
         self.requires_seed && !self.status.is_ready && !has_data && !has_joined
     }
 
     /// Returns the flag that this node sends with its anti-entropy messages.
-    pub(crate) fn flag(&self, has_deficit: bool) -> SyncFlag {
+    pub(crate) fn flag_to_send(&self, has_deficit: bool) -> SyncFlag {
         match self.status.state {
             SyncState::Synced if !has_deficit => SyncFlag::SYNCED,
             _ if self.awaits_synced_peer() => SyncFlag::WAITING,
@@ -209,43 +209,43 @@ impl FirstSync {
     }
 
     /// Records a handshake or an anti-entropy message.
-    pub(crate) fn on_contact(&mut self, peer: Peer<'_>, now: Instant) {
+    pub(crate) fn on_contact(&mut self, peer: SyncPeer<'_>, now: Instant) {
         self.status.progressed_at.get_or_insert(now);
-        self.knows_synced_peer |= peer.flag == SyncFlag::SYNCED && !peer.is_leaving;
+        self.knows_synced_peer |= peer.first_sync_flag == SyncFlag::SYNCED && !peer.is_leaving;
     }
 
     /// Records that the store, which has seen `writes` writes, contains everything that the peer has.
-    pub(crate) fn on_match(&mut self, peer: Peer<'_>, writes: u64) {
+    pub(crate) fn on_caught_up_with_peer(&mut self, peer: SyncPeer<'_>, writes: u64) {
         // An equal store does not prove completeness if the peer is itself missing data. The peer reports
         // what it is missing only in the first batch of a transfer.
-        if peer.flag != SyncFlag::PARTIAL {
+        if peer.first_sync_flag != SyncFlag::PARTIAL {
             self.on_compared(peer, writes);
         }
     }
 
-    fn on_compared(&mut self, peer: Peer<'_>, writes: u64) {
-        self.has_synced_source |= peer.flag == SyncFlag::SYNCED;
-        self.knows_synced_peer |= peer.flag == SyncFlag::WAITING;
+    fn on_compared(&mut self, peer: SyncPeer<'_>, writes: u64) {
+        self.has_synced_source |= peer.first_sync_flag == SyncFlag::SYNCED;
+        self.knows_synced_peer |= peer.first_sync_flag == SyncFlag::WAITING;
         self.best_compared_peer = self.best_compared_peer.max(if peer.is_leaving {
             ComparedPeerKind::Leaving
         } else {
             ComparedPeerKind::Staying
         });
-        self.is_confirmed |= writes > 0;
+        self.had_data_after_comparison |= writes > 0;
     }
 
     /// Returns `true` if the first sync must also obtain the writes that this peer has when its
     /// transfer begins.
-    pub(crate) fn extends_target(&self, peer: Peer<'_>) -> bool {
-        let is_first_synced = peer.flag == SyncFlag::SYNCED && !self.has_synced_source;
-        let is_new = !self.sources.contains(peer.id) && self.sources.len() < SOURCES_MAX;
+    pub(crate) fn must_obtain_writes_of(&self, peer: SyncPeer<'_>) -> bool {
+        let is_first_synced = peer.first_sync_flag == SyncFlag::SYNCED && !self.has_synced_source;
+        let is_new = !self.source_peers.contains(peer.id) && self.source_peers.len() < SOURCES_MAX;
         !self.is_finished() && (is_first_synced || is_new)
     }
 
     /// Records a merged batch. `more` is set if the peer has further batches.
     pub(crate) fn on_batch(
         &mut self,
-        peer: Peer<'_>,
+        peer: SyncPeer<'_>,
         (batch, more): (Batch, Option<Progress>),
         writes: u64,
         now: Instant,
@@ -253,25 +253,25 @@ impl FirstSync {
         if batch.is_progress {
             self.status.progressed_at = Some(now);
             // A peer that is itself missing data would understate the size of the transfer.
-            let is_whole = matches!(peer.flag, SyncFlag::SYNCED | SyncFlag::STARTING);
+            let is_whole = matches!(peer.first_sync_flag, SyncFlag::SYNCED | SyncFlag::STARTING);
             if is_whole && more.is_some() {
                 self.status.progress = more;
             }
         }
-        if batch.is_first && self.extends_target(peer) {
-            self.sources.push(peer.id.clone());
+        if batch.is_first && self.must_obtain_writes_of(peer) {
+            self.source_peers.push(peer.id.clone());
             self.status.source.get_or_insert_with(|| peer.id.clone());
             self.on_compared(peer, writes);
         } else if batch.is_first && more.is_none() {
-            self.on_match(peer, writes);
+            self.on_caught_up_with_peer(peer, writes);
         }
     }
 
     /// Declares the store complete, although data is missing.
-    pub(crate) fn accept(&mut self) {
+    pub(crate) fn accept_incomplete_store(&mut self) {
         self.best_compared_peer = ComparedPeerKind::Staying;
         self.has_synced_source = true;
-        self.is_confirmed = true;
+        self.had_data_after_comparison = true;
     }
 
     /// Updates the state, and returns it if it has changed.
@@ -282,9 +282,9 @@ impl FirstSync {
             self.best_compared_peer = ComparedPeerKind::None;
             self.has_synced_source = false;
             self.knows_synced_peer = false;
-            self.sources.clear();
+            self.source_peers.clear();
         }
-        let (state, deadline) = self.evaluate(facts, now);
+        let (state, deadline) = self.state_and_deadline(facts, now);
         self.deadline = deadline;
         self.status.is_ready |= matches!(state, SyncState::Synced | SyncState::Incomplete);
         if !facts.has_deficit {
@@ -299,12 +299,12 @@ impl FirstSync {
 
     /// Returns `true` if the node is ready, or would be after running for `uptime` without further input.
     pub(crate) fn is_ready_after(&self, uptime: Duration, facts: SyncConditions) -> bool {
-        let (state, _) = self.evaluate(facts, self.started + uptime);
+        let (state, _) = self.state_and_deadline(facts, self.started_at + uptime);
         self.status.is_ready || matches!(state, SyncState::Synced | SyncState::Incomplete)
     }
 
     /// Returns the state at `now`, and the time at which it expires.
-    fn evaluate(&self, facts: SyncConditions, now: Instant) -> (SyncState, Option<Instant>) {
+    fn state_and_deadline(&self, facts: SyncConditions, now: Instant) -> (SyncState, Option<Instant>) {
         use SyncState::{Incomplete, Starting, Synced, Syncing};
         if self.status.state == Synced && !facts.has_deficit {
             return (Synced, None);
@@ -317,11 +317,11 @@ impl FirstSync {
             None => {
                 let wait =
                     if facts.is_joining || !facts.is_alone { FIRST_CONTACT_TIMEOUT } else { ALONE_MIN };
-                (Starting, self.started + wait, if facts.has_deficit { Incomplete } else { Synced })
+                (Starting, self.started_at + wait, if facts.has_deficit { Incomplete } else { Synced })
             }
             Some(at)
                 if facts.has_deficit
-                    || facts.awaits_instances
+                    || facts.awaits_service_instances
                     || self.awaits_synced_peer()
                     || self.best_compared_peer < needed =>
             {
@@ -329,13 +329,13 @@ impl FirstSync {
             }
             Some(_)
                 if self.has_synced_source
-                    && self.has_compared()
-                    && facts.writes > self.own_writes
-                    && !self.has_released_peer =>
+                    && self.has_compared_with_peer()
+                    && facts.seen_write_count > self.own_write_count
+                    && !self.has_legacy_peer =>
             {
                 return (Synced, None);
             }
-            Some(_) => (Syncing, self.started + ALONE_MIN, Synced),
+            Some(_) => (Syncing, self.started_at + ALONE_MIN, Synced),
         };
         if now < until { (state, Some(until)) } else { (next, None) }
     }
@@ -350,8 +350,8 @@ mod tests {
         is_alone: false,
         has_reached_seed: true,
         has_deficit: false,
-        awaits_instances: false,
-        writes: 5,
+        awaits_service_instances: false,
+        seen_write_count: 5,
     };
     const PARTIAL: SyncConditions = SyncConditions { has_deficit: true, ..JOINED };
     const FIRST: (Batch, Option<Progress>) =
@@ -370,15 +370,15 @@ mod tests {
         NodeId::new("peer").expect("a valid name")
     }
 
-    fn peer(id: &NodeId, flag: SyncFlag) -> Peer<'_> {
-        Peer { id, flag, is_leaving: false }
+    fn peer(id: &NodeId, flag: SyncFlag) -> SyncPeer<'_> {
+        SyncPeer { id, first_sync_flag: flag, is_leaving: false }
     }
 
     /// Returns a node that has found a peer and has the same store as that peer.
-    fn matched(peer: Peer<'_>, writes: u64) -> FirstSync {
+    fn matched(peer: SyncPeer<'_>, writes: u64) -> FirstSync {
         let mut sync = FirstSync::new(Instant::ZERO);
         sync.on_contact(peer, Instant::ZERO);
-        sync.on_match(peer, writes);
+        sync.on_caught_up_with_peer(peer, writes);
         sync
     }
 
@@ -395,12 +395,12 @@ mod tests {
         assert_eq!(state(&mut sync, JOINED, FIRST_CONTACT_TIMEOUT), SyncState::Synced);
         assert!(sync.status.is_ready);
         assert!(sync.is_finished());
-        assert!(!sync.extends_target(source), "later repairs set no target");
+        assert!(!sync.must_obtain_writes_of(source), "later repairs set no target");
     }
 
     #[test]
     fn node_without_peers_is_ready_after_a_bounded_wait() {
-        let alone = SyncConditions { is_alone: true, writes: 0, ..JOINED };
+        let alone = SyncConditions { is_alone: true, seen_write_count: 0, ..JOINED };
         let joining = SyncConditions { is_joining: true, ..alone };
         let damaged = SyncConditions { has_deficit: true, ..alone };
         for (facts, wait, expected) in [
@@ -422,7 +422,7 @@ mod tests {
         let id = id();
         for (flag, writes) in [(SyncFlag::SYNCED, 0), (SyncFlag::STARTING, 5)] {
             let mut sync = matched(peer(&id, flag), writes);
-            let facts = SyncConditions { writes, ..JOINED };
+            let facts = SyncConditions { seen_write_count: writes, ..JOINED };
             assert_eq!(state(&mut sync, facts, Duration::ZERO), SyncState::Syncing);
             assert_eq!(state(&mut sync, facts, ALONE_MIN), SyncState::Synced);
         }
@@ -431,12 +431,12 @@ mod tests {
     #[test]
     fn match_with_a_partial_waiting_or_leaving_peer_does_not_complete_the_sync() {
         let id = id();
-        let leaving = Peer { is_leaving: true, ..peer(&id, SyncFlag::SYNCED) };
+        let leaving = SyncPeer { is_leaving: true, ..peer(&id, SyncFlag::SYNCED) };
         for other in [peer(&id, SyncFlag::PARTIAL), peer(&id, SyncFlag::WAITING), leaving] {
             let mut sync = matched(other, 5);
             assert_eq!(state(&mut sync, JOINED, FIRST_CONTACT_TIMEOUT), SyncState::Syncing, "{other:?}");
             assert_eq!(state(&mut sync, JOINED, STALL_TIMEOUT), SyncState::Incomplete, "{other:?}");
-            sync.on_match(peer(&id, SyncFlag::SYNCED), 5);
+            sync.on_caught_up_with_peer(peer(&id, SyncFlag::SYNCED), 5);
             assert_eq!(state(&mut sync, JOINED, STALL_TIMEOUT), SyncState::Synced, "{other:?}");
         }
     }
@@ -444,7 +444,7 @@ mod tests {
     #[test]
     fn leaving_source_suffices_when_no_other_member_exists() {
         let id = id();
-        let mut sync = matched(Peer { is_leaving: true, ..peer(&id, SyncFlag::SYNCED) }, 5);
+        let mut sync = matched(SyncPeer { is_leaving: true, ..peer(&id, SyncFlag::SYNCED) }, 5);
         let alone = SyncConditions { is_alone: true, ..JOINED };
         assert_eq!(state(&mut sync, alone, Duration::ZERO), SyncState::Syncing, "the member list may follow");
         assert_eq!(state(&mut sync, alone, ALONE_MIN), SyncState::Synced);
@@ -456,7 +456,7 @@ mod tests {
         let mut sync = matched(peer(&id, SyncFlag::STARTING), 0);
         sync.on_contact(peer(&id, SyncFlag::SYNCED), Instant::ZERO);
         assert_eq!(state(&mut sync, JOINED, FIRST_CONTACT_TIMEOUT), SyncState::Syncing);
-        assert_eq!(sync.flag(false), SyncFlag::WAITING);
+        assert_eq!(sync.flag_to_send(false), SyncFlag::WAITING);
     }
 
     #[test]

@@ -23,7 +23,7 @@ pub(crate) const RECORDS_MAX: usize = FRAME_BYTES / 128;
 
 /// The next message to send in a member list comparison.
 #[derive(Debug, Clone)]
-pub(crate) enum ListSyncStep {
+pub(crate) enum MemberListSyncStep {
     /// The hash of each part, or of each member if the list has only one part.
     Parts,
     /// The hashes of the members in the given parts. The first field is the total number of parts.
@@ -32,40 +32,40 @@ pub(crate) enum ListSyncStep {
     Wanted(Vec<u32>),
 }
 
-impl ListSyncStep {
+impl MemberListSyncStep {
     /// Returns the response to a peer's part hashes, or `None` if all parts match.
     ///
     /// If the peer uses far fewer parts because its list is much shorter, the response is this node's finer
     /// part hashes.
-    pub(crate) fn differing(members: &Members, theirs: &[u32]) -> Option<Self> {
+    pub(crate) fn for_differing_buckets(members: &Members, theirs: &[u32]) -> Option<Self> {
         let of = theirs.len();
-        let ours = members.part_hashes(of);
+        let ours = members.bucket_hashes(of);
         let differing = (0..).zip(ours.iter().zip(theirs)).filter(|(_, (ours, theirs))| ours != theirs);
         let parts: Vec<u16> = differing.map(|(part, _)| part).collect();
         if parts.is_empty() {
             return None;
         }
-        let is_too_coarse = members.parts() > 4 * of;
+        let is_too_coarse = members.hash_bucket_count() > 4 * of;
         Some(if is_too_coarse { Self::Parts } else { Self::Members(of, parts) })
     }
 
     /// Builds the wire message from the current member list.
     pub(crate) fn into_message(self, members: &Members) -> Compare {
         let (of, parts) = match self {
-            Self::Parts if members.parts() > 1 => {
-                return Compare::Parts(members.part_hashes(members.parts()));
+            Self::Parts if members.hash_bucket_count() > 1 => {
+                return Compare::Parts(members.bucket_hashes(members.hash_bucket_count()));
             }
             Self::Parts => (1, alloc::vec![0]),
             Self::Members(of, parts) => (of, parts),
             Self::Wanted(hashes) => return Compare::Wanted(hashes),
         };
-        let hashes = members.records_in_parts(of, &parts).map(|(hash, _)| hash).collect();
+        let hashes = members.records_in_buckets(of, &parts).map(|(hash, _)| hash).collect();
         Compare::Members { of: of as u16, parts, hashes }
     }
 }
 
 /// Removes as many members from `pending` as fit in one frame, and returns their records.
-pub(crate) fn take_records(
+pub(crate) fn take_records_for_frame(
     pending: &mut BTreeMap<NodeId, Cause>,
     members: &Members,
     to_update: impl Fn(&Member) -> MemberUpdate,
@@ -86,7 +86,7 @@ pub(crate) fn take_records(
 ///
 /// Returns the members whose records the peer is missing, and the hashes of the records that this node is
 /// missing.
-pub(crate) fn differences(
+pub(crate) fn diff_member_records(
     members: &Members,
     of: usize,
     parts: &[u16],
@@ -95,7 +95,7 @@ pub(crate) fn differences(
     sort(&mut theirs);
     let mut ours = Vec::new();
     let mut missing = Vec::new();
-    for (hash, member) in members.records_in_parts(of, parts) {
+    for (hash, member) in members.records_in_buckets(of, parts) {
         ours.push(hash);
         if theirs.binary_search(&hash).is_err() {
             missing.push(member.id.clone());
@@ -126,20 +126,20 @@ mod tests {
     fn comparison_finds_missing_records_with_few_hashes() {
         let ours = list(0..1_000);
         let theirs = list((0..1_001).filter(|n| *n != 500));
-        let Compare::Parts(hashes) = ListSyncStep::Parts.into_message(&theirs) else {
+        let Compare::Parts(hashes) = MemberListSyncStep::Parts.into_message(&theirs) else {
             panic!("a long list starts with part hashes");
         };
-        let differing = ListSyncStep::differing(&ours, &hashes).expect("the lists differ");
+        let differing = MemberListSyncStep::for_differing_buckets(&ours, &hashes).expect("the lists differ");
         let Compare::Members { of, parts, hashes } = differing.into_message(&ours) else {
             panic!("the response has the member hashes of differing parts");
         };
         assert!(parts.len() <= 2, "{} hashes", hashes.len());
         assert!(hashes.len() < 30, "{} hashes", hashes.len());
-        let (missing, wanted) = differences(&theirs, usize::from(of), &parts, hashes);
+        let (missing, wanted) = diff_member_records(&theirs, usize::from(of), &parts, hashes);
         assert_eq!(missing.iter().map(|id| id.as_str().to_owned()).collect::<Vec<_>>(), ["n1000"]);
         let found: Vec<_> =
-            ours.records_in_parts(1, &[0]).filter(|(hash, _)| wanted.contains(hash)).collect();
+            ours.records_in_buckets(1, &[0]).filter(|(hash, _)| wanted.contains(hash)).collect();
         assert_eq!(found.iter().map(|(_, member)| member.id.as_str()).collect::<Vec<_>>(), ["n500"]);
-        assert!(ListSyncStep::differing(&ours, &ours.part_hashes(64)).is_none());
+        assert!(MemberListSyncStep::for_differing_buckets(&ours, &ours.bucket_hashes(64)).is_none());
     }
 }

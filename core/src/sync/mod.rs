@@ -14,7 +14,7 @@ mod pending;
 mod repair;
 
 pub(crate) use first_sync::FirstSync;
-pub(crate) use instances::{InstanceLists, PendingInstances, has_list};
+pub(crate) use instances::{InstanceListOutbox, InstanceLists, publishes_instance_list};
 pub(crate) use outbox::{Outbox, PendingDelta, PendingSummary};
-pub(crate) use pending::Pending;
+pub(crate) use pending::Outboxes;
 pub(crate) use repair::Repairs;

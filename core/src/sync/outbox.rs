@@ -4,8 +4,8 @@
 //! time. If a peer cannot be sent to, because its link is down or busy or the rate limit is reached, pending
 //! items are coalesced. Memory use therefore stays small, and the peer eventually receives current data.
 
-use super::PendingInstances;
-use super::lists::ListSyncStep;
+use super::InstanceListOutbox;
+use super::lists::MemberListSyncStep;
 use crate::broadcast::{AssignedRange, NEWS_MAX, ranges};
 use crate::config::Mode;
 use crate::id::NodeId;
@@ -21,14 +21,14 @@ use alloc::vec::Vec;
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct PendingSummary {
     /// Whether to include the state hash. Without it, the peer only responds and compares member lists.
-    pub(crate) store: bool,
+    pub(crate) includes_state_hash: bool,
     pub(crate) cause: Cause,
 }
 
 impl PendingSummary {
     /// Returns `true` if a missing response counts as a failed probe. Summaries with other causes are sent in
     /// bursts and may be lost together.
-    fn probes(self) -> bool {
+    fn counts_as_probe(self) -> bool {
         matches!(self.cause, Cause::Round | Cause::Reconnect | Cause::Silence)
     }
 }
@@ -45,11 +45,11 @@ pub(crate) struct PendingDelta<S: State> {
 /// Pending updates, coalesced into one delta.
 #[derive(Debug, Clone)]
 struct PendingUpdates<S: State> {
-    /// The time to which the remaining TTLs in `part` refer.
-    at: Instant,
-    part: Part<S::Delta>,
+    /// The time to which the remaining TTLs in `coalesced` refer.
+    ttl_reference_time: Instant,
+    coalesced: Part<S::Delta>,
     /// The end of the peer's forwarding range, or `None` if no range is assigned.
-    until: Option<NodeId>,
+    forwarding_range_end: Option<NodeId>,
 }
 
 /// All pending work for one peer.
@@ -57,61 +57,61 @@ struct PendingUpdates<S: State> {
 pub(crate) struct Outbox<S: State> {
     summary: Option<PendingSummary>,
     /// Whether the pending summary also serves as a probe.
-    is_probe: bool,
-    pub(crate) digest: Option<Mode>,
+    summary_counts_as_probe: bool,
+    pub(crate) pending_digest_mode: Option<Mode>,
     pub(crate) delta: Option<PendingDelta<S>>,
-    pub(crate) members: BTreeMap<NodeId, Cause>,
+    pub(crate) member_records: BTreeMap<NodeId, Cause>,
     /// The next step of the member list comparison.
-    pub(crate) list: Option<ListSyncStep>,
-    pub(crate) instances: PendingInstances,
+    pub(crate) member_list_step: Option<MemberListSyncStep>,
+    pub(crate) instances: InstanceListOutbox,
     updates: Option<PendingUpdates<S>>,
-    /// The end of the peer's forwarding range for the records in `members`.
-    pub(crate) members_until: Option<NodeId>,
+    /// The end of the peer's forwarding range for the records in `member_records`.
+    pub(crate) member_forwarding_range_end: Option<NodeId>,
     /// The IDs of writes to announce without their contents.
-    pub(crate) announce: Vec<WriteId>,
+    pub(crate) writes_to_announce: Vec<WriteId>,
     /// Whether to notify the peer that a rumor was lost.
-    pub(crate) loss: bool,
+    pub(crate) must_report_rumor_loss: bool,
     /// The IDs of announced writes to request from the peer.
-    pub(crate) graft: Vec<WriteId>,
-    pub(crate) survey: bool,
+    pub(crate) writes_to_request: Vec<WriteId>,
+    pub(crate) is_status_request_pending: bool,
     /// Whether to request an acknowledgement of this node's writes.
-    pub(crate) ack_request: bool,
+    pub(crate) is_ack_request_pending: bool,
     /// The kind of rate-limiter token that this outbox is waiting for, if any.
-    pub(super) blocked: Option<Purpose>,
+    pub(super) awaited_limiter_token: Option<Purpose>,
 }
 
 impl<S: State> Default for Outbox<S> {
     fn default() -> Self {
         Self {
             summary: None,
-            is_probe: false,
-            digest: None,
+            summary_counts_as_probe: false,
+            pending_digest_mode: None,
             delta: None,
-            members: BTreeMap::new(),
-            list: None,
-            instances: PendingInstances::default(),
+            member_records: BTreeMap::new(),
+            member_list_step: None,
+            instances: InstanceListOutbox::default(),
             updates: None,
-            members_until: None,
-            announce: Vec::new(),
-            loss: false,
-            graft: Vec::new(),
-            survey: false,
-            ack_request: false,
-            blocked: None,
+            member_forwarding_range_end: None,
+            writes_to_announce: Vec::new(),
+            must_report_rumor_loss: false,
+            writes_to_request: Vec::new(),
+            is_status_request_pending: false,
+            is_ack_request_pending: false,
+            awaited_limiter_token: None,
         }
     }
 }
 
 impl<S: State> Outbox<S> {
     pub(crate) fn is_empty(&self) -> bool {
-        !self.has_repair() && !self.has_eager() && !self.survey
+        !self.needs_repair_token() && !self.needs_eager_token() && !self.is_status_request_pending
     }
 
     /// Queues a summary. A summary with the state hash supersedes one without it.
     pub(crate) fn queue_summary(&mut self, summary: PendingSummary) {
-        self.is_probe |= summary.probes();
+        self.summary_counts_as_probe |= summary.counts_as_probe();
         match &mut self.summary {
-            Some(waiting) if waiting.store || !summary.store => {}
+            Some(waiting) if waiting.includes_state_hash || !summary.includes_state_hash => {}
             waiting => *waiting = Some(summary),
         }
     }
@@ -119,10 +119,21 @@ impl<S: State> Outbox<S> {
     /// Queues an update, and coalesces it with any pending updates.
     ///
     /// `range` is this peer's forwarding range, if it has been assigned one.
-    pub(crate) fn push(&mut self, more: &Part<S::Delta>, range: Option<&AssignedRange>, now: Instant) {
-        let Some(PendingUpdates { at, part, until: waiting }) = &mut self.updates else {
-            let until = range.map(|range| range.until.clone());
-            self.updates = Some(PendingUpdates { at: now, part: more.clone(), until });
+    pub(crate) fn queue_update(
+        &mut self,
+        more: &Part<S::Delta>,
+        range: Option<&AssignedRange>,
+        now: Instant,
+    ) {
+        let Some(PendingUpdates { ttl_reference_time: at, coalesced: part, forwarding_range_end: waiting }) =
+            &mut self.updates
+        else {
+            let until = range.map(|range| range.range_end.clone());
+            self.updates = Some(PendingUpdates {
+                ttl_reference_time: now,
+                coalesced: more.clone(),
+                forwarding_range_end: until,
+            });
             return;
         };
         S::join(&mut part.delta, now.since(*at), Some(more.delta.clone()));
@@ -130,12 +141,14 @@ impl<S: State> Outbox<S> {
         *at = now;
         // The coalesced update gets the larger range, or no range if either update has none.
         *waiting = match (waiting.take(), range) {
-            (Some(until), Some(range)) => Some(ranges::farther_clockwise(&range.peer, until, &range.until)),
+            (Some(until), Some(range)) => {
+                Some(ranges::farther_clockwise(&range.peer, until, &range.range_end))
+            }
             _ => None,
         };
     }
 
-    /// Queues member records for broadcast. `range` has the same meaning as in `push`.
+    /// Queues member records for broadcast. `range` has the same meaning as in `queue_update`.
     ///
     /// `patchable` contains the members of which only the instance list has changed, each with its previous
     /// version. A patch can replace their record, unless the record is already pending.
@@ -147,28 +160,29 @@ impl<S: State> Outbox<S> {
     ) {
         for id in ids {
             match patchable.get(id) {
-                Some(_) if self.members.contains_key(id) => None,
-                Some(since) => self.instances.broadcasts.insert(id.clone(), *since),
-                None => self.instances.broadcasts.remove(id),
+                Some(_) if self.member_records.contains_key(id) => None,
+                Some(since) => self.instances.broadcast_base_versions.insert(id.clone(), *since),
+                None => self.instances.broadcast_base_versions.remove(id),
             };
         }
-        self.members.extend(ids.iter().map(|id| (id.clone(), Cause::Tree)));
-        if let Some(AssignedRange { peer, until }) = range {
-            let waiting = self.members_until.take().unwrap_or_else(|| until.clone());
-            self.members_until = Some(ranges::farther_clockwise(peer, waiting, until));
+        self.member_records.extend(ids.iter().map(|id| (id.clone(), Cause::Tree)));
+        if let Some(AssignedRange { peer, range_end: until }) = range {
+            let waiting = self.member_forwarding_range_end.take().unwrap_or_else(|| until.clone());
+            self.member_forwarding_range_end = Some(ranges::farther_clockwise(peer, waiting, until));
         }
     }
 
     /// Removes and returns the pending summary.
     pub(crate) fn take_summary(&mut self) -> Option<PendingSummary> {
-        self.is_probe = false;
+        self.summary_counts_as_probe = false;
         self.summary.take()
     }
 
     /// Removes and returns the pending updates and their range end. The time spent in the queue is subtracted
     /// from their TTLs.
     pub(crate) fn take_updates(&mut self, now: Instant) -> Option<(Part<S::Delta>, Option<NodeId>)> {
-        let PendingUpdates { at, mut part, until } = self.updates.take()?;
+        let PendingUpdates { ttl_reference_time: at, coalesced: mut part, forwarding_range_end: until } =
+            self.updates.take()?;
         S::join(&mut part.delta, now.since(at), None);
         Some((part, until))
     }
@@ -179,33 +193,36 @@ impl<S: State> Outbox<S> {
     }
 
     /// Returns `true` if a probe is pending.
-    pub(crate) fn is_probe(&self) -> bool {
-        self.is_probe
+    pub(crate) fn has_pending_probe(&self) -> bool {
+        self.summary_counts_as_probe
     }
 
     /// Returns `true` if the only pending items are member records that are being broadcast.
     pub(crate) fn has_only_member_updates(&self) -> bool {
-        let has_only_broadcasts =
-            self.members.values().all(|cause| *cause == Cause::Tree) && !self.members.is_empty();
-        has_only_broadcasts && !self.has_exchange() && !self.survey && !self.has_eager()
+        let has_only_broadcasts = self.member_records.values().all(|cause| *cause == Cause::Tree)
+            && !self.member_records.is_empty();
+        has_only_broadcasts
+            && !self.has_sync_control_message()
+            && !self.is_status_request_pending
+            && !self.needs_eager_token()
     }
 
     pub(crate) fn clear(&mut self) {
-        let blocked = self.blocked;
-        *self = Self { blocked, ..Self::default() };
+        let blocked = self.awaited_limiter_token;
+        *self = Self { awaited_limiter_token: blocked, ..Self::default() };
     }
 
     /// Returns the kind of rate-limiter token that this outbox is waiting for, if any.
-    pub(crate) fn blocked(&self) -> Option<Purpose> {
-        self.blocked
+    pub(crate) fn awaited_limiter_token(&self) -> Option<Purpose> {
+        self.awaited_limiter_token
     }
 
     /// Returns `true` if updates or a repair batch are pending.
-    pub(crate) fn has_payload(&self) -> bool {
-        self.updates.is_some() || self.has_batch()
+    pub(crate) fn has_updates_or_repair_batch(&self) -> bool {
+        self.updates.is_some() || self.has_repair_batch()
     }
 
-    fn has_batch(&self) -> bool {
+    fn has_repair_batch(&self) -> bool {
         self.delta.as_ref().is_some_and(|delta| delta.push)
     }
 
@@ -213,35 +230,38 @@ impl<S: State> Outbox<S> {
     /// for anti-entropy.
     ///
     /// This includes repair batches. They share a queue with updates, so that neither can starve the other.
-    pub(crate) fn has_eager(&self) -> bool {
-        self.has_payload() || !self.announce.is_empty() || self.loss || self.ack_request
+    pub(crate) fn needs_eager_token(&self) -> bool {
+        self.has_updates_or_repair_batch()
+            || !self.writes_to_announce.is_empty()
+            || self.must_report_rumor_loss
+            || self.is_ack_request_pending
     }
 
     /// Discards all pending updates, announcements and grafts if any of these lists exceeds `NEWS_MAX`.
     /// Returns `true` if it did.
-    pub(crate) fn overflows(&mut self) -> bool {
-        let overflows = self.updates.as_ref().is_some_and(|news| news.part.writes.len() > NEWS_MAX)
-            || self.announce.len() > NEWS_MAX
-            || self.graft.len() > NEWS_MAX;
+    pub(crate) fn discard_on_overflow(&mut self) -> bool {
+        let overflows = self.updates.as_ref().is_some_and(|news| news.coalesced.writes.len() > NEWS_MAX)
+            || self.writes_to_announce.len() > NEWS_MAX
+            || self.writes_to_request.len() > NEWS_MAX;
         if overflows {
             self.updates = None;
-            self.announce = Vec::new();
-            self.graft = Vec::new();
+            self.writes_to_announce = Vec::new();
+            self.writes_to_request = Vec::new();
         }
         overflows
     }
 
-    pub(crate) fn has_repair(&self) -> bool {
-        self.has_exchange() || !self.members.is_empty()
+    pub(crate) fn needs_repair_token(&self) -> bool {
+        self.has_sync_control_message() || !self.member_records.is_empty()
     }
 
     /// Returns `true` if an anti-entropy message other than member records or a repair batch is pending.
-    fn has_exchange(&self) -> bool {
+    fn has_sync_control_message(&self) -> bool {
         self.summary.is_some()
-            || !self.graft.is_empty()
-            || self.digest.is_some()
-            || (self.delta.is_some() && !self.has_batch())
-            || self.list.is_some()
-            || self.instances.has_exchange()
+            || !self.writes_to_request.is_empty()
+            || self.pending_digest_mode.is_some()
+            || (self.delta.is_some() && !self.has_repair_batch())
+            || self.member_list_step.is_some()
+            || self.instances.has_request_or_response()
     }
 }

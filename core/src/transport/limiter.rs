@@ -43,7 +43,7 @@ pub struct Limiter {
     config: LimiterConfig,
     microtokens: u64,
     /// For a bucket, the time of the last refill. For a window, the start of the current window.
-    since: Instant,
+    refilled_at: Instant,
 }
 
 impl Limiter {
@@ -54,7 +54,7 @@ impl Limiter {
             LimiterConfig::Bucket { capacity, .. } => u64::from(capacity) * TOKEN,
             LimiterConfig::Window { tokens, .. } => u64::from(tokens) * TOKEN,
         };
-        Self { config, microtokens, since: now }
+        Self { config, microtokens, refilled_at: now }
     }
 
     /// Takes a token. Returns `false` if none is available for this purpose.
@@ -85,14 +85,14 @@ impl Limiter {
     pub fn ready_at(&self, purpose: Purpose) -> Option<Instant> {
         let missing = self.required_microtokens(purpose).saturating_sub(self.microtokens);
         match self.config {
-            LimiterConfig::Unlimited => Some(self.since),
-            _ if missing == 0 => Some(self.since),
+            LimiterConfig::Unlimited => Some(self.refilled_at),
+            _ if missing == 0 => Some(self.refilled_at),
             LimiterConfig::Bucket { capacity: 0, .. } | LimiterConfig::Bucket { refill_per_s: 0, .. } => None,
             LimiterConfig::Bucket { refill_per_s, .. } => {
-                Some(self.since + Duration::from_micros(missing.div_ceil(u64::from(refill_per_s))))
+                Some(self.refilled_at + Duration::from_micros(missing.div_ceil(u64::from(refill_per_s))))
             }
             LimiterConfig::Window { tokens: 0, .. } => None,
-            LimiterConfig::Window { period_us, .. } => Some(self.since + period_us),
+            LimiterConfig::Window { period_us, .. } => Some(self.refilled_at + period_us),
         }
     }
 
@@ -116,15 +116,15 @@ impl Limiter {
         match self.config {
             LimiterConfig::Unlimited => {}
             LimiterConfig::Bucket { capacity, refill_per_s, .. } => {
-                let earned = now.since(self.since).as_micros().saturating_mul(u64::from(refill_per_s));
+                let earned = now.since(self.refilled_at).as_micros().saturating_mul(u64::from(refill_per_s));
                 self.microtokens = self.microtokens.saturating_add(earned).min(u64::from(capacity) * TOKEN);
-                self.since = self.since.max(now);
+                self.refilled_at = self.refilled_at.max(now);
             }
             LimiterConfig::Window { tokens, period_us, .. } => {
-                let windows = now.since(self.since).as_micros() / period_us.as_micros().max(1);
+                let windows = now.since(self.refilled_at).as_micros() / period_us.as_micros().max(1);
                 if windows > 0 {
                     self.microtokens = u64::from(tokens) * TOKEN;
-                    self.since = self.since + period_us * windows;
+                    self.refilled_at = self.refilled_at + period_us * windows;
                 }
             }
         }

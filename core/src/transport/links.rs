@@ -41,7 +41,7 @@ const SPARE_LINKS_MAX: usize = 2;
 
 /// The destination of an outgoing link.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Target {
+pub(crate) enum DialTarget {
     Peer(NodeId),
     Seed(Address),
 }
@@ -60,36 +60,36 @@ pub(crate) struct Link {
     pub(crate) codec: Codec,
     pub(crate) state: LinkState,
     /// `None` for an incoming link.
-    pub(crate) target: Option<Target>,
+    pub(crate) target: Option<DialTarget>,
     /// When gossip was last sent or received.
-    pub(crate) used_at: Instant,
+    pub(crate) last_used_at: Instant,
     /// When a frame was last received.
-    pub(crate) received_at: Instant,
+    pub(crate) last_received_at: Instant,
     /// The sizes of the frames that the driver has not yet reported as written.
-    unsent: VecDeque<u32>,
+    unsent_frame_sizes: VecDeque<u32>,
     /// The peer's name, if it is a browser client, which may submit only its own writes and its own record.
     pub(crate) browser_peer: Option<NodeId>,
     /// Whether this node has sent its `Hello`.
     has_sent_hello: bool,
     /// The feature bits from the peer's `Hello`.
-    features: u64,
+    peer_feature_bits: u64,
     /// Whether the peer was unknown at the handshake, and has not yet sent the origin of its data for
     /// merge detection.
     is_first_contact: bool,
     /// The link's position in the order in which links were established.
-    number: u64,
+    establishment_order: u64,
 }
 
 impl Link {
     /// Returns `true` if no more gossip should be queued on this link.
     pub(crate) fn is_busy(&self) -> bool {
-        let bytes: u32 = self.unsent.iter().sum();
-        self.unsent.len() >= LINK_FRAMES_MAX || bytes >= LINK_BYTES_MAX
+        let bytes: u32 = self.unsent_frame_sizes.iter().sum();
+        self.unsent_frame_sizes.len() >= LINK_FRAMES_MAX || bytes >= LINK_BYTES_MAX
     }
 
     /// Returns `true` if so many frames are unwritten that the peer is evidently not reading.
     pub(crate) fn is_stalled(&self) -> bool {
-        self.unsent.len() >= CONTROL_FRAMES_MAX
+        self.unsent_frame_sizes.len() >= CONTROL_FRAMES_MAX
     }
 
     /// Returns the peer, if the link is established.
@@ -103,7 +103,7 @@ impl Link {
     /// Returns the peer of an established link, or else the member that is being dialled.
     pub(crate) fn peer_or_target(&self) -> Option<&NodeId> {
         match &self.target {
-            Some(Target::Peer(peer)) => Some(self.peer().unwrap_or(peer)),
+            Some(DialTarget::Peer(peer)) => Some(self.peer().unwrap_or(peer)),
             _ => self.peer(),
         }
     }
@@ -119,11 +119,11 @@ pub(crate) struct Links {
     /// The number of links that have ever been established.
     established_count: u64,
     /// The value of `established_count` when a link broke, if no message has been received since.
-    broken_at: Option<u64>,
+    established_count_at_break: Option<u64>,
     /// The end of each peer's backoff after a failed dial.
-    back_off: Map<NodeId, Instant>,
+    dial_backoff_until: Map<NodeId, Instant>,
     /// Members at whose address a different node responded. They are not dialled at that address again.
-    reused_addresses: Map<NodeId, Option<Address>>,
+    addresses_taken_by_other_nodes: Map<NodeId, Option<Address>>,
 }
 
 impl Links {
@@ -138,7 +138,7 @@ impl Links {
 
     /// Returns the number of links to outbound-only peers, which have a separate limit.
     pub(crate) fn outbound_only_link_count(&self) -> u32 {
-        self.table.values().filter(|link| link.features & wire::OUTBOUND_ONLY != 0).count() as u32
+        self.table.values().filter(|link| link.peer_feature_bits & wire::OUTBOUND_ONLY != 0).count() as u32
     }
 
     /// Returns `true` if the peer is connected and outbound-only.
@@ -149,7 +149,7 @@ impl Links {
     /// Returns how long a connected peer has sent nothing.
     pub(crate) fn time_since_received(&self, peer: &NodeId, now: Instant) -> Option<Duration> {
         let link = self.table.get(&self.preferred(peer)?)?;
-        Some(now.since(link.received_at))
+        Some(now.since(link.last_received_at))
     }
 
     /// Returns the number of links that count towards `links_max`.
@@ -158,7 +158,7 @@ impl Links {
     }
 
     /// Returns the number of links that this node has dialled.
-    pub(crate) fn outgoing(&self) -> u32 {
+    pub(crate) fn outgoing_count(&self) -> u32 {
         self.table.values().filter(|link| link.target.is_some()).count() as u32
     }
 
@@ -190,16 +190,16 @@ impl Links {
     }
 
     /// Returns `true` if a link to the peer is established or being dialled.
-    pub(crate) fn is_linked(&self, peer: &NodeId) -> bool {
-        self.by_peer.contains_key(peer) || self.is_dialing(&Target::Peer(peer.clone()))
+    pub(crate) fn is_linked_or_dialling(&self, peer: &NodeId) -> bool {
+        self.by_peer.contains_key(peer) || self.is_dialing(&DialTarget::Peer(peer.clone()))
     }
 
-    pub(crate) fn is_dialing(&self, target: &Target) -> bool {
+    pub(crate) fn is_dialing(&self, target: &DialTarget) -> bool {
         self.table.values().any(|link| link.target.as_ref() == Some(target) && link.peer().is_none())
     }
 
     /// Adds an outgoing link and returns its ID.
-    pub(crate) fn dial(&mut self, target: Target, now: Instant) -> LinkId {
+    pub(crate) fn dial(&mut self, target: DialTarget, now: Instant) -> LinkId {
         self.dial_count += 1;
         let id = LinkId::Dialed(self.dial_count);
         self.insert(id, Some(target), now);
@@ -211,7 +211,7 @@ impl Links {
         self.insert(id, None, now);
     }
 
-    fn insert(&mut self, id: LinkId, target: Option<Target>, now: Instant) {
+    fn insert(&mut self, id: LinkId, target: Option<DialTarget>, now: Instant) {
         let codec = Codec::default();
         let state = LinkState::Dialing;
         let unsent = VecDeque::new();
@@ -221,14 +221,14 @@ impl Links {
                 codec,
                 state,
                 target,
-                used_at: now,
-                received_at: now,
-                unsent,
+                last_used_at: now,
+                last_received_at: now,
+                unsent_frame_sizes: unsent,
                 browser_peer: None,
                 has_sent_hello: false,
-                features: 0,
+                peer_feature_bits: 0,
                 is_first_contact: false,
-                number: 0,
+                establishment_order: 0,
             },
         );
     }
@@ -240,19 +240,19 @@ impl Links {
         if let Some(link) = link {
             link.codec = codec;
             link.state = LinkState::Greeting;
-            link.used_at = now;
+            link.last_used_at = now;
         }
         is_known
     }
 
     /// Records that this node is sending its `Hello`. Returns `false` if it has already done so or if the
     /// link is unknown.
-    pub(crate) fn begin_hello(&mut self, id: LinkId) -> bool {
+    pub(crate) fn mark_hello_sent(&mut self, id: LinkId) -> bool {
         self.table.get_mut(&id).is_some_and(|link| !core::mem::replace(&mut link.has_sent_hello, true))
     }
 
     /// Marks the link as belonging to the browser client `name`.
-    pub(crate) fn on_browser_client(&mut self, id: LinkId, name: NodeId) {
+    pub(crate) fn mark_as_browser_client(&mut self, id: LinkId, name: NodeId) {
         if let Some(link) = self.table.get_mut(&id) {
             link.browser_peer = Some(name);
         }
@@ -266,31 +266,31 @@ impl Links {
     }
 
     /// Resets the link's idle timer.
-    pub(crate) fn on_used(&mut self, id: LinkId, now: Instant) {
+    pub(crate) fn reset_idle_timer(&mut self, id: LinkId, now: Instant) {
         if let Some(link) = self.table.get_mut(&id) {
-            link.used_at = now;
+            link.last_used_at = now;
         }
     }
 
     /// Records that a frame was received, which also resets the idle timer.
     pub(crate) fn on_received(&mut self, id: LinkId, now: Instant) {
         if let Some(link) = self.table.get_mut(&id) {
-            link.used_at = now;
-            link.received_at = now;
+            link.last_used_at = now;
+            link.last_received_at = now;
         }
     }
 
     /// Records that a frame of this size was passed to the driver.
     pub(crate) fn on_queued(&mut self, id: LinkId, bytes: u32) {
         if let Some(link) = self.table.get_mut(&id) {
-            link.unsent.push_back(bytes);
+            link.unsent_frame_sizes.push_back(bytes);
         }
     }
 
     /// Records that the driver has written the oldest pending frame.
     pub(crate) fn on_written(&mut self, id: LinkId) {
         if let Some(link) = self.table.get_mut(&id) {
-            link.unsent.pop_front();
+            link.unsent_frame_sizes.pop_front();
         }
     }
 
@@ -299,10 +299,10 @@ impl Links {
         self.established_count += 1;
         if let Some(link) = self.table.get_mut(&id) {
             link.state = LinkState::Established { peer: peer.clone(), incarnation };
-            link.number = self.established_count;
+            link.establishment_order = self.established_count;
         }
-        self.back_off.remove(peer);
-        self.reused_addresses.remove(peer);
+        self.dial_backoff_until.remove(peer);
+        self.addresses_taken_by_other_nodes.remove(peer);
         let dialed_here_is_preferred = own < peer;
         let links = self.by_peer.or_default(peer.clone());
         links.push(id);
@@ -311,9 +311,9 @@ impl Links {
     }
 
     /// Records the feature bits from the peer's `Hello`.
-    pub(crate) fn on_features(&mut self, id: LinkId, features: u64) {
+    pub(crate) fn set_peer_features(&mut self, id: LinkId, features: u64) {
         if let Some(link) = self.table.get_mut(&id) {
-            link.features = features;
+            link.peer_feature_bits = features;
         }
     }
 
@@ -325,22 +325,22 @@ impl Links {
     /// Returns `true` if the peer announced all of these features on the preferred link.
     pub(crate) fn supports(&self, peer: &NodeId, features: u64) -> bool {
         let link = self.preferred(peer).and_then(|link| self.table.get(&link));
-        link.is_some_and(|link| link.features & features == features)
+        link.is_some_and(|link| link.peer_feature_bits & features == features)
     }
 
     /// Records that an established link broke. Returns `true` if it is the first since a message was last
     /// received.
-    pub(crate) fn on_broken(&mut self) -> bool {
-        let is_first = self.broken_at.is_none();
-        self.broken_at.get_or_insert(self.established_count);
+    pub(crate) fn record_link_break(&mut self) -> bool {
+        let is_first = self.established_count_at_break.is_none();
+        self.established_count_at_break.get_or_insert(self.established_count);
         is_first
     }
 
     /// Records a message on the link `id`. Returns `true` if it is the first message since any link of this
     /// node broke, and `id` was established after the break.
     pub(crate) fn is_first_message_since_break(&mut self, id: LinkId) -> bool {
-        let number = self.table.get(&id).map_or(0, |link| link.number);
-        self.broken_at.take().is_some_and(|broken_at| number > broken_at)
+        let number = self.table.get(&id).map_or(0, |link| link.establishment_order);
+        self.established_count_at_break.take().is_some_and(|broken_at| number > broken_at)
     }
 
     pub(crate) fn remove(&mut self, id: LinkId) -> Option<Link> {
@@ -370,44 +370,44 @@ impl Links {
 
     /// Suspends dialling the peer until `until`, after a failed attempt.
     pub(crate) fn back_off(&mut self, peer: &NodeId, until: Instant) {
-        self.back_off.insert(peer.clone(), until);
+        self.dial_backoff_until.insert(peer.clone(), until);
     }
 
     /// Returns `true` if dialling the peer is in backoff.
     pub(crate) fn is_in_backoff(&self, peer: &NodeId, now: Instant) -> bool {
-        self.back_off.get(peer).is_some_and(|until| now < *until)
+        self.dial_backoff_until.get(peer).is_some_and(|until| now < *until)
     }
 
     /// Removes the backoffs that have expired.
     pub(crate) fn expire_backoffs(&mut self, now: Instant) {
-        self.back_off.retain(|_, until| now < *until);
+        self.dial_backoff_until.retain(|_, until| now < *until);
     }
 
     /// Removes all backoffs.
     pub(crate) fn clear_backoffs(&mut self) {
-        self.back_off.clear();
+        self.dial_backoff_until.clear();
     }
 
     /// Records that a different node responded at the peer's address.
     pub(crate) fn on_address_reused(&mut self, peer: &NodeId, address: Option<Address>) {
-        self.reused_addresses.insert(peer.clone(), address);
+        self.addresses_taken_by_other_nodes.insert(peer.clone(), address);
     }
 
     /// Returns `true` if a different node responded at this address of the peer.
     pub(crate) fn is_address_reused(&self, peer: &NodeId, address: &Option<Address>) -> bool {
-        self.reused_addresses.get(peer) == Some(address)
+        self.addresses_taken_by_other_nodes.get(peer) == Some(address)
     }
 
     /// Discards the state of a purged member.
     pub(crate) fn forget(&mut self, peer: &NodeId) {
-        self.reused_addresses.remove(peer);
+        self.addresses_taken_by_other_nodes.remove(peer);
     }
 
     /// Returns the links to close because they are idle and unneeded, or because their handshake timed out.
     ///
     /// The node that dialled a link normally closes it. The other node waits three times as long, as a
     /// fallback.
-    pub(crate) fn unneeded(
+    pub(crate) fn links_to_close(
         &self,
         idle: Duration,
         is_neighbour: impl Fn(&NodeId) -> bool,
@@ -416,7 +416,7 @@ impl Links {
         let mut closing = Vec::new();
         let mut spares = Vec::new();
         for (id, link) in &self.table {
-            let quiet = now.since(link.used_at);
+            let quiet = now.since(link.last_used_at);
             match &link.state {
                 LinkState::Greeting if quiet >= HELLO_TIMEOUT => {
                     closing.push((*id, Refusal::new(CloseCode::Timeout, "the handshake timed out")));
@@ -428,7 +428,7 @@ impl Links {
                     if quiet >= probe_timeouts && spare() {
                         closing.push((*id, Refusal::new(CloseCode::Idle, "the link is idle")));
                     } else if quiet * 3 >= idle * 2 && matches!(id, LinkId::Dialed(_)) && spare() {
-                        spares.push((link.used_at, *id));
+                        spares.push((link.last_used_at, *id));
                     }
                 }
             }
@@ -444,18 +444,18 @@ impl Links {
     ///
     /// Links with an overdue handshake are chosen first, and then links to peers that are not neighbours.
     /// Within each group, the link that has been idle longest is chosen.
-    pub(crate) fn evictable(
+    pub(crate) fn eviction_candidate(
         &self,
         is_neighbour: impl Fn(&NodeId) -> bool,
         now: Instant,
     ) -> Option<(LinkId, Refusal)> {
-        let quiet = self.table.iter().filter(|(_, link)| now.since(link.used_at) >= EVICTABLE_AFTER);
+        let quiet = self.table.iter().filter(|(_, link)| now.since(link.last_used_at) >= EVICTABLE_AFTER);
         let candidates = quiet.filter_map(|(id, link)| match &link.state {
-            LinkState::Greeting => Some((CloseCode::Busy, link.used_at, *id)),
+            LinkState::Greeting => Some((CloseCode::Busy, link.last_used_at, *id)),
             LinkState::Established { peer, .. }
-                if link.features & wire::OUTBOUND_ONLY == 0 && !is_neighbour(peer) =>
+                if link.peer_feature_bits & wire::OUTBOUND_ONLY == 0 && !is_neighbour(peer) =>
             {
-                Some((CloseCode::Idle, link.used_at, *id))
+                Some((CloseCode::Idle, link.last_used_at, *id))
             }
             _ => None,
         });
@@ -479,7 +479,7 @@ mod tests {
 
     /// Adds a link of node "m" that was established at `since`.
     fn established(links: &mut Links, link: Option<LinkId>, peer: &str, since: Instant) -> LinkId {
-        let link = link.unwrap_or_else(|| links.dial(Target::Peer(id(peer)), since));
+        let link = link.unwrap_or_else(|| links.dial(DialTarget::Peer(id(peer)), since));
         if matches!(link, LinkId::Accepted(_)) {
             links.accept(link, since);
         }
@@ -507,7 +507,7 @@ mod tests {
         let spare = established(&mut links, None, "a", at(0));
         established(&mut links, None, "b", at(0));
         let closing = |links: &Links, s| {
-            let closing = links.unneeded(Duration::from_secs(10), |peer| *peer == id("b"), at(s));
+            let closing = links.links_to_close(Duration::from_secs(10), |peer| *peer == id("b"), at(s));
             closing.into_iter().map(|(id, refusal)| (id, refusal.code)).collect::<Vec<_>>()
         };
         assert_eq!(closing(&links, 9), []);
@@ -516,7 +516,7 @@ mod tests {
         links.accept(silent, at(10));
         assert!(links.on_up(silent, Codec::default(), at(10)));
         assert_eq!(closing(&links, 15), [(spare, CloseCode::Idle), (silent, CloseCode::Timeout)]);
-        let evicted = links.evictable(|_| false, at(15)).map(|(id, _)| id);
+        let evicted = links.eviction_candidate(|_| false, at(15)).map(|(id, _)| id);
         assert_eq!(evicted, Some(silent), "an overdue handshake is evicted first");
     }
 }

@@ -42,13 +42,13 @@ impl Seeds {
     }
 
     /// Returns the seeds that are not in backoff.
-    pub(crate) fn due(&self, now: Instant) -> impl Iterator<Item = &Seed> {
+    pub(crate) fn due_for_dial(&self, now: Instant) -> impl Iterator<Item = &Seed> {
         self.0.iter().filter(move |seed| !seed.is_self && now >= seed.retry_at)
     }
 
     /// Records a failed attempt and schedules the next one with exponential backoff.
-    pub(crate) fn on_failed(&mut self, address: &Address, tuning: &Tuning, rng: &mut Rng, now: Instant) {
-        if let Some(seed) = self.seed(address) {
+    pub(crate) fn on_dial_failed(&mut self, address: &Address, tuning: &Tuning, rng: &mut Rng, now: Instant) {
+        if let Some(seed) = self.find_mut(address) {
             seed.failures += 1;
             let pause = tuning.interval_us * (1 << seed.failures.min(10));
             seed.retry_at = now + rng.jitter(pause.min(PAUSE_MAX), tuning.jitter_percent);
@@ -57,28 +57,28 @@ impl Seeds {
 
     /// Schedules the next attempt for `until`.
     pub(crate) fn postpone(&mut self, address: &Address, until: Instant) {
-        if let Some(seed) = self.seed(address) {
+        if let Some(seed) = self.find_mut(address) {
             seed.retry_at = until;
         }
     }
 
     /// Records that a node of this cluster responded at the address.
-    pub(crate) fn on_found(&mut self, address: &Address, node: &NodeId) {
-        if let Some(seed) = self.seed(address) {
+    pub(crate) fn on_node_responded(&mut self, address: &Address, node: &NodeId) {
+        if let Some(seed) = self.find_mut(address) {
             seed.failures = 0;
             seed.last_responder = Some(node.clone());
         }
     }
 
     /// Records that the address leads to this node itself.
-    pub(crate) fn on_self(&mut self, address: &Address) {
-        if let Some(seed) = self.seed(address) {
+    pub(crate) fn mark_as_own_address(&mut self, address: &Address) {
+        if let Some(seed) = self.find_mut(address) {
             seed.is_self = true;
         }
     }
 
     /// Returns the node that last responded at the address.
-    pub(crate) fn found_at<'a>(&'a self, address: &Address, own: &'a NodeId) -> Option<&'a NodeId> {
+    pub(crate) fn last_responder_at<'a>(&'a self, address: &Address, own: &'a NodeId) -> Option<&'a NodeId> {
         let seed = self.0.iter().find(|seed| seed.address == *address)?;
         if seed.is_self { Some(own) } else { seed.last_responder.as_ref() }
     }
@@ -94,11 +94,11 @@ impl Seeds {
     }
 
     /// Returns `true` if another node has responded at one of the addresses.
-    pub(crate) fn has_found_any(&self) -> bool {
+    pub(crate) fn has_any_responded(&self) -> bool {
         self.0.iter().any(|seed| seed.last_responder.is_some())
     }
 
-    fn seed(&mut self, address: &Address) -> Option<&mut Seed> {
+    fn find_mut(&mut self, address: &Address) -> Option<&mut Seed> {
         self.0.iter_mut().find(|seed| seed.address == *address)
     }
 }
@@ -115,19 +115,19 @@ mod tests {
         let address = Address::new("ws://a:1/").expect("valid");
         seeds.add(address.clone());
         seeds.add(address.clone());
-        let due = |seeds: &Seeds, s| seeds.due(Instant::ZERO + Duration::from_secs(s)).count();
+        let due = |seeds: &Seeds, s| seeds.due_for_dial(Instant::ZERO + Duration::from_secs(s)).count();
         assert_eq!(due(&seeds, 0), 1, "duplicates are ignored");
         for pause in [2, 4, 8, 16, 30, 30] {
-            seeds.on_failed(&address, &tuning, &mut rng, Instant::ZERO);
+            seeds.on_dial_failed(&address, &tuning, &mut rng, Instant::ZERO);
             assert_eq!((due(&seeds, pause - 1), due(&seeds, pause)), (0, 1));
         }
-        seeds.on_found(&address, &NodeId::new("a").expect("valid"));
-        seeds.on_failed(&address, &tuning, &mut rng, Instant::ZERO);
+        seeds.on_node_responded(&address, &NodeId::new("a").expect("valid"));
+        seeds.on_dial_failed(&address, &tuning, &mut rng, Instant::ZERO);
         assert_eq!(due(&seeds, 2), 1);
         let own = NodeId::new("own").expect("valid");
-        assert_eq!(seeds.found_at(&address, &own).map(NodeId::as_str), Some("a"));
-        seeds.on_self(&address);
-        assert_eq!(seeds.found_at(&address, &own), Some(&own));
+        assert_eq!(seeds.last_responder_at(&address, &own).map(NodeId::as_str), Some("a"));
+        seeds.mark_as_own_address(&address);
+        assert_eq!(seeds.last_responder_at(&address, &own), Some(&own));
         assert_eq!((due(&seeds, 99), seeds.are_all_self()), (0, true));
     }
 }

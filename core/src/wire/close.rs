@@ -62,7 +62,7 @@ impl CloseCode {
     ];
 
     /// Returns `true` if an immediate redial would be rejected for the same reason.
-    pub(crate) fn is_persistent(self) -> bool {
+    pub(crate) fn would_recur_on_redial(self) -> bool {
         match self {
             Self::Malformed
             | Self::TooLarge

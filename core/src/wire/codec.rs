@@ -51,27 +51,27 @@ pub fn encode_hello(hello: &Hello, codec: Codec) -> Bytes {
     match codec {
         Codec::Postcard => record::encode(hello).into(),
         #[cfg(feature = "json")]
-        Codec::Json => json(hello),
+        Codec::Json => encode_json(hello),
     }
 }
 
 /// Encodes a frame: its number, followed by the message's type, length and body.
 pub fn encode<D: Serialize, X: Serialize>(frame: &Frame<D, X>, codec: Codec) -> Bytes {
-    encode_with(frame, &Extensions::default(), codec)
+    encode_with_extensions(frame, &Extensions::default(), codec)
 }
 
 /// Encodes a frame with extensions.
-pub(crate) fn encode_with<D: Serialize, X: Serialize>(
+pub(crate) fn encode_with_extensions<D: Serialize, X: Serialize>(
     frame: &Frame<D, X>,
     extensions: &Extensions,
     codec: Codec,
 ) -> Bytes {
     match codec {
-        Codec::Postcard => compact(frame.number, &(&frame.message, extensions)),
+        Codec::Postcard => encode_postcard(frame.number, &(&frame.message, extensions)),
         #[cfg(feature = "json")]
-        Codec::Json if *extensions == Extensions::default() => json(frame),
+        Codec::Json if *extensions == Extensions::default() => encode_json(frame),
         #[cfg(feature = "json")]
-        Codec::Json => json(&JsonFrame { number: frame.number, message: &frame.message, extensions }),
+        Codec::Json => encode_json(&JsonFrame { number: frame.number, message: &frame.message, extensions }),
     }
 }
 
@@ -88,21 +88,24 @@ struct JsonFrame<M, T> {
 }
 
 #[cfg(feature = "json")]
-fn json(value: &impl Serialize) -> Bytes {
+fn encode_json(value: &impl Serialize) -> Bytes {
     serde_json::to_vec(value).expect("these types always encode").into()
 }
 
 /// Encodes a postcard frame with an additional unknown field, as a later version might send it.
-pub(crate) fn preview<D: Serialize, X: Serialize>(frame: &Frame<D, X>, extensions: &Extensions) -> Bytes {
-    compact(frame.number, &(&frame.message, extensions, "new"))
+pub(crate) fn encode_with_unknown_field<D: Serialize, X: Serialize>(
+    frame: &Frame<D, X>,
+    extensions: &Extensions,
+) -> Bytes {
+    encode_postcard(frame.number, &(&frame.message, extensions, "new"))
 }
 
 /// Encodes a postcard frame with an unknown message type.
-pub(crate) fn preview_unknown() -> Bytes {
-    compact(0, &(u8::MAX, "new"))
+pub(crate) fn encode_unknown_message() -> Bytes {
+    encode_postcard(0, &(u8::MAX, "new"))
 }
 
-fn compact(number: u64, message: &impl Serialize) -> Bytes {
+fn encode_postcard(number: u64, message: &impl Serialize) -> Bytes {
     let message = record::encode(message);
     // The first byte is the message type. `message` can be empty, because the record encoding omits trailing
     // zeros and the first `Message` variant has type 0.
@@ -116,13 +119,13 @@ fn compact(number: u64, message: &impl Serialize) -> Bytes {
 pub fn decode_hello(bytes: &[u8], codec: Codec, cluster: &str) -> Result<Hello, Refusal> {
     #[cfg(feature = "json")]
     #[derive(Deserialize)]
-    struct Prefix {
+    struct HelloVersions {
         version: u16,
-        #[serde(default)]
-        oldest: u16,
+        #[serde(rename = "oldest", default)]
+        oldest_supported: u16,
     }
     let malformed = || Refusal::new(CloseCode::Malformed, "the first frame is not a Rumormill handshake");
-    check_size(bytes)?;
+    check_frame_size(bytes)?;
     let (version, oldest) = match codec {
         Codec::Postcard => match record::decode::<u16>(bytes) {
             Ok(version) if (1..VERSION_OLDEST).contains(&version) => (version, 0),
@@ -136,8 +139,8 @@ pub fn decode_hello(bytes: &[u8], codec: Codec, cluster: &str) -> Result<Hello, 
         },
         #[cfg(feature = "json")]
         Codec::Json => {
-            let prefix: Prefix = serde_json::from_slice(bytes).map_err(|_| malformed())?;
-            (prefix.version, prefix.oldest)
+            let prefix: HelloVersions = serde_json::from_slice(bytes).map_err(|_| malformed())?;
+            (prefix.version, prefix.oldest_supported)
         }
     };
     if version < VERSION_OLDEST {
@@ -169,19 +172,22 @@ where
     D: DeserializeOwned,
     X: DeserializeOwned,
 {
-    Ok(decode_with(bytes, codec)?.map(|(frame, _)| frame))
+    Ok(decode_with_extensions(bytes, codec)?.map(|(frame, _)| frame))
 }
 
 /// A frame and its extensions.
 pub(crate) type Extended<D, X> = (Frame<D, X>, Extensions);
 
 /// Like [`decode_frame`], but also returns the extensions.
-pub(crate) fn decode_with<D, X>(bytes: &[u8], codec: Codec) -> Result<Option<Extended<D, X>>, Refusal>
+pub(crate) fn decode_with_extensions<D, X>(
+    bytes: &[u8],
+    codec: Codec,
+) -> Result<Option<Extended<D, X>>, Refusal>
 where
     D: DeserializeOwned,
     X: DeserializeOwned,
 {
-    check_size(bytes)?;
+    check_frame_size(bytes)?;
     let malformed = |reason: String| Refusal::new(CloseCode::Malformed, reason);
     match codec {
         Codec::Postcard => {
@@ -198,7 +204,7 @@ where
             if usize::from(kind) >= MessageKind::ALL.len() - 1 {
                 return Ok(None);
             }
-            let (message, extensions) = record::decode_with(&[&[kind], rest].concat())
+            let (message, extensions) = record::decode_with_trailer(&[&[kind], rest].concat())
                 .map_err(|error| malformed(alloc::format!("failed to decode a message: {error}")))?;
             Ok(Some((Frame { number, message }, extensions)))
         }
@@ -207,7 +213,7 @@ where
             Ok(JsonFrame { number, message, extensions }) => {
                 Ok(Some((Frame { number, message }, extensions)))
             }
-            Err(_) if is_unknown(bytes) => Ok(None),
+            Err(_) if has_unknown_message_type(bytes) => Ok(None),
             Err(error) => Err(malformed(alloc::format!("failed to decode a frame: {error}"))),
         },
     }
@@ -215,22 +221,22 @@ where
 
 /// Returns `true` if the bytes are a JSON frame with an unknown message type.
 #[cfg(feature = "json")]
-fn is_unknown(bytes: &[u8]) -> bool {
+fn has_unknown_message_type(bytes: &[u8]) -> bool {
     #[derive(Deserialize)]
-    struct Unread<'a> {
+    struct UnparsedFrame<'a> {
         #[serde(borrow)]
         message: &'a RawValue,
     }
-    let frame: Option<Unread<'_>> = serde_json::from_slice(bytes).ok();
+    let frame: Option<UnparsedFrame<'_>> = serde_json::from_slice(bytes).ok();
     // In JSON, a message is either a string that names its type, or an object whose only key names its type.
-    let kind = frame.and_then(|Unread { message }| {
+    let kind = frame.and_then(|UnparsedFrame { message }| {
         let text = message.get();
         text.strip_prefix('{').unwrap_or(text).trim_start().strip_prefix('"')?.split('"').next()
     });
     kind.is_some_and(|kind| MessageKind::ALL.iter().all(|known| known.as_str() != kind))
 }
 
-fn check_size(bytes: &[u8]) -> Result<(), Refusal> {
+fn check_frame_size(bytes: &[u8]) -> Result<(), Refusal> {
     if bytes.len() > FRAME_BYTES_MAX {
         let reason =
             alloc::format!("a frame has {} bytes; at most {FRAME_BYTES_MAX} are allowed", bytes.len());

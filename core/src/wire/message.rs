@@ -37,24 +37,26 @@ pub const JOINS: u64 = 2;
 /// Feature bit in a [`Hello`]: the sender supports range-based broadcast.
 pub const RANGES: u64 = 4;
 
-/// Feature bit in a [`Hello`]: the sender understands [`Origin`] and [`MergeReport`]. This is bit 5, because
-/// [`SyncFlag`] occupies bits 3 and 4.
+/// Feature bit in a [`Hello`]: the sender understands [`ClusterOrigin`] and [`ClusterMergeReport`]. This is
+/// bit 5, because [`SyncFlag`] occupies bits 3 and 4.
 pub(crate) const ORIGINS: u64 = 32;
 
 /// Feature bit in a [`Hello`]: the sender responds to `Extensions::ack_request`.
 pub(crate) const ACKS: u64 = 64;
 
 /// Feature bit in a [`Hello`]: the sender understands [`InstanceSync`]. A node sets it only if it knows an
-/// instance list, because the bit makes the handshake longer. [`InstanceSync::asks`] covers the other links.
+/// instance list, because the bit makes the handshake longer. [`InstanceSync::queries_list_support`] covers
+/// the other links.
 pub(crate) const INSTANCES: u64 = 128;
 
-/// Feature bit in a [`Hello`]: the sender uses `Extensions::notes`.
+/// Feature bit in a [`Hello`]: the sender uses `Extensions::delta_notes`.
 pub(crate) const NOTES: u64 = 256;
 
 /// Feature bit in a [`Hello`]: the sender responds to `Extensions::ack_dependencies`.
 pub(crate) const DEPENDENCIES: u64 = 512;
 
-/// Feature bit in a [`Hello`]: the sender sets `Extensions::down_hash`, and understands [`DownRecords`].
+/// Feature bit in a [`Hello`]: the sender sets `Extensions::down_members_hash`, and understands
+/// [`DownRecords`].
 pub(crate) const DOWN_RECORDS: u64 = 1_024;
 
 /// Feature bit in a [`Hello`]: the sender supports outbound-only members, and replicates their instance lists.
@@ -67,7 +69,7 @@ pub(crate) const OUTBOUND_ONLY: u64 = 4_096;
 /// [`FRAME_BYTES_MAX`] leaves room.
 const DEPENDENCIES_MAX: usize = 1 << 16;
 
-/// Maximum number of hashes in the `writers` list of an [`Origin`].
+/// Maximum number of hashes in the `oldest_writer_hashes` list of a [`ClusterOrigin`].
 pub(crate) const ORIGIN_MAX: usize = 32;
 
 /// The handshake message, which is the first frame in each direction.
@@ -122,54 +124,55 @@ pub struct Frame<D, X> {
 pub(crate) struct Extensions {
     /// In range-based broadcast, the end of the range of members to which the receiver must forward the
     /// message. `None` lets the receiver choose the range.
-    #[serde(default)]
-    pub(crate) until: Option<NodeId>,
+    #[serde(rename = "until", default)]
+    pub(crate) forwarding_range_end: Option<NodeId>,
     /// The minimum number of seconds for which nodes must keep using tree broadcast, because the cluster has
     /// members that do not support range-based broadcast.
-    #[serde(default)]
-    pub(crate) tree_s: u8,
+    #[serde(rename = "tree_s", default)]
+    pub(crate) tree_fallback_seconds: u8,
     /// The sender's progress in its first sync. Set on `Summary`, `InSync`, `Digest` and `Delta` messages.
-    #[serde(default)]
-    pub(crate) sync: SyncFlag,
+    #[serde(rename = "sync", default)]
+    pub(crate) first_sync_flag: SyncFlag,
     /// The writes that the sender knows to exist but has not received, as encoded by `State::deficit`. Set on
     /// `Delta` messages.
-    #[serde(default)]
-    pub(crate) deficit: Vec<u8>,
+    #[serde(rename = "deficit", default)]
+    pub(crate) encoded_missing_writes: Vec<u8>,
     /// Identifies the cluster that the sender's data comes from, so that an accidental merge of two clusters
     /// can be detected. Sent once, directly after the handshake.
     #[serde(default)]
-    pub(crate) origin: Option<Origin>,
+    pub(crate) origin: Option<ClusterOrigin>,
     /// A report that two separate clusters have become connected. The receiver emits a notice and forwards
     /// the report.
-    #[serde(default)]
-    pub(crate) merge: Option<MergeReport>,
+    #[serde(rename = "merge", default)]
+    pub(crate) cluster_merge: Option<ClusterMergeReport>,
     /// A request to respond with `ack` when the receiver has these writes of the sender.
     #[serde(default)]
-    pub(crate) ack_request: Option<Prefix>,
+    pub(crate) ack_request: Option<WritePrefix>,
     /// The writes of the receiver that the sender has.
     #[serde(default)]
-    pub(crate) ack: Option<Prefix>,
+    pub(crate) ack: Option<WritePrefix>,
     /// Replicates instance lists. Set on `Members` messages.
     #[serde(default)]
     pub(crate) instances: Option<Record<InstanceSync>>,
     /// Data about the message's writes, as encoded by `State::notes`. Set on `Rumor` and `Delta` messages.
-    #[serde(default)]
-    pub(crate) notes: Vec<u8>,
+    #[serde(rename = "notes", default)]
+    pub(crate) delta_notes: Vec<u8>,
     /// The writes of other writers that the receiver must also have before it responds to `ack_request`.
     #[serde(default)]
     pub(crate) ack_dependencies: Option<DependencyRequest>,
     /// The revision of the `ack_dependencies` that the sender has satisfied. Set together with `ack`.
-    #[serde(default)]
-    pub(crate) ack_revision: u64,
+    #[serde(rename = "ack_revision", default)]
+    pub(crate) acked_dependency_revision: u64,
     /// The hash of the sender's `Down` records, or 0 if it has none. Set on `Summary` messages.
-    #[serde(default)]
-    pub(crate) down_hash: u32,
-    /// Set on a `Members` message that responds to a differing `down_hash`, or corrects such a response.
+    #[serde(rename = "down_hash", default)]
+    pub(crate) down_members_hash: u32,
+    /// Set on a `Members` message that responds to a differing `down_members_hash`, or corrects such a
+    /// response.
     #[serde(default)]
     pub(crate) down_records: Option<DownRecords>,
     /// Whether the sender cannot dial some live members. Set on `Announce` messages. See `engine::undiallable`.
-    #[serde(default)]
-    pub(crate) has_gaps: bool,
+    #[serde(rename = "has_gaps", default)]
+    pub(crate) has_undiallable_members: bool,
 }
 
 /// Marks member records that must neither replace an active member's record nor be forwarded. See
@@ -177,8 +180,8 @@ pub(crate) struct Extensions {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct DownRecords {
     /// The members that may have been marked as down only because of a partition.
-    #[serde(deserialize_with = "record::bounded::<MEMBERS_MAX, _, _>")]
-    pub(crate) doubted: Vec<NodeId>,
+    #[serde(rename = "doubted", deserialize_with = "record::bounded::<MEMBERS_MAX, _, _>")]
+    pub(crate) unconfirmed_deaths: Vec<NodeId>,
 }
 
 /// The dependencies that a peer has not confirmed yet. See `sync::dependencies`.
@@ -192,32 +195,35 @@ pub(crate) struct DependencyRequest {
 
 /// The writes of one node from the first up to a sequence number.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Prefix {
+pub(crate) struct WritePrefix {
     /// The generation in the node's writer ID.
     pub(crate) generation: Generation,
-    pub(crate) sequence: u32,
+    #[serde(rename = "sequence")]
+    pub(crate) last_sequence: u32,
 }
 
 /// Identifies the cluster that a node's data comes from. See `engine::merge`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Origin {
+pub(crate) struct ClusterOrigin {
     /// Hashes of the node names of the oldest writers in the sender's store. These lists overlap for nodes of
     /// the same cluster.
-    #[serde(deserialize_with = "record::bounded::<ORIGIN_MAX, _, _>")]
-    pub(crate) writers: Vec<u32>,
+    #[serde(rename = "writers", deserialize_with = "record::bounded::<ORIGIN_MAX, _, _>")]
+    pub(crate) oldest_writer_hashes: Vec<u32>,
     /// Whether the sender knew the receiver as a member before this link was opened.
     pub(crate) knows_receiver: bool,
 }
 
-/// A report that two separate clusters have become connected. The node `via` has found that its [`Origin`]
-/// has nothing in common with that of `peer`.
+/// A report that two separate clusters have become connected. The node `detected_by` has found that its
+/// [`ClusterOrigin`] has nothing in common with that of `foreign_peer`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct MergeReport {
-    /// Identifies the cluster merge. It is derived from both clusters' [`Origin`] values, so that different
-    /// nodes report the same merge under the same ID.
+pub(crate) struct ClusterMergeReport {
+    /// Identifies the cluster merge. It is derived from both clusters' [`ClusterOrigin`] values, so that
+    /// different nodes report the same merge under the same ID.
     pub(crate) id: u32,
-    pub(crate) via: NodeId,
-    pub(crate) peer: NodeId,
+    #[serde(rename = "via")]
+    pub(crate) detected_by: NodeId,
+    #[serde(rename = "peer")]
+    pub(crate) foreign_peer: NodeId,
 }
 
 /// The sender's progress in its first sync. Releases before 0.2.0 do not send this flag, and are treated as
@@ -358,7 +364,9 @@ pub fn update_bytes_max(member: &Member) -> usize {
 
 /// Deserializes a list of member records. Fails if their estimated total size exceeds the frame size limit.
 fn read_members<'de, D: Deserializer<'de>>(d: D) -> Result<Vec<Record<MemberUpdate>>, D::Error> {
-    record::upto(d, FRAME_BYTES_MAX, |Record(update): &Record<MemberUpdate>| update_bytes_max(&update.member))
+    record::deserialize_weighted_list(d, FRAME_BYTES_MAX, |Record(update): &Record<MemberUpdate>| {
+        update_bytes_max(&update.member)
+    })
 }
 
 /// One step of a member list comparison. Each list is divided into hash buckets by member name. The variants

@@ -13,11 +13,13 @@ pub use close::{CloseCode, Refusal};
 pub use codec::Codec;
 #[cfg_attr(not(semver_checks), doc(hidden))]
 pub use codec::{decode_frame, decode_hello, encode, encode_hello};
-pub(crate) use codec::{decode_with, encode_with, preview, preview_unknown};
-pub(crate) use instances::{InstanceSync, ListVersion};
+pub(crate) use codec::{
+    decode_with_extensions, encode_unknown_message, encode_with_extensions, encode_with_unknown_field,
+};
+pub(crate) use instances::{InstanceListVersion, InstanceSync};
 pub(crate) use message::{
-    ACKS, DEPENDENCIES, DOWN_RECORDS, DependencyRequest, DownRecords, Extensions, HUB, INSTANCES,
-    MergeReport, NOTES, ORIGIN_MAX, ORIGINS, OUTBOUND_ONLY, Origin, Prefix, SyncFlag,
+    ACKS, ClusterMergeReport, ClusterOrigin, DEPENDENCIES, DOWN_RECORDS, DependencyRequest, DownRecords,
+    Extensions, HUB, INSTANCES, NOTES, ORIGIN_MAX, ORIGINS, OUTBOUND_ONLY, SyncFlag, WritePrefix,
 };
 pub use message::{Cause, FRAME_BYTES_MAX, MessageKind, Report, VERSION, VERSION_OLDEST};
 #[cfg_attr(not(semver_checks), doc(hidden))]

@@ -4,8 +4,8 @@
 use super::{answer, assert_sound, key, newest, number, readings, repair, second, store, writer};
 use crate::state::State;
 use crate::state::hlc::Hlc;
-use crate::store::context::Seen;
-use crate::store::delta::{Delta, PageWrite, Rumor, WriterContext};
+use crate::store::context::SeenSequences;
+use crate::store::delta::{BatchWrite, Delta, Rumor, WriterContext};
 use crate::store::entry_key::Place;
 use crate::store::write::{Content, Dot, WireWrite};
 use crate::store::{Kind, Limits, SEQUENCE_MAX, Saved, Store, Value, WriteError};
@@ -15,10 +15,15 @@ use alloc::{format, vec};
 use proptest::prelude::*;
 
 fn forged(place: Place, dot: Dot, content: Content) -> Delta {
-    let sent = WireWrite { dot, stamp: Hlc::default(), left: None, content };
-    let rumor =
-        Rumor { place, writes: vec![sent], passed: Vec::new(), replaced: Vec::new(), only_whole: false };
-    Delta { writers: vec![writer("a", 1)], rumors: vec![rumor], page: None }
+    let sent = WireWrite { dot, stamp: Hlc::default(), remaining_ttl: None, content };
+    let rumor = Rumor {
+        entry_key: place,
+        writes: vec![sent],
+        superseded_skippable: Vec::new(),
+        superseded_prerequisites: Vec::new(),
+        is_history_unordered: false,
+    };
+    Delta { writers: vec![writer("a", 1)], rumors: vec![rumor], repair_batch: None }
 }
 
 fn value(n: i64) -> Content {
@@ -95,22 +100,23 @@ fn duplicate_dot_keeps_store_consistent() {
 fn short(name: &str, seconds: u64) -> (Place, WireWrite) {
     let stamp = Hlc::default();
     let left = Some(Duration::from_secs(seconds));
-    let sent = WireWrite { dot: Dot { writer: 0, sequence: 1 }, stamp, left, content: value(1) };
+    let sent =
+        WireWrite { dot: Dot { writer: 0, sequence: 1 }, stamp, remaining_ttl: left, content: value(1) };
     (Place::new(&key(name), Kind::Register, ""), sent)
 }
 
 /// Merges a forged repair batch that contains `writes` as writes of node `m`.
 fn take_page(store: &mut Store, writes: &[(Place, WireWrite)]) {
-    let mut delta = answer(&super::store("b"), &store.request(None));
+    let mut delta = answer(&super::store("b"), &store.create_sync_request(None));
     let m = delta.writers.len() as u32;
     delta.writers.push(writer("m", 1));
-    let page = delta.page.as_mut().expect("the response has a batch");
-    let mut seen = Seen::default();
+    let page = delta.repair_batch.as_mut().expect("the response has a batch");
+    let mut seen = SeenSequences::default();
     seen.add_one(1);
-    page.context.push(WriterContext { writer: m, seen, purged: 0 });
+    page.sender_context.push(WriterContext { writer_index: m, seen, tombstones_purged_up_to: 0 });
     for (place, sent) in writes {
         let sent = WireWrite { dot: Dot { writer: m, sequence: 1 }, ..sent.clone() };
-        page.entries.push((place.clone(), vec![PageWrite::Missed(sent.clone()), PageWrite::Missed(sent)]));
+        page.entries.push((place.clone(), vec![BatchWrite::Missed(sent.clone()), BatchWrite::Missed(sent)]));
     }
     store.merge(delta, None, second(1)).expect("well-formed");
     assert_sound(store);
@@ -207,7 +213,7 @@ proptest! {
         a.delete(&key("k1"), second(1));
         a.delete(&key("c1"), second(1));
         let mut b = store("b");
-        let question = b.request(None);
+        let question = b.create_sync_request(None);
         let mut bytes = postcard::to_allocvec(&answer(&a, &question)).expect("encoding to memory does not fail");
         let saved = a.encode();
         for (at, value) in flips {
@@ -218,7 +224,7 @@ proptest! {
             let _ = b.merge(delta, None, second(1));
             b.set(&key("k"), number(1), None, second(1)).ok();
             b.expire(second(10_000_000));
-            let _ = (readings(&b), b.request(None), b.encode());
+            let _ = (readings(&b), b.create_sync_request(None), b.encode());
         }
         prop_assert!(Store::decode(&saved[..saved.len() - 1], writer("a", 2), Limits::default()).is_err());
     }
@@ -228,7 +234,9 @@ proptest! {
 fn context_with_unsorted_ranges_is_rejected() {
     let bytes =
         postcard::to_allocvec(&(Vec::<(u32, u32)>::new(), vec![("b", vec![(1, 0)]), ("a", vec![(1, 0)])]));
-    assert!(postcard::from_bytes::<Seen>(&bytes.expect("encoding to memory does not fail")).is_err());
+    assert!(
+        postcard::from_bytes::<SeenSequences>(&bytes.expect("encoding to memory does not fail")).is_err()
+    );
 }
 
 /// A forged causal context with very many key ranges must be rejected. Merging it would copy every local
@@ -239,12 +247,16 @@ fn overly_fragmented_context_is_rejected() {
     let mut take = |runs: u32, places: u32| {
         let from = (0..places).map(|n| (format!("{n:06}"), vec![(1 + n % 2, 0)])).collect::<Vec<_>>();
         let seen = postcard::to_allocvec(&(vec![(2, 0); runs as usize], from)).expect("it encodes");
-        let question = a.request(None);
+        let question = a.create_sync_request(None);
         let mut delta = answer(&store("b"), &question);
         delta.writers.push(writer("x", 1));
-        let context = &mut delta.page.as_mut().expect("the response has a batch").context;
+        let context = &mut delta.repair_batch.as_mut().expect("the response has a batch").sender_context;
         let seen = postcard::from_bytes(&seen).expect("in order");
-        context.push(WriterContext { writer: delta.writers.len() as u32 - 1, seen, purged: 0 });
+        context.push(WriterContext {
+            writer_index: delta.writers.len() as u32 - 1,
+            seen,
+            tombstones_purged_up_to: 0,
+        });
         a.merge(delta, None, second(1)).is_ok()
     };
     assert!(take(100_000, 0));
@@ -259,9 +271,9 @@ fn purge_mark_is_clamped_to_last_seen_write() {
     let mut a = store("a");
     let mut b = store("b");
     b.set(&key("k"), number(1), None, second(1)).expect("unused key");
-    let mut delta = answer(&b, &a.request(None));
-    for context in &mut delta.page.as_mut().expect("the response has a batch").context {
-        context.purged = u32::MAX;
+    let mut delta = answer(&b, &a.create_sync_request(None));
+    for context in &mut delta.repair_batch.as_mut().expect("the response has a batch").sender_context {
+        context.tombstones_purged_up_to = u32::MAX;
     }
     a.merge(delta, None, second(1)).expect("well-formed");
     assert_eq!(a.purged(&writer("b", 1)), 1);

@@ -15,7 +15,9 @@ mod kinds;
 mod size;
 
 use super::write::{Content, Dot, NEVER, Write};
-use super::{Delta, Group, Key, Kind, Limits, Merged, Place, Question, Saved, Store, Value, read};
+use super::{
+    Delta, Key, Kind, Limits, Merged, Place, Question, Saved, SetOrCounterTotals, Store, Value, read,
+};
 use crate::hash::part;
 use crate::id::{Generation, NodeId, Writer};
 use crate::state::State;
@@ -61,15 +63,15 @@ fn deliver(merged: &Merged, to: &mut Store, now: Instant) -> usize {
 /// size of each batch.
 fn repair(to: &mut Store, from: &mut Store, now: Instant) -> Vec<usize> {
     let mut sizes = vec![];
-    let mut theirs = from.request(None);
+    let mut theirs = from.create_sync_request(None);
     loop {
-        let question = to.request(Some(&theirs));
+        let question = to.create_sync_request(Some(&theirs));
         let (bytes, page) = travel(&answer(from, &question));
         sizes.push(bytes);
         if to.merge(page, None, now).expect("a valid delta").more.is_none() {
             return sizes;
         }
-        theirs = from.request(None);
+        theirs = from.create_sync_request(None);
     }
 }
 
@@ -101,7 +103,7 @@ fn assert_sound(store: &Store) {
     let standing: BTreeMap<Dot, &Place> = writes().map(|(place, write)| (write.dot, place)).collect();
     assert_eq!(standing.len(), writes().count(), "1: each write is stored exactly once");
     let all = Dot { writer: 0, sequence: 0 }..=Dot { writer: u32::MAX, sequence: u32::MAX };
-    assert!(store.entries.places_of(all).eq(standing), "2: index of stored writes");
+    assert!(store.entries.entry_keys_of(all).eq(standing), "2: index of stored writes");
     assert!(store.entries.iter().is_sorted_by(|(a, _), (b, _)| a < b), "2: index of entry keys");
     let ending = |is_listed: fn(&Write) -> bool| -> BTreeSet<(Instant, Dot)> {
         let listed = writes().filter(|(_, write)| is_listed(write));
@@ -109,7 +111,7 @@ fn assert_sound(store: &Store) {
     };
     let is_taken = |write: &Write| matches!(write.content, Content::Taken(_));
     assert_eq!(
-        *store.expiring,
+        *store.expiring_values,
         ending(|write| !write.content.is_delete() && write.expires_at != NEVER),
         "3: expiry index"
     );
@@ -127,23 +129,32 @@ fn assert_sound(store: &Store) {
         if matches!(place.kind(), Kind::Register | Kind::MultiValue) {
             len += usize::from(read.is_visible);
         } else if read.is_visible {
-            let (parts, sum) = groups.entry(place.group()).or_default();
+            let (parts, sum) = groups.entry(place.key_and_kind_prefix()).or_default();
             *parts += 1;
-            *sum += i128::from(read.sum);
+            *sum += i128::from(read.counter_contribution);
         }
     }
-    let kept = store.groups.iter().map(|(group, Group { parts, sum })| (&**group, (*parts, *sum)));
+    let kept = store.set_and_counter_totals.iter().map(
+        |(group, SetOrCounterTotals { visible_entry_count: parts, counter_value: sum })| {
+            (&**group, (*parts, *sum))
+        },
+    );
     assert!(kept.eq(groups.iter().map(|(group, read)| (*group, *read))), "5: set and counter aggregates");
     assert_eq!(store.len(), len + groups.len(), "5: number of values");
     let values = || writes().filter(|(_, write)| !write.content.is_delete());
-    let bytes = values().map(|(place, write)| place.as_str().len() + write.content.len()).sum::<usize>();
+    let bytes =
+        values().map(|(place, write)| place.as_str().len() + write.content.value_size_bytes()).sum::<usize>();
     assert_eq!(store.bytes(), bytes, "5: size of values");
     let lasting = values().filter(|(_, write)| write.expires_at == NEVER);
     let hash = |(place, write): (&Place, &Write)| part(place.as_str(), &[store.context.hash_dot(write.dot)]);
-    assert_eq!(store.contents.0, lasting.map(hash).fold(0, |all, one| all ^ one), "5: hash of values");
-    let seen = store.context.iter().map(|(_, known)| (known.hash(), known.seen.count()));
+    assert_eq!(
+        store.permanent_values_hash.0,
+        lasting.map(hash).fold(0, |all, one| all ^ one),
+        "5: hash of values"
+    );
+    let seen = store.context.iter().map(|(_, known)| (known.hash(), known.seen.write_count()));
     let seen = seen.fold((0, 0), |(hash, count), (more, writes)| (hash ^ more, count + writes));
-    assert_eq!((store.context.hash(), store.context.count()), seen, "6: context hash and count");
+    assert_eq!((store.context.hash(), store.context.write_count()), seen, "6: context hash and count");
 }
 
 #[track_caller]

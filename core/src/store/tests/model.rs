@@ -198,7 +198,7 @@ impl Attack {
             _ => store.put(&key, element, ttl, self.now).expect("the right kind"),
         };
         let rumors = merged.news.iter().flat_map(|news| &news.delta.rumors).cloned().collect::<Vec<Rumor>>();
-        for Rumor { place, writes, .. } in rumors {
+        for Rumor { entry_key: place, writes, .. } in rumors {
             let [WireWrite { dot, content, .. }] = &writes[..] else {
                 panic!("a local rumor has exactly one write")
             };
@@ -258,7 +258,7 @@ impl Attack {
                             && !deletes.iter().any(|delete| delete.past.contains(&wrote.name))
                     };
                     let expected: i64 = seen.iter().filter(counts).map(|wrote| wrote.by).sum();
-                    let read = counter::read(store.entry(place)).unwrap_or(0);
+                    let read = counter::counter_subtotal(store.entry(place)).unwrap_or(0);
                     if read != expected && env::var("ATTACK").is_ok() {
                         for w in &seen {
                             std::eprintln!("{:?} {:?} by {} past {:?}", w.name, w.value, w.by, w.past);
@@ -317,7 +317,7 @@ impl Attack {
                 self.deliver(at, again, loss);
             }
             60..80 => {
-                let question = self.stores[node].request_with(None, self.leaves_out);
+                let question = self.stores[node].create_sync_request_with(None, self.leaves_out);
                 self.in_flight.push(Envelope { from: node, to: other, message: Message::Question(question) });
             }
             80..84 => {
@@ -339,14 +339,14 @@ impl Attack {
             _ if self.rng.chance(purging) => {
                 let store = &self.stores[node];
                 let is_free = |dot: &Dot| {
-                    store.entries.place_of(*dot).expect("stored").kind() != Kind::Counter
+                    store.entries.entry_key_of(*dot).expect("stored").kind() != Kind::Counter
                         || !self.are_counters_exact()
                 };
                 let deletes: Vec<Dot> =
                     store.tombstones.iter().map(|(_, dot)| *dot).filter(is_free).collect();
                 if !deletes.is_empty() {
                     let dot = deletes[self.rng.below(deletes.len() as u64) as usize];
-                    self.stores[node].purge(dot);
+                    self.stores[node].purge_tombstone(dot);
                 }
             }
             _ => {}
@@ -355,11 +355,11 @@ impl Attack {
 
     fn end(&mut self, node: usize, writer: &Writer, sequence: u32) {
         let store = &mut self.stores[node];
-        let Some(writer) = store.context.find(writer) else { return };
+        let Some(writer) = store.context.index_of(writer) else { return };
         let dot = Dot { writer, sequence };
         if store
             .entries
-            .place_of(dot)
+            .entry_key_of(dot)
             .is_some_and(|place| store.entry(place).iter().any(|w| w.dot == dot && !w.content.is_delete()))
         {
             store.expire_write(dot);
@@ -387,7 +387,7 @@ impl Attack {
                 self.stores[to].on_heard(false, self.now);
                 self.stores[to].on_compared(Some(&question));
                 if self.rng.chance(500_000) {
-                    let answer = self.stores[to].request_with(Some(&question), self.leaves_out);
+                    let answer = self.stores[to].create_sync_request_with(Some(&question), self.leaves_out);
                     self.in_flight.push(Envelope { from: to, to: from, message: Message::Question(answer) });
                 }
                 // `delta` returns `None` if the request's hashes do not show which writes are missing.
@@ -411,8 +411,9 @@ impl Attack {
                 for peer in (0..self.stores.len()).filter(|peer| *peer != node) {
                     let mut pages = 0;
                     loop {
-                        let theirs = self.stores[peer].request_with(None, self.leaves_out);
-                        let question = self.stores[node].request_with(Some(&theirs), self.leaves_out);
+                        let theirs = self.stores[peer].create_sync_request_with(None, self.leaves_out);
+                        let question =
+                            self.stores[node].create_sync_request_with(Some(&theirs), self.leaves_out);
                         let page = self.stores[peer]
                             .delta(&question, self.now)
                             .expect("the request is unambiguous")
@@ -438,7 +439,10 @@ impl Attack {
         };
         for (node, store) in self.stores.iter().enumerate() {
             assert_eq!(store.context.hash(), first.context.hash(), "n{node} and n0 have different contexts");
-            assert_eq!(store.contents, first.contents, "n{node} and n0 have different content hashes");
+            assert_eq!(
+                store.permanent_values_hash, first.permanent_values_hash,
+                "n{node} and n0 have different content hashes"
+            );
             assert_eq!(read(store), read(first), "n{node} and n0 have different values");
         }
     }

@@ -46,7 +46,7 @@ fn local_write_does_not_abort_repair() {
     for n in 0..100 {
         a.set(&key(&format!("k{n}")), number(n), None, NOW).expect("unused key");
     }
-    let page = answer(&a, &b.request(None));
+    let page = answer(&a, &b.create_sync_request(None));
     b.set(&key("own"), number(1), None, NOW).expect("unused key");
     assert!(b.merge(page, None, NOW).expect("a valid delta").more.is_some());
     repair(&mut b, &mut a, NOW);
@@ -62,7 +62,7 @@ fn repair_terminates_under_concurrent_overwrites() {
     }
     let mut pages = 0;
     loop {
-        let question = b.request(None);
+        let question = b.create_sync_request(None);
         let page = answer(&a, &question);
         for n in 0..10 {
             a.set(&key(&format!("k{}", (pages * 37 + n * 101) % 1_000)), number(-n), None, NOW)
@@ -90,7 +90,7 @@ fn repair_resumes_with_another_peer() {
     }
     repair(&mut b, &mut a, NOW);
     for _ in 0..20 {
-        let question = c.request(None);
+        let question = c.create_sync_request(None);
         c.merge(answer(&a, &question), None, NOW).expect("a valid delta");
     }
     let had = c.len();
@@ -141,7 +141,7 @@ fn shared_old_generations_add_little_to_repair() {
         deliver(&written, &mut b, NOW);
     }
     a.set(&key("new"), number(1), None, NOW).expect("unused key");
-    let question = b.request(None);
+    let question = b.create_sync_request(None);
     let bytes = postcard::to_allocvec(&question).expect("encoding to memory does not fail").len();
     let (answer, page) = travel(&answer(&a, &question));
     assert!(bytes < 3_000, "request: {bytes} bytes, response: {answer} bytes");
@@ -199,7 +199,7 @@ fn short_lived_keys_leave_bounded_metadata() {
             store.expire(soon);
         }
         assert_eq!(
-            (store.len(), store.deletes(), store.groups.len(), store.entries.write_count()),
+            (store.len(), store.deletes(), store.set_and_counter_totals.len(), store.entries.write_count()),
             (0, 10, 0, 10)
         );
         assert_eq!(store.bytes(), 0, "tombstones do not count towards the size");
@@ -261,8 +261,8 @@ fn interrupted_repair_wraps_around_to_first_keys() {
     for n in 0..100 {
         a.set(&key(&format!("k{n:02}")), number(n), None, NOW).expect("unused key");
     }
-    while b.repair.cursor.is_empty() || b.len() < 80 {
-        let question = b.request(None);
+    while b.repair.next_start_key.is_empty() || b.len() < 80 {
+        let question = b.create_sync_request(None);
         b.merge(answer(&a, &question), None, NOW).expect("a valid delta");
     }
     deliver(&a.set(&key("k00"), number(-1), None, NOW).expect("a register"), &mut store("c"), NOW);
@@ -295,7 +295,7 @@ fn late_response_does_not_delete_newer_writes() {
     a.set(&key("gone"), number(3), None, NOW).expect("unused key");
     a.delete(&key("gone"), NOW);
     a.expire(NOW + limits.deletes_us);
-    let page = answer(&a, &b.request(None));
+    let page = answer(&a, &b.create_sync_request(None));
     deliver(&past.set(&key("late"), number(4), None, NOW).expect("unused key"), &mut b, NOW);
     b.merge(page, None, NOW).expect("a valid delta");
     assert_eq!(b.register(&key("late")), Some(&number(4)));
@@ -433,11 +433,11 @@ fn response_is_accepted_after_later_requests() {
     let mut b = Store::decode(&b.encode(), writer("b", 2), limits).expect("the store decodes");
     deliver(&b.set(&key("k2"), number(1), None, NOW).expect("unused key"), &mut a, NOW);
     a.set(&key("new"), number(2), None, NOW).expect("unused key");
-    let theirs = a.request(None);
-    let page = answer(&a, &b.request(Some(&theirs)));
+    let theirs = a.create_sync_request(None);
+    let page = answer(&a, &b.create_sync_request(Some(&theirs)));
     for _ in 0..3 {
-        b.request(None);
-        b.request(Some(&theirs));
+        b.create_sync_request(None);
+        b.create_sync_request(Some(&theirs));
     }
     b.merge(page, None, NOW).expect("a valid delta");
     assert_same(&a, &b);
@@ -452,13 +452,13 @@ fn mid_repair_request_never_compares_as_equal() {
     for n in 0..200 {
         a.set(&key(&format!("k{n:03}")), number(n), None, NOW).expect("unused key");
     }
-    while b.repair.cursor.is_empty() {
-        let question = b.request(None);
+    while b.repair.next_start_key.is_empty() {
+        let question = b.create_sync_request(None);
         b.merge(answer(&a, &question), None, NOW).expect("a valid delta");
     }
     let mut c = b.clone();
     repair(&mut c, &mut a, NOW);
-    let question = b.request(None);
+    let question = b.create_sync_request(None);
     assert_eq!(c.compare(&question), Comparison::Conflict);
     assert_eq!(a.compare(&question), Comparison::Conflict);
 }
@@ -496,7 +496,7 @@ fn outstanding_requests_are_bounded_by_writer_count() {
     let mut a = Store::with_limits(writer("a", 1), limits);
     let asked = |a: &Store| a.sent_requests.len();
     for n in 0..100 {
-        a.request(None);
+        a.create_sync_request(None);
         deliver(
             &store(&format!("n{n}")).set(&key("k"), number(n), None, NOW).expect("unused key"),
             &mut a,
@@ -542,7 +542,7 @@ fn rumor_overtaken_by_batch_is_marked_seen_for_all_keys() {
     let mut to = store("b");
     let rumors = [1, 2, 3, 4, 5, 6, 7, 8]
         .map(|n| from.set(&key(&format!("{n:050}")), number(n), None, second(1)).expect("valid"));
-    let question = to.request(Some(&from.request(None)));
+    let question = to.create_sync_request(Some(&from.create_sync_request(None)));
     let page = answer(&from, &question);
     assert!(to.merge(page, None, second(1)).expect("valid").more.is_some(), "the first of several batches");
     for rumor in &rumors {

@@ -48,7 +48,7 @@ fn peer_ttl_overrides_wrong_clock_at_startup() {
         repair(&mut b, &mut a, now + Duration::from_secs(9));
         assert_agree(&a, &b);
         assert_eq!(b.deadline(), Some(now + Duration::from_secs(9 + 1_800 - 60)));
-        b.set_unix(START, now + Duration::from_secs(9));
+        b.set_wall_clock(START, now + Duration::from_secs(9));
         assert_eq!(
             b.deadline(),
             Some(now + Duration::from_secs(9 + 1_800 - 60)),
@@ -98,7 +98,7 @@ fn wall_clock_expiry_follows_clock_correction() {
     b.set(&key("new"), number(1), Some(HOUR), now).expect("unused key");
     b.forget_saved();
     let mut disk = b.save();
-    b.set_unix(START, now);
+    b.set_wall_clock(START, now);
     assert_eq!(b.deadline(), Some(now + HOUR / 2));
     disk.extend(b.save());
     let back = Store::load(newest(&disk), writer("b", 3), Limits::default()).expect("the records load");
@@ -156,7 +156,7 @@ fn store_keeps_its_writer_after_partition() {
     assert!(!a.may_tell());
     assert_sound(&a);
     assert_eq!((a.version().writes, a.seen_up_to(&writer("a", 1))), (4, 4));
-    a.on_compared(Some(&b.request(None)));
+    a.on_compared(Some(&b.create_sync_request(None)));
     a.set(&key("m"), number(5), None, START).expect("unused key");
     repair(&mut a, &mut b, START);
     assert!(a.may_tell());
@@ -204,7 +204,7 @@ fn write_count_never_decreases_while_expiry_is_unconfirmed() {
     b.doubt_ends(START);
     other.doubt_ends(START);
     for from in [&mut a, &mut other] {
-        let page = answer(from, &b.request(None));
+        let page = answer(from, &b.create_sync_request(None));
         b.merge(page, None, START).expect("a valid delta");
         assert_eq!((b.version().writes, has_lock(&b)), (4, true));
     }
