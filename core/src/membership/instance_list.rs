@@ -1,8 +1,8 @@
 //! The versioned list of one member's instances, and the patches that replicate it.
 //!
 //! A member record has room for a few [`Service`]s, and is always sent whole. A member whose instances do not
-//! fit publishes a list instead. Its record then contains a [summary](summarize) for nodes that do not know
-//! lists, and has a [marked](is_listed) version. Only the member writes its list, so versions are totally
+//! fit publishes a list instead. Its record then contains a [summary](summarize_as_services) for nodes that do not know
+//! lists, and has a [marked](version_has_instance_list) version. Only the member writes its list, so versions are totally
 //! ordered.
 
 use super::check::{self, CheckResult, RESULTS_BYTES_MAX};
@@ -28,7 +28,7 @@ const MARKED_STEP: u64 = 1 << 12;
 /// Number of removed IDs that a list remembers. A peer that has missed more removals receives the whole list.
 const REMOVED_MAX: usize = 64;
 
-/// Maximum [size](InstancePatch::bytes) of the changes in a patch.
+/// Maximum [size](InstancePatch::size_bytes) of the changes in a patch.
 pub(crate) const PATCH_BYTES_MAX: usize =
     INSTANCES_BYTES_MAX + RESULTS_BYTES_MAX + REMOVED_MAX * CHANGE_BYTES;
 
