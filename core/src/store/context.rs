@@ -261,7 +261,7 @@ impl SeenSequences {
             );
         }
         if !more.is_empty() {
-            rest.insert_intervals(&more);
+            rest.insert_intervals(more);
         }
         rest
     }

@@ -11,10 +11,10 @@
 //! the deficit until the remaining batches arrive.
 
 use super::context::{SEEN_MAX, SeenSequences, WRITERS_MAX};
-use super::delta::{Delta, WriterContext, read};
+use super::delta::{Delta, read};
+use super::repair_items::{SeenFromWriter, WriterContext};
 use super::{Merged, Store};
 use crate::base::record;
-use crate::id::Writer;
 use crate::ordered::Map;
 use crate::state::{Batch, InvalidDelta};
 use crate::time::Instant;
@@ -28,7 +28,7 @@ pub(super) type SyncDeficit = Map<u32, SeenSequences>;
 /// The wire form of a `SyncDeficit`, which names each writer by node name and generation instead of by local
 /// index.
 #[derive(Serialize, Deserialize)]
-struct EncodedDeficit(#[serde(deserialize_with = "read::seen")] Vec<(Writer, SeenSequences)>);
+struct EncodedDeficit(#[serde(deserialize_with = "read::seen")] Vec<SeenFromWriter>);
 
 impl Store {
     /// Implements [`State::merge_batch`](crate::State::merge_batch).
@@ -52,7 +52,12 @@ impl Store {
             EncodedDeficit(target) =
                 record::decode(inherited).map_err(|_| InvalidDelta("malformed sync target"))?;
             for WriterContext { writer_index: id, seen, .. } in &page.sender_context {
-                target.extend(delta.writers.get(*id as usize).map(|writer| (writer.clone(), seen.clone())));
+                target.extend(
+                    delta
+                        .writers
+                        .get(*id as usize)
+                        .map(|writer| SeenFromWriter { writer: writer.clone(), seen: seen.clone() }),
+                );
             }
         }
         let missing = self.missing_write_count_at(start);
@@ -72,9 +77,9 @@ impl Store {
         self.first_sync_deficit.iter().map(|entry| missing(entry).sequence_count()).sum()
     }
 
-    fn extend_deficit(&mut self, target: &[(Writer, SeenSequences)]) -> Result<(), InvalidDelta> {
+    fn extend_deficit(&mut self, target: &[SeenFromWriter]) -> Result<(), InvalidDelta> {
         let mut runs = 0;
-        for (writer, seen) in target {
+        for SeenFromWriter { writer, seen } in target {
             let id = self.context.intern_writer(writer);
             let wanted = self.first_sync_deficit.or_insert_with(id, SeenSequences::default);
             // Apply the same size limits as for the causal context in a repair batch. They bound the cost of
@@ -107,10 +112,10 @@ impl Store {
     }
 
     pub(super) fn encode_deficit(&self) -> Vec<u8> {
-        let named = self
-            .first_sync_deficit
-            .iter()
-            .map(|(id, target)| (self.context.writer(*id).clone(), target.clone()));
+        let named = self.first_sync_deficit.iter().map(|(id, target)| SeenFromWriter {
+            writer: self.context.writer(*id).clone(),
+            seen: target.clone(),
+        });
         record::encode(&EncodedDeficit(named.collect()))
     }
 

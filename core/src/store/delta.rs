@@ -7,9 +7,10 @@
 //!
 //! The `rumors` and `repair` modules create and apply these messages.
 
-use super::context::{SeenSequences, WRITERS_MAX};
+use super::context::WRITERS_MAX;
 use super::entry_key::Place;
-use super::runs::{SEQUENCE_MAX, SequenceSet};
+use super::repair_items::{BatchEntry, BatchWrite, SeenFromWriter, StoredDots, WriterContext};
+use super::runs::SEQUENCE_MAX;
 use super::write::{Content, Dot, WireWrite, sorted_unique};
 use crate::base::record;
 use crate::id::Writer;
@@ -18,7 +19,7 @@ use crate::state::InvalidDelta;
 use crate::time::Duration;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
-use serde::{Deserialize, Serialize, Serializer};
+use serde::{Deserialize, Serialize};
 
 /// Maximum number of writes covered by the rumors of one delta. The limit bounds the receiver's work, because
 /// rumors are applied individually. The engine sends about a thousand at most, and leaves further writes to
@@ -89,7 +90,7 @@ pub struct Question {
     /// The sequence numbers that the requester has seen for the keys from `start_key` onwards, for each
     /// writer ID that the request lists explicitly.
     #[serde(deserialize_with = "read::seen")]
-    pub(super) seen: Vec<(Writer, SeenSequences)>,
+    pub(super) seen: Vec<SeenFromWriter>,
     /// A summary of the writers that `seen` does not list. They are divided into buckets, and each item is
     /// the hash of the requester's causal context for one bucket. The hash of an empty bucket is 0. The list
     /// is empty if `seen` lists every writer.
@@ -138,56 +139,23 @@ pub(super) struct RepairBatch {
     /// The entries in which the requester is missing a write. Each entry lists all writes that the sender
     /// stores under that entry key.
     #[serde(deserialize_with = "read::entries")]
-    pub(super) entries: Vec<(Place, Vec<BatchWrite>)>,
+    pub(super) entries: Vec<BatchEntry>,
     /// The IDs of all writes that the sender stores in the batch's key range, apart from those in `entries`.
     /// The requester uses the list to detect writes that the sender no longer has. Present only if the
     /// requester may have missed a purged tombstone, or if `restores_lost_values` is set.
     #[serde(rename = "others", deserialize_with = "read::others")]
-    pub(super) other_stored_dots: Option<Vec<(u32, SequenceSet)>>,
+    pub(super) other_stored_dots: Option<Vec<StoredDots>>,
     /// Whether the sender loaded its expiry times from disk and no peer has confirmed them yet. The TTLs in
     /// this batch are then only as accurate as the sender's wall clock.
     #[serde(rename = "doubts_ends", default)]
     pub(super) has_unconfirmed_expiries: bool,
 }
 
-/// The causal context that a repair batch carries for one writer. It is encoded as a tuple.
-#[derive(Debug, Clone, PartialEq, Deserialize)]
-#[serde(from = "(u32, SeenSequences, u32)")]
-pub(super) struct WriterContext {
-    /// The index in the delta's writer table.
-    pub(super) writer_index: u32,
-    /// The sequence numbers seen in the batch's key range. In the first batch of a repair, they cover all keys.
-    pub(super) seen: SeenSequences,
-    /// The highest sequence number of a tombstone that the sender may have purged.
-    pub(super) tombstones_purged_up_to: u32,
-}
-
-impl From<(u32, SeenSequences, u32)> for WriterContext {
-    fn from((writer, seen, purged): (u32, SeenSequences, u32)) -> Self {
-        Self { writer_index: writer, seen, tombstones_purged_up_to: purged }
-    }
-}
-
-impl Serialize for WriterContext {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        (self.writer_index, &self.seen, self.tombstones_purged_up_to).serialize(serializer)
-    }
-}
-
-/// A write in a repair batch: either the whole write, or only its ID if the requester has seen it.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-pub(super) enum BatchWrite {
-    /// A write that the requester is missing.
-    Missed(#[serde(with = "record::one")] WireWrite),
-    /// A write that the requester has already seen.
-    Known(Dot),
-}
-
 /// Deserializers that limit the total size of each list, including nested lists.
 pub(super) mod read {
     use super::{
-        BatchWrite, ENTRIES_MAX, Place, RUMOR_WRITES_MAX, Rumor, SeenSequences, SequenceSet, Vec,
-        WRITERS_MAX, Writer, WriterContext, record,
+        BatchEntry, BatchWrite, ENTRIES_MAX, Place, RUMOR_WRITES_MAX, Rumor, SeenFromWriter, StoredDots, Vec,
+        WRITERS_MAX, WriterContext, record,
     };
     use serde::{Deserialize, Deserializer};
 
@@ -195,12 +163,8 @@ pub(super) mod read {
         record::list::deserialize_weighted_records(d, RUMOR_WRITES_MAX, |rumor: &Rumor| rumor.dots().count())
     }
 
-    pub(in crate::store) fn seen<'de, D: Deserializer<'de>>(
-        d: D,
-    ) -> Result<Vec<(Writer, SeenSequences)>, D::Error> {
-        record::deserialize_weighted_list(d, WRITERS_MAX, |(_, seen): &(Writer, SeenSequences)| {
-            seen.key_range_count()
-        })
+    pub(in crate::store) fn seen<'de, D: Deserializer<'de>>(d: D) -> Result<Vec<SeenFromWriter>, D::Error> {
+        record::deserialize_weighted_list(d, WRITERS_MAX, |item: &SeenFromWriter| item.seen.key_range_count())
     }
 
     pub(super) fn context<'de, D: Deserializer<'de>>(d: D) -> Result<Vec<WriterContext>, D::Error> {
@@ -209,50 +173,25 @@ pub(super) mod read {
         })
     }
 
-    pub(super) fn entries<'de, D: Deserializer<'de>>(
-        d: D,
-    ) -> Result<Vec<(Place, Vec<BatchWrite>)>, D::Error> {
+    pub(super) fn entries<'de, D: Deserializer<'de>>(d: D) -> Result<Vec<BatchEntry>, D::Error> {
         #[derive(Deserialize)]
         struct Entry(
             Place,
             #[serde(deserialize_with = "record::bounded::<ENTRIES_MAX, _, _>")] Vec<BatchWrite>,
         );
         let entries = record::deserialize_weighted_list(d, ENTRIES_MAX, |Entry(_, item)| item.len())?;
-        Ok(entries.into_iter().map(|Entry(place, item)| (place, item)).collect())
+        Ok(entries.into_iter().map(|Entry(entry_key, writes)| BatchEntry { entry_key, writes }).collect())
     }
 
-    pub(super) fn others<'de, D: Deserializer<'de>>(
-        d: D,
-    ) -> Result<Option<Vec<(u32, SequenceSet)>>, D::Error> {
+    pub(super) fn others<'de, D: Deserializer<'de>>(d: D) -> Result<Option<Vec<StoredDots>>, D::Error> {
         #[derive(Deserialize)]
-        struct Others(
-            #[serde(deserialize_with = "record::bounded::<WRITERS_MAX, _, _>")] Vec<(u32, SequenceSet)>,
-        );
+        struct Others(#[serde(deserialize_with = "record::bounded::<WRITERS_MAX, _, _>")] Vec<StoredDots>);
         Ok(Option::deserialize(d)?.map(|Others(others)| others))
     }
 }
 
 /// The prefix of keys that are reserved for the nodes' internal use.
 pub const RESERVED_PREFIX: &str = "rumormill:";
-
-impl BatchWrite {
-    pub(super) fn as_missed<'a>(&'a self, place: &'a Place) -> Option<(&'a Place, &'a WireWrite)> {
-        if let Self::Missed(sent) = self { Some((place, sent)) } else { None }
-    }
-
-    /// Returns the write if the requester is missing it.
-    pub(super) fn into_missed(self) -> Option<WireWrite> {
-        if let Self::Missed(sent) = self { Some(sent) } else { None }
-    }
-
-    /// Returns the dot of the write.
-    pub(super) fn dot(&self) -> Dot {
-        match self {
-            Self::Missed(sent) => sent.dot,
-            Self::Known(dot) => *dot,
-        }
-    }
-}
 
 impl Rumor {
     /// Returns the IDs of the writes that the receiver marks as seen when it applies this rumor.
@@ -310,8 +249,7 @@ impl Delta {
         let rumors =
             self.rumors.iter().flat_map(|rumor| rumor.writes.iter().map(|sent| (&rumor.entry_key, sent)));
         let entries = self.repair_batch.iter().flat_map(|page| &page.entries);
-        let listed =
-            entries.flat_map(|(place, item)| item.iter().filter_map(move |item| item.as_missed(place)));
+        let listed = entries.flat_map(BatchEntry::missed_writes);
         rumors.chain(listed).filter_map(|(place, WireWrite { dot, content, .. })| {
             Some((self.writers.get(dot.writer as usize)?, dot.sequence, place, content))
         })
@@ -377,8 +315,8 @@ impl Delta {
         let Some(page) = &mut self.repair_batch else { return };
         let is_kept = |writer: u32| is_kept(&Dot { writer, sequence: 0 });
         page.sender_context.retain(|context| is_kept(context.writer_index));
-        page.other_stored_dots.iter_mut().for_each(|others| others.retain(|(writer, _)| is_kept(*writer)));
-        page.entries.iter_mut().for_each(|(_, item)| item.retain(|item| is_kept(item.dot().writer)));
+        page.other_stored_dots.iter_mut().for_each(|others| others.retain(|dots| is_kept(dots.writer_index)));
+        page.entries.iter_mut().for_each(|entry| entry.writes.retain(|write| is_kept(write.dot().writer)));
     }
 
     /// Removes all writes from the delta except those that the writer `only` made to keys outside
@@ -404,7 +342,7 @@ impl Delta {
             page.restores_lost_values = false;
             let is_own =
                 |item: &BatchWrite| matches!(item, BatchWrite::Missed(sent) if sent.dot.writer == only);
-            page.entries.retain(|(place, item)| is_free(place) && item.iter().any(is_own));
+            page.entries.retain(|entry| is_free(&entry.entry_key) && entry.writes.iter().any(is_own));
         }
     }
 
@@ -423,8 +361,8 @@ impl Delta {
         }
         let Some(page) = &mut self.repair_batch else { return Ok(()) };
         page.sender_context.iter_mut().try_for_each(|context| renumber(&mut context.writer_index))?;
-        page.other_stored_dots.iter_mut().flatten().try_for_each(|(writer, _)| renumber(writer))?;
-        page.entries.iter_mut().flat_map(|(_, item)| item).try_for_each(|item| match item {
+        page.other_stored_dots.iter_mut().flatten().try_for_each(|dots| renumber(&mut dots.writer_index))?;
+        page.entries.iter_mut().flat_map(|entry| &mut entry.writes).try_for_each(|item| match item {
             BatchWrite::Missed(sent) => renumber(&mut sent.dot.writer),
             BatchWrite::Known(dot) => renumber(&mut dot.writer),
         })
@@ -434,8 +372,7 @@ impl Delta {
     /// its entry.
     pub(super) fn check(&self) -> Result<(), InvalidDelta> {
         let entries = self.repair_batch.iter().flat_map(|page| &page.entries);
-        let item =
-            entries.flat_map(|(place, item)| item.iter().filter_map(move |item| item.as_missed(place)));
+        let item = entries.flat_map(BatchEntry::missed_writes);
         let rumors = self
             .rumors
             .iter()
@@ -453,7 +390,7 @@ impl Delta {
             .repair_batch
             .iter()
             .flat_map(|page| &page.entries)
-            .flat_map(|(_, item)| item.iter().map(BatchWrite::dot));
+            .flat_map(|entry| entry.writes.iter().map(BatchWrite::dot));
         if dots.chain(listed).any(|dot| dot.sequence == 0 || dot.sequence > SEQUENCE_MAX) {
             return Err(InvalidDelta("sequence number out of range"));
         }

@@ -36,6 +36,7 @@ mod entry_key;
 mod write;
 mod sorted_list;
 mod entries;
+mod repair_items;
 mod delta;
 mod rumors;
 mod sync_request;

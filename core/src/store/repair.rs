@@ -41,11 +41,10 @@
 //! the responder's context but not in that list, and removes it.
 
 use super::context::{NOTHING, SeenSequences};
-use super::delta::{
-    BatchWrite, Delta, ENTRIES_MAX, Question, RepairBatch, Rumor, WriterContext, WriterTable,
-};
+use super::delta::{Delta, ENTRIES_MAX, Question, RepairBatch, Rumor, WriterTable};
 use super::entry_key::Place;
 use super::recorder::{ChangeSource, KeyRange};
+use super::repair_items::{BatchEntry, BatchWrite, SeenFromWriter, StoredDots, WriterContext};
 use super::runs::SequenceSet;
 use super::write::{Dot, NEVER, WireWrite, Write, sorted_unique};
 use super::{Merged, Store};
@@ -142,7 +141,7 @@ impl Store {
             tombstones_purged_up_to: self.context.get(writer).tombstones_purged_up_to,
         };
         page.sender_context = differing.into_iter().map(context).collect();
-        let item = page.entries.iter().flat_map(|(_, item)| item).map(BatchWrite::dot);
+        let item = page.entries.iter().flat_map(|entry| &entry.writes).map(BatchWrite::dot);
         let writes = item.filter(|dot| contains_dot(&lacking, *dot)).map(|dot| self.write_id(dot)).collect();
         Some(Part { delta: self.wrap_batch_in_delta(page, question), writes })
     }
@@ -204,14 +203,15 @@ impl Store {
                     true => BatchWrite::Missed(write.to_wire(now)),
                     false => BatchWrite::Known(write.dot),
                 });
-                page.entries.push((place.clone(), item.collect()));
+                page.entries.push(BatchEntry { entry_key: place.clone(), writes: item.collect() });
             } else if page.other_stored_dots.is_some() {
                 others.extend(entry.iter().map(|write| write.dot));
                 bytes += 3 * entry.len();
             }
         }
         if page.other_stored_dots.is_some() {
-            page.other_stored_dots = Some(group_by_writer(others));
+            page.other_stored_dots =
+                Some(group_by_writer(others).into_iter().map(StoredDots::from).collect());
         }
     }
 
@@ -247,16 +247,18 @@ impl Store {
         let mut table = WriterTable::default();
         let mut number = |id: &mut u32| *id = table.intern_writer(*id, self.context.writer(*id));
         page.sender_context.iter_mut().for_each(|context| number(&mut context.writer_index));
-        page.other_stored_dots.iter_mut().flatten().for_each(|(id, _)| number(id));
-        for item in page.entries.iter_mut().flat_map(|(_, item)| item) {
+        page.other_stored_dots.iter_mut().flatten().for_each(|dots| number(&mut dots.writer_index));
+        for item in page.entries.iter_mut().flat_map(|entry| &mut entry.writes) {
             match item {
                 BatchWrite::Missed(sent) => number(&mut sent.dot.writer),
                 BatchWrite::Known(dot) => number(&mut dot.writer),
             }
         }
         let mut writers = table.writers;
-        for (writer, _) in question.seen.iter().filter(|(writer, _)| self.context.index_of(writer).is_none())
-        {
+        for SeenFromWriter { writer, .. } in &question.seen {
+            if self.context.index_of(writer).is_some() {
+                continue;
+            }
             page.sender_context.push(WriterContext {
                 writer_index: writers.len() as u32,
                 seen: NOTHING.clone(),
@@ -308,9 +310,7 @@ impl Store {
             .map(|context| (context.writer_index, (context.seen, context.tombstones_purged_up_to)))
             .collect();
         if self.unconfirmed.awaits_confirmation() {
-            let item =
-                page.entries.iter().flat_map(|(place, item)| item.iter().map(move |item| (place, item)));
-            let missed = item.filter_map(|(place, item)| item.as_missed(place));
+            let missed = page.entries.iter().flat_map(BatchEntry::missed_writes);
             self.detect_reused_sequences(missed, &mut merged.changes);
         }
         let known = self.context.clone();
@@ -342,11 +342,13 @@ impl Store {
             };
 
         let mut end = page.end_key;
-        let listed: Map<Place, Vec<BatchWrite>> = page.entries.into_iter().collect();
+        let listed: Map<Place, Vec<BatchWrite>> =
+            page.entries.into_iter().map(|entry| (entry.entry_key, entry.writes)).collect();
         let mut deleted: Vec<(Place, Vec<Dot>)> = Vec::new();
         let is_listing = page.other_stored_dots.is_some() && only.is_none();
         if let Some(others) = page.other_stored_dots {
-            let others: SequencesByWriter = others.into_iter().collect();
+            let others: SequencesByWriter =
+                others.into_iter().map(|dots| (dots.writer_index, dots.sequences)).collect();
             let from = self.entries.iter_from(start);
             let within = from.take_while(|(place, _)| end.as_deref().is_none_or(|end| place.as_str() < end));
             let mut cut = None;

@@ -15,11 +15,17 @@ pub const SEQUENCE_MAX: u32 = u32::MAX - 1;
 /// A set of sequence numbers.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct SequenceSet {
-    /// The first and last sequence number of each interval, in ascending order. Intervals neither overlap nor
-    /// touch.
-    intervals: Vec<(u32, u32)>,
+    /// The intervals in ascending order. They neither overlap nor touch.
+    intervals: Vec<Interval>,
     /// The XOR of the hashes of all intervals.
     hash: u64,
+}
+
+/// The consecutive sequence numbers `first..=last`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+struct Interval {
+    first: u32,
+    last: u32,
 }
 
 impl SequenceSet {
@@ -28,8 +34,8 @@ impl SequenceSet {
 
     /// Returns `true` if the set contains `sequence`.
     pub(super) fn contains(&self, sequence: u32) -> bool {
-        let at = self.intervals.partition_point(|(_, last)| *last < sequence);
-        self.intervals.get(at).is_some_and(|(first, _)| *first <= sequence)
+        let at = self.intervals.partition_point(|run| run.last < sequence);
+        self.intervals.get(at).is_some_and(|run| run.first <= sequence)
     }
 
     /// Returns `true` if the set is empty.
@@ -45,22 +51,22 @@ impl SequenceSet {
 
     /// Returns the smallest sequence number in the set.
     pub(super) fn first(&self) -> Option<u32> {
-        self.intervals.first().map(|(first, _)| *first)
+        self.intervals.first().map(|run| run.first)
     }
 
     /// Returns the largest sequence number in the set.
     pub(super) fn last(&self) -> Option<u32> {
-        self.intervals.last().map(|(_, last)| *last)
+        self.intervals.last().map(|run| run.last)
     }
 
     /// Returns how many sequence numbers the set contains.
     pub(super) fn sequence_count(&self) -> u64 {
-        self.intervals.iter().map(|(first, last)| u64::from(last - first) + 1).sum()
+        self.intervals.iter().map(|run| u64::from(run.last - run.first) + 1).sum()
     }
 
     /// Returns the first and last sequence number of each interval, in ascending order.
     pub(super) fn iter(&self) -> impl ExactSizeIterator<Item = (u32, u32)> {
-        self.intervals.iter().copied()
+        self.intervals.iter().map(|run| (run.first, run.last))
     }
 
     /// Returns a hash of the set. Equal sets have equal hashes.
@@ -70,11 +76,14 @@ impl SequenceSet {
 
     /// Adds the sequence numbers `first..=last`.
     pub(super) fn insert(&mut self, first: u32, last: u32) {
-        let from = self.intervals.partition_point(|run| run.1 < first.saturating_sub(1));
-        let upto = self.intervals.partition_point(|run| run.0 <= last.saturating_add(1));
+        let from = self.intervals.partition_point(|run| run.last < first.saturating_sub(1));
+        let upto = self.intervals.partition_point(|run| run.first <= last.saturating_add(1));
         let touching = &self.intervals[from..upto];
-        let joined =
-            touching.iter().fold((first, last), |joined, run| (joined.0.min(run.0), joined.1.max(run.1)));
+        let mut joined = Interval { first, last };
+        for run in touching {
+            joined.first = joined.first.min(run.first);
+            joined.last = joined.last.max(run.last);
+        }
         self.hash =
             touching.iter().fold(self.hash, |hash, run| hash ^ hash_interval(*run)) ^ hash_interval(joined);
         if touching.len() == 1 {
@@ -88,17 +97,16 @@ impl SequenceSet {
     pub(super) fn join(&mut self, other: &Self) {
         match other.intervals[..] {
             [] => return,
-            [(first, last)] => return self.insert(first, last),
+            [Interval { first, last }] => return self.insert(first, last),
             _ => {}
         }
-        self.insert_intervals(&other.intervals);
+        self.insert_intervals(other.iter().collect());
     }
 
-    /// Adds the inclusive intervals of sequence numbers in `others`, which may be in any order.
+    /// Adds the inclusive intervals of sequence numbers in `runs`, which may be in any order.
     #[inline(never)]
-    pub(super) fn insert_intervals(&mut self, others: &[(u32, u32)]) {
-        let mut runs = core::mem::take(&mut self.intervals);
-        runs.extend_from_slice(others);
+    pub(super) fn insert_intervals(&mut self, mut runs: Vec<(u32, u32)>) {
+        runs.extend(core::mem::take(self).iter());
         sort(&mut runs);
         *self = runs.into_iter().collect();
     }
@@ -106,14 +114,14 @@ impl SequenceSet {
     /// Returns the sequence numbers that are in `self` but not in `other`.
     pub(super) fn without(&self, other: &Self) -> Self {
         let mut rest = Self::default();
-        for &(first, last) in &self.intervals {
+        for &Interval { first, last } in &self.intervals {
             let mut next = first;
-            let from = other.intervals.partition_point(|run| run.1 < first);
-            for run in other.intervals[from..].iter().take_while(|run| run.0 <= last) {
-                if run.0 > next {
-                    rest.insert(next, run.0 - 1);
+            let from = other.intervals.partition_point(|run| run.last < first);
+            for run in other.intervals[from..].iter().take_while(|run| run.first <= last) {
+                if run.first > next {
+                    rest.insert(next, run.first - 1);
                 }
-                next = run.1 + 1;
+                next = run.last + 1;
             }
             if next <= last {
                 rest.insert(next, last);
@@ -131,7 +139,7 @@ impl FromIterator<(u32, u32)> for SequenceSet {
     }
 }
 
-fn hash_interval((first, last): (u32, u32)) -> u64 {
+fn hash_interval(Interval { first, last }: Interval) -> u64 {
     chain(u64::from(first), u64::from(last))
 }
 
@@ -140,7 +148,7 @@ fn hash_interval((first, last): (u32, u32)) -> u64 {
 impl Serialize for SequenceSet {
     fn serialize<S: Serializer>(&self, s: S) -> Result<S::Ok, S::Error> {
         let mut before = 0;
-        s.collect_seq(self.intervals.iter().map(|(first, last)| {
+        s.collect_seq(self.intervals.iter().map(|Interval { first, last }| {
             let pair = (first - before, last - first);
             before = *last;
             pair
@@ -150,10 +158,9 @@ impl Serialize for SequenceSet {
 
 impl<'de> Deserialize<'de> for SequenceSet {
     fn deserialize<D: Deserializer<'de>>(d: D) -> Result<Self, D::Error> {
-        let mut runs = Vec::<(u32, u32)>::deserialize(d)?;
+        let pairs = Vec::<(u32, u32)>::deserialize(d)?;
         let mut before = 0_u32;
-        for run in &mut runs {
-            let (gap, more) = *run;
+        let decode_interval = |(gap, more): (u32, u32)| {
             // Reject an interval that touches or overlaps the previous interval. A valid encoding combines
             // such intervals.
             let first = before.checked_add(gap).filter(|first| *first > before + u32::from(before > 0));
@@ -161,9 +168,11 @@ impl<'de> Deserialize<'de> for SequenceSet {
             let (Some(first), Some(last)) = (first, last) else {
                 return Err(de::Error::custom("sequence numbers must be ascending and in range"));
             };
-            *run = (first, last);
             before = last;
-        }
+            Ok(Interval { first, last })
+        };
+        // Collecting reuses the allocation of `pairs`, which can be large.
+        let runs = pairs.into_iter().map(decode_interval).collect::<Result<Vec<_>, D::Error>>()?;
         let hash = runs.iter().fold(0, |hash, run| hash ^ hash_interval(*run));
         Ok(Self { intervals: runs, hash })
     }

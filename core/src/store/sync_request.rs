@@ -13,6 +13,7 @@ use super::Store;
 use super::context::{CausalContext, NOTHING, SEEN_MAX, SeenSequences, WriterState};
 use super::delta::Question;
 use super::limits::Limits;
+use super::repair_items::SeenFromWriter;
 use super::write::Dot;
 use crate::id::{Generation, NodeId, Writer};
 use crate::ordered::{Map, Set};
@@ -204,7 +205,7 @@ impl Store {
         for (id, known) in self.context.iter() {
             if is_named(id, known) {
                 let between = known.seen.restricted_to_keys(&start, None);
-                seen.push((known.writer.clone(), between.clone()));
+                seen.push(SeenFromWriter { writer: known.writer.clone(), seen: between.clone() });
                 named.insert(id, between);
             } else {
                 left_out.push(id);
@@ -227,7 +228,10 @@ impl Store {
         }
         if may_omit_writers {
             let unknown_writers = theirs.iter().flat_map(|theirs| &theirs.unknown_writers);
-            seen.extend(unknown_writers.map(|writer| ((*writer).clone(), NOTHING.clone())));
+            seen.extend(
+                unknown_writers
+                    .map(|writer| SeenFromWriter { writer: (*writer).clone(), seen: NOTHING.clone() }),
+            );
         }
         left_out.retain(|id| !self.context.get(*id).is_omitted_from_sync_request);
         if !left_out.is_empty() {
@@ -303,7 +307,10 @@ impl Store {
         let count = others.len().max(1);
         others.resize(count, 0);
         let is_whole: Vec<bool> = others.iter().map(|hash| *hash == 0).collect();
-        let named = question.seen.iter().map(|(writer, seen)| (writer, self.context.index_of(writer), seen));
+        let named = question
+            .seen
+            .iter()
+            .map(|SeenFromWriter { writer, seen }| (writer, self.context.index_of(writer), seen));
         let lives: Map<(&NodeId, Generation), ()> =
             named.clone().map(|(writer, ..)| ((&writer.node, writer.generation), ())).collect();
         let unknown = named.clone().filter(|(_, id, _)| id.is_none());

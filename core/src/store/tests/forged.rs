@@ -5,8 +5,9 @@ use super::{answer, assert_sound, key, newest, number, readings, repair, second,
 use crate::state::State;
 use crate::state::hlc::Hlc;
 use crate::store::context::SeenSequences;
-use crate::store::delta::{BatchWrite, Delta, Rumor, WriterContext};
+use crate::store::delta::{Delta, Rumor};
 use crate::store::entry_key::Place;
+use crate::store::repair_items::{BatchEntry, BatchWrite, WriterContext};
 use crate::store::write::{Content, Dot, WireWrite};
 use crate::store::{Kind, Limits, SEQUENCE_MAX, Saved, Store, Value, WriteError};
 use crate::time::Duration;
@@ -116,7 +117,8 @@ fn take_page(store: &mut Store, writes: &[(Place, WireWrite)]) {
     page.sender_context.push(WriterContext { writer_index: m, seen, tombstones_purged_up_to: 0 });
     for (place, sent) in writes {
         let sent = WireWrite { dot: Dot { writer: m, sequence: 1 }, ..sent.clone() };
-        page.entries.push((place.clone(), vec![BatchWrite::Missed(sent.clone()), BatchWrite::Missed(sent)]));
+        let writes = vec![BatchWrite::Missed(sent.clone()), BatchWrite::Missed(sent)];
+        page.entries.push(BatchEntry { entry_key: place.clone(), writes });
     }
     store.merge(delta, None, second(1)).expect("well-formed");
     assert_sound(store);
