@@ -162,14 +162,20 @@ impl Request {
         if let Some(unknown) = self.excluded.iter().find(|node| engine.members().member(node).is_none()) {
             return Err(invalid(format!("cannot exclude '{unknown}', because no member has that name")));
         }
+        let service = &self.proposal.service;
         let mut nodes = Vec::new();
         for (member, instance) in engine.instances() {
-            let is_included = member.status != Status::Left && !self.excluded.contains(&member.id);
-            if is_included && instance.service.name == self.proposal.service {
+            if member.status != Status::Left && instance.service.name == *service {
                 nodes.push(member.id.clone());
             }
         }
+        if nodes.is_empty() {
+            return Err(RolloutError::Refused(format!(
+                "no node offers the service '{service}'; list the services with `rumormill service list`"
+            )));
+        }
         nodes.dedup();
+        nodes.retain(|node| !self.excluded.contains(node));
         Ok(nodes)
     }
 
@@ -177,7 +183,12 @@ impl Request {
         match error {
             // The other key may be outside the client's scope.
             StartError::Running(key) if *key != self.proposal.key => RolloutError::Refused(format!(
-                "a rollout of another key is running for '{}'; wait until it ends, or abort it",
+                "a rollout of another key is running for '{}'; find it with `rumormill rollout list`, and \
+                 wait until it ends or abort it",
+                self.proposal.service
+            )),
+            StartError::NoParticipants => RolloutError::Refused(format!(
+                "every node that offers '{}' is excluded; exclude fewer nodes",
                 self.proposal.service
             )),
             StartError::KeyTooLong | StartError::TooLarge | StartError::Deadline(_) => invalid(error),

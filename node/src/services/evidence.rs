@@ -20,6 +20,10 @@ pub(crate) fn health(registry: &Registry, service: &str) -> Result<(), String> {
         match (instance.service.health, instance.service.reason.as_str()) {
             (Health::Up, _) => {}
             (health, "") => return Err(format!("'{id}' is {health}")),
+            // The reason of a check that the node runs starts with the time of the change.
+            (health, reason) if reason.starts_with("since ") => {
+                return Err(format!("'{id}' has been {health} {reason}"));
+            }
             (health, reason) => return Err(format!("'{id}' is {health}: {reason}")),
         }
     }

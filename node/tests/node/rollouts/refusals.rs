@@ -65,7 +65,10 @@ async fn invalid_requests_change_nothing() {
     {
         check_problem(&post(key, "value", json!(1)).await, 409, "rollout-refused", detail);
     }
-    check_problem(&post(KEY, "service", json!("typo")).await, 409, "rollout-refused", "no node would");
+    let misspelt = post(KEY, "service", json!("typo")).await;
+    check_problem(&misspelt, 409, "rollout-refused", "no node offers the service 'typo'");
+    check_problem(&misspelt, 409, "rollout-refused", "`rumormill service list`");
+    check_problem(&post(KEY, "without", json!(["n01"])).await, 409, "rollout-refused", "is excluded");
 
     let preview = post(KEY, "dry_run", json!(true)).await.json();
     assert_eq!(preview["stable"], "old");
@@ -75,5 +78,7 @@ async fn invalid_requests_change_nothing() {
 
     start(node).await;
     check_problem(&post(KEY, "value", json!(2)).await, 409, "rollout-refused", "'app/config' is running");
-    check_problem(&post("other", "value", json!(2)).await, 409, "rollout-refused", "another key");
+    let same_service = post("other", "value", json!(2)).await;
+    check_problem(&same_service, 409, "rollout-refused", "another key");
+    check_problem(&same_service, 409, "rollout-refused", "`rumormill rollout list`");
 }

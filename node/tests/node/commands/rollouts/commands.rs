@@ -22,6 +22,12 @@ fn refusals_name_the_remedy_and_start_nothing() {
     assert!(preview.ends_with("wave 1    rollout-refusals\n"), "{preview}");
     fixture.fails(&start_command("new"), 2, "--yes");
     fixture.fails("rumormill rollout status app/mode", 3, "no such rollout");
+
+    fixture.write("check", "exit 2");
+    let dry_run = start_command("new --dry-run 2>&1 || true");
+    super::until("the refusal", || {
+        fixture.run(&dry_run).contains("'shop' has been down since ").then_some(())
+    });
 }
 
 #[test]
@@ -64,6 +70,30 @@ fn abort_ends_a_following_command_and_only_a_failure_is_an_incident() {
     assert!(
         fixture.run("rumormill status").starts_with("incident  [warning] the rollout of app/mode failed")
     );
+}
+
+#[test]
+fn stopped_rollout_shows_no_participant_as_started_or_waiting() {
+    let first = Fixture::new("rollout-first", "");
+    let second = first.peer("rollout-second", "");
+    first.run("rumormill set app/mode old");
+    let _consumers = [&first, &second].map(|fixture| {
+        fixture.run("rumormill service add shop");
+        fixture.spawn("exec rumormill watch app/ --state state --staged shop --exec true")
+    });
+    let dry_run = start_command("new --unchecked --dry-run && echo accepted || true");
+    super::until("both participants", || {
+        first.run(&dry_run).ends_with("rollout-second\naccepted\n").then_some(())
+    });
+    first.run(&start_command("new --unchecked --soak 5m --yes --detach"));
+    let status = || first.run("rumormill rollout status app/mode");
+    super::until("the first wave", || status().contains("rollout-first   started").then_some(()));
+    assert!(status().contains("rollout-second  waiting"));
+
+    first.run("rumormill rollout abort app/mode");
+    let aborted = status();
+    assert!(aborted.contains("rollout-first   interrupted"), "{aborted}");
+    assert!(aborted.contains("rollout-second  no report"), "{aborted}");
 }
 
 #[test]

@@ -37,7 +37,8 @@ pub(super) fn status(rollout: &RolloutView) -> String {
     let mut rows = Vec::new();
     for (wave, number) in rollout.waves.iter().zip(1..) {
         for participant in wave {
-            rows.push([number.to_string(), participant.node.clone(), participant.state.as_str().to_owned()]);
+            let label = participant_label(participant.state, rollout.state);
+            rows.push([number.to_string(), participant.node.clone(), label.to_owned()]);
         }
     }
     format!("{text}\n{}", table(["WAVE", "NODE", "STATUS"], &rows))
@@ -61,6 +62,17 @@ pub(super) fn failure(rollout: &RolloutView) -> String {
 pub(super) fn indent(text: &str) -> String {
     let lines: Vec<_> = text.lines().map(|line| format!("  {line}")).collect();
     lines.join("\n").replace(|c: char| c.is_control() && c != '\n' && c != '\t', "\u{fffd}")
+}
+
+/// Describes a participant's latest report. After a rollout has stopped, no participant is waiting or soaking.
+fn participant_label(participant: ParticipantState, rollout: RolloutState) -> &'static str {
+    let has_stopped =
+        matches!(rollout, RolloutState::Failed | RolloutState::Aborted | RolloutState::Cancelled);
+    match participant {
+        ParticipantState::Waiting if has_stopped => "no report",
+        ParticipantState::Started if has_stopped => "interrupted",
+        _ => participant.as_str(),
+    }
 }
 
 fn list_row(rollout: &RolloutView) -> [String; 6] {
