@@ -116,7 +116,7 @@ fn read_text(path: &Path) -> Result<(String, OtherUsersAccess), KeyFileError> {
 pub fn create(path: &Path) -> Result<(), KeyFileError> {
     let failed = |source| cannot_write(path, source);
     if let Some(folder) = path.parent() {
-        fs::create_dir_all(folder).map_err(failed)?;
+        create_directory(folder).map_err(failed)?;
     }
     let beside = write_beside(path, &format_key_entry(&Key::random()), None)?;
     // A hard link is atomic and, unlike a rename, never replaces a file that another process created
@@ -168,6 +168,18 @@ fn format_key_entry(key: &Key) -> String {
 fn write_beside(path: &Path, text: &str, original: Option<&Path>) -> Result<Draft, KeyFileError> {
     let beside = path.with_added_extension(format!("new-{}", std::process::id()));
     Draft::write(beside, text, original, PRIVATE).map_err(|source| cannot_write(path, source))
+}
+
+/// Creates a directory and its parents. If a file is in the place of one of them, the error names that file.
+fn create_directory(directory: &Path) -> io::Result<()> {
+    let Err(error) = fs::create_dir_all(directory) else { return Ok(()) };
+    match directory.ancestors().find(|path| path.symlink_metadata().is_ok()) {
+        Some(existing) if !existing.is_dir() => {
+            let message = format!("{} exists and is not a directory", existing.display());
+            Err(io::Error::new(error.kind(), message))
+        }
+        _ => Err(error),
+    }
 }
 
 fn cannot_write(path: &Path, source: io::Error) -> KeyFileError {

@@ -61,6 +61,16 @@ fn keygen_print_outputs_one_line() {
 }
 
 #[test]
+fn keygen_names_a_file_that_is_in_the_place_of_a_directory() {
+    let file = folder("blocked").with_extension("txt");
+    fs::write(&file, "text").expect("write the file");
+    let cause = format!("{} exists and is not a directory", file.display());
+    for path in [file.join("key"), file.join("nested/key")] {
+        fails(&["keygen", "--key-file", path.to_str().expect("valid UTF-8")], 1, &[&cause, "--key-file"]);
+    }
+}
+
+#[test]
 fn keygen_honours_key_file_option() {
     let path = folder("told").join("key");
     let path = path.to_str().expect("valid UTF-8");
