@@ -7,7 +7,7 @@ use crate::runtime::capacity::{ExceededLimit, Growth};
 use crate::runtime::convert::{self, Entry, to_entry_view};
 use crate::runtime::gate::{self, NotReady};
 use crate::runtime::store_driver::{StoreDriver, sync_view};
-use rumormill_api::EntryView;
+use rumormill_api::{EntryView, exact};
 use rumormill_core::store::{InvalidKey, InvalidValue, Key, Store, Value, WriteError};
 use rumormill_core::{Engine, Instant, Kind, Status, TraceEvent};
 use std::sync::Arc;
@@ -492,6 +492,20 @@ impl ValidatedChange {
 /// missing value, and a removal affects only the writes that the node has already received.
 fn write_needs_gate(change: &ValidatedChange, condition: &Condition) -> bool {
     *condition != Condition::Always || matches!(change, ValidatedChange::Delete | ValidatedChange::Remove(_))
+}
+
+/// Parses a key that a client may write.
+pub(crate) fn parse_client_key(key: &str) -> Result<Key, ChangeError> {
+    if key.starts_with(OWN_PREFIX) { Err(ChangeError::Own) } else { Ok(Key::new(key)?) }
+}
+
+pub(crate) fn to_store_value(value: &exact::Json) -> Result<Value, ChangeError> {
+    Ok(Value::raw(&value.0)?)
+}
+
+/// Parses the API's form of a binary value.
+pub(crate) fn parse_byte_list(value: &exact::Json) -> Result<Vec<u8>, &'static str> {
+    serde_json::from_str(value.0.get()).map_err(|_| "a binary value must be a list of numbers from 0 to 255")
 }
 
 pub(crate) fn micros(span: Duration) -> rumormill_core::Duration {

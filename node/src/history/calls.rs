@@ -65,7 +65,7 @@ impl NodeHandle {
     /// # Errors
     /// Fails if this node does not have the version, or if the write fails. See [`HistoryError`].
     pub async fn rollback(&self, key: &str, request: KeyRollback) -> Result<RollbackView, HistoryError> {
-        let key = client_key(key)?;
+        let key = write::parse_client_key(key)?;
         let version = request.version;
         self.pass_gate().await?;
         let plan =
@@ -97,7 +97,7 @@ impl NodeHandle {
     /// # Errors
     /// Fails if the key is invalid, the disk write fails, or the node has left or stopped.
     pub async fn purge_history(&self, key: &str) -> Result<PurgeView, HistoryError> {
-        let purged = self.purge(PurgePlanner::for_key(&client_key(key)?)).await?;
+        let purged = self.purge(PurgePlanner::for_key(&write::parse_client_key(key)?)).await?;
         let mut view = PurgeView::default();
         view.key = key.to_owned();
         view.purged = purged.versions;
@@ -221,10 +221,6 @@ impl NodeHandle {
         });
         written.await.unwrap_or_else(|stopped| (0, Err(stopped.into())))
     }
-}
-
-fn client_key(key: &str) -> Result<Key, ChangeError> {
-    if key.starts_with(OWN_PREFIX) { Err(ChangeError::Own) } else { Ok(Key::new(key)?) }
 }
 
 fn check_purged_prefix(prefix: &str) -> Result<(), HistoryError> {

@@ -13,7 +13,7 @@ use crate::handle::NodeHandle;
 use crate::read::{Reader, Scan};
 use crate::runtime::convert::{Entry, ExtendedEntry};
 use crate::runtime::gate::SyncRequirement;
-use crate::write::{ChangeError, Condition, ValidatedChange};
+use crate::write::{ChangeError, Condition, ValidatedChange, parse_byte_list, to_store_value};
 use axum::Json;
 use axum::extract::State;
 use axum::http::StatusCode;
@@ -204,8 +204,7 @@ async fn set_key(
         |detail| problem(StatusCode::UNPROCESSABLE_ENTITY, "invalid-body", "Invalid request body", detail);
     let change = match (kind, ttl_ms) {
         (SetKind::Register, ttl) if binary => {
-            let bytes: Vec<u8> = serde_json::from_str(value.0.get())
-                .map_err(|_| invalid("a binary value must be a list of numbers from 0 to 255"))?;
+            let bytes = parse_byte_list(&value).map_err(invalid)?;
             ValidatedChange::set(
                 Value::bytes(&bytes).map_err(ChangeError::from)?,
                 ttl.map(Duration::from_millis),
@@ -344,10 +343,6 @@ async fn seen(
 
 fn parse_array(value: &exact::Json) -> serde_json::Result<Vec<exact::Json>> {
     serde_json::from_str(value.0.get())
-}
-
-pub(super) fn to_store_value(value: &exact::Json) -> Result<Value, ChangeError> {
-    Ok(Value::raw(&value.0)?)
 }
 
 /// Returns the value of a counter. A counter without an entry, such as a deleted one that was incremented by

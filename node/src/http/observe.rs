@@ -7,7 +7,7 @@
 use super::authentication::Authenticator;
 use super::authorization::Permissions;
 use super::fragments::send_in_fragments;
-use super::keys::{entry_of, to_store_value};
+use super::keys::entry_of;
 use super::pending_queries::{PendingQueries, QueryResult};
 use super::policy::{Policy, ScopeRule};
 use super::problem::{Failure, problem};
@@ -23,7 +23,7 @@ use crate::read::{Interrupted, Reader, Scan};
 use crate::runtime::convert;
 use crate::runtime::gate::SyncRequirement;
 use crate::runtime::store_driver::status;
-use crate::write::{ChangeError, Condition, ValidatedChange};
+use crate::write::{ChangeError, Condition, ValidatedChange, to_store_value};
 use axum::Extension;
 use axum::extract::State;
 use axum::http::StatusCode;

@@ -7,12 +7,12 @@ use crate::handle::NodeHandle;
 use crate::runtime::capacity::{ExceededLimit, Growth};
 use crate::runtime::convert;
 use crate::runtime::store_driver::StoreDriver;
-use crate::write::{ChangeError, OWN_PREFIX, is_active_member};
+use crate::write::{ChangeError, is_active_member, parse_byte_list, parse_client_key, to_store_value};
 use rumormill_api::exact::Json;
 use rumormill_api::rollouts::{Obstacle, RolloutRequest, RolloutStart};
 use rumormill_core::engine::SyncState;
 use rumormill_core::rollout::{self, InvalidWaves, Plan, Proposal, StartError, Waves, Write};
-use rumormill_core::store::{Key, Value};
+use rumormill_core::store::Value;
 use rumormill_core::{Duration, Engine, Instant, NodeId, Service, Status, Store, record};
 use std::hash::{BuildHasher, RandomState};
 use std::sync::Arc;
@@ -121,12 +121,10 @@ impl NodeHandle {
 
 impl Request {
     fn parse(key: &str, body: &RolloutRequest, token: &str) -> Result<Self, RolloutError> {
-        if key.starts_with(OWN_PREFIX) {
-            return Err(ChangeError::Own.into());
-        }
+        let key = parse_client_key(key)?;
         Service::new(&body.service).check().map_err(invalid)?;
         let proposal = Proposal {
-            key: Key::new(key)?,
+            key,
             value: parse_value(&body.value, body.binary)?,
             service: body.service.clone(),
             waves: Vec::new(),
@@ -210,10 +208,9 @@ impl Request {
 
 fn parse_value(value: &Json, is_binary: bool) -> Result<Value, RolloutError> {
     if !is_binary {
-        return Ok(Value::raw(&value.0).map_err(ChangeError::from)?);
+        return Ok(to_store_value(value)?);
     }
-    let bytes: Vec<u8> = serde_json::from_str(value.0.get())
-        .map_err(|_| invalid("a binary value must be a list of numbers from 0 to 255"))?;
+    let bytes = parse_byte_list(value).map_err(invalid)?;
     Ok(Value::bytes(&bytes).map_err(ChangeError::from)?)
 }
 
