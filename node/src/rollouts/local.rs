@@ -75,6 +75,18 @@ impl LocalRollouts {
         self.staged.subscribe()
     }
 
+    /// Returns `true` if `received` is what the node stages for the consumer, and then records the delivery.
+    pub(super) fn confirm_delivery(&mut self, number: u64, received: Option<RolloutId>) -> bool {
+        let Some(staged) = self.protocol.staged().find(|staged| staged.consumers.contains(&number)) else {
+            return received.is_none();
+        };
+        if received != Some(staged.plan.id) {
+            return false;
+        }
+        self.consumers.record_delivery(number, staged.plan.id, &staged.plan.key);
+        true
+    }
+
     /// Returns the response for a consumer that has last received the value of `received`.
     pub(super) fn consumer_view(
         &mut self,

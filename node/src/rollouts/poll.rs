@@ -47,13 +47,13 @@ impl NodeHandle {
             self.call(|driver| driver.rollouts.renew_consumer(declaration, driver.clock.now())).await??;
         let mut changes = self.call(|driver| driver.rollouts.watch_staged()).await?;
 
-        let mut view = self.consumer_view(number, received).await?;
-        let staged = view.staged.as_ref().and_then(|staged| RolloutId::parse(&staged.rollout));
-        if staged == received {
-            let hold = if staged.is_some() { STAGED_HOLD } else { IDLE_HOLD };
+        let is_up_to_date =
+            self.call(move |driver| driver.rollouts.confirm_delivery(number, received)).await?;
+        if is_up_to_date {
+            let hold = if received.is_some() { STAGED_HOLD } else { IDLE_HOLD };
             let _ = timeout(hold, changes.changed()).await;
-            view = self.consumer_view(number, received).await?;
         }
+        let view = self.consumer_view(number, received).await?;
         guard.id = None;
         Ok(view)
     }
