@@ -26,6 +26,7 @@ use rumormill_core::{Mode, Strategy};
 use rumormill_node::builder::DEFAULT_LISTEN;
 use rumormill_node::maelstrom::Workload;
 use std::net::SocketAddr;
+use std::ops::RangeInclusive;
 use std::path::PathBuf;
 use std::str::FromStr;
 
@@ -421,7 +422,7 @@ pub(crate) struct SpreadArgs {
     pub(crate) zone_latency_ms: u64,
     /// Range from which the latency of each pair of nodes is drawn, in milliseconds, such as 10..150
     #[arg(long, value_parser = number_range)]
-    pub(crate) distances_ms: Option<(u64, u64)>,
+    pub(crate) distances_ms: Option<RangeInclusive<u64>>,
     /// Interval between gossip rounds, in milliseconds
     #[arg(long, default_value_t = 1_000)]
     pub(crate) interval_ms: u64,
@@ -500,9 +501,9 @@ fn fraction(text: &str) -> Result<f64, String> {
     }
 }
 
-fn number_range(text: &str) -> Result<(u64, u64), String> {
-    let ends = text.split_once("..").and_then(|(min, max)| Some((min.parse().ok()?, max.parse().ok()?)));
-    ends.ok_or_else(|| "must be two numbers, like 10..150".to_owned())
+fn number_range(text: &str) -> Result<RangeInclusive<u64>, String> {
+    let range = text.split_once("..").and_then(|(min, max)| Some(min.parse().ok()?..=max.parse().ok()?));
+    range.ok_or_else(|| "must be two numbers, like 10..150".to_owned())
 }
 
 #[cfg(test)]

@@ -28,8 +28,8 @@ pub(crate) enum ServiceCommand {
         #[arg(long, value_name = "HOST", value_parser = parse::host)]
         address: Option<String>,
         /// Tag such as version=2; can be repeated
-        #[arg(long, value_name = "NAME=VALUE", value_parser = read_tag)]
-        tag: Vec<(String, String)>,
+        #[arg(long, value_name = "NAME=VALUE", value_parser = parse_tag)]
+        tag: Vec<ServiceTag>,
         /// Free-text label such as traefik.enable=true; can be repeated, and the order is kept
         #[arg(long, value_name = "TEXT")]
         label: Vec<String>,
@@ -115,4 +115,15 @@ impl CheckArgs {
         }
         bodies
     }
+}
+
+#[derive(Debug, Clone)]
+pub(crate) struct ServiceTag {
+    pub(crate) name: String,
+    pub(crate) value: String,
+}
+
+fn parse_tag(text: &str) -> Result<ServiceTag, String> {
+    let (name, value) = read_tag(text).map_err(|error| error.to_string())?;
+    Ok(ServiceTag { name, value })
 }

@@ -27,7 +27,7 @@ pub(crate) async fn run(command: ServiceCommand) -> anyhow::Result<()> {
             checks,
             target,
         } => {
-            let tags = tag.into_iter().collect();
+            let tags = tag.into_iter().map(|tag| (tag.name, tag.value)).collect();
             let reason = reason.unwrap_or_default();
             let mut body = InstanceBody::from(Service { name, health, reason, address, port, tags, ttl_ms });
             body.id = id;

@@ -7,7 +7,7 @@
 //! before the first write.
 
 use super::cluster::{self, DemoCluster, NodeSpec};
-use super::processes;
+use super::processes::{self, NodeProcess};
 use crate::args::{BenchSpreadArgs, LogArgs, PageArgs};
 use crate::config::Pages;
 use crate::support::exit::Exit;
@@ -22,7 +22,6 @@ use std::fs;
 use std::io::{IsTerminal, Write, stderr};
 use std::net::SocketAddr;
 use std::time::Duration;
-use tokio::process::Child;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout_at};
@@ -140,7 +139,7 @@ struct Cluster {
     clients: Vec<Client>,
     names: Vec<String>,
     handles: Vec<NodeHandle>,
-    children: Vec<(String, Child)>,
+    children: Vec<NodeProcess>,
 }
 
 /// Traffic sent by all nodes during `span`.
@@ -187,7 +186,7 @@ impl Cluster {
                 let mut command = processes::command(spec, first, &args.tuning, key_file.as_deref())?;
                 processes::add_options(&mut command, &PageArgs::default(), &LogArgs::default());
                 let child = processes::spawn(spec, command)?;
-                cluster.children.push((spec.name.clone(), child));
+                cluster.children.push(child);
                 if at == 0 {
                     processes::wait_for_response(spec, stage.keys.as_ref(), &mut cluster.children).await?;
                 }
@@ -229,7 +228,7 @@ impl Cluster {
                     JOIN_LIMIT.as_secs()
                 );
             }
-            for (name, child) in &mut self.children {
+            for NodeProcess { name, child } in &mut self.children {
                 if let Some(status) = child.try_wait()? {
                     bail!("{name} exited ({status}); see its output above");
                 }
@@ -364,7 +363,7 @@ impl Cluster {
         if self.children.is_empty() {
             return vec!["self".to_owned()];
         }
-        self.children.iter().filter_map(|(_, child)| Some(child.id()?.to_string())).collect()
+        self.children.iter().filter_map(|node| Some(node.child.id()?.to_string())).collect()
     }
 
     fn cpu_seconds(&self) -> Option<f64> {

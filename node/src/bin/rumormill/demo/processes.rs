@@ -27,6 +27,11 @@ const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// Time that the nodes have to exit before they are killed.
 const EXIT_TIMEOUT: Duration = Duration::from_secs(5);
 
+pub(crate) struct NodeProcess {
+    pub(crate) name: String,
+    pub(crate) child: Child,
+}
+
 pub(crate) async fn run(args: DemoArgs, log: LogArgs) -> anyhow::Result<()> {
     let specs = specs(&args)?;
     let found = key_file::for_demo(&args.key, args.insecure)?;
@@ -35,19 +40,19 @@ pub(crate) async fn run(args: DemoArgs, log: LogArgs) -> anyhow::Result<()> {
     for spec in &specs {
         let mut command = command(spec, &specs[0], &args.tuning, key_file.as_deref())?;
         add_options(&mut command, &args.pages, &log);
-        children.push((spec.name.clone(), spawn(spec, command)?));
+        children.push(spawn(spec, command)?);
         if let Err(error) = wait_for_response(spec, keys.as_ref(), &mut children).await {
             stop_nodes(children).await;
             return Err(error);
         }
     }
-    let pids: Vec<u32> = children.iter().map(|(_, child)| child.id().unwrap_or_default()).collect();
+    let pids: Vec<u32> = children.iter().map(|node| node.child.id().unwrap_or_default()).collect();
     print_nodes(&specs, |at| pids[at]);
     announce(&args, &specs, keys.as_ref()).await?;
 
     let mut ended = JoinSet::new();
     let mut pipes = Vec::new();
-    for (name, mut child) in children {
+    for NodeProcess { name, mut child } in children {
         pipes.extend(child.stdin.take());
         ended.spawn(async move { (name, child.id(), child.wait().await) });
     }
@@ -129,9 +134,10 @@ pub(crate) fn add_options(command: &mut Command, pages: &PageArgs, log: &LogArgs
     }
 }
 
-pub(crate) fn spawn(spec: &NodeSpec, mut command: Command) -> anyhow::Result<Child> {
+pub(crate) fn spawn(spec: &NodeSpec, mut command: Command) -> anyhow::Result<NodeProcess> {
     command.stdin(Stdio::piped()).stdout(Stdio::null()).kill_on_drop(true);
-    command.spawn().with_context(|| format!("failed to start the process for {}", spec.name))
+    let child = command.spawn().with_context(|| format!("failed to start the process for {}", spec.name))?;
+    Ok(NodeProcess { name: spec.name.clone(), child })
 }
 
 /// Waits until the most recently started node responds. If the node exits instead, it prints the cause to the
@@ -139,11 +145,11 @@ pub(crate) fn spawn(spec: &NodeSpec, mut command: Command) -> anyhow::Result<Chi
 pub(crate) async fn wait_for_response(
     spec: &NodeSpec,
     keys: Option<&Keys>,
-    children: &mut [(String, Child)],
+    children: &mut [NodeProcess],
 ) -> anyhow::Result<()> {
     let client = client(spec, keys)?;
     let limit = Instant::now() + START_LIMIT;
-    let (name, child) = children.last_mut().context("no node process was started")?;
+    let NodeProcess { name, child } = children.last_mut().context("no node process was started")?;
     loop {
         if let Some(status) = child.try_wait()? {
             bail!("{name} did not start ({status}); see its output above");
@@ -163,8 +169,8 @@ pub(crate) async fn wait_for_response(
     }
 }
 
-pub(crate) async fn stop_nodes(children: Vec<(String, Child)>) {
-    for (_, mut child) in children {
+pub(crate) async fn stop_nodes(children: Vec<NodeProcess>) {
+    for NodeProcess { mut child, .. } in children {
         drop(child.stdin.take());
         // If the child does not exit in time, dropping it kills it.
         let _ = timeout(EXIT_TIMEOUT, child.wait()).await;

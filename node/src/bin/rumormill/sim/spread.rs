@@ -50,7 +50,10 @@ fn topology(args: &SpreadArgs) -> Vec<Act> {
     let ms = Duration::from_millis;
     let latency = Latency::Fixed(ms(args.zone_latency_ms));
     let zones = (!args.zones.is_empty()).then(|| Act::Zones { sizes: args.zones.clone(), latency });
-    let distances = args.distances_ms.map(|(min, max)| Act::Distances { min_us: ms(min), max_us: ms(max) });
+    let distances = args
+        .distances_ms
+        .as_ref()
+        .map(|range| Act::Distances { min_us: ms(*range.start()), max_us: ms(*range.end()) });
     distances.into_iter().chain(zones).collect()
 }
 
