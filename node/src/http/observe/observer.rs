@@ -1,64 +1,39 @@
-//! `/observe`: the WebSocket that the dashboard uses.
-//!
-//! The node sends a snapshot, followed by updates and trace records at most ten times per second. It replies
-//! to requests in between. A slow observer receives the latest state with a delay, and is sent the number of
-//! trace records that it missed.
+//! The connection of one observer: sends the node's state and its changes.
 
-use super::authentication::Authenticator;
-use super::authorization::Permissions;
-use super::fragments::send_in_fragments;
-use super::keys::entry_of;
-use super::pending_queries::{PendingQueries, QueryResult};
-use super::policy::{Policy, ScopeRule};
-use super::problem::{Failure, problem};
-use super::quota::{Permit, Quota};
-use super::routes::Routes;
-use super::upgrade::{Socket, close, upgrade};
-use super::{peers, trace};
+use super::close_reason::CloseReason;
 use crate::handle::NodeHandle;
-use crate::net::address::{OBSERVE_PATH, is_loopback};
+use crate::http::authentication::Authenticator;
+use crate::http::authorization::Permissions;
+use crate::http::fragments::send_in_fragments;
+use crate::http::pending_queries::{PendingQueries, QueryResult};
+use crate::http::quota::Permit;
+use crate::http::trace;
+use crate::http::upgrade::{Socket, close};
+use crate::net::address::is_loopback;
 use crate::observability::events::Start;
 use crate::observability::subscription::Subscription;
 use crate::read::{Interrupted, Reader, Scan};
 use crate::runtime::convert;
-use crate::runtime::gate::SyncRequirement;
 use crate::runtime::store_driver::status;
-use crate::write::{ChangeError, Condition, ValidatedChange, to_store_value};
-use axum::Extension;
-use axum::extract::State;
-use axum::http::StatusCode;
-use axum::response::Response;
 use bytes::Bytes;
 use futures_util::{FutureExt, SinkExt, StreamExt};
-use rumormill_api::exact::{Command, EntryView, Reply, ServerMessage, TimedRequest};
-use rumormill_api::{ArrivalRequest, FactList, Gone, MemberView, OBSERVE_SUBPROTOCOL, Role, StatusView};
-use rumormill_core::store::VALUE_BYTES_MAX;
+use rumormill_api::exact::{EntryView, ServerMessage};
+use rumormill_api::{FactList, Gone, MemberView, StatusView};
 use rumormill_core::{Address, CloseCode, NodeId, TraceRecord};
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, LazyLock};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::broadcast::{self, error::TryRecvError};
 use tokio::time::{Instant, MissedTickBehavior, interval, timeout};
 use tokio_tungstenite::tungstenite::Message;
-use tokio_tungstenite::tungstenite::protocol::WebSocketConfig;
 use tokio_tungstenite::tungstenite::protocol::frame::Utf8Bytes;
-use tracing::{debug, info};
-
-/// Maximum number of concurrent observers per process, without the reserve for tokens that have few of them.
-pub const OBSERVERS_MAX: usize = 64;
-
-/// Maximum size of an observer's request in bytes. It fits the largest value with escaping.
-pub const REQUEST_BYTES_MAX: usize = 8 * VALUE_BYTES_MAX;
 
 /// Minimum interval between updates.
 const TICK: Duration = Duration::from_millis(100);
 
 /// Maximum interval between updates.
 const HEARTBEAT: Duration = Duration::from_secs(1);
-
-/// Maximum number of concurrent queries from one observer to other members.
-const QUERIES_MAX: usize = 64;
 
 /// Interval between WebSocket pings. Browsers respond to them automatically.
 const PING_INTERVAL: Duration = Duration::from_secs(15);
@@ -76,80 +51,7 @@ const TRACE_BATCH_MAX: usize = 512;
 /// Time limit for a write to an observer that is not reading. The observer is then disconnected.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(20);
 
-const BUFFER_BYTES: usize = 16 * 1024;
-
-const SUBPROTOCOLS: &[&str] = &[OBSERVE_SUBPROTOCOL];
-
-static SLOTS: LazyLock<Arc<Quota>> = LazyLock::new(|| Quota::new(OBSERVERS_MAX));
-
-pub(super) fn routes() -> Routes {
-    Routes::new().get(
-        OBSERVE_PATH,
-        observe,
-        Policy::new(Role::Read, ScopeRule::Filtered, SyncRequirement::Revocations),
-    )
-}
-
-async fn observe(
-    State(node): State<NodeHandle>,
-    Extension(authenticator): Extension<Authenticator>,
-    request: axum::extract::Request,
-) -> Result<Response, Failure> {
-    let upgrade = upgrade(request, "the observer endpoint for dashboards", SUBPROTOCOLS)?;
-    let permissions = upgrade.permissions();
-    let Some(permit) = SLOTS.acquire(permissions.token_id()) else {
-        let detail = format!("the limit of {OBSERVERS_MAX} observers is reached; close one and retry");
-        return Err(problem(StatusCode::SERVICE_UNAVAILABLE, "busy", "Too many observers", detail));
-    };
-    let remote = upgrade.remote();
-    let badge = permissions.can_join().then(|| authenticator.issue_badge());
-    let config = WebSocketConfig::default()
-        .read_buffer_size(BUFFER_BYTES)
-        .write_buffer_size(BUFFER_BYTES)
-        .max_message_size(Some(REQUEST_BYTES_MAX))
-        .max_frame_size(Some(REQUEST_BYTES_MAX));
-    Ok(upgrade.open(config, async move |socket| {
-        info!(node = %node.id(), %remote, "an observer connected");
-        let end = serve(node.clone(), socket, authenticator, permissions, badge, permit).await;
-        info!(node = %node.id(), %remote, because = end.as_str(), "an observer disconnected");
-    }))
-}
-
-/// The reason that an observer's connection ended.
-#[derive(Debug, Clone, Copy)]
-enum CloseReason {
-    Gone,
-    Slow,
-    Silent,
-    NodeStops,
-    BadRequest,
-    Invalidated,
-}
-
-impl From<Interrupted> for CloseReason {
-    fn from(error: Interrupted) -> Self {
-        match error {
-            Interrupted::Stopped(_) => Self::NodeStops,
-            Interrupted::Invalidated(_) => Self::Invalidated,
-            Interrupted::Overrun => Self::Slow,
-        }
-    }
-}
-
-impl CloseReason {
-    fn as_str(self) -> &'static str {
-        match self {
-            Self::Gone => "the observer closed the connection",
-            Self::Slow => "the observer stopped reading",
-            Self::Silent => "the observer did not respond to pings",
-            Self::NodeStops => "the node is stopping",
-            Self::BadRequest => "the observer sent an invalid request",
-            Self::Invalidated => "the key or token is no longer valid",
-        }
-    }
-}
-
-async fn serve(
+pub(super) async fn serve(
     node: NodeHandle,
     socket: Socket,
     authenticator: Authenticator,
@@ -181,12 +83,12 @@ async fn serve(
 
 enum Never {}
 
-struct Observer {
-    node: NodeHandle,
-    reader: Reader,
+pub(super) struct Observer {
+    pub(super) node: NodeHandle,
+    pub(super) reader: Reader,
     socket: Socket,
     authenticator: Authenticator,
-    permissions: Permissions,
+    pub(super) permissions: Permissions,
     subscription: Arc<Subscription>,
     trace: broadcast::Receiver<TraceRecord>,
     /// The number of the store's facts that precede those still to be sent.
@@ -200,7 +102,7 @@ struct Observer {
     updated_at: Instant,
     /// The time of the oldest unanswered ping.
     unanswered_ping_at: Option<Instant>,
-    queries: PendingQueries,
+    pub(super) queries: PendingQueries,
 }
 
 /// The part of a snapshot or an update that describes the node and the cluster.
@@ -421,7 +323,7 @@ impl Observer {
 
     /// Sends the new facts in a `trace` message without records, because released observers reject unknown
     /// messages but ignore unknown fields.
-    async fn send_facts(&mut self) -> Result<(), CloseReason> {
+    pub(super) async fn send_facts(&mut self) -> Result<(), CloseReason> {
         #[derive(Serialize)]
         #[serde(rename_all = "kebab-case")]
         enum FactMessage {
@@ -435,90 +337,7 @@ impl Observer {
         self.send(encode(&FactMessage::Trace { facts, records: [], dropped: 0 })).await
     }
 
-    async fn receive(
-        &mut self,
-        message: Option<Result<Message, tokio_tungstenite::tungstenite::Error>>,
-    ) -> Result<(), CloseReason> {
-        match message {
-            Some(Ok(Message::Text(text))) => match serde_json::from_str::<TimedRequest>(&text) {
-                Ok(TimedRequest { id, command, ttl_ms, deadline_us }) => {
-                    let role = self.permissions.role.unwrap_or(Role::Metrics);
-                    let reply = match command {
-                        _ if let Err(refusal) = self.permissions.check_command(&command) => {
-                            Reply::Refused(refusal.detail())
-                        }
-                        _ if is_past_deadline(&self.node, deadline_us).await => {
-                            Reply::Refused("the request arrived after its deadline".to_owned())
-                        }
-                        _ if ttl_ms.is_some() && !matches!(command, Command::Set { .. }) => {
-                            Reply::Refused("only `set` takes `ttl_ms`".to_owned())
-                        }
-                        Command::Query { .. } | Command::Configure { .. }
-                            if self.queries.len() >= QUERIES_MAX =>
-                        {
-                            too_many_queries()
-                        }
-                        Command::Query { at, query } => {
-                            let reader = self.reader.clone();
-                            self.queries
-                                .spawn(id, &at, |turn| peers::query(reader, at.clone(), query, role, turn));
-                            return Ok(());
-                        }
-                        Command::Configure { at, changes } => {
-                            let reader = self.reader.clone();
-                            self.queries
-                                .spawn(id, &at, |_| peers::configure(reader, at.clone(), changes, role));
-                            return Ok(());
-                        }
-                        ask => {
-                            execute_write(&self.node, &self.reader, ask, ttl_ms.map(Duration::from_millis))
-                                .await
-                        }
-                    };
-                    // An observer that has the response to a write also knows the write's identity.
-                    self.send_facts().await?;
-                    self.send_message(&ServerMessage::Answer { id, reply }).await
-                }
-                Err(error) => match serde_json::from_str(&text) {
-                    Ok(request) => self.query_arrival(request).await,
-                    Err(_) => self.refuse(&text, &error).await,
-                },
-            },
-            Some(Ok(Message::Binary(_)) | Err(tokio_tungstenite::tungstenite::Error::Capacity(_))) => {
-                Err(CloseReason::BadRequest)
-            }
-            Some(Ok(Message::Ping(_) | Message::Pong(_) | Message::Frame(_))) => Ok(()),
-            Some(Ok(Message::Close(_)) | Err(_)) | None => Err(CloseReason::Gone),
-        }
-    }
-
-    async fn query_arrival(&mut self, request: ArrivalRequest) -> Result<(), CloseReason> {
-        let id = request.id;
-        if self.queries.len() >= QUERIES_MAX {
-            return self.send_message(&ServerMessage::Answer { id, reply: too_many_queries() }).await;
-        }
-        let at = request.at.clone();
-        let reader = self.reader.clone();
-        self.queries.spawn(id, &at, |_| peers::query_write_arrival(reader, request));
-        Ok(())
-    }
-
-    /// Replies with an error to a malformed request that has an ID, and otherwise closes the connection.
-    ///
-    /// Released dashboards match on the prefix "not a request", so it must not change.
-    async fn refuse(&mut self, text: &str, error: &serde_json::Error) -> Result<(), CloseReason> {
-        debug!(%error, "an observer sent an invalid request");
-        let id = serde_json::from_str::<serde_json::Value>(text).ok().and_then(|value| value["id"].as_u64());
-        match id {
-            Some(id) => {
-                let reply = Reply::Refused(format!("not a request: {error}"));
-                self.send_message(&ServerMessage::Answer { id, reply }).await
-            }
-            None => Err(CloseReason::BadRequest),
-        }
-    }
-
-    async fn send_message(&mut self, notice: &ServerMessage) -> Result<(), CloseReason> {
+    pub(super) async fn send_message(&mut self, notice: &ServerMessage) -> Result<(), CloseReason> {
         self.send(encode(notice)).await
     }
 
@@ -529,47 +348,6 @@ impl Observer {
             Err(_) => Err(CloseReason::Slow),
         }
     }
-}
-
-fn too_many_queries() -> Reply {
-    Reply::Refused(format!("{QUERIES_MAX} queries to other members are already in progress; retry later"))
-}
-
-/// Returns `true` if the deadline has passed on the clock that the node reports to observers.
-async fn is_past_deadline(node: &NodeHandle, deadline_us: Option<u64>) -> bool {
-    let Some(deadline_us) = deadline_us else { return false };
-    let now = node.call(|driver| driver.engine.state().unix(driver.now())).await;
-    now.is_ok_and(|now| now.as_micros() > deadline_us)
-}
-
-/// Executes an observer's write command.
-async fn execute_write(node: &NodeHandle, reader: &Reader, ask: Command, ttl: Option<Duration>) -> Reply {
-    let key = ask.key();
-    let kind = ask.kind();
-    let written = async { node.change_checked(key, validate_command(&ask, ttl)?, Condition::Always).await };
-    let changed = match written.await {
-        Ok((changed, _)) => changed,
-        Err(why) => return Reply::Refused(why.to_string()),
-    };
-    let entry = match kind {
-        Some(kind) => entry_of(reader, key, kind).await.ok(),
-        None => None,
-    };
-    entry.map_or(Reply::Gone { changed }, Reply::Done)
-}
-
-fn validate_command(ask: &Command, ttl: Option<Duration>) -> Result<ValidatedChange, ChangeError> {
-    Ok(match ask {
-        Command::Set { value, .. } => ValidatedChange::set(to_store_value(value)?, ttl)?,
-        Command::Put { value, .. } => ValidatedChange::Put(to_store_value(value)?),
-        Command::Add { element, .. } => ValidatedChange::Add(to_store_value(element)?),
-        Command::Remove { element, .. } => ValidatedChange::Remove(to_store_value(element)?),
-        Command::Delete { .. } => ValidatedChange::Delete,
-        Command::Increment { by, .. } => ValidatedChange::Increment(*by),
-        Command::Query { .. } | Command::Configure { .. } => {
-            unreachable!("the caller handles these commands")
-        }
-    })
 }
 
 fn encode(notice: &impl Serialize) -> Message {
@@ -584,6 +362,8 @@ fn text(json: Bytes) -> Message {
 mod tests {
     use super::*;
     use crate::Node;
+    use crate::net::address::OBSERVE_PATH;
+    use rumormill_api::OBSERVE_SUBPROTOCOL;
     use tokio::io::AsyncReadExt;
     use tokio::net::TcpStream;
     use tokio_tungstenite::client_async;

@@ -1,0 +1,37 @@
+//! The reasons for which an observer's connection ends.
+
+use crate::read::Interrupted;
+
+/// The reason that an observer's connection ended.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum CloseReason {
+    Gone,
+    Slow,
+    Silent,
+    NodeStops,
+    BadRequest,
+    Invalidated,
+}
+
+impl From<Interrupted> for CloseReason {
+    fn from(error: Interrupted) -> Self {
+        match error {
+            Interrupted::Stopped(_) => Self::NodeStops,
+            Interrupted::Invalidated(_) => Self::Invalidated,
+            Interrupted::Overrun => Self::Slow,
+        }
+    }
+}
+
+impl CloseReason {
+    pub(super) fn as_str(self) -> &'static str {
+        match self {
+            Self::Gone => "the observer closed the connection",
+            Self::Slow => "the observer stopped reading",
+            Self::Silent => "the observer did not respond to pings",
+            Self::NodeStops => "the node is stopping",
+            Self::BadRequest => "the observer sent an invalid request",
+            Self::Invalidated => "the key or token is no longer valid",
+        }
+    }
+}

@@ -1,0 +1,149 @@
+//! Validates and executes the requests of an observer.
+
+use super::close_reason::CloseReason;
+use super::observer::Observer;
+use crate::handle::NodeHandle;
+use crate::http::keys::entry_of;
+use crate::http::peers;
+use crate::read::Reader;
+use crate::write::{ChangeError, Condition, ValidatedChange, to_store_value};
+use rumormill_api::exact::{Command, Reply, ServerMessage, TimedRequest};
+use rumormill_api::{ArrivalRequest, Role};
+use std::time::Duration;
+use tokio_tungstenite::tungstenite::Message;
+use tracing::debug;
+
+/// Maximum number of concurrent queries from one observer to other members.
+const QUERIES_MAX: usize = 64;
+
+impl Observer {
+    pub(super) async fn receive(
+        &mut self,
+        message: Option<Result<Message, tokio_tungstenite::tungstenite::Error>>,
+    ) -> Result<(), CloseReason> {
+        match message {
+            Some(Ok(Message::Text(text))) => match serde_json::from_str::<TimedRequest>(&text) {
+                Ok(TimedRequest { id, command, ttl_ms, deadline_us }) => {
+                    let role = self.permissions.role.unwrap_or(Role::Metrics);
+                    let reply = match command {
+                        _ if let Err(refusal) = self.permissions.check_command(&command) => {
+                            Reply::Refused(refusal.detail())
+                        }
+                        _ if is_past_deadline(&self.node, deadline_us).await => {
+                            Reply::Refused("the request arrived after its deadline".to_owned())
+                        }
+                        _ if ttl_ms.is_some() && !matches!(command, Command::Set { .. }) => {
+                            Reply::Refused("only `set` takes `ttl_ms`".to_owned())
+                        }
+                        Command::Query { .. } | Command::Configure { .. }
+                            if self.queries.len() >= QUERIES_MAX =>
+                        {
+                            too_many_queries()
+                        }
+                        Command::Query { at, query } => {
+                            let reader = self.reader.clone();
+                            self.queries
+                                .spawn(id, &at, |turn| peers::query(reader, at.clone(), query, role, turn));
+                            return Ok(());
+                        }
+                        Command::Configure { at, changes } => {
+                            let reader = self.reader.clone();
+                            self.queries
+                                .spawn(id, &at, |_| peers::configure(reader, at.clone(), changes, role));
+                            return Ok(());
+                        }
+                        command => {
+                            execute_write(
+                                &self.node,
+                                &self.reader,
+                                command,
+                                ttl_ms.map(Duration::from_millis),
+                            )
+                            .await
+                        }
+                    };
+                    // An observer that has the response to a write also knows the write's identity.
+                    self.send_facts().await?;
+                    self.send_message(&ServerMessage::Answer { id, reply }).await
+                }
+                Err(error) => match serde_json::from_str(&text) {
+                    Ok(request) => self.query_arrival(request).await,
+                    Err(_) => self.refuse(&text, &error).await,
+                },
+            },
+            Some(Ok(Message::Binary(_)) | Err(tokio_tungstenite::tungstenite::Error::Capacity(_))) => {
+                Err(CloseReason::BadRequest)
+            }
+            Some(Ok(Message::Ping(_) | Message::Pong(_) | Message::Frame(_))) => Ok(()),
+            Some(Ok(Message::Close(_)) | Err(_)) | None => Err(CloseReason::Gone),
+        }
+    }
+
+    async fn query_arrival(&mut self, request: ArrivalRequest) -> Result<(), CloseReason> {
+        let id = request.id;
+        if self.queries.len() >= QUERIES_MAX {
+            return self.send_message(&ServerMessage::Answer { id, reply: too_many_queries() }).await;
+        }
+        let at = request.at.clone();
+        let reader = self.reader.clone();
+        self.queries.spawn(id, &at, |_| peers::query_write_arrival(reader, request));
+        Ok(())
+    }
+
+    /// Replies with an error to a malformed request that has an ID, and otherwise closes the connection.
+    ///
+    /// Released dashboards match on the prefix "not a request", so it must not change.
+    async fn refuse(&mut self, text: &str, error: &serde_json::Error) -> Result<(), CloseReason> {
+        debug!(target: "rumormill_node::http::observe", %error, "an observer sent an invalid request");
+        let id = serde_json::from_str::<serde_json::Value>(text).ok().and_then(|value| value["id"].as_u64());
+        match id {
+            Some(id) => {
+                let reply = Reply::Refused(format!("not a request: {error}"));
+                self.send_message(&ServerMessage::Answer { id, reply }).await
+            }
+            None => Err(CloseReason::BadRequest),
+        }
+    }
+}
+
+fn too_many_queries() -> Reply {
+    Reply::Refused(format!("{QUERIES_MAX} queries to other members are already in progress; retry later"))
+}
+
+/// Returns `true` if the deadline has passed on the clock that the node reports to observers.
+async fn is_past_deadline(node: &NodeHandle, deadline_us: Option<u64>) -> bool {
+    let Some(deadline_us) = deadline_us else { return false };
+    let now = node.call(|driver| driver.engine.state().unix(driver.now())).await;
+    now.is_ok_and(|now| now.as_micros() > deadline_us)
+}
+
+/// Executes an observer's write command.
+async fn execute_write(node: &NodeHandle, reader: &Reader, command: Command, ttl: Option<Duration>) -> Reply {
+    let key = command.key();
+    let kind = command.kind();
+    let written =
+        async { node.change_checked(key, validate_command(&command, ttl)?, Condition::Always).await };
+    let changed = match written.await {
+        Ok((changed, _)) => changed,
+        Err(why) => return Reply::Refused(why.to_string()),
+    };
+    let entry = match kind {
+        Some(kind) => entry_of(reader, key, kind).await.ok(),
+        None => None,
+    };
+    entry.map_or(Reply::Gone { changed }, Reply::Done)
+}
+
+fn validate_command(command: &Command, ttl: Option<Duration>) -> Result<ValidatedChange, ChangeError> {
+    Ok(match command {
+        Command::Set { value, .. } => ValidatedChange::set(to_store_value(value)?, ttl)?,
+        Command::Put { value, .. } => ValidatedChange::Put(to_store_value(value)?),
+        Command::Add { element, .. } => ValidatedChange::Add(to_store_value(element)?),
+        Command::Remove { element, .. } => ValidatedChange::Remove(to_store_value(element)?),
+        Command::Delete { .. } => ValidatedChange::Delete,
+        Command::Increment { by, .. } => ValidatedChange::Increment(*by),
+        Command::Query { .. } | Command::Configure { .. } => {
+            unreachable!("the caller handles these commands")
+        }
+    })
+}
