@@ -6,7 +6,7 @@
 
 use crate::handle::{NodeHandle, Stopped};
 use crate::http::peers;
-use crate::runtime::acks::Query;
+use crate::runtime::acks::AckQuery;
 use rumormill_api::{Role, SeenView};
 use rumormill_core::engine::ACKS_TIMEOUT;
 use rumormill_core::{NodeId, Writer};
@@ -51,7 +51,7 @@ impl NodeHandle {
     /// Fails if the node has stopped.
     #[doc(alias = "replicate")]
     pub async fn wait_for_acks(&self, count: u32) -> Result<u32, Stopped> {
-        let done = self.call(move |driver| {
+        let done = self.call_driver(move |driver| {
             let id = driver.engine.request_acks(count, driver.now());
             driver.acks.subscribe(id)
         });
@@ -63,20 +63,23 @@ impl NodeHandle {
 struct PolledPeer {
     /// The sequence number that each writer's task waits for.
     awaited_sequences: HashMap<Writer, watch::Sender<u32>>,
-    permits: Arc<Semaphore>,
+    request_permits: Arc<Semaphore>,
 }
 
 impl Default for PolledPeer {
     fn default() -> Self {
-        Self { awaited_sequences: HashMap::new(), permits: Arc::new(Semaphore::new(REQUESTS_MAX)) }
+        Self { awaited_sequences: HashMap::new(), request_permits: Arc::new(Semaphore::new(REQUESTS_MAX)) }
     }
 }
 
 /// Serves the engine's queries until the node stops.
-pub(crate) async fn query_released_peers(node: NodeHandle, mut queries: mpsc::UnboundedReceiver<Query>) {
+pub(crate) async fn serve_ack_queries_for_old_peers(
+    node: NodeHandle,
+    mut queries: mpsc::UnboundedReceiver<AckQuery>,
+) {
     let mut peers: HashMap<NodeId, PolledPeer> = HashMap::new();
     let mut tasks = JoinSet::new();
-    while let Some(Query { peer, writer, sequence }) = queries.recv().await {
+    while let Some(AckQuery { peer, writer, sequence }) = queries.recv().await {
         while tasks.try_join_next().is_some() {
             peers.retain(|_, polled| {
                 polled.awaited_sequences.retain(|_, task| !task.is_closed());
@@ -87,21 +90,27 @@ pub(crate) async fn query_released_peers(node: NodeHandle, mut queries: mpsc::Un
         if polled.awaited_sequences.get(&writer).is_none_or(|task| task.send(sequence).is_err()) {
             let (sender, receiver) = watch::channel(sequence);
             polled.awaited_sequences.insert(writer.clone(), sender);
-            tasks.spawn(poll(node.clone(), peer, writer, receiver, polled.permits.clone()));
+            tasks.spawn(poll_peer_for_acks(
+                node.clone(),
+                peer,
+                writer,
+                receiver,
+                polled.request_permits.clone(),
+            ));
         }
     }
 }
 
 /// Polls `peer` until it has the wanted writes, and reports its progress to the engine. Returns when no further
 /// writes have been wanted for [`ACKS_TIMEOUT`].
-async fn poll(
+async fn poll_peer_for_acks(
     node: NodeHandle,
     peer: NodeId,
     writer: Writer,
     mut wanted: watch::Receiver<u32>,
     permits: Arc<Semaphore>,
 ) {
-    let Ok(client) = peers::client(&node, &peer, Role::Read).await else { return };
+    let Ok(client) = peers::member_client(&node, &peer, Role::Read).await else { return };
     let limit = Duration::from_micros(ACKS_TIMEOUT.as_micros());
     loop {
         let sequence = *wanted.borrow_and_update();
@@ -123,8 +132,9 @@ async fn poll(
             let peer = peer.clone();
             let writer = writer.clone();
             // If the node has stopped, this task is about to be aborted.
-            let _ =
-                node.call(move |driver| driver.engine.report_ack(&peer, &writer, writes, driver.now())).await;
+            let _ = node
+                .call_driver(move |driver| driver.engine.report_ack(&peer, &writer, writes, driver.now()))
+                .await;
         }
         if !matches!(timeout(limit, wanted.changed()).await, Ok(Ok(()))) {
             return;

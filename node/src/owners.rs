@@ -18,7 +18,7 @@ impl NodeHandle {
     /// # Errors
     /// Fails if the node has stopped.
     pub async fn owners(&self, key: &str, count: usize) -> Result<Vec<NodeId>, Stopped> {
-        self.gate_opened().await?;
+        self.wait_until_ready().await?;
         Ok(owners(key, count, &self.members().await?))
     }
 
@@ -29,7 +29,10 @@ impl NodeHandle {
     /// Fails if the node has stopped.
     pub async fn watch_owners(&self, key: &str, count: usize) -> Result<Updates<Vec<NodeId>>, Stopped> {
         let key = key.to_owned();
-        self.updates(move |driver| owners(&key, count, &convert::members(&driver.engine, driver.now()))).await
+        self.membership_updates(move |driver| {
+            owners(&key, count, &convert::members(&driver.engine, driver.now()))
+        })
+        .await
     }
 }
 

@@ -59,7 +59,7 @@ impl InvalidPrefix {
     ///
     /// It never suggests the empty prefix, and does not resolve `..`. Either could make a delete much wider than
     /// the caller intended.
-    fn correction(&self) -> Option<Prefix> {
+    fn suggested_prefix(&self) -> Option<Prefix> {
         let printable = self.prefix.replace(char::is_control, "");
         let segments = printable.split_inclusive('/');
         let corrected: String = segments.filter(|segment| !matches!(*segment, "/" | "./")).collect();
@@ -79,7 +79,7 @@ impl fmt::Display for InvalidPrefix {
             _ if self.prefix.starts_with('/') => f.write_str("keys have no leading slash")?,
             _ => f.write_str("keys have no empty, '.' or '..' segment")?,
         }
-        if let Some(correction) = self.correction() {
+        if let Some(correction) = self.suggested_prefix() {
             write!(f, "; did you mean '{correction}'?")?;
         }
         Ok(())

@@ -17,8 +17,8 @@ impl NodeHandle {
     /// Fails if the node was started without keys, or has stopped.
     #[doc(alias = "rotate_keys")]
     pub async fn exchange_keys(&self, keys: &Keys) -> Result<(), ExchangeError> {
-        let proofs = self.call(|driver| driver.proofs.clone()).await?;
-        proofs.ok_or(ExchangeError::Keyless)?.exchange(keys);
+        let proofs = self.call_driver(|driver| driver.proofs.clone()).await?;
+        proofs.ok_or(ExchangeError::Keyless)?.replace_keys(keys);
         Ok(())
     }
 
@@ -29,7 +29,7 @@ impl NodeHandle {
     /// Fails if the node has left its cluster or has stopped.
     pub async fn revoke(&self, token: &TokenId) -> Result<(), ChangeError> {
         let change = Change::Set { value: true.into(), ttl: Some(TOKEN_LIFETIME_MAX) };
-        self.change_any(&format!("{REVOKED_PREFIX}{token}"), change.try_into()?, Condition::Always)
+        self.change_any_key(&format!("{REVOKED_PREFIX}{token}"), change.try_into()?, Condition::Always)
             .await
             .map(drop)
     }

@@ -18,7 +18,7 @@ use crate::checks::monitor::Monitor;
 use crate::cluster::address_warning;
 use crate::handle::{NodeHandle, Stopped};
 use crate::runtime::disk::FlushError;
-use registry::{MonitorOwner, Registration, Registry};
+use registry::{MonitorOwner, Registration, ServiceRegistry};
 use rumormill_core::{Health, Instance, Instant, InvalidMetadata, Service, Tags};
 
 /// An error from publishing a service or tags. Nothing was changed.
@@ -136,7 +136,7 @@ impl NodeHandle {
         registration: Registration,
     ) -> Result<Registered, InstanceError> {
         let new = registration.instance.clone();
-        let removes_checks = registration.checks.is_empty() && !registration.keeps_checks;
+        let removes_checks = registration.checks.is_empty() && !registration.keeps_omitted_checks;
         let replaced = self
             .change_instance(&new.id, move |registry, _, now| registry.register(registration, now))
             .await?;
@@ -185,14 +185,14 @@ impl NodeHandle {
     ) -> Result<(), InstanceError> {
         let node = self.clone();
         let applied = self.change_registry(move |registry, now| {
-            if let Some(id) = registry.owner(&check_id) {
+            if let Some(id) = registry.instance_id_of_check(&check_id) {
                 node.check_unreserved(id)?;
             }
-            let revision = registry.table.revisions().saved;
+            let revision = registry.table.revisions().persistent_state;
             if !registry.heartbeat(&check_id, health, &output, now)? {
                 return Err(InstanceError::UnknownCheck(check_id));
             }
-            Ok(registry.table.revisions().saved != revision)
+            Ok(registry.table.revisions().persistent_state != revision)
         });
         let is_unsaved = applied.await??;
         if is_unsaved && health != Health::Up {
@@ -220,7 +220,7 @@ impl NodeHandle {
     /// Fails if the node has stopped.
     pub async fn local_instance(&self, id: &str) -> Result<Option<Instance>, Stopped> {
         let id = id.to_owned();
-        self.call(move |driver| driver.registry.instance(&id)).await
+        self.call_driver(move |driver| driver.registry.instance(&id)).await
     }
 
     /// Returns this node's instance whose [check](Instance::check) has the given ID.
@@ -229,8 +229,8 @@ impl NodeHandle {
     /// Fails if the node has stopped.
     pub async fn local_instance_by_check(&self, check_id: &str) -> Result<Option<Instance>, Stopped> {
         let check_id = check_id.to_owned();
-        self.call(move |driver| {
-            let instance = driver.registry.instance(driver.registry.owner(&check_id)?)?;
+        self.call_driver(move |driver| {
+            let instance = driver.registry.instance(driver.registry.instance_id_of_check(&check_id)?)?;
             let is_described = instance.check.as_ref().is_some_and(|check| check.id == check_id);
             let is_listed = instance.checks.iter().any(|check| check.id == check_id);
             (is_described || is_listed).then_some(instance)
@@ -243,7 +243,7 @@ impl NodeHandle {
     /// # Errors
     /// Fails if the node has stopped.
     pub async fn local_instances(&self) -> Result<Vec<Instance>, Stopped> {
-        self.call(|driver| driver.registry.instances().collect()).await
+        self.call_driver(|driver| driver.registry.instances().collect()).await
     }
 
     /// Lets rollouts use the runs of a check that the caller performs for an instance, until the monitor is dropped.
@@ -251,7 +251,7 @@ impl NodeHandle {
     pub async fn add_monitor(&self, instance_id: &str, monitor: &Monitor) -> Result<(), Stopped> {
         let owner = MonitorOwner::Instance(instance_id.to_owned());
         let last_pass = monitor.last_pass();
-        self.call(|driver| driver.registry.add_monitor(owner, last_pass)).await
+        self.call_driver(|driver| driver.registry.add_monitor(owner, last_pass)).await
     }
 
     /// Checks that a request may change the instance with this ID. The other methods do not check this.
@@ -259,7 +259,7 @@ impl NodeHandle {
     /// # Errors
     /// Fails with [`InstanceError::Declared`] if the ID is [reserved](Self::reserve_services).
     pub fn check_unreserved(&self, id: &str) -> Result<(), InstanceError> {
-        let is_reserved = self.0.reserved.borrow().iter().any(|reserved| reserved == id);
+        let is_reserved = self.0.reserved_instance_ids.borrow().iter().any(|reserved| reserved == id);
         if is_reserved { Err(InstanceError::Declared(id.to_owned())) } else { Ok(()) }
     }
 
@@ -268,7 +268,7 @@ impl NodeHandle {
     async fn change_instance<T>(
         &self,
         id: &str,
-        change: impl FnOnce(&mut Registry, &str, Instant) -> Result<T, InvalidMetadata> + Send + 'static,
+        change: impl FnOnce(&mut ServiceRegistry, &str, Instant) -> Result<T, InvalidMetadata> + Send + 'static,
     ) -> Result<Option<Instance>, InstanceError> {
         let id = id.to_owned();
         let changed = self.change_registry(move |registry, now| {
@@ -287,10 +287,10 @@ impl NodeHandle {
     /// Applies a change to the registry and publishes it.
     pub(crate) async fn change_registry<T: Send + 'static>(
         &self,
-        change: impl FnOnce(&mut Registry, Instant) -> T + Send + 'static,
+        change: impl FnOnce(&mut ServiceRegistry, Instant) -> T + Send + 'static,
     ) -> Result<T, Stopped> {
         let node = self.clone();
-        self.call(move |driver| {
+        self.call_driver(move |driver| {
             let now = driver.now();
             let result = change(&mut driver.registry, now);
             driver.registry.publish(&mut driver.engine, now);
@@ -343,7 +343,7 @@ impl NodeHandle {
     /// Prevents the HTTP API from publishing or withdrawing the instances with these IDs, because the calling
     /// program manages them. Each call replaces the previous list.
     pub fn reserve_services(&self, names: impl IntoIterator<Item = String>) {
-        self.0.reserved.send_replace(names.into_iter().collect());
+        self.0.reserved_instance_ids.send_replace(names.into_iter().collect());
     }
 
     /// Replaces this node's tags.
@@ -351,7 +351,7 @@ impl NodeHandle {
     /// # Errors
     /// Fails if a tag is invalid, if there are too many tags, or if the node has stopped.
     pub async fn set_tags(&self, tags: Tags) -> Result<(), PublishError> {
-        self.call(move |driver| {
+        self.call_driver(move |driver| {
             let now = driver.now();
             driver.engine.set_tags(tags, now)
         })

@@ -1,7 +1,7 @@
 //! A shutdown that reports whether the node's data reached the disk.
 
 use crate::handle::NodeHandle;
-use crate::runtime::disk::{DiskWatch, FlushError};
+use crate::runtime::disk::{CommitHandle, FlushError};
 
 impl NodeHandle {
     /// Stops the node like [`NodeHandle::shutdown`], and reports whether its latest changes were saved. Always succeeds
@@ -12,6 +12,6 @@ impl NodeHandle {
     /// before it could write. The node is stopped in either case.
     pub async fn shutdown_checked(&self) -> Result<(), FlushError> {
         self.shutdown().await;
-        self.0.disk.as_ref().map_or(Ok(()), DiskWatch::final_result)
+        self.0.disk.as_ref().map_or(Ok(()), CommitHandle::final_commit_result)
     }
 }

@@ -4,9 +4,9 @@
 //! one. The subscriptions themselves are implemented in `events`.
 
 use crate::handle::{NodeHandle, Stopped};
-use crate::observability::events::Start;
+use crate::observability::events::WatchFrom;
 use crate::observability::subscription::Subscription;
-use crate::read::{Feed, Reader};
+use crate::read::{ScopedReader, WatchFeed};
 use crate::runtime::convert::{KeyEvent, to_entry_view};
 use futures_util::Stream;
 use rumormill_api::{MemberEvent, WatchEvent};
@@ -27,7 +27,7 @@ impl NodeHandle {
     /// # Errors
     /// Fails if the node has stopped.
     pub async fn watch(&self, prefix: &str) -> Result<Watch, Stopped> {
-        Watch::start(self, prefix, Start::Now).await
+        Watch::start(self, prefix, WatchFrom::Now).await
     }
 
     /// Like [`NodeHandle::watch`], but first yields an event for each existing entry. This avoids the race
@@ -52,7 +52,7 @@ impl NodeHandle {
     /// # Errors
     /// Fails if the node has stopped.
     pub async fn watch_all(&self, prefix: &str) -> Result<Watch, Stopped> {
-        Watch::start(self, prefix, Start::Current).await
+        Watch::start(self, prefix, WatchFrom::Current).await
     }
 
     /// Subscribes to future status changes of all members, including this node.
@@ -60,7 +60,7 @@ impl NodeHandle {
     /// # Errors
     /// Fails if the node has stopped.
     pub async fn member_events(&self) -> Result<MemberEvents, Stopped> {
-        let subscription = self.call(|driver| driver.listener.watch_members()).await?;
+        let subscription = self.call_driver(|driver| driver.event_listener.watch_members()).await?;
         Ok(MemberEvents::start(subscription, self.clone()))
     }
 }
@@ -75,10 +75,10 @@ pub struct Watch {
 }
 
 impl Watch {
-    async fn start(node: &NodeHandle, prefix: &str, start: Start) -> Result<Self, Stopped> {
-        let reader = Reader::unrestricted(node);
+    async fn start(node: &NodeHandle, prefix: &str, start: WatchFrom) -> Result<Self, Stopped> {
+        let reader = ScopedReader::unrestricted(node);
         let selection = reader.select(prefix);
-        let mut feed = Feed::start(reader, selection, start).await.map_err(|_| Stopped)?;
+        let mut feed = WatchFeed::start(reader, selection, start).await.map_err(|_| Stopped)?;
         let (sender, events) = mpsc::channel(WATCH_QUEUE_MAX);
         tokio::spawn(async move {
             loop {
@@ -110,7 +110,7 @@ impl Stream for Watch {
 }
 
 fn to_public(event: KeyEvent) -> WatchEvent {
-    let KeyEvent { id, at_us, from, key, kind, entry } = event;
+    let KeyEvent { resume_id: id, at_us, from_peer: from, key, kind, entry } = event;
     WatchEvent { id, at_us, from, key, kind, entry: entry.map(|entry| to_entry_view(entry.base)) }
 }
 
@@ -127,8 +127,9 @@ impl MemberEvents {
     pub(crate) fn start(subscription: Arc<Subscription>, node: NodeHandle) -> Self {
         let (sender, events) = mpsc::channel(WATCH_QUEUE_MAX);
         tokio::spawn(async move {
-            while is_changed(&subscription, &node, &sender).await {
-                let mut events: Vec<MemberEvent> = subscription.take().members.into_values().collect();
+            while wait_for_change(&subscription, &node, &sender).await {
+                let mut events: Vec<MemberEvent> =
+                    subscription.take_changes().members.into_values().collect();
                 events.sort_by_key(|event| event.at_us);
                 if forward(events, &sender).await.is_none() {
                     return;
@@ -153,10 +154,14 @@ impl Stream for MemberEvents {
 }
 
 /// Waits for a change. Returns `false` if the subscriber was dropped or the node has stopped.
-async fn is_changed<T>(subscription: &Subscription, node: &NodeHandle, subscriber: &mpsc::Sender<T>) -> bool {
+async fn wait_for_change<T>(
+    subscription: &Subscription,
+    node: &NodeHandle,
+    subscriber: &mpsc::Sender<T>,
+) -> bool {
     tokio::select! {
         () = subscription.changed() => true,
-        () = node.0.caller.ended() => false,
+        () = node.0.caller.exited() => false,
         () = subscriber.closed() => false,
     }
 }

@@ -234,7 +234,7 @@ impl NodeHandle {
     /// # Errors
     /// Fails like [`NodeHandle::set`], or if the sum would overflow 64 bits.
     pub async fn increment(&self, key: &str, by: i64) -> Result<i64, ChangeError> {
-        Ok(self.change(key, Change::Increment(by), Condition::Always).await?.sum())
+        Ok(self.change(key, Change::Increment(by), Condition::Always).await?.counter_value())
     }
 
     /// Adds an element to a set. Returns `false` if it was already present.
@@ -281,12 +281,12 @@ impl NodeHandle {
         change: Change,
         condition: Condition,
     ) -> Result<Written, ChangeError> {
-        let (changed, entry) = self.change_checked(key, change.try_into()?, condition).await?;
+        let (changed, entry) = self.change_client_key(key, change.try_into()?, condition).await?;
         Ok(Written { changed, entry: entry.map(to_entry_view) })
     }
 
     /// Like [`NodeHandle::change`], but takes and returns values as exact JSON text, as the HTTP API does.
-    pub(crate) async fn change_checked(
+    pub(crate) async fn change_client_key(
         &self,
         key: &str,
         change: ValidatedChange,
@@ -295,19 +295,21 @@ impl NodeHandle {
         if key.starts_with(OWN_PREFIX) {
             return Err(ChangeError::Own);
         }
-        self.change_any(key, change, condition).await
+        self.change_any_key(key, change, condition).await
     }
 
     /// Waits briefly for the gate. Fails with [`ChangeError::NotReady`] or [`ChangeError::Stopped`].
-    pub(crate) async fn pass_gate(&self) -> Result<(), ChangeError> {
-        match timeout(gate::WAIT_MAX, self.gate_opened()).await {
+    pub(crate) async fn require_ready(&self) -> Result<(), ChangeError> {
+        match timeout(gate::WAIT_MAX, self.wait_until_ready()).await {
             Ok(opened) => Ok(opened?),
-            Err(_) => Err(NotReady { sync: Box::new(self.call(|driver| sync_view(driver)).await?) }.into()),
+            Err(_) => {
+                Err(NotReady { sync: Box::new(self.call_driver(|driver| sync_view(driver)).await?) }.into())
+            }
         }
     }
 
     /// Applies a change to any key, including reserved ones.
-    pub(crate) async fn change_any(
+    pub(crate) async fn change_any_key(
         &self,
         key: &str,
         change: ValidatedChange,
@@ -315,14 +317,14 @@ impl NodeHandle {
     ) -> Result<(bool, Option<Entry>), ChangeError> {
         if self.0.requires_seed {
             // After a restart, an earlier write would count as data of the node's own, and end the wait for a seed.
-            self.pass_gate().await?;
+            self.require_ready().await?;
         }
         let key = Key::new(key)?;
-        if write_needs_gate(&change, &condition) {
-            self.pass_gate().await?;
+        if depends_on_stored_data(&change, &condition) {
+            self.require_ready().await?;
         }
-        let token = self.author();
-        self.call(move |driver| {
+        let token = self.author_token_name();
+        self.call_driver(move |driver| {
             if !is_active_member(&driver.engine) {
                 return Err(ChangeError::Left);
             }
@@ -335,9 +337,9 @@ impl NodeHandle {
                     });
                 }
             }
-            let kind = change.kind();
-            let changed = apply(driver, &key, change, token)?;
-            let entry = kind.and_then(|kind| convert::entry_of(&driver.engine, &key, kind));
+            let kind = change.result_kind();
+            let changed = apply_change(driver, &key, change, token)?;
+            let entry = kind.and_then(|kind| convert::entry_of_kind(&driver.engine, &key, kind));
             Ok((changed, entry))
         })
         .await?
@@ -346,7 +348,7 @@ impl NodeHandle {
 
 /// Applies a change if the store's limits allow it, and attributes it to the access token called `token`. Returns
 /// `true` if the store has changed.
-pub(crate) fn apply(
+pub(crate) fn apply_change(
     driver: &mut StoreDriver,
     key: &Key,
     change: ValidatedChange,
@@ -358,17 +360,20 @@ pub(crate) fn apply(
     // Reserved keys hold revocations, which an operator needs most when a client has filled the store.
     if !key.as_str().starts_with(OWN_PREFIX) {
         let store = driver.engine.state();
-        driver.capacity.admit(store, || change.growth(store, key)).map_err(ExceededLimit::into_error)?;
+        driver
+            .capacity
+            .admit_write(store, || change.growth(store, key))
+            .map_err(ExceededLimit::into_error)?;
     }
     let now = driver.now();
     let what = change.describe();
     let attributed = if token.is_some() { driver.history.as_ref() } else { None };
     if let Some(history) = attributed {
-        history.set_token(token);
+        history.set_author_token(token);
     }
     let changed = change.apply_to(&mut driver.engine, key, now);
     if let Some(history) = attributed {
-        history.set_token(None);
+        history.set_author_token(None);
     }
     let changed = changed?;
     if changed {
@@ -379,7 +384,7 @@ pub(crate) fn apply(
 
 impl Written {
     /// Returns the counter's value after the write.
-    pub(crate) fn sum(&self) -> i64 {
+    pub(crate) fn counter_value(&self) -> i64 {
         // A counter that was deleted and then incremented by zero can have no entry.
         self.entry.as_ref().and_then(|entry| entry.value.as_i64()).unwrap_or(0)
     }
@@ -428,7 +433,7 @@ impl ValidatedChange {
     pub(crate) fn set(value: Value, ttl: Option<Duration>) -> Result<Self, ChangeError> {
         match ttl {
             Some(ttl) if !(TTL_MIN..=TTL_MAX).contains(&ttl) => Err(ChangeError::Ttl),
-            ttl => Ok(Self::Set(value, ttl.map(micros))),
+            ttl => Ok(Self::Set(value, ttl.map(to_engine_duration))),
         }
     }
 
@@ -453,7 +458,7 @@ impl ValidatedChange {
     }
 
     /// Returns the kind of entry to return to the caller after the write, if any.
-    fn kind(&self) -> Option<Kind> {
+    fn result_kind(&self) -> Option<Kind> {
         match self {
             Self::Set(..) => Some(Kind::Register),
             Self::Put(_) | Self::PutAll(_) => Some(Kind::MultiValue),
@@ -490,7 +495,7 @@ impl ValidatedChange {
 
 /// Returns `true` if the outcome of a write depends on the stored data. A condition would be tested against a
 /// missing value, and a removal affects only the writes that the node has already received.
-fn write_needs_gate(change: &ValidatedChange, condition: &Condition) -> bool {
+fn depends_on_stored_data(change: &ValidatedChange, condition: &Condition) -> bool {
     *condition != Condition::Always || matches!(change, ValidatedChange::Delete | ValidatedChange::Remove(_))
 }
 
@@ -508,7 +513,7 @@ pub(crate) fn parse_byte_list(value: &exact::Json) -> Result<Vec<u8>, &'static s
     serde_json::from_str(value.0.get()).map_err(|_| "a binary value must be a list of numbers from 0 to 255")
 }
 
-pub(crate) fn micros(span: Duration) -> rumormill_core::Duration {
+pub(crate) fn to_engine_duration(span: Duration) -> rumormill_core::Duration {
     rumormill_core::Duration::from_micros(u64::try_from(span.as_micros()).unwrap_or(u64::MAX))
 }
 
@@ -519,5 +524,5 @@ pub(crate) fn is_active_member(engine: &Engine<Store>) -> bool {
 
 fn trace_write(driver: &mut StoreDriver, key: &Key, what: String) {
     let at = driver.engine.state().unix(driver.now());
-    driver.listener.note(TraceEvent::Wrote { key: key.clone(), what }, at);
+    driver.event_listener.record_trace_event(TraceEvent::Wrote { key: key.clone(), what }, at);
 }

@@ -3,7 +3,7 @@
 use super::error::StartError;
 use super::settings::{DEFAULT_LISTEN, NodeBuilder};
 use crate::http::frontend::bind;
-use crate::http::{Access, HostName, Origin, Page};
+use crate::http::{AccessRules, DashboardFiles, HostName, Origin};
 use crate::net::address::{GOSSIP_PATH, is_link_local, join_address};
 use rumormill_api::Protection;
 use rumormill_core::Address;
@@ -12,37 +12,45 @@ use tokio::net::TcpListener;
 
 /// The parsed settings for a node's port.
 pub(super) struct NetworkSettings {
-    join: Vec<Address>,
+    seeds: Vec<Address>,
     advertise: Option<Address>,
-    origins: Vec<Origin>,
-    hosts: Vec<HostName>,
-    page: Page,
+    allowed_origins: Vec<Origin>,
+    allowed_hosts: Vec<HostName>,
+    dashboard: DashboardFiles,
 }
 
 /// A port that is bound but not served yet.
-pub(super) struct Endpoint {
+pub(super) struct BoundEndpoint {
     pub(super) listener: TcpListener,
-    pub(super) local: SocketAddr,
+    pub(super) local_addr: SocketAddr,
     /// The advertised address.
-    pub(super) address: Address,
+    pub(super) advertised_address: Address,
     /// The join addresses, whose host names have not been resolved.
-    pub(super) join: Vec<Address>,
+    pub(super) seeds: Vec<Address>,
     pub(super) protection: Protection,
-    pub(super) access: Access,
-    pub(super) page: Page,
+    pub(super) access: AccessRules,
+    pub(super) dashboard: DashboardFiles,
 }
 
 impl NodeBuilder {
     pub(super) fn parse_network_settings(&self) -> Result<NetworkSettings, StartError> {
         let join = self.join.iter().map(|url| join_address(url)).collect::<Result<Vec<_>, _>>()?;
         let advertise = self.advertise.as_deref().map(join_address).transpose()?;
-        let origins = self.origins.iter().map(|origin| origin.parse()).collect::<Result<Vec<Origin>, _>>()?;
-        let hosts = self.hosts.iter().map(|name| name.parse()).collect::<Result<Vec<HostName>, _>>()?;
-        let page = match self.page.clone() {
-            Some(folder) => Page::folder(&folder).ok_or(StartError::Page(folder))?,
-            None => Page::default(),
+        let origins =
+            self.allowed_origins.iter().map(|origin| origin.parse()).collect::<Result<Vec<Origin>, _>>()?;
+        let hosts =
+            self.allowed_hosts.iter().map(|name| name.parse()).collect::<Result<Vec<HostName>, _>>()?;
+        let page = match self.dashboard_dir.clone() {
+            Some(folder) => DashboardFiles::from_directory(&folder).ok_or(StartError::Page(folder))?,
+            None => DashboardFiles::default(),
         };
-        Ok(NetworkSettings { join, advertise, origins, hosts, page })
+        Ok(NetworkSettings {
+            seeds: join,
+            advertise,
+            allowed_origins: origins,
+            allowed_hosts: hosts,
+            dashboard: page,
+        })
     }
 
     /// Binds the port. `adapter` is the address of an additional listener that gives access to the node.
@@ -50,8 +58,14 @@ impl NodeBuilder {
         &self,
         settings: NetworkSettings,
         adapter: Option<SocketAddr>,
-    ) -> Result<Endpoint, StartError> {
-        let NetworkSettings { join, advertise, origins, hosts, page } = settings;
+    ) -> Result<BoundEndpoint, StartError> {
+        let NetworkSettings {
+            seeds: join,
+            advertise,
+            allowed_origins: origins,
+            allowed_hosts: hosts,
+            dashboard: page,
+        } = settings;
         let listen = self.listen.as_deref().unwrap_or(DEFAULT_LISTEN);
         let listen_error = |source| StartError::Listen { listen: listen.to_owned(), source };
         let listener = bind(listen).await.map_err(listen_error)?;
@@ -67,8 +81,9 @@ impl NodeBuilder {
             }
         };
         let mut listeners = [local].into_iter().chain(adapter);
-        let exposure = listeners.find_map(|local| exposing_setting(local, &self.origins, &self.hosts));
-        let protection = match (&self.keys, exposure) {
+        let exposure = listeners
+            .find_map(|local| setting_that_exposes_node(local, &self.allowed_origins, &self.allowed_hosts));
+        let protection = match (&self.cluster_keys, exposure) {
             (Some(_), _) => Protection::Key,
             (None, None) => Protection::Loopback,
             (None, Some(_)) if self.insecure => Protection::None,
@@ -76,13 +91,21 @@ impl NodeBuilder {
         };
 
         let own = join.iter().cloned().chain([address.clone()]).chain(join_address(listen));
-        let access = Access::new(origins, hosts, own);
-        Ok(Endpoint { listener, local, address, join, protection, access, page })
+        let access = AccessRules::new(origins, hosts, own);
+        Ok(BoundEndpoint {
+            listener,
+            local_addr: local,
+            advertised_address: address,
+            seeds: join,
+            protection,
+            access,
+            dashboard: page,
+        })
     }
 }
 
 /// Describes the setting that makes the node reachable from other machines, if there is one.
-fn exposing_setting(local: SocketAddr, origins: &[String], hosts: &[String]) -> Option<String> {
+fn setting_that_exposes_node(local: SocketAddr, origins: &[String], hosts: &[String]) -> Option<String> {
     if !local.ip().to_canonical().is_loopback() {
         return Some(format!("listening on {local}"));
     }

@@ -74,23 +74,23 @@ pub struct NodeBuilder {
     pub(super) zone_tag: Option<String>,
     pub(super) crash_detection: CrashDetection,
     pub(super) ack_limit: AckLimit,
-    pub(super) origins: Vec<String>,
-    pub(super) hosts: Vec<String>,
-    pub(super) check_networks: Vec<CheckNetwork>,
-    pub(super) page: Option<PathBuf>,
+    pub(super) allowed_origins: Vec<String>,
+    pub(super) allowed_hosts: Vec<String>,
+    pub(super) allowed_check_networks: Vec<CheckNetwork>,
+    pub(super) dashboard_dir: Option<PathBuf>,
     pub(super) data_dir: Option<PathBuf>,
     pub(crate) commit_schedule: CommitSchedule,
     /// Replaces the system's name resolution in tests.
-    pub(crate) look_up: Option<Lookup>,
+    pub(crate) resolver_override: Option<Lookup>,
     pub(super) store_bytes_max: Option<u64>,
     pub(super) store_memory_max: Option<u64>,
     pub(super) history_bytes_max: Option<u64>,
     pub(super) history_retention: Option<std::time::Duration>,
     pub(super) sync_timeout: Option<std::time::Duration>,
     pub(super) tuning: Tuning,
-    pub(super) seed: Option<u64>,
-    pub(super) keys: Option<Keys>,
-    pub(super) commands_key: Option<PathBuf>,
+    pub(super) random_seed: Option<u64>,
+    pub(super) cluster_keys: Option<Keys>,
+    pub(super) local_client_key_file: Option<PathBuf>,
     pub(super) certificate: Option<CertificateFiles>,
     pub(super) insecure: bool,
     pub(super) faults: Option<Faults>,
@@ -130,7 +130,7 @@ impl NodeBuilder {
     /// By default such checks are rejected. Link-local, multicast and unspecified addresses are always refused.
     #[must_use]
     pub fn check_network(mut self, network: CheckNetwork) -> Self {
-        self.check_networks.push(network);
+        self.allowed_check_networks.push(network);
         self
     }
 
@@ -217,7 +217,7 @@ impl NodeBuilder {
     /// The node's own dashboard and those of nodes on loopback addresses are always allowed.
     #[must_use]
     pub fn origin(mut self, origin: impl Into<String>) -> Self {
-        self.origins.push(origin.into());
+        self.allowed_origins.push(origin.into());
         self
     }
 
@@ -227,7 +227,7 @@ impl NodeBuilder {
     /// other hosts are rejected to prevent DNS rebinding attacks.
     #[must_use]
     pub fn host(mut self, name: impl Into<String>) -> Self {
-        self.hosts.push(name.into());
+        self.allowed_hosts.push(name.into());
         self
     }
 
@@ -238,7 +238,7 @@ impl NodeBuilder {
     #[must_use]
     #[doc(alias = "dashboard")]
     pub fn page(mut self, folder: impl Into<PathBuf>) -> Self {
-        self.page = Some(folder.into());
+        self.dashboard_dir = Some(folder.into());
         self
     }
 
@@ -314,7 +314,7 @@ impl NodeBuilder {
     /// Sets the seed of the node's random choices. By default every start uses a different seed.
     #[must_use]
     pub fn seed(mut self, seed: u64) -> Self {
-        self.seed = Some(seed);
+        self.random_seed = Some(seed);
         self
     }
 
@@ -325,7 +325,7 @@ impl NodeBuilder {
     /// loading keys.
     #[must_use]
     pub fn keys(mut self, keys: impl Into<Keys>) -> Self {
-        self.keys = Some(keys.into());
+        self.cluster_keys = Some(keys.into());
         self
     }
 
@@ -336,7 +336,7 @@ impl NodeBuilder {
     #[must_use]
     #[doc(alias = "client key file")]
     pub fn commands_key(mut self, file: impl Into<PathBuf>) -> Self {
-        self.commands_key = Some(file.into());
+        self.local_client_key_file = Some(file.into());
         self
     }
 

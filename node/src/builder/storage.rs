@@ -3,11 +3,11 @@
 use super::error::StartError;
 use super::settings::{HISTORY_BYTES_MAX, HISTORY_RETENTION, NodeBuilder};
 use crate::history::recorder::History;
-use crate::history::saver::Saver;
-use crate::history::{self, load::Loaded};
+use crate::history::saver::HistorySaver;
+use crate::history::{self, load::StoreWithHistory};
 use crate::os::cgroup;
 use crate::runtime::clock::Clock;
-use crate::services::registry::Registry;
+use crate::services::registry::ServiceRegistry;
 use crate::services::saved::SavedInstances;
 use rumormill_core::store::Limits;
 use rumormill_core::{Address, NodeId, Store, Writer};
@@ -25,8 +25,8 @@ const HISTORY_MEMORY_DIVISOR: u64 = 16;
 pub(super) struct Storage {
     pub(super) store: Store,
     /// The addresses through which the node can rejoin its cluster.
-    pub(super) contacts: Vec<Address>,
-    pub(super) registry: Registry,
+    pub(super) rejoin_addresses: Vec<Address>,
+    pub(super) registry: ServiceRegistry,
     pub(super) history: Option<Arc<History>>,
     /// `None` if the node has no data directory.
     pub(super) files: Option<DataFiles>,
@@ -36,7 +36,7 @@ pub(super) struct Storage {
 pub(super) struct DataFiles {
     pub(super) disk: Disk<Folder>,
     pub(super) instances: SavedInstances,
-    pub(super) history_saver: Option<Saver>,
+    pub(super) history_saver: Option<HistorySaver>,
 }
 
 impl NodeBuilder {
@@ -48,29 +48,29 @@ impl NodeBuilder {
     ) -> Result<Storage, StartError> {
         let Some(folder) = self.data_dir.clone() else {
             let store = Store::new(writer.node, writer.generation);
-            let Loaded { store, history, .. } = self.load_history(store, clock).await;
+            let StoreWithHistory { store, history, .. } = self.load_history(store, clock).await;
             return Ok(Storage {
                 store,
-                contacts: Vec::new(),
-                registry: Registry::default(),
+                rejoin_addresses: Vec::new(),
+                registry: ServiceRegistry::default(),
                 history,
                 files: None,
             });
         };
         let (store, contacts, disk) = open_disk(folder, cluster, writer, self.name.is_some()).await?;
         let (instances, registry) = open_instances(&disk, &clock)?;
-        let Loaded { store, history, saver } = self.load_history(store, clock).await;
+        let StoreWithHistory { store, history, saver } = self.load_history(store, clock).await;
         let files = DataFiles { disk, instances, history_saver: saver };
-        Ok(Storage { store, contacts, registry, history, files: Some(files) })
+        Ok(Storage { store, rejoin_addresses: contacts, registry, history, files: Some(files) })
     }
 
-    async fn load_history(&self, store: Store, clock: Clock) -> Loaded {
+    async fn load_history(&self, store: Store, clock: Clock) -> StoreWithHistory {
         let history_bytes_max = self.history_bytes_max.unwrap_or_else(default_history_bytes_max);
-        let history_settings = history::state::Settings {
+        let history_settings = history::state::HistorySettings {
             bytes_max: usize::try_from(history_bytes_max).unwrap_or(usize::MAX),
-            retention: crate::write::micros(self.history_retention.unwrap_or(HISTORY_RETENTION)),
+            retention: crate::write::to_engine_duration(self.history_retention.unwrap_or(HISTORY_RETENTION)),
         };
-        history::load::start(store, self.data_dir.clone(), history_settings, clock).await
+        history::load::open_in_background(store, self.data_dir.clone(), history_settings, clock).await
     }
 }
 
@@ -103,7 +103,10 @@ async fn open_disk(
     Ok((store, contacts, disk))
 }
 
-fn open_instances(disk: &Disk<Folder>, clock: &Clock) -> Result<(SavedInstances, Registry), StartError> {
+fn open_instances(
+    disk: &Disk<Folder>,
+    clock: &Clock,
+) -> Result<(SavedInstances, ServiceRegistry), StartError> {
     SavedInstances::open(disk.directory(), clock.now())
         .map_err(|error| StartError::Disk { folder: disk.directory().to_owned(), source: error.into() })
 }

@@ -30,14 +30,14 @@ pub(super) async fn resolve(host: &str) -> LookupResult {
     }
     let lookup = async {
         let permit = PERMITS.acquire().await.expect("the semaphore is never closed");
-        let mut found = join_or_start(host, permit);
+        let mut found = join_or_start_lookup(host, permit);
         while found.changed().await.is_ok() {}
         found.borrow().clone()
     };
     timeout(LOOKUP_TIMEOUT, lookup).await.map_err(|_| "the DNS lookup timed out")?
 }
 
-fn join_or_start(host: &str, permit: SemaphorePermit<'static>) -> watch::Receiver<LookupResult> {
+fn join_or_start_lookup(host: &str, permit: SemaphorePermit<'static>) -> watch::Receiver<LookupResult> {
     let mut running = RUNNING.lock().unwrap_or_else(PoisonError::into_inner);
     running.retain(|_, lookup| lookup.has_changed().is_ok());
     if let Some(lookup) = running.get(host) {

@@ -102,7 +102,7 @@ impl Outcome {
     }
 
     /// Formats a valid health reason: a single line without control characters, cut to the size limit.
-    fn reason(&self, now: OffsetDateTime) -> String {
+    fn format_health_reason(&self, now: OffsetDateTime) -> String {
         let time = now.truncate_to_second().format(&Rfc3339).unwrap_or_default();
         let colon = if self.output.trim().is_empty() { "" } else { ":" };
         let text = format!("since {time}: {}{colon} {}", self.cause, self.output);
@@ -124,15 +124,15 @@ pub struct Report {
 
 /// The start of a check's latest run, if that run has passed. A monitor reports only changes, and a rollout needs this too.
 #[derive(Debug, Default)]
-pub(crate) struct LastPass {
+pub(crate) struct LastPassingRun {
     /// Microseconds since boot, or 0 for none.
-    started_us: AtomicU64,
+    started_since_boot_us: AtomicU64,
 }
 
-impl LastPass {
+impl LastPassingRun {
     /// Returns the start on the clock that now shows `now`.
     pub(crate) fn started_at(&self, now: rumormill_core::Instant) -> Option<rumormill_core::Instant> {
-        let started_us = self.started_us.load(Ordering::Relaxed);
+        let started_us = self.started_since_boot_us.load(Ordering::Relaxed);
         if started_us == 0 {
             return None;
         }
@@ -152,9 +152,9 @@ pub struct Monitor {
     schedule: Schedule,
     /// The outcome that was last reported.
     last_reported: Option<Outcome>,
-    successes: u32,
-    failures: u32,
-    last_pass: Arc<LastPass>,
+    consecutive_successes: u32,
+    consecutive_failures: u32,
+    last_pass: Arc<LastPassingRun>,
 }
 
 impl Monitor {
@@ -167,13 +167,13 @@ impl Monitor {
             has_run: false,
             schedule,
             last_reported: None,
-            successes: 0,
-            failures: 0,
+            consecutive_successes: 0,
+            consecutive_failures: 0,
             last_pass: Arc::default(),
         }
     }
 
-    pub(crate) fn last_pass(&self) -> Weak<LastPass> {
+    pub(crate) fn last_pass(&self) -> Weak<LastPassingRun> {
         Arc::downgrade(&self.last_pass)
     }
 
@@ -187,9 +187,12 @@ impl Monitor {
             let started_us = since_boot_us();
             let outcome = run().await;
             let passed_us = if outcome.health == Health::Up { started_us } else { 0 };
-            self.last_pass.started_us.store(passed_us, Ordering::Relaxed);
-            if let Some(outcome) = self.record(outcome) {
-                return Report { health: outcome.health, reason: outcome.reason(OffsetDateTime::now_utc()) };
+            self.last_pass.started_since_boot_us.store(passed_us, Ordering::Relaxed);
+            if let Some(outcome) = self.apply_thresholds(outcome) {
+                return Report {
+                    health: outcome.health,
+                    reason: outcome.format_health_reason(OffsetDateTime::now_utc()),
+                };
             }
         }
     }
@@ -200,21 +203,23 @@ impl Monitor {
     }
 
     /// Applies the thresholds to an outcome. Returns the result if it has changed.
-    fn record(&mut self, mut outcome: Outcome) -> Option<&Outcome> {
+    fn apply_thresholds(&mut self, mut outcome: Outcome) -> Option<&Outcome> {
         if outcome.health == Health::Down {
-            self.failures = self.failures.saturating_add(1);
-            self.successes = 0;
+            self.consecutive_failures = self.consecutive_failures.saturating_add(1);
+            self.consecutive_successes = 0;
         } else {
-            self.successes = self.successes.saturating_add(1);
-            self.failures = 0;
+            self.consecutive_successes = self.consecutive_successes.saturating_add(1);
+            self.consecutive_failures = 0;
         }
         if let Some(reported) = &self.last_reported {
             outcome.health = match outcome.health {
-                Health::Down if self.failures >= self.schedule.failures_until_down => Health::Down,
-                Health::Down if self.failures >= self.schedule.failures_until_degraded => {
+                Health::Down if self.consecutive_failures >= self.schedule.failures_until_down => {
+                    Health::Down
+                }
+                Health::Down if self.consecutive_failures >= self.schedule.failures_until_degraded => {
                     reported.health.max(Health::Degraded)
                 }
-                health if self.successes >= self.schedule.successes_until_up.max(1) => health,
+                health if self.consecutive_successes >= self.schedule.successes_until_up.max(1) => health,
                 _ => return None,
             };
             if outcome.health == reported.health && outcome.cause == reported.cause {
@@ -233,7 +238,7 @@ mod tests {
     #[test]
     fn arbitrary_output_yields_valid_reason() {
         let outcome = Outcome::new(Health::Down, "failed".into()).with_output("é\0\n".repeat(200));
-        let reason = outcome.reason(OffsetDateTime::UNIX_EPOCH);
+        let reason = outcome.format_health_reason(OffsetDateTime::UNIX_EPOCH);
         assert!(reason.starts_with("since 1970-01-01T00:00:00Z: failed: é é"), "{reason}");
         assert_eq!(Service::new("a").with_health(Health::Down, &reason).check(), Ok(()));
     }
@@ -259,7 +264,11 @@ mod tests {
         ];
         for (step, (health, expected)) in steps.into_iter().enumerate() {
             let outcome = Outcome::new(health, health.to_string()).with_output(step.to_string());
-            assert_eq!(monitor.record(outcome).map(|outcome| outcome.health), expected, "step {step}");
+            assert_eq!(
+                monitor.apply_thresholds(outcome).map(|outcome| outcome.health),
+                expected,
+                "step {step}"
+            );
         }
     }
 }

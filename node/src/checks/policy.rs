@@ -46,7 +46,7 @@ impl FromStr for CheckNetwork {
 /// The client that registered a check.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(crate) enum Requester {
+pub(crate) enum CheckRequester {
     /// A client on the node's machine.
     Local,
     Remote(IpAddr),
@@ -54,8 +54,8 @@ pub(crate) enum Requester {
     Forwarded,
 }
 
-impl Requester {
-    pub(crate) fn at(address: IpAddr) -> Self {
+impl CheckRequester {
+    pub(crate) fn from_address(address: IpAddr) -> Self {
         let address = address.to_canonical();
         if is_own_address(address) { Self::Local } else { Self::Remote(address) }
     }
@@ -87,11 +87,11 @@ pub(crate) struct CheckPolicy(pub(crate) Vec<CheckNetwork>);
 
 impl CheckPolicy {
     /// Checks a host before it is resolved. A name passes unless no address could.
-    pub(crate) fn check_host(&self, host: &str, requester: Requester) -> Result<(), Forbidden> {
+    pub(crate) fn check_host(&self, host: &str, requester: CheckRequester) -> Result<(), Forbidden> {
         if self.0.is_empty() {
             return Err(Forbidden::Disabled);
         }
-        if requester == Requester::Forwarded && self.0.iter().all(|network| network.0 == Rule::Client) {
+        if requester == CheckRequester::Forwarded && self.0.iter().all(|network| network.0 == Rule::Client) {
             return Err(Forbidden::Forwarded);
         }
         match host.parse() {
@@ -100,31 +100,31 @@ impl CheckPolicy {
         }
     }
 
-    pub(crate) fn check_address(&self, address: IpAddr, requester: Requester) -> Result<(), Forbidden> {
+    pub(crate) fn check_address(&self, address: IpAddr, requester: CheckRequester) -> Result<(), Forbidden> {
         self.decide(address, requester, is_own_address)
     }
 
     fn decide(
         &self,
         address: IpAddr,
-        requester: Requester,
+        requester: CheckRequester,
         is_own: fn(IpAddr) -> bool,
     ) -> Result<(), Forbidden> {
         let address = address.to_canonical();
-        if is_special(address) {
+        if is_special_purpose_address(address) {
             return Err(Forbidden::Special);
         }
         let allows = |network: &CheckNetwork| match (network.0, requester) {
             (Rule::Network(network), _) => network.contains(&address),
-            (Rule::Client, Requester::Local) => is_own(address),
-            (Rule::Client, Requester::Remote(client)) => client == address,
-            (Rule::Client, Requester::Forwarded) => false,
+            (Rule::Client, CheckRequester::Local) => is_own(address),
+            (Rule::Client, CheckRequester::Remote(client)) => client == address,
+            (Rule::Client, CheckRequester::Forwarded) => false,
         };
         if self.0.iter().any(allows) { Ok(()) } else { Err(Forbidden::Unlisted) }
     }
 }
 
-fn is_special(address: IpAddr) -> bool {
+fn is_special_purpose_address(address: IpAddr) -> bool {
     match address {
         IpAddr::V4(v4) => v4.is_link_local() || v4.is_multicast() || v4.is_broadcast() || v4.octets()[0] == 0,
         IpAddr::V6(v6) => v6.is_unicast_link_local() || v6.is_multicast() || v6.is_unspecified(),
@@ -133,13 +133,13 @@ fn is_special(address: IpAddr) -> bool {
 
 /// Returns `true` if the address belongs to this machine.
 fn is_own_address(address: IpAddr) -> bool {
-    address.is_loopback() || source_for(address).is_ok_and(|source| source == address)
+    address.is_loopback() || source_ip_for(address).is_ok_and(|source| source == address)
 }
 
 /// Returns the source address of a route to `address`. Connecting a UDP socket sends no packet.
 ///
 /// A successful bind alone proves nothing, because load balancers often enable `ip_nonlocal_bind`.
-fn source_for(address: IpAddr) -> io::Result<IpAddr> {
+fn source_ip_for(address: IpAddr) -> io::Result<IpAddr> {
     let source = match address {
         // IPv4 would choose the interface's primary address. It has no route from a foreign source.
         IpAddr::V4(_) => address,
@@ -155,7 +155,7 @@ mod tests {
     use super::*;
 
     /// Decides for a machine that has the address 10.0.0.1.
-    fn decide(networks: &[&str], requester: Requester, address: &str) -> Result<(), Forbidden> {
+    fn decide(networks: &[&str], requester: CheckRequester, address: &str) -> Result<(), Forbidden> {
         let policy = CheckPolicy(networks.iter().map(|text| text.parse().expect("a network")).collect());
         let is_own = |address: IpAddr| address.is_loopback() || address == IpAddr::from([10, 0, 0, 1]);
         policy.decide(address.parse().expect("an address"), requester, is_own)
@@ -167,7 +167,7 @@ mod tests {
         let mapped = v4.map(|address| format!("::ffff:{address}"));
         let v6 = ["fe80::1", "febf::1", "ff02::1", "::"];
         for address in mapped.iter().map(String::as_str).chain(v4).chain(v6) {
-            let requester = Requester::Remote(address.parse().expect("an address"));
+            let requester = CheckRequester::Remote(address.parse().expect("an address"));
             let decision = decide(&["0.0.0.0/0", "::/0", "client"], requester, address);
             assert_eq!(decision, Err(Forbidden::Special), "{address}");
         }
@@ -175,18 +175,18 @@ mod tests {
 
     #[test]
     fn address_must_be_listed_or_belong_to_the_client() {
-        let remote = Requester::Remote([10, 0, 0, 2].into());
+        let remote = CheckRequester::Remote([10, 0, 0, 2].into());
         for (network, requester, address, is_allowed) in [
-            ("client", Requester::Local, "127.0.0.9", true),
-            ("client", Requester::Local, "::ffff:10.0.0.1", true),
-            ("client", Requester::Local, "10.0.0.2", false),
+            ("client", CheckRequester::Local, "127.0.0.9", true),
+            ("client", CheckRequester::Local, "::ffff:10.0.0.1", true),
+            ("client", CheckRequester::Local, "10.0.0.2", false),
             ("client", remote, "10.0.0.2", true),
             ("client", remote, "10.0.0.1", false),
             ("client", remote, "127.0.0.1", false),
-            ("client", Requester::Forwarded, "127.0.0.1", false),
-            ("10.0.0.0/24", Requester::Forwarded, "10.0.0.255", true),
-            ("10.0.0.0/24", Requester::Local, "10.0.1.0", false),
-            ("10.0.0.0/24", Requester::Local, "127.0.0.1", false),
+            ("client", CheckRequester::Forwarded, "127.0.0.1", false),
+            ("10.0.0.0/24", CheckRequester::Forwarded, "10.0.0.255", true),
+            ("10.0.0.0/24", CheckRequester::Local, "10.0.1.0", false),
+            ("10.0.0.0/24", CheckRequester::Local, "127.0.0.1", false),
             ("10.0.0.3", remote, "::ffff:10.0.0.3", true),
             ("::/0", remote, "::ffff:10.0.0.3", false),
             ("fd00::/8", remote, "fd00::1", true),

@@ -2,7 +2,7 @@
 
 use super::http::{self, Response};
 use super::monitor::Outcome;
-use super::policy::{CheckPolicy, Forbidden, Requester};
+use super::policy::{CheckPolicy, CheckRequester, Forbidden};
 use super::target::Target;
 use super::{lookup, tls};
 use crate::net::resolver;
@@ -15,30 +15,30 @@ use tokio::time::timeout;
 
 /// The source of a check, which determines its restrictions.
 #[derive(Clone, Copy)]
-enum Source<'a> {
+enum CheckOrigin<'a> {
     Declared { shows_body: bool },
-    Registered { policy: &'a CheckPolicy, requester: Requester },
+    Registered { policy: &'a CheckPolicy, requester: CheckRequester },
 }
 
 /// Runs a check from the node's configuration. With `shows_body`, a failure includes the start of the response.
 pub async fn run_declared(target: &Target, limit: Duration, shows_body: bool) -> Outcome {
-    run(target, limit, Source::Declared { shows_body }).await
+    run_check(target, limit, CheckOrigin::Declared { shows_body }).await
 }
 
 /// Runs a check that a client has registered, on the addresses that `policy` allows.
-pub(crate) async fn run_registered(
+pub(crate) async fn run_registered_check(
     target: &Target,
     limit: Duration,
     policy: &CheckPolicy,
-    requester: Requester,
+    requester: CheckRequester,
 ) -> Outcome {
-    run(target, limit, Source::Registered { policy, requester }).await
+    run_check(target, limit, CheckOrigin::Registered { policy, requester }).await
 }
 
-async fn run(target: &Target, limit: Duration, source: Source<'_>) -> Outcome {
+async fn run_check(target: &Target, limit: Duration, source: CheckOrigin<'_>) -> Outcome {
     // The lookup has its own time limit, because a slow name server does not mean that the service is down.
-    let mut outcome = match resolve(target, source).await {
-        Ok(addresses) => match timeout(limit, exchange(target, &addresses, source)).await {
+    let mut outcome = match resolve_allowed_addresses(target, source).await {
+        Ok(addresses) => match timeout(limit, connect_and_probe(target, &addresses, source)).await {
             Ok(Ok(outcome)) => outcome,
             Ok(Err(cause)) => Outcome::new(Health::Down, cause),
             Err(_) => Outcome::timed_out(limit),
@@ -52,8 +52,11 @@ async fn run(target: &Target, limit: Duration, source: Source<'_>) -> Outcome {
 }
 
 /// Returns the addresses to which the check may connect.
-async fn resolve(target: &Target, source: Source<'_>) -> Result<Vec<SocketAddr>, String> {
-    let Source::Registered { policy, requester } = source else {
+async fn resolve_allowed_addresses(
+    target: &Target,
+    source: CheckOrigin<'_>,
+) -> Result<Vec<SocketAddr>, String> {
+    let CheckOrigin::Registered { policy, requester } = source else {
         return resolver::look_up(&target.host, target.port).await.map_err(|error| error.to_string());
     };
     policy.check_host(&target.host, requester).map_err(|error| error.to_string())?;
@@ -68,13 +71,17 @@ async fn resolve(target: &Target, source: Source<'_>) -> Result<Vec<SocketAddr>,
     if allowed.is_empty() { Err(refusal.to_string()) } else { Ok(allowed) }
 }
 
-async fn exchange(target: &Target, addresses: &[SocketAddr], source: Source<'_>) -> Result<Outcome, String> {
+async fn connect_and_probe(
+    target: &Target,
+    addresses: &[SocketAddr],
+    source: CheckOrigin<'_>,
+) -> Result<Outcome, String> {
     let connected = TcpStream::connect(addresses).await;
     let stream = connected.map_err(|error| format!("cannot connect to {}: {error}", target.address()))?;
     let Some(http) = &target.http else { return Ok(Outcome::new(Health::Up, "connected".to_owned())) };
-    let request = http.request()?;
+    let request = http.build_request()?;
     let response = if http.is_tls() {
-        let is_declared = matches!(source, Source::Declared { .. });
+        let is_declared = matches!(source, CheckOrigin::Declared { .. });
         // The state of a TLS connection is large, and most checks do not need it.
         let stream = Box::pin(tls::connect(stream, &target.host, http, is_declared)).await?;
         Box::pin(http::send(request, stream)).await
@@ -82,27 +89,27 @@ async fn exchange(target: &Target, addresses: &[SocketAddr], source: Source<'_>)
         http::send(request, stream).await
     };
     match response {
-        Ok(response) => Ok(interpret(&response, source)),
+        Ok(response) => Ok(outcome_of_response(&response, source)),
         Err(error) => {
             Err(error.source().map_or_else(|| error.to_string(), |cause| format!("{error}: {cause}")))
         }
     }
 }
 
-fn interpret(response: &Response, source: Source<'_>) -> Outcome {
+fn outcome_of_response(response: &Response, source: CheckOrigin<'_>) -> Outcome {
     let status = response.status.as_u16();
     let cause = format!("HTTP {status}");
     let outcome = match (status, source) {
-        (200..300, _) | (300..400, Source::Declared { .. }) => return Outcome::new(Health::Up, cause),
+        (200..300, _) | (300..400, CheckOrigin::Declared { .. }) => return Outcome::new(Health::Up, cause),
         // A client of Consul expects the health of the redirect's destination, which is unknown.
-        (300..400, Source::Registered { .. }) => {
+        (300..400, CheckOrigin::Registered { .. }) => {
             Outcome::new(Health::Down, format!("{cause}: redirects are not followed; register the final URL"))
         }
         (429, _) => Outcome::new(Health::Degraded, cause),
         _ => Outcome::new(Health::Down, cause),
     };
     match source {
-        Source::Declared { shows_body: true } => {
+        CheckOrigin::Declared { shows_body: true } => {
             outcome.with_output(String::from_utf8_lossy(&response.body_start).into_owned())
         }
         _ => outcome,

@@ -45,7 +45,8 @@ pub struct HttpTarget {
     #[serde(skip)]
     pub ca: Option<Vec<CertificateDer<'static>>>,
     pub(crate) skip_verify: bool,
-    pub(crate) is_head: bool,
+    #[serde(rename = "is_head")]
+    pub(crate) uses_head_method: bool,
     headers: Vec<Header>,
 }
 
@@ -81,7 +82,7 @@ impl Target {
         if http.is_tls() || http.server_name.is_some() {
             http.tls_name(&target.host)?;
         }
-        http.request()?;
+        http.build_request()?;
         target.http = Some(http);
         Ok(target)
     }
@@ -151,10 +152,10 @@ impl HttpTarget {
         })
     }
 
-    pub(super) fn request(&self) -> Result<Request<String>, String> {
+    pub(super) fn build_request(&self) -> Result<Request<String>, String> {
         let url = self.uri()?;
         let mut builder = Request::builder()
-            .method(if self.is_head { Method::HEAD } else { Method::GET })
+            .method(if self.uses_head_method { Method::HEAD } else { Method::GET })
             .uri(url.path_and_query().map_or_else(|| "/".to_owned(), ToString::to_string))
             .header(header::HOST, self.host_header(&url))
             .header(header::USER_AGENT, "rumormill-check")

@@ -23,7 +23,7 @@ pub fn reload_system_roots() {
 }
 
 fn system_roots() -> Arc<RootCertStore> {
-    let load = || Arc::new(roots(&rustls_native_certs::load_native_certs().certs));
+    let load = || Arc::new(root_store(&rustls_native_certs::load_native_certs().certs));
     SYSTEM.lock().unwrap_or_else(PoisonError::into_inner).get_or_insert_with(load).clone()
 }
 
@@ -32,13 +32,13 @@ pub fn parse_ca(text: &str) -> Result<Vec<CertificateDer<'static>>, String> {
     let all: Vec<_> = CertificateDer::pem_slice_iter(text.as_bytes())
         .collect::<Result<_, _>>()
         .map_err(|error| format!("contains invalid PEM data ({error})"))?;
-    if roots(&all).is_empty() {
+    if root_store(&all).is_empty() {
         return Err("contains no valid certificate; expected -----BEGIN CERTIFICATE-----".to_owned());
     }
     Ok(all)
 }
 
-fn roots(certificates: &[CertificateDer<'static>]) -> RootCertStore {
+fn root_store(certificates: &[CertificateDer<'static>]) -> RootCertStore {
     let mut roots = RootCertStore::empty();
     roots.add_parsable_certificates(certificates.iter().cloned());
     roots
@@ -55,12 +55,13 @@ pub(super) async fn connect(
     let mut verifier = Verifier {
         standard: None,
         algorithms: provider.signature_verification_algorithms,
-        pinned: target.ca.clone().unwrap_or_default(),
+        pinned_certificates: target.ca.clone().unwrap_or_default(),
     };
     if !target.skip_verify {
-        let roots = target.ca.as_deref().map_or_else(system_roots, |ca| roots(ca).into());
+        let roots = target.ca.as_deref().map_or_else(system_roots, |ca| root_store(ca).into());
         let standard = WebPkiServerVerifier::builder_with_provider(roots, provider.clone()).build();
-        let missing = |_| format!("the system has no CA certificates; {}", trust_remedy(is_declared));
+        let missing =
+            |_| format!("the system has no CA certificates; {}", untrusted_certificate_hint(is_declared));
         verifier.standard = Some(standard.map_err(missing)?);
     }
     let config = ClientConfig::builder_with_provider(provider)
@@ -70,10 +71,10 @@ pub(super) async fn connect(
         .with_custom_certificate_verifier(Arc::new(verifier))
         .with_no_client_auth();
     let handshake = TlsConnector::from(Arc::new(config)).connect(target.tls_name(host)?, stream);
-    handshake.await.map_err(|error| explain(&error, is_declared))
+    handshake.await.map_err(|error| explain_handshake_error(&error, is_declared))
 }
 
-fn trust_remedy(is_declared: bool) -> &'static str {
+fn untrusted_certificate_hint(is_declared: bool) -> &'static str {
     if is_declared {
         "set 'ca' to the issuer's certificate"
     } else {
@@ -82,11 +83,11 @@ fn trust_remedy(is_declared: bool) -> &'static str {
 }
 
 /// Adds the remedy to a handshake error. The text omits the current time, which would make every result a change.
-fn explain(error: &io::Error, is_declared: bool) -> String {
+fn explain_handshake_error(error: &io::Error, is_declared: bool) -> String {
     let Some(Error::InvalidCertificate(flaw)) = error.get_ref().and_then(|inner| inner.downcast_ref()) else {
         return format!("the TLS handshake failed: {error}");
     };
-    let remedy = trust_remedy(is_declared);
+    let remedy = untrusted_certificate_hint(is_declared);
     match flaw {
         CertificateError::Expired | CertificateError::ExpiredContext { .. } => {
             "the certificate has expired; renew it".to_owned()
@@ -122,7 +123,7 @@ struct Verifier {
     /// `None` to accept every certificate.
     standard: Option<Arc<WebPkiServerVerifier>>,
     algorithms: WebPkiSupportedAlgorithms,
-    pinned: Vec<CertificateDer<'static>>,
+    pinned_certificates: Vec<CertificateDer<'static>>,
 }
 
 impl ServerCertVerifier for Verifier {
@@ -139,7 +140,7 @@ impl ServerCertVerifier for Verifier {
         // The standard verifier checks the validity period first.
         match standard.verify_server_cert(certificate, intermediates, name, ocsp, now) {
             Err(Error::InvalidCertificate(flaw))
-                if self.pinned.iter().any(|pinned| pinned == certificate)
+                if self.pinned_certificates.iter().any(|pinned| pinned == certificate)
                     && !matches!(
                         flaw,
                         Expired | ExpiredContext { .. } | NotValidYet | NotValidYetContext { .. }

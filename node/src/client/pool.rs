@@ -11,14 +11,14 @@ use std::sync::{Arc, Mutex, PoisonError};
 pub(super) struct Connection {
     pub(super) sender: http1::SendRequest<Full<Bytes>>,
     /// The proof of the cluster key, which is valid only on this connection.
-    pub(super) offer: Option<HeaderValue>,
+    pub(super) key_proof: Option<HeaderValue>,
 }
 
 /// The connections that are available for reuse. Clones share them.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Pool(Arc<Mutex<Vec<Connection>>>);
+pub(super) struct ConnectionPool(Arc<Mutex<Vec<Connection>>>);
 
-impl Pool {
+impl ConnectionPool {
     /// Returns an idle connection that is still open.
     pub(super) async fn take(&self) -> Option<Connection> {
         loop {

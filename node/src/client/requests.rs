@@ -1,10 +1,10 @@
 //! The client, and its requests.
 
 use super::error::ClientError;
-use super::pool::{Connection, Pool};
+use super::pool::{Connection, ConnectionPool};
 use crate::net::address::is_loopback;
 use crate::net::resolver;
-use crate::trust::{self, KEY, Keys, NoKey, Proofs, ROLE};
+use crate::trust::{self, KEY, KeyProofs, Keys, NoKey, ROLE};
 use bytes::Bytes;
 use http_body_util::{BodyExt, Full, LengthLimitError, Limited};
 use hyper::body::Incoming;
@@ -61,13 +61,13 @@ pub struct Client {
     /// The `Authorization` header for every request.
     authorization: Option<HeaderValue>,
     /// The name of the node that requests are intended for.
-    node: Option<HeaderValue>,
+    expected_node: Option<HeaderValue>,
     /// The keys for mutual authentication.
-    proofs: Option<Arc<Proofs>>,
+    proofs: Option<Arc<KeyProofs>>,
     /// The role to request when authenticating with a key.
-    role: Role,
+    requested_role: Role,
     /// The connections that are available for reuse. `None` if each request uses its own connection.
-    idle: Option<Pool>,
+    idle_connections: Option<ConnectionPool>,
 }
 
 /// The header that names the node that a request is intended for. Any other node at that address rejects the
@@ -101,10 +101,10 @@ impl Client {
             host,
             port,
             authorization: None,
-            node: None,
+            expected_node: None,
             proofs: None,
-            role: Role::Admin,
-            idle: None,
+            requested_role: Role::Admin,
+            idle_connections: None,
         })
     }
 
@@ -125,7 +125,7 @@ impl Client {
     /// See [`Client::new`], and [`Client::with_token`] if this client has a token.
     pub fn at_member(&self, address: &str) -> Result<Self, ClientError> {
         let Self { url, host, port, .. } = Self::of_member(address)?;
-        let other = Self { url, host, port, idle: None, ..self.clone() };
+        let other = Self { url, host, port, idle_connections: None, ..self.clone() };
         if other.authorization.is_some() { other.require_loopback() } else { Ok(other) }
     }
 
@@ -137,21 +137,21 @@ impl Client {
     /// Restricts requests to the node with this name. Any other node rejects them.
     #[must_use]
     pub fn meant_for(mut self, node: &NodeId) -> Self {
-        self.node = Some(node.as_str().parse().expect("node names are valid in headers"));
+        self.expected_node = Some(node.as_str().parse().expect("node names are valid in headers"));
         self
     }
 
     /// Uses TLS, and requires the node to have one of `keys` and the cluster name `cluster`.
     #[must_use]
     pub fn with_keys(self, keys: &Keys, cluster: &str) -> Self {
-        self.with_proofs(Some(Arc::new(Proofs::new(keys, cluster))), Role::Admin)
+        self.with_proofs(Some(Arc::new(KeyProofs::new(keys, cluster))), Role::Admin)
     }
 
     /// Sets the keys, and limits requests to the permissions of `role`.
-    pub(crate) fn with_proofs(mut self, proofs: Option<Arc<Proofs>>, role: Role) -> Self {
+    pub(crate) fn with_proofs(mut self, proofs: Option<Arc<KeyProofs>>, role: Role) -> Self {
         self.proofs = proofs;
-        self.role = role;
-        self.idle = None;
+        self.requested_role = role;
+        self.idle_connections = None;
         self
     }
 
@@ -161,7 +161,7 @@ impl Client {
     #[doc(hidden)]
     #[must_use]
     pub fn reusing_connections(self) -> Self {
-        Self { idle: Some(Pool::default()), ..self }
+        Self { idle_connections: Some(ConnectionPool::default()), ..self }
     }
 
     /// Sends a token with every request, as `Authorization: Bearer` (RFC 6750, section 2.1). The token is
@@ -201,9 +201,9 @@ impl Client {
     #[doc(hidden)]
     pub async fn get_up_to(&self, path: &str, bytes_max: usize) -> Result<Option<Bytes>, ClientError> {
         let (response, connection) = self.request(Method::GET, &format!("/api/v1/{path}"), &[], None).await?;
-        let body = self.body_up_to(response, bytes_max).await?;
+        let body = self.read_body_up_to(response, bytes_max).await?;
         if body.is_some() {
-            self.release(connection);
+            self.return_to_pool(connection);
         }
         Ok(body)
     }
@@ -235,8 +235,9 @@ impl Client {
         let body = body.map(|body| serde_json::to_vec(body).expect("request bodies always encode"));
         let (response, connection) = self.request(method, &format!("/api/v1/{path}"), headers, body).await?;
         let bytes = self.read_body(response).await?;
-        self.release(connection);
-        serde_json::from_slice(&bytes).map_err(|error| self.unexpected(format!("invalid response: {error}")))
+        self.return_to_pool(connection);
+        serde_json::from_slice(&bytes)
+            .map_err(|error| self.unexpected_response_error(format!("invalid response: {error}")))
     }
 
     /// Checks the node's readiness (`GET /readyz`). The inner error is the reason that it is not ready.
@@ -286,13 +287,13 @@ impl Client {
         body: Option<Vec<u8>>,
     ) -> Result<(Response<Incoming>, Connection), ClientError> {
         let mut request = Request::builder().method(method).uri(path).header(header::HOST, self.authority());
-        if self.idle.is_none() {
+        if self.idle_connections.is_none() {
             request = request.header(header::CONNECTION, "close");
         }
         if let Some(authorization) = &self.authorization {
             request = request.header(header::AUTHORIZATION, authorization);
         }
-        if let Some(node) = &self.node {
+        if let Some(node) = &self.expected_node {
             request = request.header(NODE, node);
         }
         for (name, value) in headers {
@@ -303,14 +304,14 @@ impl Client {
         }
         let request = request
             .body(Full::new(Bytes::from(body.unwrap_or_default())))
-            .map_err(|_| self.unexpected("invalid request path".to_owned()))?;
-        let (response, connection) = self.with_timeout(self.exchange(request)).await?;
+            .map_err(|_| self.unexpected_response_error("invalid request path".to_owned()))?;
+        let (response, connection) = self.with_timeout(self.send_request(request)).await?;
         if response.status().is_success() {
             return Ok((response, connection));
         }
         let error = self.read_error(response).await;
         if matches!(error, ClientError::Refused(_)) {
-            self.release(connection);
+            self.return_to_pool(connection);
         }
         Err(error)
     }
@@ -319,11 +320,11 @@ impl Client {
         format!("{}:{}", self.host, self.port)
     }
 
-    async fn exchange(
+    async fn send_request(
         &self,
         mut request: Request<Full<Bytes>>,
     ) -> Result<(Response<Incoming>, Connection), ClientError> {
-        let idle = match &self.idle {
+        let idle = match &self.idle_connections {
             Some(pool) => pool.take().await,
             None => None,
         };
@@ -331,9 +332,9 @@ impl Client {
             Some(connection) => connection,
             None => self.connect().await?,
         };
-        if let Some(offer) = &connection.offer {
+        if let Some(offer) = &connection.key_proof {
             request.headers_mut().insert(KEY, offer.clone());
-            request.headers_mut().insert(ROLE, HeaderValue::from_static(self.role.as_str()));
+            request.headers_mut().insert(ROLE, HeaderValue::from_static(self.requested_role.as_str()));
         }
         let response =
             connection.sender.send_request(request).await.map_err(|error| self.protocol_error(&error))?;
@@ -341,44 +342,47 @@ impl Client {
     }
 
     /// Makes a connection available for reuse. Its response must have been read completely.
-    fn release(&self, connection: Connection) {
-        if let Some(idle) = &self.idle {
+    fn return_to_pool(&self, connection: Connection) {
+        if let Some(idle) = &self.idle_connections {
             idle.put(connection);
         }
     }
 
     async fn connect(&self) -> Result<Connection, ClientError> {
         let host = self.host.trim_matches(['[', ']']);
-        let stream = resolver::connect(host, self.port).await.map_err(|error| self.unreachable(&error))?;
+        let stream =
+            resolver::connect(host, self.port).await.map_err(|error| self.unreachable_error(&error))?;
         // The key proof and the request are small, so Nagle's algorithm would only delay them.
-        stream.set_nodelay(true).map_err(|error| self.unreachable(&error))?;
+        stream.set_nodelay(true).map_err(|error| self.unreachable_error(&error))?;
         let protocol_error = |error: hyper::Error| self.protocol_error(&error);
         let (stream, introduction) = trust::begin(stream, self.proofs.as_ref()).await.map_err(|error| {
             let no_tls = "does not use TLS, so it has no cluster key or is behind an HTTP proxy; start it with the \
                  cluster's key file, bypass the proxy or make it forward TCP, or connect with --insecure";
-            if trust::is_plaintext_peer(&error) { self.untrusted(no_tls) } else { self.unreachable(&error) }
+            if trust::is_plaintext_peer(&error) { self.untrusted_error(no_tls) } else { self.unreachable_error(&error) }
         })?;
         let (mut sender, connection) =
             http1::handshake(TokioIo::new(stream)).await.map_err(protocol_error)?;
         // Connection errors are reported through the response.
         tokio::spawn(async move { connection.await.ok() });
-        let offer = introduction.offer();
+        let offer = introduction.client_proof_header();
         if let Some(offer) = &offer {
             let first = Request::get("/healthz").header(header::HOST, self.authority()).header(KEY, offer);
             let first = first.body(Full::default()).expect("a host's name is allowed in a header");
             let answer = sender.send_request(first).await.map_err(protocol_error)?;
             let no_key = |NoKey| {
-                self.untrusted(
+                self.untrusted_error(
                     "has none of the keys in this client's key file; to connect to a node without a key, \
                      use --insecure",
                 )
             };
-            introduction.check(answer.headers()).map_err(no_key)?;
+            introduction.verify_server_proof(answer.headers()).map_err(no_key)?;
             let body = Limited::new(answer.into_body(), HEALTH_BYTES_MAX).collect().await;
-            body.map_err(|error| self.unexpected(format!("failed to read the response ({error})")))?;
+            body.map_err(|error| {
+                self.unexpected_response_error(format!("failed to read the response ({error})"))
+            })?;
             sender.ready().await.map_err(protocol_error)?;
         }
-        Ok(Connection { sender, offer })
+        Ok(Connection { sender, key_proof: offer })
     }
 
     async fn read_error(&self, response: Response<Incoming>) -> ClientError {
@@ -391,19 +395,22 @@ impl Client {
         };
         match serde_json::from_slice::<Problem>(&body) {
             Ok(problem) if is_problem => ClientError::Refused(problem),
-            _ if matches!(status, StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN) => self.unexpected(
-                format!("it responded with HTTP {status}; a proxy may require a token, or a different one"),
-            ),
-            _ => self.unexpected(format!("it responded with HTTP {status}")),
+            _ if matches!(status, StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN) => self
+                .unexpected_response_error(format!(
+                    "it responded with HTTP {status}; a proxy may require a token, or a different one"
+                )),
+            _ => self.unexpected_response_error(format!("it responded with HTTP {status}")),
         }
     }
 
     async fn read_body(&self, response: Response<Incoming>) -> Result<Bytes, ClientError> {
-        let body = self.body_up_to(response, ANSWER_BYTES_MAX).await?;
-        body.ok_or_else(|| self.unexpected(format!("the response exceeds {ANSWER_BYTES_MAX} bytes")))
+        let body = self.read_body_up_to(response, ANSWER_BYTES_MAX).await?;
+        body.ok_or_else(|| {
+            self.unexpected_response_error(format!("the response exceeds {ANSWER_BYTES_MAX} bytes"))
+        })
     }
 
-    async fn body_up_to(
+    async fn read_body_up_to(
         &self,
         response: Response<Incoming>,
         bytes_max: usize,
@@ -412,7 +419,9 @@ impl Client {
             match Limited::new(response.into_body(), bytes_max).collect().await {
                 Ok(body) => Ok(Some(body.to_bytes())),
                 Err(error) if error.is::<LengthLimitError>() => Ok(None),
-                Err(error) => Err(self.unexpected(format!("failed to read the response ({error})"))),
+                Err(error) => {
+                    Err(self.unexpected_response_error(format!("failed to read the response ({error})")))
+                }
             }
         })
         .await
@@ -428,7 +437,7 @@ impl Client {
         })
     }
 
-    fn unreachable(&self, error: &io::Error) -> ClientError {
+    fn unreachable_error(&self, error: &io::Error) -> ClientError {
         let why = match error.kind() {
             io::ErrorKind::ConnectionRefused => "connection refused (is a node running there?)".to_owned(),
             _ => error.to_string(),
@@ -437,29 +446,29 @@ impl Client {
     }
 
     fn protocol_error(&self, error: &hyper::Error) -> ClientError {
-        self.unexpected(format!("HTTP protocol error ({error})"))
+        self.unexpected_response_error(format!("HTTP protocol error ({error})"))
     }
 
-    fn untrusted(&self, why: &'static str) -> ClientError {
+    fn untrusted_error(&self, why: &'static str) -> ClientError {
         ClientError::Untrusted { url: self.url.clone(), why }
     }
 
-    pub(super) fn unexpected(&self, why: String) -> ClientError {
+    pub(super) fn unexpected_response_error(&self, why: String) -> ClientError {
         ClientError::UnexpectedResponse { url: self.url.clone(), why }
     }
 }
 
 /// Percent-encodes a key for use in a URL path. Slashes are preserved.
 pub fn key_path(key: &str) -> String {
-    escape(key, true)
+    percent_encode(key, true)
 }
 
 /// Percent-encodes a query parameter value.
 pub fn query_value(value: &str) -> String {
-    escape(value, false)
+    percent_encode(value, false)
 }
 
-fn escape(text: &str, keep_slashes: bool) -> String {
+fn percent_encode(text: &str, keep_slashes: bool) -> String {
     let mut escaped = String::with_capacity(text.len());
     for byte in text.bytes() {
         match byte {

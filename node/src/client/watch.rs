@@ -51,10 +51,10 @@ impl Client {
         Ok(WatchStream {
             client,
             path,
-            position,
+            last_event_id: position,
             body: response.into_body(),
             buffer: Vec::new(),
-            fields: Fields::default(),
+            partial_event: PartialEvent::default(),
         })
     }
 }
@@ -74,15 +74,15 @@ pub struct WatchStream {
     client: Client,
     path: String,
     /// The ID of the last event, or of the position at which the stream started.
-    position: Option<String>,
+    last_event_id: Option<String>,
     body: Incoming,
     buffer: Vec<u8>,
-    fields: Fields,
+    partial_event: PartialEvent,
 }
 
 /// The fields of the event that is being parsed.
 #[derive(Debug, Default)]
-struct Fields {
+struct PartialEvent {
     is_reset: bool,
     id: Option<String>,
     data: Option<Vec<u8>>,
@@ -91,7 +91,7 @@ struct Fields {
 impl WatchStream {
     /// Returns the event ID from which [`resume`](Self::resume) would continue.
     pub fn last_event_id(&self) -> Option<&str> {
-        self.position.as_deref()
+        self.last_event_id.as_deref()
     }
 
     /// Reconnects and continues after the last received event.
@@ -99,7 +99,7 @@ impl WatchStream {
     /// # Errors
     /// See [`ClientError`]. The call can be retried.
     pub async fn resume(&mut self) -> Result<(), ClientError> {
-        *self = self.client.follow(&self.path, self.position.as_deref()).await?;
+        *self = self.client.follow(&self.path, self.last_event_id.as_deref()).await?;
         Ok(())
     }
 
@@ -130,7 +130,7 @@ impl WatchStream {
             }
             searched = self.buffer.len();
             if searched > ANSWER_BYTES_MAX {
-                return Err(self.client.unexpected("an event is too long".to_owned()));
+                return Err(self.client.unexpected_response_error("an event is too long".to_owned()));
             }
             let why = match timeout(SILENCE_MAX, self.body.frame()).await {
                 Ok(None) => return Ok(None),
@@ -148,23 +148,23 @@ impl WatchStream {
     /// Parses one line. A node's events have a single data line and end with an empty line.
     fn parse_line<T: DeserializeOwned>(&mut self, line: &[u8]) -> Result<Option<Option<T>>, ClientError> {
         if let Some(kind) = line.strip_prefix(b"event:") {
-            self.fields.is_reset = kind.trim_ascii() == b"reset";
+            self.partial_event.is_reset = kind.trim_ascii() == b"reset";
         } else if let Some(id) = line.strip_prefix(b"id:") {
-            self.fields.id = Some(String::from_utf8_lossy(id.trim_ascii()).into_owned());
+            self.partial_event.id = Some(String::from_utf8_lossy(id.trim_ascii()).into_owned());
         } else if let Some(data) = line.strip_prefix(b"data:") {
-            self.fields.data = Some(data.to_vec());
+            self.partial_event.data = Some(data.to_vec());
         }
         if !line.is_empty() {
             return Ok(None);
         }
-        let Fields { is_reset, id, data } = std::mem::take(&mut self.fields);
-        self.position = id.or(self.position.take());
+        let PartialEvent { is_reset, id, data } = std::mem::take(&mut self.partial_event);
+        self.last_event_id = id.or(self.last_event_id.take());
         let Some(data) = data else { return Ok(None) };
         if is_reset {
             return Ok(Some(None));
         }
         let event = serde_json::from_slice(&data);
-        let invalid = |error| self.client.unexpected(format!("invalid event: {error}"));
+        let invalid = |error| self.client.unexpected_response_error(format!("invalid event: {error}"));
         event.map(|event| Some(Some(event))).map_err(invalid)
     }
 }

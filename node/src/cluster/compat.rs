@@ -13,7 +13,7 @@ impl NodeHandle {
     /// # Errors
     /// Fails if the node has stopped.
     pub async fn watch_cluster(&self) -> Result<Updates<ClusterView>, Stopped> {
-        self.updates(snapshot).await
+        self.membership_updates(snapshot).await
     }
 
     /// Returns one service for each instance of each known member, ordered by node and service name.

@@ -36,11 +36,11 @@ pub fn host(text: &str) -> Option<&str> {
     if is_numeric || name.len() > HOST_BYTES_MAX {
         return None;
     }
-    name.split('.').all(is_label).then_some(text)
+    name.split('.').all(is_dns_label).then_some(text)
 }
 
 /// Returns `true` if `text` is a valid DNS label.
-pub(crate) fn is_label(text: &str) -> bool {
+pub(crate) fn is_dns_label(text: &str) -> bool {
     (1..=LABEL_BYTES_MAX).contains(&text.len())
         && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte))
 }

@@ -11,5 +11,5 @@ pub use selection::select;
 pub use updates::Updates;
 
 #[cfg(feature = "dns")]
-pub(crate) use host::is_label;
-pub(crate) use selection::{is_eligible, labels, retain_healthiest, usable_instance};
+pub(crate) use host::is_dns_label;
+pub(crate) use selection::{is_eligible_for_traffic, labels, retain_healthiest, usable_instance};

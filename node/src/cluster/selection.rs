@@ -12,13 +12,13 @@ use std::borrow::Cow;
 /// remove the whole service. Port 0 is treated as no port.
 pub fn select(name: &str, catalog: &Catalog) -> Vec<InstanceView> {
     let named = catalog.instances.iter().filter(|instance| instance.name.eq_ignore_ascii_case(name));
-    let mut selected: Vec<_> = named.filter(|instance| is_eligible(instance, catalog)).collect();
+    let mut selected: Vec<_> = named.filter(|instance| is_eligible_for_traffic(instance, catalog)).collect();
     retain_healthiest(&mut selected, |instance| instance.health);
     selected.into_iter().filter_map(usable_instance).collect()
 }
 
 /// Returns `true` if an instance has a valid host, is on an active node, and is not in maintenance.
-pub(crate) fn is_eligible(instance: &InstanceView, catalog: &Catalog) -> bool {
+pub(crate) fn is_eligible_for_traffic(instance: &InstanceView, catalog: &Catalog) -> bool {
     let has_host = instance.address.as_deref().and_then(host).is_some();
     let is_active = catalog.member(&instance.node).is_some_and(|member| member.status.is_active());
     has_host && is_active && instance.maintenance.is_none()

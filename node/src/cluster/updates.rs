@@ -31,7 +31,7 @@ impl NodeHandle {
     /// # Errors
     /// Fails if the node has stopped.
     pub async fn catalog(&self) -> Result<Arc<Catalog>, Stopped> {
-        self.call(catalog).await
+        self.call_driver(catalog).await
     }
 
     /// Waits until the node is [ready](Self::ready), then watches the [catalog](Self::catalog). The stream
@@ -40,7 +40,7 @@ impl NodeHandle {
     /// # Errors
     /// Fails if the node has stopped.
     pub async fn watch_catalog(&self) -> Result<Updates<Arc<Catalog>>, Stopped> {
-        self.updates_mut(catalog).await
+        self.membership_updates_mut(catalog).await
     }
 
     /// Returns a stream that yields without delay whenever the [catalog](Self::catalog) may have changed since
@@ -50,7 +50,7 @@ impl NodeHandle {
     /// # Errors
     /// Fails if the node has stopped.
     pub async fn catalog_changes(&self) -> Result<Updates<()>, Stopped> {
-        let changes = self.call(|driver| driver.listener.watch_cluster()).await?;
+        let changes = self.call_driver(|driver| driver.event_listener.watch_cluster()).await?;
         let next = |mut changes: watch::Receiver<_>| async move {
             changes.changed().await.ok().map(|()| ((), changes))
         };
@@ -59,20 +59,20 @@ impl NodeHandle {
 
     /// Calls `read` after each change to the member list, and yields the results that differ from the
     /// previous one.
-    pub(crate) async fn updates<T: Clone + PartialEq + Send + 'static>(
+    pub(crate) async fn membership_updates<T: Clone + PartialEq + Send + 'static>(
         &self,
         read: impl Fn(&StoreDriver) -> T + Clone + Send + 'static,
     ) -> Result<Updates<T>, Stopped> {
-        self.updates_mut(move |driver| read(driver)).await
+        self.membership_updates_mut(move |driver| read(driver)).await
     }
 
     /// Like `updates`, for a reader that fills a cache.
-    async fn updates_mut<T: Clone + PartialEq + Send + 'static>(
+    async fn membership_updates_mut<T: Clone + PartialEq + Send + 'static>(
         &self,
         read: impl Fn(&mut StoreDriver) -> T + Clone + Send + 'static,
     ) -> Result<Updates<T>, Stopped> {
-        self.gate_opened().await?;
-        let mut changes = self.call(|driver| driver.listener.watch_cluster()).await?;
+        self.wait_until_ready().await?;
+        let mut changes = self.call_driver(|driver| driver.event_listener.watch_cluster()).await?;
         changes.mark_changed();
         let node = self.clone();
         let readings = stream::unfold((changes, Instant::now()), move |(mut changes, earliest)| {
@@ -81,7 +81,7 @@ impl NodeHandle {
             async move {
                 sleep_until(earliest).await;
                 changes.changed().await.ok()?;
-                let value = node.call(read).await.ok()?;
+                let value = node.call_driver(read).await.ok()?;
                 Some((value, (changes, Instant::now() + READ_INTERVAL_MIN)))
             }
         });
@@ -93,7 +93,7 @@ impl NodeHandle {
 
 fn catalog(driver: &mut StoreDriver) -> Arc<Catalog> {
     let now = driver.now();
-    driver.listener.catalog(&driver.engine, now)
+    driver.event_listener.catalog(&driver.engine, now)
 }
 
 impl<T> Updates<T> {

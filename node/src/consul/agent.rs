@@ -1,9 +1,9 @@
 //! The endpoints under `/v1/agent` and `/v1/status` that describe this node. They never block.
 
-use super::context::Context;
+use super::context::ConsulContext;
 use super::error::Error;
-use super::filter::Selection;
-use super::objects::{Cluster, Filter, Instance, Node};
+use super::filter::ExpressionFilter;
+use super::objects::{CatalogFilter, FilteredCatalog, Instance, Node};
 use super::params::Params;
 use super::route::AgentView;
 use super::unsupported;
@@ -20,50 +20,50 @@ use std::sync::Arc;
 /// The version of Consul that the adapter reports. Nomad places no service on an older one.
 const CONSUL_VERSION: &str = "1.8.0";
 
-pub(super) async fn read(
-    context: &Arc<Context>,
+pub(super) async fn handle_read(
+    context: &Arc<ConsulContext>,
     view: AgentView,
-    selection: Selection,
+    selection: ExpressionFilter,
     params: Params,
     headers: HeaderMap,
 ) -> Result<Response, Error> {
     let load = local_catalog(context, view.clone());
-    let response = context.build_from(load, move |context, catalog| {
+    let response = context.build_from_catalog(load, move |context, catalog| {
         respond(context, catalog, &view, &selection, &params, &headers)
     });
     response.await
 }
 
 fn respond(
-    context: &Context,
+    context: &ConsulContext,
     catalog: &Catalog,
     view: &AgentView,
-    selection: &Selection,
+    selection: &ExpressionFilter,
     params: &Params,
     headers: &HeaderMap,
 ) -> Result<Response, Error> {
-    let filter = Filter::default();
-    let cluster = Cluster::new(context, catalog, &filter);
+    let filter = CatalogFilter::default();
+    let cluster = FilteredCatalog::new(context, catalog, &filter);
     let own = cluster.node(context.node.id().as_str()).ok_or(Stopped)?;
     let instances = cluster.instances(|_| true);
     let body = match view {
-        AgentView::Node => describe(context, &own),
+        AgentView::Node => agent_self_json(context, &own),
         AgentView::Members => {
             let nodes = catalog.members.iter().filter_map(|member| Node::new(context, member));
-            nodes.map(|node| member(context, &node)).collect()
+            nodes.map(|node| member_json(context, &node)).collect()
         }
         AgentView::Services => cluster.services_on(context.node.id().as_str()),
         AgentView::Checks => checks_by_id(&own, &instances),
         AgentView::Service(id) => {
             let unknown = || Error::not_found(format!("unknown service ID '{id}' on this node"));
-            return service(instances.first().ok_or_else(unknown)?, params);
+            return service_response(instances.first().ok_or_else(unknown)?, params);
         }
         AgentView::HealthById(_) | AgentView::HealthByName(_) => {
             let accepts_text = headers
                 .get(header::ACCEPT)
                 .is_some_and(|accept| accept.as_bytes().starts_with(b"text/plain"));
             let is_text = params.get("format").map_or(accepts_text, |format| format == "text");
-            return Ok(health(view, &instances, is_text));
+            return Ok(health_response(view, &instances, is_text));
         }
     };
     Ok(Json(selection.apply(body)).into_response())
@@ -71,9 +71,9 @@ fn respond(
 
 /// Returns all members, and those instances of this node that `view` needs. Unlike in the replicated catalog, the
 /// output of their checks is not delayed.
-async fn local_catalog(context: &Context, view: AgentView) -> Result<Arc<Catalog>, Error> {
+async fn local_catalog(context: &ConsulContext, view: AgentView) -> Result<Arc<Catalog>, Error> {
     let members = context.catalog().await?.members.clone();
-    let catalog = context.node.call(move |driver| {
+    let catalog = context.node.call_driver(move |driver| {
         let registry = &driver.registry;
         let instances: Vec<_> = match &view {
             AgentView::Node | AgentView::Members => Vec::new(),
@@ -107,25 +107,25 @@ fn checks_by_id(node: &Node<'_>, instances: &[Instance<'_>]) -> Value {
 
 /// Responds to `agent/service/ID`. A watch sends the hash back, receives the rejection and backs off. Without a
 /// hash, it would poll without a pause.
-fn service(instance: &Instance<'_>, params: &Params) -> Result<Response, Error> {
-    let service = instance.service();
+fn service_response(instance: &Instance<'_>, params: &Params) -> Result<Response, Error> {
+    let service = instance.service_json();
     let hash = service["ModifyIndex"].to_string();
     if params.get("hash") == Some(&hash) {
-        return Err(unsupported::content_hash());
+        return Err(unsupported::content_hash_error());
     }
     Ok(([("x-consul-contenthash", hash)], Json(service)).into_response())
 }
 
 /// Responds to `agent/health/service`, whose HTTP status tells a load balancer the worst health of the instances.
-fn health(view: &AgentView, instances: &[Instance<'_>], is_text: bool) -> Response {
+fn health_response(view: &AgentView, instances: &[Instance<'_>], is_text: bool) -> Response {
     let mut all_checks = Vec::new();
     let mut entries = Vec::new();
     for instance in instances {
         let checks = [instance.checks(), instance.node.registered_checks()].concat();
-        entries.push(json!({ "AggregatedStatus": aggregate(&checks), "Service": instance.service(), "Checks": checks }));
+        entries.push(json!({ "AggregatedStatus": worst_status(&checks), "Service": instance.service_json(), "Checks": checks }));
         all_checks.extend(checks);
     }
-    let aggregated = aggregate(&all_checks);
+    let aggregated = worst_status(&all_checks);
     let status = match aggregated {
         _ if instances.is_empty() => StatusCode::NOT_FOUND,
         "passing" => StatusCode::OK,
@@ -144,7 +144,7 @@ fn health(view: &AgentView, instances: &[Instance<'_>], is_text: bool) -> Respon
     (status, Json(body)).into_response()
 }
 
-fn aggregate(checks: &[Value]) -> &'static str {
+fn worst_status(checks: &[Value]) -> &'static str {
     if checks.iter().any(|check| check["Type"] == CheckResult::MAINTENANCE) {
         return "maintenance";
     }
@@ -153,30 +153,30 @@ fn aggregate(checks: &[Value]) -> &'static str {
 }
 
 /// Returns this node's address once it is ready. Clients request the leader to find out whether the store is usable.
-pub(super) fn leader(node: &NodeHandle) -> Option<String> {
+pub(super) fn leader_address(node: &NodeHandle) -> Option<String> {
     let host = node.address().host();
     let port = port(node.address());
     let address = if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") };
-    node.is_gate_open().then_some(address)
+    node.has_been_ready().then_some(address)
 }
 
 /// Returns the body of `/v1/agent/self`. Go clients require every top-level value to be an object.
-fn describe(context: &Context, node: &Node<'_>) -> Value {
+fn agent_self_json(context: &ConsulContext, node: &Node<'_>) -> Value {
     json!({
         "Config": {
             "Datacenter": context.datacenter,
             "NodeName": node.member().id,
-            "NodeID": node.id(),
+            "NodeID": node.uuid(),
             "Server": false,
             "Version": CONSUL_VERSION,
         },
-        "Member": member(context, node),
+        "Member": member_json(context, node),
         "Meta": node.member().tags,
         "Stats": { "rumormill": { "version": VERSION, "cluster": context.cluster } },
     })
 }
 
-fn member(context: &Context, node: &Node<'_>) -> Value {
+fn member_json(context: &ConsulContext, node: &Node<'_>) -> Value {
     let mut tags = json!(node.member().tags);
     tags["dc"] = context.datacenter.as_str().into();
     tags["role"] = "node".into();

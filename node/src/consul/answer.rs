@@ -1,9 +1,9 @@
 //! The result of a read, which several blocked requests can share.
 
-use super::index::{self, Index, Mismatches};
-use super::listing::Listing;
-use crate::read::{Interrupted, Reader};
-use crate::runtime::budget::{Budget, Reservation};
+use super::index::{self, BlockingIndex, StaleIndexes};
+use super::listing::KeyListing;
+use crate::read::{ReadInterrupted, ScopedReader};
+use crate::runtime::budget::{MemoryBudget, Reservation};
 use axum::body::Body;
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
@@ -12,7 +12,7 @@ use serde_json::Value;
 use std::sync::Arc;
 
 #[derive(Debug, Clone)]
-pub(super) struct Answer {
+pub(super) struct QueryResponse {
     pub(super) fingerprint: u32,
     content: Content,
 }
@@ -24,33 +24,33 @@ enum Content {
     Json(Bytes),
     Raw(Bytes),
     /// A listing that is too large to keep in memory. Each response reads it again.
-    Streamed(Listing),
+    Streamed(KeyListing),
 }
 
 /// The latest answer to a blocking query.
 #[derive(Debug)]
-pub(super) struct CachedAnswer {
+pub(super) struct CachedResponse {
     pub(super) fingerprint: u32,
     /// `None` if the answer did not fit in the budget. Each request then evaluates the query again.
-    pub(super) answer: Option<Answer>,
+    pub(super) response: Option<QueryResponse>,
     _reservation: Option<Reservation>,
 }
 
-impl Answer {
-    pub(super) fn into_cached(self, budget: &Budget) -> CachedAnswer {
+impl QueryResponse {
+    pub(super) fn into_cached(self, budget: &MemoryBudget) -> CachedResponse {
         let reservation = budget.try_reserve(match &self.content {
             Content::Json(body) | Content::Raw(body) => body.len(),
             Content::NotFound | Content::Streamed(_) => 0,
         });
-        CachedAnswer {
+        CachedResponse {
             fingerprint: self.fingerprint,
-            answer: reservation.is_some().then_some(self),
+            response: reservation.is_some().then_some(self),
             _reservation: reservation,
         }
     }
 
     /// Returns a JSON answer whose fingerprint covers the whole body.
-    pub(super) fn at(path: &str, body: &Value) -> Self {
+    pub(super) fn json_for_path(path: &str, body: &Value) -> Self {
         let body = body.to_string();
         Self::json_text(index::fingerprint(path, body.as_bytes()), body)
     }
@@ -71,9 +71,12 @@ impl Answer {
         Self { fingerprint, content: Content::NotFound }
     }
 
-    pub(super) async fn of_listing(listing: &Listing, reader: &Reader) -> Result<Self, Interrupted> {
+    pub(super) async fn of_listing(
+        listing: &KeyListing,
+        reader: &ScopedReader,
+    ) -> Result<Self, ReadInterrupted> {
         let summary = listing.summarize(reader).await?;
-        if !summary.is_found {
+        if !summary.has_keys {
             return Ok(Self::not_found(summary.fingerprint));
         }
         let content = match summary.body {
@@ -84,7 +87,12 @@ impl Answer {
     }
 
     /// Returns the response for the client that `reader` belongs to.
-    pub(super) fn respond(self, index: Index, reader: &Reader, mismatches: &Arc<Mismatches>) -> Response {
+    pub(super) fn into_http_response(
+        self,
+        index: BlockingIndex,
+        reader: &ScopedReader,
+        mismatches: &Arc<StaleIndexes>,
+    ) -> Response {
         let json = [(header::CONTENT_TYPE, "application/json")];
         let mut response = match self.content {
             Content::NotFound => StatusCode::NOT_FOUND.into_response(),
@@ -93,12 +101,12 @@ impl Answer {
                 ([(header::CONTENT_TYPE, "application/octet-stream")], body).into_response()
             }
             Content::Streamed(listing) => {
-                let chunks = listing.stream(reader, index, mismatches.clone());
+                let chunks = listing.stream_body(reader, index, mismatches.clone());
                 (json, Body::from_stream(chunks)).into_response()
             }
         };
         let headers = response.headers_mut();
-        headers.insert("x-consul-index", index.get().into());
+        headers.insert("x-consul-index", index.as_u64().into());
         // There is no leader, but clients fail or retry without these two headers.
         headers.insert("x-consul-knownleader", HeaderValue::from_static("true"));
         headers.insert("x-consul-lastcontact", HeaderValue::from_static("0"));

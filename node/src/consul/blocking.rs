@@ -1,18 +1,18 @@
 //! Blocking queries.
 //!
-//! Requests with an equal query share a [`Watcher`]. Its task evaluates the query after each relevant change, and wakes
-//! the requests only if the fingerprint differs. Nothing runs while nothing changes.
+//! Requests with an equal query share a [`QueryWatcher`]. Its task evaluates the query after each relevant change,
+//! and wakes the requests only if the fingerprint differs. Nothing runs while nothing changes.
 
-use super::answer::{Answer, CachedAnswer};
-use super::context::Context;
+use super::answer::{CachedResponse, QueryResponse};
+use super::context::ConsulContext;
 use super::duration;
 use super::error::Error;
-use super::index::{Index, Mismatches};
+use super::index::{BlockingIndex, StaleIndexes};
 use super::params::Params;
 use super::query::Query;
 use crate::http::quota::{Permit, Quota};
-use crate::read::{Interrupted, Reader};
-use crate::runtime::budget::Budget;
+use crate::read::{ReadInterrupted, ScopedReader};
+use crate::runtime::budget::MemoryBudget;
 use crate::trust::{Credential, Scope};
 use axum::http::StatusCode;
 use axum::response::Response;
@@ -36,26 +36,26 @@ const WAKEUP_INTERVAL_MIN: Duration = Duration::from_millis(20);
 /// alternates between nodes with different data.
 const OUTDATED_DELAY: Duration = Duration::from_millis(20);
 
-pub(super) struct Blocking {
-    context: Arc<Context>,
-    watchers: Arc<Watchers>,
+pub(super) struct BlockingQueries {
+    context: Arc<ConsulContext>,
+    watchers: Arc<QueryWatchers>,
     /// One permit for each request that may wait.
-    permits: Arc<Quota>,
-    blocked_max: usize,
+    blocked_request_quota: Arc<Quota>,
+    blocked_requests_max: usize,
     /// The memory for the latest answers of all watchers.
-    cache: Budget,
-    mismatches: Arc<Mismatches>,
+    cache_budget: MemoryBudget,
+    stale_indexes: Arc<StaleIndexes>,
 }
 
 #[derive(Default)]
-struct Watchers(Mutex<HashMap<Query, Arc<Watcher>>>);
+struct QueryWatchers(Mutex<HashMap<Query, Arc<QueryWatcher>>>);
 
-struct Watcher {
-    cache: Budget,
+struct QueryWatcher {
+    cache_budget: MemoryBudget,
     query: Query,
     /// The latest result. Each request holds a receiver.
-    latest: watch::Sender<Option<CachedAnswer>>,
-    /// The start time of the evaluation that produced `latest`. The lock is held during an evaluation.
+    latest_response: watch::Sender<Option<CachedResponse>>,
+    /// The start time of the evaluation that produced `latest_response`. The lock is held during an evaluation.
     evaluated_at: sync::Mutex<Option<Instant>>,
 }
 
@@ -65,15 +65,15 @@ struct BlockedRequestGuard<'a> {
     _permit: Permit,
 }
 
-impl Blocking {
-    pub(super) fn new(context: Arc<Context>, blocked_max: usize) -> Self {
+impl BlockingQueries {
+    pub(super) fn new(context: Arc<ConsulContext>, blocked_max: usize) -> Self {
         Self {
-            cache: Budget::new(context.node.0.large_pages.bytes_max),
+            cache_budget: MemoryBudget::new(context.node.0.large_page_budget.bytes_max),
             context,
             watchers: Arc::default(),
-            permits: Quota::new(blocked_max),
-            blocked_max,
-            mismatches: Arc::default(),
+            blocked_request_quota: Quota::new(blocked_max),
+            blocked_requests_max: blocked_max,
+            stale_indexes: Arc::default(),
         }
     }
 
@@ -82,24 +82,24 @@ impl Blocking {
         &self,
         query: Query,
         params: &Params,
-        reader: &Reader,
+        reader: &ScopedReader,
     ) -> Result<Response, Error> {
         let wait = params.get("wait").map(|wait| duration::parse("wait", wait)).transpose()?;
         let wait = wait.filter(|wait| !wait.is_zero()).unwrap_or(WAIT_DEFAULT).min(WAIT_MAX);
-        let known = params.get("index").map(Index::parse).transpose()?.flatten();
+        let known = params.get("index").map(BlockingIndex::parse).transpose()?.flatten();
         if params.has("consistent") {
             if params.has("stale") {
                 return Err(Error::invalid("the parameters stale and consistent cannot be combined"));
             }
-            self.context.metrics.consistent.inc();
+            self.context.metrics.consistent_read_requests.inc();
         }
         if let Some(known) = known
-            && self.mismatches.contains(known)
+            && self.stale_indexes.contains(known)
         {
             sleep(OUTDATED_DELAY).await;
             let answer = query.evaluate(&self.context, reader).await?;
-            let index = known.advance(answer.fingerprint);
-            return Ok(answer.respond(index, reader, &self.mismatches));
+            let index = known.force_next(answer.fingerprint);
+            return Ok(answer.into_http_response(index, reader, &self.stale_indexes));
         }
         let answer = match known {
             Some(known) if query.can_block() => {
@@ -109,9 +109,9 @@ impl Blocking {
         };
         let index = match known {
             Some(known) => known.next(answer.fingerprint),
-            None => Index::first(answer.fingerprint),
+            None => BlockingIndex::first(answer.fingerprint),
         };
-        Ok(answer.respond(index, reader, &self.mismatches))
+        Ok(answer.into_http_response(index, reader, &self.stale_indexes))
     }
 
     /// Returns the result once its fingerprint differs from `known`, `wait` has elapsed or the node has left.
@@ -120,20 +120,21 @@ impl Blocking {
         query: Query,
         known: u32,
         wait: Duration,
-        reader: &Reader,
-    ) -> Result<Answer, Error> {
+        reader: &ScopedReader,
+    ) -> Result<QueryResponse, Error> {
         let arrived = Instant::now();
         let (watcher, mut latest) = self.subscribe(query, reader).await?;
         // The watcher's task may lag behind, and a client must never receive data older than its last read.
         watcher.refresh(&self.context, arrived).await?;
-        let differs =
-            |answer: &Option<CachedAnswer>| answer.as_ref().is_some_and(|answer| answer.fingerprint != known);
+        let differs = |answer: &Option<CachedResponse>| {
+            answer.as_ref().is_some_and(|answer| answer.fingerprint != known)
+        };
         if differs(&latest.borrow()) {
             sleep(OUTDATED_DELAY).await;
         }
         // If the client came from a node that was slightly ahead, this node may have caught up by now.
         if !differs(&latest.borrow()) {
-            let _blocked = self.block(reader)?;
+            let _blocked = self.admit_blocked_request(reader)?;
             tokio::select! {
                 _ = async { latest.wait_for(differs).await.map(drop) } => {}
                 () = sleep_until(arrived + wait) => {}
@@ -144,7 +145,7 @@ impl Blocking {
                 }
             }
         }
-        let cached = latest.borrow().as_ref().and_then(|cached| cached.answer.clone());
+        let cached = latest.borrow().as_ref().and_then(|cached| cached.response.clone());
         match cached {
             Some(answer) => Ok(answer),
             None => watcher.query.evaluate(&self.context, reader).await,
@@ -155,63 +156,63 @@ impl Blocking {
     async fn subscribe(
         &self,
         query: Query,
-        reader: &Reader,
-    ) -> Result<(Arc<Watcher>, watch::Receiver<Option<CachedAnswer>>), Interrupted> {
+        reader: &ScopedReader,
+    ) -> Result<(Arc<QueryWatcher>, watch::Receiver<Option<CachedResponse>>), ReadInterrupted> {
         if let Some(watcher) = self.watchers.lock().get(&query) {
-            return Ok((watcher.clone(), watcher.latest.subscribe()));
+            return Ok((watcher.clone(), watcher.latest_response.subscribe()));
         }
         let changes = query.changes(reader).await?;
         let mut watchers = self.watchers.lock();
         let watcher = watchers.entry(query.clone()).or_insert_with(|| {
-            let watcher = Watcher {
-                cache: self.cache.clone(),
+            let watcher = QueryWatcher {
+                cache_budget: self.cache_budget.clone(),
                 query,
-                latest: watch::Sender::new(None),
+                latest_response: watch::Sender::new(None),
                 evaluated_at: sync::Mutex::new(None),
             };
             let watcher = Arc::new(watcher);
             tokio::spawn(watcher.clone().run(changes, self.context.clone(), self.watchers.clone()));
             watcher
         });
-        Ok((watcher.clone(), watcher.latest.subscribe()))
+        Ok((watcher.clone(), watcher.latest_response.subscribe()))
     }
 
-    fn block(&self, reader: &Reader) -> Result<BlockedRequestGuard<'_>, Error> {
+    fn admit_blocked_request(&self, reader: &ScopedReader) -> Result<BlockedRequestGuard<'_>, Error> {
         let token = reader.credential().and_then(Credential::token_id);
-        let permit = self.permits.acquire(token).ok_or_else(|| {
+        let permit = self.blocked_request_quota.acquire(token).ok_or_else(|| {
             let text = format!(
                 "this node has reached its limit of {} blocking queries; retry later or use another node",
-                self.blocked_max
+                self.blocked_requests_max
             );
             Error::new(StatusCode::TOO_MANY_REQUESTS, text)
         })?;
-        let gauge = &self.context.metrics.blocked;
+        let gauge = &self.context.metrics.blocked_requests;
         gauge.inc();
         Ok(BlockedRequestGuard { gauge, _permit: permit })
     }
 }
 
-impl Watcher {
+impl QueryWatcher {
     /// Keeps the result current until no request needs it.
     async fn run(
         self: Arc<Self>,
         changes: BoxStream<'static, ()>,
-        context: Arc<Context>,
-        watchers: Arc<Watchers>,
+        context: Arc<ConsulContext>,
+        watchers: Arc<QueryWatchers>,
     ) {
         let mut changes = changes.fuse();
         loop {
             tokio::select! {
                 Some(()) = changes.next() => {
-                    context.metrics.wakeups.inc();
+                    context.metrics.blocking_query_wakeups.inc();
                     // This fails only if the node is leaving or has stopped. The requests then get the last result.
                     let _ = self.refresh(&context, Instant::now()).await;
                     sleep(WAKEUP_INTERVAL_MIN).await;
                 }
-                () = self.latest.closed() => {
+                () = self.latest_response.closed() => {
                     // Requests subscribe under this lock, so none can join a watcher that is being removed.
                     let mut watchers = watchers.lock();
-                    if self.latest.is_closed() {
+                    if self.latest_response.is_closed() {
                         watchers.remove(&self.query);
                         return;
                     }
@@ -221,28 +222,28 @@ impl Watcher {
     }
 
     /// Evaluates the query, unless an evaluation that started after `since` has completed in the meantime.
-    async fn refresh(&self, context: &Arc<Context>, since: Instant) -> Result<(), Error> {
+    async fn refresh(&self, context: &Arc<ConsulContext>, since: Instant) -> Result<(), Error> {
         let mut evaluated_at = self.evaluated_at.lock().await;
         if evaluated_at.is_some_and(|at| at > since) {
             return Ok(());
         }
         let started = Instant::now();
         // Clients with different tokens share the result. The query names only keys that all of them may read.
-        let reader = Reader::new(context.node.clone(), Scope::ALL, None);
+        let reader = ScopedReader::new(context.node.clone(), Scope::ALL, None);
         let answer = self.query.evaluate(context, &reader).await?;
         *evaluated_at = Some(started);
-        self.latest.send_if_modified(|latest| {
+        self.latest_response.send_if_modified(|latest| {
             let fingerprint = answer.fingerprint;
             latest
-                .replace(answer.into_cached(&self.cache))
+                .replace(answer.into_cached(&self.cache_budget))
                 .is_none_or(|previous| previous.fingerprint != fingerprint)
         });
         Ok(())
     }
 }
 
-impl Watchers {
-    fn lock(&self) -> MutexGuard<'_, HashMap<Query, Arc<Watcher>>> {
+impl QueryWatchers {
+    fn lock(&self) -> MutexGuard<'_, HashMap<Query, Arc<QueryWatcher>>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -257,16 +258,16 @@ impl Drop for BlockedRequestGuard<'_> {
 mod tests {
     use super::*;
     use crate::Node;
-    use crate::consul::keys::Read;
+    use crate::consul::keys::KvRead;
     use crate::consul::metrics::Metrics;
     use axum::body::to_bytes;
 
     /// Starts a recursive read of all keys.
-    async fn list(blocking: &Blocking, index: u64) -> Response {
+    async fn list(blocking: &BlockingQueries, index: u64) -> Response {
         let uri = format!("/v1/kv/?recurse&wait=1ms&index={index}").parse().expect("a URI");
         let params = Params::parse(&uri).expect("valid parameters");
-        let reader = Reader::unrestricted(&blocking.context.node);
-        let read = Read::parse(String::new(), &params, &reader).expect("a valid read");
+        let reader = ScopedReader::unrestricted(&blocking.context.node);
+        let read = KvRead::parse(String::new(), &params, &reader).expect("a valid read");
         blocking.read(Query::Keys(read), &params, &reader).await.expect("a response")
     }
 
@@ -286,7 +287,7 @@ mod tests {
         for number in 0..5 {
             node.set(&format!("app/{number}"), "x".repeat(60_000)).await.expect("set");
         }
-        let context = Context {
+        let context = ConsulContext {
             node: node.clone(),
             cluster: "test".to_owned(),
             datacenter: "dc1".to_owned(),
@@ -294,7 +295,7 @@ mod tests {
             catalog_build_lock: Arc::default(),
             metrics: Metrics::register(&prometheus::Registry::new()),
         };
-        let blocking = Blocking::new(Arc::new(context), 1);
+        let blocking = BlockingQueries::new(Arc::new(context), 1);
 
         let first = list(&blocking, 0).await;
         let first_index = index(&first);

@@ -1,13 +1,13 @@
 //! Reads the definition of a check. Input that the node cannot honour is rejected, so that it never counts as healthy.
 
 use super::error::Error;
-use super::fields::{Fields, to_single_line};
+use super::fields::{BodyFields, to_single_line};
 use super::objects::parse_status;
 use super::unsupported;
 use crate::checks::monitor::{Schedule, TIMES_MS};
 use crate::checks::target::{HttpTarget, Target};
-use crate::services::check::{Api, Definition, INTERVAL_MS_MIN, Kind};
-use crate::services::request::{CheckError, Registrant, check_id};
+use crate::services::check::{CheckDefinition, CheckKind, INTERVAL_MS_MIN, RegistrationApi};
+use crate::services::request::{CheckError, CheckRegistrant, reject_reserved_check_id};
 use axum::http::StatusCode;
 use rumormill_core::Health;
 use std::collections::BTreeMap;
@@ -52,46 +52,53 @@ const IGNORED: &[&str] =
     &["Token", "Shell", "GRPCUseTLS", "H2PingUseTLS", "DisableRedirects", "OutputMaxSize"];
 
 /// Returns `true` if an object has only zero values, which clients send for "no check".
-pub(super) fn is_empty(fields: &Fields) -> Result<bool, Error> {
+pub(super) fn has_only_zero_values(fields: &BodyFields) -> Result<bool, Error> {
     check_supported(fields)?;
     for name in DURATIONS {
         if fields.duration(name)?.is_some() {
             return Ok(false);
         }
     }
-    Ok(!SUPPORTED.iter().chain(IGNORED).any(|name| fields.is_set(name)))
+    Ok(!SUPPORTED.iter().chain(IGNORED).any(|name| fields.has_nonzero_value(name)))
 }
 
-pub(super) fn read(fields: &Fields, id: String, registrant: Registrant<'_>) -> Result<Definition, Error> {
+pub(super) fn parse_definition(
+    fields: &BodyFields,
+    id: String,
+    registrant: CheckRegistrant<'_>,
+) -> Result<CheckDefinition, Error> {
     check_supported(fields)?;
-    check_id(&id)?;
-    Ok(Definition {
+    reject_reserved_check_id(&id)?;
+    Ok(CheckDefinition {
         id,
         name: to_single_line(&fields.get::<String>("Name")?),
         notes: to_single_line(&fields.get::<String>("Notes")?),
-        kind: kind(fields, registrant)?,
-        initial: fields.text("Status")?.as_deref().map(health).transpose()?,
-        deregister_after_ms: millis(fields, "DeregisterCriticalServiceAfter")?,
-        api: Api::Consul,
+        kind: parse_kind(fields, registrant)?,
+        initial_health: fields.text("Status")?.as_deref().map(parse_health).transpose()?,
+        deregister_after_ms: duration_field_ms(fields, "DeregisterCriticalServiceAfter")?,
+        api: RegistrationApi::Consul,
     })
 }
 
-pub(super) fn health(status: &str) -> Result<Health, Error> {
+pub(super) fn parse_health(status: &str) -> Result<Health, Error> {
     let invalid =
         || Error::invalid(format!("invalid field Status: '{status}'; use passing, warning or critical"));
     parse_status(status).ok_or_else(invalid)
 }
 
-fn check_supported(fields: &Fields) -> Result<(), Error> {
-    fields.check_names("a check", &[DURATIONS, SUPPORTED, PROTOCOLS, COMMANDS, ALIASES, IGNORED].concat())?;
-    if COMMANDS.iter().any(|name| fields.is_set(name)) {
-        return Err(unsupported::command_check());
+fn check_supported(fields: &BodyFields) -> Result<(), Error> {
+    fields.reject_unknown_names(
+        "a check",
+        &[DURATIONS, SUPPORTED, PROTOCOLS, COMMANDS, ALIASES, IGNORED].concat(),
+    )?;
+    if COMMANDS.iter().any(|name| fields.has_nonzero_value(name)) {
+        return Err(unsupported::command_check_error());
     }
-    if let Some(protocol) = PROTOCOLS.iter().find(|name| fields.is_set(name)) {
-        return Err(unsupported::check_protocol(protocol));
+    if let Some(protocol) = PROTOCOLS.iter().find(|name| fields.has_nonzero_value(name)) {
+        return Err(unsupported::health_check_protocol_error(protocol));
     }
-    if ALIASES.iter().any(|name| fields.is_set(name)) {
-        return Err(unsupported::alias_check());
+    if ALIASES.iter().any(|name| fields.has_nonzero_value(name)) {
+        return Err(unsupported::alias_check_error());
     }
     for name in ["Namespace", "Partition"] {
         unsupported::check_namespace(&fields.get::<String>(name)?)?;
@@ -99,9 +106,9 @@ fn check_supported(fields: &Fields) -> Result<(), Error> {
     Ok(())
 }
 
-fn kind(fields: &Fields, registrant: Registrant<'_>) -> Result<Kind, Error> {
-    let target = match (fields.text("HTTP")?, fields.text("TCP")?, millis(fields, "TTL")?) {
-        (Some(url), None, None) => http(&url, fields)?,
+fn parse_kind(fields: &BodyFields, registrant: CheckRegistrant<'_>) -> Result<CheckKind, Error> {
+    let target = match (fields.text("HTTP")?, fields.text("TCP")?, duration_field_ms(fields, "TTL")?) {
+        (Some(url), None, None) => parse_http_target(&url, fields)?,
         (None, Some(mut address), None) => {
             // In Go, an address without a host means the local machine.
             if address.rfind(':') == Some(0) {
@@ -109,23 +116,23 @@ fn kind(fields: &Fields, registrant: Registrant<'_>) -> Result<Kind, Error> {
             }
             Target::tcp(&address).map_err(|why| Error::invalid(format!("invalid field TCP: {why}")))?
         }
-        (None, None, Some(ttl_ms)) => return Ok(Kind::Ttl { ttl_ms }),
+        (None, None, Some(ttl_ms)) => return Ok(CheckKind::Ttl { ttl_ms }),
         _ => {
             return Err(Error::invalid(
                 "a check needs exactly one of the fields HTTP, TCP and TTL; declare command checks in the node's configuration",
             ));
         }
     };
-    Ok(registrant.network_check(target, schedule(fields)?)?)
+    Ok(registrant.network_check(target, parse_schedule(fields)?)?)
 }
 
-fn http(url: &str, fields: &Fields) -> Result<Target, Error> {
+fn parse_http_target(url: &str, fields: &BodyFields) -> Result<Target, Error> {
     let method = fields.get::<String>("Method")?.to_ascii_uppercase();
-    if !matches!(method.as_str(), "" | "GET" | "HEAD") || fields.is_set("Body") {
-        return Err(unsupported::check_method());
+    if !matches!(method.as_str(), "" | "GET" | "HEAD") || fields.has_nonzero_value("Body") {
+        return Err(unsupported::health_check_method_error());
     }
     let mut http = HttpTarget::new(url);
-    http.is_head = method == "HEAD";
+    http.uses_head_method = method == "HEAD";
     if http.is_tls() {
         http.server_name = fields.text("TLSServerName")?;
         http.skip_verify = fields.get("TLSSkipVerify")?;
@@ -139,10 +146,10 @@ fn http(url: &str, fields: &Fields) -> Result<Target, Error> {
     Target::http(http).map_err(|why| Error::invalid(format!("invalid HTTP check: {why}")))
 }
 
-fn schedule(fields: &Fields) -> Result<Schedule, Error> {
+fn parse_schedule(fields: &BodyFields) -> Result<Schedule, Error> {
     let missing = || Error::invalid("an HTTP or TCP check needs the field Interval, such as 10s");
-    let interval_ms = millis(fields, "Interval")?.ok_or_else(missing)?;
-    let timeout_ms = millis(fields, "Timeout")?.unwrap_or(TIMEOUT_MS);
+    let interval_ms = duration_field_ms(fields, "Interval")?.ok_or_else(missing)?;
+    let timeout_ms = duration_field_ms(fields, "Timeout")?.unwrap_or(TIMEOUT_MS);
     if interval_ms.max(timeout_ms) > *TIMES_MS.end() {
         return Err(Error::invalid("the fields Interval and Timeout must be at most 24h"));
     }
@@ -161,7 +168,7 @@ fn schedule(fields: &Fields) -> Result<Schedule, Error> {
 }
 
 /// Returns a duration in milliseconds, rounded up, or `None` if it is absent or zero.
-fn millis(fields: &Fields, name: &str) -> Result<Option<u64>, Error> {
+fn duration_field_ms(fields: &BodyFields, name: &str) -> Result<Option<u64>, Error> {
     let duration = fields.duration(name)?;
     Ok(duration.map(|duration| duration.as_nanos().div_ceil(1_000_000).try_into().unwrap_or(u64::MAX)))
 }

@@ -12,7 +12,7 @@ use tokio::task::spawn_blocking;
 /// Maximum number of members and instances for which a response is built on the thread that gossips.
 const INLINE_ITEMS_MAX: usize = 32;
 
-pub(super) struct Context {
+pub(super) struct ConsulContext {
     pub(super) node: NodeHandle,
     pub(super) cluster: String,
     pub(super) datacenter: String,
@@ -23,10 +23,10 @@ pub(super) struct Context {
     pub(super) catalog_build_lock: Arc<Mutex<()>>,
 }
 
-impl Context {
+impl ConsulContext {
     /// Loads a catalog and builds a response from it, one request at a time. For a large catalog, `build` runs on
     /// another thread, so that gossip continues.
-    pub(super) async fn build_from<T: Send + 'static>(
+    pub(super) async fn build_from_catalog<T: Send + 'static>(
         self: &Arc<Self>,
         load: impl Future<Output = Result<Arc<Catalog>, Error>>,
         build: impl FnOnce(&Self, &Catalog) -> Result<T, Error> + Send + 'static,

@@ -5,14 +5,14 @@ use std::time::Duration;
 
 /// Parses a duration. `name` identifies the parameter or field in the error.
 pub(super) fn parse(name: &str, text: &str) -> Result<Duration, Error> {
-    sum_components(text).ok_or_else(|| {
+    parse_duration_components(text).ok_or_else(|| {
         Error::invalid(format!(
             "invalid duration '{text}' for {name}; use a number with a unit, such as 30s or 5m"
         ))
     })
 }
 
-fn sum_components(mut text: &str) -> Option<Duration> {
+fn parse_duration_components(mut text: &str) -> Option<Duration> {
     // Zero is the only number that needs no unit.
     if text == "0" {
         return Some(Duration::ZERO);
@@ -55,15 +55,18 @@ mod tests {
             ("7us2000ns", 9),
             ("7µs", 7),
         ] {
-            assert_eq!(sum_components(text), Some(Duration::from_micros(micros)), "{text}");
+            assert_eq!(parse_duration_components(text), Some(Duration::from_micros(micros)), "{text}");
         }
-        assert_eq!(sum_components(&format!("{}h", "9".repeat(400))), Some(Duration::from_nanos(u64::MAX)));
+        assert_eq!(
+            parse_duration_components(&format!("{}h", "9".repeat(400))),
+            Some(Duration::from_nanos(u64::MAX))
+        );
     }
 
     #[test]
     fn other_text_is_rejected() {
         for text in ["", "5", "s", "1s5", "-1s", "1d", "1..2s", "1 s", ".s", "1e3s"] {
-            assert_eq!(sum_components(text), None, "{text}");
+            assert_eq!(parse_duration_components(text), None, "{text}");
         }
     }
 }

@@ -2,7 +2,7 @@
 
 use crate::handle::Stopped;
 use crate::http::frontend::{Rejection, status_of};
-use crate::read::Interrupted;
+use crate::read::ReadInterrupted;
 use crate::runtime::budget::OverBudget;
 use crate::trust::Invalidated;
 use crate::write::ChangeError;
@@ -15,15 +15,20 @@ pub(super) struct Error {
     pub(super) status: StatusCode,
     pub(super) text: String,
     /// The name of the unsupported feature that the request needed, for the log and the metrics.
-    pub(super) feature: Option<&'static str>,
+    pub(super) unsupported_feature: Option<&'static str>,
     /// The value of the `Allow` header.
-    allow: Option<&'static str>,
+    allowed_methods: Option<&'static str>,
 }
 
 impl Error {
     pub(super) fn new(status: StatusCode, text: impl Display) -> Self {
         // The text can quote the request.
-        Self { status, text: text.to_string().replace(char::is_control, " "), feature: None, allow: None }
+        Self {
+            status,
+            text: text.to_string().replace(char::is_control, " "),
+            unsupported_feature: None,
+            allowed_methods: None,
+        }
     }
 
     pub(super) fn invalid(text: impl Display) -> Self {
@@ -40,12 +45,15 @@ impl Error {
     }
 
     pub(super) fn unsupported(status: StatusCode, feature: &'static str, text: impl Display) -> Self {
-        Self { feature: Some(feature), ..Self::new(status, text) }
+        Self { unsupported_feature: Some(feature), ..Self::new(status, text) }
     }
 
     pub(super) fn wrong_method(allow: &'static str) -> Self {
         let text = format!("method not allowed; this endpoint accepts {allow}");
-        Self { allow: Some(allow), ..Self::unsupported(StatusCode::METHOD_NOT_ALLOWED, "method", text) }
+        Self {
+            allowed_methods: Some(allow),
+            ..Self::unsupported(StatusCode::METHOD_NOT_ALLOWED, "method", text)
+        }
     }
 }
 
@@ -53,7 +61,7 @@ impl IntoResponse for Error {
     fn into_response(self) -> Response {
         let mut response = (self.status, self.text).into_response();
         let headers = response.headers_mut();
-        headers.extend(self.allow.map(|allow| (header::ALLOW, HeaderValue::from_static(allow))));
+        headers.extend(self.allowed_methods.map(|allow| (header::ALLOW, HeaderValue::from_static(allow))));
         if matches!(self.status, StatusCode::SERVICE_UNAVAILABLE | StatusCode::TOO_MANY_REQUESTS) {
             headers.insert(header::RETRY_AFTER, HeaderValue::from_static("1"));
         }
@@ -71,12 +79,12 @@ impl From<Stopped> for Error {
     }
 }
 
-impl From<Interrupted> for Error {
-    fn from(error: Interrupted) -> Self {
+impl From<ReadInterrupted> for Error {
+    fn from(error: ReadInterrupted) -> Self {
         match error {
-            Interrupted::Stopped(error) => error.into(),
-            Interrupted::Invalidated(reason) => reason.into(),
-            Interrupted::Overrun => Self::new(StatusCode::TOO_MANY_REQUESTS, error.to_string()),
+            ReadInterrupted::Stopped(error) => error.into(),
+            ReadInterrupted::Invalidated(reason) => reason.into(),
+            ReadInterrupted::Overrun => Self::new(StatusCode::TOO_MANY_REQUESTS, error.to_string()),
         }
     }
 }

@@ -11,14 +11,14 @@ use std::time::Duration;
 /// Maximum length of notes and check output in bytes. Longer text is cut, so that it cannot make a heartbeat fail.
 const NOTE_BYTES_MAX: usize = 256;
 
-pub(super) struct Fields {
+pub(super) struct BodyFields {
     /// The values other than `null`, by folded name.
     values: BTreeMap<String, Value>,
     /// All names as they were sent.
-    names: Vec<String>,
+    original_names: Vec<String>,
 }
 
-impl Fields {
+impl BodyFields {
     pub(super) fn parse(body: &[u8]) -> Result<Self, Error> {
         let object = serde_json::from_slice(body);
         Self::new(object.map_err(|error| Error::invalid(format!("the body must be a JSON object: {error}")))?)
@@ -36,13 +36,13 @@ impl Fields {
                 return Err(Error::invalid(format!("the field {name} appears in two spellings; remove one")));
             }
         }
-        Ok(Self { values, names })
+        Ok(Self { values, original_names: names })
     }
 
     /// Rejects the fields that are not in `known`. `place` describes the object.
-    pub(super) fn check_names(&self, place: &str, known: &[&str]) -> Result<(), Error> {
+    pub(super) fn reject_unknown_names(&self, place: &str, known: &[&str]) -> Result<(), Error> {
         let known: Vec<String> = known.iter().map(|name| normalize_name(name)).collect();
-        match self.names.iter().find(|name| !known.contains(&normalize_name(name))) {
+        match self.original_names.iter().find(|name| !known.contains(&normalize_name(name))) {
             Some(name) => Err(Error::invalid(format!(
                 "unknown field '{}' in {place}; check its spelling",
                 to_single_line(name)
@@ -82,7 +82,7 @@ impl Fields {
     }
 
     /// Returns `true` if a field contains anything but zero values, which Go clients send for unused fields.
-    pub(super) fn is_set(&self, name: &str) -> bool {
+    pub(super) fn has_nonzero_value(&self, name: &str) -> bool {
         self.values.get(&normalize_name(name)).is_some_and(|value| !is_zero(value))
     }
 }

@@ -1,17 +1,17 @@
 //! Admits each request, dispatches it to its endpoint, and records the outcome.
 
-use super::blocking::Blocking;
-use super::context::Context;
+use super::blocking::BlockingQueries;
+use super::context::ConsulContext;
 use super::error::Error;
-use super::filter::Selection;
+use super::filter::ExpressionFilter;
 use super::params::Params;
 use super::query::Query;
 use super::route::Route;
 use super::{agent, keys, registration, unsupported};
-use crate::http::frontend::{AffectedKeys, Frontend};
+use crate::http::frontend::{AffectedKeys, HttpFrontend};
 use crate::http::requester;
 use crate::observability::log::warn_once;
-use crate::read::{Reader, admit_response};
+use crate::read::{ScopedReader, admit_response};
 use crate::runtime::gate::SyncRequirement;
 use crate::trust::{Credential, while_valid};
 use axum::Json;
@@ -36,9 +36,9 @@ const BODY_BYTES_MAX: usize = 512 * 1_024;
 const BODY_TIMEOUT: Duration = Duration::from_secs(15);
 
 pub(super) struct Handler {
-    pub(super) context: Arc<Context>,
-    pub(super) frontend: Frontend,
-    pub(super) blocking: Blocking,
+    pub(super) context: Arc<ConsulContext>,
+    pub(super) frontend: HttpFrontend,
+    pub(super) blocking: BlockingQueries,
 }
 
 impl Handler {
@@ -49,8 +49,8 @@ impl Handler {
         let metrics = &self.context.metrics;
         let method = &head.method;
         let path = head.uri.path();
-        if let Err(Error { feature: Some(feature), text, .. }) = &outcome {
-            metrics.unsupported.with_label_values(&[feature]).inc();
+        if let Err(Error { unsupported_feature: Some(feature), text, .. }) = &outcome {
+            metrics.unsupported_requests.with_label_values(&[feature]).inc();
             warn_once!(target: "rumormill_node::consul", "consul", feature, feature, %method, path, "rejected a Consul API request: {text}");
         }
         let mut response = outcome.into_response();
@@ -64,7 +64,7 @@ impl Handler {
         let context = &*self.context;
         let route = Route::parse(head.uri.path());
         let params = Params::parse(&head.uri)?;
-        move_token(head, &params)?;
+        copy_token_to_authorization(head, &params)?;
         let role = if head.method.is_safe() { Role::Read } else { Role::Write };
         let need = route.as_ref().map_or(SyncRequirement::Nothing, Route::sync_requirement);
         // A request without an endpoint only receives the explanation.
@@ -72,45 +72,47 @@ impl Handler {
             route.as_ref().map_or(AffectedKeys::Filtered, |route| route.affected_keys(&head.method, &params));
         let permissions = self.frontend.admit(&context.node, head, role, reach, need).await?;
         let route = route?;
-        if !route.methods().split(", ").any(|method| method == head.method) {
-            return Err(Error::wrong_method(route.methods()));
+        if !route.allowed_methods().split(", ").any(|method| method == head.method) {
+            return Err(Error::wrong_method(route.allowed_methods()));
         }
-        unsupported::check_scope(&params, &context.datacenter)?;
-        unsupported::check_headers(&head.headers)?;
-        let selection = Selection::parse(&route, &params)?;
-        let node = &context.node.with_author(permissions.name());
+        unsupported::check_datacenter_and_namespace(&params, &context.datacenter)?;
+        unsupported::check_namespace_headers(&head.headers)?;
+        let selection = ExpressionFilter::parse(&route, &params)?;
+        let node = &context.node.with_author(permissions.token_name());
         let reader = &permissions.reader(node);
         let credential = reader.credential();
         Ok(match route {
-            Route::Key(name) if head.method == Method::PUT => {
-                Json(keys::put(context, node, &name, &params, &receive(body, credential).await?).await?)
-                    .into_response()
-            }
+            Route::Key(name) if head.method == Method::PUT => Json(
+                keys::put_key(context, node, &name, &params, &receive_body(body, credential).await?).await?,
+            )
+            .into_response(),
             Route::Key(name) if head.method == Method::DELETE => {
                 Json(keys::delete(context, node, &name, &params).await?).into_response()
             }
             Route::Key(name) => {
-                self.read(Query::Keys(keys::Read::parse(name, &params, reader)?), &params, reader).await?
+                self.read(Query::Keys(keys::KvRead::parse(name, &params, reader)?), &params, reader).await?
             }
             Route::Cluster(view) => {
                 self.read(Query::of_cluster(view, selection, &params)?, &params, reader).await?
             }
             Route::Agent(view) => {
-                let read = agent::read(&self.context, view, selection, params, head.headers.clone());
+                let read = agent::handle_read(&self.context, view, selection, params, head.headers.clone());
                 let response = while_valid(credential, Box::pin(read)).await??;
                 admit_response(response, credential, node).await?
             }
-            Route::Leader => Json(agent::leader(node).unwrap_or_default()).into_response(),
-            Route::Peers => Json(agent::leader(node).as_slice()).into_response(),
+            Route::Leader => Json(agent::leader_address(node).unwrap_or_default()).into_response(),
+            Route::Peers => Json(agent::leader_address(node).as_slice()).into_response(),
             Route::AgentWrite(change) => {
-                let body = receive(body, credential).await?;
-                registration::apply(node, change, &params, &body, requester(head)).await?.into_response()
+                let body = receive_body(body, credential).await?;
+                registration::apply_agent_write(node, change, &params, &body, requester(head))
+                    .await?
+                    .into_response()
             }
         })
     }
 
     /// Responds to a read, unless the credential becomes invalid while the request is blocked.
-    async fn read(&self, query: Query, params: &Params, reader: &Reader) -> Result<Response, Error> {
+    async fn read(&self, query: Query, params: &Params, reader: &ScopedReader) -> Result<Response, Error> {
         let response = while_valid(reader.credential(), self.blocking.read(query, params, reader)).await??;
         Ok(admit_response(response, reader.credential(), reader.node()).await?)
     }
@@ -118,7 +120,7 @@ impl Handler {
 
 /// Copies a token from the places where Consul's clients send it to the `Authorization` header, where the node's
 /// authentication expects it. `X-Consul-Token` takes precedence over a bearer token, and that over the parameter.
-fn move_token(head: &mut Parts, params: &Params) -> Result<(), Error> {
+fn copy_token_to_authorization(head: &mut Parts, params: &Params) -> Result<(), Error> {
     let authorization = head.headers.get(header::AUTHORIZATION).and_then(|value| value.as_bytes().get(..7));
     let has_bearer = authorization.is_some_and(|scheme| scheme.eq_ignore_ascii_case(b"bearer "));
     let in_header =
@@ -133,7 +135,7 @@ fn move_token(head: &mut Parts, params: &Params) -> Result<(), Error> {
 }
 
 /// Receives a request body. Fails if the credential becomes invalid first.
-async fn receive(body: Body, credential: Option<&Credential>) -> Result<Bytes, Error> {
+async fn receive_body(body: Body, credential: Option<&Credential>) -> Result<Bytes, Error> {
     let receiving = timeout(BODY_TIMEOUT, Limited::new(body, BODY_BYTES_MAX).collect());
     match while_valid(credential, receiving).await? {
         Ok(Ok(body)) => Ok(body.to_bytes()),

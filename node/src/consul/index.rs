@@ -13,7 +13,7 @@ use xxhash_rust::xxh3::{Xxh3, xxh3_64, xxh3_64_with_seed};
 /// The largest step. It keeps the index below 10¹⁴, which JavaScript and Lua represent and print exactly.
 const STEP_MAX: u64 = (1 << 14) - 1;
 
-/// Maximum number of indexes in [`Mismatches`]. A client usually sends its index back immediately.
+/// Maximum number of indexes in [`StaleIndexes`]. A client usually sends its index back immediately.
 const MISMATCHES_MAX: usize = 1_024;
 
 /// Returns the fingerprint of the content at a path. Nodes of different versions must agree on it.
@@ -43,10 +43,10 @@ impl Fingerprinter {
 /// A query with such an index must not block. If the change has been undone, the index is current but the client's data
 /// is not.
 #[derive(Default)]
-pub(super) struct Mismatches(Mutex<VecDeque<Index>>);
+pub(super) struct StaleIndexes(Mutex<VecDeque<BlockingIndex>>);
 
-impl Mismatches {
-    pub(super) fn insert(&self, index: Index) {
+impl StaleIndexes {
+    pub(super) fn insert(&self, index: BlockingIndex) {
         let mut indexes = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if indexes.len() == MISMATCHES_MAX {
             indexes.pop_front();
@@ -54,22 +54,22 @@ impl Mismatches {
         indexes.push_back(index);
     }
 
-    pub(super) fn contains(&self, index: Index) -> bool {
+    pub(super) fn contains(&self, index: BlockingIndex) -> bool {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).contains(&index)
     }
 }
 
 /// An index. It is never 0.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Index(u64);
+pub(super) struct BlockingIndex(u64);
 
-impl Index {
+impl BlockingIndex {
     /// Returns the index for a client that has sent none.
     pub(super) fn first(fingerprint: u32) -> Self {
-        Self::at(1, fingerprint)
+        Self::from_parts(1, fingerprint)
     }
 
-    fn at(step: u64, fingerprint: u32) -> Self {
+    fn from_parts(step: u64, fingerprint: u32) -> Self {
         Self((step << 32) | u64::from(fingerprint))
     }
 
@@ -88,15 +88,15 @@ impl Index {
 
     /// Returns the index to send to the client that sent this one.
     pub(super) fn next(self, fingerprint: u32) -> Self {
-        if fingerprint == self.fingerprint() { self } else { self.advance(fingerprint) }
+        if fingerprint == self.fingerprint() { self } else { self.force_next(fingerprint) }
     }
 
     /// Returns the index of the following step, even if the fingerprint is unchanged.
-    pub(super) fn advance(self, fingerprint: u32) -> Self {
-        Self::at((self.0 >> 32) % STEP_MAX + 1, fingerprint)
+    pub(super) fn force_next(self, fingerprint: u32) -> Self {
+        Self::from_parts((self.0 >> 32) % STEP_MAX + 1, fingerprint)
     }
 
-    pub(super) fn get(self) -> u64 {
+    pub(super) fn as_u64(self) -> u64 {
         self.0
     }
 }
@@ -107,16 +107,16 @@ mod tests {
 
     #[test]
     fn index_rises_with_each_change_until_the_step_wraps() {
-        let mut index = Index::first(u32::MAX);
+        let mut index = BlockingIndex::first(u32::MAX);
         for change in 1..STEP_MAX as u32 {
             let next = index.next(u32::MAX - change);
-            assert!(next.get() > index.get());
-            assert!(next.get() < 100_000_000_000_000);
-            assert_eq!(Index::parse(&next.get().to_string()), Ok(Some(next)));
+            assert!(next.as_u64() > index.as_u64());
+            assert!(next.as_u64() < 100_000_000_000_000);
+            assert_eq!(BlockingIndex::parse(&next.as_u64().to_string()), Ok(Some(next)));
             index = next;
         }
         assert_eq!(index.next(index.fingerprint()), index);
-        assert_eq!(index.next(0), Index::first(0));
+        assert_eq!(index.next(0), BlockingIndex::first(0));
     }
 
     /// Released nodes hash a listing in one piece.
@@ -135,10 +135,10 @@ mod tests {
     #[test]
     fn integers_out_of_range_count_as_absent() {
         for text in ["0", "-1", "70368744177664", "99999999999999999999999"] {
-            assert_eq!(Index::parse(text), Ok(None), "{text}");
+            assert_eq!(BlockingIndex::parse(text), Ok(None), "{text}");
         }
         for text in ["-", "x", "1.0", "+1", " 1"] {
-            assert!(Index::parse(text).is_err(), "{text}");
+            assert!(BlockingIndex::parse(text).is_err(), "{text}");
         }
     }
 }

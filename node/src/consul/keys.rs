@@ -1,17 +1,17 @@
 //! The endpoint `/v1/kv`.
 
-use super::answer::Answer;
-use super::context::Context;
+use super::answer::QueryResponse;
+use super::context::ConsulContext;
 use super::error::Error;
 use super::index;
-use super::item::{self, Item};
-use super::listing::{Form, Listing};
+use super::item::{self, KvItem};
+use super::listing::{KeyListing, ListingFormat};
 use super::params::Params;
 use super::unsupported;
 use crate::handle::NodeHandle;
-use crate::observability::events::Start;
+use crate::observability::events::WatchFrom;
 use crate::observability::subscription::Subscription;
-use crate::read::{Interrupted, Reader};
+use crate::read::{ReadInterrupted, ScopedReader};
 use crate::write::{ChangeError, Condition, ValidatedChange};
 use futures_util::{Stream, stream};
 use rumormill_core::store::{Key, Value};
@@ -20,10 +20,10 @@ use std::sync::Arc;
 
 /// A read of one key or a prefix.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-pub(super) enum Read {
+pub(super) enum KvRead {
     Entry(Key),
     Raw(Key),
-    Listing(Listing),
+    Listing(KeyListing),
 }
 
 /// Returns `true` if a read with these parameters applies to a prefix instead of one key.
@@ -31,38 +31,43 @@ pub(super) fn is_listing(params: &Params) -> bool {
     params.has("keys") || params.has("recurse")
 }
 
-impl Read {
-    pub(super) fn parse(name: String, params: &Params, reader: &Reader) -> Result<Self, Error> {
+impl KvRead {
+    pub(super) fn parse(name: String, params: &Params, reader: &ScopedReader) -> Result<Self, Error> {
         if !is_listing(params) {
-            return Ok(if params.has("raw") { Self::Raw(key(&name)?) } else { Self::Entry(key(&name)?) });
+            return Ok(if params.has("raw") {
+                Self::Raw(parse_key(&name)?)
+            } else {
+                Self::Entry(parse_key(&name)?)
+            });
         }
         let separator = params.get("separator").map(str::to_owned);
-        let form = if params.has("keys") { Form::Names { separator } } else { Form::Entries };
-        Ok(Self::Listing(Listing::new(reader, name, form)))
+        let form =
+            if params.has("keys") { ListingFormat::Names { separator } } else { ListingFormat::Entries };
+        Ok(Self::Listing(KeyListing::new(reader, name, form)))
     }
 
-    pub(super) async fn evaluate(&self, reader: &Reader) -> Result<Answer, Interrupted> {
+    pub(super) async fn evaluate(&self, reader: &ScopedReader) -> Result<QueryResponse, ReadInterrupted> {
         let key = match self {
             Self::Entry(key) | Self::Raw(key) => key,
-            Self::Listing(listing) => return Answer::of_listing(listing, reader).await,
+            Self::Listing(listing) => return QueryResponse::of_listing(listing, reader).await,
         };
-        Ok(match reader.entry::<Item>(key).await? {
-            None => Answer::not_found(index::fingerprint(&item::path(key.as_str()), &[])),
-            Some(item) if matches!(self, Self::Raw(_)) => Answer::raw(item.fingerprint(), item.value),
-            Some(item) => Answer::json(item.fingerprint(), &json!([item.to_json()])),
+        Ok(match reader.entry::<KvItem>(key).await? {
+            None => QueryResponse::not_found(index::fingerprint(&item::fingerprint_path(key.as_str()), &[])),
+            Some(item) if matches!(self, Self::Raw(_)) => QueryResponse::raw(item.fingerprint(), item.value),
+            Some(item) => QueryResponse::json(item.fingerprint(), &json!([item.to_json()])),
         })
     }
 
     /// Returns a stream that yields after one or more of the keys have changed. It does not end.
     pub(super) async fn changes(
         &self,
-        reader: &Reader,
-    ) -> Result<impl Stream<Item = ()> + use<>, Interrupted> {
+        reader: &ScopedReader,
+    ) -> Result<impl Stream<Item = ()> + use<>, ReadInterrupted> {
         let selection = match self {
             Self::Entry(key) | Self::Raw(key) => reader.select(key.as_str()),
             Self::Listing(listing) => listing.selection().clone(),
         };
-        let subscription = reader.subscribe(&selection, Start::Now).await?.subscription;
+        let subscription = reader.subscribe(&selection, WatchFrom::Now).await?.subscription;
         let changes = KeyChanges { read: self.clone(), subscription };
         Ok(stream::unfold(changes, async |changes: KeyChanges| {
             changes.wait().await;
@@ -73,7 +78,7 @@ impl Read {
 
 /// A subscription to the keys of a read.
 struct KeyChanges {
-    read: Read,
+    read: KvRead,
     subscription: Arc<Subscription>,
 }
 
@@ -81,13 +86,15 @@ impl KeyChanges {
     async fn wait(&self) {
         // The subscription for a key also reports the longer keys that start with it.
         let is_relevant = |changed: &Key| match &self.read {
-            Read::Entry(key) | Read::Raw(key) => changed == key,
-            Read::Listing(_) => true,
+            KvRead::Entry(key) | KvRead::Raw(key) => changed == key,
+            KvRead::Listing(_) => true,
         };
         loop {
             self.subscription.changed().await;
-            let changes = self.subscription.take();
-            if changes.is_overrun || changes.keys.keys().any(|(changed, _)| is_relevant(changed)) {
+            let changes = self.subscription.take_changes();
+            if changes.is_overrun
+                || changes.queued_key_changes.keys().any(|(changed, _)| is_relevant(changed))
+            {
                 return;
             }
         }
@@ -95,38 +102,40 @@ impl KeyChanges {
 }
 
 /// Writes a key through `node`. Returns `false` if the `cas` condition is not met.
-pub(super) async fn put(
-    context: &Context,
+pub(super) async fn put_key(
+    context: &ConsulContext,
     node: &NodeHandle,
     name: &str,
     params: &Params,
     body: &[u8],
 ) -> Result<bool, Error> {
-    unsupported::check_write(params, context.allows_cas)?;
-    let key = key(name)?;
+    unsupported::check_write_params(params, context.allows_cas)?;
+    let key = parse_key(name)?;
     // Store text as a JSON string, so that the dashboard and templates can use it. Escapes may make it too long.
     let text = str::from_utf8(body).ok().and_then(|text| Value::text(text).ok());
     let value = text.map_or_else(|| Value::bytes(body), Ok).map_err(ChangeError::from)?;
-    let Some(condition) = condition(node, &key, cas(params)?).await? else { return Ok(false) };
+    let Some(condition) = condition_for_cas(node, &key, parse_cas_index(params)?).await? else {
+        return Ok(false);
+    };
     write(node, &key, ValidatedChange::Set(value, None), condition).await
 }
 
 /// Deletes a key or a prefix through `node`. Returns `false` if the key exists and the `cas` condition is not met.
 pub(super) async fn delete(
-    context: &Context,
+    context: &ConsulContext,
     node: &NodeHandle,
     name: &str,
     params: &Params,
 ) -> Result<bool, Error> {
-    unsupported::check_write(params, context.allows_cas)?;
-    let cas = cas(params)?;
+    unsupported::check_write_params(params, context.allows_cas)?;
+    let cas = parse_cas_index(params)?;
     // The whole prefix has been authorised, and a delete that has started is completed.
-    let reader = Reader::unrestricted(node);
+    let reader = ScopedReader::unrestricted(node);
     if params.has("recurse") {
         if cas.is_some() {
             return Err(Error::invalid("cas applies to one key and cannot be combined with recurse"));
         }
-        let mut items = Listing::new(&reader, name.to_owned(), Form::Entries).items(&reader);
+        let mut items = KeyListing::new(&reader, name.to_owned(), ListingFormat::Entries).start_pass(&reader);
         while !items.is_done() {
             for item in items.next_page().await? {
                 write(node, &item.key, ValidatedChange::Delete, Condition::Always).await?;
@@ -134,10 +143,10 @@ pub(super) async fn delete(
         }
         return Ok(true);
     }
-    let key = key(name)?;
-    match condition(node, &key, cas).await? {
+    let key = parse_key(name)?;
+    match condition_for_cas(node, &key, cas).await? {
         Some(condition) => write(node, &key, ValidatedChange::Delete, condition).await,
-        None => Ok(reader.entry::<Item>(&key).await?.is_none()),
+        None => Ok(reader.entry::<KvItem>(&key).await?.is_none()),
     }
 }
 
@@ -147,14 +156,14 @@ async fn write(
     change: ValidatedChange,
     condition: Condition,
 ) -> Result<bool, Error> {
-    match node.change_checked(key.as_str(), change, condition).await {
+    match node.change_client_key(key.as_str(), change, condition).await {
         Ok(_) => Ok(true),
         Err(ChangeError::PreconditionFailed { .. }) => Ok(false),
         Err(error) => Err(error.into()),
     }
 }
 
-fn cas(params: &Params) -> Result<Option<u64>, Error> {
+fn parse_cas_index(params: &Params) -> Result<Option<u64>, Error> {
     let text = params.has("cas").then(|| params.get("cas").unwrap_or_default());
     let invalid =
         |_| Error::invalid("invalid value for cas; send the key's ModifyIndex, or 0 to create the key");
@@ -162,7 +171,11 @@ fn cas(params: &Params) -> Result<Option<u64>, Error> {
 }
 
 /// Translates `cas` to a native condition. Returns `None` if it is already known not to be met.
-async fn condition(node: &NodeHandle, key: &Key, cas: Option<u64>) -> Result<Option<Condition>, Error> {
+async fn condition_for_cas(
+    node: &NodeHandle,
+    key: &Key,
+    cas: Option<u64>,
+) -> Result<Option<Condition>, Error> {
     let expected = match cas {
         None => return Ok(Some(Condition::Always)),
         Some(0) => return Ok(Some(Condition::Absent)),
@@ -170,11 +183,11 @@ async fn condition(node: &NodeHandle, key: &Key, cas: Option<u64>) -> Result<Opt
     };
     // Read the version first. The write then fails if the key changes at any later time.
     let Some(entry) = node.entry_view(key.as_str()).await? else { return Ok(None) };
-    let item = Reader::unrestricted(node).entry::<Item>(key).await?;
+    let item = ScopedReader::unrestricted(node).entry::<KvItem>(key).await?;
     let is_met = item.is_some_and(|item| item.fingerprint() == expected);
     Ok(is_met.then(|| Condition::OneOf(vec![entry.version])))
 }
 
-fn key(name: &str) -> Result<Key, Error> {
+fn parse_key(name: &str) -> Result<Key, Error> {
     Key::new(name).map_err(Error::invalid)
 }

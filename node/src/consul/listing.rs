@@ -3,9 +3,9 @@
 //! The index is a hash of all listed keys, but it is sent before them. A first pass therefore computes the hash, and
 //! keeps the body if it is small. A large body is read again, page by page, as the client receives it.
 
-use super::index::{Fingerprinter, Index, Mismatches};
-use super::item::{self, Item};
-use crate::read::{Interrupted, Reader, Scan, Selection};
+use super::index::{BlockingIndex, Fingerprinter, StaleIndexes};
+use super::item::{self, KvItem};
+use crate::read::{KeyScan, KeySelection, ReadInterrupted, ScopedReader};
 use crate::write::OWN_PREFIX;
 use futures_util::{Stream, stream};
 use std::sync::Arc;
@@ -15,49 +15,49 @@ const BUFFERED_BYTES_MAX: usize = 128 * 1_024;
 
 /// A read of the keys that have a prefix and are visible to a client.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-pub(super) struct Listing {
+pub(super) struct KeyListing {
     prefix: String,
     /// The part of the prefix that is in the client's scope. Blocking queries share a result only if this is equal.
-    selection: Selection,
-    form: Form,
+    selection: KeySelection,
+    format: ListingFormat,
 }
 
 /// The elements of a listing.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-pub(super) enum Form {
+pub(super) enum ListingFormat {
     Entries,
     Names { separator: Option<String> },
 }
 
 /// The result of the first pass.
-pub(super) struct Summary {
+pub(super) struct ListingSummary {
     pub(super) fingerprint: u32,
-    pub(super) is_found: bool,
+    pub(super) has_keys: bool,
     /// `None` if the body is too large to keep.
     pub(super) body: Option<Vec<u8>>,
 }
 
-impl Listing {
-    pub(super) fn new(reader: &Reader, prefix: String, form: Form) -> Self {
-        Self { selection: reader.select(&prefix), prefix, form }
+impl KeyListing {
+    pub(super) fn new(reader: &ScopedReader, prefix: String, form: ListingFormat) -> Self {
+        Self { selection: reader.select(&prefix), prefix, format: form }
     }
 
-    pub(super) fn selection(&self) -> &Selection {
+    pub(super) fn selection(&self) -> &KeySelection {
         &self.selection
     }
 
-    pub(super) fn items(&self, reader: &Reader) -> Items {
-        Items {
-            scan: Scan::new(reader, self.selection.clone()),
-            includes_reserved: self.prefix.starts_with(OWN_PREFIX),
-            fingerprinter: Fingerprinter::new(&item::path(&self.prefix)),
+    pub(super) fn start_pass(&self, reader: &ScopedReader) -> ListingPass {
+        ListingPass {
+            scan: KeyScan::new(reader, self.selection.clone()),
+            includes_reserved_keys: self.prefix.starts_with(OWN_PREFIX),
+            fingerprinter: Fingerprinter::new(&item::fingerprint_path(&self.prefix)),
         }
     }
 
     /// Makes the first pass.
-    pub(super) async fn summarize(&self, reader: &Reader) -> Result<Summary, Interrupted> {
-        let mut items = self.items(reader);
-        let mut encoder = Encoder::new(self.clone());
+    pub(super) async fn summarize(&self, reader: &ScopedReader) -> Result<ListingSummary, ReadInterrupted> {
+        let mut items = self.start_pass(reader);
+        let mut encoder = ListingEncoder::new(self.clone());
         let mut body = Some(Vec::new());
         while !items.is_done() {
             let page = items.next_page().await?;
@@ -70,70 +70,75 @@ impl Listing {
             }
         }
         // As in Consul, the list of all names exists even if it is empty.
-        let lists_all_names = self.prefix.is_empty() && self.form != Form::Entries;
-        let is_found = encoder.has_elements || lists_all_names;
-        Ok(Summary { fingerprint: items.fingerprinter.finish(), is_found, body })
+        let lists_all_names = self.prefix.is_empty() && self.format != ListingFormat::Entries;
+        let is_found = encoder.has_written_element || lists_all_names;
+        Ok(ListingSummary { fingerprint: items.fingerprinter.finish(), has_keys: is_found, body })
     }
 
     /// Returns the body for a response with `index`. If the keys have changed since the first pass, the index is added
     /// to `mismatches` before the body ends.
-    pub(super) fn stream(
+    pub(super) fn stream_body(
         self,
-        reader: &Reader,
-        index: Index,
-        mismatches: Arc<Mismatches>,
-    ) -> impl Stream<Item = Result<Vec<u8>, Interrupted>> + use<> {
-        let pass = SecondPass { items: self.items(reader), encoder: Encoder::new(self), index, mismatches };
-        stream::try_unfold(pass, SecondPass::advance)
+        reader: &ScopedReader,
+        index: BlockingIndex,
+        mismatches: Arc<StaleIndexes>,
+    ) -> impl Stream<Item = Result<Vec<u8>, ReadInterrupted>> + use<> {
+        let pass = ListingBodyStream {
+            items: self.start_pass(reader),
+            encoder: ListingEncoder::new(self),
+            index,
+            stale_indexes: mismatches,
+        };
+        stream::try_unfold(pass, ListingBodyStream::next_chunk)
     }
 }
 
 /// One pass over the items of a listing.
-pub(super) struct Items {
-    scan: Scan,
+pub(super) struct ListingPass {
+    scan: KeyScan,
     /// Reserved keys are included only if the prefix names them, so that clients can export, import and delete the
     /// whole store.
-    includes_reserved: bool,
+    includes_reserved_keys: bool,
     fingerprinter: Fingerprinter,
 }
 
-impl Items {
+impl ListingPass {
     pub(super) fn is_done(&self) -> bool {
         self.scan.is_done()
     }
 
-    pub(super) async fn next_page(&mut self) -> Result<Vec<Item>, Interrupted> {
-        let mut page: Vec<Item> = self.scan.next_page().await?;
+    pub(super) async fn next_page(&mut self) -> Result<Vec<KvItem>, ReadInterrupted> {
+        let mut page: Vec<KvItem> = self.scan.next_page().await?;
         // If a key has several kinds, the register takes precedence, as in the native API.
         page.dedup_by(|later, earlier| later.key == earlier.key);
-        if !self.includes_reserved {
+        if !self.includes_reserved_keys {
             page.retain(|item| !item.key.as_str().starts_with(OWN_PREFIX));
         }
         for item in &page {
             self.fingerprinter.update(item.key.as_str().as_bytes());
             self.fingerprinter.update(&[0]);
-            self.fingerprinter.update(&item.version.to_le_bytes());
+            self.fingerprinter.update(&item.version_hash.to_le_bytes());
         }
         Ok(page)
     }
 }
 
-struct SecondPass {
-    items: Items,
-    encoder: Encoder,
-    index: Index,
-    mismatches: Arc<Mismatches>,
+struct ListingBodyStream {
+    items: ListingPass,
+    encoder: ListingEncoder,
+    index: BlockingIndex,
+    stale_indexes: Arc<StaleIndexes>,
 }
 
-impl SecondPass {
-    async fn advance(mut self) -> Result<Option<(Vec<u8>, Self)>, Interrupted> {
+impl ListingBodyStream {
+    async fn next_chunk(mut self) -> Result<Option<(Vec<u8>, Self)>, ReadInterrupted> {
         if self.items.is_done() {
             return Ok(None);
         }
         let page = self.items.next_page().await?;
         let is_last = self.items.is_done();
         if is_last && self.items.fingerprinter.finish() != self.index.fingerprint() {
-            self.mismatches.insert(self.index);
+            self.stale_indexes.insert(self.index);
         }
         let chunk = self.encoder.encode(&page, is_last);
         // The chunk stays in memory until the client has read it. An exact copy has no spare capacity.
@@ -142,35 +147,35 @@ impl SecondPass {
 }
 
 /// Encodes consecutive pages as one JSON array.
-struct Encoder {
-    listing: Listing,
-    has_elements: bool,
+struct ListingEncoder {
+    listing: KeyListing,
+    has_written_element: bool,
     last_name: String,
 }
 
-impl Encoder {
-    fn new(listing: Listing) -> Self {
-        Self { listing, has_elements: false, last_name: String::new() }
+impl ListingEncoder {
+    fn new(listing: KeyListing) -> Self {
+        Self { listing, has_written_element: false, last_name: String::new() }
     }
 
-    fn encode(&mut self, page: &[Item], is_last: bool) -> Vec<u8> {
+    fn encode(&mut self, page: &[KvItem], is_last: bool) -> Vec<u8> {
         let mut chunk = Vec::new();
         for item in page {
             let Some(element) = self.element(item) else { continue };
-            chunk.push(if self.has_elements { b',' } else { b'[' });
+            chunk.push(if self.has_written_element { b',' } else { b'[' });
             serde_json::to_writer(&mut chunk, &element).expect("JSON values always encode");
-            self.has_elements = true;
+            self.has_written_element = true;
         }
         if is_last {
-            let end = if self.has_elements { "]" } else { "[]" };
+            let end = if self.has_written_element { "]" } else { "[]" };
             chunk.extend(end.as_bytes());
         }
         chunk
     }
 
     /// Returns the element for an item, or `None` if it would repeat the previous name.
-    fn element(&mut self, item: &Item) -> Option<serde_json::Value> {
-        let Form::Names { separator } = &self.listing.form else { return Some(item.to_json()) };
+    fn element(&mut self, item: &KvItem) -> Option<serde_json::Value> {
+        let ListingFormat::Names { separator } = &self.listing.format else { return Some(item.to_json()) };
         let name = truncate_at_separator(item.key.as_str(), self.listing.prefix.len(), separator.as_deref());
         if name == self.last_name {
             return None;

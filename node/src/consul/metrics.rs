@@ -5,10 +5,10 @@ use prometheus::{IntCounter, IntCounterVec, IntGauge, Opts, Registry};
 
 pub(super) struct Metrics {
     pub(super) requests: IntCounterVec,
-    pub(super) unsupported: IntCounterVec,
-    pub(super) consistent: IntCounter,
-    pub(super) blocked: IntGauge,
-    pub(super) wakeups: IntCounter,
+    pub(super) unsupported_requests: IntCounterVec,
+    pub(super) consistent_read_requests: IntCounter,
+    pub(super) blocked_requests: IntGauge,
+    pub(super) blocking_query_wakeups: IntCounter,
 }
 
 impl Metrics {
@@ -27,16 +27,16 @@ impl Metrics {
             "Number of times a change caused a blocking query to be evaluated again. Equal queries count once.",
         );
         Self {
-            requests: add(registry, IntCounterVec::new(requests, &["code"])),
-            unsupported: add(registry, IntCounterVec::new(unsupported, &["feature"])),
-            consistent: add(registry, IntCounter::with_opts(consistent)),
-            blocked: add(registry, IntGauge::with_opts(blocked)),
-            wakeups: add(registry, IntCounter::with_opts(wakeups)),
+            requests: register_metric(registry, IntCounterVec::new(requests, &["code"])),
+            unsupported_requests: register_metric(registry, IntCounterVec::new(unsupported, &["feature"])),
+            consistent_read_requests: register_metric(registry, IntCounter::with_opts(consistent)),
+            blocked_requests: register_metric(registry, IntGauge::with_opts(blocked)),
+            blocking_query_wakeups: register_metric(registry, IntCounter::with_opts(wakeups)),
         }
     }
 }
 
-fn add<M: Collector + Clone + 'static>(registry: &Registry, metric: prometheus::Result<M>) -> M {
+fn register_metric<M: Collector + Clone + 'static>(registry: &Registry, metric: prometheus::Result<M>) -> M {
     let metric = metric.expect("the name is valid");
     registry.register(Box::new(metric.clone())).expect("the name is unique");
     metric

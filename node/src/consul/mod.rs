@@ -51,10 +51,10 @@ mod context;
 mod metrics;
 
 use crate::handle::NodeHandle;
-use crate::http::frontend::{self, Frontend};
+use crate::http::frontend::{self, HttpFrontend};
 use axum::Router;
-use blocking::Blocking;
-use context::Context;
+use blocking::BlockingQueries;
+use context::ConsulContext;
 use handler::Handler;
 use metrics::Metrics;
 use std::io;
@@ -75,11 +75,11 @@ const CONNECTIONS_MAX: usize = 2_560;
 #[derive(Debug)]
 pub struct ConsulServer {
     listener: TcpListener,
-    local: SocketAddr,
+    local_addr: SocketAddr,
     datacenter: String,
     allows_cas: bool,
     /// Each [`Pause`] holds a receiver.
-    pauses: watch::Sender<()>,
+    startup_pauses: watch::Sender<()>,
 }
 
 /// Delays the start of a [`ConsulServer`] until it is dropped.
@@ -97,17 +97,17 @@ impl ConsulServer {
     pub async fn bind(listen: &str) -> io::Result<Self> {
         let listener = frontend::bind(listen).await?;
         Ok(Self {
-            local: listener.local_addr()?,
+            local_addr: listener.local_addr()?,
             listener,
             datacenter: DEFAULT_DATACENTER.to_owned(),
             allows_cas: false,
-            pauses: watch::Sender::default(),
+            startup_pauses: watch::Sender::default(),
         })
     }
 
     /// Returns the address that the server is bound to.
     pub fn local_addr(&self) -> SocketAddr {
-        self.local
+        self.local_addr
     }
 
     /// Sets the datacenter name that the server reports. Requests for other datacenters are rejected. Defaults to
@@ -129,14 +129,14 @@ impl ConsulServer {
     /// Makes connections wait until the result is dropped. A program can use this to publish its services after the
     /// node has started, but before any client reads the catalog.
     pub fn pause(&self) -> Pause {
-        Pause { _receiver: self.pauses.subscribe() }
+        Pause { _receiver: self.startup_pauses.subscribe() }
     }
 
     /// Serves requests in the background until the node stops.
-    pub(crate) fn spawn(self, node: NodeHandle, cluster: String, frontend: Frontend) {
-        let Self { listener, local, datacenter, allows_cas, pauses } = self;
+    pub(crate) fn spawn(self, node: NodeHandle, cluster: String, frontend: HttpFrontend) {
+        let Self { listener, local_addr: local, datacenter, allows_cas, startup_pauses: pauses } = self;
         let metrics = Metrics::register(&frontend.metrics);
-        let context = Arc::new(Context {
+        let context = Arc::new(ConsulContext {
             catalog_build_lock: Arc::default(),
             node: node.clone(),
             cluster,
@@ -147,14 +147,14 @@ impl ConsulServer {
         let connections = frontend::connection_limit(CONNECTIONS_MAX);
         // The remaining connections keep writes and heartbeats working at the limit.
         let blocked_max = connections * 4 / 5;
-        let blocking = Blocking::new(context.clone(), blocked_max);
+        let blocking = BlockingQueries::new(context.clone(), blocked_max);
         let handler = Arc::new(Handler { context, frontend, blocking });
         let shared = handler.clone();
         let router = Router::new().fallback(async move |request| shared.handle(request).await);
         tokio::spawn(async move {
             tokio::select! {
                 () = pauses.closed() => {}
-                () = node.stopping() => return,
+                () = node.shutdown_requested() => return,
             }
             info!(node = %node.id(), address = %local, blocked_max, "serving the Consul API");
             handler.frontend.serve(&node, listener, router, connections).await;

@@ -2,9 +2,9 @@
 //!
 //! Nothing here may depend on the node that responds or on its clock, because the index is a hash of the response.
 
-use super::context::Context;
+use super::context::ConsulContext;
 use super::error::Error;
-use super::index::{self, Index};
+use super::index::{self, BlockingIndex};
 use super::params::Params;
 use super::results;
 use crate::cluster;
@@ -16,7 +16,7 @@ use xxhash_rust::xxh3::xxh3_128;
 
 /// The parameters that narrow a list of nodes or instances.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
-pub(super) struct Filter {
+pub(super) struct CatalogFilter {
     /// The required tags, in lower case.
     tags: BTreeSet<String>,
     node_meta: BTreeSet<(String, String)>,
@@ -24,18 +24,18 @@ pub(super) struct Filter {
 }
 
 /// A view of the catalog without browser clients, members that have left, and instances without a valid address.
-pub(super) struct Cluster<'a> {
-    context: &'a Context,
+pub(super) struct FilteredCatalog<'a> {
+    context: &'a ConsulContext,
     catalog: &'a Catalog,
-    pub(super) filter: &'a Filter,
+    pub(super) filter: &'a CatalogFilter,
 }
 
 pub(super) struct Node<'a> {
-    context: &'a Context,
+    context: &'a ConsulContext,
     member: &'a MemberView,
     /// `None` for an outbound-only node.
     address: Option<Address>,
-    results: &'a [CheckResult],
+    check_results: &'a [CheckResult],
 }
 
 pub(super) struct Instance<'a> {
@@ -44,7 +44,7 @@ pub(super) struct Instance<'a> {
     address: &'a str,
 }
 
-impl Filter {
+impl CatalogFilter {
     pub(super) fn parse(params: &Params) -> Result<Self, Error> {
         let pair = |text: &str| {
             let (name, value) = text.split_once(':').unwrap_or((text, ""));
@@ -58,8 +58,8 @@ impl Filter {
     }
 }
 
-impl<'a> Cluster<'a> {
-    pub(super) fn new(context: &'a Context, catalog: &'a Catalog, filter: &'a Filter) -> Self {
+impl<'a> FilteredCatalog<'a> {
+    pub(super) fn new(context: &'a ConsulContext, catalog: &'a Catalog, filter: &'a CatalogFilter) -> Self {
         Self { context, catalog, filter }
     }
 
@@ -79,7 +79,7 @@ impl<'a> Cluster<'a> {
             return None;
         }
         let results = self.catalog.node_checks.get(&member.id).map_or(&[][..], Vec::as_slice);
-        Some(Node { results, ..Node::new(self.context, member)? })
+        Some(Node { check_results: results, ..Node::new(self.context, member)? })
     }
 
     /// Returns the instances that satisfy `is_wanted` and whose nodes match `node-meta`, ordered by node and ID.
@@ -95,7 +95,7 @@ impl<'a> Cluster<'a> {
     }
 
     /// Returns the instances of a service that have all requested tags. Names and tags are case-insensitive.
-    pub(super) fn service(&self, name: &str) -> Vec<Instance<'a>> {
+    pub(super) fn service_instances(&self, name: &str) -> Vec<Instance<'a>> {
         let mut instances = self.instances(|view| view.name.eq_ignore_ascii_case(name));
         if !self.filter.tags.is_empty() {
             instances.retain(|instance| {
@@ -109,19 +109,19 @@ impl<'a> Cluster<'a> {
     /// Returns the instances of a node as a map from ID to service.
     pub(super) fn services_on(&self, node: &str) -> Value {
         let instances = self.instances(|view| view.node.as_str() == node);
-        instances.iter().map(|instance| (instance.view.id.clone(), instance.service())).collect()
+        instances.iter().map(|instance| (instance.view.id.clone(), instance.service_json())).collect()
     }
 }
 
 impl<'a> Node<'a> {
     /// Returns `None` for a browser client.
-    pub(super) fn new(context: &'a Context, member: &'a MemberView) -> Option<Self> {
+    pub(super) fn new(context: &'a ConsulContext, member: &'a MemberView) -> Option<Self> {
         let address = match &member.address {
             Some(url) => Some(Address::new(url).ok()?),
             None if member.is_outbound_only() => None,
             None => return None,
         };
-        Some(Self { context, member, address, results: &[] })
+        Some(Self { context, member, address, check_results: &[] })
     }
 
     pub(super) fn member(&self) -> &'a MemberView {
@@ -133,16 +133,16 @@ impl<'a> Node<'a> {
     }
 
     /// Returns a UUID that is derived from the names of the cluster and the node (RFC 9562, version 8).
-    pub(super) fn id(&self) -> String {
+    pub(super) fn uuid(&self) -> String {
         let hash = xxh3_128(format!("{}\0{}", self.context.cluster, self.member.id).as_bytes());
         let hex = format!("{hash:032x}");
         format!("{}-{}-8{}-8{}-{}", &hex[..8], &hex[8..12], &hex[13..16], &hex[17..20], &hex[20..])
     }
 
-    pub(super) fn json(&self) -> Value {
+    pub(super) fn to_json(&self) -> Value {
         let host = self.address().map_or("", Address::host);
         let node = json!({
-            "ID": self.id(),
+            "ID": self.uuid(),
             "Node": self.member.id,
             "Address": host,
             "Datacenter": self.context.datacenter,
@@ -154,22 +154,22 @@ impl<'a> Node<'a> {
 
     /// Returns `serfHealth`, followed by the [registered checks](Self::registered_checks).
     pub(super) fn checks(&self) -> Vec<Value> {
-        let serf = with_indexes(self.check(&results::serf(self.member)), &Value::Null);
+        let serf = with_indexes(self.check_json(&results::serf_health_check(self.member)), &Value::Null);
         [serf].into_iter().chain(self.registered_checks()).collect()
     }
 
     /// Returns the checks that clients have registered for the whole node, and its maintenance.
     pub(super) fn registered_checks(&self) -> Vec<Value> {
-        let results = self.results.iter().map(results::of_node);
-        results.map(|result| with_indexes(self.check(&result), &Value::Null)).collect()
+        let results = self.check_results.iter().map(results::node_check_result);
+        results.map(|result| with_indexes(self.check_json(&result), &Value::Null)).collect()
     }
 
-    fn check(&self, result: &CheckResult) -> Value {
+    fn check_json(&self, result: &CheckResult) -> Value {
         json!({
             "Node": self.member.id,
             "CheckID": result.id,
             "Name": result.name,
-            "Status": status(result.health),
+            "Status": status_name(result.health),
             "Notes": result.notes,
             "Output": result.output,
             "ServiceID": "",
@@ -186,7 +186,7 @@ impl Instance<'_> {
         cluster::labels(self.view).into_owned()
     }
 
-    pub(super) fn service(&self) -> Value {
+    pub(super) fn service_json(&self) -> Value {
         let weights = self.view.weights.unwrap_or_default();
         let mut service = json!({
             "ID": self.view.id,
@@ -208,21 +208,21 @@ impl Instance<'_> {
 
     /// Returns the instance's checks, without those of its node.
     pub(super) fn checks(&self) -> Vec<Value> {
-        let service = self.service();
+        let service = self.service_json();
         let present = |result: &CheckResult| {
-            let mut check = self.node.check(result);
+            let mut check = self.node.check_json(result);
             check["ServiceID"] = service["ID"].clone();
             check["ServiceName"] = service["Service"].clone();
             check["ServiceTags"] = service["Tags"].clone();
             // Traefik watches only the checks, so a check must change when the address or port does.
             with_indexes(check, &service["ModifyIndex"])
         };
-        results::of_instance(self.view, self.node.results).iter().map(present).collect()
+        results::instance_check_results(self.view, self.node.check_results).iter().map(present).collect()
     }
 }
 
 /// Returns Consul's name for a health.
-pub(super) fn status(health: Health) -> &'static str {
+pub(super) fn status_name(health: Health) -> &'static str {
     match health {
         Health::Up => "passing",
         Health::Degraded => "warning",
@@ -231,13 +231,13 @@ pub(super) fn status(health: Health) -> &'static str {
 }
 
 pub(super) fn parse_status(text: &str) -> Option<Health> {
-    [Health::Up, Health::Degraded, Health::Down].into_iter().find(|health| status(*health) == text)
+    [Health::Up, Health::Degraded, Health::Down].into_iter().find(|health| status_name(*health) == text)
 }
 
 /// Adds `CreateIndex`, and a `ModifyIndex` that changes with the object and with `related`.
 pub(super) fn with_indexes(mut object: Value, related: &Value) -> Value {
     let fingerprint = index::fingerprint(&related.to_string(), object.to_string().as_bytes());
     object["CreateIndex"] = 1.into();
-    object["ModifyIndex"] = Index::first(fingerprint).get().into();
+    object["ModifyIndex"] = BlockingIndex::first(fingerprint).as_u64().into();
     object
 }

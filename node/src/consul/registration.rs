@@ -1,34 +1,34 @@
 //! The endpoints under `/v1/agent` that change this node's instances and checks.
 
 use super::error::Error;
-use super::fields::{Fields, to_single_line};
+use super::fields::{BodyFields, to_single_line};
 use super::params::Params;
 use super::route::AgentWrite;
 use super::{check_body, service_body};
-use crate::checks::policy::Requester;
+use crate::checks::policy::CheckRequester;
 use crate::handle::NodeHandle;
 use crate::services::InstanceError;
 use crate::services::check::CHECK_PREFIX;
-use crate::services::registry::{Registration, Registry};
-use crate::services::request::{MAINTENANCE_PREFIX, NODE_MAINTENANCE_CHECK, Registrant};
+use crate::services::registry::{Registration, ServiceRegistry};
+use crate::services::request::{CheckRegistrant, MAINTENANCE_PREFIX, NODE_MAINTENANCE_CHECK};
 use axum::http::StatusCode;
 use rumormill_core::{Instant, InvalidMetadata};
 
-pub(super) async fn apply(
+pub(super) async fn apply_agent_write(
     node: &NodeHandle,
     change: AgentWrite,
     params: &Params,
     body: &[u8],
-    requester: Requester,
+    requester: CheckRequester,
 ) -> Result<(), Error> {
-    let registrant = Registrant { policy: &node.0.check_policy, requester };
+    let registrant = CheckRegistrant { policy: &node.0.check_policy, requester };
     match change {
-        AgentWrite::Register => register(node, &Fields::parse(body)?, params, registrant).await?,
+        AgentWrite::Register => register_service(node, &BodyFields::parse(body)?, params, registrant).await?,
         AgentWrite::Deregister(id) => {
             node.check_unreserved(&id)?;
             node.deregister(&id).await?;
         }
-        AgentWrite::RegisterCheck => register_check(node, &Fields::parse(body)?, registrant).await?,
+        AgentWrite::RegisterCheck => register_check(node, &BodyFields::parse(body)?, registrant).await?,
         AgentWrite::DeregisterCheck(id) => deregister_check(node, id).await?,
         AgentWrite::Maintenance(id) => {
             let reason = maintenance_reason(params)?;
@@ -37,47 +37,57 @@ pub(super) async fn apply(
         }
         AgentWrite::NodeMaintenance => {
             let reason = maintenance_reason(params)?;
-            commit(node, |registry, _| registry.set_node_maintenance(reason)).await?;
+            change_and_save_registry(node, |registry, _| registry.set_node_maintenance(reason)).await?;
         }
         AgentWrite::Heartbeat(id, health) => {
             node.heartbeat(id, health, to_single_line(params.get("note").unwrap_or_default())).await?
         }
         AgentWrite::Update(id) => {
-            let fields = Fields::parse(body)?;
-            let health = check_body::health(&fields.get::<String>("Status")?)?;
+            let fields = BodyFields::parse(body)?;
+            let health = check_body::parse_health(&fields.get::<String>("Status")?)?;
             node.heartbeat(id, health, to_single_line(&fields.get::<String>("Output")?)).await?;
         }
     }
     Ok(())
 }
 
-async fn register(
+async fn register_service(
     node: &NodeHandle,
-    fields: &Fields,
+    fields: &BodyFields,
     params: &Params,
-    registrant: Registrant<'_>,
+    registrant: CheckRegistrant<'_>,
 ) -> Result<(), Error> {
-    let instance = service_body::instance(fields)?;
-    let checks = service_body::checks(fields, &instance.id, registrant)?;
+    let instance = service_body::parse_instance(fields)?;
+    let checks = service_body::parse_checks(fields, &instance.id, registrant)?;
     let parameter = "replace-existing-checks";
     let replaces_checks = params.boolean(parameter)?.unwrap_or(params.has(parameter));
     node.check_unreserved(&instance.id)?;
-    node.register_with_checks(Registration { instance, checks, keeps_checks: !replaces_checks }).await?;
+    node.register_with_checks(Registration { instance, checks, keeps_omitted_checks: !replaces_checks })
+        .await?;
     Ok(())
 }
 
-async fn register_check(node: &NodeHandle, fields: &Fields, registrant: Registrant<'_>) -> Result<(), Error> {
+async fn register_check(
+    node: &NodeHandle,
+    fields: &BodyFields,
+    registrant: CheckRegistrant<'_>,
+) -> Result<(), Error> {
     let name =
         fields.text("Name")?.ok_or_else(|| Error::invalid("the field Name is missing; name the check"))?;
     let id = fields.text("ID")?.or(fields.text("CheckID")?).unwrap_or(name);
-    let definition = check_body::read(fields, id, registrant)?;
+    let definition = check_body::parse_definition(fields, id, registrant)?;
     let Some(instance_id) = fields.text("ServiceID")? else {
-        return Ok(commit(node, |registry, now| registry.register_node_check(definition, now)).await?);
+        return Ok(change_and_save_registry(node, |registry, now| {
+            registry.register_node_check(definition, now)
+        })
+        .await?);
     };
     node.check_unreserved(&instance_id)?;
     let unknown = InstanceError::Unknown(instance_id.clone());
-    let exists =
-        commit(node, move |registry, now| registry.register_check(&instance_id, definition, now)).await?;
+    let exists = change_and_save_registry(node, move |registry, now| {
+        registry.register_check(&instance_id, definition, now)
+    })
+    .await?;
     if exists { Ok(()) } else { Err(unknown.into()) }
 }
 
@@ -89,7 +99,7 @@ async fn deregister_check(node: &NodeHandle, id: String) -> Result<(), InstanceE
     if let Some(instance) = node.local_instance_by_check(&id).await? {
         node.check_unreserved(&instance.id)?;
     }
-    commit(node, move |registry, now| {
+    change_and_save_registry(node, move |registry, now| {
         if id == NODE_MAINTENANCE_CHECK {
             registry.set_node_maintenance(None)?;
         } else if let Some(instance_id) = id.strip_prefix(MAINTENANCE_PREFIX) {
@@ -114,9 +124,9 @@ fn maintenance_reason(params: &Params) -> Result<Option<String>, Error> {
 }
 
 /// Applies a change to the registry, and waits until it is on disk.
-async fn commit<T: Send + 'static>(
+async fn change_and_save_registry<T: Send + 'static>(
     node: &NodeHandle,
-    change: impl FnOnce(&mut Registry, Instant) -> Result<T, InvalidMetadata> + Send + 'static,
+    change: impl FnOnce(&mut ServiceRegistry, Instant) -> Result<T, InvalidMetadata> + Send + 'static,
 ) -> Result<T, InstanceError> {
     let result = node.change_registry(change).await??;
     node.save_registry().await?;

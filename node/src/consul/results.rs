@@ -6,7 +6,7 @@ use rumormill_api::{InstanceView, MemberView};
 use rumormill_core::{CheckResult, Health};
 
 /// Returns the check that reports whether a node is reachable.
-pub(super) fn serf(member: &MemberView) -> CheckResult {
+pub(super) fn serf_health_check(member: &MemberView) -> CheckResult {
     let mut result = if member.status.is_active() {
         CheckResult::new("", Health::Up, "The node is reachable")
     } else {
@@ -17,15 +17,15 @@ pub(super) fn serf(member: &MemberView) -> CheckResult {
     result
 }
 
-pub(super) fn of_node(result: &CheckResult) -> CheckResult {
+pub(super) fn node_check_result(result: &CheckResult) -> CheckResult {
     if result.kind == CheckResult::MAINTENANCE {
-        return maintenance(NODE_MAINTENANCE_CHECK.to_owned(), "Node Maintenance Mode", &result.output);
+        return maintenance_check(NODE_MAINTENANCE_CHECK.to_owned(), "Node Maintenance Mode", &result.output);
     }
     result.clone()
 }
 
 /// Returns the results of an instance. It has at least one, because some proxies ignore instances that have none.
-pub(super) fn of_instance(view: &InstanceView, node_checks: &[CheckResult]) -> Vec<CheckResult> {
+pub(super) fn instance_check_results(view: &InstanceView, node_checks: &[CheckResult]) -> Vec<CheckResult> {
     let (health, output) = view.own_health();
     let combined = if view.maintenance.is_some() { Health::Down } else { health };
     // Version 0.2.0 relays only the combined health. The results must never look better than that.
@@ -37,12 +37,12 @@ pub(super) fn of_instance(view: &InstanceView, node_checks: &[CheckResult]) -> V
             results.push(CheckResult::new(CheckResult::MAINTENANCE, Health::Down, reason));
         }
     }
-    results.into_iter().map(|result| with_names(result, view)).collect()
+    results.into_iter().map(|result| with_default_names(result, view)).collect()
 }
 
-fn with_names(mut result: CheckResult, view: &InstanceView) -> CheckResult {
+fn with_default_names(mut result: CheckResult, view: &InstanceView) -> CheckResult {
     if result.kind == CheckResult::MAINTENANCE {
-        return maintenance(
+        return maintenance_check(
             format!("{MAINTENANCE_PREFIX}{}", view.id),
             "Service Maintenance Mode",
             &result.output,
@@ -63,7 +63,7 @@ fn with_names(mut result: CheckResult, view: &InstanceView) -> CheckResult {
     result
 }
 
-fn maintenance(id: String, name: &str, reason: &str) -> CheckResult {
+fn maintenance_check(id: String, name: &str, reason: &str) -> CheckResult {
     let mut result = CheckResult::new(CheckResult::MAINTENANCE, Health::Down, "");
     result.id = id;
     result.name = name.to_owned();
@@ -81,7 +81,10 @@ mod tests {
         let checks = [CheckResult::new("http", Health::Up, "")];
         let view = json!({ "node": "a", "name": "web", "health": "down", "reason": "", "tags": {}, "checks": checks });
         let view = serde_json::from_value(view).expect("an instance");
-        assert_eq!(of_instance(&view, &[CheckResult::new("ttl", Health::Down, "")])[0].health, Health::Up);
-        assert_eq!(of_instance(&view, &[])[0].health, Health::Down);
+        assert_eq!(
+            instance_check_results(&view, &[CheckResult::new("ttl", Health::Down, "")])[0].health,
+            Health::Up
+        );
+        assert_eq!(instance_check_results(&view, &[])[0].health, Health::Down);
     }
 }

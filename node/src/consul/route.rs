@@ -13,7 +13,7 @@ use rumormill_core::Health;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Route {
     Key(String),
-    Cluster(View),
+    Cluster(CatalogView),
     Agent(AgentView),
     Leader,
     Peers,
@@ -36,7 +36,7 @@ pub(super) enum AgentWrite {
 
 /// An endpoint under `/v1/catalog` or `/v1/health`.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-pub(super) enum View {
+pub(super) enum CatalogView {
     Datacenters,
     Nodes,
     Node(String),
@@ -65,13 +65,13 @@ type RouteConstructor = fn(String) -> Route;
 
 /// The endpoints whose path ends with a name or ID. The first matching prefix applies.
 const NAMED: &[(&str, RouteConstructor)] = &[
-    ("catalog/node/", |name| Route::Cluster(View::Node(name))),
-    ("catalog/node-services/", |name| Route::Cluster(View::NodeServices(name))),
-    ("catalog/service/", |name| Route::Cluster(View::Service(name))),
-    ("health/service/", |name| Route::Cluster(View::ServiceHealth(name))),
-    ("health/checks/", |name| Route::Cluster(View::ServiceChecks(name))),
-    ("health/node/", |name| Route::Cluster(View::NodeChecks(name))),
-    ("health/state/", |state| Route::Cluster(View::State(state))),
+    ("catalog/node/", |name| Route::Cluster(CatalogView::Node(name))),
+    ("catalog/node-services/", |name| Route::Cluster(CatalogView::NodeServices(name))),
+    ("catalog/service/", |name| Route::Cluster(CatalogView::Service(name))),
+    ("health/service/", |name| Route::Cluster(CatalogView::ServiceHealth(name))),
+    ("health/checks/", |name| Route::Cluster(CatalogView::ServiceChecks(name))),
+    ("health/node/", |name| Route::Cluster(CatalogView::NodeChecks(name))),
+    ("health/state/", |state| Route::Cluster(CatalogView::State(state))),
     ("agent/check/pass/", |id| Route::AgentWrite(AgentWrite::Heartbeat(id, Health::Up))),
     ("agent/check/warn/", |id| Route::AgentWrite(AgentWrite::Heartbeat(id, Health::Degraded))),
     ("agent/check/fail/", |id| Route::AgentWrite(AgentWrite::Heartbeat(id, Health::Down))),
@@ -90,9 +90,9 @@ impl Route {
         let endpoint = path.strip_prefix("/v1/").unwrap_or_default();
         Ok(match endpoint {
             "kv" => Self::Key(String::new()),
-            "catalog/datacenters" => Self::Cluster(View::Datacenters),
-            "catalog/nodes" => Self::Cluster(View::Nodes),
-            "catalog/services" => Self::Cluster(View::Services),
+            "catalog/datacenters" => Self::Cluster(CatalogView::Datacenters),
+            "catalog/nodes" => Self::Cluster(CatalogView::Nodes),
+            "catalog/services" => Self::Cluster(CatalogView::Services),
             "agent/self" => Self::Agent(AgentView::Node),
             "agent/members" => Self::Agent(AgentView::Members),
             "agent/services" => Self::Agent(AgentView::Services),
@@ -103,21 +103,21 @@ impl Route {
             "status/leader" => Self::Leader,
             "status/peers" => Self::Peers,
             _ if let Some(key) = endpoint.strip_prefix("kv/") => {
-                Self::Key(decode(key)?.trim_start_matches('/').to_owned())
+                Self::Key(percent_decode(key)?.trim_start_matches('/').to_owned())
             }
             _ => match NAMED.iter().find_map(|(prefix, route)| Some((endpoint.strip_prefix(prefix)?, route)))
             {
-                None => return Err(unsupported::endpoint(path)),
+                None => return Err(unsupported::endpoint_error(path)),
                 Some(("", _)) => {
                     return Err(Error::invalid(format!("{path} must be followed by a name or ID")));
                 }
-                Some((name, route)) => route(decode(name)?),
+                Some((name, route)) => route(percent_decode(name)?),
             },
         })
     }
 
     /// Returns the allowed methods, as in an `Allow` header.
-    pub(super) fn methods(&self) -> &'static str {
+    pub(super) fn allowed_methods(&self) -> &'static str {
         match self {
             Self::Key(_) => "GET, PUT, DELETE",
             Self::Cluster(_) | Self::Agent(_) | Self::Leader | Self::Peers => "GET",
@@ -147,7 +147,7 @@ impl Route {
     }
 }
 
-fn decode(text: &str) -> Result<String, Error> {
+fn percent_decode(text: &str) -> Result<String, Error> {
     let decoded = percent_decode_str(text).decode_utf8();
     Ok(decoded.map_err(|_| Error::invalid("the path must be percent-encoded UTF-8"))?.into_owned())
 }

@@ -1,11 +1,11 @@
 //! Reads the body of a service registration.
 
 use super::error::Error;
-use super::fields::Fields;
+use super::fields::BodyFields;
 use super::{check_body, unsupported};
 use crate::cluster;
-use crate::services::check::{CHECK_PREFIX, Definition};
-use crate::services::request::Registrant;
+use crate::services::check::{CHECK_PREFIX, CheckDefinition};
+use crate::services::request::CheckRegistrant;
 use rumormill_core::{Instance, Service, TaggedAddress, Weights};
 use serde_json::{Map, Value};
 use std::collections::BTreeMap;
@@ -36,19 +36,20 @@ const KNOWN: &[&str] = &[
 ];
 
 /// Reads a registration, except for its checks.
-pub(super) fn instance(fields: &Fields) -> Result<Instance, Error> {
-    fields.check_names("a service", KNOWN)?;
+pub(super) fn parse_instance(fields: &BodyFields) -> Result<Instance, Error> {
+    fields.reject_unknown_names("a service", KNOWN)?;
     // An empty sidecar object requests a proxy with default settings.
     let has_sidecar = fields.object("Connect")?.has("SidecarService");
-    if has_sidecar || ["Kind", "Proxy", "ProxyDestination", "Connect"].iter().any(|name| fields.is_set(name))
+    if has_sidecar
+        || ["Kind", "Proxy", "ProxyDestination", "Connect"].iter().any(|name| fields.has_nonzero_value(name))
     {
-        return Err(unsupported::mesh_registration());
+        return Err(unsupported::mesh_registration_error());
     }
     for name in ["Namespace", "Partition"] {
         unsupported::check_namespace(&fields.get::<String>(name)?)?;
     }
-    if let Some(name) = ["Ports", "SocketPath"].iter().find(|name| fields.is_set(name)) {
-        return Err(unsupported::address_field(name));
+    if let Some(name) = ["Ports", "SocketPath"].iter().find(|name| fields.has_nonzero_value(name)) {
+        return Err(unsupported::address_field_error(name));
     }
     let name =
         fields.text("Name")?.ok_or_else(|| Error::invalid("the field Name is missing; name the service"))?;
@@ -66,28 +67,28 @@ pub(super) fn instance(fields: &Fields) -> Result<Instance, Error> {
     instance.id = fields.text("ID")?.unwrap_or(name);
     instance.labels = Some(fields.get("Tags")?);
     instance.persist = true;
-    instance.tagged_addresses = tagged_addresses(fields)?;
-    instance.tag_override = fields.is_set("EnableTagOverride");
-    if fields.is_set("Weights") {
+    instance.tagged_addresses = parse_tagged_addresses(fields)?;
+    instance.tag_override = fields.has_nonzero_value("EnableTagOverride");
+    if fields.has_nonzero_value("Weights") {
         let weights = fields.object("Weights")?;
-        weights.check_names("Weights", &["Passing", "Warning"])?;
+        weights.reject_unknown_names("Weights", &["Passing", "Warning"])?;
         instance.weights = Some(Weights::new(weights.get("Passing")?, weights.get("Warning")?));
     }
     Ok(instance)
 }
 
 /// Reads the checks of a registration, and gives them Consul's default IDs.
-pub(super) fn checks(
-    fields: &Fields,
+pub(super) fn parse_checks(
+    fields: &BodyFields,
     instance_id: &str,
-    registrant: Registrant<'_>,
-) -> Result<Vec<Definition>, Error> {
+    registrant: CheckRegistrant<'_>,
+) -> Result<Vec<CheckDefinition>, Error> {
     let list: Vec<Option<Map<String, Value>>> = fields.get("Checks")?;
     let mut checks = Vec::new();
     for object in [fields.get("Check")?].into_iter().chain(list).flatten().filter(|object| !object.is_empty())
     {
-        let check = Fields::new(object)?;
-        if !check_body::is_empty(&check)? {
+        let check = BodyFields::new(object)?;
+        if !check_body::has_only_zero_values(&check)? {
             checks.push(check);
         }
     }
@@ -98,19 +99,19 @@ pub(super) fn checks(
             None if checks.len() == 1 => format!("{CHECK_PREFIX}{instance_id}"),
             None => format!("{CHECK_PREFIX}{instance_id}:{number}"),
         };
-        definitions.push(check_body::read(check, id, registrant)?);
+        definitions.push(check_body::parse_definition(check, id, registrant)?);
     }
     Ok(definitions)
 }
 
-fn tagged_addresses(fields: &Fields) -> Result<Vec<TaggedAddress>, Error> {
+fn parse_tagged_addresses(fields: &BodyFields) -> Result<Vec<TaggedAddress>, Error> {
     let mut addresses = Vec::new();
-    if !fields.is_set("TaggedAddresses") {
+    if !fields.has_nonzero_value("TaggedAddresses") {
         return Ok(addresses);
     }
     for (tag, object) in fields.get::<BTreeMap<String, Option<Map<String, Value>>>>("TaggedAddresses")? {
-        let address = Fields::new(object.unwrap_or_default())?;
-        address.check_names("TaggedAddresses", &["Address", "Port"])?;
+        let address = BodyFields::new(object.unwrap_or_default())?;
+        address.reject_unknown_names("TaggedAddresses", &["Address", "Port"])?;
         addresses.push(TaggedAddress::new(&tag, &address.get::<String>("Address")?, address.get("Port")?));
     }
     Ok(addresses)

@@ -10,15 +10,15 @@ fn not_implemented(feature: &'static str, text: &str) -> Error {
     Error::unsupported(StatusCode::NOT_IMPLEMENTED, feature, text)
 }
 
-fn invalid(feature: &'static str, text: &str) -> Error {
+fn bad_request_error(feature: &'static str, text: &str) -> Error {
     Error::unsupported(StatusCode::BAD_REQUEST, feature, text)
 }
 
 /// Returns the error for a path that has no endpoint.
-pub(super) fn endpoint(path: &str) -> Error {
+pub(super) fn endpoint_error(path: &str) -> Error {
     let segments: Vec<&str> = path.strip_prefix("/v1/").unwrap_or_default().split('/').collect();
     match segments[..] {
-        ["session", ..] => sessions(),
+        ["session", ..] => sessions_error(),
         ["txn", ..] => not_implemented(
             "transactions",
             "Rumormill has no transactions: keys are replicated independently. Store related data in one value.",
@@ -38,14 +38,14 @@ pub(super) fn endpoint(path: &str) -> Error {
             "endpoint",
             &format!(
                 "Rumormill does not implement {path}: it serves only a subset of Consul's API. {}",
-                alternative(path)
+                alternative_to_endpoint(path)
             ),
         ),
     }
 }
 
 /// Returns the alternative to an endpoint that is not implemented.
-fn alternative(path: &str) -> &'static str {
+fn alternative_to_endpoint(path: &str) -> &'static str {
     let segments: Vec<&str> = path.split('/').skip(1).collect();
     match segments[..] {
         ["" | "ui", ..] => "Open the dashboard on the node's main port, or run `rumormill dashboard`.",
@@ -78,7 +78,7 @@ fn alternative(path: &str) -> &'static str {
 }
 
 /// Rejects the headers that select another namespace or partition.
-pub(super) fn check_headers(headers: &HeaderMap) -> Result<(), Error> {
+pub(super) fn check_namespace_headers(headers: &HeaderMap) -> Result<(), Error> {
     for name in ["x-consul-namespace", "x-consul-partition"] {
         for value in headers.get_all(name) {
             check_namespace(&String::from_utf8_lossy(value.as_bytes()))?;
@@ -88,17 +88,17 @@ pub(super) fn check_headers(headers: &HeaderMap) -> Result<(), Error> {
 }
 
 /// Rejects the parameters that select data. Ignoring one would return data that the client did not request.
-pub(super) fn check_scope(params: &Params, datacenter: &str) -> Result<(), Error> {
+pub(super) fn check_datacenter_and_namespace(params: &Params, datacenter: &str) -> Result<(), Error> {
     if let Some(other) = params.all("dc").find(|dc| !dc.eq_ignore_ascii_case(datacenter)) {
         let text = format!(
             "Rumormill does not forward requests to other datacenters: this is '{datacenter}', not '{other}'. \
              Remove the parameter dc, or change the node's setting consul_datacenter."
         );
-        return Err(invalid("datacenter", &text));
+        return Err(bad_request_error("datacenter", &text));
     }
     params.all("ns").chain(params.all("partition")).try_for_each(check_namespace)?;
     if params.all("peer").chain(params.all("sameness-group")).next().is_some() {
-        return Err(invalid(
+        return Err(bad_request_error(
             "peering",
             "Rumormill has no cluster peering: a node knows only its own cluster. Remove the parameters peer and \
              sameness-group, and query the other cluster directly.",
@@ -111,13 +111,13 @@ pub(super) fn check_scope(params: &Params, datacenter: &str) -> Result<(), Error
 pub(super) fn check_namespace(name: &str) -> Result<(), Error> {
     let text = "Rumormill has no namespaces or partitions: all clients share one. Use 'default', and separate data \
                 with key prefixes or tags.";
-    if matches!(name, "" | "default") { Ok(()) } else { Err(invalid("namespaces", text)) }
+    if matches!(name, "" | "default") { Ok(()) } else { Err(bad_request_error("namespaces", text)) }
 }
 
 /// Rejects the parameters of a key write that need consensus or have no place in the store.
-pub(super) fn check_write(params: &Params, allows_cas: bool) -> Result<(), Error> {
+pub(super) fn check_write_params(params: &Params, allows_cas: bool) -> Result<(), Error> {
     if params.has("acquire") || params.has("release") {
-        return Err(sessions());
+        return Err(sessions_error());
     }
     if params.has("cas") && !allows_cas {
         return Err(not_implemented(
@@ -127,7 +127,7 @@ pub(super) fn check_write(params: &Params, allows_cas: bool) -> Result<(), Error
         ));
     }
     if params.all("flags").any(|flags| flags.parse() != Ok(0_u64)) {
-        return Err(invalid(
+        return Err(bad_request_error(
             "flags",
             "Rumormill has no flags: a key stores only its value. Use flags=0, and put the number in the value.",
         ));
@@ -135,7 +135,7 @@ pub(super) fn check_write(params: &Params, allows_cas: bool) -> Result<(), Error
     Ok(())
 }
 
-fn sessions() -> Error {
+fn sessions_error() -> Error {
     not_implemented(
         "sessions",
         "Rumormill has no sessions or locks: both sides of a network partition could hold one. Use etcd or Consul \
@@ -146,52 +146,52 @@ fn sessions() -> Error {
 const MESH: &str = "Rumormill has no service mesh: it issues no certificates and configures no proxies. Register \
                     plain services, without Kind, Proxy or Connect.";
 
-pub(super) fn mesh_registration() -> Error {
-    invalid("mesh", MESH)
+pub(super) fn mesh_registration_error() -> Error {
+    bad_request_error("mesh", MESH)
 }
 
-pub(super) fn address_field(name: &str) -> Error {
+pub(super) fn address_field_error(name: &str) -> Error {
     let text = format!(
         "Rumormill does not store {name}: an instance has one host and one port. Use Address and Port, and put \
          further addresses in TaggedAddresses."
     );
-    invalid("addresses", &text)
+    bad_request_error("addresses", &text)
 }
 
-pub(super) fn check_protocol(field: &str) -> Error {
+pub(super) fn health_check_protocol_error(field: &str) -> Error {
     let text = format!(
         "Rumormill has no checks with {field}: it implements only HTTP, HTTPS and plain TCP. Use one of those, or a \
          TTL check."
     );
-    invalid("check-protocols", &text)
+    bad_request_error("check-protocols", &text)
 }
 
-pub(super) fn check_method() -> Error {
-    invalid(
+pub(super) fn health_check_method_error() -> Error {
+    bad_request_error(
         "check-methods",
         "Rumormill sends only GET or HEAD without a body: a check must not change its target. Remove Method and \
          Body, or use a TCP or TTL check.",
     )
 }
 
-pub(super) fn command_check() -> Error {
-    invalid(
+pub(super) fn command_check_error() -> Error {
+    bad_request_error(
         "command-checks",
         "Rumormill does not accept command or Docker checks in a registration: no request may make a node run a \
          program. Use a TTL check, or declare the service and its check in the node's configuration.",
     )
 }
 
-pub(super) fn alias_check() -> Error {
-    invalid(
+pub(super) fn alias_check_error() -> Error {
+    bad_request_error(
         "alias-checks",
         "Rumormill has no alias checks: each instance reports its own health. Use a TTL check, or declare the \
          service and its check in the node's configuration.",
     )
 }
 
-pub(super) fn content_hash() -> Error {
-    invalid(
+pub(super) fn content_hash_error() -> Error {
+    bad_request_error(
         "hash",
         "Rumormill does not block on the parameter hash: agent endpoints respond immediately. Use a blocking query \
          on /v1/catalog/node-services with the parameter index.",

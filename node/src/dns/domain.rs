@@ -1,6 +1,6 @@
 //! The domains for which the server is authoritative.
 
-use crate::cluster::is_label;
+use crate::cluster::is_dns_label;
 use hickory_proto::rr::Name;
 use std::str::FromStr;
 
@@ -25,13 +25,13 @@ pub struct Domain {
 pub struct InvalidDomain(String);
 
 impl Domain {
-    pub(super) fn follows_consul(&self) -> bool {
+    pub(super) fn uses_consul_conventions(&self) -> bool {
         self.apex.iter().next_back().is_some_and(|label| label.eq_ignore_ascii_case(b"consul"))
     }
 
     /// Returns a name in this domain, or `None` if a label is invalid or the name is too long.
-    pub(super) fn name(&self, labels: &[&str]) -> Option<Name> {
-        absolute(labels)?.append_domain(&self.apex).ok()
+    pub(super) fn subdomain(&self, labels: &[&str]) -> Option<Name> {
+        absolute_name(labels)?.append_domain(&self.apex).ok()
     }
 }
 
@@ -55,11 +55,11 @@ impl FromStr for Domain {
 /// Parses an absolute name, whose trailing dot is optional.
 pub(super) fn parse_name(text: &str) -> Option<Name> {
     let labels: Vec<&str> = text.strip_suffix('.').unwrap_or(text).split('.').collect();
-    absolute(&labels)
+    absolute_name(&labels)
 }
 
-fn absolute(labels: &[&str]) -> Option<Name> {
-    if !labels.iter().all(|label| is_label(label)) {
+fn absolute_name(labels: &[&str]) -> Option<Name> {
+    if !labels.iter().all(|label| is_dns_label(label)) {
         return None;
     }
     Name::from_labels(labels.iter().map(|label| label.as_bytes())).ok()

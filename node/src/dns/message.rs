@@ -26,16 +26,16 @@ pub(super) enum Transport {
 }
 
 /// The data that queries are answered from.
-pub(super) struct Source<'a> {
+pub(super) struct RecordSource<'a> {
     pub(super) zones: &'a [Zone],
     pub(super) ttl_s: u32,
     /// A node that is not ready knows neither that a name does not exist nor all instances of a service.
-    pub(super) is_ready: bool,
+    pub(super) is_node_ready: bool,
 }
 
 /// Returns the response to a query. Returns `None` if the message is not a query, so that two servers cannot
 /// respond to each other in a loop.
-pub(super) fn respond(bytes: &[u8], transport: Transport, source: &Source<'_>) -> Option<Vec<u8>> {
+pub(super) fn respond(bytes: &[u8], transport: Transport, source: &RecordSource<'_>) -> Option<Vec<u8>> {
     let request_metadata = Header::from_bytes(bytes)
         .ok()
         .filter(|header| header.metadata.message_type == MessageType::Query)?
@@ -45,7 +45,7 @@ pub(super) fn respond(bytes: &[u8], transport: Transport, source: &Source<'_>) -
     let Ok(request) = Message::from_vec(bytes) else {
         response.metadata.response_code = ResponseCode::FormErr;
         // A response without an OPT record would mean that EDNS is unsupported (RFC 6891, section 7).
-        if let Some(query) = question_before_opt(bytes) {
+        if let Some(query) = question_before_opt_record(bytes) {
             response.queries.push(query);
             response.edns.insert(Edns::new()).set_max_payload(UDP_BYTES_MAX);
         }
@@ -63,7 +63,7 @@ pub(super) fn respond(bytes: &[u8], transport: Transport, source: &Source<'_>) -
         _ if request.version() > 0 => ResponseCode::BADVERS,
         _ if request_metadata.op_code != OpCode::Query => ResponseCode::NotImp,
         [query]
-            if is_served(query)
+            if is_supported_query(query)
                 && let Some(zone) = source.zone_of(&query.name) =>
         {
             source.answer(query, zone, &mut response)
@@ -80,7 +80,7 @@ pub(super) fn respond(bytes: &[u8], transport: Transport, source: &Source<'_>) -
 }
 
 /// Returns the question of a malformed query, if it is intact and an OPT record follows it.
-fn question_before_opt(bytes: &[u8]) -> Option<Query> {
+fn question_before_opt_record(bytes: &[u8]) -> Option<Query> {
     let mut decoder = BinDecoder::new(bytes);
     Header::read(&mut decoder).ok().filter(|header| header.counts.queries == 1)?;
     let query = Query::read(&mut decoder).ok()?;
@@ -88,12 +88,12 @@ fn question_before_opt(bytes: &[u8]) -> Option<Query> {
     (RecordType::read(&mut decoder).ok()? == RecordType::OPT).then_some(query)
 }
 
-fn is_served(query: &Query) -> bool {
+fn is_supported_query(query: &Query) -> bool {
     matches!(query.query_class, DNSClass::IN | DNSClass::ANY)
         && !matches!(query.query_type, RecordType::AXFR | RecordType::IXFR)
 }
 
-impl Source<'_> {
+impl RecordSource<'_> {
     /// Returns the innermost zone that contains a name.
     fn zone_of(&self, name: &Name) -> Option<&Zone> {
         let zones = self.zones.iter().filter(|zone| zone.apex().zone_of(name));
@@ -104,16 +104,16 @@ impl Source<'_> {
         response.metadata.authoritative = true;
         let mut name = query.name.clone();
         for _ in 0..ALIASES_MAX {
-            let found = self.select(&name, query.query_type);
+            let found = self.shuffled_records(&name, query.query_type);
             let is_known = !found.is_empty() || zone.records(&name).is_some_and(|all| !all.is_empty());
-            if !self.is_ready && (!is_known || zone.is_service_name(&name)) {
+            if !self.is_node_ready && (!is_known || zone.is_service_name(&name)) {
                 break;
             }
             let alias = match found.first().map(|record| &record.data) {
                 None if zone.is_unsupported(&name) => break,
                 None => {
                     // The SOA record sets the TTL for negative caching (RFC 2308).
-                    response.authorities = self.select(zone.apex(), RecordType::SOA);
+                    response.authorities = self.shuffled_records(zone.apex(), RecordType::SOA);
                     return zone.records(&name).map_or(ResponseCode::NXDomain, |_| ResponseCode::NoError);
                 }
                 Some(RData::CNAME(CNAME(alias))) if query.query_type != RecordType::CNAME => {
@@ -137,7 +137,7 @@ impl Source<'_> {
 
     /// Returns a name's records of the given type in random order. If there are none, returns one of its
     /// CNAME records.
-    fn select(&self, name: &Name, wanted: RecordType) -> Vec<Record> {
+    fn shuffled_records(&self, name: &Name, wanted: RecordType) -> Vec<Record> {
         let record = |data: &RData| Record::from_rdata(name.clone(), self.ttl_s, data.clone());
         let is_wanted = |data: &RData| wanted == RecordType::ANY || wanted == data.record_type();
         let Some(zone) = self.zone_of(name) else { return Vec::new() };
@@ -162,8 +162,10 @@ impl Source<'_> {
             RData::SRV(service) => Some(&service.target),
             _ => None,
         });
-        let all =
-            targets.collect::<HashSet<_>>().into_iter().flat_map(|name| self.select(name, RecordType::ANY));
+        let all = targets
+            .collect::<HashSet<_>>()
+            .into_iter()
+            .flat_map(|name| self.shuffled_records(name, RecordType::ANY));
         all.filter(|record| record.data.ip_addr().is_some()).collect()
     }
 }

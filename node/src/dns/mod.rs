@@ -48,7 +48,7 @@ const STARTUP_WAIT: Duration = Duration::from_secs(2);
 pub struct DnsServer {
     udp: udp::Socket,
     tcp: TcpListener,
-    local: SocketAddr,
+    local_addr: SocketAddr,
     domains: Vec<Domain>,
     datacenter: String,
 }
@@ -65,7 +65,7 @@ impl DnsServer {
         Ok(Self {
             udp: udp::Socket::bind(local).await?,
             tcp,
-            local,
+            local_addr: local,
             domains: vec![Domain::default()],
             datacenter: DEFAULT_DATACENTER.to_owned(),
         })
@@ -87,7 +87,7 @@ impl DnsServer {
 
     /// Returns the address that the server is bound to.
     pub fn local_addr(&self) -> SocketAddr {
-        self.local
+        self.local_addr
     }
 
     /// Serves the members and services of `node` in the background until the node stops. `ttl_s` is the TTL
@@ -96,14 +96,14 @@ impl DnsServer {
     /// # Errors
     /// Fails if the node has stopped.
     pub async fn start(self, node: &NodeHandle, ttl_s: u32) -> Result<(), Stopped> {
-        let changes = node.call(|driver| driver.listener.watch_cluster()).await?;
-        let responder = Arc::new(Responder {
+        let changes = node.call_driver(|driver| driver.event_listener.watch_cluster()).await?;
+        let responder = Arc::new(DnsResponder {
             node: node.clone(),
             ttl_s,
             domains: self.domains,
             datacenter: self.datacenter,
-            wait_until: Instant::now() + STARTUP_WAIT,
-            cache: Mutex::new(Cache { changes, zones: None }),
+            readiness_deadline: Instant::now() + STARTUP_WAIT,
+            cache: Mutex::new(ZoneCache { membership_changes: changes, zones: None }),
         });
         let host = node.address().host().to_owned();
         if host.trim_matches(['[', ']']).parse::<IpAddr>().is_err() {
@@ -113,12 +113,12 @@ impl DnsServer {
                  most programs cannot follow; set `advertise`, or each service's address, to an IP address"
             );
         }
-        node.0.dns.get_or_init(|| self.local);
+        node.0.dns_addr.get_or_init(|| self.local_addr);
         tokio::spawn(async move {
             tokio::select! {
                 () = serve_udp(&self.udp, &responder) => {}
                 () = serve_tcp(&self.tcp, &responder) => {}
-                () = responder.node.stopping() => {}
+                () = responder.node.shutdown_requested() => {}
             }
         });
         Ok(())
@@ -127,32 +127,35 @@ impl DnsServer {
 
 /// Returns the status of the node's DNS server, or `None` if it is not enabled.
 pub(crate) async fn status(node: &NodeHandle) -> Result<Option<DnsView>, Stopped> {
-    let Some(listen) = node.0.dns.get() else { return Ok(None) };
+    let Some(listen) = node.0.dns_addr.get() else { return Ok(None) };
     let zone = Zone::new(Domain::default(), DEFAULT_DATACENTER, &*node.catalog().await?);
-    Ok(Some(DnsView { listen: listen.to_string(), left_out: zone.unrepresentable.into_iter().collect() }))
+    Ok(Some(DnsView {
+        listen: listen.to_string(),
+        left_out: zone.unrepresentable_names.into_iter().collect(),
+    }))
 }
 
-struct Responder {
+struct DnsResponder {
     node: NodeHandle,
     ttl_s: u32,
     domains: Vec<Domain>,
     datacenter: String,
     /// Until when a query waits for the node to become ready.
-    wait_until: Instant,
-    cache: Mutex<Cache>,
+    readiness_deadline: Instant,
+    cache: Mutex<ZoneCache>,
 }
 
 /// The cached zones. They are rebuilt on the first query after a change, so responses are never staler than the
 /// member list and an idle server does no work.
-struct Cache {
-    changes: watch::Receiver<(u64, usize)>,
+struct ZoneCache {
+    membership_changes: watch::Receiver<(u64, usize)>,
     zones: Option<Vec<Zone>>,
 }
 
-impl Responder {
+impl DnsResponder {
     async fn respond(&self, query: &[u8], transport: Transport) -> Option<Vec<u8>> {
-        let is_ready = timeout_at(self.wait_until, self.node.gate_opened()).await == Ok(Ok(()));
-        let Cache { changes, zones } = &mut *self.cache.lock().await;
+        let is_ready = timeout_at(self.readiness_deadline, self.node.wait_until_ready()).await == Ok(Ok(()));
+        let ZoneCache { membership_changes: changes, zones } = &mut *self.cache.lock().await;
         if changes.borrow_and_update().has_changed() {
             *zones = None;
         }
@@ -164,11 +167,15 @@ impl Responder {
                 zones.insert(self.domains.iter().map(build).collect())
             }
         };
-        message::respond(query, transport, &message::Source { zones, ttl_s: self.ttl_s, is_ready })
+        message::respond(
+            query,
+            transport,
+            &message::RecordSource { zones, ttl_s: self.ttl_s, is_node_ready: is_ready },
+        )
     }
 }
 
-async fn serve_udp(socket: &udp::Socket, responder: &Responder) {
+async fn serve_udp(socket: &udp::Socket, responder: &DnsResponder) {
     let mut buffer = vec![0; u16::MAX.into()];
     loop {
         let Ok((queries, route)) = socket.receive(&mut buffer).await else {
@@ -186,7 +193,7 @@ async fn serve_udp(socket: &udp::Socket, responder: &Responder) {
     }
 }
 
-async fn serve_tcp(listener: &TcpListener, responder: &Arc<Responder>) {
+async fn serve_tcp(listener: &TcpListener, responder: &Arc<DnsResponder>) {
     let mut tasks = JoinSet::new();
     let mut open = VecDeque::<AbortHandle>::new();
     loop {
@@ -209,7 +216,7 @@ async fn serve_tcp(listener: &TcpListener, responder: &Arc<Responder>) {
 }
 
 /// Handles one length-prefixed query (RFC 1035, section 4.2.2). Returns `None` to close the connection.
-async fn serve_tcp_query(stream: &mut TcpStream, responder: &Responder) -> Option<()> {
+async fn serve_tcp_query(stream: &mut TcpStream, responder: &DnsResponder) -> Option<()> {
     let mut query = vec![0; stream.read_u16().await.ok()?.into()];
     stream.read_exact(&mut query).await.ok()?;
     let response = responder.respond(&query, Transport::Tcp).await?;

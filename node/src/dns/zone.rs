@@ -1,7 +1,7 @@
 //! Builds the DNS records of one domain from members and services. This module performs no I/O.
 
 use super::domain::{Domain, parse_name};
-use crate::cluster::{self, is_eligible, is_label, retain_healthiest, usable_instance};
+use crate::cluster::{self, is_dns_label, is_eligible_for_traffic, retain_healthiest, usable_instance};
 use data_encoding::HEXLOWER;
 use hickory_proto::rr::rdata::{CNAME, SRV};
 use hickory_proto::rr::{Name, RData};
@@ -16,16 +16,16 @@ pub(super) struct Zone {
     /// The label that may precede the domain, in lower case.
     datacenter: String,
     /// The address records under `node` and `addr`. Empty non-terminals are included (RFC 8020).
-    hosts: HashMap<Name, Vec<RData>>,
+    address_records: HashMap<Name, Vec<RData>>,
     /// The eligible instances of each service, by its name in lower case.
-    services: HashMap<String, Vec<Endpoint>>,
+    services: HashMap<String, Vec<InstanceRecords>>,
     /// Descriptions of the nodes, services and addresses that DNS cannot represent.
-    pub(super) unrepresentable: BTreeSet<String>,
+    pub(super) unrepresentable_names: BTreeSet<String>,
 }
 
 /// The records of an instance, and the attributes by which a query selects it.
-struct Endpoint {
-    host: RData,
+struct InstanceRecords {
+    host_record: RData,
     /// `None` if the instance has no port.
     srv: Option<RData>,
     health: Health,
@@ -38,9 +38,9 @@ impl Zone {
         let mut zone = Self {
             domain,
             datacenter: datacenter.to_ascii_lowercase(),
-            hosts: HashMap::new(),
+            address_records: HashMap::new(),
             services: HashMap::new(),
-            unrepresentable: BTreeSet::new(),
+            unrepresentable_names: BTreeSet::new(),
         };
         for member in &catalog.members {
             zone.add_node(member);
@@ -61,7 +61,9 @@ impl Zone {
         let labels: Vec<&str> = labels.iter().map(String::as_str).collect();
         match labels[..] {
             [] | ["service"] | ["_tcp" | "_udp", "service"] | ["_tcp"] => Some(Vec::new()),
-            [.., "node" | "addr"] => Some(self.hosts.get(&self.domain.name(&labels)?)?.iter().collect()),
+            [.., "node" | "addr"] => {
+                Some(self.address_records.get(&self.domain.subdomain(&labels)?)?.iter().collect())
+            }
             // The form of RFC 2782. As in Consul, the second label can be a tag, and `service` is optional.
             [service, protocol, "service"] | [service, protocol]
                 if service.starts_with('_') && protocol.starts_with('_') =>
@@ -91,7 +93,7 @@ impl Zone {
         match labels[..] {
             [.., "service" | "node" | "addr"] => false,
             [_, .., "query" | "connect"] | [_, .., "service" | "node" | "query" | "connect", _] => {
-                self.domain.follows_consul()
+                self.domain.uses_consul_conventions()
             }
             _ => false,
         }
@@ -112,20 +114,20 @@ impl Zone {
     }
 
     fn service_records(&self, service: &str, tag: Option<&str>) -> Option<Vec<&RData>> {
-        let mut endpoints: Vec<&Endpoint> = self.services.get(service)?.iter().collect();
+        let mut endpoints: Vec<&InstanceRecords> = self.services.get(service)?.iter().collect();
         if let Some(tag) = tag {
             endpoints.retain(|endpoint| endpoint.labels.iter().any(|label| label.eq_ignore_ascii_case(tag)));
         }
-        if self.domain.follows_consul() {
+        if self.domain.uses_consul_conventions() {
             endpoints.retain(|endpoint| endpoint.health != Health::Down);
         } else {
             retain_healthiest(&mut endpoints, |endpoint| endpoint.health);
         }
-        let exists_without_records = tag.is_none() && !self.domain.follows_consul();
+        let exists_without_records = tag.is_none() && !self.domain.uses_consul_conventions();
         if endpoints.is_empty() && !exists_without_records {
             return None;
         }
-        let mut records: HashSet<&RData> = endpoints.iter().map(|endpoint| &endpoint.host).collect();
+        let mut records: HashSet<&RData> = endpoints.iter().map(|endpoint| &endpoint.host_record).collect();
         // A name has either address records or a CNAME, never both.
         if records.iter().any(|host| host.ip_addr().is_some()) {
             records.retain(|host| host.ip_addr().is_some());
@@ -136,42 +138,44 @@ impl Zone {
 
     fn add_node(&mut self, member: &MemberView) {
         let Some(address) = member.address.as_deref().and_then(|url| Address::new(url).ok()) else { return };
-        match self.node_name(&member.id).zip(host(address.host())) {
+        match self.node_name(&member.id).zip(host_record(address.host())) {
             Some((name, host)) => self.add_host(name, member.status.is_active().then_some(host)),
-            None => drop(self.unrepresentable.insert(format!("node '{}'", member.id))),
+            None => drop(self.unrepresentable_names.insert(format!("node '{}'", member.id))),
         }
     }
 
     fn add_instance(&mut self, instance: &InstanceView, catalog: &Catalog) {
-        if !is_label(&instance.name) {
-            self.unrepresentable.insert(format!("service '{}'", instance.name));
+        if !is_dns_label(&instance.name) {
+            self.unrepresentable_names.insert(format!("service '{}'", instance.name));
             return;
         }
         let Some(usable) = usable_instance(instance) else {
-            self.unrepresentable
+            self.unrepresentable_names
                 .insert(format!("the address of service '{}' on '{}'", instance.id, instance.node));
             return;
         };
-        let endpoint = if is_eligible(instance, catalog) { self.endpoint(&usable) } else { None };
+        let endpoint =
+            if is_eligible_for_traffic(instance, catalog) { self.instance_records(&usable) } else { None };
         self.services.entry(instance.name.to_ascii_lowercase()).or_default().extend(endpoint);
     }
 
-    fn endpoint(&mut self, instance: &InstanceView) -> Option<Endpoint> {
-        let host = host(instance.address.as_deref()?)?;
-        let target = self.target(instance, &host);
-        let srv = instance.port.zip(target).map(|(port, target)| SRV::new(1, weight(instance), port, target));
+    fn instance_records(&mut self, instance: &InstanceView) -> Option<InstanceRecords> {
+        let host = host_record(instance.address.as_deref()?)?;
+        let target = self.srv_target(instance, &host);
+        let srv =
+            instance.port.zip(target).map(|(port, target)| SRV::new(1, srv_weight(instance), port, target));
         let labels = cluster::labels(instance).into_owned();
-        Some(Endpoint { host, srv: srv.map(RData::SRV), health: instance.health, labels })
+        Some(InstanceRecords { host_record: host, srv: srv.map(RData::SRV), health: instance.health, labels })
     }
 
     /// Returns the target of an SRV record, which must not be an alias. It is the instance's host name, the
     /// node's name, or a name generated from the IP address.
-    fn target(&mut self, instance: &InstanceView, host: &RData) -> Option<Name> {
+    fn srv_target(&mut self, instance: &InstanceView, host: &RData) -> Option<Name> {
         if let RData::CNAME(CNAME(name)) = host {
             return Some(name.clone());
         }
         if let Some(node) = self.node_name(&instance.node)
-            && self.hosts.get(&node).is_some_and(|records| records.iter().eq([host]))
+            && self.address_records.get(&node).is_some_and(|records| records.iter().eq([host]))
         {
             return Some(node);
         }
@@ -179,16 +183,16 @@ impl Zone {
             IpAddr::V4(address) => HEXLOWER.encode(&address.octets()),
             IpAddr::V6(address) => HEXLOWER.encode(&address.octets()),
         };
-        let name = self.domain.name(&[&digits, "addr"])?;
+        let name = self.domain.subdomain(&[&digits, "addr"])?;
         self.add_host(name.clone(), Some(host.clone()));
         Some(name)
     }
 
     fn add_host(&mut self, name: Name, record: Option<RData>) {
         for labels in 1..name.iter().len() {
-            self.hosts.entry(name.trim_to(labels)).or_default();
+            self.address_records.entry(name.trim_to(labels)).or_default();
         }
-        let records = self.hosts.entry(name).or_default();
+        let records = self.address_records.entry(name).or_default();
         if let Some(record) = record
             && !records.contains(&record)
         {
@@ -199,7 +203,7 @@ impl Zone {
     /// Returns the name of a node. Dots in its ID separate labels, as in the host name that it often contains.
     fn node_name(&self, node: &NodeId) -> Option<Name> {
         let labels: Vec<&str> = node.as_str().split('.').chain(["node"]).collect();
-        self.domain.name(&labels)
+        self.domain.subdomain(&labels)
     }
 }
 
@@ -218,14 +222,14 @@ fn catalog_before_leaving(catalog: &Catalog) -> Cow<'_, Catalog> {
 }
 
 /// Returns the weight of an instance's SRV record.
-fn weight(instance: &InstanceView) -> u16 {
+fn srv_weight(instance: &InstanceView) -> u16 {
     let weights = instance.weights.unwrap_or_default();
     let weight = if instance.health == Health::Up { weights.passing } else { weights.warning };
     weight.try_into().unwrap_or(u16::MAX)
 }
 
 /// Returns the A, AAAA or CNAME record for a host.
-fn host(text: &str) -> Option<RData> {
+fn host_record(text: &str) -> Option<RData> {
     let text = cluster::host(text)?;
     if let Ok(address) = text.parse::<IpAddr>() {
         return Some(address.into());

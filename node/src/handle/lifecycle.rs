@@ -21,8 +21,8 @@ impl NodeHandle {
     /// Fails if the node has stopped.
     pub async fn ready(&self) -> Result<(), Stopped> {
         // Polling from the start would let a thousand waiting nodes starve the seed that they are waiting for.
-        self.gate_opened().await?;
-        while self.call(StoreDriver::check_ready).await?.is_err() {
+        self.wait_until_ready().await?;
+        while self.call_driver(StoreDriver::check_ready).await?.is_err() {
             sleep(POLL_INTERVAL).await;
         }
         Ok(())
@@ -34,8 +34,8 @@ impl NodeHandle {
     /// # Errors
     /// Fails if the node has stopped.
     pub async fn synced(&self) -> Result<(), Stopped> {
-        self.gate_opened().await?;
-        while self.call(|driver| driver.engine.sync_status().state).await? != SyncState::Synced {
+        self.wait_until_ready().await?;
+        while self.call_driver(|driver| driver.engine.sync_status().state).await? != SyncState::Synced {
             sleep(POLL_INTERVAL).await;
         }
         Ok(())
@@ -47,8 +47,8 @@ impl NodeHandle {
     /// # Errors
     /// Fails if the node has stopped.
     pub async fn accept_data_loss(&self) -> Result<bool, Stopped> {
-        self.gate_opened().await?;
-        let accept = self.call(|driver| {
+        self.wait_until_ready().await?;
+        let accept = self.call_driver(|driver| {
             let now = driver.now();
             driver.engine.accept_data_loss(now)
         });
@@ -65,7 +65,7 @@ impl NodeHandle {
     /// # Errors
     /// Fails if the node has stopped.
     pub async fn drain(&self) -> Result<(), Stopped> {
-        self.call(|driver| driver.is_draining = true).await
+        self.call_driver(|driver| driver.is_draining = true).await
     }
 
     /// Leaves the cluster gracefully, within five seconds.
@@ -87,7 +87,7 @@ impl NodeHandle {
     /// Fails if the node has stopped.
     pub async fn leave_within(&self, limit: Duration) -> Result<(), Stopped> {
         let limit = rumormill_core::Duration::from_micros(limit.as_micros().try_into().unwrap_or(u64::MAX));
-        self.call(move |driver| {
+        self.call_driver(move |driver| {
             let now = driver.now();
             let grace = LEAVE_GRACE * 5 / 4;
             let handover = limit.as_micros().saturating_sub(grace.as_micros());
@@ -108,7 +108,7 @@ impl NodeHandle {
     /// Fails if the node has stopped.
     #[doc(alias = "unreplicated keys")]
     pub async fn left_behind(&self) -> Result<u64, Stopped> {
-        self.call(|driver| driver.engine.left_behind()).await
+        self.call_driver(|driver| driver.engine.left_behind()).await
     }
 
     /// Waits until the node leaves the cluster, loses a name conflict, is shut down or fails, and returns the
@@ -126,10 +126,10 @@ impl NodeHandle {
     /// trying to reconnect.
     pub async fn shutdown(&self) {
         if let Some(disk) = &self.0.disk {
-            disk.finish().await;
+            disk.commit_before_shutdown().await;
         }
         self.0.caller.stop();
-        self.0.caller.ended().await;
+        self.0.caller.exited().await;
         // The sender never sends. It is dropped when the server exits.
         let _ = self.0.server_exit.clone().changed().await;
         if let Some(disk) = &self.0.disk {
@@ -148,17 +148,17 @@ impl NodeHandle {
     }
 
     /// Resolves when a shutdown has been requested.
-    pub(crate) async fn stopping(&self) {
-        self.0.caller.stopping().await;
+    pub(crate) async fn shutdown_requested(&self) {
+        self.0.caller.stop_requested().await;
     }
 
-    pub(crate) fn is_gate_open(&self) -> bool {
-        *self.0.gate.borrow()
+    pub(crate) fn has_been_ready(&self) -> bool {
+        *self.0.has_been_ready.borrow()
     }
 
     /// Waits for the gate without a time limit, for calls whose released signature has no error for it.
-    pub(crate) async fn gate_opened(&self) -> Result<(), Stopped> {
-        let mut gate = self.0.gate.clone();
+    pub(crate) async fn wait_until_ready(&self) -> Result<(), Stopped> {
+        let mut gate = self.0.has_been_ready.clone();
         tokio::select! {
             biased;
             opened = gate.wait_for(|is_open| *is_open) => opened.map(drop).map_err(|_| Stopped),

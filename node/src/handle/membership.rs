@@ -1,7 +1,7 @@
 //! Joins a cluster, and lists and removes its members.
 
 use super::node_handle::{NodeHandle, POLL_INTERVAL};
-use crate::net::address::{InvalidAddress, OutOfReach, check_reach, join_address};
+use crate::net::address::{InvalidAddress, OutOfReach, check_reachable_from_seeds, join_address};
 use crate::net::discovery;
 use crate::runtime::convert;
 use crate::runtime::stopped::Stopped;
@@ -57,7 +57,7 @@ impl NodeHandle {
     /// # Errors
     /// Fails if the node has stopped.
     pub async fn members(&self) -> Result<Vec<MemberView>, Stopped> {
-        self.call(|driver| convert::members(&driver.engine, driver.now())).await
+        self.call_driver(|driver| convert::members(&driver.engine, driver.now())).await
     }
 
     /// Joins the cluster of the node at `url`, and returns the name of the node that responded.
@@ -69,18 +69,18 @@ impl NodeHandle {
     /// this node, or if this node has stopped.
     pub async fn join(&self, url: &str) -> Result<Option<NodeId>, JoinError> {
         let address = join_address(url)?;
-        let seeds = match discovery::name(&address) {
+        let seeds = match discovery::seed_host(&address) {
             Some(name) => {
-                let found = discovery::look_up(name.clone()).await;
+                let found = discovery::resolve_with_system(name.clone()).await;
                 found.map_err(|why| JoinError::NoSuchHost { host: name.host, why })?
             }
             None => vec![address],
         };
-        if !self.call(|driver| driver.engine.is_outbound_only()).await? {
-            check_reach(&self.0.address, &seeds)?;
+        if !self.call_driver(|driver| driver.engine.is_outbound_only()).await? {
+            check_reachable_from_seeds(&self.0.advertised_address, &seeds)?;
         }
         let addresses = seeds.clone();
-        self.call(move |driver| {
+        self.call_driver(move |driver| {
             let now = driver.now();
             for address in addresses {
                 driver.engine.join(address, now);
@@ -90,7 +90,7 @@ impl NodeHandle {
         let found = async {
             loop {
                 let addresses = seeds.clone();
-                let found = self.call(move |driver| {
+                let found = self.call_driver(move |driver| {
                     addresses.iter().find_map(|address| driver.engine.found_at(address)).cloned()
                 });
                 match found.await {
@@ -110,7 +110,7 @@ impl NodeHandle {
     #[doc(alias = "remove member")]
     pub async fn forget(&self, node: &NodeId) -> Result<(), ForgetNodeError> {
         let node = node.clone();
-        let forget = self.call(move |driver| {
+        let forget = self.call_driver(move |driver| {
             let now = driver.now();
             driver.engine.forget(&node, now)
         });

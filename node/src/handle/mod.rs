@@ -16,4 +16,4 @@ pub use node_handle::NodeHandle;
 pub use reads::ReadError;
 pub use settings::{LogError, TuneError};
 
-pub(crate) use node_handle::{ENTRIES_PER_CALL, Inner};
+pub(crate) use node_handle::{ENTRIES_PER_CALL, NodeShared};

@@ -3,8 +3,8 @@
 use crate::checks::policy::CheckPolicy;
 use crate::history::saver::RewriteResult;
 use crate::observability::log::LogControl;
-use crate::runtime::budget::{Budget, UnsentResponses};
-use crate::runtime::disk::{DiskWatch, FlushError};
+use crate::runtime::budget::{MemoryBudget, UnsentResponses};
+use crate::runtime::disk::{CommitHandle, FlushError};
 use crate::runtime::driver::ExitReason;
 use crate::runtime::stopped::Stopped;
 use crate::runtime::store_driver::{StoreCaller, StoreDriver};
@@ -25,42 +25,42 @@ pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// Cloning is cheap, and all clones refer to the same node. Dropping the handles does not stop the node; call
 /// [`NodeHandle::shutdown`] for that.
 #[derive(Debug, Clone)]
-pub struct NodeHandle(pub(crate) Arc<Inner>, Option<Arc<str>>);
+pub struct NodeHandle(pub(crate) Arc<NodeShared>, Option<Arc<str>>);
 
 #[derive(Debug)]
-pub(crate) struct Inner {
+pub(crate) struct NodeShared {
     pub(crate) id: NodeId,
-    pub(crate) address: Address,
-    pub(crate) local: SocketAddr,
+    pub(crate) advertised_address: Address,
+    pub(crate) local_addr: SocketAddr,
     pub(crate) zone_tag: String,
     pub(crate) requires_seed: bool,
     pub(crate) caller: StoreCaller,
     /// The budget for pages that contain a large set.
-    pub(crate) large_pages: Budget,
+    pub(crate) large_page_budget: MemoryBudget,
     pub(crate) unsent_responses: UnsentResponses,
     pub(crate) acceptor: crate::runtime::driver::Acceptor,
     /// The directory of the dashboard's files, or `None` for the embedded dashboard.
-    pub(crate) page: Option<std::path::PathBuf>,
+    pub(crate) dashboard_dir: Option<std::path::PathBuf>,
     pub(crate) exit_reason: watch::Receiver<Option<ExitReason>>,
     /// `true` once the node has been ready.
-    pub(crate) gate: watch::Receiver<bool>,
+    pub(crate) has_been_ready: watch::Receiver<bool>,
     pub(crate) server_exit: watch::Receiver<()>,
-    pub(crate) disk: Option<DiskWatch>,
+    pub(crate) disk: Option<CommitHandle>,
     /// `None` if the node has no history file.
     pub(crate) history_rewrites: Option<watch::Receiver<RewriteResult>>,
     pub(crate) log: Option<Arc<dyn LogControl>>,
     /// IDs of the service instances that the HTTP API must not change.
-    pub(crate) reserved: watch::Sender<Vec<String>>,
+    pub(crate) reserved_instance_ids: watch::Sender<Vec<String>>,
     pub(crate) check_policy: CheckPolicy,
     /// Wakes the task that runs the timers and checks of the service instances.
     pub(crate) registry_changed: Notify,
     /// The listen address of the DNS server, once it has started.
     #[cfg(feature = "dns")]
-    pub(crate) dns: std::sync::OnceLock<SocketAddr>,
+    pub(crate) dns_addr: std::sync::OnceLock<SocketAddr>,
 }
 
 impl NodeHandle {
-    pub(crate) fn new(inner: Inner) -> Self {
+    pub(crate) fn new(inner: NodeShared) -> Self {
         Self(Arc::new(inner), None)
     }
 
@@ -70,7 +70,7 @@ impl NodeHandle {
     }
 
     /// Returns the name of the access token to which this handle's writes are attributed.
-    pub(crate) fn author(&self) -> Option<Arc<str>> {
+    pub(crate) fn author_token_name(&self) -> Option<Arc<str>> {
         self.1.clone()
     }
 
@@ -86,25 +86,25 @@ impl NodeHandle {
     /// Returns the address that the node advertises to its peers. For an outbound-only node, this is the address
     /// that it listens on, which accepts no links.
     pub fn address(&self) -> &Address {
-        &self.0.address
+        &self.0.advertised_address
     }
 
     /// Returns the socket address that the node listens on.
     pub fn local_addr(&self) -> SocketAddr {
-        self.0.local
+        self.0.local_addr
     }
 
     /// Returns the base URL of the node's dashboard and HTTP API.
     pub fn url(&self) -> String {
-        format!("http://{}", self.0.local)
+        format!("http://{}", self.0.local_addr)
     }
 
     /// Returns the disk state, or an error if the node has no data directory.
-    pub(crate) fn disk(&self) -> Result<&DiskWatch, FlushError> {
+    pub(crate) fn disk(&self) -> Result<&CommitHandle, FlushError> {
         self.0.disk.as_ref().ok_or(FlushError::NoDisk)
     }
 
-    pub(crate) async fn call<T: Send + 'static>(
+    pub(crate) async fn call_driver<T: Send + 'static>(
         &self,
         call: impl FnOnce(&mut StoreDriver) -> T + Send + 'static,
     ) -> Result<T, Stopped> {

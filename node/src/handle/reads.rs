@@ -27,7 +27,7 @@ impl NodeHandle {
     /// # Errors
     /// Fails if the node has stopped.
     pub async fn status(&self) -> Result<StatusView, Stopped> {
-        self.call(|driver| status(driver)).await
+        self.call_driver(|driver| status(driver)).await
     }
 
     /// Returns [`NodeHandle::status`] together with the fields that were added after version 0.1.1.
@@ -35,7 +35,7 @@ impl NodeHandle {
     /// # Errors
     /// Fails if the node has stopped.
     pub async fn extended_status(&self) -> Result<ExtendedStatus, Stopped> {
-        self.call(|driver| extended_status(driver)).await
+        self.call_driver(|driver| extended_status(driver)).await
     }
 
     /// Returns the value of a key: for example a register's value or a counter's sum. Returns `None` if the
@@ -79,7 +79,7 @@ impl NodeHandle {
     /// Returns the entry for a key in the form that the HTTP API sends.
     pub(crate) async fn entry_view(&self, key: &str) -> Result<Option<Entry>, Stopped> {
         let Ok(key) = Key::new(key) else { return Ok(None) };
-        self.call(move |driver| convert::entry(&driver.engine, &key)).await
+        self.call_driver(move |driver| convert::entry(&driver.engine, &key)).await
     }
 
     /// Returns the node's recent events, oldest first.
@@ -90,9 +90,9 @@ impl NodeHandle {
     /// # Errors
     /// Fails if the node has stopped.
     pub async fn trace(&self) -> Result<Vec<TraceRecord>, Stopped> {
-        self.call(|driver| {
+        self.call_driver(|driver| {
             let now = driver.now();
-            driver.listener.recent(&mut driver.engine, now)
+            driver.event_listener.recent_trace(&mut driver.engine, now)
         })
         .await
     }

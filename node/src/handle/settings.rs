@@ -39,7 +39,7 @@ impl NodeHandle {
     /// # Errors
     /// Fails if the node has stopped.
     pub async fn tuning(&self) -> Result<Tuning, Stopped> {
-        self.call(|driver| driver.engine.config().tuning).await
+        self.call_driver(|driver| driver.engine.config().tuning).await
     }
 
     /// Replaces the settings that can change at run time.
@@ -48,7 +48,7 @@ impl NodeHandle {
     /// Fails if a setting is out of range or the node has stopped.
     pub async fn tune(&self, tuning: Tuning) -> Result<(), TuneError> {
         Ok(self
-            .call(move |driver| {
+            .call_driver(move |driver| {
                 let now = driver.now();
                 driver.engine.tune(tuning, now)
             })
@@ -68,9 +68,9 @@ impl NodeHandle {
     pub async fn set_log_filter(&self, filter: &str) -> Result<(), LogError> {
         let log = self.0.log.as_ref().ok_or(LogError::Fixed)?;
         log.set_filter(filter).map_err(LogError::Filter)?;
-        self.call(|driver| {
+        self.call_driver(|driver| {
             let always = tracing::enabled!(target: crate::observability::log::TARGET, tracing::Level::DEBUG);
-            driver.listener.trace_always(always, &mut driver.engine);
+            driver.event_listener.set_traces_always(always, &mut driver.engine);
         })
         .await?;
         Ok(())

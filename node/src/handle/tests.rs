@@ -14,7 +14,7 @@ async fn start() -> NodeHandle {
 
 /// Writes `count` values with the same timestamp.
 async fn fill(node: &NodeHandle, count: usize, ttl: Option<rumormill_core::Duration>) {
-    let fill = node.call(move |driver| {
+    let fill = node.call_driver(move |driver| {
         let now = driver.now();
         for number in 0..count {
             let key = Key::new(&format!("k/{number}")).expect("a key");
@@ -46,7 +46,9 @@ async fn mass_expiry_is_interleaved_with_calls() {
     fill(&node, 20 * slice, Some(rumormill_core::Duration::from_millis(1))).await;
     let mut seen = BTreeSet::new();
     for _ in 0..1_000 {
-        seen.insert(node.call(|driver| driver.engine.state().len()).await.expect("the node is running"));
+        seen.insert(
+            node.call_driver(|driver| driver.engine.state().len()).await.expect("the node is running"),
+        );
     }
     assert!(seen.len() > 2, "calls are served between expiry batches: {seen:?}");
     assert!(seen.contains(&0), "continuous calls do not starve expiry: {seen:?}");
@@ -58,7 +60,7 @@ async fn exit_reason_distinguishes_shutdown_from_failure() {
     stopped.shutdown().await;
     assert_eq!(stopped.left().await, ExitReason::ShutDown);
     let failed = start().await;
-    let outcome = failed.call(|_| panic!("deliberate panic in the driver")).await;
+    let outcome = failed.call_driver(|_| panic!("deliberate panic in the driver")).await;
     assert_eq!(outcome, Err::<(), _>(Stopped));
     assert_eq!(failed.left().await, ExitReason::Failed);
     failed.shutdown().await;

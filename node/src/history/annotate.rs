@@ -1,20 +1,18 @@
 //! Builds the [notes](super::notes) that a node sends.
 
-use super::ages::Sample;
+use super::ages::WriteTimeSample;
 use super::list::RECENT_MAX;
-use super::notes::{
-    AgeNote, BackdatedNote, DeleteNote, EncodedNotes, NOTES_BYTES_MAX, WriteNote, WriterAges,
-};
-use super::state::State;
-use super::version::{Content, Previous};
+use super::notes::{AgeNote, BackdatedNote, DeleteNote, DeltaNotes, NOTES_BYTES_MAX, WriteNote, WriterAges};
+use super::state::HistoryState;
+use super::version::{PreviousVersion, VersionKind};
 use rumormill_core::store::{KeyRange, SentDelta};
 use rumormill_core::{Instant, record};
 use std::collections::HashSet;
 use std::sync::Arc;
 
 /// Returns the notes to send with `delta`.
-pub(super) fn notes(state: &State, delta: &SentDelta<'_>, now: Instant) -> Vec<u8> {
-    let mut builder = Builder { state, delta, now, encoded: EncodedNotes::default() };
+pub(super) fn encode_delta_notes(state: &HistoryState, delta: &SentDelta<'_>, now: Instant) -> Vec<u8> {
+    let mut builder = DeltaNotesBuilder { state, delta, now, encoded: DeltaNotes::default() };
     let mut tombstones = HashSet::new();
     for (key, id, is_delete) in delta.writes() {
         if is_delete {
@@ -22,59 +20,63 @@ pub(super) fn notes(state: &State, delta: &SentDelta<'_>, now: Instant) -> Vec<u
         }
         builder.add_write(key, id);
     }
-    builder.add_ages();
+    builder.add_write_time_samples();
     if let Some(range) = delta.listing {
         builder.add_deletes(range, &tombstones);
     }
     let mut encoded = builder.encoded;
     if delta.listing.is_some() || !tombstones.is_empty() {
-        encoded.since_us = Some(state.coverage.reading_at(state.coverage.deletes_since));
+        encoded.deletes_complete_since_us =
+            Some(state.coverage.unstepped_wall_us_at(state.coverage.deletes_complete_since));
     }
-    if encoded.writes.is_empty() && encoded.ages.is_empty() && encoded.since_us.is_none() {
+    if encoded.write_notes.is_empty()
+        && encoded.write_ages.is_empty()
+        && encoded.deletes_complete_since_us.is_none()
+    {
         return Vec::new();
     }
-    encoded.sent_us = state.coverage.reading_at(now);
+    encoded.sent_at_us = state.coverage.unstepped_wall_us_at(now);
     let bytes = record::encode(&encoded);
     if bytes.len() <= NOTES_BYTES_MAX { bytes } else { Vec::new() }
 }
 
-struct Builder<'a> {
-    state: &'a State,
+struct DeltaNotesBuilder<'a> {
+    state: &'a HistoryState,
     delta: &'a SentDelta<'a>,
     now: Instant,
-    encoded: EncodedNotes,
+    encoded: DeltaNotes,
 }
 
-impl Builder<'_> {
+impl DeltaNotesBuilder<'_> {
     fn add_write(&mut self, key: &str, id: u64) {
         let is_repair = self.delta.is_repair();
         let depth = if is_repair { usize::MAX } else { RECENT_MAX };
-        if let Some(version) = self.state.table.get(key).and_then(|list| list.find_within(id, depth)) {
+        if let Some(version) = self.state.table.get(key).and_then(|list| list.find_among_latest(id, depth)) {
             // A rumor lists its predecessors itself.
-            let previous = if is_repair { version.previous } else { Previous::Unknown };
-            let note = self.write_note(id, version.author.token.as_ref(), previous);
-            self.encoded.writes.push(note);
-            self.encoded.known_purges_us.push(Some(version.known_purge_us));
+            let previous = if is_repair { version.previous } else { PreviousVersion::Unknown };
+            let note = self.build_write_note(id, version.author.token_name.as_ref(), previous);
+            self.encoded.write_notes.push(note);
+            self.encoded.known_purges_us.push(Some(version.purge_known_to_writer_us));
             if version.is_backdated {
                 self.encoded
-                    .backdated
-                    .push(BackdatedNote { id: id.to_le_bytes(), written_us: version.at_us });
+                    .backdated_writes
+                    .push(BackdatedNote { write_id: id.to_le_bytes(), written_us: version.written_at_us });
             }
-        } else if let Some(received) = self.state.received.get(id) {
-            let note = self.write_note(id, received.token.as_ref(), Previous::Unknown);
-            self.encoded.writes.push(note);
+        } else if let Some(received) = self.state.received_notes.get(id) {
+            let note = self.build_write_note(id, received.token_name.as_ref(), PreviousVersion::Unknown);
+            self.encoded.write_notes.push(note);
             self.encoded.known_purges_us.push(received.known_purge_us);
             if let Some(written_us) = received.written_us {
-                self.encoded.backdated.push(BackdatedNote { id: id.to_le_bytes(), written_us });
+                self.encoded.backdated_writes.push(BackdatedNote { write_id: id.to_le_bytes(), written_us });
             }
         }
     }
 
     /// Adds the samples for the writes that the receiver can see for the first time.
-    fn add_ages(&mut self) {
-        let mut samples: Vec<(u64, Sample)> = Vec::new();
+    fn add_write_time_samples(&mut self) {
+        let mut samples: Vec<(u64, WriteTimeSample)> = Vec::new();
         for (writer, sequence) in self.delta.rumored().chain(self.delta.first_missing.iter().copied()) {
-            let (bound, later) = self.state.table.ages.lookup(writer, sequence);
+            let (bound, later) = self.state.table.write_times.bounding_and_later_samples(writer, sequence);
             samples.extend(bound.map(|bound| (writer, bound)));
             if self.delta.starts_repair {
                 samples.extend(later.iter().map(|sample| (writer, *sample)));
@@ -86,9 +88,11 @@ impl Builder<'_> {
             let (writer, _) = group[0];
             let notes = group.iter().map(|(_, sample)| AgeNote {
                 sequence: sample.sequence,
-                age_ms: self.now.since(sample.at).as_millis(),
+                age_ms: self.now.since(sample.earliest_write_at).as_millis(),
             });
-            self.encoded.ages.push(WriterAges { hash: writer.to_le_bytes(), samples: notes.collect() });
+            self.encoded
+                .write_ages
+                .push(WriterAges { writer_hash: writer.to_le_bytes(), samples: notes.collect() });
         }
     }
 
@@ -98,26 +102,31 @@ impl Builder<'_> {
         for key in table.keys_from(range.lower_bound()).take_while(|key| !range.ends_before(key.as_str())) {
             if let Some(list) = table.get(key.as_str())
                 && let Some(last) = list.last_write()
-                && last.content == Content::Delete
+                && last.kind == VersionKind::Delete
                 && let Some(writer) = &last.author.writer
-                && !last.is_lost
+                && !last.has_lost_conflict
                 && !tombstones.contains(&last.id)
                 && (self.delta.is_missing)(key, writer, last.sequence)
             {
-                let write = self.write_note(last.id, last.author.token.as_ref(), last.previous);
+                let write = self.build_write_note(last.id, last.author.token_name.as_ref(), last.previous);
                 self.encoded.deletes.push(DeleteNote {
                     key: key.clone(),
                     writer: writer.clone(),
                     sequence: last.sequence,
-                    at_us: last.at_us,
+                    at_us: last.written_at_us,
                     write,
                 });
             }
         }
     }
 
-    fn write_note(&mut self, id: u64, token: Option<&Arc<str>>, previous: Previous) -> WriteNote {
-        let names = &mut self.encoded.names;
+    fn build_write_note(
+        &mut self,
+        id: u64,
+        token: Option<&Arc<str>>,
+        previous: PreviousVersion,
+    ) -> WriteNote {
+        let names = &mut self.encoded.token_names;
         let token = match token {
             None => 0,
             Some(name) if name.is_empty() => 1,
@@ -129,6 +138,6 @@ impl Builder<'_> {
                 2 + index as u32
             }
         };
-        WriteNote { id: id.to_le_bytes(), token, previous }
+        WriteNote { write_id: id.to_le_bytes(), token_code: token, previous }
     }
 }

@@ -1,10 +1,10 @@
 //! The methods of [`NodeHandle`] for history, rollback and purge.
 
 use super::error::HistoryError;
-use super::plan::{Plan, Step};
-use super::prefix_plan::PrefixPlanner;
+use super::plan::{RollbackPlan, RollbackStep};
+use super::prefix_plan::PrefixRollbackPlanner;
 use super::purge_plan::{PurgeCounts, PurgePlanner};
-use super::state::State;
+use super::state::HistoryState;
 use super::timeline;
 use crate::handle::{ENTRIES_PER_CALL, NodeHandle, Stopped};
 use crate::prefix::Prefix;
@@ -34,7 +34,7 @@ impl NodeHandle {
         let read = self.read_history(move |state, store| {
             let mut history = KeyHistory::default();
             history.enabled = true;
-            history.purged = state.marks.until_us(key.as_str()) > 0;
+            history.purged = state.purge_marks.purged_until_us(key.as_str()) > 0;
             history.versions = timeline::key_versions(state, store, &key, limit);
             history
         });
@@ -67,10 +67,10 @@ impl NodeHandle {
     pub async fn rollback(&self, key: &str, request: KeyRollback) -> Result<RollbackView, HistoryError> {
         let key = write::parse_client_key(key)?;
         let version = request.version;
-        self.pass_gate().await?;
-        let plan =
-            self.read_history(move |state, store| Plan::for_key(state, store, &key, version.as_deref()));
-        self.execute(plan.await?.ok_or(HistoryError::Disabled)??, request.dry_run).await
+        self.require_ready().await?;
+        let plan = self
+            .read_history(move |state, store| RollbackPlan::for_key(state, store, &key, version.as_deref()));
+        self.execute_rollback(plan.await?.ok_or(HistoryError::Disabled)??, request.dry_run).await
     }
 
     /// Restores the registers under a prefix to the values that this node returned at an earlier time. Deleted keys
@@ -79,15 +79,15 @@ impl NodeHandle {
     /// # Errors
     /// Fails if this node cannot know the state at that time, or if a write fails. See [`HistoryError`].
     pub async fn rollback_prefix(&self, request: PrefixRollback) -> Result<RollbackView, HistoryError> {
-        self.pass_gate().await?;
-        if self.call(|driver| driver.engine.sync_status().state).await? != SyncState::Synced {
+        self.require_ready().await?;
+        if self.call_driver(|driver| driver.engine.sync_status().state).await? != SyncState::Synced {
             return Err(HistoryError::NotSynced);
         }
-        let plan = self.plan_prefix(request.clone()).await?;
+        let plan = self.plan_prefix_rollback(request.clone()).await?;
         if request.plan.is_some_and(|expected| expected != plan.hash()) {
             return Err(HistoryError::PlanChanged);
         }
-        self.execute(plan, request.dry_run).await
+        self.execute_rollback(plan, request.dry_run).await
     }
 
     /// Removes the earlier versions of a key from the memory and the history file of every node, including nodes
@@ -100,8 +100,8 @@ impl NodeHandle {
         let purged = self.purge(PurgePlanner::for_key(&write::parse_client_key(key)?)).await?;
         let mut view = PurgeView::default();
         view.key = key.to_owned();
-        view.purged = purged.versions;
-        view.has_value = purged.values > 0;
+        view.purged = purged.removed_versions;
+        view.has_value = purged.keys_with_value > 0;
         Ok(view)
     }
 
@@ -115,19 +115,20 @@ impl NodeHandle {
         let purged = self.purge(PurgePlanner::for_prefix(prefix)).await?;
         let mut view = PrefixPurgeView::default();
         view.prefix = prefix.to_owned();
-        view.purged = purged.versions;
-        view.values = purged.values;
+        view.purged = purged.removed_versions;
+        view.values = purged.keys_with_value;
         Ok(view)
     }
 
     async fn purge(&self, mut planner: PurgePlanner) -> Result<PurgeCounts, HistoryError> {
-        self.pass_gate().await?;
+        self.require_ready().await?;
         let mut has_more = true;
         while has_more {
-            (has_more, planner) =
-                self.call(move |driver| (planner.advance(driver.engine.state()), planner)).await?;
+            (has_more, planner) = self
+                .call_driver(move |driver| (planner.examine_next_keys(driver.engine.state()), planner))
+                .await?;
         }
-        let purged = self.call(move |driver| {
+        let purged = self.call_driver(move |driver| {
             if !write::is_active_member(&driver.engine) {
                 return Err(ChangeError::Left);
             }
@@ -135,19 +136,19 @@ impl NodeHandle {
             Ok(planner.apply(&mut driver.engine, driver.history.as_deref(), now)?)
         });
         let purged = purged.await??;
-        self.save_purge(purged.removals).await?;
+        self.wait_for_purge_on_disk(purged.removal_count_to_save).await?;
         Ok(purged)
     }
 
     /// Waits until the store's changes are on disk, and the history file includes this number of removals.
-    async fn save_purge(&self, removals: u64) -> Result<(), HistoryError> {
+    async fn wait_for_purge_on_disk(&self, removals: u64) -> Result<(), HistoryError> {
         match self.flush().await {
             Ok(()) | Err(FlushError::NoDisk) => {}
             Err(FlushError::Refused(reason)) => return Err(HistoryError::PurgeNotSaved { reason }),
             Err(FlushError::Stopped(stopped)) => return Err(stopped.into()),
         }
         let Some(mut rewrites) = self.0.history_rewrites.clone() else { return Ok(()) };
-        let rewritten = rewrites.wait_for(|rewritten| rewritten.removals >= removals);
+        let rewritten = rewrites.wait_for(|rewritten| rewritten.included_removal_count >= removals);
         let failure = match timeout(REWRITE_TIMEOUT, rewritten).await {
             Ok(rewritten) => rewritten.map_err(|_| Stopped)?.failure.clone(),
             Err(_) => Some("rewriting the history file timed out".to_owned()),
@@ -158,12 +159,13 @@ impl NodeHandle {
         }
     }
 
-    async fn plan_prefix(&self, request: PrefixRollback) -> Result<Plan, HistoryError> {
-        let planner = self.read_history(move |state, _| PrefixPlanner::new(&request, state));
+    async fn plan_prefix_rollback(&self, request: PrefixRollback) -> Result<RollbackPlan, HistoryError> {
+        let planner = self.read_history(move |state, _| PrefixRollbackPlanner::new(&request, state));
         let mut planner = planner.await?.ok_or(HistoryError::Disabled)?;
         let mut has_more = true;
         while has_more {
-            let slice = self.read_history(move |state, store| (planner.advance(state, store), planner));
+            let slice =
+                self.read_history(move |state, store| (planner.examine_next_keys(state, store), planner));
             (has_more, planner) = slice.await?.ok_or(HistoryError::Disabled)?;
         }
         self.read_history(move |state, _| planner.finish(state)).await?.ok_or(HistoryError::Disabled)?
@@ -172,15 +174,19 @@ impl NodeHandle {
     /// Runs `read` on the driver's task. Returns `None` if the history is disabled.
     async fn read_history<T: Send + 'static>(
         &self,
-        read: impl FnOnce(&State, &Store) -> T + Send + 'static,
+        read: impl FnOnce(&HistoryState, &Store) -> T + Send + 'static,
     ) -> Result<Option<T>, Stopped> {
-        self.call(|driver| {
-            driver.history.as_ref().map(|history| read(&history.current(), driver.engine.state()))
+        self.call_driver(|driver| {
+            driver.history.as_ref().map(|history| read(&history.lock_and_advance(), driver.engine.state()))
         })
         .await
     }
 
-    async fn execute(&self, plan: Plan, is_dry_run: bool) -> Result<RollbackView, HistoryError> {
+    async fn execute_rollback(
+        &self,
+        plan: RollbackPlan,
+        is_dry_run: bool,
+    ) -> Result<RollbackView, HistoryError> {
         if is_dry_run {
             return Ok(plan.view(false));
         }
@@ -190,7 +196,7 @@ impl NodeHandle {
             let total = plan.steps.len();
             let mut written = 0;
             for steps in plan.steps.chunks(ENTRIES_PER_CALL) {
-                let (count, outcome) = node.write_steps(steps.to_vec()).await;
+                let (count, outcome) = node.apply_rollback_steps(steps.to_vec()).await;
                 written += count;
                 outcome.map_err(|source| match written {
                     0 => HistoryError::Change(source),
@@ -203,16 +209,16 @@ impl NodeHandle {
     }
 
     /// Makes the writes until one fails. Returns the number that succeeded, and the error.
-    async fn write_steps(&self, steps: Vec<Step>) -> (usize, Result<(), ChangeError>) {
-        let token = self.author();
-        let written = self.call(move |driver| {
+    async fn apply_rollback_steps(&self, steps: Vec<RollbackStep>) -> (usize, Result<(), ChangeError>) {
+        let token = self.author_token_name();
+        let written = self.call_driver(move |driver| {
             let mut count = 0;
-            for Step { key, value, .. } in steps {
+            for RollbackStep { key, value, .. } in steps {
                 let change = match value {
                     Some(value) => ValidatedChange::Set(value, None),
                     None => ValidatedChange::Delete,
                 };
-                if let Err(error) = write::apply(driver, &key, change, token.clone()) {
+                if let Err(error) = write::apply_change(driver, &key, change, token.clone()) {
                     return (count, Err(error));
                 }
                 count += 1;

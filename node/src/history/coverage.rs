@@ -15,23 +15,23 @@ const UNSAVED_MAX: Duration = Duration::from_secs(2);
 
 /// A range of history time in which the wall clock was not stepped.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-struct Period {
+struct ClockPeriod {
     start: Instant,
     /// The exclusive end.
     end: Instant,
     /// The wall clock minus history time.
-    offset_us: i64,
+    wall_offset_us: i64,
     /// Whether the history has every change of reads in this period.
     is_recorded: bool,
 }
 
-impl Period {
-    fn wall_us(&self, time: Instant) -> u64 {
-        time.as_micros().saturating_add_signed(self.offset_us)
+impl ClockPeriod {
+    fn to_wall_us(self, time: Instant) -> u64 {
+        time.as_micros().saturating_add_signed(self.wall_offset_us)
     }
 
-    fn time(&self, wall_us: u64) -> Instant {
-        Instant::from_micros(wall_us.saturating_add_signed(self.offset_us.saturating_neg()))
+    fn to_history_time(self, wall_us: u64) -> Instant {
+        Instant::from_micros(wall_us.saturating_add_signed(self.wall_offset_us.saturating_neg()))
     }
 
     fn contains(&self, time: Instant) -> bool {
@@ -51,160 +51,172 @@ pub(super) enum CoverageError {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Coverage {
+pub(super) struct HistoryCoverage {
     /// The finished periods, oldest first.
-    earlier: Vec<Period>,
+    earlier_periods: Vec<ClockPeriod>,
     /// The period that ends just after the latest time that the history has seen.
-    current: Period,
+    current_period: ClockPeriod,
     /// The history has a record of every delete of a register that was made after this time. Peers that run 0.2.0
     /// need it.
-    pub(super) deletes_since: Instant,
+    pub(super) deletes_complete_since: Instant,
 }
 
-impl Coverage {
+impl HistoryCoverage {
     /// Starts a history when the wall clock shows `wall_us`.
     pub(super) fn new(wall_us: u64) -> Self {
         let now = Instant::from_micros(wall_us);
-        let current = Period { start: now, end: after(now), offset_us: 0, is_recorded: false };
-        Self { earlier: Vec::new(), current, deletes_since: now }
+        let current =
+            ClockPeriod { start: now, end: next_instant(now), wall_offset_us: 0, is_recorded: false };
+        Self { earlier_periods: Vec::new(), current_period: current, deletes_complete_since: now }
     }
 
     /// Continues a history that was last saved at `saved_at`, when the wall clock shows `wall_us`.
-    pub(super) fn restart(&mut self, saved_at: Instant, wall_us: u64) {
-        self.current.end = saved_at;
-        self.earlier.push(self.current);
-        let mut now = self.current.time(wall_us);
+    pub(super) fn resume_after_restart(&mut self, saved_at: Instant, wall_us: u64) {
+        self.current_period.end = saved_at;
+        self.earlier_periods.push(self.current_period);
+        let mut now = self.current_period.to_history_time(wall_us);
         if now < saved_at {
             // The clock was set back, so it will repeat the times between the last save and the crash too.
             now = saved_at + UNSAVED_MAX;
-            self.earlier.push(Period { start: saved_at, end: now, is_recorded: false, ..self.current });
+            self.earlier_periods.push(ClockPeriod {
+                start: saved_at,
+                end: now,
+                is_recorded: false,
+                ..self.current_period
+            });
         }
-        self.begin(now, offset_us(wall_us, now), false);
+        self.begin_period(now, wall_offset_us(wall_us, now), false);
     }
 
     /// Returns the latest time that the history has seen.
     pub(super) fn now(&self) -> Instant {
-        self.current.end - Duration::from_micros(1)
+        self.current_period.end - Duration::from_micros(1)
     }
 
     /// Advances the history's time to `time`, unless it is already later. Returns the new time.
     pub(super) fn advance(&mut self, time: Instant) -> Instant {
-        self.current.end = self.current.end.max(after(time));
+        self.current_period.end = self.current_period.end.max(next_instant(time));
         self.now()
     }
 
     /// Converts a reading of the wall clock that was taken since its last step.
-    pub(super) fn time_of_reading(&self, wall_us: u64) -> Instant {
-        self.current.time(wall_us)
+    pub(super) fn history_time_of_wall_clock(&self, wall_us: u64) -> Instant {
+        self.current_period.to_history_time(wall_us)
     }
 
     /// Returns what the wall clock would have shown at `time` if it had never been stepped since.
-    pub(super) fn reading_at(&self, time: Instant) -> u64 {
-        self.current.wall_us(time)
+    pub(super) fn unstepped_wall_us_at(&self, time: Instant) -> u64 {
+        self.current_period.to_wall_us(time)
     }
 
     /// Records that the wall clock was stepped between the latest time and `now`, when it shows `wall_us`.
     pub(super) fn on_clock_step(&mut self, wall_us: u64, now: Instant) {
         let last_seen = self.now();
         let now = now.max(last_seen);
-        let offset_us = offset_us(wall_us, now);
-        self.earlier.push(Period { end: now, ..self.current });
-        if offset_us < self.current.offset_us {
+        let offset_us = wall_offset_us(wall_us, now);
+        self.earlier_periods.push(ClockPeriod { end: now, ..self.current_period });
+        if offset_us < self.current_period.wall_offset_us {
             // The exact moment of the step is unknown, so the clock may have had either offset.
-            self.earlier.push(Period { start: last_seen, end: now, offset_us, is_recorded: false });
+            self.earlier_periods.push(ClockPeriod {
+                start: last_seen,
+                end: now,
+                wall_offset_us: offset_us,
+                is_recorded: false,
+            });
         }
-        self.begin(now, offset_us, self.current.is_recorded);
+        self.begin_period(now, offset_us, self.current_period.is_recorded);
     }
 
     /// Starts a recorded period, either at the latest time or at the start of the current period.
     pub(super) fn start_recording(&mut self, includes_startup: bool) {
         if !includes_startup {
             let now = self.now();
-            self.earlier.push(Period { end: now, ..self.current });
-            self.begin(now, self.current.offset_us, false);
+            self.earlier_periods.push(ClockPeriod { end: now, ..self.current_period });
+            self.begin_period(now, self.current_period.wall_offset_us, false);
         }
-        if !self.has_recorded() {
-            self.deletes_since = self.deletes_since.max(self.current.start);
+        if !self.has_recorded_period() {
+            self.deletes_complete_since = self.deletes_complete_since.max(self.current_period.start);
         }
-        self.current.is_recorded = true;
+        self.current_period.is_recorded = true;
     }
 
-    fn begin(&mut self, now: Instant, offset_us: i64, is_recorded: bool) {
-        self.current = Period { start: now, end: after(now), offset_us, is_recorded };
-        let excess = self.earlier.len().saturating_sub(PERIODS_MAX);
-        self.earlier.drain(..excess);
+    fn begin_period(&mut self, now: Instant, offset_us: i64, is_recorded: bool) {
+        self.current_period =
+            ClockPeriod { start: now, end: next_instant(now), wall_offset_us: offset_us, is_recorded };
+        let excess = self.earlier_periods.len().saturating_sub(PERIODS_MAX);
+        self.earlier_periods.drain(..excess);
     }
 
     pub(super) fn is_recording(&self) -> bool {
-        self.current.is_recorded
+        self.current_period.is_recorded
     }
 
     /// Returns `true` if any period is recorded.
-    pub(super) fn has_recorded(&self) -> bool {
-        self.current.is_recorded || self.earlier.iter().any(|period| period.is_recorded)
+    pub(super) fn has_recorded_period(&self) -> bool {
+        self.current_period.is_recorded || self.earlier_periods.iter().any(|period| period.is_recorded)
     }
 
     /// Marks all finished periods as not recorded, because the store has changed without the history.
-    pub(super) fn invalidate(&mut self) {
-        for period in &mut self.earlier {
+    pub(super) fn mark_past_unrecorded(&mut self) {
+        for period in &mut self.earlier_periods {
             period.is_recorded = false;
         }
-        self.deletes_since = self.now();
+        self.deletes_complete_since = self.now();
     }
 
     /// Forgets the time before `cutoff`.
     pub(super) fn expire(&mut self, cutoff: Instant) {
-        self.earlier.retain(|period| period.end > cutoff);
-        for period in self.earlier.iter_mut().chain([&mut self.current]) {
+        self.earlier_periods.retain(|period| period.end > cutoff);
+        for period in self.earlier_periods.iter_mut().chain([&mut self.current_period]) {
             period.start = period.start.max(cutoff);
         }
-        self.deletes_since = self.deletes_since.max(cutoff);
+        self.deletes_complete_since = self.deletes_complete_since.max(cutoff);
     }
 
-    fn periods(&self) -> impl Iterator<Item = &Period> {
-        self.earlier.iter().chain([&self.current])
+    fn periods(&self) -> impl Iterator<Item = &ClockPeriod> {
+        self.earlier_periods.iter().chain([&self.current_period])
     }
 
     /// Returns the earliest recorded time on the wall clock, or the current time if there is none.
-    pub(super) fn since_us(&self) -> u64 {
+    pub(super) fn recorded_since_us(&self) -> u64 {
         let recorded = self.periods().filter(|period| period.is_recorded);
-        let starts = recorded.map(|period| period.wall_us(period.start));
-        starts.min().unwrap_or(self.reading_at(self.now()))
+        let starts = recorded.map(|period| period.to_wall_us(period.start));
+        starts.min().unwrap_or(self.unstepped_wall_us_at(self.now()))
     }
 
     /// Returns what the wall clock showed at `time`.
-    pub(super) fn wall_us(&self, time: Instant) -> Option<u64> {
+    pub(super) fn to_wall_us(&self, time: Instant) -> Option<u64> {
         let period = self.periods().find(|period| period.contains(time))?;
-        Some(period.wall_us(time))
+        Some(period.to_wall_us(time))
     }
 
     /// Returns the history time at which the wall clock showed `wall_us`, or will show it.
-    pub(super) fn resolve(&self, wall_us: u64) -> Result<Instant, CoverageError> {
-        let mut matches = self.periods().filter(|period| period.contains(period.time(wall_us)));
-        let is_future = self.current.time(wall_us) > self.now();
+    pub(super) fn resolve_wall_time(&self, wall_us: u64) -> Result<Instant, CoverageError> {
+        let mut matches = self.periods().filter(|period| period.contains(period.to_history_time(wall_us)));
+        let is_future = self.current_period.to_history_time(wall_us) > self.now();
         let period = match (matches.next(), matches.next()) {
             (Some(_), Some(_)) => return Err(CoverageError::Ambiguous),
             (Some(period), None) => Some(period),
-            (None, _) => is_future.then_some(&self.current),
+            (None, _) => is_future.then_some(&self.current_period),
         };
         match period {
-            Some(period) if period.is_recorded => Ok(period.time(wall_us)),
-            _ if wall_us < self.since_us() => Err(CoverageError::TooOld),
+            Some(period) if period.is_recorded => Ok(period.to_history_time(wall_us)),
+            _ if wall_us < self.recorded_since_us() => Err(CoverageError::TooOld),
             _ => Err(CoverageError::Unrecorded),
         }
     }
 
     /// Returns the wall-clock times at which a period starts or ends.
-    pub(super) fn edges_us(&self) -> impl Iterator<Item = u64> {
-        self.periods().flat_map(|period| [period.wall_us(period.start), period.wall_us(period.end)])
+    pub(super) fn period_boundaries_us(&self) -> impl Iterator<Item = u64> {
+        self.periods().flat_map(|period| [period.to_wall_us(period.start), period.to_wall_us(period.end)])
     }
 }
 
 /// Returns the time directly after `time`.
-pub(super) fn after(time: Instant) -> Instant {
+pub(super) fn next_instant(time: Instant) -> Instant {
     time + Duration::from_micros(1)
 }
 
-fn offset_us(wall_us: u64, time: Instant) -> i64 {
+fn wall_offset_us(wall_us: u64, time: Instant) -> i64 {
     wall_us.wrapping_sub(time.as_micros()).cast_signed()
 }

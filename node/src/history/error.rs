@@ -15,7 +15,7 @@ pub enum HistoryError {
     #[error("this node records no history, because `history_bytes_max` is 0; use another node")]
     Disabled,
     /// The node does not have the requested version.
-    #[error("{}", describe_missing(.key, .version.as_deref()))]
+    #[error("{}", describe_missing_version(.key, .version.as_deref()))]
     #[non_exhaustive]
     NoSuchVersion {
         /// The key.
@@ -188,7 +188,7 @@ pub fn format_time(at_us: u64) -> String {
     format!("{}T{:02}:{:02}:{:02}.{:06}Z", at.date(), at.hour(), at.minute(), at.second(), at.microsecond())
 }
 
-fn describe_missing(key: &str, version: Option<&str>) -> String {
+fn describe_missing_version(key: &str, version: Option<&str>) -> String {
     match version {
         None => {
             format!(

@@ -7,8 +7,8 @@
 //! The common size then stays in effect while the table is nearly full. A list of that size drops its oldest version
 //! for each new one, so a steady load needs neither further evictions, which visit every list, nor reallocations.
 
-use super::list::List;
-use super::table::Table;
+use super::list::VersionList;
+use super::table::HistoryTable;
 use rumormill_core::Instant;
 
 /// The presence events may use the limit divided by this number.
@@ -24,39 +24,44 @@ const SUMMARY_DIVISOR: usize = 64;
 #[derive(Debug, Default)]
 pub(super) struct Evicted {
     /// Number of keys that have lost all of their earlier versions.
-    pub(super) keys: u64,
+    pub(super) key_count: u64,
     /// The time of the latest delete that has been removed.
-    pub(super) deletes_until: Instant,
+    pub(super) latest_delete_at: Instant,
 }
 
 /// Evicts records if `table` exceeds `bytes_max`. Lists with only metadata may use half of the limit, so that
 /// creating many keys does not displace the values that a rollback needs.
-pub(super) fn enforce_limit(table: &mut Table, bytes_max: usize) -> Evicted {
+pub(super) fn enforce_limit(table: &mut HistoryTable, bytes_max: usize) -> Evicted {
     let mut evicted = Evicted::default();
     let eighth = bytes_max / 8;
-    table.presence.enforce_limit(bytes_max / PRESENCE_DIVISOR);
-    table.ages.enforce_limit(bytes_max / AGES_DIVISOR);
-    if table.size.metadata_bytes > 4 * eighth {
-        evict_lists(table, table.size.metadata_bytes - 3 * eighth, List::is_metadata, &mut evicted);
+    table.unversioned_values.enforce_limit(bytes_max / PRESENCE_DIVISOR);
+    table.write_times.enforce_limit(bytes_max / AGES_DIVISOR);
+    if table.memory_use.metadata_bytes > 4 * eighth {
+        evict_lists(
+            table,
+            table.memory_use.metadata_bytes - 3 * eighth,
+            VersionList::has_only_metadata,
+            &mut evicted,
+        );
         table.evicted.enforce_limit(bytes_max / SUMMARY_DIVISOR);
     }
-    if table.bytes() > bytes_max {
-        shorten_lists(table, table.bytes() - 7 * eighth);
+    if table.memory_bytes() > bytes_max {
+        shorten_lists(table, table.memory_bytes() - 7 * eighth);
         // Evicting lists also frees their authors, so one pass is enough.
-        if table.bytes() > 7 * eighth + eighth / 2 {
-            evict_lists(table, table.bytes() - 7 * eighth, |_| true, &mut evicted);
+        if table.memory_bytes() > 7 * eighth + eighth / 2 {
+            evict_lists(table, table.memory_bytes() - 7 * eighth, |_| true, &mut evicted);
         }
         table.evicted.enforce_limit(bytes_max / SUMMARY_DIVISOR);
     }
-    if table.bytes() < 6 * eighth {
+    if table.memory_bytes() < 6 * eighth {
         table.list_bytes_max = None;
     }
     evicted
 }
 
 /// Frees up to `excess` bytes by shortening the largest lists to a common size.
-fn shorten_lists(table: &mut Table, excess: usize) {
-    let sizes = table.lists().map(|list| list.bytes_min()..list.bytes());
+fn shorten_lists(table: &mut HistoryTable, excess: usize) {
+    let sizes = table.lists().map(|list| list.memory_bytes_min()..list.memory_bytes());
     let sizes: Vec<_> = sizes.filter(|size| !size.is_empty()).collect();
     if sizes.is_empty() {
         return;
@@ -65,7 +70,7 @@ fn shorten_lists(table: &mut Table, excess: usize) {
         |cap: usize| -> usize { sizes.iter().map(|size| (cap.max(size.start)..size.end).len()).sum() };
     // Find the largest size that frees enough.
     let mut cap = 0;
-    let mut too_large = table.size.bytes + 1;
+    let mut too_large = table.memory_use.bytes + 1;
     while too_large - cap > 1 {
         let middle = cap.midpoint(too_large);
         if freed(middle) >= excess { cap = middle } else { too_large = middle }
@@ -75,10 +80,15 @@ fn shorten_lists(table: &mut Table, excess: usize) {
 }
 
 /// Frees at least `excess` bytes by removing the least recently changed of the lists that match.
-fn evict_lists(table: &mut Table, excess: usize, matches: fn(&List) -> bool, evicted: &mut Evicted) {
+fn evict_lists(
+    table: &mut HistoryTable,
+    excess: usize,
+    matches: fn(&VersionList) -> bool,
+    evicted: &mut Evicted,
+) {
     let candidates = table.lists().filter(|list| matches(list));
     let mut sizes: Vec<(Instant, usize)> =
-        candidates.map(|list| (list.needed_until(), list.bytes())).collect();
+        candidates.map(|list| (list.needed_for_rollback_until(), list.memory_bytes())).collect();
     sizes.sort_unstable();
     let mut freed = 0;
     let mut until = Instant::ZERO;
@@ -91,17 +101,17 @@ fn evict_lists(table: &mut Table, excess: usize, matches: fn(&List) -> bool, evi
     }
     let mut removed = Vec::new();
     table.update_all(|list| {
-        if !matches(list) || list.needed_until() > until {
+        if !matches(list) || list.needed_for_rollback_until() > until {
             return;
         }
-        if !list.is_metadata() {
-            evicted.keys += 1;
+        if !list.has_only_metadata() {
+            evicted.key_count += 1;
         }
         if list.last_write().is_some_and(|last| !last.is_live()) {
-            evicted.deletes_until = evicted.deletes_until.max(list.needed_until());
+            evicted.latest_delete_at = evicted.latest_delete_at.max(list.needed_for_rollback_until());
         }
-        removed.push((list.key.clone(), list.needed_until()));
-        *list = List::new(list.key.clone(), list.snapshot);
+        removed.push((list.key.clone(), list.needed_for_rollback_until()));
+        *list = VersionList::new(list.key.clone(), list.last_dump_number);
     });
     for (key, needed_until) in removed {
         table.evicted.insert(key.as_str(), needed_until);

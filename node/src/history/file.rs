@@ -4,7 +4,7 @@
 //! it ignore it. It consists of a line that names its format, and a sequence of [frames](super::frame). The first
 //! frame is a snapshot. The others are appended without `fsync`.
 
-use super::frame::{Checkpoint, HEAD_BYTES, SavedFrame, head};
+use super::frame::{Checkpoint, HEAD_BYTES, SavedFrame, encode_frame_header};
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Seek, SeekFrom, Write};
 use std::path::Path;
@@ -21,20 +21,20 @@ const FORMAT_1: &[u8] = b"rumormill history 1\n";
 
 /// The intact part of a file.
 #[derive(Debug, Default)]
-pub(super) struct Contents<'a> {
+pub(super) struct HistoryFileContents<'a> {
     pub(super) is_format_1: bool,
     pub(super) frames: Vec<SavedFrame<'a>>,
     /// Whether the file has further bytes that cannot be read.
     pub(super) is_damaged: bool,
 }
 
-impl<'a> Contents<'a> {
+impl<'a> HistoryFileContents<'a> {
     pub(super) fn parse(bytes: &'a [u8]) -> Self {
         let Some(mut rest) = bytes.strip_prefix(FORMAT_2).or_else(|| bytes.strip_prefix(FORMAT_1)) else {
             return Self { is_damaged: true, ..Self::default() };
         };
         let mut frames = Vec::new();
-        while let Some((frame, after)) = SavedFrame::split(rest) {
+        while let Some((frame, after)) = SavedFrame::split_first(rest) {
             frames.push(frame);
             rest = after;
         }
@@ -43,7 +43,7 @@ impl<'a> Contents<'a> {
 }
 
 /// Returns the bytes of the file, or `None` if there is no file.
-pub(super) fn read(directory: &Path) -> io::Result<Option<Vec<u8>>> {
+pub(super) fn read_history_file(directory: &Path) -> io::Result<Option<Vec<u8>>> {
     match fs::read(directory.join(FILE)) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
         bytes => bytes.map(Some),
@@ -51,7 +51,7 @@ pub(super) fn read(directory: &Path) -> io::Result<Option<Vec<u8>>> {
 }
 
 /// Removes the history from a data directory.
-pub(super) fn remove(directory: &Path) -> io::Result<()> {
+pub(super) fn remove_history_file(directory: &Path) -> io::Result<()> {
     for name in [FILE, TEMPORARY] {
         match fs::remove_file(directory.join(name)) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
@@ -72,7 +72,7 @@ pub(super) struct HistoryFile {
 
 impl HistoryFile {
     /// Writes a temporary file with one frame, whose records are the concatenated `parts`.
-    pub(super) fn create(
+    pub(super) fn create_temporary(
         directory: &Path,
         checkpoint: Checkpoint,
         parts: impl Iterator<Item = Vec<u8>>,
@@ -90,7 +90,7 @@ impl HistoryFile {
             file.write_all(&part)?;
         }
         file.seek(SeekFrom::Start(FORMAT_2.len() as u64))?;
-        file.write_all(&head(len, hash.digest())?)?;
+        file.write_all(&encode_frame_header(len, hash.digest())?)?;
         file.seek(SeekFrom::End(0))?;
         file.sync_data()?;
         let size = FORMAT_2.len() + HEAD_BYTES + len;
@@ -98,7 +98,7 @@ impl HistoryFile {
     }
 
     /// Atomically replaces the history file in `directory` with this temporary one.
-    pub(super) fn install(&self, directory: &Path) -> io::Result<()> {
+    pub(super) fn replace_current_file(&self, directory: &Path) -> io::Result<()> {
         fs::rename(directory.join(TEMPORARY), directory.join(FILE))
     }
 

@@ -1,9 +1,9 @@
 //! The encoding of the history file's frames.
 //!
 //! A frame has the length of its body (4 bytes) and the body's XXH3 hash (8 bytes), both little-endian. The body
-//! contains a [`Checkpoint`] of 16 bytes, and then [`Line`]s, each preceded by its length (4 bytes).
+//! contains a [`Checkpoint`] of 16 bytes, and then [`FrameRecord`]s, each preceded by its length (4 bytes).
 
-use super::record::Record;
+use super::record::HistoryRecord;
 use super::version::{Author, Version};
 use rumormill_core::{Instant, record};
 use serde::de::DeserializeOwned;
@@ -34,7 +34,7 @@ impl Checkpoint {
 }
 
 /// Returns the start of a frame whose body has this length and hash.
-pub(super) fn head(len: usize, hash: u64) -> io::Result<[u8; HEAD_BYTES]> {
+pub(super) fn encode_frame_header(len: usize, hash: u64) -> io::Result<[u8; HEAD_BYTES]> {
     let mut head = [0; HEAD_BYTES];
     head[..4].copy_from_slice(&u32::try_from(len).map_err(io::Error::other)?.to_le_bytes());
     head[4..].copy_from_slice(&hash.to_le_bytes());
@@ -43,49 +43,49 @@ pub(super) fn head(len: usize, hash: u64) -> io::Result<[u8; HEAD_BYTES]> {
 
 /// One record in a frame. Keys and authors are not repeated, so a version is smaller on disk than in memory.
 #[derive(Serialize, Deserialize)]
-struct Line<K, A, R> {
+struct FrameRecord<K, A, R> {
     /// `None` if the key is that of the previous line.
     key: Option<K>,
     /// An author that the frame has not contained yet. It gets the next number, starting from 0.
     new_author: Option<A>,
     /// The number of the version's author, or 0 if the record has no version.
-    author: usize,
+    author_number: usize,
     record: R,
 }
 
 /// A frame that is being built.
 #[derive(Debug)]
-pub(super) struct Frame {
+pub(super) struct FrameBuilder {
     bytes: Vec<u8>,
     last_key: String,
     last_author: Option<Arc<Author>>,
     last_author_number: usize,
-    authors: HashMap<Arc<Author>, usize>,
+    author_numbers: HashMap<Arc<Author>, usize>,
 }
 
-impl Default for Frame {
+impl Default for FrameBuilder {
     fn default() -> Self {
         Self {
             bytes: vec![0; EMPTY_BYTES],
             last_key: String::new(),
             last_author: None,
             last_author_number: 0,
-            authors: HashMap::new(),
+            author_numbers: HashMap::new(),
         }
     }
 }
 
-impl Frame {
-    pub(super) fn push(&mut self, key: &str, record: &Record) {
-        let mut line = Line { key: None, new_author: None, author: 0, record };
+impl FrameBuilder {
+    pub(super) fn push(&mut self, key: &str, record: &HistoryRecord) {
+        let mut line = FrameRecord { key: None, new_author: None, author_number: 0, record };
         if key != self.last_key {
             line.key = Some(key);
             key.clone_into(&mut self.last_key);
         }
         if let Some(version) = record.version() {
-            let next = self.authors.len();
-            line.author = self.number(&version.author);
-            line.new_author = (line.author == next).then_some(&*version.author);
+            let next = self.author_numbers.len();
+            line.author_number = self.author_number(&version.author);
+            line.new_author = (line.author_number == next).then_some(&*version.author);
         }
         self.bytes.extend_from_slice(&[0; 4]);
         let start = self.bytes.len();
@@ -95,10 +95,10 @@ impl Frame {
     }
 
     /// Returns the number of `author` in this frame.
-    fn number(&mut self, author: &Arc<Author>) -> usize {
+    fn author_number(&mut self, author: &Arc<Author>) -> usize {
         if self.last_author.as_ref().is_none_or(|last| !Arc::ptr_eq(last, author)) {
-            let next = self.authors.len();
-            self.last_author_number = *self.authors.entry(author.clone()).or_insert(next);
+            let next = self.author_numbers.len();
+            self.last_author_number = *self.author_numbers.entry(author.clone()).or_insert(next);
             self.last_author = Some(author.clone());
         }
         self.last_author_number
@@ -120,7 +120,7 @@ impl Frame {
     pub(super) fn finish(mut self, checkpoint: Checkpoint) -> io::Result<Vec<u8>> {
         let (start, body) = self.bytes.split_at_mut(HEAD_BYTES);
         body[..16].copy_from_slice(&checkpoint.to_bytes());
-        start.copy_from_slice(&head(body.len(), xxh3_64(body))?);
+        start.copy_from_slice(&encode_frame_header(body.len(), xxh3_64(body))?);
         Ok(self.bytes)
     }
 }
@@ -129,12 +129,12 @@ impl Frame {
 #[derive(Debug)]
 pub(super) struct SavedFrame<'a> {
     pub(super) checkpoint: Checkpoint,
-    lines: &'a [u8],
+    encoded_records: &'a [u8],
 }
 
 impl<'a> SavedFrame<'a> {
     /// Returns the first frame and the bytes after it, or `None` if that frame is damaged.
-    pub(super) fn split(bytes: &'a [u8]) -> Option<(Self, &'a [u8])> {
+    pub(super) fn split_first(bytes: &'a [u8]) -> Option<(Self, &'a [u8])> {
         let (len, bytes) = bytes.split_first_chunk()?;
         let (hash, bytes) = bytes.split_first_chunk()?;
         let (body, rest) = bytes.split_at_checked(u32::from_le_bytes(*len) as usize)?;
@@ -145,28 +145,28 @@ impl<'a> SavedFrame<'a> {
         if xxh3_64(body) != u64::from_le_bytes(*hash) {
             return None;
         }
-        Some((Self { checkpoint, lines }, rest))
+        Some((Self { checkpoint, encoded_records: lines }, rest))
     }
 
     /// Passes each record to `load`, with its key. `version_of` returns the version in a record, whose author is
     /// filled in. Returns `None` if a record is invalid.
-    pub(super) fn read<R: DeserializeOwned>(
+    pub(super) fn for_each_record<R: DeserializeOwned>(
         &self,
         version_of: fn(&mut R) -> Option<&mut Version>,
         mut load: impl FnMut(&str, R),
     ) -> Option<()> {
-        let mut bytes = self.lines;
+        let mut bytes = self.encoded_records;
         let mut key = String::new();
         let mut authors = Vec::new();
         while !bytes.is_empty() {
             let (len, rest) = bytes.split_first_chunk()?;
             let (encoded, rest) = rest.split_at_checked(u32::from_le_bytes(*len) as usize)?;
             bytes = rest;
-            let mut line: Line<String, Author, R> = record::decode(encoded).ok()?;
+            let mut line: FrameRecord<String, Author, R> = record::decode(encoded).ok()?;
             authors.extend(line.new_author.map(Arc::new));
             key = line.key.unwrap_or(key);
             if let Some(version) = version_of(&mut line.record) {
-                version.author = authors.get(line.author)?.clone();
+                version.author = authors.get(line.author_number)?.clone();
             }
             load(&key, line.record);
         }

@@ -14,57 +14,59 @@ const LAGS_MAX: usize = 64;
 const LAG_BYTES: usize = 128;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Lag {
+pub(super) struct LagPeriod {
     pub(super) since: Instant,
     /// The time at which the last of the late writes arrived.
     pub(super) until: Instant,
     /// A node that made one of the late writes.
-    pub(super) writer: NodeId,
+    pub(super) late_writer: NodeId,
     /// The common prefix of their keys. It is empty if a key is unknown.
-    pub(super) prefix: String,
+    pub(super) common_key_prefix: String,
 }
 
-impl Lag {
+impl LagPeriod {
     /// Returns `true` if a late write may have had a key under `prefix`.
     pub(super) fn affects(&self, prefix: &str) -> bool {
-        self.prefix.starts_with(prefix) || prefix.starts_with(&self.prefix)
+        self.common_key_prefix.starts_with(prefix) || prefix.starts_with(&self.common_key_prefix)
     }
 
     fn includes(&self, other: &Self) -> bool {
-        self.since <= other.since && self.until >= other.until && other.prefix.starts_with(&self.prefix)
+        self.since <= other.since
+            && self.until >= other.until
+            && other.common_key_prefix.starts_with(&self.common_key_prefix)
     }
 
     fn merge(&mut self, other: &Self) {
         self.since = self.since.min(other.since);
         self.until = self.until.max(other.until);
-        while !other.prefix.starts_with(&self.prefix) {
-            self.prefix.pop();
+        while !other.common_key_prefix.starts_with(&self.common_key_prefix) {
+            self.common_key_prefix.pop();
         }
     }
 }
 
 /// The lags, ordered by their end.
 #[derive(Debug, Default)]
-pub(super) struct Lags(Vec<Lag>);
+pub(super) struct LagPeriods(Vec<LagPeriod>);
 
-impl Lags {
+impl LagPeriods {
     /// Returns the estimated memory use.
-    pub(super) fn bytes(&self) -> usize {
-        self.0.iter().map(|lag| LAG_BYTES + lag.prefix.len()).sum()
+    pub(super) fn memory_bytes(&self) -> usize {
+        self.0.iter().map(|lag| LAG_BYTES + lag.common_key_prefix.len()).sum()
     }
 
-    pub(super) fn iter(&self) -> impl Iterator<Item = &Lag> {
+    pub(super) fn iter(&self) -> impl Iterator<Item = &LagPeriod> {
         self.0.iter()
     }
 
     /// Returns `true` if the lag adds information.
-    pub(super) fn is_new(&self, lag: &Lag) -> bool {
+    pub(super) fn adds_information(&self, lag: &LagPeriod) -> bool {
         !self.0.iter().rev().any(|known| known.includes(lag))
     }
 
-    pub(super) fn push(&mut self, mut lag: Lag) {
+    pub(super) fn push(&mut self, mut lag: LagPeriod) {
         while let Some(position) =
-            self.0.iter().rposition(|known| known.writer == lag.writer && known.until >= lag.since)
+            self.0.iter().rposition(|known| known.late_writer == lag.late_writer && known.until >= lag.since)
         {
             lag.merge(&self.0.remove(position));
         }
@@ -88,18 +90,18 @@ mod tests {
 
     #[test]
     fn full_list_still_includes_every_lag() {
-        let lag = |number: u64| Lag {
+        let lag = |number: u64| LagPeriod {
             since: Instant::from_micros(number * number),
             until: Instant::from_micros(number * number + 50),
-            writer: NodeId::new(&format!("n{}", number % 3)).expect("a valid name"),
-            prefix: format!("app/{number}"),
+            late_writer: NodeId::new(&format!("n{}", number % 3)).expect("a valid name"),
+            common_key_prefix: format!("app/{number}"),
         };
-        let mut lags = Lags::default();
+        let mut lags = LagPeriods::default();
         for number in 0..500 {
             lags.push(lag(number));
         }
         assert_eq!(lags.iter().count(), LAGS_MAX);
-        assert!((0..500).all(|number| !lags.is_new(&lag(number))));
+        assert!((0..500).all(|number| !lags.adds_information(&lag(number))));
         assert!(lags.iter().all(|lag| !lag.affects("web/")));
     }
 }

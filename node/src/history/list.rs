@@ -1,6 +1,6 @@
 //! The undo log of one key: its versions in the order in which this node recorded them.
 
-use super::version::{Content, Undo, Version, allocation_size};
+use super::version::{PriorRead, Version, VersionKind, allocation_size};
 use rumormill_core::Instant;
 use rumormill_core::store::Key;
 use serde::{Deserialize, Serialize};
@@ -20,25 +20,31 @@ pub(super) const RECENT_MAX: usize = 64;
 
 /// The times before which a list no longer shows what reads returned.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Removed {
+pub(super) struct RemovalCutoffs {
     pub(super) evicted_until: Instant,
     pub(super) purged_until: Instant,
 }
 
 #[derive(Debug, Clone, PartialEq)]
-pub(super) struct List {
+pub(super) struct VersionList {
     pub(super) key: Key,
     versions: VecDeque<Version>,
     /// The memory that the values occupy.
     value_bytes: usize,
-    pub(super) removed: Removed,
+    pub(super) removal_cutoffs: RemovalCutoffs,
     /// The number of the last snapshot that has no further need for this list.
-    pub(super) snapshot: u64,
+    pub(super) last_dump_number: u64,
 }
 
-impl List {
+impl VersionList {
     pub(super) fn new(key: Key, snapshot: u64) -> Self {
-        Self { key, versions: VecDeque::new(), value_bytes: 0, removed: Removed::default(), snapshot }
+        Self {
+            key,
+            versions: VecDeque::new(),
+            value_bytes: 0,
+            removal_cutoffs: RemovalCutoffs::default(),
+            last_dump_number: snapshot,
+        }
     }
 
     pub(super) fn versions(&self) -> &VecDeque<Version> {
@@ -47,23 +53,24 @@ impl List {
 
     /// Returns the latest record of a write.
     pub(super) fn last_write(&self) -> Option<&Version> {
-        self.versions.iter().rfind(|version| version.content != Content::Marker)
+        self.versions.iter().rfind(|version| version.kind != VersionKind::Marker)
     }
 
     /// Returns the version with this ID if it is among the latest `depth`.
-    pub(super) fn find_within(&self, id: u64, depth: usize) -> Option<&Version> {
+    pub(super) fn find_among_latest(&self, id: u64, depth: usize) -> Option<&Version> {
         self.versions.iter().rev().take(depth).find(|version| version.id == id)
     }
 
     pub(super) fn find(&self, id: u64) -> Option<&Version> {
-        self.find_within(id, usize::MAX)
+        self.find_among_latest(id, usize::MAX)
     }
 
     /// Returns the position and the undo record of the first change of reads after `time`.
-    pub(super) fn first_change_after(&self, time: Instant) -> Option<(usize, Undo)> {
+    pub(super) fn first_change_after(&self, time: Instant) -> Option<(usize, PriorRead)> {
         self.versions.iter().enumerate().find_map(|(position, version)| {
             let arrival = version.arrival?;
-            (arrival.at > time && arrival.undo != Undo::Unchanged).then_some((position, arrival.undo))
+            (arrival.at > time && arrival.prior_read != PriorRead::Unchanged)
+                .then_some((position, arrival.prior_read))
         })
     }
 
@@ -71,7 +78,7 @@ impl List {
     pub(super) fn push(&mut self, version: Version, bytes_max: Option<usize>) {
         self.value_bytes += version.value_bytes();
         let len = self.versions.len();
-        let is_full = bytes_max.is_some_and(|max| self.bytes_with(len + 1, self.value_bytes) > max);
+        let is_full = bytes_max.is_some_and(|max| self.memory_bytes_for(len + 1, self.value_bytes) > max);
         if is_full && len >= VERSIONS_MIN {
             self.evict_oldest();
         } else if len == self.versions.capacity() {
@@ -82,39 +89,40 @@ impl List {
     }
 
     /// Records that the store has removed a write. If the list does not contain the write, appends `ended`.
-    pub(super) fn end(&mut self, ended: Version, bytes_max: Option<usize>) {
+    pub(super) fn record_removal(&mut self, ended: Version, bytes_max: Option<usize>) {
         let Some(version) = self.versions.iter_mut().rfind(|version| version.id == ended.id) else {
             return self.push(ended, bytes_max);
         };
         self.value_bytes = self.value_bytes + ended.value_bytes() - version.value_bytes();
         version.value = ended.value;
-        version.ended = ended.ended;
-        version.is_lost = ended.is_lost;
+        version.retention_start = ended.retention_start;
+        version.has_lost_conflict = ended.has_lost_conflict;
     }
 
     /// Records that versions may be missing before the latest one.
     pub(super) fn mark_gap(&mut self) {
-        if let Some(last) = self.versions.iter_mut().rfind(|version| version.content != Content::Marker) {
-            last.has_gap = true;
+        if let Some(last) = self.versions.iter_mut().rfind(|version| version.kind != VersionKind::Marker) {
+            last.has_gap_before = true;
         }
     }
 
     fn evict_oldest(&mut self) {
         let Some(oldest) = self.versions.pop_front() else { return };
         self.value_bytes -= oldest.value_bytes();
-        self.removed.evicted_until = self.removed.evicted_until.max(oldest.needed_until());
+        self.removal_cutoffs.evicted_until =
+            self.removal_cutoffs.evicted_until.max(oldest.affected_reads_until());
         if let Some(next) = self.versions.front_mut() {
-            next.has_gap = true;
+            next.has_gap_before = true;
         }
     }
 
     /// Evicts the oldest versions until the list fits in `bytes_max` or has the minimum length.
     pub(super) fn shorten(&mut self, bytes_max: usize) {
-        if self.bytes() <= bytes_max {
+        if self.memory_bytes() <= bytes_max {
             return;
         }
         while self.versions.len() > VERSIONS_MIN
-            && self.bytes_with(self.versions.len(), self.value_bytes) > bytes_max
+            && self.memory_bytes_for(self.versions.len(), self.value_bytes) > bytes_max
         {
             self.evict_oldest();
         }
@@ -124,26 +132,26 @@ impl List {
     /// Removes the versions that the purge mark `until_us` covers. Returns the number of listed ones.
     pub(super) fn purge(&mut self, until_us: u64) -> u64 {
         let mut count = 0;
-        let mut purged_until = self.removed.purged_until;
+        let mut purged_until = self.removal_cutoffs.purged_until;
         self.remove_with_gap(|version| {
             let is_purged = version.is_purged(until_us);
             if is_purged {
                 count += u64::from(version.is_listed());
-                purged_until = purged_until.max(version.needed_until());
+                purged_until = purged_until.max(version.affected_reads_until());
             }
             is_purged
         });
-        self.removed.purged_until = purged_until;
+        self.removal_cutoffs.purged_until = purged_until;
         count
     }
 
     /// Removes the versions that ended before `cutoff`. Returns `true` if there were any.
     pub(super) fn expire(&mut self, cutoff: Instant) -> bool {
-        if self.removed.purged_until < cutoff {
-            self.removed.purged_until = Instant::ZERO;
+        if self.removal_cutoffs.purged_until < cutoff {
+            self.removal_cutoffs.purged_until = Instant::ZERO;
         }
         let len = self.versions.len();
-        self.retain(|version| version.is_live() || version.ended >= cutoff);
+        self.retain(|version| version.is_live() || version.retention_start >= cutoff);
         self.versions.len() < len
     }
 
@@ -151,7 +159,7 @@ impl List {
     pub(super) fn remove_with_gap(&mut self, mut matches: impl FnMut(&Version) -> bool) {
         let mut follows_removed = false;
         self.retain(|version| {
-            version.has_gap |= follows_removed;
+            version.has_gap_before |= follows_removed;
             follows_removed = matches(version);
             !follows_removed
         });
@@ -167,34 +175,34 @@ impl List {
     }
 
     /// Returns the latest time before which a rollback needs this list.
-    pub(super) fn needed_until(&self) -> Instant {
-        let removed_until = self.removed.evicted_until.max(self.removed.purged_until);
-        self.versions.iter().map(Version::needed_until).fold(removed_until, Instant::max)
+    pub(super) fn needed_for_rollback_until(&self) -> Instant {
+        let removed_until = self.removal_cutoffs.evicted_until.max(self.removal_cutoffs.purged_until);
+        self.versions.iter().map(Version::affected_reads_until).fold(removed_until, Instant::max)
     }
 
     /// Returns the estimated memory use.
-    pub(super) fn bytes(&self) -> usize {
-        self.bytes_with(self.versions.capacity(), self.value_bytes)
+    pub(super) fn memory_bytes(&self) -> usize {
+        self.memory_bytes_for(self.versions.capacity(), self.value_bytes)
     }
 
     /// Returns the memory use to which [`shorten`](Self::shorten) can reduce the list.
-    pub(super) fn bytes_min(&self) -> usize {
+    pub(super) fn memory_bytes_min(&self) -> usize {
         let kept = self.versions.iter().rev().take(VERSIONS_MIN);
-        self.bytes_with(kept.len(), kept.map(Version::value_bytes).sum())
+        self.memory_bytes_for(kept.len(), kept.map(Version::value_bytes).sum())
     }
 
-    fn bytes_with(&self, len: usize, value_bytes: usize) -> usize {
+    fn memory_bytes_for(&self, len: usize, value_bytes: usize) -> usize {
         let key_bytes = allocation_size(16 + self.key.as_str().len());
         LIST_BYTES + key_bytes + allocation_size(len * size_of::<Version>()) + value_bytes
     }
 
     /// Returns `true` if the list contains no information.
     pub(super) fn is_empty(&self) -> bool {
-        self.versions.is_empty() && self.removed.purged_until == Instant::ZERO
+        self.versions.is_empty() && self.removal_cutoffs.purged_until == Instant::ZERO
     }
 
     /// Returns `true` if the list at most describes the current value, and so has nothing to restore.
-    pub(super) fn is_metadata(&self) -> bool {
+    pub(super) fn has_only_metadata(&self) -> bool {
         self.versions.len() <= 1 && self.versions.iter().all(Version::is_live)
     }
 }

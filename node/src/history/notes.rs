@@ -4,7 +4,7 @@
 //! repair batch they also give each write's predecessor, from which the receiver can tell whether it has missed a
 //! version, and they describe the deletes whose tombstones the sender has collected. They never contain values.
 
-use super::version::Previous;
+use super::version::PreviousVersion;
 use rumormill_core::store::Key;
 use rumormill_core::{Writer, record};
 use serde::{Deserialize, Serialize};
@@ -22,23 +22,23 @@ const UNAPPLIED_MAX: usize = 1_024;
 
 /// The wire format. It is an extensible record, so new fields go at the end.
 #[derive(Debug, Default, Serialize, Deserialize)]
-pub(super) struct EncodedNotes {
+pub(super) struct DeltaNotes {
     /// The token names that the notes refer to.
-    pub(super) names: Vec<Arc<str>>,
-    pub(super) writes: Vec<WriteNote>,
+    pub(super) token_names: Vec<Arc<str>>,
+    pub(super) write_notes: Vec<WriteNote>,
     /// The time after which the sender's history contains every delete. Present if the delta conveys deletes.
-    pub(super) since_us: Option<u64>,
+    pub(super) deletes_complete_since_us: Option<u64>,
     /// The deletes that the receiver is missing and for which the batch has no tombstone.
     pub(super) deletes: Vec<DeleteNote>,
     /// The sender's wall clock. 0.2.0 sends neither this nor the following fields.
-    pub(super) sent_us: u64,
-    pub(super) ages: Vec<WriterAges>,
-    /// For each of `writes`, the latest purge mark of its key that its writer knew.
+    pub(super) sent_at_us: u64,
+    pub(super) write_ages: Vec<WriterAges>,
+    /// For each of `write_notes`, the latest purge mark of its key that its writer knew.
     pub(super) known_purges_us: Vec<Option<u64>>,
-    pub(super) backdated: Vec<BackdatedNote>,
+    pub(super) backdated_writes: Vec<BackdatedNote>,
 }
 
-impl EncodedNotes {
+impl DeltaNotes {
     /// Decodes notes. Invalid notes count as absent.
     pub(super) fn decode(bytes: &[u8]) -> Self {
         if bytes.is_empty() || bytes.len() > NOTES_BYTES_MAX {
@@ -50,16 +50,16 @@ impl EncodedNotes {
 
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct WriteNote {
-    pub(super) id: [u8; 8],
+    pub(super) write_id: [u8; 8],
     /// 0 if the token is unknown, 1 if it has no name, and otherwise 2 plus an index into the names.
-    pub(super) token: u32,
-    pub(super) previous: Previous,
+    pub(super) token_code: u32,
+    pub(super) previous: PreviousVersion,
 }
 
 /// The real time of a write that has an earlier timestamp, such as the commit of a rollout.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct BackdatedNote {
-    pub(super) id: [u8; 8],
+    pub(super) write_id: [u8; 8],
     pub(super) written_us: u64,
 }
 
@@ -75,11 +75,11 @@ pub(super) struct DeleteNote {
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct WriterAges {
     /// The hash of the writer ID.
-    pub(super) hash: [u8; 8],
+    pub(super) writer_hash: [u8; 8],
     pub(super) samples: Vec<AgeNote>,
 }
 
-/// A [`Sample`](super::ages::Sample) whose time is relative to the sending of the notes.
+/// A [`WriteTimeSample`](super::ages::WriteTimeSample) whose time is relative to the sending of the notes.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct AgeNote {
     pub(super) sequence: u32,
@@ -88,9 +88,9 @@ pub(super) struct AgeNote {
 
 /// The sender's metadata for a write.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Note {
-    pub(super) token: Option<Arc<str>>,
-    pub(super) previous: Previous,
+pub(super) struct WriteMetadata {
+    pub(super) token_name: Option<Arc<str>>,
+    pub(super) previous: PreviousVersion,
     pub(super) known_purge_us: Option<u64>,
     /// The real time of the write, if its timestamp is earlier.
     pub(super) written_us: Option<u64>,
@@ -98,81 +98,88 @@ pub(super) struct Note {
 
 /// A delete whose tombstone the sender has collected.
 #[derive(Debug)]
-pub(super) struct Delete {
-    pub(super) id: u64,
+pub(super) struct CollectedDelete {
+    pub(super) write_id: u64,
     pub(super) writer: Writer,
     pub(super) sequence: u32,
     pub(super) at_us: u64,
-    pub(super) note: Note,
+    pub(super) note: WriteMetadata,
 }
 
 /// The notes that this node has received.
 #[derive(Debug, Default)]
 pub(super) struct ReceivedNotes {
     /// The notes on the delta that is being merged, by write ID.
-    writes: BTreeMap<u64, Note>,
+    write_notes: BTreeMap<u64, WriteMetadata>,
     /// The notes on recent writes that were not applied on arrival.
-    unapplied: HashMap<u64, Note>,
-    pub(super) deletes: BTreeMap<String, Delete>,
+    unapplied_write_notes: HashMap<u64, WriteMetadata>,
+    pub(super) deletes: BTreeMap<String, CollectedDelete>,
     /// The time after which the sender's history contains every delete.
-    pub(super) since_us: Option<u64>,
+    pub(super) deletes_complete_since_us: Option<u64>,
     /// Whether the sender attaches the ages that it knows.
-    pub(super) has_ages: bool,
+    pub(super) sender_has_write_ages: bool,
     pub(super) empty_token_name: Arc<str>,
 }
 
 impl ReceivedNotes {
     /// Replaces the notes on the previous delta.
-    pub(super) fn replace(&mut self, encoded: EncodedNotes) {
+    pub(super) fn replace(&mut self, encoded: DeltaNotes) {
         self.keep_unapplied();
         let note = |write: &WriteNote, known_purge_us: Option<u64>| {
-            let token = match write.token {
+            let token = match write.token_code {
                 0 => None,
                 1 => Some(self.empty_token_name.clone()),
-                index => encoded.names.get(index as usize - 2).filter(|name| is_valid_name(name)).cloned(),
+                index => encoded
+                    .token_names
+                    .get(index as usize - 2)
+                    .filter(|name| is_valid_token_name(name))
+                    .cloned(),
             };
-            Note { token, previous: write.previous, known_purge_us, written_us: None }
+            WriteMetadata { token_name: token, previous: write.previous, known_purge_us, written_us: None }
         };
         let mut known_purges_us = encoded.known_purges_us.into_iter();
-        for write in &encoded.writes {
-            self.writes.insert(u64::from_le_bytes(write.id), note(write, known_purges_us.next().flatten()));
+        for write in &encoded.write_notes {
+            self.write_notes
+                .insert(u64::from_le_bytes(write.write_id), note(write, known_purges_us.next().flatten()));
         }
-        for backdated in &encoded.backdated {
-            if let Some(note) = self.writes.get_mut(&u64::from_le_bytes(backdated.id)) {
+        for backdated in &encoded.backdated_writes {
+            if let Some(note) = self.write_notes.get_mut(&u64::from_le_bytes(backdated.write_id)) {
                 note.written_us = Some(backdated.written_us);
             }
         }
         self.deletes.clear();
         for DeleteNote { key, writer, sequence, at_us, write } in encoded.deletes {
-            let id = u64::from_le_bytes(write.id);
+            let id = u64::from_le_bytes(write.write_id);
             let note = note(&write, None);
-            self.deletes.insert(key.to_string(), Delete { id, writer, sequence, at_us, note });
+            self.deletes
+                .insert(key.to_string(), CollectedDelete { write_id: id, writer, sequence, at_us, note });
         }
-        self.since_us = encoded.since_us;
-        self.has_ages = encoded.sent_us > 0;
+        self.deletes_complete_since_us = encoded.deletes_complete_since_us;
+        self.sender_has_write_ages = encoded.sent_at_us > 0;
     }
 
     /// Keeps the notes that the last delta has not used, because the store may have buffered their rumors.
     fn keep_unapplied(&mut self) {
-        if self.unapplied.len() + self.writes.len() > UNAPPLIED_MAX {
-            self.unapplied.clear();
+        if self.unapplied_write_notes.len() + self.write_notes.len() > UNAPPLIED_MAX {
+            self.unapplied_write_notes.clear();
         }
-        if !self.writes.is_empty() {
-            self.unapplied.extend(std::mem::take(&mut self.writes).into_iter().take(UNAPPLIED_MAX));
+        if !self.write_notes.is_empty() {
+            self.unapplied_write_notes
+                .extend(std::mem::take(&mut self.write_notes).into_iter().take(UNAPPLIED_MAX));
         }
     }
 
     /// Removes and returns the note on a write.
-    pub(super) fn take(&mut self, id: u64) -> Option<Note> {
-        self.writes.remove(&id).or_else(|| self.unapplied.remove(&id))
+    pub(super) fn take(&mut self, id: u64) -> Option<WriteMetadata> {
+        self.write_notes.remove(&id).or_else(|| self.unapplied_write_notes.remove(&id))
     }
 
     /// Returns the note on a write that has not been applied.
-    pub(super) fn get(&self, id: u64) -> Option<&Note> {
-        self.writes.get(&id).or_else(|| self.unapplied.get(&id))
+    pub(super) fn get(&self, id: u64) -> Option<&WriteMetadata> {
+        self.write_notes.get(&id).or_else(|| self.unapplied_write_notes.get(&id))
     }
 }
 
-fn is_valid_name(name: &str) -> bool {
+fn is_valid_token_name(name: &str) -> bool {
     name.len() <= NAME_BYTES_MAX && !name.contains(char::is_control)
 }

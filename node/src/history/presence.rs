@@ -3,7 +3,7 @@
 //!
 //! A prefix rollback uses them to tell a key that was absent from a key that it cannot restore.
 
-use super::summary::Summary;
+use super::summary::EvictionSummary;
 use rumormill_core::Instant;
 use rumormill_core::store::{Key, Kind};
 use serde::{Deserialize, Serialize};
@@ -15,32 +15,32 @@ use std::ops::Bound;
 const KEY_BYTES: usize = 128;
 
 /// Estimated memory of an event in a vector that is half empty.
-const EVENT_BYTES: usize = 2 * size_of::<Event>();
+const EVENT_BYTES: usize = 2 * size_of::<PresenceEvent>();
 
 /// The start or the end of a value that has no history.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Event {
+pub(super) struct PresenceEvent {
     pub(super) at: Instant,
     /// [`Kind::Register`] means a register with a TTL.
     pub(super) kind: Kind,
-    pub(super) is_start: bool,
+    pub(super) is_creation: bool,
 }
 
 #[derive(Debug, Default, PartialEq)]
-pub(super) struct Presence {
+pub(super) struct UnversionedValueLog {
     /// The events of each key, oldest first.
-    events: BTreeMap<Box<str>, Vec<Event>>,
+    events: BTreeMap<Box<str>, Vec<PresenceEvent>>,
     event_bytes: usize,
-    pub(super) evicted: Summary,
+    pub(super) evicted: EvictionSummary,
 }
 
-impl Presence {
+impl UnversionedValueLog {
     /// Returns the estimated memory use.
-    pub(super) fn bytes(&self) -> usize {
-        self.event_bytes + self.evicted.bytes()
+    pub(super) fn memory_bytes(&self) -> usize {
+        self.event_bytes + self.evicted.memory_bytes()
     }
 
-    pub(super) fn push(&mut self, key: &str, event: Event) {
+    pub(super) fn push(&mut self, key: &str, event: PresenceEvent) {
         if let Some(events) = self.events.get_mut(key) {
             events.push(event);
         } else {
@@ -86,9 +86,9 @@ impl Presence {
 
     /// Returns the kind of a value that `key` had at `time` and has lost since. Returns `None` if there is none, or if
     /// its start may have been evicted.
-    pub(super) fn ended_after(&self, key: &str, time: Instant) -> Option<Kind> {
+    pub(super) fn kind_removed_after(&self, key: &str, time: Instant) -> Option<Kind> {
         let events = self.events.get(key)?;
-        if time < self.evicted.until_for_key(key) {
+        if time < self.evicted.evicted_until(key) {
             return None;
         }
         let mut started = Vec::new();
@@ -96,7 +96,7 @@ impl Presence {
             if started.contains(&event.kind) {
                 continue;
             }
-            if !event.is_start {
+            if !event.is_creation {
                 return Some(event.kind);
             }
             started.push(event.kind);
@@ -110,7 +110,7 @@ impl Presence {
         events.filter_map(|(key, _)| Key::new(key).ok())
     }
 
-    pub(super) fn iter(&self) -> impl Iterator<Item = (&str, Event)> {
+    pub(super) fn iter(&self) -> impl Iterator<Item = (&str, PresenceEvent)> {
         self.events.iter().flat_map(|(key, events)| events.iter().map(move |event| (&**key, *event)))
     }
 }

@@ -17,28 +17,28 @@ use std::collections::{BTreeSet, HashMap};
 /// Prefix of the marks of keys. Their value is the time.
 const KEY_MARKS: &str = "rumormill:purged:";
 
-/// Prefix of the marks of prefixes. Their value is a [`PrefixMark`].
+/// Prefix of the marks of prefixes. Their value is a [`PrefixPurgeMark`].
 const PREFIX_MARKS: &str = "rumormill:purged-prefix:";
 
 /// The error of a clock that a purge allows for if the record of a write is lost. One day covers any time zone.
 const CLOCK_ERROR_MAX_US: u64 = 24 * 3_600 * 1_000_000;
 
 #[derive(Deserialize)]
-struct PrefixMark {
+struct PrefixPurgeMark {
     prefix: String,
     until_us: u64,
 }
 
 /// The keys that a mark covers.
 #[derive(Debug, Clone)]
-pub(super) enum Subject {
+pub(super) enum PurgeSubject {
     Key(KeyHash),
     Prefix(String),
 }
 
-impl Subject {
+impl PurgeSubject {
     /// Returns the key and the value of the mark that purges this subject up to `until_us`.
-    pub(super) fn mark(&self, until_us: u64) -> (Key, Value) {
+    pub(super) fn encode_mark(&self, until_us: u64) -> (Key, Value) {
         let (key, value) = match self {
             Self::Key(hash) => (format!("{KEY_MARKS}{:032x}", hash.0), json!(until_us)),
             Self::Prefix(prefix) => {
@@ -53,37 +53,37 @@ impl Subject {
 
 /// A summary of some marks.
 #[derive(Debug, Clone, Copy, Default)]
-struct MarkSummary {
+struct PurgeMarkSummary {
     /// The latest of their times, in microseconds since the Unix epoch.
     latest_us: u64,
     /// Number of marks in the store. Concurrent purges of one subject leave several.
     count: u64,
 }
 
-impl MarkSummary {
+impl PurgeMarkSummary {
     fn merge(self, other: Self) -> Self {
         Self { latest_us: self.latest_us.max(other.latest_us), count: self.count + other.count }
     }
 
     /// Returns the combined time. Every mark raises it, even if a concurrent mark came from a clock that is ahead.
-    fn until_us(self) -> u64 {
+    fn purged_until_us(self) -> u64 {
         self.latest_us.saturating_add(self.count.saturating_sub(1))
     }
 }
 
 /// The marks in a store.
 #[derive(Debug, Default)]
-pub(super) struct Marks {
-    keys: HashMap<KeyHash, MarkSummary>,
-    prefixes: HashMap<String, MarkSummary>,
-    /// The lengths of the keys of `prefixes`.
+pub(super) struct PurgeMarks {
+    by_key_hash: HashMap<KeyHash, PurgeMarkSummary>,
+    by_prefix: HashMap<String, PurgeMarkSummary>,
+    /// The lengths of the keys of `by_prefix`.
     prefix_lengths: BTreeSet<usize>,
-    all: MarkSummary,
+    overall: PurgeMarkSummary,
 }
 
-impl Marks {
+impl PurgeMarks {
     /// Reads the marks in a store.
-    pub(super) fn of(store: &Store) -> Self {
+    pub(super) fn from_store(store: &Store) -> Self {
         let mut marks = Self::default();
         for start in [KEY_MARKS, PREFIX_MARKS] {
             for (key, write) in
@@ -96,70 +96,70 @@ impl Marks {
     }
 
     /// Adds a write to `key` if it is a mark, and returns its subject.
-    pub(super) fn add(&mut self, key: &str, write: &RegisterWrite<'_>) -> Option<Subject> {
-        let (subject, latest_us) = parse(key, write)?;
-        let mark = MarkSummary { latest_us, count: 1 };
+    pub(super) fn add(&mut self, key: &str, write: &RegisterWrite<'_>) -> Option<PurgeSubject> {
+        let (subject, latest_us) = parse_purge_mark(key, write)?;
+        let mark = PurgeMarkSummary { latest_us, count: 1 };
         self.update(&subject, |combined| *combined = combined.merge(mark));
         Some(subject)
     }
 
     /// Removes a superseded write to `key` if it is a mark.
     pub(super) fn remove(&mut self, key: &str, write: &RegisterWrite<'_>) {
-        if let Some((subject, _)) = parse(key, write) {
+        if let Some((subject, _)) = parse_purge_mark(key, write) {
             self.update(&subject, |combined| combined.count = combined.count.saturating_sub(1));
         }
     }
 
-    fn update(&mut self, subject: &Subject, change: impl Fn(&mut MarkSummary)) {
-        change(&mut self.all);
+    fn update(&mut self, subject: &PurgeSubject, change: impl Fn(&mut PurgeMarkSummary)) {
+        change(&mut self.overall);
         match subject {
-            Subject::Key(hash) => change(self.keys.entry(*hash).or_default()),
-            Subject::Prefix(prefix) => {
+            PurgeSubject::Key(hash) => change(self.by_key_hash.entry(*hash).or_default()),
+            PurgeSubject::Prefix(prefix) => {
                 self.prefix_lengths.insert(prefix.len());
-                change(self.prefixes.entry(prefix.clone()).or_default());
+                change(self.by_prefix.entry(prefix.clone()).or_default());
             }
         }
     }
 
     /// Returns the combined time of the marks that apply to `key`, or 0 if there is none.
-    pub(super) fn until_us(&self, key: &str) -> u64 {
-        if self.all.latest_us == 0 {
+    pub(super) fn purged_until_us(&self, key: &str) -> u64 {
+        if self.overall.latest_us == 0 {
             return 0;
         }
-        let prefixes = self.prefix_lengths.iter().filter_map(|len| self.prefixes.get(key.get(..*len)?));
-        let marks = prefixes.chain(self.keys.get(&KeyHash::of(key)));
-        marks.copied().fold(MarkSummary::default(), MarkSummary::merge).until_us()
+        let prefixes = self.prefix_lengths.iter().filter_map(|len| self.by_prefix.get(key.get(..*len)?));
+        let marks = prefixes.chain(self.by_key_hash.get(&KeyHash::of(key)));
+        marks.copied().fold(PurgeMarkSummary::default(), PurgeMarkSummary::merge).purged_until_us()
     }
 
-    /// Returns an upper bound on [`until_us`](Self::until_us) for all keys.
-    pub(super) fn until_us_max(&self) -> u64 {
-        self.all.until_us()
+    /// Returns an upper bound on [`purged_until_us`](Self::purged_until_us) for all keys.
+    pub(super) fn purged_until_us_max(&self) -> u64 {
+        self.overall.purged_until_us()
     }
 }
 
 /// Returns the subject and the time of a write to `key`, if it is a mark.
-fn parse(key: &str, write: &RegisterWrite<'_>) -> Option<(Subject, u64)> {
+fn parse_purge_mark(key: &str, write: &RegisterWrite<'_>) -> Option<(PurgeSubject, u64)> {
     let Some(Value::Json(text)) = write.value else { return None };
     if let Some(hash) = key.strip_prefix(KEY_MARKS) {
         let hash = KeyHash(u128::from_str_radix(hash, 16).ok()?);
-        return Some((Subject::Key(hash), text.parse().ok()?));
+        return Some((PurgeSubject::Key(hash), text.parse().ok()?));
     }
     if !key.starts_with(PREFIX_MARKS) {
         return None;
     }
-    let PrefixMark { prefix, until_us } = serde_json::from_str(text).ok()?;
-    Some((Subject::Prefix(prefix), until_us))
+    let PrefixPurgeMark { prefix, until_us } = serde_json::from_str(text).ok()?;
+    Some((PurgeSubject::Prefix(prefix), until_us))
 }
 
 /// Returns the mark that the writer is assumed to have known, for a write that carries none. `until_us` is the
 /// latest mark of the key, and `at_us` the write's timestamp.
-pub(super) fn assumed_mark_us(at_us: u64, until_us: u64) -> u64 {
+pub(super) fn assumed_known_purge_us(at_us: u64, until_us: u64) -> u64 {
     if at_us > until_us { until_us } else { 0 }
 }
 
-/// Like [`assumed_mark_us`], for a write of which this node or its sender has no record. Values with a TTL never have
-/// one, so their timestamps are trusted.
-pub(super) fn unrecorded_mark_us(write: &RegisterWrite<'_>, until_us: u64) -> u64 {
+/// Like [`assumed_known_purge_us`], for a write of which this node or its sender has no record. Values with a TTL
+/// never have one, so their timestamps are trusted.
+pub(super) fn known_purge_us_of_unrecorded_write(write: &RegisterWrite<'_>, until_us: u64) -> u64 {
     let clock_error_us = if write.expires { 0 } else { CLOCK_ERROR_MAX_US };
-    assumed_mark_us(write.stamp_us.saturating_sub(clock_error_us), until_us)
+    assumed_known_purge_us(write.stamp_us.saturating_sub(clock_error_us), until_us)
 }

@@ -1,9 +1,9 @@
 //! Plans and applies a purge: the time of its mark, and the values that it deletes from the store.
 
-use super::list::List;
-use super::purge::{Marks, Subject};
-use super::recorder::{History, delete_losers};
-use super::state::State;
+use super::list::VersionList;
+use super::purge::{PurgeMarks, PurgeSubject};
+use super::recorder::{History, delete_conflict_losers};
+use super::state::HistoryState;
 use super::table::KeyHash;
 use rumormill_core::store::{Key, RESERVED_PREFIX, Value, WriteError};
 use rumormill_core::{Engine, Instant, Store, rollout};
@@ -13,35 +13,35 @@ const ENTRIES_PER_CALL: usize = 1_000;
 
 /// The values of one key that have lost a conflict.
 #[derive(Debug)]
-struct LosingValues {
+struct ConflictLosers {
     key: Key,
-    ids: Vec<u64>,
+    write_ids: Vec<u64>,
 }
 
 /// The effect of a purge on this node.
 #[derive(Debug)]
 pub(super) struct PurgeCounts {
     /// Number of removed versions.
-    pub(super) versions: u64,
+    pub(super) removed_versions: u64,
     /// Number of keys that still have a value.
-    pub(super) values: u64,
+    pub(super) keys_with_value: u64,
     /// The number of removals that a rewrite of the file must include.
-    pub(super) removals: u64,
+    pub(super) removal_count_to_save: u64,
 }
 
 #[derive(Debug)]
 pub(super) struct PurgePlanner {
     /// The key or the prefix.
-    name: String,
+    key_or_prefix: String,
     is_prefix: bool,
     /// The last key that has been examined.
-    last_key: Option<Key>,
+    last_examined_key: Option<Key>,
     /// The latest timestamp of the examined writes. Their clocks may be ahead of this node's, and a node that has no
     /// note on a write compares its timestamp with the mark.
-    latest_us: u64,
+    latest_write_us: u64,
     /// Number of examined keys that have a value.
-    values: u64,
-    losers: Vec<LosingValues>,
+    keys_with_value: u64,
+    conflict_losers: Vec<ConflictLosers>,
 }
 
 impl PurgePlanner {
@@ -51,32 +51,44 @@ impl PurgePlanner {
 
     pub(super) fn for_prefix(prefix: &str) -> Self {
         let name = prefix.to_owned();
-        Self { name, is_prefix: true, last_key: None, latest_us: 0, values: 0, losers: Vec::new() }
+        Self {
+            key_or_prefix: name,
+            is_prefix: true,
+            last_examined_key: None,
+            latest_write_us: 0,
+            keys_with_value: 0,
+            conflict_losers: Vec::new(),
+        }
     }
 
     fn includes(&self, key: &Key) -> bool {
-        if self.is_prefix { key.as_str().starts_with(&self.name) } else { key.as_str() == self.name }
+        if self.is_prefix {
+            key.as_str().starts_with(&self.key_or_prefix)
+        } else {
+            key.as_str() == self.key_or_prefix
+        }
     }
 
     /// Examines the next slice of the store's keys. Returns `true` if keys remain.
-    pub(super) fn advance(&mut self, store: &Store) -> bool {
-        let start = self.last_key.as_ref().map_or(self.name.as_str(), Key::as_str);
+    pub(super) fn examine_next_keys(&mut self, store: &Store) -> bool {
+        let start = self.last_examined_key.as_ref().map_or(self.key_or_prefix.as_str(), Key::as_str);
         let keys = store.iter_from(start).map(|entry| entry.key).take_while(|key| self.includes(key));
         let mut keys: Vec<Key> =
-            keys.filter(|key| Some(key) != self.last_key.as_ref()).take(ENTRIES_PER_CALL).collect();
-        self.last_key = keys.get(ENTRIES_PER_CALL - 1).cloned();
+            keys.filter(|key| Some(key) != self.last_examined_key.as_ref()).take(ENTRIES_PER_CALL).collect();
+        self.last_examined_key = keys.get(ENTRIES_PER_CALL - 1).cloned();
         keys.dedup();
         for key in keys.into_iter().filter(|key| !key.as_str().starts_with(RESERVED_PREFIX)) {
-            self.values += 1;
+            self.keys_with_value += 1;
             let (writes, winner) = store.register_writes(&key);
-            self.latest_us = writes.iter().map(|write| write.stamp_us).fold(self.latest_us, u64::max);
+            self.latest_write_us =
+                writes.iter().map(|write| write.stamp_us).fold(self.latest_write_us, u64::max);
             let losers = writes.iter().filter(|write| write.value.is_some() && Some(write.id) != winner);
             let ids: Vec<u64> = losers.map(|write| write.id).collect();
             if !ids.is_empty() {
-                self.losers.push(LosingValues { key, ids });
+                self.conflict_losers.push(ConflictLosers { key, write_ids: ids });
             }
         }
-        self.last_key.is_some()
+        self.last_examined_key.is_some()
     }
 
     /// Writes the mark, deletes the values that have lost a conflict, and clears the records of ended rollouts.
@@ -90,49 +102,57 @@ impl PurgePlanner {
         let purged_before = purged_versions();
         let store = engine.state();
         let (key, value) =
-            self.mark(history.map(History::lock).as_deref(), store, store.unix(now).as_micros());
+            self.encode_purge_mark(history.map(History::lock).as_deref(), store, store.unix(now).as_micros());
         engine.set(&key, value, None, now)?;
-        for losers in &self.losers {
-            delete_losers(engine, &losers.key, &losers.ids, now);
+        for losers in &self.conflict_losers {
+            delete_conflict_losers(engine, &losers.key, &losers.write_ids, now);
         }
-        for key in rollout::planned_keys(engine.state(), &self.name).iter().filter(|key| self.includes(key)) {
+        for key in
+            rollout::planned_keys(engine.state(), &self.key_or_prefix).iter().filter(|key| self.includes(key))
+        {
             for write in rollout::purge(key, engine.state(), now) {
                 engine.write(now, |store| write.apply(store, now))?;
             }
         }
-        let removals = history.map_or(0, |history| history.lock().journal.removals);
-        Ok(PurgeCounts { versions: purged_versions() - purged_before, values: self.values, removals })
+        let removals = history.map_or(0, |history| history.lock().journal.removal_count);
+        Ok(PurgeCounts {
+            removed_versions: purged_versions() - purged_before,
+            keys_with_value: self.keys_with_value,
+            removal_count_to_save: removals,
+        })
     }
 
     /// Returns the key and the value of the mark. `state` is `None` if the history is disabled.
-    fn mark(&self, state: Option<&State>, store: &Store, now_us: u64) -> (Key, Value) {
-        let mut until_us = now_us.max(self.latest_us);
+    fn encode_purge_mark(&self, state: Option<&HistoryState>, store: &Store, now_us: u64) -> (Key, Value) {
+        let mut until_us = now_us.max(self.latest_write_us);
         let earlier_us = match state {
             Some(state) => {
-                let keys = state.table.keys_under(&self.name).take_while(|key| self.includes(key));
+                let keys = state.table.keys_under(&self.key_or_prefix).take_while(|key| self.includes(key));
                 let lists = keys.filter_map(|key| state.table.get(key.as_str()));
-                until_us = lists.map(mark_needed_us).fold(until_us, u64::max);
-                self.earlier_mark_us(&state.marks)
+                until_us = lists.map(purge_time_covering_us).fold(until_us, u64::max);
+                self.previous_purge_us(&state.purge_marks)
             }
-            None => self.earlier_mark_us(&Marks::of(store)),
+            None => self.previous_purge_us(&PurgeMarks::from_store(store)),
         };
         until_us = until_us.max(earlier_us.saturating_add(1));
         if self.is_prefix {
-            Subject::Prefix(self.name.clone()).mark(until_us)
+            PurgeSubject::Prefix(self.key_or_prefix.clone()).encode_mark(until_us)
         } else {
-            Subject::Key(KeyHash::of(&self.name)).mark(until_us)
+            PurgeSubject::Key(KeyHash::of(&self.key_or_prefix)).encode_mark(until_us)
         }
     }
 
     /// Returns the latest mark that a writer of the purged keys can have known.
-    fn earlier_mark_us(&self, marks: &Marks) -> u64 {
-        if self.is_prefix { marks.until_us_max() } else { marks.until_us(&self.name) }
+    fn previous_purge_us(&self, marks: &PurgeMarks) -> u64 {
+        if self.is_prefix { marks.purged_until_us_max() } else { marks.purged_until_us(&self.key_or_prefix) }
     }
 }
 
 /// Returns the earliest mark that covers all versions in `list`, on this node and on nodes of 0.2.0.
-fn mark_needed_us(list: &List) -> u64 {
-    let needed =
-        list.versions().iter().map(|version| version.at_us.max(version.known_purge_us.saturating_add(1)));
+fn purge_time_covering_us(list: &VersionList) -> u64 {
+    let needed = list
+        .versions()
+        .iter()
+        .map(|version| version.written_at_us.max(version.purge_known_to_writer_us.saturating_add(1)));
     needed.max().unwrap_or(0)
 }

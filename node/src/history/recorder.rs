@@ -1,7 +1,7 @@
 //! The history of one node, as its store and its driver see it.
 
-use super::journal::Batch;
-use super::state::State;
+use super::journal::HistoryBatch;
+use super::state::HistoryState;
 use super::{annotate, changes, receipts};
 use rumormill_core::engine::SyncState;
 use rumormill_core::store::{Key, KeyRange, Kind, Receipt, Recorder, RegisterChange, SentDelta};
@@ -16,10 +16,10 @@ pub(crate) type ReadClock = Box<dyn Fn() -> Instant + Send + Sync + RefUnwindSaf
 
 /// The history of one node. The driver's task records and reads it, and other threads save it.
 pub(crate) struct History {
-    state: Mutex<State>,
+    state: Mutex<HistoryState>,
     clock: ReadClock,
     /// History time minus the engine's time.
-    shift_us: i64,
+    ahead_of_engine_us: i64,
 }
 
 impl fmt::Debug for History {
@@ -30,29 +30,29 @@ impl fmt::Debug for History {
 
 /// The values of a history's metrics.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Stats {
+pub(crate) struct HistoryStats {
     /// The estimated memory use.
-    pub(crate) bytes: u64,
+    pub(crate) memory_bytes: u64,
     /// The earliest recorded time, in microseconds since the Unix epoch.
-    pub(crate) since_us: u64,
+    pub(crate) recorded_since_us: u64,
     /// Number of keys whose earlier versions were all evicted.
     pub(crate) evicted_keys: u64,
 }
 
 impl History {
     /// Wraps a state whose latest time is the engine's time `now`.
-    pub(super) fn new(state: State, clock: ReadClock, now: Instant) -> Self {
+    pub(super) fn new(state: HistoryState, clock: ReadClock, now: Instant) -> Self {
         let shift_us = state.coverage.now().as_micros().wrapping_sub(now.as_micros()).cast_signed();
-        Self { state: Mutex::new(state), clock, shift_us }
+        Self { state: Mutex::new(state), clock, ahead_of_engine_us: shift_us }
     }
 
-    pub(super) fn lock(&self) -> MutexGuard<'_, State> {
+    pub(super) fn lock(&self) -> MutexGuard<'_, HistoryState> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Returns the state, advanced to the current time. Only the driver's task may call this, and not while the
     /// engine handles an input.
-    pub(super) fn current(&self) -> MutexGuard<'_, State> {
+    pub(super) fn lock_and_advance(&self) -> MutexGuard<'_, HistoryState> {
         let mut state = self.lock();
         state.coverage.advance(self.now());
         state.expire_if_due();
@@ -64,55 +64,59 @@ impl History {
     }
 
     fn history_time(&self, engine_time: Instant) -> Instant {
-        Instant::from_micros(engine_time.as_micros().saturating_add_signed(self.shift_us))
+        Instant::from_micros(engine_time.as_micros().saturating_add_signed(self.ahead_of_engine_us))
     }
 
     /// Attributes the following local writes to the access token called `name`.
-    pub(crate) fn set_token(&self, name: Option<Arc<str>>) {
-        self.lock().token = name;
+    pub(crate) fn set_author_token(&self, name: Option<Arc<str>>) {
+        self.lock().author_token = name;
     }
 
-    pub(crate) fn stats(&self) -> Stats {
+    pub(crate) fn stats(&self) -> HistoryStats {
         let state = self.lock();
-        let since_us = state.coverage.since_us();
-        Stats { bytes: state.table.bytes() as u64, since_us, evicted_keys: state.evicted_keys }
+        let since_us = state.coverage.recorded_since_us();
+        HistoryStats {
+            memory_bytes: state.table.memory_bytes() as u64,
+            recorded_since_us: since_us,
+            evicted_keys: state.evicted_keys,
+        }
     }
 
     /// Does the work that is due between two inputs of `engine`: starts recording after the first sync, expires
     /// versions, and deletes purged values that have lost a conflict. Returns `true` if the engine may have new outputs.
     pub(crate) fn maintain(&self, engine: &mut Engine<Store>) -> bool {
-        let mut state = self.current();
+        let mut state = self.lock_and_advance();
         if engine.sync_status().state != SyncState::Synced {
             return false;
         }
         if !state.coverage.is_recording() {
             state.start_recording();
         }
-        let conflicts = std::mem::take(&mut state.conflicts);
+        let conflicts = std::mem::take(&mut state.keys_with_purged_conflicts);
         drop(state);
         for key in &conflicts {
-            let purged = self.purged_losers(engine.state(), key);
-            delete_losers(engine, key, &purged, (self.clock)());
+            let purged = self.purged_conflict_loser_ids(engine.state(), key);
+            delete_conflict_losers(engine, key, &purged, (self.clock)());
         }
         !conflicts.is_empty()
     }
 
     /// Returns the IDs of the values of `key` that have lost a conflict and that a mark covers.
-    fn purged_losers(&self, store: &Store, key: &Key) -> Vec<u64> {
+    fn purged_conflict_loser_ids(&self, store: &Store, key: &Key) -> Vec<u64> {
         let state = self.lock();
         let (writes, winner) = store.register_writes(key);
         let losers = writes.iter().filter(|write| write.value.is_some() && Some(write.id) != winner);
-        losers.filter(|write| state.is_covered(key.as_str(), write)).map(|write| write.id).collect()
+        losers.filter(|write| state.is_purged(key.as_str(), write)).map(|write| write.id).collect()
     }
 
     /// Takes the records to save with the store's next commit. `is_last` is set for the commit of a shutdown.
-    pub(crate) fn take_batch(&self, is_last: bool) -> Batch {
-        self.current().take_batch(is_last)
+    pub(crate) fn take_unsaved_batch(&self, is_last: bool) -> HistoryBatch {
+        self.lock_and_advance().take_unsaved_batch(is_last)
     }
 }
 
 /// Deletes the values with the given IDs from the register `key`, unless reads return them.
-pub(super) fn delete_losers(engine: &mut Engine<Store>, key: &Key, ids: &[u64], now: Instant) {
+pub(super) fn delete_conflict_losers(engine: &mut Engine<Store>, key: &Key, ids: &[u64], now: Instant) {
     if ids.is_empty() || engine.is_stopped() {
         return;
     }
@@ -125,11 +129,11 @@ impl Recorder for History {
     }
 
     fn on_unrecorded_create(&self, key: &str, kind: Kind, now_us: u64) {
-        self.lock().on_presence(key, kind, true, now_us);
+        self.lock().record_unversioned_change(key, kind, true, now_us);
     }
 
     fn on_unrecorded_delete(&self, key: &str, kind: Kind, now_us: u64) {
-        self.lock().on_presence(key, kind, false, now_us);
+        self.lock().record_unversioned_change(key, kind, false, now_us);
     }
 
     fn on_receipt(&self, receipt: &Receipt<'_>) {
@@ -143,14 +147,14 @@ impl Recorder for History {
     }
 
     fn notes(&self, delta: &SentDelta<'_>) -> Vec<u8> {
-        annotate::notes(&self.lock(), delta, self.now())
+        annotate::encode_delta_notes(&self.lock(), delta, self.now())
     }
 
     fn on_notes(&self, notes: &[u8]) {
-        receipts::on_notes(&mut self.lock(), notes, self.now());
+        receipts::on_delta_notes(&mut self.lock(), notes, self.now());
     }
 
     fn on_listing(&self, range: KeyRange<'_>, now_us: u64) {
-        changes::on_listing(&mut self.lock(), range, now_us);
+        changes::record_unseen_deletes(&mut self.lock(), range, now_us);
     }
 }

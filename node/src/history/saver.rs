@@ -1,11 +1,11 @@
 //! Writes a history to its file. All functions block on file I/O.
 //!
-//! The store's commit task appends a [`Batch`] before each commit. Some batches also start a [`Rewrite`], which runs
-//! on another thread after that commit, so that later commits do not wait for it.
+//! The store's commit task appends a [`HistoryBatch`] before each commit. Some batches also start a [`FileRewrite`],
+//! which runs on another thread after that commit, so that later commits do not wait for it.
 
 use super::file::{self, HistoryFile};
 use super::frame::Checkpoint;
-use super::journal::{Batch, Records};
+use super::journal::{HistoryBatch, UnsavedRecords};
 use super::recorder::History;
 use std::io;
 use std::path::PathBuf;
@@ -17,23 +17,23 @@ use tracing::{info, warn};
 #[derive(Debug, Clone, Default)]
 pub(crate) struct RewriteResult {
     /// Number of purges and expiries that the rewrite included.
-    pub(super) removals: u64,
+    pub(super) included_removal_count: u64,
     /// The reason that the removed values may still be on disk.
     pub(super) failure: Option<String>,
 }
 
 /// A handle to the history file of a running node. Cloning is cheap.
 #[derive(Debug, Clone)]
-pub(crate) struct Saver {
+pub(crate) struct HistorySaver {
     history: Arc<History>,
     directory: Arc<PathBuf>,
     bytes_max: usize,
-    files: Arc<Mutex<Files>>,
-    rewritten: watch::Sender<RewriteResult>,
+    files: Arc<Mutex<HistoryFileState>>,
+    rewrite_results: watch::Sender<RewriteResult>,
 }
 
 #[derive(Debug, Default)]
-struct Files {
+struct HistoryFileState {
     /// The file, if it contains all batches so far.
     current: Option<HistoryFile>,
     /// The frames since the snapshot that is being written, unless some were dropped.
@@ -44,57 +44,68 @@ struct Files {
 /// The job of replacing the file with a snapshot.
 #[derive(Debug)]
 #[must_use = "no further rewrite starts until this one has run"]
-pub(crate) struct Rewrite {
-    saver: Saver,
+pub(crate) struct FileRewrite {
+    saver: HistorySaver,
     checkpoint: Checkpoint,
-    removals: u64,
+    included_removal_count: u64,
 }
 
-impl Saver {
+impl HistorySaver {
     /// Writes the history that has just been loaded to its file.
     pub(crate) fn new(history: Arc<History>, directory: PathBuf) -> Self {
         let bytes_max = history.lock().settings.bytes_max;
         let directory = Arc::new(directory);
-        let saver =
-            Self { history, directory, bytes_max, files: Arc::default(), rewritten: Default::default() };
+        let saver = Self {
+            history,
+            directory,
+            bytes_max,
+            files: Arc::default(),
+            rewrite_results: Default::default(),
+        };
         saver.save();
         saver
     }
 
     /// Returns a receiver that closes when the last handle is dropped.
     pub(crate) fn subscribe(&self) -> watch::Receiver<RewriteResult> {
-        self.rewritten.subscribe()
+        self.rewrite_results.subscribe()
     }
 
     /// Appends a batch. If it starts a rewrite, the caller must run that.
-    pub(crate) fn append(&self, batch: Batch) -> Option<Rewrite> {
-        let mut files = self.files();
+    pub(crate) fn append(&self, batch: HistoryBatch) -> Option<FileRewrite> {
+        let mut files = self.lock_files();
         match batch.records {
-            Records::Unchanged => {}
-            Records::Frame(frame) => self.append_frames(&mut files, frame.finish(batch.checkpoint).ok()),
-            Records::Dropped => self.append_frames(&mut files, None),
+            UnsavedRecords::Unchanged => {}
+            UnsavedRecords::Frame(frame) => {
+                self.append_frames(&mut files, frame.finish(batch.checkpoint).ok())
+            }
+            UnsavedRecords::Dropped => self.append_frames(&mut files, None),
         }
-        let Some(removals) = batch.snapshot_removals else {
-            self.report_capacity(&files);
+        let Some(removals) = batch.removal_count_at_snapshot else {
+            self.report_file_fullness(&files);
             return None;
         };
         files.frames_during_rewrite = Some(Vec::new());
-        Some(Rewrite { saver: self.clone(), checkpoint: batch.checkpoint, removals })
+        Some(FileRewrite {
+            saver: self.clone(),
+            checkpoint: batch.checkpoint,
+            included_removal_count: removals,
+        })
     }
 
     /// Saves all records and waits until they are on disk. Neither the driver nor a rewrite may be running.
     pub(crate) fn save(&self) {
-        if let Some(rewrite) = self.append(self.history.take_batch(true)) {
+        if let Some(rewrite) = self.append(self.history.take_unsaved_batch(true)) {
             rewrite.run();
         }
-        let mut files = self.files();
+        let mut files = self.lock_files();
         if let Some(Err(error)) = files.current.as_ref().map(HistoryFile::sync) {
-            files.fail(&error);
+            files.record_failure(&error);
         }
     }
 
     /// Appends encoded frames to the file and to the pending rewrite. `None` means that records were dropped.
-    fn append_frames(&self, files: &mut Files, frames: Option<Vec<u8>>) {
+    fn append_frames(&self, files: &mut HistoryFileState, frames: Option<Vec<u8>>) {
         let Some(frames) = frames else {
             files.current = None;
             files.frames_during_rewrite = None;
@@ -108,31 +119,31 @@ impl Saver {
         }
         files.current.take_if(|file| file.size + frames.len() > self.bytes_max);
         if let Some(Err(error)) = files.current.as_mut().map(|file| file.append(&frames)) {
-            files.fail(&error);
+            files.record_failure(&error);
         }
     }
 
     /// Informs the journal whether the file needs a rewrite.
-    fn report_capacity(&self, files: &Files) {
+    fn report_file_fullness(&self, files: &HistoryFileState) {
         let journal = &mut self.history.lock().journal;
         match &files.current {
             // The rewrite starts early, so that the file has room for the batches that arrive in the meantime.
             Some(file) => {
                 let free = self.bytes_max.saturating_sub(file.size);
-                journal.is_nearly_full = free < (file.size - file.snapshot_size) / 4;
+                journal.is_file_nearly_full = free < (file.size - file.snapshot_size) / 4;
             }
-            None if files.frames_during_rewrite.is_none() => journal.stop(),
+            None if files.frames_during_rewrite.is_none() => journal.pause_until_snapshot(),
             None => {}
         }
     }
 
-    fn files(&self) -> MutexGuard<'_, Files> {
+    fn lock_files(&self) -> MutexGuard<'_, HistoryFileState> {
         self.files.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-impl Files {
-    fn fail(&mut self, error: &io::Error) {
+impl HistoryFileState {
+    fn record_failure(&mut self, error: &io::Error) {
         self.current = None;
         if !std::mem::replace(&mut self.is_failing, true) {
             warn!(%error, "failed to save the history; keeping it in memory and retrying");
@@ -140,30 +151,33 @@ impl Files {
     }
 }
 
-impl Rewrite {
+impl FileRewrite {
     /// Replaces the file. If that fails, removes the old file, because it may contain purged values, and because the
     /// store needs the space more.
     pub(crate) fn run(self) {
         let saver = &self.saver;
         let parts = std::iter::from_fn(|| saver.history.lock().table.next_snapshot_part());
-        let created = HistoryFile::create(&saver.directory, self.checkpoint, parts);
+        let created = HistoryFile::create_temporary(&saver.directory, self.checkpoint, parts);
         saver.history.lock().table.end_snapshot();
-        let outcome = self.install(created).and_then(|()| rumormill_disk::sync_directory(&saver.directory));
+        let outcome =
+            self.install_new_file(created).and_then(|()| rumormill_disk::sync_directory(&saver.directory));
         saver.history.lock().journal.is_rewriting = false;
         let failure = outcome.err().map(|error| error.to_string());
-        saver.rewritten.send_replace(RewriteResult { removals: self.removals, failure });
+        saver
+            .rewrite_results
+            .send_replace(RewriteResult { included_removal_count: self.included_removal_count, failure });
     }
 
     /// Fails if the old file is still in place.
-    fn install(&self, created: io::Result<HistoryFile>) -> io::Result<()> {
+    fn install_new_file(&self, created: io::Result<HistoryFile>) -> io::Result<()> {
         let saver = &self.saver;
-        let mut files = saver.files();
+        let mut files = saver.lock_files();
         let frames_during_rewrite = files.frames_during_rewrite.take();
         let installed = created.and_then(|mut file| {
             let frames_during_rewrite = frames_during_rewrite
                 .filter(|frames| frames.is_empty() || file.size + frames.len() <= saver.bytes_max);
             file.append(frames_during_rewrite.as_deref().unwrap_or_default())?;
-            file.install(&saver.directory)?;
+            file.replace_current_file(&saver.directory)?;
             Ok(frames_during_rewrite.is_some().then_some(file))
         });
         match installed {
@@ -175,8 +189,8 @@ impl Rewrite {
                 Ok(())
             }
             Err(error) => {
-                files.fail(&error);
-                file::remove(&saver.directory)
+                files.record_failure(&error);
+                file::remove_history_file(&saver.directory)
             }
         }
     }

@@ -3,9 +3,9 @@
 //! The snapshot is encoded in parts, so that a rewrite neither blocks writes for long nor needs memory for the whole
 //! file. The table encodes a list ahead of its turn before it changes that list.
 
-use super::frame::Frame;
-use super::list::{List, Removed};
-use super::record::Record;
+use super::frame::FrameBuilder;
+use super::list::{RemovalCutoffs, VersionList};
+use super::record::HistoryRecord;
 
 /// The size at which a part ends. A list is never split between parts.
 const PART_BYTES: usize = 128 << 10;
@@ -14,23 +14,23 @@ const PART_BYTES: usize = 128 << 10;
 pub(super) struct TableDump {
     pub(super) number: u64,
     /// The records that have been encoded since the last part.
-    pub(super) frame: Frame,
+    pub(super) frame: FrameBuilder,
     /// The key at which the next part starts, or `None` after the last key.
     pub(super) next_key: Option<String>,
 }
 
 impl TableDump {
     /// Encodes `list` if that has not happened yet. Must be called before the list changes.
-    pub(super) fn preserve(&mut self, list: &mut List) {
-        if list.snapshot == self.number {
+    pub(super) fn encode_list_once(&mut self, list: &mut VersionList) {
+        if list.last_dump_number == self.number {
             return;
         }
-        list.snapshot = self.number;
+        list.last_dump_number = self.number;
         for version in list.versions() {
-            self.frame.push(list.key.as_str(), &Record::Added(version.clone()));
+            self.frame.push(list.key.as_str(), &HistoryRecord::Added(version.clone()));
         }
-        if list.removed != Removed::default() {
-            self.frame.push(list.key.as_str(), &Record::Removed(list.removed));
+        if list.removal_cutoffs != RemovalCutoffs::default() {
+            self.frame.push(list.key.as_str(), &HistoryRecord::Removed(list.removal_cutoffs));
         }
     }
 

@@ -11,41 +11,43 @@ use std::ops::Bound;
 const ENTRY_BYTES: usize = 96;
 
 #[derive(Debug, Default, PartialEq)]
-pub(super) struct Summary {
+pub(super) struct EvictionSummary {
     /// Records up to the given time have been evicted for some keys that start with the prefix.
-    prefixes: BTreeMap<String, Instant>,
-    bytes: usize,
+    evicted_until_by_prefix: BTreeMap<String, Instant>,
+    memory_bytes: usize,
 }
 
-impl Summary {
+impl EvictionSummary {
     /// Returns the estimated memory use.
-    pub(super) fn bytes(&self) -> usize {
-        self.bytes
+    pub(super) fn memory_bytes(&self) -> usize {
+        self.memory_bytes
     }
 
     pub(super) fn iter(&self) -> impl Iterator<Item = (&str, Instant)> {
-        self.prefixes.iter().map(|(prefix, until)| (prefix.as_str(), *until))
+        self.evicted_until_by_prefix.iter().map(|(prefix, until)| (prefix.as_str(), *until))
     }
 
     /// Records that the records of `key` up to `until` have been evicted.
     pub(super) fn insert(&mut self, key: &str, until: Instant) {
-        if let Some(known) = self.prefixes.get_mut(key) {
+        if let Some(known) = self.evicted_until_by_prefix.get_mut(key) {
             *known = until.max(*known);
         } else {
-            self.prefixes.insert(key.to_owned(), until);
-            self.bytes += ENTRY_BYTES + key.len();
+            self.evicted_until_by_prefix.insert(key.to_owned(), until);
+            self.memory_bytes += ENTRY_BYTES + key.len();
         }
     }
 
     /// Shortens the longest prefixes if the summary exceeds `bytes_max`.
     pub(super) fn enforce_limit(&mut self, bytes_max: usize) {
-        while self.bytes > bytes_max && self.prefixes.len() > 1 {
+        while self.memory_bytes > bytes_max && self.evicted_until_by_prefix.len() > 1 {
             // Cutting all prefixes at the median length that neighbours share merges at least half of them.
-            let neighbours = self.prefixes.keys().zip(self.prefixes.keys().skip(1));
-            let mut shared: Vec<usize> = neighbours.map(|(left, right)| shared_len(left, right)).collect();
+            let neighbours =
+                self.evicted_until_by_prefix.keys().zip(self.evicted_until_by_prefix.keys().skip(1));
+            let mut shared: Vec<usize> =
+                neighbours.map(|(left, right)| common_prefix_len(left, right)).collect();
             let middle = shared.len() / 2;
             let len_max = *shared.select_nth_unstable(middle).1;
-            for (prefix, until) in std::mem::take(self).prefixes {
+            for (prefix, until) in std::mem::take(self).evicted_until_by_prefix {
                 self.insert(&prefix[..prefix.floor_char_boundary(len_max)], until);
             }
         }
@@ -53,33 +55,34 @@ impl Summary {
 
     /// Forgets the evictions that affect only times before `cutoff`.
     pub(super) fn expire(&mut self, cutoff: Instant) {
-        self.prefixes.retain(|_, until| *until > cutoff);
-        self.bytes = self.prefixes.keys().map(|prefix| ENTRY_BYTES + prefix.len()).sum();
+        self.evicted_until_by_prefix.retain(|_, until| *until > cutoff);
+        self.memory_bytes =
+            self.evicted_until_by_prefix.keys().map(|prefix| ENTRY_BYTES + prefix.len()).sum();
     }
 
     /// Returns the time up to which records of `key` may have been evicted.
-    pub(super) fn until_for_key(&self, key: &str) -> Instant {
-        self.ancestors(key).map(|(_, until)| until).max().unwrap_or(Instant::ZERO)
+    pub(super) fn evicted_until(&self, key: &str) -> Instant {
+        self.prefixes_of(key).map(|(_, until)| until).max().unwrap_or(Instant::ZERO)
     }
 
     /// Returns the latest eviction that may have affected a key under `prefix`, with the evicted key or prefix.
     pub(super) fn latest_under<'a>(&'a self, prefix: &'a str) -> Option<(&'a str, Instant)> {
-        let later = self.prefixes.range::<str, _>((Bound::Included(prefix), Bound::Unbounded));
+        let later = self.evicted_until_by_prefix.range::<str, _>((Bound::Included(prefix), Bound::Unbounded));
         let descendants = later.take_while(|(key, _)| key.starts_with(prefix));
         let descendants = descendants.map(|(key, until)| (key.as_str(), *until));
-        let ancestors = self.ancestors(prefix).map(|(_, until)| (prefix, until));
+        let ancestors = self.prefixes_of(prefix).map(|(_, until)| (prefix, until));
         ancestors.chain(descendants).max_by_key(|(_, until)| *until)
     }
 
     /// Returns the entries that `key` starts with.
-    fn ancestors<'a>(&'a self, key: &'a str) -> impl Iterator<Item = (&'a str, Instant)> {
+    fn prefixes_of<'a>(&'a self, key: &'a str) -> impl Iterator<Item = (&'a str, Instant)> {
         let prefixes = (0..=key.len()).filter_map(|len| key.get(..len));
-        prefixes.filter_map(|prefix| Some((prefix, *self.prefixes.get(prefix)?)))
+        prefixes.filter_map(|prefix| Some((prefix, *self.evicted_until_by_prefix.get(prefix)?)))
     }
 }
 
 /// Returns the number of leading bytes that two strings share.
-fn shared_len(left: &str, right: &str) -> usize {
+fn common_prefix_len(left: &str, right: &str) -> usize {
     left.bytes().zip(right.bytes()).take_while(|(left, right)| left == right).count()
 }
 
@@ -89,15 +92,15 @@ mod tests {
 
     #[test]
     fn full_summary_covers_every_key_and_spares_unrelated_prefixes() {
-        let mut summary = Summary::default();
+        let mut summary = EvictionSummary::default();
         let keys: Vec<String> = (0..5_000).map(|number| format!("séssion/é{number}")).collect();
         for (number, key) in (1..).zip(&keys) {
             summary.insert(key, Instant::from_micros(number));
             summary.enforce_limit(4_096);
-            assert!(summary.bytes() <= 4_096);
+            assert!(summary.memory_bytes() <= 4_096);
         }
         for (number, key) in (1..).zip(&keys) {
-            assert!(summary.until_for_key(key) >= Instant::from_micros(number), "{key}");
+            assert!(summary.evicted_until(key) >= Instant::from_micros(number), "{key}");
         }
         assert!(summary.latest_under("sé").is_some());
         assert_eq!(summary.latest_under("app/"), None);

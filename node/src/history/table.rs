@@ -1,13 +1,13 @@
 //! The lists of all keys, with their indexes and their memory use.
 
-use super::ages::Ages;
-use super::frame::Frame;
-use super::lag::Lags;
-use super::list::List;
-use super::presence::Presence;
-use super::record::Record;
+use super::ages::WriteTimes;
+use super::frame::FrameBuilder;
+use super::lag::LagPeriods;
+use super::list::VersionList;
+use super::presence::UnversionedValueLog;
+use super::record::HistoryRecord;
 use super::snapshot::TableDump;
-use super::summary::Summary;
+use super::summary::EvictionSummary;
 use super::version::Author;
 use hashbrown::hash_table::{Entry, HashTable};
 use rumormill_core::Instant;
@@ -38,9 +38,9 @@ fn slot_hash(key: &str) -> u64 {
 
 /// A key that can be looked up by a string.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct Name(Key);
+struct OrderedKey(Key);
 
-impl Borrow<str> for Name {
+impl Borrow<str> for OrderedKey {
     fn borrow(&self) -> &str {
         self.0.as_str()
     }
@@ -48,16 +48,16 @@ impl Borrow<str> for Name {
 
 /// The memory use of lists.
 #[derive(Debug, Clone, Copy, Default)]
-pub(super) struct Size {
+pub(super) struct MemoryUse {
     pub(super) bytes: usize,
-    /// The part of `bytes` that belongs to lists with [only metadata](List::is_metadata).
+    /// The part of `bytes` that belongs to lists with [only metadata](VersionList::has_only_metadata).
     pub(super) metadata_bytes: usize,
 }
 
-impl Size {
-    fn of(list: &List) -> Self {
-        let bytes = if list.is_empty() { 0 } else { list.bytes() };
-        Self { bytes, metadata_bytes: if list.is_metadata() { bytes } else { 0 } }
+impl MemoryUse {
+    fn of(list: &VersionList) -> Self {
+        let bytes = if list.is_empty() { 0 } else { list.memory_bytes() };
+        Self { bytes, metadata_bytes: if list.has_only_metadata() { bytes } else { 0 } }
     }
 
     fn replace(&mut self, before: Self, after: Self) {
@@ -67,44 +67,48 @@ impl Size {
 }
 
 #[derive(Debug, Default)]
-pub(super) struct Table {
+pub(super) struct HistoryTable {
     /// The lists are boxed, because half of the slots can be empty and the table is copied when it grows.
-    lists: HashTable<Box<List>>,
+    lists: HashTable<Box<VersionList>>,
     /// The keys of `lists` in order.
-    keys: BTreeSet<Name>,
-    pub(super) size: Size,
+    keys: BTreeSet<OrderedKey>,
+    pub(super) memory_use: MemoryUse,
     /// The keys whose lists have been evicted.
-    pub(super) evicted: Summary,
-    pub(super) presence: Presence,
-    pub(super) ages: Ages,
-    pub(super) lags: Lags,
-    authors: HashSet<Arc<Author>>,
+    pub(super) evicted: EvictionSummary,
+    pub(super) unversioned_values: UnversionedValueLog,
+    pub(super) write_times: WriteTimes,
+    pub(super) lag_periods: LagPeriods,
+    interned_authors: HashSet<Arc<Author>>,
     last_author: Arc<Author>,
     /// The size above which a list evicts its oldest version for each new one.
     pub(super) list_bytes_max: Option<usize>,
     /// The snapshot that is being written to the file.
-    snapshot: Option<TableDump>,
+    dump_in_progress: Option<TableDump>,
     /// Number of snapshots that have been started.
-    snapshots: u64,
+    dump_count: u64,
 }
 
-impl Table {
+impl HistoryTable {
     /// Returns the estimated memory use.
-    pub(super) fn bytes(&self) -> usize {
-        let list_bytes = self.size.bytes + self.evicted.bytes() + self.authors.len() * AUTHOR_BYTES;
-        list_bytes + self.presence.bytes() + self.ages.bytes() + self.lags.bytes()
+    pub(super) fn memory_bytes(&self) -> usize {
+        let list_bytes =
+            self.memory_use.bytes + self.evicted.memory_bytes() + self.interned_authors.len() * AUTHOR_BYTES;
+        list_bytes
+            + self.unversioned_values.memory_bytes()
+            + self.write_times.memory_bytes()
+            + self.lag_periods.memory_bytes()
     }
 
-    pub(super) fn get(&self, key: &str) -> Option<&List> {
+    pub(super) fn get(&self, key: &str) -> Option<&VersionList> {
         self.lists.find(slot_hash(key), |list| list.key.as_str() == key).map(Box::as_ref)
     }
 
-    pub(super) fn get_by_hash(&self, hash: KeyHash) -> Option<&List> {
+    pub(super) fn get_by_hash(&self, hash: KeyHash) -> Option<&VersionList> {
         self.lists.find(hash.0 as u64, |list| KeyHash::of(list.key.as_str()) == hash).map(Box::as_ref)
     }
 
     /// Returns all lists in an arbitrary order.
-    pub(super) fn lists(&self) -> impl Iterator<Item = &List> {
+    pub(super) fn lists(&self) -> impl Iterator<Item = &VersionList> {
         self.lists.iter().map(Box::as_ref)
     }
 
@@ -119,11 +123,11 @@ impl Table {
     }
 
     /// Returns the shared copy of `author`.
-    pub(super) fn intern(&mut self, author: Author) -> Arc<Author> {
+    pub(super) fn intern_author(&mut self, author: Author) -> Arc<Author> {
         if *self.last_author != author {
-            self.last_author = self.authors.get(&author).cloned().unwrap_or_else(|| {
+            self.last_author = self.interned_authors.get(&author).cloned().unwrap_or_else(|| {
                 let author = Arc::new(author);
-                self.authors.insert(author.clone());
+                self.interned_authors.insert(author.clone());
                 author
             });
         }
@@ -131,7 +135,7 @@ impl Table {
     }
 
     /// Changes the list of `key`. An absent list is passed as empty, and an empty list is removed.
-    pub(super) fn update(&mut self, key: &str, change: impl FnOnce(&mut List)) {
+    pub(super) fn update(&mut self, key: &str, change: impl FnOnce(&mut VersionList)) {
         let entry = self.lists.entry(
             slot_hash(key),
             |list| list.key.as_str() == key,
@@ -141,11 +145,11 @@ impl Table {
             Entry::Occupied(entry) => entry,
             Entry::Vacant(entry) => {
                 let Ok(key) = Key::new(key) else { return };
-                self.keys.insert(Name(key.clone()));
-                entry.insert(Box::new(List::new(key, self.snapshots)))
+                self.keys.insert(OrderedKey(key.clone()));
+                entry.insert(Box::new(VersionList::new(key, self.dump_count)))
             }
         };
-        change_list(entry.get_mut(), self.snapshot.as_mut(), &mut self.size, change);
+        change_list(entry.get_mut(), self.dump_in_progress.as_mut(), &mut self.memory_use, change);
         if entry.get().is_empty() {
             entry.remove();
             self.keys.remove(key);
@@ -153,81 +157,84 @@ impl Table {
     }
 
     /// Applies `change` to all lists in an arbitrary order, and removes those that become empty.
-    pub(super) fn update_all(&mut self, mut change: impl FnMut(&mut List)) {
+    pub(super) fn update_all(&mut self, mut change: impl FnMut(&mut VersionList)) {
         self.lists.retain(|list| {
-            change_list(list, self.snapshot.as_mut(), &mut self.size, &mut change);
+            change_list(list, self.dump_in_progress.as_mut(), &mut self.memory_use, &mut change);
             if list.is_empty() {
                 self.keys.remove(list.key.as_str());
             }
             !list.is_empty()
         });
         self.lists.shrink_to(self.lists.len() + self.lists.len() / 4, |list| slot_hash(list.key.as_str()));
-        self.authors.retain(|author| Arc::strong_count(author) > 1);
+        self.interned_authors.retain(|author| Arc::strong_count(author) > 1);
     }
 
     /// Removes the records that affect only times before `cutoff`. Returns `true` if it has removed versions.
     pub(super) fn expire(&mut self, cutoff: Instant) -> bool {
         self.evicted.expire(cutoff);
-        self.presence.expire(cutoff);
-        self.lags.expire(cutoff);
+        self.unversioned_values.expire(cutoff);
+        self.lag_periods.expire(cutoff);
         let mut has_removed = false;
         self.update_all(|list| has_removed |= list.expire(cutoff));
         has_removed
     }
 
     /// Starts a snapshot of the table, which continues `frame`.
-    pub(super) fn start_snapshot(&mut self, mut frame: Frame) {
+    pub(super) fn start_snapshot(&mut self, mut frame: FrameBuilder) {
         for (prefix, until) in self.evicted.iter() {
-            frame.push(prefix, &Record::ListsEvicted(until));
+            frame.push(prefix, &HistoryRecord::ListsEvicted(until));
         }
-        for (prefix, until) in self.presence.evicted.iter() {
-            frame.push(prefix, &Record::PresenceEvicted(until));
+        for (prefix, until) in self.unversioned_values.evicted.iter() {
+            frame.push(prefix, &HistoryRecord::PresenceEvicted(until));
         }
-        for (key, event) in self.presence.iter() {
-            frame.push(key, &Record::Presence(event));
+        for (key, event) in self.unversioned_values.iter() {
+            frame.push(key, &HistoryRecord::Presence(event));
         }
-        for (writer_hash, sample) in self.ages.iter() {
-            frame.push("", &Record::Age { writer_hash, sample });
+        for (writer_hash, sample) in self.write_times.iter() {
+            frame.push("", &HistoryRecord::Age { writer_hash, sample });
         }
-        for lag in self.lags.iter() {
-            frame.push("", &Record::Lag(lag.clone()));
+        for lag in self.lag_periods.iter() {
+            frame.push("", &HistoryRecord::Lag(lag.clone()));
         }
-        self.snapshots += 1;
-        self.snapshot = Some(TableDump { number: self.snapshots, frame, next_key: Some(String::new()) });
+        self.dump_count += 1;
+        self.dump_in_progress =
+            Some(TableDump { number: self.dump_count, frame, next_key: Some(String::new()) });
     }
 
     /// Returns the next encoded records of the snapshot, or `None` at its end.
     pub(super) fn next_snapshot_part(&mut self) -> Option<Vec<u8>> {
-        let snapshot = self.snapshot.as_mut()?;
+        let snapshot = self.dump_in_progress.as_mut()?;
         if let Some(start) = snapshot.next_key.take() {
-            for Name(key) in self.keys.range::<str, _>((Bound::Included(start.as_str()), Bound::Unbounded)) {
+            for OrderedKey(key) in
+                self.keys.range::<str, _>((Bound::Included(start.as_str()), Bound::Unbounded))
+            {
                 if snapshot.has_full_part() {
                     snapshot.next_key = Some(key.to_string());
                     break;
                 }
                 let list = self.lists.find_mut(slot_hash(key.as_str()), |list| list.key == *key);
-                snapshot.preserve(list.expect("every key in the index has a list"));
+                snapshot.encode_list_once(list.expect("every key in the index has a list"));
             }
         }
         if snapshot.frame.is_empty() { None } else { Some(snapshot.frame.take_records()) }
     }
 
     pub(super) fn end_snapshot(&mut self) {
-        self.snapshot = None;
+        self.dump_in_progress = None;
     }
 }
 
 /// Changes a list after the snapshot has preserved it, and updates the total `size`.
 fn change_list(
-    list: &mut List,
+    list: &mut VersionList,
     snapshot: Option<&mut TableDump>,
-    size: &mut Size,
-    change: impl FnOnce(&mut List),
+    size: &mut MemoryUse,
+    change: impl FnOnce(&mut VersionList),
 ) {
     if let Some(snapshot) = snapshot {
-        snapshot.preserve(list);
+        snapshot.encode_list_once(list);
     }
-    let before = Size::of(list);
+    let before = MemoryUse::of(list);
     change(list);
-    size.replace(before, Size::of(list));
+    size.replace(before, MemoryUse::of(list));
 }

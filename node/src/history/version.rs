@@ -15,12 +15,12 @@ pub(super) struct Author {
     /// `None` for a delete that was inferred from a repair batch.
     pub(super) writer: Option<Writer>,
     /// The token's name. It is empty if the writer used no named token, and `None` if that is unknown.
-    pub(super) token: Option<Arc<str>>,
+    pub(super) token_name: Option<Arc<str>>,
 }
 
 /// The type of a version.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) enum Content {
+pub(super) enum VersionKind {
     Value,
     Delete,
     /// The start of a period in which the key had a TTL. The values in that period are not recorded.
@@ -33,7 +33,7 @@ pub(super) enum Content {
 
 /// The version that a write replaced on the node that made it.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) enum Previous {
+pub(super) enum PreviousVersion {
     #[default]
     Unknown,
     /// The key had no earlier version.
@@ -43,7 +43,7 @@ pub(super) enum Previous {
 
 /// The result of reads on this node until a version arrived. A value with a TTL counts as absent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) enum Undo {
+pub(super) enum PriorRead {
     /// The version did not change the result of reads.
     Unchanged,
     Absent,
@@ -53,9 +53,9 @@ pub(super) enum Undo {
 
 /// The record of how a version reached this node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Arrival {
+pub(super) struct VersionArrival {
     pub(super) at: Instant,
-    pub(super) undo: Undo,
+    pub(super) prior_read: PriorRead,
 }
 
 /// One version of a register. The history file stores these fields in this order.
@@ -66,24 +66,25 @@ pub(super) struct Version {
     pub(super) author: Arc<Author>,
     pub(super) sequence: u32,
     /// The time of the write on the writer's clock. It orders listings, and a prefix rollback does not use it.
-    pub(super) at_us: u64,
+    pub(super) written_at_us: u64,
     /// The time from which the version's age counts. It is zero while the store contains the value.
-    pub(super) ended: Instant,
-    pub(super) content: Content,
+    pub(super) retention_start: Instant,
+    pub(super) kind: VersionKind,
     /// The value, once the store no longer contains it.
     pub(super) value: Option<Value>,
-    pub(super) previous: Previous,
+    pub(super) previous: PreviousVersion,
     /// Whether the key had no value before.
     pub(super) is_creation: bool,
     /// Whether a concurrent write won.
-    pub(super) is_lost: bool,
+    pub(super) has_lost_conflict: bool,
     /// Whether versions may be missing directly before this one.
-    pub(super) has_gap: bool,
+    pub(super) has_gap_before: bool,
     /// `None` if the value was already in the store when the key's list began.
-    pub(super) arrival: Option<Arrival>,
+    pub(super) arrival: Option<VersionArrival>,
     /// The latest [purge mark](super::purge) of the key that the writer knew. Any later mark covers the version.
-    pub(super) known_purge_us: u64,
-    /// Whether the write's timestamp precedes `at_us`, as for the commit of a rollout. The node then passes `at_us` on.
+    pub(super) purge_known_to_writer_us: u64,
+    /// Whether the write's timestamp precedes `written_at_us`, as for the commit of a rollout. The node then passes
+    /// `written_at_us` on.
     #[serde(skip)]
     pub(super) is_backdated: bool,
 }
@@ -92,52 +93,52 @@ impl Version {
     /// Describes a write whose predecessor is unknown. The result does not contain the value.
     pub(super) fn new(write: &RegisterWrite<'_>, author: Arc<Author>) -> Self {
         let content = match write.value {
-            None => Content::Delete,
-            Some(_) if write.expires => Content::Ttl,
-            Some(_) => Content::Value,
+            None => VersionKind::Delete,
+            Some(_) if write.expires => VersionKind::Ttl,
+            Some(_) => VersionKind::Value,
         };
         Self { sequence: write.sequence, ..Self::without_value(write.id, author, write.stamp_us, content) }
     }
 
     /// Returns a version without a sequence number, a value or a known predecessor.
-    pub(super) fn without_value(id: u64, author: Arc<Author>, at_us: u64, content: Content) -> Self {
+    pub(super) fn without_value(id: u64, author: Arc<Author>, at_us: u64, content: VersionKind) -> Self {
         Self {
             id,
             author,
             sequence: 0,
-            at_us,
-            ended: Instant::ZERO,
-            content,
+            written_at_us: at_us,
+            retention_start: Instant::ZERO,
+            kind: content,
             value: None,
-            previous: Previous::Unknown,
+            previous: PreviousVersion::Unknown,
             is_creation: false,
-            is_lost: false,
-            has_gap: true,
+            has_lost_conflict: false,
+            has_gap_before: true,
             arrival: None,
-            known_purge_us: 0,
+            purge_known_to_writer_us: 0,
             is_backdated: false,
         }
     }
 
     /// Returns `true` if this is a value that the store still contains.
     pub(super) fn is_live(&self) -> bool {
-        self.ended == Instant::ZERO
+        self.retention_start == Instant::ZERO
     }
 
     /// Returns `true` if listings show this version.
     pub(super) fn is_listed(&self) -> bool {
-        matches!(self.content, Content::Value | Content::Delete)
+        matches!(self.kind, VersionKind::Value | VersionKind::Delete)
     }
 
     /// Returns `true` if the purge mark `until_us` requires the removal of this version.
     pub(super) fn is_purged(&self, until_us: u64) -> bool {
-        let has_lost_value = self.content == Content::Value && self.value.is_none();
-        !self.is_live() && (self.known_purge_us < until_us || has_lost_value)
+        let has_lost_value = self.kind == VersionKind::Value && self.value.is_none();
+        !self.is_live() && (self.purge_known_to_writer_us < until_us || has_lost_value)
     }
 
     /// Returns the latest time at which this version affected reads. Rollbacks to earlier times need it.
-    pub(super) fn needed_until(&self) -> Instant {
-        self.arrival.map_or(self.ended, |arrival| arrival.at.max(self.ended))
+    pub(super) fn affected_reads_until(&self) -> Instant {
+        self.arrival.map_or(self.retention_start, |arrival| arrival.at.max(self.retention_start))
     }
 
     /// Returns the memory that the version's value occupies.
@@ -150,25 +151,25 @@ impl Version {
         view.key = key.to_owned();
         view.id = format_id(self.id);
         view.value = self.value.as_ref().map(|value| Json(value.to_raw()));
-        view.deleted = self.content == Content::Delete;
+        view.deleted = self.kind == VersionKind::Delete;
         view.binary = matches!(self.value, Some(Value::Bytes(_)));
         view.created = self.is_creation;
-        view.at_us = self.at_us;
+        view.at_us = self.written_at_us;
         view.local_us = local_us;
         view.node = self.author.writer.as_ref().map(|writer| writer.node.clone());
-        view.token = self.author.token.as_deref().map(str::to_owned);
-        view.state = match (is_current, self.is_lost) {
+        view.token = self.author.token_name.as_deref().map(str::to_owned);
+        view.state = match (is_current, self.has_lost_conflict) {
             (true, _) => VersionState::Current,
             (false, true) => VersionState::Lost,
             (false, false) => VersionState::Replaced,
         };
-        view.gap_before = self.has_gap;
+        view.gap_before = self.has_gap_before;
         view
     }
 }
 
 /// Returns `true` if the write is a value without a TTL.
-pub(super) fn is_plain(write: &RegisterWrite<'_>) -> bool {
+pub(super) fn is_value_without_ttl(write: &RegisterWrite<'_>) -> bool {
     write.value.is_some() && !write.expires
 }
 

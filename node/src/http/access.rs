@@ -25,13 +25,13 @@ const SEC_FETCH_DEST: HeaderName = HeaderName::from_static("sec-fetch-dest");
 
 /// The access rules from a node's configuration.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Access {
+pub(crate) struct AccessRules {
     /// Allowed origins in addition to the node's own.
-    origins: Vec<Origin>,
+    allowed_origins: Vec<Origin>,
     /// Allowed host names in addition to IP addresses and `localhost`.
-    names: BTreeSet<Host>,
-    /// The subset of `names` that comes from the `hosts` setting.
-    hosts: BTreeSet<Host>,
+    allowed_hosts: BTreeSet<Host>,
+    /// The subset of `allowed_hosts` that comes from the `hosts` setting.
+    configured_hosts: BTreeSet<Host>,
     logged_refusals: Arc<Mutex<BTreeSet<Refusal>>>,
 }
 
@@ -44,7 +44,7 @@ pub(crate) enum ClientKind {
     Page(HeaderValue),
 }
 
-impl Access {
+impl AccessRules {
     /// Creates the rules. `addresses` are the node addresses in the configuration, including this node's own.
     pub(crate) fn new(
         origins: Vec<Origin>,
@@ -55,7 +55,12 @@ impl Access {
         let names = own.chain(origins.iter().cloned()).map(|origin| origin.host);
         let hosts: BTreeSet<Host> = hosts.into_iter().map(|HostName(host)| host).collect();
         let names = names.chain(hosts.iter().cloned()).collect();
-        Self { origins, names, hosts, logged_refusals: Arc::default() }
+        Self {
+            allowed_origins: origins,
+            allowed_hosts: names,
+            configured_hosts: hosts,
+            logged_refusals: Arc::default(),
+        }
     }
 
     /// Classifies the client of a request. `nodes` returns the members' addresses and is called only if they
@@ -72,13 +77,13 @@ impl Access {
         let Some(sent) = origins.next() else {
             // Browsers send `Origin` with every WebSocket, so this is not a browser and may use any host
             // name.
-            if is_socket(request) {
+            if is_websocket_upgrade(request) {
                 return Ok(ClientKind::Own);
             }
-            self.host(request)?;
+            self.validated_host(request)?;
             return if is_subresource(request) { Err(Refusal::Part) } else { Ok(ClientKind::Own) };
         };
-        let host = self.host(request)?;
+        let host = self.validated_host(request)?;
         if origins.next().is_some() {
             return Err(Refusal::NoOrigin);
         }
@@ -87,13 +92,13 @@ impl Access {
         if host.is_some_and(|host| self.is_own_origin(&origin, &host)) {
             return Ok(ClientKind::Own);
         }
-        let is_known = self.origins.contains(&origin) || is_member_dashboard(&origin, nodes).await;
+        let is_known = self.allowed_origins.contains(&origin) || is_member_dashboard(&origin, nodes).await;
         if is_known { Ok(ClientKind::Page(sent.clone())) } else { Err(Refusal::Origin(origin)) }
     }
 
     /// Returns the target host and port of a request, and fails if the host is not this node. HTTP/1.0
     /// requests may omit it.
-    fn host(&self, request: &Parts) -> Result<Option<(Host, Option<u16>)>, Refusal> {
+    fn validated_host(&self, request: &Parts) -> Result<Option<(Host, Option<u16>)>, Refusal> {
         let mut hosts = request.headers.get_all(header::HOST).iter();
         let first = hosts.next();
         let second = hosts.next();
@@ -107,7 +112,7 @@ impl Access {
         };
         let (host, port) = Host::parse_with_port(text).ok_or(Refusal::Host)?;
         match &host {
-            Host::Name(name) if !host.is_loopback() && !self.names.contains(&host) => {
+            Host::Name(name) if !host.is_loopback() && !self.allowed_hosts.contains(&host) => {
                 Err(Refusal::Name(name.clone()))
             }
             _ => Ok(Some((host, port))),
@@ -118,8 +123,8 @@ impl Access {
     /// then comes from this machine, a tunnel or a proxy. A client gains no permissions by forging the
     /// header.
     pub(super) fn is_for_local_host(&self, request: &Parts) -> bool {
-        match self.host(request) {
-            Ok(Some((host, _))) => host.is_loopback() || self.hosts.contains(&host),
+        match self.validated_host(request) {
+            Ok(Some((host, _))) => host.is_loopback() || self.configured_hosts.contains(&host),
             Ok(None) | Err(_) => false,
         }
     }
@@ -127,13 +132,13 @@ impl Access {
     /// Returns `true` if `origin` is that of the dashboard that the node serves at this host.
     fn is_own_origin(&self, origin: &Origin, (host, port): &(Host, Option<u16>)) -> bool {
         // Nodes serve the dashboard over plain HTTP. Only a proxy with a configured name can add TLS.
-        (!origin.is_secure || self.names.contains(host))
+        (!origin.is_secure || self.allowed_hosts.contains(host))
             && origin.host == *host
             && origin.port == port.unwrap_or(default_port(origin.is_secure))
     }
 
     /// Logs a rejection, unless it was logged before.
-    pub(crate) fn log(&self, refusal: &Refusal, node: Option<&NodeId>) {
+    pub(crate) fn log_refusal_once(&self, refusal: &Refusal, node: Option<&NodeId>) {
         let mut logged = self.logged_refusals.lock().unwrap_or_else(PoisonError::into_inner);
         if logged.len() < LOGGED_MAX && logged.insert(refusal.clone()) {
             let node = node.map(NodeId::as_str);
@@ -143,7 +148,7 @@ impl Access {
 }
 
 /// Returns `true` for a WebSocket upgrade on one of the node's socket paths.
-fn is_socket(request: &Parts) -> bool {
+fn is_websocket_upgrade(request: &Parts) -> bool {
     [GOSSIP_PATH, OBSERVE_PATH].contains(&request.uri.path()) && request.headers.contains_key(header::UPGRADE)
 }
 
@@ -178,7 +183,7 @@ async fn is_member_dashboard(origin: &Origin, nodes: impl AsyncFnOnce() -> Vec<A
 /// Returns the addresses of all members that have not left. Down members are included, because a dashboard
 /// outlives the node that served it and reconnects through the others.
 pub(crate) async fn member_addresses(node: &NodeHandle) -> Vec<Address> {
-    let nodes = node.call(|driver| {
+    let nodes = node.call_driver(|driver| {
         let members = driver.engine.members().iter().filter(|member| member.status != Status::Left);
         members.filter_map(|member| member.address.clone()).collect()
     });
@@ -193,7 +198,7 @@ mod tests {
 
     /// Returns the verdict of a node on 127.0.0.1:7700 for a request head. Another member listens on port
     /// 7701.
-    async fn verdict(access: &Access, head: &str) -> Result<ClientKind, Refusal> {
+    async fn verdict(access: &AccessRules, head: &str) -> Result<ClientKind, Refusal> {
         let mut lines = head.split('|').map(str::trim);
         let mut line = lines.next().expect("a first line").split(' ');
         let mut request =
@@ -210,8 +215,8 @@ mod tests {
         access.admit(&request, async || nodes).await
     }
 
-    fn access(origins: &[&str], hosts: &[&str], addresses: &[&str]) -> Access {
-        Access::new(
+    fn access(origins: &[&str], hosts: &[&str], addresses: &[&str]) -> AccessRules {
+        AccessRules::new(
             origins.iter().map(|origin| origin.parse().expect("an origin")).collect(),
             hosts.iter().map(|host| host.parse().expect("a name")).collect(),
             addresses.iter().map(|address| Address::new(address).expect("an address")),

@@ -2,14 +2,14 @@
 
 use super::authorization::Permissions;
 use super::quota::{Permit, Quota};
-use crate::trust::{Credential, Invalidated, ended};
+use crate::trust::{Credential, Invalidated, invalidated};
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use tokio::sync::{Notify, watch};
 
 /// The maximum numbers of admitted connections, without the reserves that each [`Quota`] adds.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Limits {
+pub(super) struct ConnectionLimits {
     pub(super) connections: usize,
     /// The part for clients without the cluster key. The remainder stays available to nodes and the CLI.
     pub(super) token_connections: usize,
@@ -17,23 +17,23 @@ pub(super) struct Limits {
 
 /// The connection pools of one listener.
 #[derive(Debug)]
-pub(super) struct Pools {
+pub(super) struct ConnectionPools {
     connections: Arc<Quota>,
     token_connections: Arc<Quota>,
     /// Watches are long-lived, so their limit is half of that for token connections.
     watches: Arc<Quota>,
     /// The eviction signals of unauthenticated connections, oldest first.
-    unauthenticated: Mutex<VecDeque<Arc<Notify>>>,
+    unauthenticated_eviction_signals: Mutex<VecDeque<Arc<Notify>>>,
     unauthenticated_max: usize,
 }
 
 /// The admission state of a connection. It is attached to each of the connection's requests.
 #[derive(Debug, Clone)]
-pub(super) struct Admission(Arc<Slot>);
+pub(super) struct Admission(Arc<ConnectionSlot>);
 
 #[derive(Debug)]
-struct Slot {
-    pools: Arc<Pools>,
+struct ConnectionSlot {
+    pools: Arc<ConnectionPools>,
     /// Notified when the connection is evicted.
     evicted: Arc<Notify>,
     permits: OnceLock<Vec<Permit>>,
@@ -42,13 +42,13 @@ struct Slot {
     credential: watch::Sender<Option<Credential>>,
 }
 
-impl Pools {
-    pub(super) fn new(limits: Limits, unauthenticated_max: usize) -> Arc<Self> {
+impl ConnectionPools {
+    pub(super) fn new(limits: ConnectionLimits, unauthenticated_max: usize) -> Arc<Self> {
         Arc::new(Self {
             connections: Quota::new(limits.connections),
             token_connections: Quota::new(limits.token_connections),
             watches: Quota::new(limits.token_connections / 2),
-            unauthenticated: Mutex::default(),
+            unauthenticated_eviction_signals: Mutex::default(),
             unauthenticated_max,
         })
     }
@@ -56,14 +56,15 @@ impl Pools {
     /// Registers an unauthenticated connection, evicting the oldest one if the pool is full.
     pub(super) fn register_connection(self: &Arc<Self>) -> Admission {
         let evicted = Arc::new(Notify::new());
-        let mut unauthenticated = self.unauthenticated.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut unauthenticated =
+            self.unauthenticated_eviction_signals.lock().unwrap_or_else(PoisonError::into_inner);
         if unauthenticated.len() >= self.unauthenticated_max
             && let Some(oldest) = unauthenticated.pop_front()
         {
             oldest.notify_one();
         }
         unauthenticated.push_back(evicted.clone());
-        Admission(Arc::new(Slot {
+        Admission(Arc::new(ConnectionSlot {
             pools: self.clone(),
             evicted,
             permits: OnceLock::new(),
@@ -75,18 +76,19 @@ impl Pools {
     /// Returns the permits for a connection of `client`, or `None` if a limit is reached.
     fn acquire(&self, client: &Permissions) -> Option<Vec<Permit>> {
         let mut permits = Vec::new();
-        if !client.has_key {
+        if !client.has_cluster_key {
             permits.push(self.token_connections.acquire(client.token_id())?);
         }
         // The reserve must not reduce the number of connections that remain for nodes and the CLI.
-        if !permits.iter().any(Permit::is_reserved) {
+        if !permits.iter().any(Permit::is_from_reserve) {
             permits.push(self.connections.acquire(client.token_id())?);
         }
         Some(permits)
     }
 
     fn remove_unauthenticated(&self, signal: &Arc<Notify>) {
-        let mut unauthenticated = self.unauthenticated.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut unauthenticated =
+            self.unauthenticated_eviction_signals.lock().unwrap_or_else(PoisonError::into_inner);
         // Most clients authenticate immediately, so search from the back.
         if let Some(at) = unauthenticated.iter().rposition(|other| Arc::ptr_eq(other, signal)) {
             unauthenticated.remove(at);
@@ -97,7 +99,7 @@ impl Pools {
 impl Admission {
     /// Ties the connection to a credential. It replaces the previous one, because a proxy can send the requests of
     /// several clients over one connection.
-    fn bind(&self, credential: Option<&Credential>) {
+    fn bind_credential(&self, credential: Option<&Credential>) {
         let Some(credential) = credential else { return };
         let is_bound = self.0.credential.borrow().as_ref().is_some_and(|bound| bound.is_same(credential));
         if !is_bound {
@@ -113,7 +115,7 @@ impl Admission {
             tokio::select! {
                 biased;
                 _ = bound.changed() => {}
-                reason = ended(credential) => return reason,
+                reason = invalidated(credential) => return reason,
             }
         }
     }
@@ -126,7 +128,7 @@ impl Admission {
     /// Admits the connection, which protects it from eviction. Returns `false` if the connection limit is reached.
     pub(super) fn admit(&self, client: &Permissions) -> bool {
         let slot = &self.0;
-        self.bind(client.credential.as_ref());
+        self.bind_credential(client.credential.as_ref());
         if slot.permits.get().is_none() {
             let Some(permits) = slot.pools.acquire(client) else { return false };
             slot.permits.get_or_init(|| permits);
@@ -149,7 +151,7 @@ impl Admission {
     }
 }
 
-impl Drop for Slot {
+impl Drop for ConnectionSlot {
     fn drop(&mut self) {
         self.pools.remove_unauthenticated(&self.evicted);
     }

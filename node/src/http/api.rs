@@ -8,12 +8,12 @@ use super::authorization::AttributedHandle;
 use super::codes::CODE_LIFETIME;
 use super::config;
 use super::keys;
-use super::policy::{Clients, Policy, ScopeRule};
+use super::policy::{AllowedClients, RoutePolicy, ScopeRule};
 use super::problem::{Body, Failure, PathParams, problem};
 use super::routes::Routes;
 use super::{cluster, peers};
 use crate::handle::NodeHandle;
-use crate::read::Reader;
+use crate::read::ScopedReader;
 use crate::runtime::gate::SyncRequirement;
 use crate::trust::{Claims, InvalidTokenId, TokenId};
 use axum::extract::State;
@@ -29,18 +29,24 @@ use utoipa_axum::routes;
 
 pub(super) fn routes() -> Routes {
     // A token must not be able to issue a login code, because the resulting session could outlive the token.
-    let key_holders = Policy {
-        clients: Clients::KeyHolders,
+    let key_holders = RoutePolicy {
+        clients: AllowedClients::KeyHolders,
         scope: ScopeRule::Refused,
         sync: SyncRequirement::Revocations,
     };
     Routes::new()
-        .api(routes!(status), Policy::new(Role::Read, ScopeRule::Filtered, SyncRequirement::Nothing))
-        .api(routes!(members), Policy::new(Role::Read, ScopeRule::Filtered, SyncRequirement::Revocations))
-        .api(routes!(forget), Policy::new(Role::Admin, ScopeRule::Refused, SyncRequirement::Seed))
-        .api(
+        .api_route(
+            routes!(status),
+            RoutePolicy::new(Role::Read, ScopeRule::Filtered, SyncRequirement::Nothing),
+        )
+        .api_route(
+            routes!(members),
+            RoutePolicy::new(Role::Read, ScopeRule::Filtered, SyncRequirement::Revocations),
+        )
+        .api_route(routes!(forget), RoutePolicy::new(Role::Admin, ScopeRule::Refused, SyncRequirement::Seed))
+        .api_route(
             routes!(leave_member),
-            Policy::new(Role::Admin, ScopeRule::Refused, SyncRequirement::Revocations),
+            RoutePolicy::new(Role::Admin, ScopeRule::Refused, SyncRequirement::Revocations),
         )
         .merge(super::services::routes())
         .merge(super::prometheus::routes())
@@ -50,17 +56,29 @@ pub(super) fn routes() -> Routes {
         .merge(super::watch::routes())
         .merge(cluster::routes())
         .merge(config::routes())
-        .api(routes!(join), Policy::new(Role::Admin, ScopeRule::Refused, SyncRequirement::Revocations))
-        .api(routes!(leave), Policy::new(Role::Admin, ScopeRule::Refused, SyncRequirement::Revocations))
-        .api(
+        .api_route(
+            routes!(join),
+            RoutePolicy::new(Role::Admin, ScopeRule::Refused, SyncRequirement::Revocations),
+        )
+        .api_route(
+            routes!(leave),
+            RoutePolicy::new(Role::Admin, ScopeRule::Refused, SyncRequirement::Revocations),
+        )
+        .api_route(
             routes!(super::readiness::accept_loss),
-            Policy::new(Role::Admin, ScopeRule::Refused, SyncRequirement::Revocations),
+            RoutePolicy::new(Role::Admin, ScopeRule::Refused, SyncRequirement::Revocations),
         )
         .merge(super::trace::routes())
-        .api(routes!(minutes), Policy::new(Role::Read, ScopeRule::Filtered, SyncRequirement::Revocations))
-        .api(routes!(incidents), Policy::new(Role::Read, ScopeRule::Filtered, SyncRequirement::Revocations))
-        .api(routes!(make_code), key_holders)
-        .api(routes!(revoke), Policy::new(Role::Admin, ScopeRule::Refused, SyncRequirement::Seed))
+        .api_route(
+            routes!(minutes),
+            RoutePolicy::new(Role::Read, ScopeRule::Filtered, SyncRequirement::Revocations),
+        )
+        .api_route(
+            routes!(incidents),
+            RoutePolicy::new(Role::Read, ScopeRule::Filtered, SyncRequirement::Revocations),
+        )
+        .api_route(routes!(make_code), key_holders)
+        .api_route(routes!(revoke), RoutePolicy::new(Role::Admin, ScopeRule::Refused, SyncRequirement::Seed))
 }
 
 pub(crate) async fn healthz(State(node): State<NodeHandle>) -> Result<&'static str, Failure> {
@@ -72,7 +90,7 @@ pub(crate) async fn healthz(State(node): State<NodeHandle>) -> Result<&'static s
 #[utoipa::path(get, path = "/status", tag = "cluster", responses(
     (status = 200, description = "The node's status", body = StatusView),
 ))]
-async fn status(reader: Reader) -> Result<Json<ExtendedStatus>, Failure> {
+async fn status(reader: ScopedReader) -> Result<Json<ExtendedStatus>, Failure> {
     Ok(Json(reader.status().await?))
 }
 
@@ -99,7 +117,7 @@ async fn forget(
     State(node): State<NodeHandle>,
     PathParams(member): PathParams,
 ) -> Result<Json<MemberList>, Failure> {
-    node.forget(&member_name(&member)?).await?;
+    node.forget(&parse_member_name(&member)?).await?;
     members(State(node)).await
 }
 
@@ -116,16 +134,16 @@ async fn leave_member(
     State(node): State<NodeHandle>,
     PathParams(member): PathParams,
 ) -> Result<Json<ExtendedStatus>, Failure> {
-    let member = member_name(&member)?;
+    let member = parse_member_name(&member)?;
     if member == *node.id() {
         return leave(State(node)).await;
     }
-    let left = peers::leave(&node, &member).await;
+    let left = peers::request_leave(&node, &member).await;
     left.map(Json)
         .map_err(|why| problem(StatusCode::BAD_GATEWAY, "member-failed", "Member request failed", why))
 }
 
-fn member_name(text: &str) -> Result<NodeId, Failure> {
+fn parse_member_name(text: &str) -> Result<NodeId, Failure> {
     NodeId::new(text)
         .map_err(|error| problem(StatusCode::BAD_REQUEST, "invalid-path", "Invalid path", error.to_string()))
 }
@@ -135,15 +153,15 @@ fn member_name(text: &str) -> Result<NodeId, Failure> {
     (status = 200, description = "The latest 256 incidents, oldest first", body = ExtendedIncidentList),
 ))]
 async fn incidents(State(node): State<NodeHandle>) -> Result<Json<ExtendedIncidentList>, Failure> {
-    Ok(Json(node.call(|driver| driver.listener.incidents.report(&driver.engine)).await?))
+    Ok(Json(node.call_driver(|driver| driver.event_listener.incidents.report(&driver.engine)).await?))
 }
 
 /// Returns the node's per-minute statistics for the last 24 hours.
 #[utoipa::path(get, path = "/minutes", tag = "cluster", responses(
     (status = 200, description = "One record per minute, oldest first", body = MinuteList),
 ))]
-async fn minutes(reader: Reader) -> Result<Json<MinuteList>, Failure> {
-    Ok(Json(reader.minutes().await?))
+async fn minutes(reader: ScopedReader) -> Result<Json<MinuteList>, Failure> {
+    Ok(Json(reader.minute_stats().await?))
 }
 
 /// Issues a one-time login code for this node's dashboard. Requires the cluster key.

@@ -5,17 +5,17 @@
 //! authenticates requests by key, token or login code. `authorization` handles authorisation, and `access` defines
 //! the access rules for a cluster without a key.
 
-use super::access::{Access, ClientKind};
+use super::access::{AccessRules, ClientKind};
 use super::authorization::Permissions;
-use super::codes::{CODE_PREFIX, Codes};
+use super::codes::{CODE_PREFIX, LoginCodes};
 use super::problem::Failure;
 use super::refusal::Refusal;
-use super::upgrade::Upgrade;
+use super::upgrade::WebSocketUpgrade;
 use crate::net::address::{GOSSIP_PATH, OBSERVE_PATH};
-use crate::read::Interrupted;
+use crate::read::ReadInterrupted;
 use crate::runtime::clock;
-use crate::trust::tls::{Binding, FIRST_BYTE};
-use crate::trust::{BadToken, Claims, Invalidated, KEY, Proofs, ROLE, Stream, TOKEN_PREFIX, badge, file};
+use crate::trust::tls::{ChannelBinding, FIRST_BYTE};
+use crate::trust::{BadToken, Claims, Invalidated, KEY, KeyProofs, ROLE, Stream, TOKEN_PREFIX, badge, file};
 use axum::http::request::Parts;
 use axum::http::{Extensions, HeaderValue, header};
 use rumormill_api::Protection;
@@ -37,7 +37,7 @@ const PAGE_LIFETIME: Duration = Duration::from_secs(12 * 3_600);
 #[derive(Debug, Clone)]
 pub(crate) enum KeySource {
     /// The node's cluster keys.
-    Cluster(Arc<Proofs>),
+    Cluster(Arc<KeyProofs>),
     /// The path of the local client key file, and the cluster name.
     ///
     /// The node has no key, but a key file may have been created since it started. The CLI then uses that
@@ -47,11 +47,11 @@ pub(crate) enum KeySource {
 
 /// The keys from the local client key file that a keyless node uses for one connection.
 #[derive(Debug, Clone)]
-struct LocalKeys(Arc<Proofs>);
+struct LocalKeys(Arc<KeyProofs>);
 
 /// Sets up an accepted connection, with TLS if the client starts a handshake. The returned extensions are
 /// added to each of its requests.
-pub(super) async fn open(
+pub(super) async fn set_up_connection(
     stream: TcpStream,
     key_source: Option<&KeySource>,
     handshake_turns: &tokio::sync::Mutex<()>,
@@ -65,7 +65,7 @@ pub(super) async fn open(
         let proofs = match key_source {
             Some(KeySource::Cluster(proofs)) => proofs.clone(),
             Some(KeySource::Commands(file, cluster)) if let Ok(keys) = file::read_again(file) => {
-                let found = Arc::new(Proofs::new(&keys, cluster));
+                let found = Arc::new(KeyProofs::new(&keys, cluster));
                 extensions.insert(LocalKeys(found.clone()));
                 found
             }
@@ -80,11 +80,11 @@ pub(super) async fn open(
 
 /// An admitted client.
 #[derive(Debug)]
-pub(super) struct Caller {
+pub(super) struct AdmittedClient {
     pub(super) client_kind: ClientKind,
     pub(super) permissions: Permissions,
     /// The server's key proof, to be sent in the response.
-    pub(super) proof: Option<HeaderValue>,
+    pub(super) server_key_proof: Option<HeaderValue>,
 }
 
 /// Headers that indicate that a proxy forwarded the request.
@@ -96,29 +96,29 @@ pub(crate) struct Authenticator {
     /// This node's name, or `None` if the listener accepts no tokens.
     node: Option<NodeId>,
     /// `None` if the cluster has no key.
-    proofs: Option<Arc<Proofs>>,
+    proofs: Option<Arc<KeyProofs>>,
     protection: Protection,
-    codes: Arc<Codes>,
+    login_codes: Arc<LoginCodes>,
 }
 
 impl Authenticator {
-    pub(crate) fn new(node: Option<NodeId>, proofs: Option<Arc<Proofs>>, protection: Protection) -> Self {
-        Self { node, proofs, protection, codes: Arc::default() }
+    pub(crate) fn new(node: Option<NodeId>, proofs: Option<Arc<KeyProofs>>, protection: Protection) -> Self {
+        Self { node, proofs, protection, login_codes: Arc::default() }
     }
 
     /// Returns the name of the cluster, if it has a key.
     pub(super) fn cluster(&self) -> Option<&str> {
-        self.proofs.as_deref().map(Proofs::cluster)
+        self.proofs.as_deref().map(KeyProofs::cluster)
     }
 
     /// Admits or rejects a request. `nodes` returns the members' addresses and is called only if they are
     /// needed.
     pub(super) async fn admit(
         &self,
-        access: &Access,
+        access: &AccessRules,
         request: &Parts,
         nodes: impl AsyncFnOnce() -> Vec<Address>,
-    ) -> Result<Caller, Refusal> {
+    ) -> Result<AdmittedClient, Refusal> {
         if let Some(proofs) = &self.proofs {
             return self.authenticate_in_keyed_cluster(proofs, access, request);
         }
@@ -132,10 +132,10 @@ impl Authenticator {
         if self.protection == Protection::Loopback && is_forwarded {
             return Err(Refusal::Forwarded);
         }
-        Ok(Caller {
+        Ok(AdmittedClient {
             client_kind: access.admit(request, nodes).await?,
             permissions: Permissions::ALL,
-            proof: None,
+            server_key_proof: None,
         })
     }
 
@@ -143,7 +143,7 @@ impl Authenticator {
     /// login is needed.
     pub(super) fn issue_login_code(&self, claims: Claims, lifetime: Duration) -> Option<String> {
         if self.proofs.is_some() {
-            Some(self.codes.issue(claims, lifetime, clock::since_boot()))
+            Some(self.login_codes.issue(claims, lifetime, clock::since_boot()))
         } else {
             None
         }
@@ -151,75 +151,81 @@ impl Authenticator {
 
     /// Derives from `token` a token that is valid only at `node` and has the same lifetime.
     pub(super) fn issue_failover_token(&self, token: &str, node: &NodeId) -> Option<String> {
-        self.proofs.as_ref()?.token_for(token, node)
+        self.proofs.as_ref()?.derive_token_for_node(token, node)
     }
 
     /// Issues a badge for a browser client.
-    pub(super) fn issue_badge(&self) -> String {
-        badge::issue(self.proofs.as_deref())
+    pub(super) fn issue_browser_credential(&self) -> String {
+        badge::issue_browser_credential(self.proofs.as_deref())
     }
 
     /// Returns the name in the badge that a browser client presents, if the badge is valid.
-    pub(super) fn browser_client_name(&self, upgrade: &Upgrade) -> Option<NodeId> {
-        upgrade.offered_protocols().find_map(|word| badge::check(word, self.proofs.as_deref()))
+    pub(super) fn browser_client_name(&self, upgrade: &WebSocketUpgrade) -> Option<NodeId> {
+        upgrade
+            .offered_protocols()
+            .find_map(|word| badge::verify_browser_credential(word, self.proofs.as_deref()))
     }
 
     fn authenticate_in_keyed_cluster(
         &self,
-        proofs: &Arc<Proofs>,
-        access: &Access,
+        proofs: &Arc<KeyProofs>,
+        access: &AccessRules,
         request: &Parts,
-    ) -> Result<Caller, Refusal> {
+    ) -> Result<AdmittedClient, Refusal> {
         if let Some(guest) = authenticate_by_key_proof(proofs, request) {
             return guest;
         }
-        if request.extensions.get::<Binding>().is_none() && !access.is_for_local_host(request) {
+        if request.extensions.get::<ChannelBinding>().is_none() && !access.is_for_local_host(request) {
             return Err(Refusal::Plain);
         }
         // Browsers never attach a token automatically, so the origin need not be checked.
         let origin = request.headers.get(header::ORIGIN);
         let client_kind = origin.map_or(ClientKind::Own, |origin| ClientKind::Page(origin.clone()));
-        Ok(Caller { client_kind, permissions: self.permissions(proofs, request)?, proof: None })
+        Ok(AdmittedClient {
+            client_kind,
+            permissions: self.permissions(proofs, request)?,
+            server_key_proof: None,
+        })
     }
 
-    fn permissions(&self, proofs: &Arc<Proofs>, request: &Parts) -> Result<Permissions, Refusal> {
+    fn permissions(&self, proofs: &Arc<KeyProofs>, request: &Parts) -> Result<Permissions, Refusal> {
         let (Some(presented), Some(node)) = (presented_token(request), &self.node) else {
             return Ok(Permissions::NOTHING);
         };
         let now = SystemTime::now();
         let fresh = if presented.starts_with(CODE_PREFIX) {
             if request.uri.path() != OBSERVE_PATH {
-                let is_valid = self.codes.is_valid(presented, clock::since_boot());
+                let is_valid = self.login_codes.is_valid(presented, clock::since_boot());
                 return Err(if is_valid { Refusal::UnredeemedCode } else { Refusal::Code });
             }
-            let claims = self.codes.take(presented, clock::since_boot()).ok_or(Refusal::Code)?;
-            Some(proofs.token(&claims, PAGE_LIFETIME, now))
+            let claims = self.login_codes.redeem(presented, clock::since_boot()).ok_or(Refusal::Code)?;
+            Some(proofs.issue_token(&claims, PAGE_LIFETIME, now))
         } else {
             None
         };
         let is_new = fresh.is_some();
         let token = fresh.unwrap_or_else(|| presented.to_owned());
         let (Claims { role, name, scope, staged_service }, credential) =
-            proofs.verify(&token, node, now).map_err(Refusal::Token)?;
+            proofs.verify_token(&token, node, now).map_err(Refusal::Token)?;
         Ok(Permissions {
             role: Some(role),
-            name,
+            token_name: name,
             scope,
             staged_service,
             credential: Some(credential),
-            has_key: false,
+            has_cluster_key: false,
             token: Some(token),
             is_token_new: is_new,
         })
     }
 }
 
-impl From<Interrupted> for Failure {
-    fn from(error: Interrupted) -> Self {
+impl From<ReadInterrupted> for Failure {
+    fn from(error: ReadInterrupted) -> Self {
         match error {
-            Interrupted::Stopped(error) => error.into(),
-            Interrupted::Invalidated(reason) => reason.into(),
-            Interrupted::Overrun => super::problem::busy(error),
+            ReadInterrupted::Stopped(error) => error.into(),
+            ReadInterrupted::Invalidated(reason) => reason.into(),
+            ReadInterrupted::Overrun => super::problem::over_budget_error(error),
         }
     }
 }
@@ -236,15 +242,20 @@ impl From<Invalidated> for Failure {
 }
 
 /// Authenticates a request by its key proof. Returns `None` if it carries no proof.
-fn authenticate_by_key_proof(proofs: &Arc<Proofs>, request: &Parts) -> Option<Result<Caller, Refusal>> {
-    let binding = request.extensions.get::<Binding>()?;
+fn authenticate_by_key_proof(
+    proofs: &Arc<KeyProofs>,
+    request: &Parts,
+) -> Option<Result<AdmittedClient, Refusal>> {
+    let binding = request.extensions.get::<ChannelBinding>()?;
     let offer = request.headers.get(KEY)?;
-    let Some((proof, credential)) = proofs.answer(offer, binding) else { return Some(Err(Refusal::Key)) };
+    let Some((proof, credential)) = proofs.respond_to_client_proof(offer, binding) else {
+        return Some(Err(Refusal::Key));
+    };
     // A node that proxies a request sends the original client's role and is limited to that role.
     let role = request.headers.get(ROLE).and_then(|role| role.to_str().ok()?.parse().ok());
     let permissions =
-        Permissions { role, credential: Some(credential), has_key: true, ..Permissions::NOTHING };
-    Some(Ok(Caller { client_kind: ClientKind::Own, permissions, proof: Some(proof) }))
+        Permissions { role, credential: Some(credential), has_cluster_key: true, ..Permissions::NOTHING };
+    Some(Ok(AdmittedClient { client_kind: ClientKind::Own, permissions, server_key_proof: Some(proof) }))
 }
 
 /// Returns the token or login code of a request. Browsers cannot set headers on a WebSocket, so they send it

@@ -1,10 +1,10 @@
 //! Authorisation: checks a client's role and scope against the requirements of a request. Each route declares those in
 //! its `policy`. Authentication is in `authentication`.
 
-use super::policy::Clients;
+use super::policy::AllowedClients;
 use super::problem::{Failure, problem};
 use crate::handle::NodeHandle;
-use crate::read::{Reader, Selection};
+use crate::read::{KeySelection, ScopedReader};
 use crate::trust::{Credential, Scope, TokenId};
 use axum::extract::FromRequestParts;
 use axum::http::StatusCode;
@@ -32,7 +32,7 @@ pub(crate) struct Permissions {
     /// `None` for an unauthenticated client.
     pub(super) role: Option<Role>,
     /// The name of the client's token.
-    pub(super) name: Option<Arc<str>>,
+    pub(super) token_name: Option<Arc<str>>,
     /// The keys that the client may access.
     pub(super) scope: Scope,
     /// The service for which a read token may act as a consumer of rollouts.
@@ -40,7 +40,7 @@ pub(crate) struct Permissions {
     /// The credential that the permissions depend on. `None` if the cluster has no key.
     pub(super) credential: Option<Credential>,
     /// Whether the client has the cluster key itself.
-    pub(super) has_key: bool,
+    pub(super) has_cluster_key: bool,
     /// The client's token, if it used one.
     pub(super) token: Option<String>,
     /// Whether `token` was just issued in exchange for a login code.
@@ -58,11 +58,11 @@ impl Permissions {
     /// Full access, for a cluster without a key.
     pub(super) const ALL: Self = Self {
         role: Some(Role::Admin),
-        name: None,
+        token_name: None,
         scope: Scope::ALL,
         staged_service: None,
         credential: None,
-        has_key: true,
+        has_cluster_key: true,
         token: None,
         is_token_new: false,
     };
@@ -70,18 +70,18 @@ impl Permissions {
     /// The permissions of an unauthenticated client.
     pub(super) const NOTHING: Self = Self {
         role: None,
-        name: None,
+        token_name: None,
         scope: Scope::ALL,
         staged_service: None,
         credential: None,
-        has_key: false,
+        has_cluster_key: false,
         token: None,
         is_token_new: false,
     };
 
     /// Returns the name of the client's token, or `None` if the client has no named token.
-    pub(crate) fn name(&self) -> Option<&str> {
-        self.name.as_deref()
+    pub(crate) fn token_name(&self) -> Option<&str> {
+        self.token_name.as_deref()
     }
 
     /// Returns the ID of the client's token, if it used one.
@@ -101,11 +101,11 @@ impl Permissions {
             | Command::Increment { key, .. } => (Role::Write, AffectedKeys::Key(key)),
             Command::Configure { .. } => (Role::Admin, AffectedKeys::Unlimited),
         };
-        self.check(Clients::Role(role), reach)
+        self.check(AllowedClients::Role(role), reach)
     }
 
     /// Checks that the client may confirm and reject staged values for `service`.
-    pub(super) fn check_consumer(&self, service: &str) -> Result<(), Failure> {
+    pub(super) fn check_rollout_consumer(&self, service: &str) -> Result<(), Failure> {
         if self.role >= Some(Role::Write) || self.staged_service.as_deref() == Some(service) {
             return Ok(());
         }
@@ -114,31 +114,31 @@ impl Permissions {
     }
 
     /// Returns `true` if the client may join as a browser client. Members receive all keys.
-    pub(super) fn can_join(&self) -> bool {
-        self.check(Clients::Role(Role::Write), AffectedKeys::Unlimited).is_ok()
+    pub(super) fn can_join_as_browser_client(&self) -> bool {
+        self.check(AllowedClients::Role(Role::Write), AffectedKeys::Unlimited).is_ok()
     }
 
     /// Returns `true` if the client may learn the size of the store, which the metrics contain.
     pub(super) fn can_see_store_size(&self) -> bool {
-        self.check(Clients::Role(Role::Metrics), AffectedKeys::Unlimited).is_ok()
+        self.check(AllowedClients::Role(Role::Metrics), AffectedKeys::Unlimited).is_ok()
     }
 
     /// Returns a reader with the client's scope and credential.
-    pub(crate) fn reader(&self, node: &NodeHandle) -> Reader {
-        Reader::new(node.clone(), self.scope.clone(), self.credential.clone())
+    pub(crate) fn reader(&self, node: &NodeHandle) -> ScopedReader {
+        ScopedReader::new(node.clone(), self.scope.clone(), self.credential.clone())
     }
 
     /// Checks the client's role and scope. Every request on every port passes through this method.
-    pub(super) fn check(&self, clients: Clients, reach: AffectedKeys<'_>) -> Result<(), Failure> {
+    pub(super) fn check(&self, clients: AllowedClients, reach: AffectedKeys<'_>) -> Result<(), Failure> {
         let needed = match clients {
-            Clients::Any | Clients::Anonymous => return Ok(()),
-            Clients::KeyHolders | Clients::Members if self.has_key => return Ok(()),
-            Clients::KeyHolders => {
+            AllowedClients::Any | AllowedClients::Anonymous => return Ok(()),
+            AllowedClients::KeyHolders | AllowedClients::Members if self.has_cluster_key => return Ok(()),
+            AllowedClients::KeyHolders => {
                 let detail = "this request requires the cluster key; pass its file with --key-file";
                 return Err(problem(StatusCode::FORBIDDEN, "no-key", "Cluster key required", detail));
             }
-            Clients::Members => Role::Write,
-            Clients::Role(needed) => needed,
+            AllowedClients::Members => Role::Write,
+            AllowedClients::Role(needed) => needed,
         };
         let Some(role) = self.role else {
             let detail = "this cluster has a key and requires authentication: run commands with --key-file, open the \
@@ -155,10 +155,10 @@ impl Permissions {
         }
         match reach {
             AffectedKeys::Key(key) if !self.scope.contains(key) => {
-                Err(outside_scope(&self.scope, "the key is outside the token's scope"))
+                Err(outside_scope_error(&self.scope, "the key is outside the token's scope"))
             }
             AffectedKeys::Unlimited if self.scope.is_limited() => {
-                Err(outside_scope(&self.scope, "this request requires a token without a scope"))
+                Err(outside_scope_error(&self.scope, "this request requires a token without a scope"))
             }
             _ => Ok(()),
         }
@@ -167,15 +167,15 @@ impl Permissions {
 
 /// Returns the keys for a listing or a watch of `prefix`. Fails if the scope excludes all of them, because an empty
 /// result would suggest that no such key exists.
-pub(super) fn select(reader: &Reader, prefix: &str) -> Result<Selection, Failure> {
+pub(super) fn select_keys_in_scope(reader: &ScopedReader, prefix: &str) -> Result<KeySelection, Failure> {
     let selection = reader.select(prefix);
     if selection.is_empty() {
-        return Err(outside_scope(reader.scope(), "the requested keys are outside the token's scope"));
+        return Err(outside_scope_error(reader.scope(), "the requested keys are outside the token's scope"));
     }
     Ok(selection)
 }
 
-fn outside_scope(scope: &Scope, what: &str) -> Failure {
+fn outside_scope_error(scope: &Scope, what: &str) -> Failure {
     let detail = format!("{what}; the token is limited to {scope}");
     problem(StatusCode::FORBIDDEN, "scope", "Outside the token's scope", detail)
 }
@@ -197,7 +197,7 @@ fn affected_keys_of_query(query: &PeerQuery) -> AffectedKeys<'_> {
     }
 }
 
-impl FromRequestParts<NodeHandle> for Reader {
+impl FromRequestParts<NodeHandle> for ScopedReader {
     type Rejection = Infallible;
 
     async fn from_request_parts(parts: &mut Parts, node: &NodeHandle) -> Result<Self, Infallible> {
@@ -214,6 +214,6 @@ impl FromRequestParts<NodeHandle> for AttributedHandle {
     type Rejection = Infallible;
 
     async fn from_request_parts(parts: &mut Parts, node: &NodeHandle) -> Result<Self, Infallible> {
-        Ok(Self(node.with_author(parts.extensions.get().and_then(Permissions::name))))
+        Ok(Self(node.with_author(parts.extensions.get().and_then(Permissions::token_name))))
     }
 }

@@ -21,21 +21,21 @@ const UNSENT_BYTES_MAX: usize = 16 * 1_024;
 
 /// The bytes that a connection has taken from its response and has not sent yet.
 #[derive(Debug, Default)]
-pub(super) struct Backlog {
+pub(super) struct SendBacklog {
     bytes: AtomicUsize,
-    paused_body: AtomicWaker,
+    paused_body_waker: AtomicWaker,
 }
 
 /// A response body that waits while its connection has a backlog.
 pub(super) struct BackpressureBody {
     pub(super) body: Body,
-    pub(super) backlog: Arc<Backlog>,
+    pub(super) backlog: Arc<SendBacklog>,
 }
 
 /// A socket that clears its connection's backlog when it is flushed.
 pub(super) struct FlushTrackingSocket<S> {
     pub(super) socket: S,
-    pub(super) backlog: Arc<Backlog>,
+    pub(super) backlog: Arc<SendBacklog>,
 }
 
 impl HttpBody for BackpressureBody {
@@ -48,7 +48,7 @@ impl HttpBody for BackpressureBody {
     ) -> Poll<Option<Result<Frame<Bytes>, Self::Error>>> {
         // One task polls both the body and the socket, so no flush can come between these two steps.
         if self.backlog.bytes.load(Ordering::Relaxed) >= UNSENT_BYTES_MAX {
-            self.backlog.paused_body.register(cx.waker());
+            self.backlog.paused_body_waker.register(cx.waker());
             return Poll::Pending;
         }
         let frame = ready!(Pin::new(&mut self.body).poll_frame(cx));
@@ -73,7 +73,7 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for FlushTrackingSocket<S> {
     fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         ready!(Pin::new(&mut self.socket).poll_flush(cx))?;
         self.backlog.bytes.store(0, Ordering::Relaxed);
-        self.backlog.paused_body.wake();
+        self.backlog.paused_body_waker.wake();
         Poll::Ready(Ok(()))
     }
 
@@ -123,7 +123,7 @@ mod tests {
     /// Serves one response, and returns the number of chunks that were produced before the client started to read.
     async fn chunks_read_ahead(is_paced: bool) -> usize {
         let (mut client, socket) = duplex(1_024);
-        let backlog = Arc::new(Backlog::default());
+        let backlog = Arc::new(SendBacklog::default());
         let socket = FlushTrackingSocket { socket, backlog: backlog.clone() };
         let produced = Arc::new(AtomicUsize::new(0));
         let counter = produced.clone();

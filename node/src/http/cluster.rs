@@ -4,7 +4,7 @@
 
 use super::admission::Admission;
 use super::authorization::Permissions;
-use super::policy::{Policy, ScopeRule};
+use super::policy::{RoutePolicy, ScopeRule};
 use super::problem::{Failure, PathParams, QueryString};
 use super::routes::Routes;
 use super::sse;
@@ -27,15 +27,21 @@ use utoipa_axum::routes;
 pub(super) fn routes() -> Routes {
     let routes = Routes::new();
     #[cfg(feature = "dns")]
-    let routes = routes.api(
+    let routes = routes.api_route(
         routes!(super::dns::dns),
-        Policy::new(Role::Read, ScopeRule::Filtered, SyncRequirement::Revocations),
+        RoutePolicy::new(Role::Read, ScopeRule::Filtered, SyncRequirement::Revocations),
     );
     // The owners of a key depend only on the member list, so the key need not be in the scope.
     routes
-        .api(routes!(owners), Policy::new(Role::Read, ScopeRule::Filtered, SyncRequirement::Ready))
-        .api(routes!(watch_owners), Policy::new(Role::Read, ScopeRule::Filtered, SyncRequirement::Ready))
-        .api(routes!(watch_cluster), Policy::new(Role::Read, ScopeRule::Filtered, SyncRequirement::Ready))
+        .api_route(routes!(owners), RoutePolicy::new(Role::Read, ScopeRule::Filtered, SyncRequirement::Ready))
+        .api_route(
+            routes!(watch_owners),
+            RoutePolicy::new(Role::Read, ScopeRule::Filtered, SyncRequirement::Ready),
+        )
+        .api_route(
+            routes!(watch_cluster),
+            RoutePolicy::new(Role::Read, ScopeRule::Filtered, SyncRequirement::Ready),
+        )
 }
 
 #[derive(Debug, Deserialize, IntoParams)]
@@ -106,8 +112,8 @@ fn catalog_event(catalog: Arc<Catalog>) -> impl Iterator<Item = Vec<u8>> {
     let shared = catalog.clone();
     let members = (0..catalog.members.len()).map(move |position| shared.members[position].clone());
     let instances = (0..catalog.instances.len()).map(move |position| catalog.instances[position].clone());
-    let members = json::array("event: change\ndata: {\"members\":", members, String::new());
-    members.chain(json::array(",\"services\":", instances, "}\n\n".to_owned()))
+    let members = json::array_chunks("event: change\ndata: {\"members\":", members, String::new());
+    members.chain(json::array_chunks(",\"services\":", instances, "}\n\n".to_owned()))
 }
 
 fn change_event(value: impl Serialize) -> Event {

@@ -24,18 +24,18 @@ const CODES_MAX: usize = 64;
 /// The unused codes with their claims and expiry times. The times are on the boot clock, which advances during
 /// system suspend.
 #[derive(Default)]
-pub(super) struct Codes(Mutex<Vec<(String, Claims, Duration)>>);
+pub(super) struct LoginCodes(Mutex<Vec<(String, Claims, Duration)>>);
 
-impl fmt::Debug for Codes {
+impl fmt::Debug for LoginCodes {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("Codes(…)")
     }
 }
 
-impl Codes {
+impl LoginCodes {
     /// Issues a code for a session with `claims`.
     pub(super) fn issue(&self, claims: Claims, lifetime: Duration, now: Duration) -> String {
-        let secret = random::bytes::<16>();
+        let secret = random::secure_random_bytes::<16>();
         let code = format!("{CODE_PREFIX}{}", BASE64URL_NOPAD.encode(&secret));
         let mut codes = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         codes.retain(|(.., ends)| *ends > now);
@@ -53,7 +53,7 @@ impl Codes {
     }
 
     /// Redeems a code. Returns `None` if it is unknown, already used or expired.
-    pub(super) fn take(&self, code: &str, now: Duration) -> Option<Claims> {
+    pub(super) fn redeem(&self, code: &str, now: Duration) -> Option<Claims> {
         let mut codes = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let at = codes.iter().position(|(known, ..)| known == code)?;
         let (_, claims, ends) = codes.remove(at);
@@ -68,16 +68,16 @@ mod tests {
 
     #[test]
     fn code_is_single_use_and_expires() {
-        let codes = Codes::default();
+        let codes = LoginCodes::default();
         let now = Duration::from_secs(1);
         let code = codes.issue(Claims::new(Role::Read), CODE_LIFETIME, now);
-        assert_eq!(codes.take("rmc1.other", now), None);
-        assert_eq!(codes.take(&code, now), Some(Claims::new(Role::Read)));
-        assert_eq!(codes.take(&code, now), None, "already used");
+        assert_eq!(codes.redeem("rmc1.other", now), None);
+        assert_eq!(codes.redeem(&code, now), Some(Claims::new(Role::Read)));
+        assert_eq!(codes.redeem(&code, now), None, "already used");
         let code = codes.issue(Claims::new(Role::Admin), Duration::MAX, now);
-        assert_eq!(codes.take(&code, now + CODE_LIFETIME_MAX), None, "expired");
+        assert_eq!(codes.redeem(&code, now + CODE_LIFETIME_MAX), None, "expired");
         let first = codes.issue(Claims::new(Role::Read), CODE_LIFETIME, now);
         (0..CODES_MAX).for_each(|_| drop(codes.issue(Claims::new(Role::Read), CODE_LIFETIME, now)));
-        assert_eq!(codes.take(&first, now), None, "evicted by newer codes");
+        assert_eq!(codes.redeem(&first, now), None, "evicted by newer codes");
     }
 }

@@ -30,25 +30,27 @@ impl<S: Send + Sync> FromRequestParts<S> for WritePrecondition {
     type Rejection = Failure;
 
     async fn from_request_parts(parts: &mut Parts, _state: &S) -> Result<Self, Failure> {
-        let matching = tags(&parts.headers, &header::IF_MATCH)?;
-        let none_matching = tags(&parts.headers, &header::IF_NONE_MATCH)?;
+        let matching = parse_entity_tags(&parts.headers, &header::IF_MATCH)?;
+        let none_matching = parse_entity_tags(&parts.headers, &header::IF_NONE_MATCH)?;
         Ok(Self(match (matching, none_matching) {
             (None, None) => Condition::Always,
-            (Some(Tags::Any), None) => Condition::Present,
-            (Some(Tags::These(tags)), None) => Condition::OneOf(strong_versions(tags)?),
-            (None, Some(Tags::Any)) => Condition::Absent,
-            (None, Some(Tags::These(tags))) => {
+            (Some(EntityTags::Any), None) => Condition::Present,
+            (Some(EntityTags::These(tags)), None) => Condition::OneOf(strong_etag_versions(tags)?),
+            (None, Some(EntityTags::Any)) => Condition::Absent,
+            (None, Some(EntityTags::These(tags))) => {
                 Condition::NoneOf(tags.into_iter().map(|tag| tag.version).collect())
             }
             (Some(_), Some(_)) => {
-                return Err(invalid("If-Match and If-None-Match contradict each other; send one of them"));
+                return Err(invalid_precondition_error(
+                    "If-Match and If-None-Match contradict each other; send one of them",
+                ));
             }
         }))
     }
 }
 
 /// Returns the versions of the strong tags. A weak tag never satisfies `If-Match` (RFC 9110, section 13.1.1).
-fn strong_versions(tags: Vec<Tag>) -> Result<Vec<String>, Failure> {
+fn strong_etag_versions(tags: Vec<EntityTag>) -> Result<Vec<String>, Failure> {
     let strong: Vec<String> = tags.into_iter().filter(|tag| !tag.is_weak).map(|tag| tag.version).collect();
     if strong.is_empty() {
         let detail = "If-Match cannot use a weak ETag (W/\"...\"), which a proxy may create when it compresses a \
@@ -62,7 +64,7 @@ impl IntoParams for WritePrecondition {
     fn into_params(_: impl Fn() -> Option<ParameterIn>) -> Vec<Parameter> {
         let version = "Write only if the entry has this version (a quoted ETag), or if it exists (`*`)";
         let absent = "Write only if the key does not exist (`*`), or if the entry does not have this version";
-        vec![parameter("If-Match", version), parameter("If-None-Match", absent)]
+        vec![openapi_header_parameter("If-Match", version), openapi_header_parameter("If-None-Match", absent)]
     }
 }
 
@@ -70,16 +72,16 @@ impl IntoParams for WritePrecondition {
 /// compressing proxies produce.
 #[derive(Debug)]
 pub(crate) struct ReadPreconditions {
-    if_match: Option<Tags>,
-    if_none_match: Option<Tags>,
+    if_match: Option<EntityTags>,
+    if_none_match: Option<EntityTags>,
 }
 
 impl ReadPreconditions {
     /// Evaluates the preconditions against `entry`, and returns `whole`, 304 or 412 (RFC 9110, section
     /// 13.2.2).
-    pub(crate) fn answer(self, entry: &Entry, whole: impl IntoResponse) -> Result<Response, Failure> {
-        if let Some(Tags::These(tags)) = self.if_match
-            && !strong_versions(tags)?.contains(&entry.version)
+    pub(crate) fn evaluate(self, entry: &Entry, whole: impl IntoResponse) -> Result<Response, Failure> {
+        if let Some(EntityTags::These(tags)) = self.if_match
+            && !strong_etag_versions(tags)?.contains(&entry.version)
         {
             let detail = "the entry's version does not match If-Match";
             return Err(problem(
@@ -90,8 +92,8 @@ impl ReadPreconditions {
             ));
         }
         let is_known = self.if_none_match.is_some_and(|known| match known {
-            Tags::Any => true,
-            Tags::These(tags) => tags.iter().any(|tag| tag.version == entry.version),
+            EntityTags::Any => true,
+            EntityTags::These(tags) => tags.iter().any(|tag| tag.version == entry.version),
         });
         Ok(if is_known { with_etag(entry, StatusCode::NOT_MODIFIED) } else { with_etag(entry, whole) })
     }
@@ -102,8 +104,8 @@ impl<S: Send + Sync> FromRequestParts<S> for ReadPreconditions {
 
     async fn from_request_parts(parts: &mut Parts, _state: &S) -> Result<Self, Failure> {
         Ok(Self {
-            if_match: tags(&parts.headers, &header::IF_MATCH)?,
-            if_none_match: tags(&parts.headers, &header::IF_NONE_MATCH)?,
+            if_match: parse_entity_tags(&parts.headers, &header::IF_MATCH)?,
+            if_none_match: parse_entity_tags(&parts.headers, &header::IF_NONE_MATCH)?,
         })
     }
 }
@@ -112,7 +114,7 @@ impl IntoParams for ReadPreconditions {
     fn into_params(_: impl Fn() -> Option<ParameterIn>) -> Vec<Parameter> {
         let wanted = "Respond with 412 unless the entry has this version (a quoted ETag)";
         let known = "Respond with 304 if the entry has this version (a quoted ETag)";
-        vec![parameter("If-Match", wanted), parameter("If-None-Match", known)]
+        vec![openapi_header_parameter("If-Match", wanted), openapi_header_parameter("If-None-Match", known)]
     }
 }
 
@@ -125,18 +127,18 @@ pub(crate) fn with_etag(entry: &Entry, answer: impl IntoResponse) -> Response {
 }
 
 #[derive(Debug, PartialEq)]
-enum Tags {
+enum EntityTags {
     Any,
-    These(Vec<Tag>),
+    These(Vec<EntityTag>),
 }
 
 #[derive(Debug, PartialEq)]
-struct Tag {
+struct EntityTag {
     is_weak: bool,
     version: String,
 }
 
-fn tags(headers: &HeaderMap, name: &HeaderName) -> Result<Option<Tags>, Failure> {
+fn parse_entity_tags(headers: &HeaderMap, name: &HeaderName) -> Result<Option<EntityTags>, Failure> {
     let lines: Vec<&str> =
         headers.get_all(name).iter().map(|line| line.to_str().unwrap_or_default()).collect();
     if lines.is_empty() {
@@ -144,13 +146,18 @@ fn tags(headers: &HeaderMap, name: &HeaderName) -> Result<Option<Tags>, Failure>
     }
     // Repeated header lines form one list.
     let text = lines.join(",");
-    let read = if text.trim() == "*" { Some(Tags::Any) } else { parse_tag_list(&text).map(Tags::These) };
-    let wrong = || invalid(&format!("{name} must be * or a list of quoted versions, as returned in ETag"));
+    let read =
+        if text.trim() == "*" { Some(EntityTags::Any) } else { parse_tag_list(&text).map(EntityTags::These) };
+    let wrong = || {
+        invalid_precondition_error(&format!(
+            "{name} must be * or a list of quoted versions, as returned in ETag"
+        ))
+    };
     read.map(Some).ok_or_else(wrong)
 }
 
 /// Parses a non-empty list of entity tags such as `"a", W/"b"` (RFC 9110, sections 8.8.3 and 5.6.1).
-fn parse_tag_list(text: &str) -> Option<Vec<Tag>> {
+fn parse_tag_list(text: &str) -> Option<Vec<EntityTag>> {
     let between = |c: char| c == ',' || c.is_ascii_whitespace();
     let mut tags = Vec::new();
     let mut rest = text.trim_matches(between);
@@ -159,7 +166,7 @@ fn parse_tag_list(text: &str) -> Option<Vec<Tag>> {
         let (version, after) = strong.unwrap_or(rest).strip_prefix('"')?.split_once('"')?;
         // Some compressing proxies append the coding to the tag.
         let version = version.split_once('-').map_or(version, |(version, _)| version);
-        tags.push(Tag { is_weak: strong.is_some(), version: version.to_owned() });
+        tags.push(EntityTag { is_weak: strong.is_some(), version: version.to_owned() });
         rest = after.trim_start_matches(between);
         if !after.is_empty() && !after.trim_start().starts_with(',') {
             return None;
@@ -168,11 +175,11 @@ fn parse_tag_list(text: &str) -> Option<Vec<Tag>> {
     (!tags.is_empty()).then_some(tags)
 }
 
-fn invalid(detail: &str) -> Failure {
+fn invalid_precondition_error(detail: &str) -> Failure {
     problem(StatusCode::BAD_REQUEST, "invalid-header", "Invalid precondition header", detail)
 }
 
-fn parameter(name: &str, description: &str) -> Parameter {
+fn openapi_header_parameter(name: &str, description: &str) -> Parameter {
     let schema = ObjectBuilder::new().schema_type(Type::String).build();
     ParameterBuilder::new()
         .name(name)

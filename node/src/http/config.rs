@@ -2,7 +2,7 @@
 
 #![allow(unused_qualifications, reason = "the utoipa macro generates qualified paths")]
 
-use super::policy::{Policy, ScopeRule};
+use super::policy::{RoutePolicy, ScopeRule};
 use super::problem::{Body, Failure, problem};
 use super::routes::Routes;
 use crate::handle::NodeHandle;
@@ -26,10 +26,13 @@ const LOG: &str = "log";
 
 pub(super) fn routes() -> Routes {
     Routes::new()
-        .api(routes!(config), Policy::new(Role::Read, ScopeRule::Filtered, SyncRequirement::Revocations))
-        .api(
+        .api_route(
+            routes!(config),
+            RoutePolicy::new(Role::Read, ScopeRule::Filtered, SyncRequirement::Revocations),
+        )
+        .api_route(
             routes!(patch_config),
-            Policy::new(Role::Admin, ScopeRule::Refused, SyncRequirement::Revocations),
+            RoutePolicy::new(Role::Admin, ScopeRule::Refused, SyncRequirement::Revocations),
         )
 }
 
@@ -38,11 +41,11 @@ pub(super) fn routes() -> Routes {
     (status = 200, description = "The current settings", body = Configuration),
 ))]
 async fn config(State(node): State<NodeHandle>) -> Result<Json<Map<String, Value>>, Failure> {
-    Ok(Json(configuration(&node).await?))
+    Ok(Json(current_settings(&node).await?))
 }
 
 /// Returns the current run-time settings.
-pub(super) async fn configuration(node: &NodeHandle) -> Result<Map<String, Value>, Failure> {
+pub(super) async fn current_settings(node: &NodeHandle) -> Result<Map<String, Value>, Failure> {
     let tuning = node.tuning().await?;
     Ok(settings_to_json(tuning, node.log_filter()))
 }
@@ -90,7 +93,7 @@ pub(super) async fn configure(
     let log = log.transpose()?;
     // Validate the tuning before changing the log filter, so that the update is all or nothing.
     let wanted = changes.clone();
-    node.call(move |driver| {
+    node.call_driver(move |driver| {
         apply_patch(driver.engine.config().tuning, wanted)?.check().map_err(Failure::from)
     })
     .await??;
@@ -98,7 +101,7 @@ pub(super) async fn configure(
         node.set_log_filter(&filter).await?;
     }
     let tuning = node
-        .call(move |driver| {
+        .call_driver(move |driver| {
             let tuning = apply_patch(driver.engine.config().tuning, changes)?;
             let now = driver.now();
             driver.engine.tune(tuning, now)?;
@@ -160,7 +163,7 @@ pub(super) fn tuning_schema() -> Value {
     });
     let defaults = serde_json::to_value(Tuning::default()).expect("a tuning encodes");
     for (name, default) in defaults.as_object().into_iter().flatten() {
-        schema["properties"][name] = property(name, default);
+        schema["properties"][name] = openapi_property(name, default);
     }
     schema["properties"][LOG] = json!({
         "type": "string",
@@ -170,7 +173,7 @@ pub(super) fn tuning_schema() -> Value {
     schema
 }
 
-fn property(name: &str, default: &Value) -> Value {
+fn openapi_property(name: &str, default: &Value) -> Value {
     let kind = match (name, default) {
         ("strategy", _) => json!({ "type": "string", "enum": enum_values::<Strategy>() }),
         ("mode", _) => json!({ "type": "string", "enum": enum_values::<Mode>() }),

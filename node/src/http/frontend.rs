@@ -2,12 +2,12 @@
 
 #![cfg_attr(not(feature = "consul"), allow(dead_code, reason = "only the Consul adapter has its own port"))]
 
-use super::access::Access;
-use super::admission::{Admission, Limits};
+use super::access::AccessRules;
+use super::admission::{Admission, ConnectionLimits};
 use super::authentication::{Authenticator, KeySource};
-use super::guard::{Guard, Obstacle};
+use super::guard::{AccessGuard, DenialReason};
 use super::page;
-use super::policy::Clients;
+use super::policy::AllowedClients;
 use super::problem::Failure;
 use super::refusal::Refusal;
 use super::server;
@@ -30,14 +30,14 @@ pub(crate) use super::authorization::{AffectedKeys, Permissions};
 
 /// The parts of a node's HTTP server that an adapter shares.
 #[derive(Debug)]
-pub(crate) struct Frontend {
-    pub(crate) access: Access,
+pub(crate) struct HttpFrontend {
+    pub(crate) access: AccessRules,
     pub(crate) authenticator: Authenticator,
     pub(crate) keys: Option<KeySource>,
     /// Metrics that the node appends to `/metrics`.
     pub(crate) metrics: Registry,
     /// A shutdown waits until this is dropped.
-    pub(crate) _serving: watch::Sender<()>,
+    pub(crate) _shutdown_guard: watch::Sender<()>,
 }
 
 /// The reason that a request was not admitted.
@@ -53,7 +53,7 @@ pub(crate) enum Rejection {
     Full,
 }
 
-impl Frontend {
+impl HttpFrontend {
     /// Admits a request that requires `role` for `reach`, and waits for the first sync as `need` requires.
     pub(crate) async fn admit(
         &self,
@@ -63,19 +63,20 @@ impl Frontend {
         reach: AffectedKeys<'_>,
         need: SyncRequirement,
     ) -> Result<Permissions, Rejection> {
-        let guard = Guard { access: &self.access, authenticator: &self.authenticator, node: Some(node) };
-        let decision = guard.admit(request, Clients::Role(role), reach, need).await;
+        let guard =
+            AccessGuard { access: &self.access, authenticator: &self.authenticator, node: Some(node) };
+        let decision = guard.admit(request, AllowedClients::Role(role), reach, need).await;
         let decision = decision.map_err(|refusal| {
-            self.access.log(&refusal, Some(node.id()));
+            self.access.log_refusal_once(&refusal, Some(node.id()));
             match refusal {
                 Refusal::Host => Rejection::Malformed(refusal.to_string()),
                 _ => Rejection::Denied(refusal.to_string()),
             }
         })?;
-        let permissions = match decision.obstacle {
-            Some(Obstacle::Forbidden(failure)) => return Err(Rejection::Denied(failure.detail())),
-            Some(Obstacle::Unavailable(error)) => return Err(Rejection::Unavailable(error)),
-            None => decision.caller.permissions,
+        let permissions = match decision.denial {
+            Some(DenialReason::Forbidden(failure)) => return Err(Rejection::Denied(failure.detail())),
+            Some(DenialReason::Unavailable(error)) => return Err(Rejection::Unavailable(error)),
+            None => decision.client.permissions,
         };
         if let Some(admission) = request.extensions.get::<Admission>()
             && !admission.admit(&permissions)
@@ -98,8 +99,9 @@ impl Frontend {
             response
         }));
         // Nodes and the CLI do not use an adapter's port, so tokens may use all connections.
-        let limits = Limits { connections, token_connections: connections };
-        server::serve_up_to(limits, listener, router, self.keys.clone(), node.stopping()).await;
+        let limits = ConnectionLimits { connections, token_connections: connections };
+        server::serve_with_limits(limits, listener, router, self.keys.clone(), node.shutdown_requested())
+            .await;
     }
 }
 

@@ -4,16 +4,16 @@
 //! configured, a node must present a certificate that the CA signed. A browser client must present a badge.
 
 use super::authentication::Authenticator;
-use super::policy::{Clients, Policy, ScopeRule};
+use super::policy::{AllowedClients, RoutePolicy, ScopeRule};
 use super::problem::{Failure, problem};
 use super::routes::Routes;
-use super::upgrade::{close, upgrade};
+use super::upgrade::{close, validate_upgrade};
 use crate::net::address::GOSSIP_PATH;
 use crate::net::link::socket_config;
 use crate::runtime::clock;
-use crate::runtime::driver::{Accepted, Acceptor};
+use crate::runtime::driver::{AcceptedConnection, Acceptor};
 use crate::runtime::gate::SyncRequirement;
-use crate::trust::tls::Binding;
+use crate::trust::tls::ChannelBinding;
 use axum::Extension;
 use axum::extract::Request;
 use axum::http::{StatusCode, header};
@@ -29,8 +29,11 @@ const NO_BADGE: &str =
 
 pub(super) fn routes<S: Clone + Send + Sync + 'static>(acceptor: Acceptor) -> Routes<S> {
     // Members receive all keys.
-    let policy =
-        Policy { clients: Clients::Members, scope: ScopeRule::Refused, sync: SyncRequirement::Revocations };
+    let policy = RoutePolicy {
+        clients: AllowedClients::Members,
+        scope: ScopeRule::Refused,
+        sync: SyncRequirement::Revocations,
+    };
     let handler = move |authenticator, request| gossip(acceptor, authenticator, request);
     Routes::new().get(GOSSIP_PATH, handler, policy)
 }
@@ -41,8 +44,8 @@ async fn gossip(
     request: Request,
 ) -> Result<Response, Failure> {
     let is_page = request.headers().contains_key(header::ORIGIN);
-    let binding = request.extensions().get::<Binding>().cloned();
-    let upgrade = upgrade(request, "the gossip endpoint for Rumormill nodes", SUBPROTOCOLS)?;
+    let binding = request.extensions().get::<ChannelBinding>().cloned();
+    let upgrade = validate_upgrade(request, "the gossip endpoint for Rumormill nodes", SUBPROTOCOLS)?;
     if acceptor.is_closed() {
         let detail = "this node has stopped gossiping";
         return Err(problem(StatusCode::SERVICE_UNAVAILABLE, "stopped", "The node is stopping", detail));
@@ -50,10 +53,10 @@ async fn gossip(
     let codec = Codec::ALL[upgrade.protocol_index];
     let remote = upgrade.remote();
     let credential = upgrade.credential();
-    let has_key = upgrade.permissions().has_key;
+    let has_key = upgrade.permissions().has_cluster_key;
     // Browsers always send `Origin`, and nodes never do.
     let is_browser_client = is_page || !has_key;
-    if !is_browser_client && binding.is_some_and(|binding| !binding.is_certified()) {
+    if !is_browser_client && binding.is_some_and(|binding| !binding.is_peer_certified()) {
         let detail = "this cluster requires a certificate signed by its CA in addition to the key; issue one for \
              this node and pass it with --tls-cert and --tls-key";
         return Err(problem(StatusCode::FORBIDDEN, "no-certificate", "Certificate required", detail));
@@ -64,7 +67,9 @@ async fn gossip(
             // A browser exposes a close reason to the page, but not the body of a failed handshake.
             return close(&mut socket, CloseCode::NameTaken, NO_BADGE).await;
         }
-        acceptor.accept(Accepted { socket, codec, remote, credential, browser_peer }).await;
+        acceptor
+            .accept(AcceptedConnection { socket, codec, remote_addr: remote, credential, browser_peer })
+            .await;
     });
     clock::add_clock_header(answer.headers_mut());
     Ok(answer)

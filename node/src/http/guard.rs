@@ -1,55 +1,55 @@
-//! Decides whether a request is served. The native API and the Consul API both use [`Guard::admit`], and differ only
-//! in how they report a rejection.
+//! Decides whether a request is served. The native API and the Consul API both use [`AccessGuard::admit`], and differ
+//! only in how they report a rejection.
 
-use super::access::{self, Access};
-use super::authentication::{Authenticator, Caller};
+use super::access::{self, AccessRules};
+use super::authentication::{AdmittedClient, Authenticator};
 use super::authorization::AffectedKeys;
-use super::policy::Clients;
+use super::policy::AllowedClients;
 use super::problem::Failure;
 use super::refusal::Refusal;
 use crate::handle::NodeHandle;
-use crate::read::hide_progress;
+use crate::read::hide_entry_counts;
 use crate::runtime::gate::SyncRequirement;
 use crate::write::ChangeError;
 use axum::http::request::Parts;
 
 /// The access rules of a listener.
-pub(super) struct Guard<'a> {
-    pub(super) access: &'a Access,
+pub(super) struct AccessGuard<'a> {
+    pub(super) access: &'a AccessRules,
     pub(super) authenticator: &'a Authenticator,
     /// `None` for a node that serves only gossip.
     pub(super) node: Option<&'a NodeHandle>,
 }
 
 /// The decision about a request whose client has been identified.
-pub(super) struct Decision {
-    pub(super) caller: Caller,
+pub(super) struct AccessDecision {
+    pub(super) client: AdmittedClient,
     /// `None` if the request is served.
-    pub(super) obstacle: Option<Obstacle>,
+    pub(super) denial: Option<DenialReason>,
 }
 
 /// The reason that an identified client is not served.
-pub(super) enum Obstacle {
+pub(super) enum DenialReason {
     /// The client's role or scope is insufficient.
     Forbidden(Failure),
     /// The node is not ready, or has stopped.
     Unavailable(ChangeError),
 }
 
-impl Guard<'_> {
+impl AccessGuard<'_> {
     /// Authenticates and authorises a request, and waits for the first sync as `sync` requires.
     pub(super) async fn admit(
         &self,
         request: &Parts,
-        clients: Clients,
+        clients: AllowedClients,
         reach: AffectedKeys<'_>,
         sync: SyncRequirement,
-    ) -> Result<Decision, Refusal> {
+    ) -> Result<AccessDecision, Refusal> {
         // Read before the token is checked: a token that passes while the gate is closed must be checked again.
-        let syncing_node = self.node.filter(|node| !node.is_gate_open());
+        let syncing_node = self.node.filter(|node| !node.has_been_ready());
         let mut caller = self.authenticate(request).await?;
         if let Err(failure) = caller.permissions.check(clients, reach) {
-            return Ok(Decision { caller, obstacle: Some(Obstacle::Forbidden(failure)) });
+            return Ok(AccessDecision { client: caller, denial: Some(DenialReason::Forbidden(failure)) });
         }
         // A token that was just issued for a login code cannot have been revoked.
         let may_be_revoked = caller.permissions.token.is_some() && !caller.permissions.is_token_new;
@@ -61,20 +61,20 @@ impl Guard<'_> {
         };
         let mut obstacle = None;
         if must_wait && let Some(node) = syncing_node {
-            obstacle = node.pass_gate().await.err().map(Obstacle::Unavailable);
+            obstacle = node.require_ready().await.err().map(DenialReason::Unavailable);
             if may_be_revoked {
                 caller = self.authenticate(request).await?;
             }
         }
-        if let Some(Obstacle::Unavailable(ChangeError::NotReady(error))) = &mut obstacle
+        if let Some(DenialReason::Unavailable(ChangeError::NotReady(error))) = &mut obstacle
             && !caller.permissions.can_see_store_size()
         {
-            hide_progress(&mut error.sync);
+            hide_entry_counts(&mut error.sync);
         }
-        Ok(Decision { caller, obstacle })
+        Ok(AccessDecision { client: caller, denial: obstacle })
     }
 
-    async fn authenticate(&self, request: &Parts) -> Result<Caller, Refusal> {
+    async fn authenticate(&self, request: &Parts) -> Result<AdmittedClient, Refusal> {
         let addresses = async || match self.node {
             Some(node) => access::member_addresses(node).await,
             None => Vec::new(),

@@ -3,7 +3,7 @@
 #![allow(unused_qualifications, reason = "the utoipa macro generates qualified paths")]
 
 use super::authorization::AttributedHandle;
-use super::policy::{Policy, ScopeRule};
+use super::policy::{RoutePolicy, ScopeRule};
 use super::problem::{Body, Failure, PathParams, QueryString, problem};
 use super::routes::Routes;
 use crate::handle::NodeHandle;
@@ -28,14 +28,14 @@ const LIMIT_DEFAULT: u32 = 100;
 
 pub(super) fn routes() -> Routes {
     // Even reads require the admin role, because the history contains deleted values.
-    let policy = Policy::new(Role::Admin, ScopeRule::Refused, SyncRequirement::Ready);
+    let policy = RoutePolicy::new(Role::Admin, ScopeRule::Refused, SyncRequirement::Ready);
     Routes::new()
-        .api(routes!(key_history), policy)
-        .api(routes!(purge_history), policy)
-        .api(routes!(recent_changes), policy)
-        .api(routes!(purge_prefix), policy)
-        .api(routes!(rollback_key), policy)
-        .api(routes!(rollback_prefix), policy)
+        .api_route(routes!(key_history), policy)
+        .api_route(routes!(purge_history), policy)
+        .api_route(routes!(recent_changes), policy)
+        .api_route(routes!(purge_prefix), policy)
+        .api_route(routes!(rollback_key), policy)
+        .api_route(routes!(rollback_prefix), policy)
 }
 
 #[derive(Debug, Deserialize, IntoParams)]
@@ -80,7 +80,7 @@ fn validate_limit(limit: Option<u32>) -> Result<usize, Failure> {
     }
 }
 
-fn failure(error: HistoryError) -> Failure {
+fn history_failure(error: HistoryError) -> Failure {
     let detail = error.to_string();
     let usable = error.usable_times().unwrap_or_default();
     let reason = match error {
@@ -112,7 +112,7 @@ fn failure(error: HistoryError) -> Failure {
         | HistoryError::Gap { .. }
         | HistoryError::NotSynced => (StatusCode::CONFLICT, "history-incomplete", "History is incomplete"),
     };
-    problem(status, kind, title, detail).with_reason(reason).with_usable_times(usable)
+    problem(status, kind, title, detail).with_reason(reason).with_usable_rollback_times(usable)
 }
 
 /// Lists the versions of a register that this node has seen.
@@ -129,7 +129,7 @@ async fn key_history(
     PathParams(key): PathParams,
     QueryString(HistoryQuery { limit }): QueryString<HistoryQuery>,
 ) -> Result<Json<KeyHistory>, Failure> {
-    node.history(&key, validate_limit(limit)?).await.map(Json).map_err(failure)
+    node.history(&key, validate_limit(limit)?).await.map(Json).map_err(history_failure)
 }
 
 /// Purges the earlier versions of a register on all nodes.
@@ -145,7 +145,7 @@ async fn purge_history(
     State(node): State<NodeHandle>,
     PathParams(key): PathParams,
 ) -> Result<Json<PurgeView>, Failure> {
-    node.purge_history(&key).await.map(Json).map_err(failure)
+    node.purge_history(&key).await.map(Json).map_err(history_failure)
 }
 
 /// Purges the earlier versions of all registers under a prefix on all nodes.
@@ -159,7 +159,7 @@ async fn purge_prefix(
     State(node): State<NodeHandle>,
     QueryString(PurgeQuery { prefix }): QueryString<PurgeQuery>,
 ) -> Result<Json<PrefixPurgeView>, Failure> {
-    node.purge_history_prefix(&prefix).await.map(Json).map_err(failure)
+    node.purge_history_prefix(&prefix).await.map(Json).map_err(history_failure)
 }
 
 /// Lists the recent versions of all registers.
@@ -187,7 +187,7 @@ async fn rollback_key(
     PathParams(key): PathParams,
     Body(request): Body<KeyRollback>,
 ) -> Result<Json<RollbackView>, Failure> {
-    node.rollback(&key, request).await.map(Json).map_err(failure)
+    node.rollback(&key, request).await.map(Json).map_err(history_failure)
 }
 
 /// Restores the registers under a prefix to the values that this node returned at an earlier time.
@@ -202,5 +202,5 @@ async fn rollback_prefix(
     AttributedHandle(node): AttributedHandle,
     Body(request): Body<PrefixRollback>,
 ) -> Result<Json<RollbackView>, Failure> {
-    node.rollback_prefix(request).await.map(Json).map_err(failure)
+    node.rollback_prefix(request).await.map(Json).map_err(history_failure)
 }

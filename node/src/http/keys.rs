@@ -3,14 +3,14 @@
 
 #![allow(unused_qualifications, reason = "the utoipa macro generates qualified paths")]
 
-use super::authorization::{AttributedHandle, select};
+use super::authorization::{AttributedHandle, select_keys_in_scope};
 use super::condition::{ReadPreconditions, WritePrecondition, with_etag};
-use super::policy::{Policy, ScopeRule};
+use super::policy::{RoutePolicy, ScopeRule};
 use super::problem::{self, Failure, PathParams, QueryString, no_such_key, problem};
 use super::routes::Routes;
 use super::{listing, peers};
 use crate::handle::NodeHandle;
-use crate::read::{Reader, Scan};
+use crate::read::{KeyScan, ScopedReader};
 use crate::runtime::convert::{Entry, ExtendedEntry};
 use crate::runtime::gate::SyncRequirement;
 use crate::write::{ChangeError, Condition, ValidatedChange, parse_byte_list, to_store_value};
@@ -38,15 +38,27 @@ const ACKS_MAX: u32 = 16;
 
 pub(super) fn routes() -> Routes {
     Routes::new()
-        .api(routes!(keys), Policy::new(Role::Read, ScopeRule::Filtered, SyncRequirement::Seed))
-        .api(routes!(key), Policy::new(Role::Read, ScopeRule::PathKey, SyncRequirement::Seed))
-        .api(routes!(set_key), Policy::new(Role::Write, ScopeRule::PathKey, SyncRequirement::Seed))
-        .api(routes!(delete_key), Policy::new(Role::Write, ScopeRule::PathKey, SyncRequirement::Ready))
-        .api(routes!(counter), Policy::new(Role::Read, ScopeRule::PathKey, SyncRequirement::Seed))
-        .api(routes!(increment), Policy::new(Role::Write, ScopeRule::PathKey, SyncRequirement::Seed))
-        .api(routes!(set), Policy::new(Role::Read, ScopeRule::PathKey, SyncRequirement::Seed))
-        .api(routes!(change_set), Policy::new(Role::Write, ScopeRule::PathKey, SyncRequirement::Seed))
-        .api(routes!(seen), Policy::new(Role::Read, ScopeRule::Filtered, SyncRequirement::Revocations))
+        .api_route(routes!(keys), RoutePolicy::new(Role::Read, ScopeRule::Filtered, SyncRequirement::Seed))
+        .api_route(routes!(key), RoutePolicy::new(Role::Read, ScopeRule::PathKey, SyncRequirement::Seed))
+        .api_route(routes!(set_key), RoutePolicy::new(Role::Write, ScopeRule::PathKey, SyncRequirement::Seed))
+        .api_route(
+            routes!(delete_key),
+            RoutePolicy::new(Role::Write, ScopeRule::PathKey, SyncRequirement::Ready),
+        )
+        .api_route(routes!(counter), RoutePolicy::new(Role::Read, ScopeRule::PathKey, SyncRequirement::Seed))
+        .api_route(
+            routes!(increment),
+            RoutePolicy::new(Role::Write, ScopeRule::PathKey, SyncRequirement::Seed),
+        )
+        .api_route(routes!(set), RoutePolicy::new(Role::Read, ScopeRule::PathKey, SyncRequirement::Seed))
+        .api_route(
+            routes!(change_set),
+            RoutePolicy::new(Role::Write, ScopeRule::PathKey, SyncRequirement::Seed),
+        )
+        .api_route(
+            routes!(seen),
+            RoutePolicy::new(Role::Read, ScopeRule::Filtered, SyncRequirement::Revocations),
+        )
 }
 
 #[derive(Debug, Deserialize, IntoParams)]
@@ -94,15 +106,15 @@ struct ExtendedSetBody {
 
 /// The requested and received numbers of acknowledgements.
 #[derive(Debug, Clone, Copy)]
-struct Acks {
-    wanted: u32,
-    reached: u32,
+struct AckCounts {
+    requested: u32,
+    received: u32,
 }
 
 /// Builds the response to a write, with the acknowledgement count if the request asked for acknowledgements.
-fn answer(acks: Option<Acks>, answer: impl IntoResponse) -> Response {
+fn response_with_acks(acks: Option<AckCounts>, answer: impl IntoResponse) -> Response {
     let mut response = answer.into_response();
-    if let Some(Acks { wanted, reached }) = acks {
+    if let Some(AckCounts { requested: wanted, received: reached }) = acks {
         response.headers_mut().insert("rumormill-acks", reached.into());
         if reached < wanted {
             *response.status_mut() = StatusCode::ACCEPTED;
@@ -112,13 +124,13 @@ fn answer(acks: Option<Acks>, answer: impl IntoResponse) -> Response {
 }
 
 /// Applies a change, then waits for the requested durability and acknowledgements.
-async fn write(
+async fn write_and_wait(
     node: &NodeHandle,
     key: &str,
     change: ValidatedChange,
     condition: Condition,
     WriteQuery { durable, acks }: WriteQuery,
-) -> Result<((bool, Option<Entry>), Option<Acks>), Failure> {
+) -> Result<((bool, Option<Entry>), Option<AckCounts>), Failure> {
     if acks.is_some_and(|acks| !(1..=ACKS_MAX).contains(&acks)) {
         let detail = format!("acks must be 1 to {ACKS_MAX}; omit it to respond without waiting");
         return Err(problem(StatusCode::BAD_REQUEST, "invalid-query", "Invalid query", detail));
@@ -127,11 +139,11 @@ async fn write(
         // Fail before writing if the node cannot make the write durable.
         node.disk()?;
     }
-    let written = node.change_checked(key, change, condition).await?;
+    let written = node.change_client_key(key, change, condition).await?;
     let flushed = async { if durable { Ok(node.flush().await?) } else { Ok::<_, Failure>(()) } };
     let acked = async {
         let Some(wanted) = acks else { return Ok(None) };
-        Ok(Some(Acks { wanted, reached: node.wait_for_acks(wanted).await? }))
+        Ok(Some(AckCounts { requested: wanted, received: node.wait_for_acks(wanted).await? }))
     };
     let ((), acks) = tokio::try_join!(flushed, acked)?;
     Ok((written, acks))
@@ -144,14 +156,14 @@ async fn write(
     (status = 200, description = "The entries, sorted by the bytes of their keys", body = KeyList),
 ))]
 async fn keys(
-    reader: Reader,
+    reader: ScopedReader,
     QueryString(KeysQuery { prefix, limit, after }): QueryString<KeysQuery>,
 ) -> Result<Response, Failure> {
     if limit.is_some_and(|limit| !(1..=PAGE_MAX).contains(&limit)) {
         let detail = format!("limit must be 1 to {PAGE_MAX}; omit it to list all keys");
         return Err(problem(StatusCode::BAD_REQUEST, "invalid-query", "Invalid query", detail));
     }
-    let mut scan = Scan::new(&reader, select(&reader, &prefix)?);
+    let mut scan = KeyScan::new(&reader, select_keys_in_scope(&reader, &prefix)?);
     if let Some(after) = after {
         scan = scan.after(after);
     }
@@ -172,13 +184,13 @@ async fn keys(
     (status = 404, description = "The key does not exist"),
 ))]
 async fn key(
-    reader: Reader,
+    reader: ScopedReader,
     PathParams(key): PathParams,
     known: ReadPreconditions,
 ) -> Result<Response, Failure> {
     let entry = reader.entry::<ExtendedEntry>(&Key::new(&key)?).await?;
     let entry = entry.ok_or_else(|| no_such_key(&key))?;
-    known.answer(&entry.base, Json(&entry))
+    known.evaluate(&entry.base, Json(&entry))
 }
 
 /// Sets a key, optionally with a TTL.
@@ -225,11 +237,11 @@ async fn set_key(
             return Err(invalid("only registers support a TTL; omit ttl_ms or kind"));
         }
     };
-    let (written, acks) = write(&node, &key, change, wanted.into(), query).await?;
+    let (written, acks) = write_and_wait(&node, &key, change, wanted.into(), query).await?;
     let mut entry =
         ExtendedEntry::new(written.1.expect("the entry exists after the write"), EntryExtension::default());
     entry.extension.binary = binary;
-    Ok(answer(acks, with_etag(&entry.base, Json(&entry))))
+    Ok(response_with_acks(acks, with_etag(&entry.base, Json(&entry))))
 }
 
 /// Deletes a key of any kind.
@@ -248,8 +260,8 @@ async fn delete_key(
     wanted: WritePrecondition,
     QueryString(query): QueryString<WriteQuery>,
 ) -> Result<Response, Failure> {
-    let (written, acks) = write(&node, &key, ValidatedChange::Delete, wanted.into(), query).await?;
-    Ok(answer(acks, Json(DeleteView { key, deleted: written.0 })))
+    let (written, acks) = write_and_wait(&node, &key, ValidatedChange::Delete, wanted.into(), query).await?;
+    Ok(response_with_acks(acks, Json(DeleteView { key, deleted: written.0 })))
 }
 
 /// Reads a counter.
@@ -260,8 +272,8 @@ async fn delete_key(
     (status = 404, description = "The key does not exist"),
     (status = 409, description = "The key has another kind"),
 ))]
-async fn counter(reader: Reader, PathParams(name): PathParams) -> Result<Json<CounterView>, Failure> {
-    let entry = entry_of(&reader, &name, Kind::Counter).await?;
+async fn counter(reader: ScopedReader, PathParams(name): PathParams) -> Result<Json<CounterView>, Failure> {
+    let entry = entry_of_kind(&reader, &name, Kind::Counter).await?;
     Ok(Json(CounterView { name, value: counter_value(Some(&entry)) }))
 }
 
@@ -283,8 +295,9 @@ async fn increment(
     QueryString(query): QueryString<WriteQuery>,
     problem::Body(CounterBody { by }): problem::Body<CounterBody>,
 ) -> Result<Response, Failure> {
-    let (written, acks) = write(&node, &name, ValidatedChange::Increment(by), wanted.into(), query).await?;
-    Ok(answer(acks, Json(CounterView { name, value: counter_value(written.1.as_ref()) })))
+    let (written, acks) =
+        write_and_wait(&node, &name, ValidatedChange::Increment(by), wanted.into(), query).await?;
+    Ok(response_with_acks(acks, Json(CounterView { name, value: counter_value(written.1.as_ref()) })))
 }
 
 /// Reads a set.
@@ -295,8 +308,8 @@ async fn increment(
     (status = 404, description = "The key does not exist"),
     (status = 409, description = "The key has another kind"),
 ))]
-async fn set(reader: Reader, PathParams(name): PathParams) -> Result<Json<exact::SetView>, Failure> {
-    let entry = entry_of(&reader, &name, Kind::Set).await?;
+async fn set(reader: ScopedReader, PathParams(name): PathParams) -> Result<Json<exact::SetView>, Failure> {
+    let entry = entry_of_kind(&reader, &name, Kind::Set).await?;
     let elements = parse_array(&entry.value).expect("a set's value is the list of its elements");
     Ok(Json(exact::SetView { name, elements }))
 }
@@ -323,8 +336,8 @@ async fn change_set(
         exact::SetChange::Add(element) => ValidatedChange::Add(to_store_value(&element)?),
         exact::SetChange::Remove(element) => ValidatedChange::Remove(to_store_value(&element)?),
     };
-    let (written, acks) = write(&node, &name, change, wanted.into(), query).await?;
-    Ok(answer(acks, Json(SetChanged { name, changed: written.0 })))
+    let (written, acks) = write_and_wait(&node, &name, change, wanted.into(), query).await?;
+    Ok(response_with_acks(acks, Json(SetChanged { name, changed: written.0 })))
 }
 
 /// Returns how many writes of one generation of a node this node has received without gaps.
@@ -352,7 +365,7 @@ fn counter_value(entry: Option<&Entry>) -> i64 {
 }
 
 /// Returns the entry of the given kind. Fails if the key is missing or has another kind.
-pub(super) async fn entry_of(reader: &Reader, name: &str, kind: Kind) -> Result<Entry, Failure> {
+pub(super) async fn entry_of_kind(reader: &ScopedReader, name: &str, kind: Kind) -> Result<Entry, Failure> {
     let key = Key::new(name)?;
     let entries: Vec<Entry> = reader.entries(&key).await?;
     let existing = entries.first().ok_or_else(|| no_such_key(name))?.kind;

@@ -1,6 +1,6 @@
 //! Responses with long lists, which are encoded one page at a time.
 
-use crate::read::{Interrupted, Scan, json};
+use crate::read::{KeyScan, ReadInterrupted, json};
 use crate::runtime::convert::ExtendedEntry;
 use axum::body::Body;
 use axum::http::header;
@@ -9,13 +9,13 @@ use futures_util::{StreamExt, stream};
 use std::convert::Infallible;
 
 /// Responds with the entries of `scan`. A result of several pages is streamed, and is aborted if a read fails.
-pub(super) async fn respond(scan: Scan) -> Result<Response, Interrupted> {
-    let mut encoder = Encoder { scan, has_entries: false };
+pub(super) async fn respond(scan: KeyScan) -> Result<Response, ReadInterrupted> {
+    let mut encoder = ListingEncoder { scan, has_written_entry: false };
     let first = encoder.next_chunk().await?;
     let body = if encoder.scan.is_done() {
         Body::from(first)
     } else {
-        let rest = stream::try_unfold(encoder, Encoder::advance);
+        let rest = stream::try_unfold(encoder, ListingEncoder::stream_step);
         Body::from_stream(stream::iter([Ok(first)]).chain(rest))
     };
     Ok(([(header::CONTENT_TYPE, "application/json")], body).into_response())
@@ -34,13 +34,13 @@ pub(super) fn respond_in_chunks(mut chunks: impl Iterator<Item = Vec<u8>> + Send
     ([(header::CONTENT_TYPE, "application/json")], body).into_response()
 }
 
-struct Encoder {
-    scan: Scan,
-    has_entries: bool,
+struct ListingEncoder {
+    scan: KeyScan,
+    has_written_entry: bool,
 }
 
-impl Encoder {
-    async fn advance(mut self) -> Result<Option<(Vec<u8>, Self)>, Interrupted> {
+impl ListingEncoder {
+    async fn stream_step(mut self) -> Result<Option<(Vec<u8>, Self)>, ReadInterrupted> {
         if self.scan.is_done() {
             return Ok(None);
         }
@@ -48,18 +48,18 @@ impl Encoder {
         Ok(Some((chunk, self)))
     }
 
-    async fn next_chunk(&mut self) -> Result<Vec<u8>, Interrupted> {
+    async fn next_chunk(&mut self) -> Result<Vec<u8>, ReadInterrupted> {
         let entries: Vec<ExtendedEntry> = self.scan.next_page().await?;
         let mut chunk = Vec::new();
-        if !self.has_entries {
+        if !self.has_written_entry {
             chunk.extend(br#"{"keys":["#);
         }
         for entry in entries {
-            if self.has_entries {
+            if self.has_written_entry {
                 chunk.push(b',');
             }
             serde_json::to_writer(&mut chunk, &entry).expect("entries always encode");
-            self.has_entries = true;
+            self.has_written_entry = true;
         }
         if self.scan.is_done() {
             chunk.push(b']');

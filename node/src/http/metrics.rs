@@ -2,10 +2,10 @@
 //! each request; this module counts nothing itself.
 
 use super::problem::{Failure, problem};
-use super::requests::Requests;
+use super::requests::RequestMetrics;
 use crate::handle::NodeHandle;
 use crate::runtime::convert::VERSION;
-use crate::runtime::disk::DiskWatch;
+use crate::runtime::disk::CommitHandle;
 use crate::runtime::store_driver::StoreDriver;
 use axum::Extension;
 use axum::extract::State;
@@ -20,11 +20,11 @@ use std::time::SystemTime;
 
 pub(crate) async fn metrics(
     State(node): State<NodeHandle>,
-    Extension(requests): Extension<Requests>,
+    Extension(requests): Extension<RequestMetrics>,
     Extension(adapters): Extension<Registry>,
 ) -> Result<impl IntoResponse, Failure> {
     let lost = node.0.log.as_ref().map(|log| log.dropped());
-    let text = node.call(move |driver| render(driver, &requests, lost)).await?;
+    let text = node.call_driver(move |driver| render_metrics(driver, &requests, lost)).await?;
     let text = text.and_then(|text| Ok(text + &TextEncoder::new().encode_to_string(&adapters.gather())?));
     let text = text.map_err(|error| {
         let status = StatusCode::INTERNAL_SERVER_ERROR;
@@ -34,12 +34,12 @@ pub(crate) async fn metrics(
     Ok(([(header::CONTENT_TYPE, kind)], text))
 }
 
-fn render(
+fn render_metrics(
     driver: &StoreDriver,
-    requests: &Requests,
+    requests: &RequestMetrics,
     log_lines_dropped: Option<u64>,
 ) -> prometheus::Result<String> {
-    let page = ResponseRegistry(Registry::new());
+    let page = ScrapeRegistry(Registry::new());
     let engine = &driver.engine;
     let stats = driver.stats();
     let directions = |tally: fn(Tally) -> u64| {
@@ -50,41 +50,41 @@ fn render(
         })
     };
     let labels = ["kind", "direction"];
-    page.counters(
+    page.add_labelled_counters(
         "messages_total",
         "Gossip messages, by kind and direction.",
         labels,
         directions(|t| t.messages),
     )?;
-    page.counters(
+    page.add_labelled_counters(
         "message_bytes_total",
         "Bytes of gossip messages, by kind and direction, excluding transport overhead.",
         labels,
         directions(|t| t.bytes),
     )?;
     let closed = CloseCode::ALL.into_iter().map(|code| ([code.as_str()], stats.closed(code)));
-    page.counters(
+    page.add_labelled_counters(
         "links_closed_total",
         "Peer connections that this node closed, by close code.",
         ["code"],
         closed,
     )?;
-    page.counter(
+    page.add_counter(
         "links_broken_total",
         "Peer connections that failed or could not be established.",
         stats.broken_links,
     )?;
-    page.counter("links_dialed_total", "Outgoing peer connection attempts.", stats.dials)?;
-    page.counter("rounds_total", "Gossip rounds started.", stats.rounds)?;
-    page.counter("probes_failed_total", "Probes that timed out.", stats.probes_failed)?;
-    page.counter("refutations_total", "Suspicions of this node that it refuted.", stats.refutations)?;
-    page.counter(
+    page.add_counter("links_dialed_total", "Outgoing peer connection attempts.", stats.dials)?;
+    page.add_counter("rounds_total", "Gossip rounds started.", stats.rounds)?;
+    page.add_counter("probes_failed_total", "Probes that timed out.", stats.probes_failed)?;
+    page.add_counter("refutations_total", "Suspicions of this node that it refuted.", stats.refutations)?;
+    page.add_counter(
         "members_forgotten_total",
         "Members that were removed from the member list after they failed or left.",
         stats.forgotten,
     )?;
-    page.counter("throttled_total", "Sends deferred by the rate limiter.", stats.throttled)?;
-    page.counter(
+    page.add_counter("throttled_total", "Sends deferred by the rate limiter.", stats.throttled)?;
+    page.add_counter(
         "news_overflows_total",
         "Number of times a peer's send queue overflowed and its updates were left to anti-entropy.",
         stats.overflows,
@@ -92,33 +92,37 @@ fn render(
 
     let count = |status| engine.members().iter().filter(|member| member.status == status).count() as u64;
     let members = Status::ALL.map(|status| ([status.as_str()], count(status)));
-    page.gauges("members", "Members by status, including this node.", ["status"], members)?;
-    page.gauge("links", "Peer connections that are open or being established.", engine.link_count().into())?;
-    page.gauge(
+    page.add_labelled_gauges("members", "Members by status, including this node.", ["status"], members)?;
+    page.add_gauge(
+        "links",
+        "Peer connections that are open or being established.",
+        engine.link_count().into(),
+    )?;
+    page.add_gauge(
         "local_health",
         "Lifeguard local health score. 0 is healthy; higher values lengthen this node's probe timeouts.",
         engine.local_health().into(),
     )?;
-    page.gauge(
+    page.add_gauge(
         "overloaded",
         "1 while this node's timers are late by 20 ms or more, otherwise 0.",
         (!engine.overload_delay().is_zero()).into(),
     )?;
-    page.gauge(
+    page.add_gauge(
         "undiallable_members",
         "Members that are alive, but that this node cannot dial.",
         engine.undiallable_members().count() as u64,
     )?;
-    page.gauge(
+    page.add_gauge(
         "outbound_peers",
         "Outbound-only nodes that are linked to this node.",
         engine.outbound_peer_count().into(),
     )?;
     let hubs = engine.members().member(engine.id()).map_or(0, |own| own.hubs().len());
-    page.gauge("hubs", "Hubs to which this node is linked; 0 unless it is outbound-only.", hubs as u64)?;
-    page.gauge("pending_peers", "Peers with queued messages.", engine.pending_peers().into())?;
+    page.add_gauge("hubs", "Hubs to which this node is linked; 0 unless it is outbound-only.", hubs as u64)?;
+    page.add_gauge("pending_peers", "Peers with queued messages.", engine.pending_peers().into())?;
     if let Some(tokens) = engine.tokens(driver.now()) {
-        page.gauge(
+        page.add_gauge(
             "limiter_tokens",
             "Tokens left in the rate limiter; absent without a rate limit.",
             tokens.into(),
@@ -126,70 +130,81 @@ fn render(
     }
     let states = [SyncState::Starting, SyncState::Syncing, SyncState::Synced, SyncState::Incomplete];
     let states = states.map(|state| ([state.as_str()], u64::from(state == engine.sync_status().state)));
-    page.gauges("sync_state", "1 for the current state of the first sync, otherwise 0.", ["state"], states)?;
-    page.gauge("store_keys", "Entries in the store.", engine.state().len() as u64)?;
-    page.gauge("store_bytes", "Total size of all keys and values.", engine.state().bytes() as u64)?;
-    page.capacity(driver)?;
-    page.rollouts(driver)?;
-    page.counter(
+    page.add_labelled_gauges(
+        "sync_state",
+        "1 for the current state of the first sync, otherwise 0.",
+        ["state"],
+        states,
+    )?;
+    page.add_gauge("store_keys", "Entries in the store.", engine.state().len() as u64)?;
+    page.add_gauge("store_bytes", "Total size of all keys and values.", engine.state().bytes() as u64)?;
+    page.add_capacity_metrics(driver)?;
+    page.add_rollout_metrics(driver)?;
+    page.add_counter(
         "store_mended_total",
         "Values rewritten because a peer had lost them. A value above 0 indicates a bug or faulty memory.",
         engine.state().mended(),
     )?;
-    page.gauge(
+    page.add_gauge(
         "store_version",
         "Number of writes that the store has seen.",
         engine.state().version().writes,
     )?;
     if let Some(history) = driver.history.as_ref().map(|history| history.stats()) {
-        page.gauge("history_memory_bytes", "Estimated memory use of the history.", history.bytes)?;
+        page.add_gauge("history_memory_bytes", "Estimated memory use of the history.", history.memory_bytes)?;
         let help = "Unix time before which this node refuses a prefix rollback.";
-        page.gauge("history_start_time_seconds", help, history.since_us.div_ceil(1_000_000))?;
+        page.add_gauge("history_start_time_seconds", help, history.recorded_since_us.div_ceil(1_000_000))?;
         let help = "Keys whose earlier versions were all evicted because the history was full.";
-        page.counter("history_evicted_keys_total", help, history.evicted_keys)?;
+        page.add_counter("history_evicted_keys_total", help, history.evicted_keys)?;
     }
-    if let Some(disk) = driver.listener.disk.as_ref().map(DiskWatch::view) {
-        page.counter("disk_commits_total", "Commits to the data directory.", disk.commits)?;
+    if let Some(disk) = driver.event_listener.disk.as_ref().map(CommitHandle::view) {
+        page.add_counter("disk_commits_total", "Commits to the data directory.", disk.commits)?;
         let refuses = u64::from(disk.refused.is_some());
-        page.gauge(
+        page.add_gauge(
             "disk_refuses",
             "1 while writes to the data directory fail, for example because the disk is full.",
             refuses,
         )?;
     }
-    if let Some(left) = driver.proofs.as_ref().and_then(|proofs| proofs.tls().left(SystemTime::now())) {
+    if let Some(left) =
+        driver.proofs.as_ref().and_then(|proofs| proofs.tls().time_until_expiry(SystemTime::now()))
+    {
         let help = "Time until the node's certificate expires; absent for a generated certificate.";
-        page.gauge("certificate_expires_in_seconds", help, left.as_secs())?;
+        page.add_gauge("certificate_expires_in_seconds", help, left.as_secs())?;
     }
     if let Some(lost) = log_lines_dropped {
-        page.counter(
+        page.add_counter(
             "log_lines_dropped_total",
             "Log lines dropped because the output was too slow or failed.",
             lost,
         )?;
     }
-    page.gauge(
+    page.add_gauge(
         "followers",
         "Watchers and dashboards subscribed to this node.",
-        driver.listener.subscriber_count(),
+        driver.event_listener.subscriber_count(),
     )?;
-    let behind = driver.listener.largest_backlog();
-    page.gauge("followers_behind", "Largest number of changes queued for one watcher or dashboard.", behind)?;
+    let behind = driver.event_listener.largest_backlog();
+    page.add_gauge(
+        "followers_behind",
+        "Largest number of changes queued for one watcher or dashboard.",
+        behind,
+    )?;
     page.0.register(Box::new(requests.collector()))?;
-    page.histogram(&driver.listener.timings.propagation)?;
-    page.histogram(&driver.listener.timings.merge)?;
-    if let Some(ahead_s) = driver.ahead_of_peers() {
-        page.float(
+    page.add_histogram(&driver.event_listener.timings.write_propagation)?;
+    page.add_histogram(&driver.event_listener.timings.message_handling)?;
+    if let Some(ahead_s) = driver.clock_ahead_of_peers_s() {
+        page.add_float_gauge(
             "clock_ahead_seconds",
             "Offset of this machine's clock from the median of its peers' clocks.",
             ahead_s,
         )?;
     }
-    page.gauge("uptime_seconds", "Time since the node started.", driver.clock.uptime().as_secs())?;
-    page.process()?;
+    page.add_gauge("uptime_seconds", "Time since the node started.", driver.clock.uptime().as_secs())?;
+    page.add_process_metrics()?;
     let config = engine.config();
     let build = ([VERSION, config.id.as_str(), &config.cluster], 1);
-    page.gauges(
+    page.add_labelled_gauges(
         "build_info",
         "Always 1. The labels identify the version, node and cluster.",
         ["version", "node", "cluster"],
@@ -199,22 +214,22 @@ fn render(
 }
 
 /// The registry for one response.
-struct ResponseRegistry(Registry);
+struct ScrapeRegistry(Registry);
 
-impl ResponseRegistry {
+impl ScrapeRegistry {
     /// Adds the store's limits and its usage of them.
-    fn capacity(&self, driver: &StoreDriver) -> prometheus::Result<()> {
+    fn add_capacity_metrics(&self, driver: &StoreDriver) -> prometheus::Result<()> {
         let capacity = &driver.capacity;
         let store = driver.engine.state();
         let view = capacity.view(store);
-        self.gauge("store_bytes_max", "Limit on the total size of keys and values.", view.bytes_max)?;
-        self.gauge(
+        self.add_gauge("store_bytes_max", "Limit on the total size of keys and values.", view.bytes_max)?;
+        self.add_gauge(
             "store_memory_bytes",
             "Estimated memory use of the store, without tombstones.",
             view.memory,
         )?;
         if let Some(max) = view.memory_max {
-            self.gauge(
+            self.add_gauge(
                 "store_memory_max_bytes",
                 "Limit on the estimated memory use; absent without a limit.",
                 max,
@@ -222,79 +237,79 @@ impl ResponseRegistry {
         }
         let help =
             "Estimated memory use of tombstones, which are collected early when the store needs the space.";
-        self.gauge("store_tombstone_memory_bytes", help, store.tombstone_memory() as u64)?;
+        self.add_gauge("store_tombstone_memory_bytes", help, store.tombstone_memory() as u64)?;
         let help =
             "Highest fraction used of any store limit. At 1, writes that would grow the store are rejected.";
-        self.float("store_usage_ratio", help, capacity.usage(store).0)?;
-        self.counter(
+        self.add_float_gauge("store_usage_ratio", help, capacity.highest_usage_and_setting(store).0)?;
+        self.add_counter(
             "store_writes_rejected_total",
             "Client writes rejected because the store was full.",
-            capacity.rejected,
+            capacity.rejected_writes,
         )
     }
 
-    fn rollouts(&self, driver: &StoreDriver) -> prometheus::Result<()> {
+    fn add_rollout_metrics(&self, driver: &StoreDriver) -> prometheus::Result<()> {
         let counts = crate::rollouts::view::counts(driver.engine.state(), driver.now());
         let states =
             [(["running"], counts.running), (["stalled"], counts.stalled), (["failed"], counts.failed)];
         let help =
             "Rollouts that are running, are running without progress, or have failed in the last hour.";
-        self.gauges("rollouts", help, ["state"], states)?;
+        self.add_labelled_gauges("rollouts", help, ["state"], states)?;
         let consumers = driver.rollouts.consumer_count() as u64;
-        self.gauge("rollout_consumers", "Programs that receive staged values from this node.", consumers)
+        self.add_gauge("rollout_consumers", "Programs that receive staged values from this node.", consumers)
     }
 
-    fn counter(&self, name: &str, help: &str, value: u64) -> prometheus::Result<()> {
-        let counter = IntCounter::with_opts(opts(name, help))?;
+    fn add_counter(&self, name: &str, help: &str, value: u64) -> prometheus::Result<()> {
+        let counter = IntCounter::with_opts(metric_opts(name, help))?;
         counter.inc_by(value);
         self.0.register(Box::new(counter))
     }
 
-    fn counters<const N: usize>(
+    fn add_labelled_counters<const N: usize>(
         &self,
         name: &str,
         help: &str,
         labels: [&str; N],
         values: impl IntoIterator<Item = ([&'static str; N], u64)>,
     ) -> prometheus::Result<()> {
-        let counters = IntCounterVec::new(opts(name, help), &labels)?;
+        let counters = IntCounterVec::new(metric_opts(name, help), &labels)?;
         for (label, value) in values {
             counters.get_metric_with_label_values(&label)?.inc_by(value);
         }
         self.0.register(Box::new(counters))
     }
 
-    fn histogram(&self, histogram: &Histogram) -> prometheus::Result<()> {
+    fn add_histogram(&self, histogram: &Histogram) -> prometheus::Result<()> {
         self.0.register(Box::new(histogram.clone()))
     }
 
     /// Adds the standard `process_*` metrics for CPU time, memory and open files.
-    fn process(&self) -> prometheus::Result<()> {
+    fn add_process_metrics(&self) -> prometheus::Result<()> {
         #[cfg(target_os = "linux")]
         self.0.register(Box::new(prometheus::process_collector::ProcessCollector::for_self()))?;
         Ok(())
     }
 
-    fn gauge(&self, name: &str, help: &str, value: u64) -> prometheus::Result<()> {
-        let gauge = IntGauge::with_opts(opts(name, help))?;
+    fn add_gauge(&self, name: &str, help: &str, value: u64) -> prometheus::Result<()> {
+        let gauge = IntGauge::with_opts(metric_opts(name, help))?;
         gauge.set(i64::try_from(value).unwrap_or(i64::MAX));
         self.0.register(Box::new(gauge))
     }
 
-    fn float(&self, name: &str, help: &str, value: f64) -> prometheus::Result<()> {
-        let gauge = Gauge::with_opts(opts(name, help))?;
+    fn add_float_gauge(&self, name: &str, help: &str, value: f64) -> prometheus::Result<()> {
+        let gauge = Gauge::with_opts(metric_opts(name, help))?;
         gauge.set(value);
         self.0.register(Box::new(gauge))
     }
 
-    fn gauges<'a, const N: usize>(
+    fn add_labelled_gauges<'a, const N: usize>(
         &self,
         name: &str,
         help: &str,
         labels: [&str; N],
         values: impl IntoIterator<Item = ([&'a str; N], u64)>,
     ) -> prometheus::Result<()> {
-        let gauges = IntGaugeVec::new(opts(name, help), &labels)?;
+        let gauges = IntGaugeVec::new(metric_opts(name, help), &labels)?;
         for (label, value) in values {
             let gauge = gauges.get_metric_with_label_values(&label)?;
             gauge.set(i64::try_from(value).unwrap_or(i64::MAX));
@@ -303,6 +318,6 @@ impl ResponseRegistry {
     }
 }
 
-fn opts(name: &str, help: &str) -> Opts {
+fn metric_opts(name: &str, help: &str) -> Opts {
     Opts::new(name, help).namespace("rumormill")
 }

@@ -1,23 +1,23 @@
 //! The steps that apply to every request on the node's port: the route's policy, the connection limit, the request
 //! timeout, metrics, and the CORS and security headers.
 
-use super::access::{Access, ClientKind};
+use super::access::{AccessRules, ClientKind};
 use super::admission::Admission;
 use super::authentication::Authenticator;
 use super::authorization::{AffectedKeys, Permissions};
-use super::guard::{Decision, Guard, Obstacle};
+use super::guard::{AccessDecision, AccessGuard, DenialReason};
 use super::normalize::is_preflight;
 use super::page;
-use super::policy::{Clients, Policy, ScopeRule};
-use super::problem::{BODY_BYTES_MAX, Failure, busy, full, problem};
+use super::policy::{AllowedClients, RoutePolicy, ScopeRule};
+use super::problem::{BODY_BYTES_MAX, Failure, connection_limit_response, over_budget_error, problem};
 use super::refusal::Refusal;
-use super::requests::{Remote, Requests};
+use super::requests::{RemoteAddr, RequestMetrics};
 use super::routes::{API_BASE, RouteTable};
 use crate::client;
 use crate::handle::NodeHandle;
 use crate::read::admit_response;
 use crate::runtime::gate::SyncRequirement;
-use crate::trust::{Invalidated, KEY, ended, while_valid};
+use crate::trust::{Invalidated, KEY, invalidated, while_valid};
 use axum::body::{Body, HttpBody};
 use axum::extract::{DefaultBodyLimit, FromRequestParts, RawPathParams, Request, State};
 use axum::http::request::Parts;
@@ -45,11 +45,11 @@ const PREFLIGHT_AGE_S: HeaderValue = HeaderValue::from_static("600");
 #[derive(Debug)]
 pub(super) struct Middleware {
     pub(super) routes: Arc<RouteTable>,
-    pub(super) access: Access,
+    pub(super) access: AccessRules,
     pub(super) authenticator: Authenticator,
     /// `None` for a node that serves only gossip.
     pub(super) node: Option<NodeHandle>,
-    pub(super) requests: Requests,
+    pub(super) request_metrics: RequestMetrics,
 }
 
 /// Handles a request that has been routed.
@@ -57,11 +57,11 @@ pub(super) async fn handle(State(state): State<Arc<Middleware>>, request: Reques
     let started = Instant::now();
     let method = request.method().clone();
     let uri = request.uri().clone();
-    let remote = request.extensions().get::<Remote>().map(|remote| remote.0);
+    let remote = request.extensions().get::<RemoteAddr>().map(|remote| remote.0);
 
     let (mut head, body) = request.into_parts();
     let policy = state.routes.policy(&head);
-    let decision = state.decide(&mut head, policy).await;
+    let decision = state.decide_access(&mut head, policy).await;
     // A separate layer for each of these would add allocations to every request.
     head.extensions.insert(state.authenticator.clone());
     let mut request = Request::from_parts(head, body);
@@ -71,12 +71,16 @@ pub(super) async fn handle(State(state): State<Arc<Middleware>>, request: Reques
         Err(refusal) => state.respond_to_refused(refusal, policy, request, next).await,
     };
     add_common_headers(&mut response);
-    state.requests.record(remote, &method, &uri, response.status(), started.elapsed());
+    state.request_metrics.record(remote, &method, &uri, response.status(), started.elapsed());
     response
 }
 
 impl Middleware {
-    async fn decide(&self, request: &mut Parts, policy: Policy) -> Result<Decision, Refusal> {
+    async fn decide_access(
+        &self,
+        request: &mut Parts,
+        policy: RoutePolicy,
+    ) -> Result<AccessDecision, Refusal> {
         let key;
         let reach = match policy.scope {
             ScopeRule::Filtered => AffectedKeys::Filtered,
@@ -91,21 +95,24 @@ impl Middleware {
         } else {
             policy.sync
         };
-        let guard =
-            Guard { access: &self.access, authenticator: &self.authenticator, node: self.node.as_ref() };
+        let guard = AccessGuard {
+            access: &self.access,
+            authenticator: &self.authenticator,
+            node: self.node.as_ref(),
+        };
         guard.admit(request, policy.clients, reach, sync).await
     }
 
     /// Responds to a client that has been identified.
-    async fn respond_to_caller(&self, decision: Decision, request: Request, next: Next) -> Response {
-        let Decision { caller, obstacle } = decision;
+    async fn respond_to_caller(&self, decision: AccessDecision, request: Request, next: Next) -> Response {
+        let AccessDecision { client: caller, denial: obstacle } = decision;
         let is_browser = matches!(caller.client_kind, ClientKind::Page(_));
         let mut response = if is_browser && is_preflight(request.method(), request.headers()) {
-            preflight(request.headers())
+            preflight_response(request.headers())
         } else {
             self.serve(caller.permissions, obstacle, request, next).await
         };
-        if let Some(proof) = caller.proof {
+        if let Some(proof) = caller.server_key_proof {
             response.headers_mut().insert(KEY, proof);
         }
         if let ClientKind::Page(origin) = caller.client_kind {
@@ -118,15 +125,15 @@ impl Middleware {
     async fn respond_to_refused(
         &self,
         refusal: Refusal,
-        policy: Policy,
+        policy: RoutePolicy,
         request: Request,
         next: Next,
     ) -> Response {
         let origin = request.headers().get(header::ORIGIN).cloned();
-        let mut response = if policy.clients == Clients::Any {
+        let mut response = if policy.clients == AllowedClients::Any {
             self.serve(Permissions::NOTHING, None, request, next).await
         } else {
-            self.access.log(&refusal, self.node.as_ref().map(NodeHandle::id));
+            self.access.log_refusal_once(&refusal, self.node.as_ref().map(NodeHandle::id));
             self.reject(refusal.clone().into())
         };
         // A browser client may read why its credential was rejected.
@@ -142,21 +149,21 @@ impl Middleware {
     async fn serve(
         &self,
         permissions: Permissions,
-        obstacle: Option<Obstacle>,
+        obstacle: Option<DenialReason>,
         request: Request,
         next: Next,
     ) -> Response {
-        if let Some(Obstacle::Forbidden(failure)) = obstacle {
+        if let Some(DenialReason::Forbidden(failure)) = obstacle {
             return self.reject(failure);
         }
-        if let Some(failure) = wrong_node(request.headers(), self.node.as_ref()) {
+        if let Some(failure) = wrong_node_error(request.headers(), self.node.as_ref()) {
             return self.reject(failure);
         }
-        if let Some(Obstacle::Unavailable(error)) = obstacle {
+        if let Some(DenialReason::Unavailable(error)) = obstacle {
             return self.reject(error.into());
         }
         if permissions.credential.is_some() && !admit_connection(request.extensions(), &permissions) {
-            return full();
+            return connection_limit_response();
         }
         let credential = permissions.credential.clone();
         let is_api_read = request.method().is_safe() && request.uri().path().starts_with(API_BASE);
@@ -167,7 +174,7 @@ impl Middleware {
         match &self.node {
             Some(node) if is_api_read => {
                 let admitted = admit_response(response, credential.as_ref(), node).await;
-                admitted.unwrap_or_else(|error| self.reject(busy(error)))
+                admitted.unwrap_or_else(|error| self.reject(over_budget_error(error)))
             }
             _ => response,
         }
@@ -196,7 +203,7 @@ async fn run_handler(
     }
     let reason = tokio::select! {
         biased;
-        reason = ended(credential) => reason,
+        reason = invalidated(credential) => reason,
         response = &mut response => return Ok(response),
     };
     if has_arrived.load(Ordering::Relaxed) { Ok(response.await) } else { Err(reason) }
@@ -275,7 +282,7 @@ fn track_body_completion(body: Body) -> (Body, Arc<AtomicBool>) {
 }
 
 /// Returns an error if the request names another node, for example one that previously had this address.
-fn wrong_node(headers: &HeaderMap, node: Option<&NodeHandle>) -> Option<Failure> {
+fn wrong_node_error(headers: &HeaderMap, node: Option<&NodeHandle>) -> Option<Failure> {
     let meant = headers.get(client::NODE)?;
     let own = node?.id();
     let detail = format!("this is '{own}', not '{}'", String::from_utf8_lossy(meant.as_bytes()));
@@ -284,7 +291,7 @@ fn wrong_node(headers: &HeaderMap, node: Option<&NodeHandle>) -> Option<Failure>
 }
 
 /// Responds to a CORS preflight. An allowed origin may use any method and header.
-fn preflight(request: &HeaderMap) -> Response {
+fn preflight_response(request: &HeaderMap) -> Response {
     let mut response = StatusCode::NO_CONTENT.into_response();
     for (requested, allowed) in [
         (header::ACCESS_CONTROL_REQUEST_METHOD, header::ACCESS_CONTROL_ALLOW_METHODS),

@@ -57,9 +57,9 @@ pub use observe::{OBSERVERS_MAX, REQUEST_BYTES_MAX};
 pub use origin::{HostName, InvalidOrigin, Origin};
 pub use room::Room;
 
-pub(crate) use access::Access;
+pub(crate) use access::AccessRules;
 pub(crate) use authentication::{Authenticator, KeySource};
-pub(crate) use page::Page;
+pub(crate) use page::DashboardFiles;
 pub(crate) use server::serve;
 pub use server::{CONNECTIONS_MAX, STRANGERS_MAX};
 #[cfg(feature = "consul")]
@@ -75,9 +75,9 @@ use axum::middleware::from_fn_with_state;
 use axum::response::{IntoResponse, Response};
 use axum::{Extension, Router};
 use middleware::Middleware;
-use policy::{Policy, ScopeRule};
+use policy::{RoutePolicy, ScopeRule};
 use problem::problem;
-use requests::Requests;
+use requests::RequestMetrics;
 use routes::RouteTable;
 use rumormill_api::{Protection, Role};
 use rumormill_core::NodeId;
@@ -88,23 +88,32 @@ use std::sync::Arc;
 pub(crate) fn router(
     node: NodeHandle,
     acceptor: Acceptor,
-    access: Access,
+    access: AccessRules,
     authenticator: Authenticator,
-    page: Page,
+    page: DashboardFiles,
     adapter_metrics: ::prometheus::Registry,
 ) -> App {
-    let requests = Requests::new();
+    let requests = RequestMetrics::new();
     let metrics = metrics::metrics.layer((Extension(requests.clone()), Extension(adapter_metrics)));
     let (handlers, table) = openapi::with_openapi_route(api::routes)
-        .get("/metrics", metrics, Policy::new(Role::Metrics, ScopeRule::Refused, SyncRequirement::Nothing))
-        .get("/healthz", api::healthz, Policy::PROBE)
-        .get("/readyz", readiness::readyz, Policy::PROBE)
+        .get(
+            "/metrics",
+            metrics,
+            RoutePolicy::new(Role::Metrics, ScopeRule::Refused, SyncRequirement::Nothing),
+        )
+        .get("/healthz", api::healthz, RoutePolicy::PROBE)
+        .get("/readyz", readiness::readyz, RoutePolicy::PROBE)
         .merge(observe::routes())
         .merge(gossip::routes(acceptor))
         .into_parts();
     let table = Arc::new(table);
-    let state =
-        Middleware { routes: table.clone(), access, authenticator, node: Some(node.clone()), requests };
+    let state = Middleware {
+        routes: table.clone(),
+        access,
+        authenticator,
+        node: Some(node.clone()),
+        request_metrics: requests,
+    };
     let routes = Some(table.clone());
     let name = node.id().clone();
     let router = handlers
@@ -116,7 +125,7 @@ pub(crate) fn router(
 }
 
 /// Returns a router with only the gossip socket, for nodes without an API.
-pub(crate) fn bare_router(acceptor: Acceptor) -> Router {
+pub(crate) fn gossip_only_router(acceptor: Acceptor) -> Router {
     let nothing = || async {
         let detail = "this node serves only gossip; it has no API or dashboard";
         problem(StatusCode::NOT_FOUND, "no-such-route", "No such route", detail)
@@ -125,15 +134,15 @@ pub(crate) fn bare_router(acceptor: Acceptor) -> Router {
     let authenticator = Authenticator::new(None, None, Protection::Loopback);
     let state = Middleware {
         routes: Arc::new(table),
-        access: Access::default(),
+        access: AccessRules::default(),
         authenticator,
         node: None,
-        requests: Requests::new(),
+        request_metrics: RequestMetrics::new(),
     };
     handlers.fallback(nothing).layer(from_fn_with_state(Arc::new(state), middleware::handle))
 }
 
-async fn fallback(page: Page, node: NodeId, routes: &RouteTable, request: Request) -> Response {
+async fn fallback(page: DashboardFiles, node: NodeId, routes: &RouteTable, request: Request) -> Response {
     let path = request.uri().path();
     let is_api = path.starts_with("/api/") || path == "/api";
     if !is_api && matches!(*request.method(), Method::GET | Method::HEAD) {

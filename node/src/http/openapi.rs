@@ -15,7 +15,7 @@
 #![allow(unused_qualifications, reason = "the utoipa macro generates qualified paths")]
 
 use super::config::{self, Configuration};
-use super::policy::Policy;
+use super::policy::RoutePolicy;
 use super::routes::{API_BASE, Routes};
 use axum::Json;
 use rumormill_api::{
@@ -51,16 +51,16 @@ pub(super) fn with_openapi_route(routes: fn() -> Routes) -> Routes {
         complete_document(&mut document);
         Json(document)
     };
-    routes().get(&format!("{API_BASE}/openapi.json"), serve, Policy::PUBLIC)
+    routes().get(&format!("{API_BASE}/openapi.json"), serve, RoutePolicy::PUBLIC)
 }
 
 /// Adds the parts of the document that the route annotations omit.
 fn complete_document(document: &mut Value) {
     let schemas = &mut document["components"]["schemas"];
-    extend::<ProblemExtension>(schemas, &[Problem::name()]);
-    extend::<StatusExtension>(schemas, &[StatusView::name()]);
-    extend::<IncidentExtension>(schemas, &[IncidentView::name()]);
-    extend::<EntryExtension>(schemas, &[EntryView::name(), SetBody::name()]);
+    merge_extension_schema::<ProblemExtension>(schemas, &[Problem::name()]);
+    merge_extension_schema::<StatusExtension>(schemas, &[StatusView::name()]);
+    merge_extension_schema::<IncidentExtension>(schemas, &[IncidentView::name()]);
+    merge_extension_schema::<EntryExtension>(schemas, &[EntryView::name(), SetBody::name()]);
     document["components"]["schemas"][Configuration::name().as_ref()] = config::tuning_schema();
     document["components"]["securitySchemes"]["token"] = json!({ "type": "http", "scheme": "bearer" });
     document["security"] = json!([{}, { "token": [] }]);
@@ -74,7 +74,7 @@ fn complete_document(document: &mut Value) {
             let is_write = parameters.any(|parameter| parameter["name"] == "acks");
             let Some(responses) = operation["responses"].as_object_mut() else { continue };
             if is_write {
-                describe_write(responses);
+                add_write_responses(responses);
             }
             let mut may_answer = |status: &str, why: &str| {
                 responses.entry(status).or_insert_with(|| json!({ "description": why }));
@@ -113,7 +113,7 @@ fn complete_document(document: &mut Value) {
 }
 
 /// Adds the responses that result from the parameters `acks` and `durable`, and from the store's limits.
-fn describe_write(responses: &mut Map<String, Value>) {
+fn add_write_responses(responses: &mut Map<String, Value>) {
     responses["200"]["headers"]["rumormill-acks"] = json!({
         "description": "The number of other nodes that acknowledged the write, if `acks` was given",
         "schema": { "type": "integer", "minimum": 0 },
@@ -133,7 +133,7 @@ fn describe_write(responses: &mut Map<String, Value>) {
 }
 
 /// Moves the properties of the extension `E` into the schemas named `bases`, which keep their released names.
-fn extend<E: ToSchema>(schemas: &mut Value, bases: &[Cow<'_, str>]) {
+fn merge_extension_schema<E: ToSchema>(schemas: &mut Value, bases: &[Cow<'_, str>]) {
     let extension = schemas.as_object_mut().and_then(|schemas| schemas.remove(E::name().as_ref()));
     let extension = extension.expect("the extension is listed in `Document`");
     for (name, property) in extension["properties"].as_object().into_iter().flatten() {

@@ -70,10 +70,10 @@ impl fmt::Display for Host {
 
 /// An error from parsing an origin or a host name.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("'{text}' {why}")]
+#[error("'{text}' {reason}")]
 pub struct InvalidOrigin {
     text: String,
-    why: &'static str,
+    reason: &'static str,
 }
 
 /// A web origin (RFC 6454): scheme, host and port.
@@ -114,7 +114,7 @@ impl FromStr for Origin {
         let why =
             "is not a valid origin: expected only a scheme, host and port, such as https://gossip.example";
         let origin = if is_web { Self::new(is_secure, authority) } else { None };
-        origin.ok_or_else(|| InvalidOrigin { text: text.to_owned(), why })
+        origin.ok_or_else(|| InvalidOrigin { text: text.to_owned(), reason: why })
     }
 }
 
@@ -135,7 +135,7 @@ impl FromStr for HostName {
     fn from_str(text: &str) -> Result<Self, InvalidOrigin> {
         let why =
             "is not a valid host name: expected a name without a scheme or port, such as gossip.example";
-        Host::parse(text).map(Self).ok_or_else(|| InvalidOrigin { text: text.to_owned(), why })
+        Host::parse(text).map(Self).ok_or_else(|| InvalidOrigin { text: text.to_owned(), reason: why })
     }
 }
 

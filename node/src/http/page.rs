@@ -38,16 +38,16 @@ static BUILT_IN: &[(&str, &[u8])] = &[];
 
 /// The source of the dashboard's files.
 #[derive(Debug, Clone, Default)]
-pub(crate) enum Page {
+pub(crate) enum DashboardFiles {
     /// Embedded in the binary, if the `dashboard` feature is enabled.
     #[default]
     BuiltIn,
     Folder(PathBuf),
 }
 
-impl Page {
+impl DashboardFiles {
     /// Returns the directory as a source, or `None` if it contains no `index.html`.
-    pub(crate) fn folder(path: &Path) -> Option<Self> {
+    pub(crate) fn from_directory(path: &Path) -> Option<Self> {
         path.join(INDEX).is_file().then(|| Self::Folder(path.to_owned()))
     }
 
@@ -56,16 +56,17 @@ impl Page {
         let name = if path == "/" { INDEX } else { path.strip_prefix('/').unwrap_or_default() }.to_owned();
         let codings = accepted_encodings(request);
         // Disk reads can block, so they must not run on the node's thread.
-        let found =
-            tokio::task::spawn_blocking(move || self.find(&name, &codings, &node).map(|file| (name, file)));
+        let found = tokio::task::spawn_blocking(move || {
+            self.find_best_encoding(&name, &codings, &node).map(|file| (name, file))
+        });
         let Some((name, (coding, content))) = found.await.ok().flatten() else {
             let html = HeaderValue::from_static("text/html; charset=utf-8");
             return (StatusCode::NOT_FOUND, [(header::CONTENT_TYPE, html)], NOT_FOUND).into_response();
         };
         // Hashing the encoded content gives each coding its own ETag.
         let tag = format!("\"{:016x}\"", xxh3_64(&content));
-        let keep = if has_hash(&name) { FOREVER } else { CHECK_FIRST };
-        let mut response = if is_cached(request, &tag) {
+        let keep = if has_content_hash(&name) { FOREVER } else { CHECK_FIRST };
+        let mut response = if is_cached_by_client(request, &tag) {
             StatusCode::NOT_MODIFIED.into_response()
         } else {
             let mut response = Body::from(content).into_response();
@@ -84,7 +85,7 @@ impl Page {
     }
 
     /// Returns the best available coding of a file and its content.
-    fn find(
+    fn find_best_encoding(
         &self,
         name: &str,
         codings: &[(&'static str, &str)],
@@ -185,7 +186,7 @@ fn accepted_encodings(request: &HeaderMap) -> Vec<(&'static str, &'static str)> 
 }
 
 /// Returns `true` if `If-None-Match` matches `tag` (RFC 9110, section 13.1.2).
-fn is_cached(request: &HeaderMap, tag: &str) -> bool {
+fn is_cached_by_client(request: &HeaderMap, tag: &str) -> bool {
     header_items(request, header::IF_NONE_MATCH)
         .any(|known| known == "*" || known.trim_start_matches("W/") == tag)
 }
@@ -198,7 +199,7 @@ fn header_items(headers: &HeaderMap, name: HeaderName) -> impl Iterator<Item = &
 
 /// Returns `true` if the path contains a content hash, as in `app-0123456789abcdef.js`. The length varies
 /// because Trunk omits leading zeros.
-fn has_hash(name: &str) -> bool {
+fn has_content_hash(name: &str) -> bool {
     let is_hash =
         |part: &str| (12..=16).contains(&part.len()) && part.bytes().all(|byte| byte.is_ascii_hexdigit());
     name.split(['/', '-', '.', '_']).any(is_hash)

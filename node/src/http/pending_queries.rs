@@ -1,6 +1,6 @@
 //! The queries of one observer that are in progress, and the limit on the large replies that they keep in memory.
 
-use crate::read::Reader;
+use crate::read::ScopedReader;
 use crate::trust::Credential;
 use bytes::Bytes;
 use rumormill_api::exact::{Reply, ServerMessage};
@@ -21,49 +21,49 @@ static LOCAL_BUILDERS: Semaphore = Semaphore::const_new(2);
 static REMOTE_BUILDERS: Semaphore = Semaphore::const_new(2 * REMOTE_REPLIES_MAX);
 
 pub(super) struct PendingQueries {
-    reader: Reader,
+    reader: ScopedReader,
     tasks: JoinSet<QueryResult>,
-    local_replies: Arc<Semaphore>,
-    remote_replies: Arc<Semaphore>,
+    local_reply_permits: Arc<Semaphore>,
+    remote_reply_permits: Arc<Semaphore>,
 }
 
 /// The result of a query.
 pub(super) struct QueryResult {
     /// The encoded reply.
-    pub(super) message: Bytes,
+    pub(super) encoded_reply: Bytes,
     /// The caller keeps this until it has sent the reply.
-    pub(super) turn: ReplySlot,
+    pub(super) reply_slot: ReplySlot,
 }
 
 /// A query's place in the queue for large replies. It is released when the last clone is dropped.
 #[derive(Clone)]
 pub(super) struct ReplySlot {
-    replies: Arc<Semaphore>,
+    reply_permits: Arc<Semaphore>,
     permit: Arc<OnceLock<OwnedSemaphorePermit>>,
-    builders: &'static Semaphore,
-    builder_permit: Arc<Mutex<Option<SemaphorePermit<'static>>>>,
+    build_permits: &'static Semaphore,
+    build_permit: Arc<Mutex<Option<SemaphorePermit<'static>>>>,
 }
 
 impl ReplySlot {
     /// Waits until the query may read a large result. A query calls this at most once.
-    pub(super) async fn wait(&self) {
-        let permit = self.replies.clone().acquire_owned().await.expect("the semaphore is never closed");
+    pub(super) async fn acquire(&self) {
+        let permit = self.reply_permits.clone().acquire_owned().await.expect("the semaphore is never closed");
         self.permit.get_or_init(|| permit);
-        self.set_builder_permit(self.builders.acquire().await.ok());
+        self.set_build_permit(self.build_permits.acquire().await.ok());
     }
 
-    fn set_builder_permit(&self, permit: Option<SemaphorePermit<'static>>) {
-        *self.builder_permit.lock().unwrap_or_else(PoisonError::into_inner) = permit;
+    fn set_build_permit(&self, permit: Option<SemaphorePermit<'static>>) {
+        *self.build_permit.lock().unwrap_or_else(PoisonError::into_inner) = permit;
     }
 }
 
 impl PendingQueries {
-    pub(super) fn new(reader: Reader) -> Self {
+    pub(super) fn new(reader: ScopedReader) -> Self {
         Self {
             reader,
             tasks: JoinSet::new(),
-            local_replies: Arc::new(Semaphore::new(LOCAL_REPLIES_MAX)),
-            remote_replies: Arc::new(Semaphore::new(REMOTE_REPLIES_MAX)),
+            local_reply_permits: Arc::new(Semaphore::new(LOCAL_REPLIES_MAX)),
+            remote_reply_permits: Arc::new(Semaphore::new(REMOTE_REPLIES_MAX)),
         }
     }
 
@@ -78,17 +78,21 @@ impl PendingQueries {
     {
         let is_local = at == self.reader.node().id();
         let turn = ReplySlot {
-            replies: if is_local { self.local_replies.clone() } else { self.remote_replies.clone() },
+            reply_permits: if is_local {
+                self.local_reply_permits.clone()
+            } else {
+                self.remote_reply_permits.clone()
+            },
             permit: Arc::default(),
-            builders: if is_local { &LOCAL_BUILDERS } else { &REMOTE_BUILDERS },
-            builder_permit: Arc::default(),
+            build_permits: if is_local { &LOCAL_BUILDERS } else { &REMOTE_BUILDERS },
+            build_permit: Arc::default(),
         };
         let query = start(turn.clone());
         let reader = self.reader.clone();
         self.tasks.spawn(async move {
             let message = encode_within_budget(id, query.await, &reader);
-            turn.set_builder_permit(None);
-            QueryResult { message, turn }
+            turn.set_build_permit(None);
+            QueryResult { encoded_reply: message, reply_slot: turn }
         });
     }
 
@@ -99,7 +103,7 @@ impl PendingQueries {
 }
 
 /// Encodes a reply, or a refusal if the reply does not fit in the node's budget.
-fn encode_within_budget(id: u64, reply: Reply, reader: &Reader) -> Bytes {
+fn encode_within_budget(id: u64, reply: Reply, reader: &ScopedReader) -> Bytes {
     let encode = |reply| {
         let message = serde_json::to_vec(&ServerMessage::Answer { id, reply });
         Bytes::from(message.expect("a server message always encodes"))
@@ -122,10 +126,10 @@ mod tests {
         let node =
             crate::Node::builder().name("own").listen("127.0.0.1:0").start().await.expect("the node starts");
         for (member, limit) in [("own", LOCAL_REPLIES_MAX), ("other", REMOTE_REPLIES_MAX)] {
-            let mut queries = PendingQueries::new(Reader::unrestricted(&node));
+            let mut queries = PendingQueries::new(ScopedReader::unrestricted(&node));
             for number in 0..64 {
                 queries.spawn(number, &id(member), async |turn: ReplySlot| {
-                    turn.wait().await;
+                    turn.acquire().await;
                     Reply::Gone { changed: false }
                 });
             }

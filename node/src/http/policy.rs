@@ -6,29 +6,32 @@ use rumormill_api::Role;
 
 /// The conditions under which a route serves a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Policy {
-    pub(super) clients: Clients,
+pub(super) struct RoutePolicy {
+    pub(super) clients: AllowedClients,
     pub(super) scope: ScopeRule,
     pub(super) sync: SyncRequirement,
 }
 
-impl Policy {
+impl RoutePolicy {
     /// The policy for content that is identical on all nodes and contains no secrets.
-    pub(super) const PUBLIC: Self =
-        Self { clients: Clients::Anonymous, scope: ScopeRule::Filtered, sync: SyncRequirement::Nothing };
+    pub(super) const PUBLIC: Self = Self {
+        clients: AllowedClients::Anonymous,
+        scope: ScopeRule::Filtered,
+        sync: SyncRequirement::Nothing,
+    };
 
     /// The policy for health probes.
-    pub(super) const PROBE: Self = Self { clients: Clients::Any, ..Self::PUBLIC };
+    pub(super) const PROBE: Self = Self { clients: AllowedClients::Any, ..Self::PUBLIC };
 
     /// Returns the policy of a route that requires at least `role`.
     pub(super) const fn new(role: Role, scope: ScopeRule, sync: SyncRequirement) -> Self {
-        Self { clients: Clients::Role(role), scope, sync }
+        Self { clients: AllowedClients::Role(role), scope, sync }
     }
 }
 
 /// The clients that may use a route.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Clients {
+pub(super) enum AllowedClients {
     /// All clients, even if their host name, origin or credential is rejected. Load balancers and orchestrators call
     /// the probes under arbitrary host names.
     Any,

@@ -41,7 +41,7 @@ impl Failure {
     }
 
     /// Adds the times that a refused rollback can use instead.
-    pub(super) fn with_usable_times(mut self, usable: UsableTimes) -> Self {
+    pub(super) fn with_usable_rollback_times(mut self, usable: UsableTimes) -> Self {
         self.1.earlier_us = usable.earlier_us;
         self.1.later_us = usable.later_us;
         self
@@ -82,7 +82,7 @@ pub(super) fn not_ready(detail: String, sync: Box<SyncView>) -> Failure {
 }
 
 /// Returns the response for a node at its connection limit. It closes the connection to free the slot.
-pub(super) fn full() -> Response {
+pub(super) fn connection_limit_response() -> Response {
     let detail = "the node has reached its connection limit; close a connection and retry";
     let mut response =
         problem(StatusCode::SERVICE_UNAVAILABLE, "busy", "Too many connections", detail).into_response();
@@ -91,7 +91,7 @@ pub(super) fn full() -> Response {
 }
 
 /// Returns the error for a request that would exceed one of the node's memory budgets.
-pub(super) fn busy(cause: impl ToString) -> Failure {
+pub(super) fn over_budget_error(cause: impl ToString) -> Failure {
     problem(StatusCode::SERVICE_UNAVAILABLE, "busy", "Node is busy", cause.to_string())
 }
 

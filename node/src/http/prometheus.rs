@@ -3,7 +3,7 @@
 #![allow(unused_qualifications, reason = "the utoipa macro generates qualified paths")]
 
 use super::listing;
-use super::policy::{Policy, ScopeRule};
+use super::policy::{RoutePolicy, ScopeRule};
 use super::problem::{Failure, QueryString};
 use super::routes::Routes;
 use crate::cluster::usable_instance;
@@ -20,9 +20,9 @@ use utoipa::{IntoParams, ToSchema};
 use utoipa_axum::routes;
 
 pub(super) fn routes() -> Routes {
-    Routes::new().api(
+    Routes::new().api_route(
         routes!(prometheus_targets),
-        Policy::new(Role::Read, ScopeRule::Filtered, SyncRequirement::Ready),
+        RoutePolicy::new(Role::Read, ScopeRule::Filtered, SyncRequirement::Ready),
     )
 }
 
@@ -59,12 +59,12 @@ async fn prometheus_targets(
     let groups = (0..catalog.instances.len()).filter_map(move |position| {
         let instance = &catalog.instances[position];
         let is_selected = service.as_ref().is_none_or(|name| instance.name.eq_ignore_ascii_case(name));
-        if is_selected { group(instance, &catalog) } else { None }
+        if is_selected { target_group(instance, &catalog) } else { None }
     });
-    Ok(listing::respond_in_chunks(json::array("", groups, String::new())))
+    Ok(listing::respond_in_chunks(json::array_chunks("", groups, String::new())))
 }
 
-fn group(instance: &InstanceView, catalog: &Catalog) -> Option<TargetGroup> {
+fn target_group(instance: &InstanceView, catalog: &Catalog) -> Option<TargetGroup> {
     let member = catalog.member(&instance.node).filter(|member| member.status != Status::Left)?;
     let InstanceView { node, id, name, health, address, port, tags, labels: list, .. } =
         usable_instance(instance)?;

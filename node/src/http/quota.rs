@@ -17,12 +17,12 @@ const RESERVE_SHARES: usize = 4;
 #[derive(Debug)]
 pub(crate) struct Quota {
     limit: usize,
-    usage: Mutex<Usage>,
+    usage: Mutex<PermitsInUse>,
 }
 
 /// The numbers of permits that are in use.
 #[derive(Debug, Default)]
-struct Usage {
+struct PermitsInUse {
     shared: usize,
     reserved: usize,
     by_token: BTreeMap<TokenId, usize>,
@@ -33,7 +33,7 @@ struct Usage {
 pub(crate) struct Permit {
     quota: Arc<Quota>,
     token: Option<TokenId>,
-    is_reserved: bool,
+    is_from_reserve: bool,
 }
 
 impl Quota {
@@ -58,25 +58,25 @@ impl Quota {
         if let Some(token) = token {
             *usage.by_token.entry(token.clone()).or_default() += 1;
         }
-        Some(Permit { quota: self.clone(), token: token.cloned(), is_reserved })
+        Some(Permit { quota: self.clone(), token: token.cloned(), is_from_reserve: is_reserved })
     }
 
-    fn usage(&self) -> MutexGuard<'_, Usage> {
+    fn usage(&self) -> MutexGuard<'_, PermitsInUse> {
         self.usage.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 impl Permit {
     /// Returns `true` if the permit is from the reserve.
-    pub(super) fn is_reserved(&self) -> bool {
-        self.is_reserved
+    pub(super) fn is_from_reserve(&self) -> bool {
+        self.is_from_reserve
     }
 }
 
 impl Drop for Permit {
     fn drop(&mut self) {
         let mut usage = self.quota.usage();
-        if self.is_reserved {
+        if self.is_from_reserve {
             usage.reserved -= 1;
         } else {
             usage.shared -= 1;

@@ -5,7 +5,7 @@
 use super::authorization::Permissions;
 use super::problem::{Failure, not_ready, problem};
 use crate::handle::NodeHandle;
-use crate::read::hide_progress;
+use crate::read::hide_entry_counts;
 use crate::runtime::store_driver::sync_view;
 use axum::extract::State;
 use axum::http::{StatusCode, Uri};
@@ -22,9 +22,9 @@ pub(super) async fn readyz(
     // Load balancers may append other parameters. A value does not disable the check, so a typo is harmless.
     let mut parameters = uri.query().unwrap_or_default().split('&');
     let wants_complete = parameters.any(|parameter| parameter.split('=').next() == Some("complete"));
-    let (ready, mut sync) = node.call(|driver| (driver.check_ready(), sync_view(driver))).await?;
+    let (ready, mut sync) = node.call_driver(|driver| (driver.check_ready(), sync_view(driver))).await?;
     if !permissions.can_see_store_size() {
-        hide_progress(&mut sync);
+        hide_entry_counts(&mut sync);
     }
     let is_lacking = sync.state != SyncState::Synced;
     let detail = match ready {
@@ -44,10 +44,10 @@ pub(super) async fn readyz(
     (status = 409, description = "The node is still starting or syncing"),
 ))]
 pub(super) async fn accept_loss(State(node): State<NodeHandle>) -> Result<Json<SyncView>, Failure> {
-    if node.is_gate_open() {
+    if node.has_been_ready() {
         node.accept_data_loss().await?;
     }
-    let sync = node.call(|driver| sync_view(driver)).await?;
+    let sync = node.call_driver(|driver| sync_view(driver)).await?;
     if sync.state != SyncState::Synced {
         let detail =
             format!("cannot accept a loss while the node is {sync}; retry once its state is `incomplete`");

@@ -13,13 +13,13 @@ const SECONDS: [f64; 9] = [0.0005, 0.001, 0.0025, 0.01, 0.05, 0.25, 1.0, 2.5, 15
 
 /// The remote address of a request's connection.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Remote(pub(crate) SocketAddr);
+pub(crate) struct RemoteAddr(pub(crate) SocketAddr);
 
 /// The latency histogram of a node's HTTP responses.
 #[derive(Debug, Clone)]
-pub(crate) struct Requests(Arc<HistogramVec>);
+pub(crate) struct RequestMetrics(Arc<HistogramVec>);
 
-impl Requests {
+impl RequestMetrics {
     pub(super) fn new() -> Self {
         let help = "Time from receiving a request until the response starts.";
         let opts =

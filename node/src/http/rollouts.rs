@@ -3,13 +3,13 @@
 #![allow(unused_qualifications, reason = "the utoipa macro generates qualified paths")]
 
 use super::authorization::{AttributedHandle, Permissions};
-use super::policy::{Policy, ScopeRule};
+use super::policy::{RoutePolicy, ScopeRule};
 use super::problem::{Body, Failure, PathParams, QueryString, problem};
 use super::routes::Routes;
 use crate::handle::NodeHandle;
-use crate::read::{Interrupted, Reader};
+use crate::read::{ReadInterrupted, ScopedReader};
 use crate::rollouts::RolloutError;
-use crate::rollouts::consumers::{ConsumerId, Declaration};
+use crate::rollouts::consumers::{ConsumerDeclaration, ConsumerId};
 use crate::rollouts::poll::PollError;
 use crate::runtime::gate::SyncRequirement;
 use axum::extract::State;
@@ -24,16 +24,19 @@ use utoipa::IntoParams;
 use utoipa_axum::routes;
 
 pub(super) fn routes() -> Routes {
-    let filtered = Policy::new(Role::Read, ScopeRule::Filtered, SyncRequirement::Ready);
+    let filtered = RoutePolicy::new(Role::Read, ScopeRule::Filtered, SyncRequirement::Ready);
     // A client that may start or abort a rollout could overwrite its key anyway.
-    let write = Policy::new(Role::Write, ScopeRule::PathKey, SyncRequirement::Ready);
+    let write = RoutePolicy::new(Role::Write, ScopeRule::PathKey, SyncRequirement::Ready);
     Routes::new()
-        .api(routes!(list_rollouts), filtered)
-        .api(routes!(read_rollout), Policy::new(Role::Read, ScopeRule::PathKey, SyncRequirement::Ready))
-        .api(routes!(start_rollout), write)
-        .api(routes!(abort_rollout), write)
-        .api(routes!(poll_consumer), filtered)
-        .api(routes!(remove_consumer), filtered)
+        .api_route(routes!(list_rollouts), filtered)
+        .api_route(
+            routes!(read_rollout),
+            RoutePolicy::new(Role::Read, ScopeRule::PathKey, SyncRequirement::Ready),
+        )
+        .api_route(routes!(start_rollout), write)
+        .api_route(routes!(abort_rollout), write)
+        .api_route(routes!(poll_consumer), filtered)
+        .api_route(routes!(remove_consumer), filtered)
 }
 
 #[derive(Debug, Deserialize, IntoParams)]
@@ -74,8 +77,8 @@ impl From<PollError> for Failure {
 }
 
 /// Returns `data` unless the client's credential has become invalid during the request.
-fn respond<T>(reader: &Reader, data: T) -> Result<Json<T>, Failure> {
-    reader.check().map_err(Interrupted::from)?;
+fn respond_if_still_authorized<T>(reader: &ScopedReader, data: T) -> Result<Json<T>, Failure> {
+    reader.check_credential().map_err(ReadInterrupted::from)?;
     Ok(Json(data))
 }
 
@@ -83,8 +86,8 @@ fn respond<T>(reader: &Reader, data: T) -> Result<Json<T>, Failure> {
 #[utoipa::path(get, path = "/rollouts", tag = "store", responses(
     (status = 200, description = "The rollouts in the token's scope", body = RolloutList),
 ))]
-async fn list_rollouts(reader: Reader) -> Result<Json<RolloutList>, Failure> {
-    respond(&reader, reader.node().rollouts_within(reader.scope().clone()).await?)
+async fn list_rollouts(reader: ScopedReader) -> Result<Json<RolloutList>, Failure> {
+    respond_if_still_authorized(&reader, reader.node().rollouts_within(reader.scope().clone()).await?)
 }
 
 /// Returns the latest rollout of a key.
@@ -94,8 +97,11 @@ async fn list_rollouts(reader: Reader) -> Result<Json<RolloutList>, Failure> {
     (status = 200, description = "The rollout", body = RolloutView),
     (status = 404, description = "This node knows no rollout of the key"),
 ))]
-async fn read_rollout(reader: Reader, PathParams(key): PathParams) -> Result<Json<RolloutView>, Failure> {
-    respond(&reader, reader.node().rollout(&key).await?)
+async fn read_rollout(
+    reader: ScopedReader,
+    PathParams(key): PathParams,
+) -> Result<Json<RolloutView>, Failure> {
+    respond_if_still_authorized(&reader, reader.node().rollout(&key).await?)
 }
 
 /// Starts or previews a rollout.
@@ -109,12 +115,12 @@ async fn read_rollout(reader: Reader, PathParams(key): PathParams) -> Result<Jso
     (status = 507, description = "The store is full"),
 ))]
 async fn start_rollout(
-    reader: Reader,
+    reader: ScopedReader,
     AttributedHandle(node): AttributedHandle,
     PathParams(key): PathParams,
     Body(request): Body<RolloutRequest>,
 ) -> Result<Json<RolloutStart>, Failure> {
-    respond(&reader, node.start_rollout(&key, request).await?)
+    respond_if_still_authorized(&reader, node.start_rollout(&key, request).await?)
 }
 
 /// Aborts the running rollout of a key.
@@ -148,16 +154,16 @@ async fn abort_rollout(
     (status = 409, description = "The node has too many consumers"),
 ))]
 async fn poll_consumer(
-    reader: Reader,
+    reader: ScopedReader,
     Extension(permissions): Extension<Permissions>,
     PathParams(name): PathParams,
     Body(body): Body<ConsumerBody>,
 ) -> Result<Json<ConsumerView>, Failure> {
-    permissions.check_consumer(&body.service)?;
+    permissions.check_rollout_consumer(&body.service)?;
     let id = ConsumerId { name, token: permissions.token_id().cloned() };
-    let declaration = Declaration::new(id, body, reader.scope().clone())
+    let declaration = ConsumerDeclaration::new(id, body, reader.scope().clone())
         .map_err(|detail| problem(StatusCode::BAD_REQUEST, "invalid-consumer", "Invalid consumer", detail))?;
-    respond(&reader, reader.node().poll_consumer(declaration).await?)
+    respond_if_still_authorized(&reader, reader.node().poll_consumer(declaration).await?)
 }
 
 /// Removes a consumer that was added with the same token.

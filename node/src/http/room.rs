@@ -5,7 +5,7 @@
 //! access to a node's own port and expires with the room.
 
 use super::authentication::Authenticator;
-use super::page::{self, Page};
+use super::page::{self, DashboardFiles};
 use super::{gossip, server};
 use crate::handle::{NodeHandle, Stopped};
 use crate::trust::random;
@@ -25,7 +25,7 @@ use tokio::sync::oneshot;
 #[doc(alias = "audience mode")]
 pub struct Room {
     token: String,
-    _open: oneshot::Sender<()>,
+    _close_on_drop: oneshot::Sender<()>,
 }
 
 impl Room {
@@ -36,15 +36,18 @@ impl Room {
     pub async fn open(listener: TcpListener, nodes: &[NodeHandle]) -> Result<Self, Stopped> {
         let first = nodes.first().ok_or(Stopped)?;
         let status = first.status().await?;
-        let authenticator =
-            Authenticator::new(None, first.call(|driver| driver.proofs.clone()).await?, status.protection);
-        let token = BASE64URL_NOPAD.encode(&random::bytes::<16>());
+        let authenticator = Authenticator::new(
+            None,
+            first.call_driver(|driver| driver.proofs.clone()).await?,
+            status.protection,
+        );
+        let token = BASE64URL_NOPAD.encode(&random::secure_random_bytes::<16>());
 
         let count = nodes.len() as u32;
         let seat = async move |Extension(authenticator): Extension<Authenticator>| {
             Json(Seat {
                 cluster: status.cluster,
-                badge: authenticator.issue_badge(),
+                badge: authenticator.issue_browser_credential(),
                 tuning: status.tuning,
                 nodes: count,
             })
@@ -55,7 +58,7 @@ impl Room {
             let (socket, _) = gossip::routes(node.0.acceptor.clone()).into_parts();
             inside = inside.nest(&format!("/{number}"), socket);
         }
-        let files = first.0.page.clone().map_or(Page::BuiltIn, Page::Folder);
+        let files = first.0.dashboard_dir.clone().map_or(DashboardFiles::BuiltIn, DashboardFiles::Folder);
         let name = status.node;
         let file = async move |request: Request| {
             let (head, _) = request.into_parts();
@@ -69,7 +72,7 @@ impl Room {
             .layer(Extension(authenticator));
         let (open, closed) = oneshot::channel();
         tokio::spawn(server::serve(listener, router, None, async { closed.await.unwrap_or(()) }));
-        Ok(Self { token, _open: open })
+        Ok(Self { token, _close_on_drop: open })
     }
 
     /// Returns the token. A browser joins by opening `http://ADDRESS/#room=TOKEN`.

@@ -1,9 +1,9 @@
-//! The declaration of routes. A route cannot be added without a [`Policy`].
+//! The declaration of routes. A route cannot be added without a [`RoutePolicy`].
 //!
 //! The router, the OpenAPI document, access control, the removal of trailing slashes and the list of routes in a 404
 //! response are all derived from these declarations.
 
-use super::policy::{Clients, Policy, ScopeRule};
+use super::policy::{AllowedClients, RoutePolicy, ScopeRule};
 use crate::handle::NodeHandle;
 use crate::runtime::gate::SyncRequirement;
 use axum::Router;
@@ -30,7 +30,7 @@ struct Route {
     method: Method,
     /// The full path in axum's syntax, such as `/api/v1/keys/{*key}`.
     pattern: String,
-    policy: Policy,
+    policy: RoutePolicy,
 }
 
 impl<S: Clone + Send + Sync + 'static> Routes<S> {
@@ -39,7 +39,7 @@ impl<S: Clone + Send + Sync + 'static> Routes<S> {
     }
 
     /// Adds a route under [`API_BASE`]. Its method and path come from the handler's OpenAPI annotation.
-    pub(super) fn api(mut self, annotated: UtoipaMethodRouter<S>, policy: Policy) -> Self {
+    pub(super) fn api_route(mut self, annotated: UtoipaMethodRouter<S>, policy: RoutePolicy) -> Self {
         let (schemas, relative, handler) = annotated;
         let mut absolute = Paths::new();
         for (path, item) in relative.paths {
@@ -52,7 +52,12 @@ impl<S: Clone + Send + Sync + 'static> Routes<S> {
     }
 
     /// Adds a `GET` route that the OpenAPI document omits.
-    pub(super) fn get<T: 'static>(mut self, path: &str, handler: impl Handler<T, S>, policy: Policy) -> Self {
+    pub(super) fn get<T: 'static>(
+        mut self,
+        path: &str,
+        handler: impl Handler<T, S>,
+        policy: RoutePolicy,
+    ) -> Self {
         self.declared.push(Route { method: Method::GET, pattern: path.to_owned(), policy });
         self.router = self.router.route(path, get(handler));
         self
@@ -80,7 +85,7 @@ pub(super) struct RouteTable(Vec<Route>);
 
 impl RouteTable {
     /// Returns the policy for a request that has been routed.
-    pub(super) fn policy(&self, request: &Parts) -> Policy {
+    pub(super) fn policy(&self, request: &Parts) -> RoutePolicy {
         let method = if request.method == Method::HEAD { &Method::GET } else { &request.method };
         let pattern = request.extensions.get::<MatchedPath>().map(MatchedPath::as_str);
         let is_match = |route: &&Route| route.method == method && Some(route.pattern.as_str()) == pattern;
@@ -93,18 +98,19 @@ impl RouteTable {
     /// Returns the policy for a request without a handler, which receives a file of the dashboard, 404 or 405.
     ///
     /// A client that may use similar routes receives the explanation. Other clients are refused.
-    fn fallback_policy(&self, method: &Method, path: &str) -> Policy {
+    fn fallback_policy(&self, method: &Method, path: &str) -> RoutePolicy {
         let Some(resource) = api_resource(path) else {
             let same_path = self.0.iter().find(|route| route.pattern == path);
-            return same_path.map_or(Policy::PUBLIC, |route| route.policy);
+            return same_path.map_or(RoutePolicy::PUBLIC, |route| route.policy);
         };
         let is_read = method == Method::GET;
         let role = if is_read { Role::Read } else { Role::Admin };
-        let mut policy = Policy::new(role, ScopeRule::Refused, SyncRequirement::Ready);
+        let mut policy = RoutePolicy::new(role, ScopeRule::Refused, SyncRequirement::Ready);
         let mut same_resource = self.0.iter().filter(|route| api_resource(&route.pattern) == Some(resource));
         // A resource for key holders refuses tokens with any method.
-        let is_similar =
-            |route: &&Route| route.method.is_safe() == is_read || route.policy.clients == Clients::KeyHolders;
+        let is_similar = |route: &&Route| {
+            route.method.is_safe() == is_read || route.policy.clients == AllowedClients::KeyHolders
+        };
         if let Some(similar) = same_resource.find(is_similar) {
             policy.clients = similar.policy.clients;
         }

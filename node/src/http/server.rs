@@ -4,11 +4,11 @@
 //! connections therefore cannot lock out real clients. An authenticated connection closes when its credential
 //! becomes invalid. Routing is handled elsewhere.
 
-use super::admission::{Admission, Limits, Pools};
+use super::admission::{Admission, ConnectionLimits, ConnectionPools};
 use super::authentication::{self, KeySource};
-use super::backpressure::{Backlog, BackpressureBody, FlushTrackingSocket};
+use super::backpressure::{BackpressureBody, FlushTrackingSocket, SendBacklog};
 use super::normalize::normalize;
-use super::requests::Remote;
+use super::requests::RemoteAddr;
 use super::routes::RouteTable;
 use crate::observability::log::warn_once;
 use crate::os::rlimit;
@@ -82,30 +82,30 @@ pub(crate) async fn serve(
     stop: impl Future<Output = ()>,
 ) {
     let connections = connection_limit(CONNECTIONS_MAX);
-    let limits = Limits { connections, token_connections: connections * 3 / 4 };
-    serve_up_to(limits, listener, app, key_source, stop).await;
+    let limits = ConnectionLimits { connections, token_connections: connections * 3 / 4 };
+    serve_with_limits(limits, listener, app, key_source, stop).await;
 }
 
 /// Caps a listener's limit on admitted connections at a quarter of the open file limit.
 pub(super) fn connection_limit(wanted: usize) -> usize {
-    wanted.min(files_max() / 4)
+    wanted.min(open_files_max() / 4)
 }
 
-fn files_max() -> usize {
-    usize::try_from(rlimit::limit().unwrap_or(u64::MAX)).unwrap_or(usize::MAX)
+fn open_files_max() -> usize {
+    usize::try_from(rlimit::open_file_limit().unwrap_or(u64::MAX)).unwrap_or(usize::MAX)
 }
 
 /// Like [`serve`], but with the given limits.
-pub(super) async fn serve_up_to(
-    limits: Limits,
+pub(super) async fn serve_with_limits(
+    limits: ConnectionLimits,
     listener: TcpListener,
     app: impl Into<App>,
     key_source: Option<KeySource>,
     stop: impl Future<Output = ()>,
 ) {
     let app = app.into();
-    let unauthenticated_max = STRANGERS_MAX.min(files_max() / 8).max(1);
-    let pools = Pools::new(limits, unauthenticated_max);
+    let unauthenticated_max = STRANGERS_MAX.min(open_files_max() / 8).max(1);
+    let pools = ConnectionPools::new(limits, unauthenticated_max);
     let (draining, drain) = watch::channel(false);
     let handshake_turns = Arc::new(Mutex::new(()));
     let mut connections = JoinSet::new();
@@ -124,7 +124,7 @@ pub(super) async fn serve_up_to(
                 let turns = handshake_turns.clone();
                 connections.spawn(async move {
                     tokio::select! {
-                        () = connection(stream, Remote(remote), app, key_source, &turns, &admission, &mut drain) => {}
+                        () = serve_connection(stream, RemoteAddr(remote), app, key_source, &turns, &admission, &mut drain) => {}
                         () = admission.evicted() => debug!(%remote, "evicted an unauthenticated connection"),
                     }
                 });
@@ -144,9 +144,9 @@ pub(super) async fn serve_up_to(
     }
 }
 
-async fn connection(
+async fn serve_connection(
     stream: TcpStream,
-    remote: Remote,
+    remote: RemoteAddr,
     app: App,
     key_source: Option<KeySource>,
     handshake_turns: &Mutex<()>,
@@ -157,7 +157,7 @@ async fn connection(
         stream.set_nodelay(true)?;
         #[cfg(target_os = "linux")]
         limit_send_queue(&stream);
-        authentication::open(stream, key_source.as_ref(), handshake_turns).await
+        authentication::set_up_connection(stream, key_source.as_ref(), handshake_turns).await
     };
     let opened = tokio::select! {
         opened = opening => opened,
@@ -169,7 +169,7 @@ async fn connection(
     };
     let mut stream = TimeoutStream::new(stream);
     stream.set_write_timeout(Some(WRITE_TIMEOUT));
-    let backlog = Arc::new(Backlog::default());
+    let backlog = Arc::new(SendBacklog::default());
     let socket = FlushTrackingSocket { socket: Box::pin(stream), backlog: backlog.clone() };
     let begun = Notify::new();
     // A request holds a receiver until its handler has returned.

@@ -2,7 +2,7 @@
 
 use super::listing;
 use super::problem::{Failure, problem};
-use crate::cluster::{self, is_eligible, retain_healthiest};
+use crate::cluster::{self, is_eligible_for_traffic, retain_healthiest};
 use crate::read::json;
 use axum::http::StatusCode;
 use axum::response::Response;
@@ -22,7 +22,7 @@ pub(super) struct ServiceQuery {
     tags: Vec<String>,
     selects_healthiest: bool,
     /// The first unknown parameter. Releases before 0.3.0 accept any parameter, so it is not an error.
-    pub(super) unknown: Option<String>,
+    pub(super) unknown_parameter: Option<String>,
 }
 
 impl ServiceQuery {
@@ -40,7 +40,7 @@ impl ServiceQuery {
                 "select" => {
                     return Err(invalid("select must be 'healthiest'; omit it to list all instances"));
                 }
-                _ => query.unknown = query.unknown.or(Some(parameter)),
+                _ => query.unknown_parameter = query.unknown_parameter.or(Some(parameter)),
             }
             if query.labels.len() + query.tags.len() > FILTERS_MAX {
                 return Err(invalid(&format!("label and tag can be given at most {FILTERS_MAX} times")));
@@ -54,7 +54,7 @@ impl ServiceQuery {
     }
 
     /// Returns the positions of the selected instances in the catalog, in ascending order.
-    pub(super) fn positions(&self, catalog: &Catalog) -> Vec<usize> {
+    pub(super) fn matching_indexes(&self, catalog: &Catalog) -> Vec<usize> {
         let instances = &catalog.instances;
         let matching = (0..instances.len()).filter(|position| self.matches(&instances[*position]));
         if !self.selects_healthiest {
@@ -63,7 +63,7 @@ impl ServiceQuery {
         let mut services: BTreeMap<String, Vec<usize>> = BTreeMap::new();
         for position in matching {
             let instance = &instances[position];
-            if is_eligible(instance, catalog) {
+            if is_eligible_for_traffic(instance, catalog) {
                 services.entry(instance.name.to_ascii_lowercase()).or_default().push(position);
             }
         }
@@ -82,9 +82,9 @@ impl ServiceQuery {
         if !warnings.is_empty() {
             suffix = format!(r#","warnings":{}}}"#, serde_json::json!(warnings));
         }
-        let positions = self.positions(&catalog).into_iter();
+        let positions = self.matching_indexes(&catalog).into_iter();
         let instances = positions.map(move |position| catalog.instances[position].clone());
-        listing::respond_in_chunks(json::array(r#"{"services":"#, instances, suffix))
+        listing::respond_in_chunks(json::array_chunks(r#"{"services":"#, instances, suffix))
     }
 
     fn matches(&self, instance: &InstanceView) -> bool {

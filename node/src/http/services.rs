@@ -2,17 +2,17 @@
 
 #![allow(unused_qualifications, reason = "the utoipa macro generates qualified paths")]
 
-use super::policy::{Policy, ScopeRule};
+use super::policy::{RoutePolicy, ScopeRule};
 use super::problem::{Body, Failure, PathParams, QueryString, no_such_service, problem};
-use super::requests::Remote;
+use super::requests::RemoteAddr;
 use super::routes::Routes;
 use super::service_query::ServiceQuery;
-use crate::checks::policy::Requester;
+use crate::checks::policy::CheckRequester;
 use crate::handle::NodeHandle;
 use crate::runtime::disk::FlushError;
 use crate::runtime::gate::SyncRequirement;
 use crate::services::registry::Registration;
-use crate::services::request::{CheckError, Registrant};
+use crate::services::request::{CheckError, CheckRegistrant};
 use crate::services::{InstanceError, PublishError};
 use axum::extract::State;
 use axum::http::request::Parts;
@@ -28,10 +28,22 @@ const SUGGESTED_MAX: usize = 8;
 
 pub(super) fn routes() -> Routes {
     Routes::new()
-        .api(routes!(services), Policy::new(Role::Read, ScopeRule::Filtered, SyncRequirement::Seed))
-        .api(routes!(publish), Policy::new(Role::Write, ScopeRule::Refused, SyncRequirement::Revocations))
-        .api(routes!(heartbeat), Policy::new(Role::Write, ScopeRule::Refused, SyncRequirement::Revocations))
-        .api(routes!(withdraw), Policy::new(Role::Write, ScopeRule::Refused, SyncRequirement::Revocations))
+        .api_route(
+            routes!(services),
+            RoutePolicy::new(Role::Read, ScopeRule::Filtered, SyncRequirement::Seed),
+        )
+        .api_route(
+            routes!(publish),
+            RoutePolicy::new(Role::Write, ScopeRule::Refused, SyncRequirement::Revocations),
+        )
+        .api_route(
+            routes!(heartbeat),
+            RoutePolicy::new(Role::Write, ScopeRule::Refused, SyncRequirement::Revocations),
+        )
+        .api_route(
+            routes!(withdraw),
+            RoutePolicy::new(Role::Write, ScopeRule::Refused, SyncRequirement::Revocations),
+        )
 }
 
 /// Lists the service instances of all members, with their health.
@@ -50,10 +62,10 @@ async fn services(
     let query = ServiceQuery::parse(pairs)?;
     if !query.selects_all() {
         // A node that is still syncing would report a service as absent.
-        node.pass_gate().await?;
+        node.require_ready().await?;
     }
     let warning = query
-        .unknown
+        .unknown_parameter
         .as_ref()
         .map(|name| format!("the parameter '{name}' was ignored; use name, label, tag or select"));
     Ok(query.respond(node.catalog().await?, warning.as_slice()))
@@ -73,8 +85,8 @@ async fn publish(
     head: Parts,
     Body(body): Body<InstanceBody>,
 ) -> Result<Response, Failure> {
-    let registrant = Registrant { policy: &node.0.check_policy, requester: requester(&head) };
-    let checks = registrant.native_checks(body.id.as_ref().unwrap_or(&body.name), &body.checks)?;
+    let registrant = CheckRegistrant { policy: &node.0.check_policy, requester: requester(&head) };
+    let checks = registrant.parse_native_checks(body.id.as_ref().unwrap_or(&body.name), &body.checks)?;
     let instance = Instance::from(body);
     node.check_unreserved(&instance.id)?;
     if instance.persist && node.disk().is_err() {
@@ -82,7 +94,7 @@ async fn publish(
             "this node has no data directory; start it with --data-dir to keep instances across restarts";
         return Err(problem(StatusCode::CONFLICT, "no-disk", "No data directory", detail));
     }
-    let registration = Registration { instance, checks, keeps_checks: false };
+    let registration = Registration { instance, checks, keeps_omitted_checks: false };
     let warnings = node.register_with_checks(registration).await?.warnings;
     respond_to_change(&node, &head.headers, &warnings).await
 }
@@ -150,13 +162,13 @@ async fn heartbeat(
 }
 
 /// Identifies the sender of a request, for the word `client` in `check_networks`.
-pub(crate) fn requester(head: &Parts) -> Requester {
+pub(crate) fn requester(head: &Parts) -> CheckRequester {
     let is_from_proxy =
         |name: &str| matches!(name, "forwarded" | "via" | "x-real-ip") || name.starts_with("x-forwarded-");
     let is_forwarded = head.headers.keys().any(|name| is_from_proxy(name.as_str()));
     match head.extensions.get() {
-        Some(Remote(address)) if !is_forwarded => Requester::at(address.ip()),
-        _ => Requester::Forwarded,
+        Some(RemoteAddr(address)) if !is_forwarded => CheckRequester::from_address(address.ip()),
+        _ => CheckRequester::Forwarded,
     }
 }
 

@@ -3,10 +3,10 @@
 
 use super::admission::Admission;
 use super::authorization::Permissions;
-use super::problem::full;
+use super::problem::connection_limit_response;
 use crate::client::KEEP_ALIVE_INTERVAL;
 use crate::read::json;
-use crate::trust::ended;
+use crate::trust::invalidated;
 use axum::body::Body;
 use axum::http::header;
 use axum::response::sse::{Event, KeepAlive, Sse};
@@ -22,7 +22,7 @@ pub(super) fn respond(
 ) -> Response {
     let events = Sse::new(events.map(Ok::<_, Infallible>));
     let response = events.keep_alive(KeepAlive::new().interval(KEEP_ALIVE_INTERVAL)).into_response();
-    serve(response.into_body(), permissions, admission)
+    event_stream_response(response.into_body(), permissions, admission)
 }
 
 /// Like [`respond`], for large events. Each event is given as the chunks of its complete text.
@@ -38,15 +38,15 @@ pub(super) fn respond_in_chunks(
         };
         Some((text, events))
     });
-    serve(Body::from_stream(texts.flatten().map(Ok::<_, Infallible>)), permissions, admission)
+    event_stream_response(Body::from_stream(texts.flatten().map(Ok::<_, Infallible>)), permissions, admission)
 }
 
-fn serve(body: Body, permissions: Permissions, admission: &Admission) -> Response {
+fn event_stream_response(body: Body, permissions: Permissions, admission: &Admission) -> Response {
     // In a keyless cluster, the connection has not been admitted before this point.
     if !admission.admit_watcher(&permissions) {
-        return full();
+        return connection_limit_response();
     }
-    let chunks = body.into_data_stream().take_until(Box::pin(ended(permissions.credential)));
+    let chunks = body.into_data_stream().take_until(Box::pin(invalidated(permissions.credential)));
     // nginx buffers responses unless this header disables it.
     let unbuffered = [("x-accel-buffering", "no")];
     (unbuffered, [(header::CONTENT_TYPE, "text/event-stream")], Body::from_stream(chunks)).into_response()

@@ -2,11 +2,11 @@
 
 #![allow(unused_qualifications, reason = "the utoipa macro generates qualified paths")]
 
-use super::policy::{Policy, ScopeRule};
+use super::policy::{RoutePolicy, ScopeRule};
 use super::problem::{Failure, QueryString};
 use super::routes::Routes;
 use crate::client::query_value;
-use crate::read::{Interrupted, Reader};
+use crate::read::{ReadInterrupted, ScopedReader};
 use crate::runtime::gate::SyncRequirement;
 use axum::Json;
 use rumormill_api::{FactList, Role};
@@ -18,8 +18,14 @@ use utoipa_axum::routes;
 
 pub(super) fn routes() -> Routes {
     Routes::new()
-        .api(routes!(trace), Policy::new(Role::Read, ScopeRule::Filtered, SyncRequirement::Revocations))
-        .api(routes!(facts), Policy::new(Role::Read, ScopeRule::Filtered, SyncRequirement::Revocations))
+        .api_route(
+            routes!(trace),
+            RoutePolicy::new(Role::Read, ScopeRule::Filtered, SyncRequirement::Revocations),
+        )
+        .api_route(
+            routes!(facts),
+            RoutePolicy::new(Role::Read, ScopeRule::Filtered, SyncRequirement::Revocations),
+        )
 }
 
 /// The query parameters of the trace route.
@@ -39,7 +45,7 @@ struct TraceQuery {
     (status = 200, description = "Trace records, in the format that observers and the simulator use", body = Vec<Object>),
 ))]
 async fn trace(
-    reader: Reader,
+    reader: ScopedReader,
     QueryString(TraceQuery { after_us }): QueryString<TraceQuery>,
 ) -> Result<Json<Vec<TraceRecord>>, Failure> {
     let mut records = reader.trace().await?;
@@ -62,7 +68,7 @@ pub(super) struct FactQuery {
 
 impl FactQuery {
     /// Returns the query string that sends this query to a peer.
-    pub(super) fn encode(&self) -> String {
+    pub(super) fn to_query_string(&self) -> String {
         let mut parameters = Vec::new();
         if let Some(after_us) = self.after_us {
             parameters.push(format!("after_us={after_us}"));
@@ -99,32 +105,38 @@ impl FactQuery {
     (status = 200, description = "The facts, oldest first", body = FactList),
 ))]
 async fn facts(
-    reader: Reader,
+    reader: ScopedReader,
     QueryString(query): QueryString<FactQuery>,
 ) -> Result<Json<FactList>, Failure> {
     Ok(Json(matching_facts(&reader, query).await?))
 }
 
 /// Returns the node's retained facts that match a query.
-pub(super) async fn matching_facts(reader: &Reader, query: FactQuery) -> Result<FactList, Interrupted> {
+pub(super) async fn matching_facts(
+    reader: &ScopedReader,
+    query: FactQuery,
+) -> Result<FactList, ReadInterrupted> {
     reader
-        .view(move |driver| {
+        .read_redacted(move |driver| {
             let store = driver.engine.state();
-            list(store, store.facts_after(0).filter(|record| query.matches(record)))
+            to_fact_list(store, store.facts_after(0).filter(|record| query.matches(record)))
         })
         .await
 }
 
 /// Returns the facts that follow the first `count` facts, and the new count.
-pub(super) async fn facts_after(reader: &Reader, count: u64) -> Result<(FactList, u64), Interrupted> {
-    let read = reader.node().call(move |driver| {
+pub(super) async fn facts_after(
+    reader: &ScopedReader,
+    count: u64,
+) -> Result<(FactList, u64), ReadInterrupted> {
+    let read = reader.node().call_driver(move |driver| {
         let store = driver.engine.state();
-        (list(store, store.facts_after(count)), store.fact_count())
+        (to_fact_list(store, store.facts_after(count)), store.fact_count())
     });
     let (facts, count) = read.await?;
     Ok((reader.redact(facts)?, count))
 }
 
-fn list<'a>(store: &Store, records: impl Iterator<Item = &'a FactRecord>) -> FactList {
+fn to_fact_list<'a>(store: &Store, records: impl Iterator<Item = &'a FactRecord>) -> FactList {
     FactList::new(records.cloned().collect(), store.facts_evicted_at().map(Instant::as_micros))
 }

@@ -3,9 +3,9 @@
 
 use super::authorization::Permissions;
 use super::problem::{Failure, problem};
-use super::requests::Remote;
+use super::requests::RemoteAddr;
 use crate::net::link::CLOSE_TIMEOUT;
-use crate::trust::{Credential, ended};
+use crate::trust::{Credential, invalidated};
 use axum::extract::Request;
 use axum::http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
@@ -25,27 +25,28 @@ pub(crate) type Socket = WebSocketStream<TokioIo<Upgraded>>;
 
 /// A valid upgrade request that offers a supported subprotocol.
 #[derive(Debug)]
-pub(crate) struct Upgrade {
+pub(crate) struct WebSocketUpgrade {
     request: Request,
-    accept: String,
+    accept_key: String,
     /// The index of the selected subprotocol.
     pub(crate) protocol_index: usize,
     protocol: &'static str,
 }
 
 /// Returns `true` if a request asks for an upgrade to WebSocket.
-pub(super) fn is_requested(headers: &HeaderMap) -> bool {
-    has_token(headers, header::CONNECTION, "upgrade") && has_token(headers, header::UPGRADE, "websocket")
+pub(super) fn is_upgrade_requested(headers: &HeaderMap) -> bool {
+    header_contains(headers, header::CONNECTION, "upgrade")
+        && header_contains(headers, header::UPGRADE, "websocket")
 }
 
 /// Validates an upgrade request. `what` describes the endpoint in the error for a plain HTTP request.
-pub(crate) fn upgrade(
+pub(crate) fn validate_upgrade(
     request: Request,
     what: &str,
     supported: &'static [&'static str],
-) -> Result<Upgrade, Failure> {
+) -> Result<WebSocketUpgrade, Failure> {
     let headers = request.headers();
-    if !is_requested(headers) {
+    if !is_upgrade_requested(headers) {
         let detail = format!(
             "{} is {what}: connect with a WebSocket client and one of the subprotocols {}",
             request.uri().path(),
@@ -74,7 +75,7 @@ pub(crate) fn upgrade(
         return Err(bad("the header sec-websocket-key is missing".to_owned()));
     };
     let accept = derive_accept_key(key.as_bytes());
-    let offered: Vec<&str> = tokens(headers, header::SEC_WEBSOCKET_PROTOCOL).collect();
+    let offered: Vec<&str> = header_items(headers, header::SEC_WEBSOCKET_PROTOCOL).collect();
     let chosen = offered.iter().find_map(|offer| supported.iter().position(|supported| supported == offer));
     let Some(chosen) = chosen else {
         let offered = if offered.is_empty() { "none".to_owned() } else { offered.join(", ") };
@@ -83,20 +84,20 @@ pub(crate) fn upgrade(
             "no supported subprotocol was offered; supported: {supported}; offered: {offered}"
         )));
     };
-    Ok(Upgrade { accept, protocol_index: chosen, protocol: supported[chosen], request })
+    Ok(WebSocketUpgrade { accept_key: accept, protocol_index: chosen, protocol: supported[chosen], request })
 }
 
-impl Upgrade {
+impl WebSocketUpgrade {
     /// Returns the client's address.
     pub(crate) fn remote(&self) -> SocketAddr {
-        let remote = self.request.extensions().get::<Remote>();
+        let remote = self.request.extensions().get::<RemoteAddr>();
         remote.expect("the server adds it to every request").0
     }
 
     /// Returns the offered subprotocols. The list can also contain credentials, because browsers cannot set
     /// other headers on a WebSocket.
     pub(super) fn offered_protocols(&self) -> impl Iterator<Item = &str> {
-        tokens(self.request.headers(), header::SEC_WEBSOCKET_PROTOCOL)
+        header_items(self.request.headers(), header::SEC_WEBSOCKET_PROTOCOL)
     }
 
     /// Returns the credential that authenticated the request, if any.
@@ -127,14 +128,14 @@ impl Upgrade {
                         WebSocketStream::from_raw_socket(TokioIo::new(raw), Role::Server, Some(config));
                     tokio::select! {
                         biased;
-                        _ = ended(credential) => debug!("closed a WebSocket whose key or token is no longer valid"),
+                        _ = invalidated(credential) => debug!("closed a WebSocket whose key or token is no longer valid"),
                         () = talk(socket.await) => {}
                     }
                 }
                 Err(error) => debug!(%error, "a WebSocket upgrade failed"),
             }
         });
-        let accept = HeaderValue::from_str(&self.accept).expect("base64 is valid in a header");
+        let accept = HeaderValue::from_str(&self.accept_key).expect("base64 is valid in a header");
         let headers = [
             (header::CONNECTION, HeaderValue::from_static("upgrade")),
             (header::UPGRADE, HeaderValue::from_static("websocket")),
@@ -156,11 +157,11 @@ pub(super) async fn close(socket: &mut Socket, code: CloseCode, reason: &str) {
     let _ = timeout(CLOSE_TIMEOUT, closing).await;
 }
 
-fn has_token(headers: &HeaderMap, name: HeaderName, wanted: &str) -> bool {
-    tokens(headers, name).any(|token| token.eq_ignore_ascii_case(wanted))
+fn header_contains(headers: &HeaderMap, name: HeaderName, wanted: &str) -> bool {
+    header_items(headers, name).any(|token| token.eq_ignore_ascii_case(wanted))
 }
 
-fn tokens(headers: &HeaderMap, name: HeaderName) -> impl Iterator<Item = &str> {
+fn header_items(headers: &HeaderMap, name: HeaderName) -> impl Iterator<Item = &str> {
     let values = headers.get_all(name).into_iter().filter_map(|value| value.to_str().ok());
     values.flat_map(|value| value.split(',')).map(str::trim).filter(|token| !token.is_empty())
 }

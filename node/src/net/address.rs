@@ -16,13 +16,13 @@ pub(crate) const OBSERVE_PATH: &str = "/observe";
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct InvalidAddress {
     text: String,
-    why: String,
+    reason: String,
 }
 
 impl fmt::Display for InvalidAddress {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { text, why } = self;
-        write!(f, "invalid node address '{text}': {why}; use the form http://127.0.0.1:7700")
+        let Self { text, reason } = self;
+        write!(f, "invalid node address '{text}': {reason}; use the form http://127.0.0.1:7700")
     }
 }
 
@@ -41,7 +41,7 @@ impl std::error::Error for InvalidAddress {}
 /// Fails if `text` is not a URL, has an unsupported scheme or an invalid port, or has no host that peers
 /// could dial. `https` and `wss` are rejected because the cluster key, not the scheme, enables TLS.
 pub fn join_address(text: &str) -> Result<Address, InvalidAddress> {
-    let invalid = |why: &str| InvalidAddress { text: text.to_owned(), why: why.to_owned() };
+    let invalid = |why: &str| InvalidAddress { text: text.to_owned(), reason: why.to_owned() };
     let trimmed = text.trim();
     if trimmed.is_empty() {
         return Err(invalid("it is empty"));
@@ -95,12 +95,12 @@ pub(crate) fn is_loopback(host: &str) -> bool {
 /// The IP address is stored in the URL fragment, which is never sent. The host name is kept because proxies
 /// route by it.
 pub(crate) fn pin_to_ip(address: &Address, number: IpAddr) -> Option<Address> {
-    let (url, _) = pinned(address.as_str());
+    let (url, _) = split_pinned_ip(address.as_str());
     Address::new(&format!("{url}#{number}")).ok()
 }
 
 /// Splits an address into its URL and its pinned IP address, if any.
-pub(crate) fn pinned(address: &str) -> (&str, Option<IpAddr>) {
+pub(crate) fn split_pinned_ip(address: &str) -> (&str, Option<IpAddr>) {
     match address.split_once('#') {
         Some((address, number)) => (address, number.parse().ok()),
         None => (address, None),
@@ -109,7 +109,7 @@ pub(crate) fn pinned(address: &str) -> (&str, Option<IpAddr>) {
 
 /// Returns the socket address if `address` is pinned or its host is an IP literal.
 pub(crate) fn socket_address(address: &Address) -> Option<SocketAddr> {
-    let (url, number) = pinned(address.as_str());
+    let (url, number) = split_pinned_ip(address.as_str());
     let uri: Uri = url.parse().ok()?;
     let number = number.or_else(|| address.host().parse().ok())?;
     Some(SocketAddr::new(number, uri.port_u16().unwrap_or(80)))
@@ -126,7 +126,7 @@ pub struct OutOfReach {
 }
 
 /// Checks that the nodes at `join` can reach the advertised address.
-pub(crate) fn check_reach(advertise: &Address, join: &[Address]) -> Result<(), OutOfReach> {
+pub(crate) fn check_reachable_from_seeds(advertise: &Address, join: &[Address]) -> Result<(), OutOfReach> {
     if !is_loopback(advertise.host()) {
         return Ok(());
     }
@@ -187,11 +187,17 @@ mod tests {
     #[test]
     fn other_machines_cannot_reach_a_loopback_address() {
         let join = ["ws://127.0.0.1:7700/gossip", "ws://somewhere:7700/gossip#192.0.2.7"].map(url);
-        let reached = |advertise: &str| check_reach(&url(advertise), &join).err().map(|error| error.join);
+        let reached = |advertise: &str| {
+            check_reachable_from_seeds(&url(advertise), &join).err().map(|error| error.join)
+        };
         assert_eq!(reached("ws://127.0.0.1:7701/gossip"), Some(join[1].clone()));
         assert_eq!(reached("ws://localhost:7701/gossip"), Some(join[1].clone()));
         assert_eq!(reached("ws://[::1]:7701/gossip"), Some(join[1].clone()));
         assert_eq!(reached("ws://192.0.2.8:7701/gossip"), None);
-        assert_eq!(check_reach(&url("ws://127.0.0.1:7701/gossip"), &join[..1]), Ok(()), "the same machine");
+        assert_eq!(
+            check_reachable_from_seeds(&url("ws://127.0.0.1:7701/gossip"), &join[..1]),
+            Ok(()),
+            "the same machine"
+        );
     }
 }

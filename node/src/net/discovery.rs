@@ -8,7 +8,7 @@
 use super::address::{pin_to_ip, socket_address};
 use super::resolver;
 use crate::observability::log::warn_once;
-use crate::runtime::driver::{Caller, Listener};
+use crate::runtime::driver::{DriverHandle, Listener};
 use futures_util::future::BoxFuture;
 use hyper::Uri;
 use rumormill_core::{Address, Engine, Store};
@@ -30,28 +30,28 @@ const NUMBERS_MAX: usize = 256;
 
 /// A join address whose host is a name, and its port.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Name {
+pub(crate) struct SeedHost {
     address: Address,
     pub(crate) host: String,
     port: u16,
 }
 
 /// Returns the name to resolve, or `None` if the host is an IP literal.
-pub(crate) fn name(address: &Address) -> Option<Name> {
+pub(crate) fn seed_host(address: &Address) -> Option<SeedHost> {
     let uri: Uri = address.as_str().parse().ok()?;
     let host = address.host().to_owned();
     if host.parse::<IpAddr>().is_ok() {
         return None;
     }
     let port = uri.port_u16().unwrap_or(if uri.scheme_str() == Some("wss") { 443 } else { 80 });
-    Some(Name { address: address.clone(), host, port })
+    Some(SeedHost { address: address.clone(), host, port })
 }
 
 /// Resolves a name to all of its addresses. It is a function pointer so that tests can replace it.
-pub(crate) type Lookup = fn(Name) -> BoxFuture<'static, Result<Vec<Address>, String>>;
+pub(crate) type Lookup = fn(SeedHost) -> BoxFuture<'static, Result<Vec<Address>, String>>;
 
 /// Resolves a name with the system resolver.
-pub(crate) fn look_up(name: Name) -> BoxFuture<'static, Result<Vec<Address>, String>> {
+pub(crate) fn resolve_with_system(name: SeedHost) -> BoxFuture<'static, Result<Vec<Address>, String>> {
     Box::pin(async move {
         let found = resolver::look_up(&name.host, name.port).await;
         Ok(pinned_addresses(&name, found.map_err(|error| error.to_string())?.into_iter()))
@@ -60,7 +60,7 @@ pub(crate) fn look_up(name: Name) -> BoxFuture<'static, Result<Vec<Address>, Str
 
 /// Resolves a name. On failure it logs a warning and returns no addresses, because the lookup is retried
 /// later.
-async fn look_up_now(name: &Name, look_up: Lookup) -> Vec<Address> {
+async fn resolve_seed_host(name: &SeedHost, look_up: Lookup) -> Vec<Address> {
     look_up(name.clone()).await.unwrap_or_else(|error| {
         let host = &name.host;
         warn_once!(
@@ -75,26 +75,26 @@ async fn look_up_now(name: &Name, look_up: Lookup) -> Vec<Address> {
     })
 }
 
-fn pinned_addresses(name: &Name, found: impl Iterator<Item = SocketAddr>) -> Vec<Address> {
+fn pinned_addresses(name: &SeedHost, found: impl Iterator<Item = SocketAddr>) -> Vec<Address> {
     let numbers: BTreeSet<IpAddr> = found.map(|found| found.ip()).collect();
     numbers.into_iter().take(NUMBERS_MAX).filter_map(|number| pin_to_ip(&name.address, number)).collect()
 }
 
 /// A seed name and those of its addresses that have been passed to the engine.
 #[derive(Debug)]
-pub(crate) struct SeedName {
-    name: Name,
+pub(crate) struct ResolvedSeed {
+    host: SeedHost,
     current_seeds: Vec<Address>,
 }
 
-/// Resolves the join addresses at startup. Returns the initial seeds and the names to pass to [`follow`]. A
-/// name that does not resolve yet is used as a seed itself.
-pub(crate) async fn resolve_seeds(join: Vec<Address>, look_up: Lookup) -> (Vec<Address>, Vec<SeedName>) {
+/// Resolves the join addresses at startup. Returns the initial seeds and the names to pass to
+/// [`refresh_seeds_periodically`]. A name that does not resolve yet is used as a seed itself.
+pub(crate) async fn resolve_seeds(join: Vec<Address>, look_up: Lookup) -> (Vec<Address>, Vec<ResolvedSeed>) {
     let looked_up = join.into_iter().map(|address| async move {
-        let Some(name) = name(&address) else { return (vec![address], None) };
-        let found = look_up_now(&name, look_up).await;
+        let Some(name) = seed_host(&address) else { return (vec![address], None) };
+        let found = resolve_seed_host(&name, look_up).await;
         let found = if found.is_empty() { vec![address] } else { found };
-        (found.clone(), Some(SeedName { name, current_seeds: found }))
+        (found.clone(), Some(ResolvedSeed { host: name, current_seeds: found }))
     });
     let (addresses, names): (Vec<_>, Vec<_>) =
         futures_util::future::join_all(looked_up).await.into_iter().unzip();
@@ -103,23 +103,23 @@ pub(crate) async fn resolve_seeds(join: Vec<Address>, look_up: Lookup) -> (Vec<A
 
 /// Resolves the names periodically until the node stops. New addresses are added as seeds, and addresses that
 /// have disappeared are removed.
-pub(crate) async fn follow<L: Listener<Store>>(
-    mut names: Vec<SeedName>,
+pub(crate) async fn refresh_seeds_periodically<L: Listener<Store>>(
+    mut names: Vec<ResolvedSeed>,
     look_up: Lookup,
-    caller: Caller<Store, L>,
+    caller: DriverHandle<Store, L>,
 ) {
     for turn in 1.. {
         tokio::select! {
             () = sleep(LOOKUP_INTERVAL) => {}
-            () = caller.ended() => return,
+            () = caller.exited() => return,
         }
         match caller.call(|driver| is_alone(&driver.engine)).await {
             Some(is_alone) if is_alone || turn % LOOKUP_INTERVAL_FACTOR == 0 => {}
             Some(_) => continue,
             None => return,
         }
-        for SeedName { name, current_seeds } in &mut names {
-            let found = look_up_now(name, look_up).await;
+        for ResolvedSeed { host: name, current_seeds } in &mut names {
+            let found = resolve_seed_host(name, look_up).await;
             if found.is_empty() {
                 continue;
             }
@@ -162,7 +162,7 @@ fn member_socket_addresses(engine: &Engine<Store>) -> BTreeSet<SocketAddr> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::net::address::pinned;
+    use crate::net::address::split_pinned_ip;
     use crate::{Node, NodeHandle};
     use std::sync::Mutex;
 
@@ -176,7 +176,7 @@ mod tests {
 
     async fn start(name: &str) -> NodeHandle {
         let mut builder = Node::builder().name(name).listen("127.0.0.1:0").join("http://seed.test");
-        builder.look_up =
+        builder.resolver_override =
             Some(|_| Box::pin(async { Ok(RECORDS.lock().expect("the lock is not poisoned").clone()) }));
         builder.start().await.expect("the node starts")
     }
@@ -214,15 +214,15 @@ mod tests {
 
     #[test]
     fn only_names_are_looked_up() {
-        assert_eq!(name(&address("ws://127.0.0.1:7700/gossip")), None);
-        assert_eq!(name(&address("ws://[::1]:7700/gossip")), None);
-        let name = name(&address("ws://nodes.example:7700/gossip")).expect("a name");
+        assert_eq!(seed_host(&address("ws://127.0.0.1:7700/gossip")), None);
+        assert_eq!(seed_host(&address("ws://[::1]:7700/gossip")), None);
+        let name = seed_host(&address("ws://nodes.example:7700/gossip")).expect("a name");
         assert_eq!((name.host.as_str(), name.port), ("nodes.example", 7700));
     }
 
     #[test]
     fn name_resolves_to_sorted_unique_addresses() {
-        let name = name(&address("ws://nodes.example/gossip")).expect("a name");
+        let name = seed_host(&address("ws://nodes.example/gossip")).expect("a name");
         let found = ["10.0.0.2:80", "10.0.0.1:80", "10.0.0.2:80", "[::1]:80"];
         let found = found.map(|found| found.parse().expect("an address")).into_iter();
         let all: Vec<String> = pinned_addresses(&name, found).iter().map(ToString::to_string).collect();
@@ -230,8 +230,8 @@ mod tests {
             all,
             ["10.0.0.1", "10.0.0.2", "::1"].map(|number| format!("ws://nodes.example/gossip#{number}"))
         );
-        let (plain, number) = pinned(&all[2]);
+        let (plain, number) = split_pinned_ip(&all[2]);
         assert_eq!((plain, number), ("ws://nodes.example/gossip", Some("::1".parse().expect("a number"))));
-        assert_eq!(pinned("ws://a/gossip"), ("ws://a/gossip", None));
+        assert_eq!(split_pinned_ip("ws://a/gossip"), ("ws://a/gossip", None));
     }
 }

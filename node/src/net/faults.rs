@@ -14,13 +14,13 @@ use tokio::sync::watch;
 /// closes their links and blocks new ones until [`Faults::heal`] is called.
 #[derive(Debug, Clone)]
 pub struct Faults {
-    shared: Arc<Shared>,
+    shared: Arc<NetworkState>,
 }
 
 #[derive(Debug)]
-struct Shared {
+struct NetworkState {
     /// Node names by listen address.
-    names: Mutex<BTreeMap<String, NodeId>>,
+    names_by_address: Mutex<BTreeMap<String, NodeId>>,
     /// Pairs of partitioned nodes.
     partitions: watch::Sender<BTreeSet<NodePair>>,
 }
@@ -34,7 +34,10 @@ impl Default for Faults {
 impl Faults {
     /// Creates a network without partitions.
     pub fn new() -> Self {
-        let shared = Shared { names: Mutex::default(), partitions: watch::Sender::new(BTreeSet::new()) };
+        let shared = NetworkState {
+            names_by_address: Mutex::default(),
+            partitions: watch::Sender::new(BTreeSet::new()),
+        };
         Self { shared: Arc::new(shared) }
     }
 
@@ -55,17 +58,17 @@ impl Faults {
     }
 
     pub(crate) fn register(&self, address: &str, name: &NodeId) {
-        self.names().insert(address.to_owned(), name.clone());
+        self.lock_names().insert(address.to_owned(), name.clone());
     }
 
     /// Returns the path between `from` and the node at `address`, or `None` if no node is registered there.
     pub(crate) fn network_path(&self, from: &NodeId, address: &str) -> Option<NetworkPath> {
-        let to = self.names().get(address).cloned()?;
+        let to = self.lock_names().get(address).cloned()?;
         Some(NetworkPath { pair: NodePair::new(from, &to), partitions: self.shared.partitions.subscribe() })
     }
 
-    fn names(&self) -> MutexGuard<'_, BTreeMap<String, NodeId>> {
-        self.shared.names.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lock_names(&self) -> MutexGuard<'_, BTreeMap<String, NodeId>> {
+        self.shared.names_by_address.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -82,7 +85,7 @@ impl NetworkPath {
     }
 
     /// Resolves when the two nodes are partitioned.
-    pub(crate) async fn cut(&mut self) {
+    pub(crate) async fn wait_for_partition(&mut self) {
         let Self { pair, partitions } = self;
         if partitions.wait_for(|partitions| partitions.contains(pair)).await.is_err() {
             std::future::pending::<()>().await;

@@ -5,17 +5,17 @@
 //! status requests while the node is observed.
 
 use super::incidents::Incidents;
-use super::minutes::Minutes;
+use super::minutes::MinuteStats;
 use super::subscription::{
-    Changes, Interest, KeyChange, Subscriber, Subscription, Subscriptions, has_any_prefix,
+    KeyChange, PendingChanges, SubscriberKind, Subscription, Subscriptions, Topic, has_any_prefix,
 };
-use super::timings::Timings;
-use super::trace::Trace;
+use super::timings::LatencyHistograms;
+use super::trace::TraceBuffer;
 use crate::runtime::convert::{self, KeyEvent};
-use crate::runtime::disk::DiskWatch;
+use crate::runtime::disk::CommitHandle;
 use crate::runtime::driver::Listener;
-use crate::runtime::gate::Gate;
-use crate::trust::{Proofs, revoked_token_id};
+use crate::runtime::gate::ReadinessGate;
+use crate::trust::{KeyProofs, revoked_token_id};
 use rumormill_api::Catalog;
 use rumormill_core::engine::Notice;
 use rumormill_core::{Duration, Engine, Event, Instant, NodeId, Store, TraceEvent, TraceRecord, rollout};
@@ -49,7 +49,7 @@ const SURVEYED: u32 = 16;
 
 /// The point at which a key watch starts.
 #[derive(Debug, Clone)]
-pub(crate) enum Start {
+pub(crate) enum WatchFrom {
     /// At the next change.
     Now,
     /// With the current state.
@@ -70,39 +70,39 @@ pub(crate) struct WatchStart {
 
 /// The subscribers and the event history of one node.
 #[derive(Debug)]
-pub(crate) struct Events {
+pub(crate) struct EventHub {
     node: NodeId,
-    recent: Trace,
+    recent_trace: TraceBuffer,
     /// Whether tracing stays enabled without observers.
     traces_always: bool,
     observer_sender: Option<broadcast::Sender<TraceRecord>>,
-    survey_at: Option<Instant>,
+    next_status_request_at: Option<Instant>,
     /// Until when tracing stays enabled because a client requested the trace.
     trace_until: Option<Instant>,
     subscriptions: Subscriptions,
     /// The hash and the length of the member list. Receivers are woken on every change of a member or a
     /// service.
-    cluster: watch::Sender<(u64, usize)>,
+    member_list_hash_and_len: watch::Sender<(u64, usize)>,
     /// The latest catalog, if it has been read since the last change.
-    catalog: Option<Arc<Catalog>>,
+    cached_catalog: Option<Arc<Catalog>>,
     /// A random ID that distinguishes this process's change numbers from those of other nodes and
     /// generations.
     stream_id: u64,
     /// The latest key changes, oldest first and consecutively numbered.
-    changes: VecDeque<KeyChange>,
+    recent_key_changes: VecDeque<KeyChange>,
     /// The number of the latest change.
     last_change_number: u64,
-    pub(crate) timings: Timings,
-    pub(crate) minutes: Minutes,
+    pub(crate) timings: LatencyHistograms,
+    pub(crate) minutes: MinuteStats,
     pub(crate) incidents: Incidents,
-    pub(crate) gate: Gate,
+    pub(crate) gate: ReadinessGate,
     /// Receives revocations. `None` if the cluster has no key.
-    pub(crate) proofs: Option<Arc<Proofs>>,
+    pub(crate) proofs: Option<Arc<KeyProofs>>,
     /// The state of the node's disk, if it has a data directory.
-    pub(crate) disk: Option<DiskWatch>,
+    pub(crate) disk: Option<CommitHandle>,
 }
 
-impl Events {
+impl EventHub {
     pub(crate) fn new(
         engine: &Engine<Store>,
         traces_always: bool,
@@ -111,89 +111,89 @@ impl Events {
     ) -> Self {
         Self {
             node: engine.id().clone(),
-            recent: Trace::default(),
+            recent_trace: TraceBuffer::default(),
             traces_always,
             observer_sender: None,
-            survey_at: None,
+            next_status_request_at: None,
             trace_until: None,
             subscriptions: Subscriptions::new(pending_bytes_max),
-            cluster: watch::Sender::default(),
-            catalog: None,
+            member_list_hash_and_len: watch::Sender::default(),
+            cached_catalog: None,
             stream_id: RandomState::new().hash_one(std::process::id()),
-            changes: VecDeque::new(),
+            recent_key_changes: VecDeque::new(),
             last_change_number: 0,
-            timings: Timings::new(now),
-            gate: Gate::default(),
+            timings: LatencyHistograms::new(now),
+            gate: ReadinessGate::default(),
             proofs: None,
-            minutes: Minutes::new(engine, now),
+            minutes: MinuteStats::new(engine, now),
             incidents: Incidents::default(),
             disk: None,
         }
     }
 
     /// Appends an event to the trace and sends it to the observers.
-    pub(crate) fn note(&mut self, event: TraceEvent, now: Instant) {
+    pub(crate) fn record_trace_event(&mut self, event: TraceEvent, now: Instant) {
         let record = TraceRecord { at: now, node: Some(self.node.clone()), event };
         if let Some(observed) = &self.observer_sender {
             // The send fails if the last observer has gone, which the next tick detects.
             let _ = observed.send(record.clone());
         }
-        self.recent.push(record);
+        self.recent_trace.push(record);
     }
 
     /// Returns the recent trace, oldest first, including the number of discarded records. Also enables
     /// message tracing for a while.
-    pub(crate) fn recent(&mut self, engine: &mut Engine<Store>, now: Instant) -> Vec<TraceRecord> {
+    pub(crate) fn recent_trace(&mut self, engine: &mut Engine<Store>, now: Instant) -> Vec<TraceRecord> {
         self.trace_until = Some(now + TRACE_REQUEST_SPAN);
         engine.set_tracing(true);
-        self.recent.records()
+        self.recent_trace.records()
     }
 
     /// Subscribes to the keys that start with one of `prefixes`.
-    pub(crate) fn watch(
+    pub(crate) fn watch_keys(
         &mut self,
         prefixes: &Arc<[String]>,
-        start: &Start,
-        subscriber: Subscriber,
+        start: &WatchFrom,
+        subscriber: SubscriberKind,
     ) -> WatchStart {
-        let subscription = self.subscriptions.add(Interest::Keys(prefixes.clone()), subscriber);
+        let subscription = self.subscriptions.add(Topic::Keys(prefixes.clone()), subscriber);
         let mut is_resumed = false;
-        if let Start::After(id) = start
-            && let Some(missed) = self.since(id, prefixes)
+        if let WatchFrom::After(id) = start
+            && let Some(missed) = self.changes_since(id, prefixes)
         {
             *subscription.changes() = missed;
             self.subscriptions.enforce_budget();
             is_resumed = true;
         }
-        WatchStart { subscription, latest_event_id: self.id(self.last_change_number), is_resumed }
+        WatchStart { subscription, latest_event_id: self.event_id(self.last_change_number), is_resumed }
     }
 
     /// Converts a change to a watch event with the current value and a resumable ID.
-    pub(crate) fn watch_event(&self, change: &KeyChange, engine: &Engine<Store>) -> KeyEvent {
-        let entry = convert::entry_of(engine, &change.key, change.kind);
+    pub(crate) fn to_watch_event(&self, change: &KeyChange, engine: &Engine<Store>) -> KeyEvent {
+        let entry = convert::entry_of_kind(engine, &change.key, change.kind);
         KeyEvent {
-            id: Some(self.id(change.number)),
+            resume_id: Some(self.event_id(change.sequence)),
             at_us: change.at.as_micros(),
-            from: change.from.clone(),
+            from_peer: change.from_peer.clone(),
             key: change.key.as_str().to_owned(),
             kind: change.kind,
-            entry: entry.map(|entry| convert::extended(engine, entry)),
+            entry: entry.map(|entry| convert::extended_entry(engine, entry)),
         }
     }
 
     /// Returns each key's latest change after the event `id`. Returns `None` if some changes have been
     /// discarded or the ID is from another process.
-    fn since(&self, id: &str, prefixes: &[String]) -> Option<Changes> {
+    fn changes_since(&self, id: &str, prefixes: &[String]) -> Option<PendingChanges> {
         let (stream_id, number) = id.split_once('-')?;
         let number: u64 = number.parse().ok()?;
-        let oldest = self.last_change_number - self.changes.len() as u64;
+        let oldest = self.last_change_number - self.recent_key_changes.len() as u64;
         if u64::from_str_radix(stream_id, 16) != Ok(self.stream_id)
             || !(oldest..=self.last_change_number).contains(&number)
         {
             return None;
         }
-        let missed = self.changes.iter().filter(|change| change.number > number);
-        let mut changes = Changes::default();
+        let missed = self.recent_key_changes.iter().filter(|change| change.sequence > number);
+        let mut changes = PendingChanges::default();
         for change in missed.filter(|change| has_any_prefix(&change.key, prefixes)) {
             changes.insert(change);
         }
@@ -201,18 +201,18 @@ impl Events {
         Some(changes)
     }
 
-    fn id(&self, number: u64) -> String {
+    fn event_id(&self, number: u64) -> String {
         format!("{:016x}-{number}", self.stream_id)
     }
 
     /// Subscribes to the members' statuses.
     pub(crate) fn watch_members(&mut self) -> Arc<Subscription> {
-        self.subscriptions.add(Interest::Members, Subscriber::Library)
+        self.subscriptions.add(Topic::Members, SubscriberKind::Library)
     }
 
     /// Subscribes to members, their tags and their services.
     pub(crate) fn watch_cluster(&self) -> watch::Receiver<(u64, usize)> {
-        self.cluster.subscribe()
+        self.member_list_hash_and_len.subscribe()
     }
 
     /// Returns the members and instances. All callers share one copy until either changes.
@@ -227,7 +227,7 @@ impl Events {
             }
             Arc::new(catalog)
         };
-        self.catalog.get_or_insert_with(read).clone()
+        self.cached_catalog.get_or_insert_with(read).clone()
     }
 
     /// Numbers a key change and keeps it for watchers that resume. Watchers do not see the keys of rollouts.
@@ -240,17 +240,17 @@ impl Events {
         let number = self.last_change_number;
         let key = key.clone();
         let from = from.clone();
-        let change = KeyChange { number, key, kind: *kind, at: now, from };
-        if self.changes.len() == CHANGES_MAX {
-            self.changes.pop_front();
+        let change = KeyChange { sequence: number, key, kind: *kind, at: now, from_peer: from };
+        if self.recent_key_changes.len() == CHANGES_MAX {
+            self.recent_key_changes.pop_front();
         }
-        self.changes.push_back(change.clone());
+        self.recent_key_changes.push_back(change.clone());
         Some(change)
     }
 
     /// Subscribes to the trace. Tracing and status requests stay enabled until the last observer drops its
     /// receiver.
-    pub(crate) fn observe(
+    pub(crate) fn subscribe_to_trace(
         &mut self,
         engine: &mut Engine<Store>,
         now: Instant,
@@ -258,12 +258,12 @@ impl Events {
         let sender = self.observer_sender.get_or_insert_with(|| broadcast::Sender::new(OBSERVED_MAX));
         let receiver = sender.subscribe();
         engine.set_tracing(true);
-        self.survey_at.get_or_insert(now);
+        self.next_status_request_at.get_or_insert(now);
         receiver
     }
 }
 
-impl Events {
+impl EventHub {
     /// Returns the number of subscribers of all kinds.
     pub(crate) fn subscriber_count(&self) -> u64 {
         self.subscriptions.iter().count() as u64
@@ -273,24 +273,24 @@ impl Events {
     pub(crate) fn largest_backlog(&self) -> u64 {
         self.subscriptions
             .iter()
-            .map(|subscription| subscription.changes().count() as u64)
+            .map(|subscription| subscription.changes().key_change_count() as u64)
             .max()
             .unwrap_or_default()
     }
 
     /// Sets whether tracing stays enabled without observers.
-    pub(crate) fn trace_always(&mut self, always: bool, engine: &mut Engine<Store>) {
+    pub(crate) fn set_traces_always(&mut self, always: bool, engine: &mut Engine<Store>) {
         self.traces_always = always;
-        self.set_tracing(engine);
+        self.update_engine_tracing(engine);
     }
 
-    fn set_tracing(&self, engine: &mut Engine<Store>) {
+    fn update_engine_tracing(&self, engine: &mut Engine<Store>) {
         engine
             .set_tracing(self.traces_always || self.observer_sender.is_some() || self.trace_until.is_some());
     }
 }
 
-impl Listener<Store> for Events {
+impl Listener<Store> for EventHub {
     fn on_start(&mut self, engine: &mut Engine<Store>, now: Instant) {
         engine.record_facts(FACTS_MAX, now);
     }
@@ -306,28 +306,28 @@ impl Listener<Store> for Events {
             }
             self.timings.record_propagation(key, *kind, from.as_ref(), engine.state(), now);
             if let Some(disk) = &self.disk {
-                disk.note_waiting(engine.state().unsaved());
+                disk.report_pending_changes(engine.state().unsaved());
             }
         }
         // Notify unconditionally, because the hash ignores members that are gone.
         if matches!(event, Event::Member { .. } | Event::Service { .. }) {
-            self.catalog = None;
-            self.cluster.send_modify(|_| {});
+            self.cached_catalog = None;
+            self.member_list_hash_and_len.send_modify(|_| {});
         }
         self.incidents.on_event(&event, engine.members(), now);
         if matches!(event, Event::Round { .. }) {
-            self.incidents.classify(engine.instances());
+            self.incidents.classify_service_incidents(engine.instances());
         }
         let change = self.record_change(&event, now);
         self.subscriptions.on_event(&event, change.as_ref(), now);
-        self.note(TraceEvent::Node(event), now);
+        self.record_trace_event(TraceEvent::Node(event), now);
     }
 
     fn on_notice(&mut self, notice: Notice, engine: &Engine<Store>, now: Instant) {
         // A burst of merge reports could displace the other notice from the engine's queue.
         if matches!(notice, Notice::NodeChecksChanged { .. } | Notice::ClustersMerged { .. }) {
-            self.catalog = None;
-            self.cluster.send_modify(|_| {});
+            self.cached_catalog = None;
+            self.member_list_hash_and_len.send_modify(|_| {});
         }
         if let Notice::ClustersMerged { via, peer, .. } = notice {
             self.incidents.on_merge(&via, &peer, engine.members(), engine.state().unix(now));
@@ -335,15 +335,15 @@ impl Listener<Store> for Events {
     }
 
     fn on_drained(&mut self, engine: &Engine<Store>) {
-        self.gate.update(engine);
+        self.gate.open_if_ready(engine);
         let list = (engine.members().hash().0, engine.members().len());
-        if self.cluster.send_if_modified(|last| mem::replace(last, list) != list) {
-            self.catalog = None;
+        if self.member_list_hash_and_len.send_if_modified(|last| mem::replace(last, list) != list) {
+            self.cached_catalog = None;
         }
     }
 
     fn record_latency(&mut self, span: std::time::Duration) {
-        self.timings.merge.observe(span.as_secs_f64());
+        self.timings.message_handling.observe(span.as_secs_f64());
     }
 
     fn clock_set(&mut self, engine: &mut Engine<Store>, unix: Instant, now: Instant) {
@@ -351,21 +351,24 @@ impl Listener<Store> for Events {
     }
 
     fn deadline(&self) -> Option<Instant> {
-        [self.survey_at, self.trace_until, Some(self.minutes.deadline())].into_iter().flatten().min()
+        [self.next_status_request_at, self.trace_until, Some(self.minutes.deadline())]
+            .into_iter()
+            .flatten()
+            .min()
     }
 
     fn tick(&mut self, engine: &mut Engine<Store>, now: Instant) {
         self.minutes.tick(engine, now);
-        if self.survey_at.is_some_and(|at| at <= now) {
-            self.survey_at = None;
+        if self.next_status_request_at.is_some_and(|at| at <= now) {
+            self.next_status_request_at = None;
             if self.observer_sender.as_ref().is_some_and(|observed| observed.receiver_count() > 0) {
                 engine.survey(SURVEYED, now);
-                self.survey_at = Some(now + SURVEY_INTERVAL);
+                self.next_status_request_at = Some(now + SURVEY_INTERVAL);
             } else {
                 self.observer_sender = None;
             }
         }
         self.trace_until.take_if(|until| *until <= now);
-        self.set_tracing(engine);
+        self.update_engine_tracing(engine);
     }
 }

@@ -14,27 +14,27 @@ const LINES_MAX: u32 = 32;
 
 /// The numbers of changes that were logged only at the `debug` level.
 #[derive(Debug, Default, PartialEq, Eq)]
-struct Omitted {
+struct OmittedLogCounts {
     alive: u32,
     suspect: u32,
     left: u32,
-    services: u32,
+    service_changes: u32,
 }
 
 #[derive(Debug, Default)]
-pub(crate) struct Floods {
+pub(crate) struct LogThrottle {
     window_end: Instant,
-    lines: u32,
-    omitted: Omitted,
+    lines_in_window: u32,
+    omitted: OmittedLogCounts,
 }
 
-impl Floods {
+impl LogThrottle {
     /// Returns `true` if the event becomes part of a summary. Changes of this node and failures of members never do.
     pub(crate) fn add_to_summary(&mut self, node: &NodeId, event: &Event, now: Instant) -> bool {
         if now >= self.window_end {
-            self.summarise(node);
+            self.log_summary(node);
             self.window_end = now + WINDOW;
-            self.lines = 0;
+            self.lines_in_window = 0;
         }
         let count = match event {
             Event::Member { id, status, .. } if id != node => match status {
@@ -43,11 +43,11 @@ impl Floods {
                 Status::Leaving | Status::Left => &mut self.omitted.left,
                 Status::Down => return false,
             },
-            Event::Service { node: owner, .. } if owner != node => &mut self.omitted.services,
+            Event::Service { node: owner, .. } if owner != node => &mut self.omitted.service_changes,
             _ => return false,
         };
-        if self.lines < LINES_MAX {
-            self.lines += 1;
+        if self.lines_in_window < LINES_MAX {
+            self.lines_in_window += 1;
             return false;
         }
         *count += 1;
@@ -55,9 +55,10 @@ impl Floods {
     }
 
     /// Logs the numbers of the omitted changes, if there are any.
-    pub(crate) fn summarise(&mut self, node: &NodeId) {
-        if self.omitted != Omitted::default() {
-            let Omitted { alive, suspect, left, services } = std::mem::take(&mut self.omitted);
+    pub(crate) fn log_summary(&mut self, node: &NodeId) {
+        if self.omitted != OmittedLogCounts::default() {
+            let OmittedLogCounts { alive, suspect, left, service_changes: services } =
+                std::mem::take(&mut self.omitted);
             info!(target: TARGET, %node, alive, suspect, left, services, "more members and services changed; the debug level lists them");
         }
     }
@@ -79,16 +80,19 @@ mod tests {
     #[test]
     fn flood_is_counted_and_hides_no_failure() {
         let own = name("own");
-        let mut floods = Floods::default();
+        let mut floods = LogThrottle::default();
         for number in 0..1_000 {
             let is_absorbed = floods.add_to_summary(&own, &change("other", Status::Suspect), Instant::ZERO);
             assert_eq!(is_absorbed, number >= LINES_MAX);
         }
         assert!(!floods.add_to_summary(&own, &change("other", Status::Down), Instant::ZERO));
         assert!(!floods.add_to_summary(&own, &change("own", Status::Alive), Instant::ZERO));
-        assert_eq!(floods.omitted, Omitted { suspect: 1_000 - LINES_MAX, ..Omitted::default() });
+        assert_eq!(
+            floods.omitted,
+            OmittedLogCounts { suspect: 1_000 - LINES_MAX, ..OmittedLogCounts::default() }
+        );
 
         assert!(!floods.add_to_summary(&own, &change("other", Status::Alive), Instant::ZERO + WINDOW));
-        assert_eq!(floods.omitted, Omitted::default());
+        assert_eq!(floods.omitted, OmittedLogCounts::default());
     }
 }

@@ -41,16 +41,16 @@ const UNREACHABLE_WARNING_AFTER: Duration = Duration::from_secs(10);
 
 /// When each recurring problem began and when it was last logged. This is global because a process has one
 /// log.
-static WARNINGS: LazyLock<Mutex<HashMap<String, Warning>>> = LazyLock::new(Mutex::default);
+static WARNINGS: LazyLock<Mutex<HashMap<String, RepeatedWarning>>> = LazyLock::new(Mutex::default);
 
 #[derive(Debug, Clone, Copy)]
-struct Warning {
-    since: Instant,
+struct RepeatedWarning {
+    first_seen_at: Instant,
     logged_at: Option<Instant>,
 }
 
 /// Logs an engine notice.
-pub(crate) fn notice(node: &NodeId, notice: &Notice) {
+pub(crate) fn engine_notice(node: &NodeId, notice: &Notice) {
     match notice {
         Notice::Sync(SyncState::Incomplete) => warn!(
             target: TARGET,
@@ -75,33 +75,37 @@ pub(crate) fn notice(node: &NodeId, notice: &Notice) {
             info!(target: TARGET, %node, hubs = names.join(","), "this node's hubs changed");
         }
         Notice::HubFull { hub, reason, .. }
-            if is_new("full hub", format_args!("{node} {hub}"), Duration::ZERO) =>
+            if is_warning_due("full hub", format_args!("{node} {hub}"), Duration::ZERO) =>
         {
             warn!(
                 target: TARGET,
                 %node, %hub, reason, "a member has no room for this node; raise outbound_peers_max there, or add a hub"
             )
         }
-        Notice::Undiallable { member, address, .. } if is_new("undiallable", node, Duration::ZERO) => warn!(
-            target: TARGET,
-            %node, %member, %address,
-            "a member is alive but cannot be dialled, so writes take longer to reach it; if it is behind NAT, run it \
-             with --outbound-only, and otherwise check its --advertise address and the firewall"
-        ),
+        Notice::Undiallable { member, address, .. }
+            if is_warning_due("undiallable", node, Duration::ZERO) =>
+        {
+            warn!(
+                target: TARGET,
+                %node, %member, %address,
+                "a member is alive but cannot be dialled, so writes take longer to reach it; if it is behind NAT, run it \
+                 with --outbound-only, and otherwise check its --advertise address and the firewall"
+            )
+        }
         _ => debug!(target: TARGET, %node, ?notice, "engine notice"),
     }
 }
 
 /// Returns `true` if the problem has persisted for `lasts` and has not been logged recently.
-pub(crate) fn is_new(what: &str, of: impl fmt::Display, lasts: Duration) -> bool {
+pub(crate) fn is_warning_due(what: &str, of: impl fmt::Display, lasts: Duration) -> bool {
     let mut troubles = WARNINGS.lock().unwrap_or_else(PoisonError::into_inner);
     if troubles.len() >= WARNINGS_MAX {
         troubles.clear();
     }
-    let new = Warning { since: Instant::now(), logged_at: None };
+    let new = RepeatedWarning { first_seen_at: Instant::now(), logged_at: None };
     let trouble = troubles.entry(format!("{what}: {of}")).or_insert(new);
     let was_said = trouble.logged_at.is_some_and(|at| at.elapsed() < REPEAT_AFTER);
-    let is_new = !was_said && trouble.since.elapsed() >= lasts;
+    let is_new = !was_said && trouble.first_seen_at.elapsed() >= lasts;
     if is_new {
         trouble.logged_at = Some(Instant::now());
     }
@@ -116,7 +120,7 @@ macro_rules! warn_once {
         )
     };
     (target: $target:expr, after $delay:expr, $what:literal, $of:expr, $($message:tt)*) => {
-        if $crate::observability::log::is_new($what, $of, $delay) {
+        if $crate::observability::log::is_warning_due($what, $of, $delay) {
             tracing::warn!(target: $target, $($message)*);
         } else {
             tracing::debug!(target: $target, $($message)*);
@@ -130,7 +134,7 @@ pub(crate) use warn_once;
 pub(crate) const TARGET: &str = "rumormill_node::log";
 
 /// Logs a step of the system clock.
-pub(crate) fn clock_set(node: &NodeId, by_us: i64) {
+pub(crate) fn clock_stepped(node: &NodeId, by_us: i64) {
     let by_s = by_us / 1_000_000;
     if by_s == 0 {
         debug!(target: TARGET, %node, by_us, "the system clock was changed");
@@ -147,7 +151,7 @@ pub(crate) fn timer_stuck(node: &NodeId, due: Due) {
 /// Logs a link that this node closed.
 pub(crate) fn link_closed(node: &NodeId, link: LinkId, remote: &str, Refusal { code, reason }: &Refusal) {
     match code {
-        code if is_routine(*code) => {
+        code if is_routine_close(*code) => {
             debug!(target: TARGET, %node, remote, %code, %reason, "closed a link")
         }
         CloseCode::Myself if matches!(link, LinkId::Dialed(_)) => {
@@ -165,7 +169,7 @@ pub(crate) fn link_closed(node: &NodeId, link: LinkId, remote: &str, Refusal { c
 
 /// Logs a link that the peer closed.
 pub(crate) fn closed_by_peer(node: &NodeId, remote: &str, Refusal { code, reason }: &Refusal) {
-    if is_routine(*code) || *code == CloseCode::Myself {
+    if is_routine_close(*code) || *code == CloseCode::Myself {
         debug!(target: TARGET, %node, remote, %code, %reason, "the peer closed a link");
     } else {
         warn_once!(
@@ -199,7 +203,7 @@ pub(crate) fn link_lost<S: State>(engine: &Engine<S>, remote: &str, reason: &str
 }
 
 /// Logs an engine event.
-pub(crate) fn event(node: &NodeId, event: &Event) {
+pub(crate) fn engine_event(node: &NodeId, event: &Event) {
     match event {
         Event::Member { id, status, was, incarnation } if id == node => {
             let was = was.map(|was| was.as_str());
@@ -257,7 +261,7 @@ pub(crate) fn event(node: &NodeId, event: &Event) {
 }
 
 /// Returns `true` if links are closed with this code in normal operation.
-fn is_routine(code: CloseCode) -> bool {
+fn is_routine_close(code: CloseCode) -> bool {
     matches!(
         code,
         CloseCode::Idle | CloseCode::GoingAway | CloseCode::Silent | CloseCode::Superseded | CloseCode::Busy
@@ -270,16 +274,16 @@ mod tests {
 
     #[test]
     fn recurring_warning_is_logged_once() {
-        let is_new = |what, of| is_new(what, of, Duration::ZERO);
+        let is_new = |what, of| is_warning_due(what, of, Duration::ZERO);
         assert!(is_new("test", "a"));
         assert!(!is_new("test", "a"));
         assert!(is_new("test", "b"));
         assert!(is_new("another test", "a"));
         assert!(
-            !super::is_new("test", "c", Duration::from_millis(50)),
+            !is_warning_due("test", "c", Duration::from_millis(50)),
             "the problem has not lasted long enough"
         );
         std::thread::sleep(Duration::from_millis(50));
-        assert!(super::is_new("test", "c", Duration::from_millis(50)));
+        assert!(is_warning_due("test", "c", Duration::from_millis(50)));
     }
 }

@@ -12,33 +12,33 @@ const KEPT_MAX: usize = 24 * 60;
 
 /// The per-minute history of one node.
 #[derive(Debug)]
-pub(crate) struct Minutes {
-    ends_at: Instant,
+pub(crate) struct MinuteStats {
+    current_minute_ends_at: Instant,
     /// The counters at the end of the previous minute.
-    previous_counts: Counts,
+    previous_counts: EngineCounters,
     completed: VecDeque<MinuteView>,
 }
 
 /// Cumulative counters.
 #[derive(Debug, Clone, Copy)]
-struct Counts {
+struct EngineCounters {
     writes: u64,
-    sent: u64,
-    received: u64,
+    sent_bytes: u64,
+    received_bytes: u64,
     throttled: u64,
     probes_failed: u64,
     links_broken: u64,
 }
 
-impl Counts {
+impl EngineCounters {
     fn of(engine: &Engine<Store>) -> Self {
         let stats = engine.stats();
         let given_up =
             [CloseCode::Silent, CloseCode::Stalled, CloseCode::Timeout].map(|code| stats.closed(code));
         Self {
             writes: engine.state().version().writes,
-            sent: stats.sent_total().bytes,
-            received: stats.received_total().bytes,
+            sent_bytes: stats.sent_total().bytes,
+            received_bytes: stats.received_total().bytes,
             throttled: stats.throttled,
             probes_failed: stats.probes_failed,
             links_broken: stats.broken_links + given_up.iter().sum::<u64>(),
@@ -46,23 +46,27 @@ impl Counts {
     }
 }
 
-impl Minutes {
+impl MinuteStats {
     pub(crate) fn new(engine: &Engine<Store>, now: Instant) -> Self {
-        Self { ends_at: now + MINUTE, previous_counts: Counts::of(engine), completed: VecDeque::new() }
+        Self {
+            current_minute_ends_at: now + MINUTE,
+            previous_counts: EngineCounters::of(engine),
+            completed: VecDeque::new(),
+        }
     }
 
     /// Returns the end of the current minute.
     pub(crate) fn deadline(&self) -> Instant {
-        self.ends_at
+        self.current_minute_ends_at
     }
 
     /// Records the current minute if it has ended. An interval that includes a system suspend is longer than
     /// a minute.
     pub(crate) fn tick(&mut self, engine: &Engine<Store>, now: Instant) {
-        if now < self.ends_at {
+        if now < self.current_minute_ends_at {
             return;
         }
-        let counts = Counts::of(engine);
+        let counts = EngineCounters::of(engine);
         let before = self.previous_counts;
         if self.completed.len() == KEPT_MAX {
             self.completed.pop_front();
@@ -70,8 +74,8 @@ impl Minutes {
         self.completed.push_back(MinuteView {
             until_us: engine.state().unix(now).as_micros(),
             writes: counts.writes.saturating_sub(before.writes),
-            sent_bytes: counts.sent - before.sent,
-            received_bytes: counts.received - before.received,
+            sent_bytes: counts.sent_bytes - before.sent_bytes,
+            received_bytes: counts.received_bytes - before.received_bytes,
             throttled: counts.throttled - before.throttled,
             probes_failed: counts.probes_failed - before.probes_failed,
             links_broken: counts.links_broken - before.links_broken,
@@ -80,11 +84,11 @@ impl Minutes {
             store_bytes: engine.state().bytes() as u64,
         });
         self.previous_counts = counts;
-        self.ends_at = now + MINUTE;
+        self.current_minute_ends_at = now + MINUTE;
     }
 
     /// Returns the history, oldest first.
-    pub(crate) fn all(&self) -> Vec<MinuteView> {
+    pub(crate) fn completed_minutes(&self) -> Vec<MinuteView> {
         self.completed.iter().copied().collect()
     }
 }
@@ -101,9 +105,9 @@ mod tests {
         let store = Store::new(id.clone(), Generation(1));
         let begun = Instant::from_micros(1_000_000);
         let mut engine = Engine::new(EngineConfig::new("test", id), store, 1, begun).expect("valid");
-        let mut minutes = Minutes::new(&engine, begun);
+        let mut minutes = MinuteStats::new(&engine, begun);
         minutes.tick(&engine, begun + Duration::from_secs(59));
-        assert_eq!(minutes.all(), [], "the first minute has not ended");
+        assert_eq!(minutes.completed_minutes(), [], "the first minute has not ended");
         let mut now = begun;
         for count in 0..KEPT_MAX as u64 + 2 {
             now = now + MINUTE;
@@ -113,7 +117,7 @@ mod tests {
             }
             minutes.tick(&engine, now);
         }
-        let all = minutes.all();
+        let all = minutes.completed_minutes();
         assert_eq!(all.len(), KEPT_MAX);
         assert_eq!(all[..3].iter().map(|minute| minute.writes).collect::<Vec<_>>(), [2, 0, 1]);
         assert_eq!((all[0].keys, all[0].until_us), (1, (begun + MINUTE * 3).as_micros()));

@@ -18,17 +18,17 @@ const CHECK_INTERVAL: u64 = 16;
 #[derive(Debug, Clone)]
 pub(crate) struct KeyChange {
     /// The change's sequence number since this node started.
-    pub(super) number: u64,
+    pub(super) sequence: u64,
     pub(crate) key: Key,
     pub(crate) kind: Kind,
     pub(crate) at: Instant,
     /// The peer that sent the change, or `None` for a local write.
-    pub(crate) from: Option<NodeId>,
+    pub(crate) from_peer: Option<NodeId>,
 }
 
 /// The subject of a subscription.
 #[derive(Debug)]
-pub(super) enum Interest {
+pub(super) enum Topic {
     /// The keys that start with one of these prefixes.
     Keys(Arc<[String]>),
     Members,
@@ -36,7 +36,7 @@ pub(super) enum Interest {
 
 /// The kind of a subscriber.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Subscriber {
+pub(crate) enum SubscriberKind {
     /// A network client. It can be disconnected, because it resumes when it reconnects.
     Client,
     /// Code in this process, whose stream ends only when the node stops.
@@ -46,11 +46,11 @@ pub(crate) enum Subscriber {
 /// One subscriber's pending changes. They are coalesced, so their size depends on the number of keys or
 /// members and not on how often those change.
 #[derive(Debug, Default)]
-pub(crate) struct Changes {
+pub(crate) struct PendingChanges {
     /// The key changes that are being sent, oldest first.
-    pub(crate) batch: VecDeque<KeyChange>,
+    pub(crate) batch_being_sent: VecDeque<KeyChange>,
     /// The key changes that followed the batch.
-    pub(crate) keys: BTreeMap<(Key, Kind), KeyChange>,
+    pub(crate) queued_key_changes: BTreeMap<(Key, Kind), KeyChange>,
     pub(crate) members: BTreeMap<NodeId, MemberEvent>,
     /// Whether any event has occurred since the batch began.
     pub(crate) has_events: bool,
@@ -58,62 +58,63 @@ pub(crate) struct Changes {
     pub(crate) is_overrun: bool,
 }
 
-impl Changes {
+impl PendingChanges {
     /// Moves the key changes into the batch, unless the previous batch is unfinished.
     pub(crate) fn begin_batch(&mut self) {
-        if self.batch.is_empty() {
-            let mut changes: Vec<KeyChange> = mem::take(&mut self.keys).into_values().collect();
-            changes.sort_unstable_by_key(|change| change.number);
-            self.batch = changes.into();
+        if self.batch_being_sent.is_empty() {
+            let mut changes: Vec<KeyChange> = mem::take(&mut self.queued_key_changes).into_values().collect();
+            changes.sort_unstable_by_key(|change| change.sequence);
+            self.batch_being_sent = changes.into();
             self.has_events = false;
         }
     }
 
     /// Removes the first `count` changes from the batch.
-    pub(crate) fn advance(&mut self, count: usize) {
-        if count < self.batch.len() {
-            self.batch.drain(..count);
+    pub(crate) fn remove_sent(&mut self, count: usize) {
+        if count < self.batch_being_sent.len() {
+            self.batch_being_sent.drain(..count);
         } else {
-            self.batch = VecDeque::new();
+            self.batch_being_sent = VecDeque::new();
         }
     }
 
     pub(super) fn insert(&mut self, change: &KeyChange) {
-        self.keys.insert((change.key.clone(), change.kind), change.clone());
+        self.queued_key_changes.insert((change.key.clone(), change.kind), change.clone());
     }
 
     /// Returns the number of key changes.
-    pub(crate) fn count(&self) -> usize {
-        self.batch.len() + self.keys.len()
+    pub(crate) fn key_change_count(&self) -> usize {
+        self.batch_being_sent.len() + self.queued_key_changes.len()
     }
 
-    fn bytes(&self) -> usize {
-        self.batch.capacity() * size_of::<KeyChange>() + self.keys.len() * CHANGE_BYTES
+    fn memory_bytes(&self) -> usize {
+        self.batch_being_sent.capacity() * size_of::<KeyChange>()
+            + self.queued_key_changes.len() * CHANGE_BYTES
     }
 }
 
 #[derive(Debug)]
 pub(crate) struct Subscription {
-    interest: Interest,
-    subscriber: Subscriber,
-    changes: Mutex<Changes>,
+    topic: Topic,
+    subscriber: SubscriberKind,
+    changes: Mutex<PendingChanges>,
     changed: Notify,
 }
 
 impl Subscription {
-    pub(crate) fn changes(&self) -> MutexGuard<'_, Changes> {
+    pub(crate) fn changes(&self) -> MutexGuard<'_, PendingChanges> {
         self.changes.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Returns the changes since the last call.
-    pub(crate) fn take(&self) -> Changes {
+    pub(crate) fn take_changes(&self) -> PendingChanges {
         mem::take(&mut *self.changes())
     }
 
     /// Returns `true` if the subscriber has received all key changes.
     pub(crate) fn is_up_to_date(&self) -> bool {
         let changes = self.changes();
-        changes.count() == 0 && !changes.is_overrun
+        changes.key_change_count() == 0 && !changes.is_overrun
     }
 
     /// Resolves when a matching change has occurred since the last call.
@@ -124,12 +125,12 @@ impl Subscription {
     fn on_event(&self, event: &Event, change: Option<&KeyChange>, now: Instant) {
         let mut changes = self.changes();
         changes.has_events = true;
-        match (&self.interest, event, change) {
+        match (&self.topic, event, change) {
             _ if changes.is_overrun => return,
-            (Interest::Keys(prefixes), _, Some(change)) if has_any_prefix(&change.key, prefixes) => {
+            (Topic::Keys(prefixes), _, Some(change)) if has_any_prefix(&change.key, prefixes) => {
                 changes.insert(change)
             }
-            (Interest::Members, Event::Member { id, status, was, incarnation }, _) => {
+            (Topic::Members, Event::Member { id, status, was, incarnation }, _) => {
                 let combined = MemberEvent {
                     at_us: now.as_micros(),
                     id: id.clone(),
@@ -150,18 +151,18 @@ impl Subscription {
 pub(super) struct Subscriptions {
     all: Vec<Weak<Subscription>>,
     /// The budget for the pending changes of all clients.
-    bytes_max: usize,
+    pending_bytes_max: usize,
 }
 
 impl Subscriptions {
     pub(super) fn new(bytes_max: usize) -> Self {
-        Self { all: Vec::new(), bytes_max }
+        Self { all: Vec::new(), pending_bytes_max: bytes_max }
     }
 
-    pub(super) fn add(&mut self, interest: Interest, subscriber: Subscriber) -> Arc<Subscription> {
+    pub(super) fn add(&mut self, interest: Topic, subscriber: SubscriberKind) -> Arc<Subscription> {
         self.all.retain(|subscription| subscription.strong_count() > 0);
         let subscription = Arc::new(Subscription {
-            interest,
+            topic: interest,
             subscriber,
             changes: Mutex::default(),
             changed: Notify::new(),
@@ -178,17 +179,21 @@ impl Subscriptions {
         for subscription in self.iter() {
             subscription.on_event(event, change, now);
         }
-        if change.is_some_and(|change| change.number.is_multiple_of(CHECK_INTERVAL)) {
+        if change.is_some_and(|change| change.sequence.is_multiple_of(CHECK_INTERVAL)) {
             self.enforce_budget();
         }
     }
 
     /// Discards the changes of the clients that are furthest behind, until the rest fit in the budget.
     pub(super) fn enforce_budget(&self) {
-        let clients = || self.iter().filter(|subscription| subscription.subscriber == Subscriber::Client);
-        while clients().map(|client| client.changes().bytes()).sum::<usize>() > self.bytes_max {
-            let Some(slowest) = clients().max_by_key(|client| client.changes().bytes()) else { return };
-            *slowest.changes() = Changes { is_overrun: true, has_events: true, ..Changes::default() };
+        let clients = || self.iter().filter(|subscription| subscription.subscriber == SubscriberKind::Client);
+        while clients().map(|client| client.changes().memory_bytes()).sum::<usize>() > self.pending_bytes_max
+        {
+            let Some(slowest) = clients().max_by_key(|client| client.changes().memory_bytes()) else {
+                return;
+            };
+            *slowest.changes() =
+                PendingChanges { is_overrun: true, has_events: true, ..PendingChanges::default() };
             slowest.changed.notify_one();
         }
     }

@@ -17,15 +17,15 @@ const COMMIT_AGE_MIN: rumormill_core::Duration = rumormill_core::Duration::from_
 
 /// The histograms of one node.
 #[derive(Debug, Clone)]
-pub(crate) struct Timings {
+pub(crate) struct LatencyHistograms {
     /// Time from a write on another node until it is readable on this one.
-    pub(crate) propagation: Histogram,
+    pub(crate) write_propagation: Histogram,
     /// Time that the engine spends on one message: decoding, merging and queueing the resulting messages.
-    pub(crate) merge: Histogram,
+    pub(crate) message_handling: Histogram,
     started: Instant,
 }
 
-impl Timings {
+impl LatencyHistograms {
     pub(crate) fn new(started: Instant) -> Self {
         let histogram = |name: &str, help: &str, buckets: &[f64]| {
             let opts = HistogramOpts::new(name, help).namespace("rumormill").buckets(buckets.to_vec());
@@ -42,7 +42,7 @@ impl Timings {
             "Time that the engine spent decoding and merging one message.",
             &MERGE_SECONDS,
         );
-        Self { propagation, merge, started }
+        Self { write_propagation: propagation, message_handling: merge, started }
     }
 
     /// Records the propagation time of a remote change to a register. Writes from before this node started
@@ -63,14 +63,15 @@ impl Timings {
             _ => None,
         });
         if let Some(written) = written.filter(|written| *written >= self.started) {
-            if now.since(written) >= COMMIT_AGE_MIN && is_commit(key, store) {
+            if now.since(written) >= COMMIT_AGE_MIN && is_rollout_commit(key, store) {
                 return;
             }
-            self.propagation.observe(Duration::from_micros(now.since(written).as_micros()).as_secs_f64());
+            self.write_propagation
+                .observe(Duration::from_micros(now.since(written).as_micros()).as_secs_f64());
         }
     }
 }
 
-fn is_commit(key: &Key, store: &Store) -> bool {
+fn is_rollout_commit(key: &Key, store: &Store) -> bool {
     rollout::Status::read(store, key).is_some_and(|status| status.current == Some(status.plan.target))
 }

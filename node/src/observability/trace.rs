@@ -13,32 +13,33 @@ const OLDER_MAX: usize = RECENT_MAX / 4;
 
 /// At most [`RECENT_MAX`] records, oldest first.
 #[derive(Debug, Default)]
-pub(crate) struct Trace {
+pub(crate) struct TraceBuffer {
     /// Older records, without messages and rounds.
-    older: VecDeque<TraceRecord>,
-    newer: VecDeque<TraceRecord>,
+    older_notable_records: VecDeque<TraceRecord>,
+    recent_records: VecDeque<TraceRecord>,
     evicted_count: u64,
 }
 
-impl Trace {
+impl TraceBuffer {
     pub(crate) fn push(&mut self, record: TraceRecord) {
         self.evicted_count += u64::from(self.is_full());
         while self.is_full() {
-            self.older.extend(self.newer.pop_front().filter(|record| !is_routine(&record.event)));
-            if self.older.len() > OLDER_MAX {
-                self.older.pop_front();
+            self.older_notable_records
+                .extend(self.recent_records.pop_front().filter(|record| !is_message_or_round(&record.event)));
+            if self.older_notable_records.len() > OLDER_MAX {
+                self.older_notable_records.pop_front();
             }
         }
-        self.newer.push_back(record);
+        self.recent_records.push_back(record);
     }
 
     fn is_full(&self) -> bool {
-        self.older.len() + self.newer.len() == RECENT_MAX
+        self.older_notable_records.len() + self.recent_records.len() == RECENT_MAX
     }
 
     /// Returns the records. If any were evicted, the first record gives their number.
     pub(crate) fn records(&self) -> Vec<TraceRecord> {
-        let mut kept = self.older.iter().chain(&self.newer).cloned().peekable();
+        let mut kept = self.older_notable_records.iter().chain(&self.recent_records).cloned().peekable();
         let mut records = Vec::new();
         if self.evicted_count > 0
             && let Some(first) = kept.peek()
@@ -51,7 +52,7 @@ impl Trace {
 }
 
 /// Returns `true` for message and round events.
-pub(crate) fn is_routine(event: &TraceEvent) -> bool {
+pub(crate) fn is_message_or_round(event: &TraceEvent) -> bool {
     matches!(event, TraceEvent::Node(Event::Round { .. } | Event::Sent { .. } | Event::Received { .. }))
 }
 
@@ -62,7 +63,7 @@ mod tests {
 
     #[test]
     fn rounds_do_not_push_out_other_events() {
-        let mut trace = Trace::default();
+        let mut trace = TraceBuffer::default();
         for number in 0..10_000 {
             let event = TraceEvent::Node(if number < 600 { Event::Stopped } else { Event::Round { number } });
             trace.push(TraceRecord { at: Instant::from_micros(number), node: None, event });

@@ -27,16 +27,16 @@ fn memory_limit_from(read: impl Fn(&Path) -> Option<String>) -> Option<u64> {
         let inherited = stat.lines().find_map(|line| line.strip_prefix("hierarchical_memory_limit "));
         limits.chain(inherited.and_then(|limit| limit.parse::<u64>().ok())).min()
     };
-    let directories = mounts.lines().filter_map(|mount| directories(mount, &cgroups)).flatten();
+    let directories = mounts.lines().filter_map(|mount| cgroup_directories(mount, &cgroups)).flatten();
     directories.filter_map(|directory| limit_of(&directory)).min().filter(|limit| *limit < UNLIMITED)
 }
 
 /// Returns the directories of this process's cgroup and its ancestors under one line of `mountinfo`, or `None` if the
 /// mount cannot have a memory limit for this process.
-fn directories(mount: &str, cgroups: &str) -> Option<Vec<PathBuf>> {
+fn cgroup_directories(mount: &str, cgroups: &str) -> Option<Vec<PathBuf>> {
     // The format is `ID PARENT DEVICE ROOT MOUNT_POINT OPTIONS... - TYPE SOURCE SUPER_OPTIONS`.
     let (mount, file_system) = mount.split_once(" - ")?;
-    let mut fields = mount.split(' ').skip(3).map(unescape);
+    let mut fields = mount.split(' ').skip(3).map(unescape_mount_path);
     let root = fields.next()?;
     let mount_point = fields.next()?;
     let controller = match file_system.split(' ').collect::<Vec<_>>()[..] {
@@ -55,7 +55,7 @@ fn directories(mount: &str, cgroups: &str) -> Option<Vec<PathBuf>> {
 }
 
 /// Decodes the octal escapes for spaces and backslashes in a path of `mountinfo`.
-fn unescape(path: &str) -> PathBuf {
+fn unescape_mount_path(path: &str) -> PathBuf {
     path.replace("\\040", " ").replace("\\134", "\\").into()
 }
 

@@ -9,15 +9,15 @@ pub fn raise_limit() -> Option<u64> {
 }
 
 /// Returns the limit on open files, or `None` if it is unlimited or unknown.
-pub(crate) fn limit() -> Option<u64> {
-    system::limit()
+pub(crate) fn open_file_limit() -> Option<u64> {
+    system::open_file_limit()
 }
 
 #[cfg(unix)]
 mod system {
     use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
-    pub(super) fn limit() -> Option<u64> {
+    pub(super) fn open_file_limit() -> Option<u64> {
         getrlimit(Resource::Nofile).current
     }
 
@@ -37,7 +37,7 @@ mod system {
         None
     }
 
-    pub(super) fn limit() -> Option<u64> {
+    pub(super) fn open_file_limit() -> Option<u64> {
         None
     }
 }

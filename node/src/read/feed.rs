@@ -1,10 +1,10 @@
 //! The events of a key watch: an optional snapshot, followed by changes.
 
-use super::page::Selection;
-use super::reader::{Interrupted, Reader};
-use super::scan::Scan;
+use super::page::KeySelection;
+use super::reader::{ReadInterrupted, ScopedReader};
+use super::scan::KeyScan;
 use crate::handle::Stopped;
-use crate::observability::events::{Start, WatchStart};
+use crate::observability::events::{WatchFrom, WatchStart};
 use crate::observability::subscription::Subscription;
 use crate::runtime::budget::Reservation;
 use crate::runtime::convert::{ExtendedEntry, KeyEvent};
@@ -14,14 +14,14 @@ use std::sync::Arc;
 
 /// A source of watch events.
 #[derive(Debug)]
-pub(crate) struct Feed {
-    reader: Reader,
+pub(crate) struct WatchFeed {
+    reader: ScopedReader,
     preamble: Preamble,
     /// The unread part of the snapshot.
     snapshot: Option<InitialScan>,
     subscription: Arc<Subscription>,
     /// The memory of the latest page of changes, if it is large.
-    reservation: Option<Reservation>,
+    memory_reservation: Option<Reservation>,
 }
 
 /// The message that a watcher receives before the first event.
@@ -38,31 +38,31 @@ pub(crate) enum Preamble {
 
 #[derive(Debug)]
 struct InitialScan {
-    scan: Scan,
+    scan: KeyScan,
     /// The ID of the last event. Earlier events have none, so that a client cannot resume from a partial snapshot.
-    resume_id: String,
+    resume_event_id: String,
 }
 
-impl Feed {
+impl WatchFeed {
     pub(crate) async fn start(
-        reader: Reader,
-        selection: Selection,
-        start: Start,
-    ) -> Result<Self, Interrupted> {
+        reader: ScopedReader,
+        selection: KeySelection,
+        start: WatchFrom,
+    ) -> Result<Self, ReadInterrupted> {
         let WatchStart { subscription, latest_event_id, is_resumed } =
             reader.subscribe(&selection, start.clone()).await?;
         let mut snapshot = None;
         let preamble = match start {
-            Start::Now => Preamble::Place(latest_event_id),
-            Start::After(_) if is_resumed => Preamble::Nothing,
-            Start::After(_) | Start::Current => {
-                let scan = Scan::new(&reader, selection);
+            WatchFrom::Now => Preamble::Place(latest_event_id),
+            WatchFrom::After(_) if is_resumed => Preamble::Nothing,
+            WatchFrom::After(_) | WatchFrom::Current => {
+                let scan = KeyScan::new(&reader, selection);
                 let is_empty = !scan.has_entry_after("").await?;
-                snapshot = Some(InitialScan { scan, resume_id: latest_event_id.clone() });
+                snapshot = Some(InitialScan { scan, resume_event_id: latest_event_id.clone() });
                 Preamble::Everything { latest_event_id, is_empty }
             }
         };
-        Ok(Self { reader, preamble, snapshot, subscription, reservation: None })
+        Ok(Self { reader, preamble, snapshot, subscription, memory_reservation: None })
     }
 
     /// Returns the message to send before the first event.
@@ -71,8 +71,8 @@ impl Feed {
     }
 
     /// Waits for the next page of events.
-    pub(crate) async fn next_page(&mut self) -> Result<Vec<KeyEvent>, Interrupted> {
-        self.reservation = None;
+    pub(crate) async fn next_page(&mut self) -> Result<Vec<KeyEvent>, ReadInterrupted> {
+        self.memory_reservation = None;
         self.snapshot.take_if(|snapshot| snapshot.scan.is_done());
         if let Some(snapshot) = &mut self.snapshot {
             return snapshot.next_page(self.reader.node().id()).await;
@@ -80,11 +80,11 @@ impl Feed {
         while self.subscription.is_up_to_date() {
             tokio::select! {
                 () = self.subscription.changed() => {}
-                () = self.reader.node().0.caller.ended() => return Err(Stopped.into()),
+                () = self.reader.node().0.caller.exited() => return Err(Stopped.into()),
             }
         }
         let page = self.reader.page_of_changes(&self.subscription).await?;
-        self.reservation = page.reservation;
+        self.memory_reservation = page.memory_reservation;
         Ok(page.items)
     }
 
@@ -106,11 +106,11 @@ impl Feed {
 }
 
 impl InitialScan {
-    async fn next_page(&mut self, own_id: &NodeId) -> Result<Vec<KeyEvent>, Interrupted> {
+    async fn next_page(&mut self, own_id: &NodeId) -> Result<Vec<KeyEvent>, ReadInterrupted> {
         let to_event = |entry: ExtendedEntry| KeyEvent {
-            id: None,
+            resume_id: None,
             at_us: entry.base.stamp_us.unwrap_or_default(),
-            from: entry.base.author.clone().filter(|author| author != own_id),
+            from_peer: entry.base.author.clone().filter(|author| author != own_id),
             key: entry.base.key.clone(),
             kind: entry.base.kind,
             entry: Some(entry),
@@ -120,7 +120,7 @@ impl InitialScan {
         if self.scan.is_done()
             && let Some(last) = events.last_mut()
         {
-            last.id = Some(self.resume_id.clone());
+            last.resume_id = Some(self.resume_event_id.clone());
         }
         Ok(events)
     }

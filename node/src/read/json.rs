@@ -6,7 +6,7 @@ use serde::Serialize;
 use std::{iter, mem};
 
 /// Returns the chunks of `prefix`, an array of `elements`, and `suffix`. Each is encoded when it is requested.
-pub(crate) fn array<I>(
+pub(crate) fn array_chunks<I>(
     prefix: &str,
     mut elements: I,
     suffix: String,

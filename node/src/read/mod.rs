@@ -1,8 +1,8 @@
 //! Reads from the store on behalf of a client.
 //!
-//! Listings, watches, `/observe` and the Consul API all use a [`Reader`]. It applies the client's scope, fails once the
-//! client's credential is invalid, and returns large results in pages of a bounded size. A page is read only when the
-//! caller requests it, so a slow client costs little memory.
+//! Listings, watches, `/observe` and the Consul API all use a [`ScopedReader`]. It applies the client's scope, fails
+//! once the client's credential is invalid, and returns large results in pages of a bounded size. A page is read only
+//! when the caller requests it, so a slow client costs little memory.
 
 mod reader;
 mod scan;
@@ -12,14 +12,14 @@ mod redact;
 mod response;
 pub(crate) mod json;
 
-pub(crate) use feed::{Feed, Preamble};
+pub(crate) use feed::{Preamble, WatchFeed};
+pub(crate) use page::KeySelection;
 #[cfg(feature = "consul")]
 pub(crate) use page::PageItem;
-pub(crate) use page::Selection;
-pub(crate) use reader::{Interrupted, Reader};
-pub(crate) use redact::hide_progress;
+pub(crate) use reader::{ReadInterrupted, ScopedReader};
+pub(crate) use redact::hide_entry_counts;
 pub(crate) use response::admit_response;
-pub(crate) use scan::Scan;
+pub(crate) use scan::KeyScan;
 
 #[cfg(test)]
 mod tests;

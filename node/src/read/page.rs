@@ -15,11 +15,11 @@ pub(super) const SKIPPED_MAX: usize = 2_000;
 
 /// A set of keys within a reader's scope, as sorted and disjoint prefixes. Only `Reader::select` creates one.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-pub(crate) struct Selection {
+pub(crate) struct KeySelection {
     pub(super) prefixes: Arc<[String]>,
 }
 
-impl Selection {
+impl KeySelection {
     /// Returns `true` if no key can be in the selection.
     pub(crate) fn is_empty(&self) -> bool {
         self.prefixes.is_empty()
@@ -36,7 +36,7 @@ pub(crate) trait PageItem: Send + 'static {
 
 impl PageItem for Entry {
     fn read(_: &Engine<Store>, key: &Key, reading: Reading<'_>) -> Self {
-        convert::view(key, &reading)
+        convert::entry_from_reading(key, &reading)
     }
 
     fn bytes(&self) -> usize {
@@ -46,7 +46,7 @@ impl PageItem for Entry {
 
 impl PageItem for ExtendedEntry {
     fn read(engine: &Engine<Store>, key: &Key, reading: Reading<'_>) -> Self {
-        convert::extended(engine, convert::view(key, &reading))
+        convert::extended_entry(engine, convert::entry_from_reading(key, &reading))
     }
 
     fn bytes(&self) -> usize {
@@ -59,9 +59,9 @@ pub(crate) struct Page<T> {
     /// The size of the keys and values.
     pub(super) bytes: usize,
     pub(super) last_key: Option<Key>,
-    pub(super) rest: Remainder,
+    pub(super) remainder: Remainder,
     /// The memory of a large page. The caller keeps it until it has sent the page.
-    pub(super) reservation: Option<Reservation>,
+    pub(super) memory_reservation: Option<Reservation>,
 }
 
 /// The selected entries that follow a page.
@@ -75,7 +75,13 @@ pub(super) enum Remainder {
 
 impl<T> Page<T> {
     pub(super) fn new() -> Self {
-        Self { items: Vec::new(), bytes: 0, last_key: None, rest: Remainder::Empty, reservation: None }
+        Self {
+            items: Vec::new(),
+            bytes: 0,
+            last_key: None,
+            remainder: Remainder::Empty,
+            memory_reservation: None,
+        }
     }
 
     pub(super) fn push(&mut self, bytes: usize, item: T) {
@@ -92,7 +98,7 @@ impl<T> Page<T> {
 /// key are never split across pages.
 pub(super) fn read<T: PageItem>(
     engine: &Engine<Store>,
-    selection: &Selection,
+    selection: &KeySelection,
     after: &str,
     limit: usize,
 ) -> Page<T> {
@@ -112,7 +118,7 @@ pub(super) fn read<T: PageItem>(
                 && skipped >= SKIPPED_MAX
                 && previous != key
             {
-                page.rest = Remainder::UnknownAfter(previous);
+                page.remainder = Remainder::UnknownAfter(previous);
                 return page;
             }
             if key.as_str().starts_with(rollout::PREFIX) {
@@ -125,7 +131,7 @@ pub(super) fn read<T: PageItem>(
             };
             let is_full = page.is_full() || page.items.len() >= limit;
             if is_full && page.last_key.as_ref() != Some(&key) {
-                page.rest = Remainder::NotEmpty;
+                page.remainder = Remainder::NotEmpty;
                 return page;
             }
             let item = T::read(engine, &key, reading);

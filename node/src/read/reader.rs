@@ -1,10 +1,10 @@
 //! A client's access to the node's data.
 
-use super::page::{Page, PageItem, Selection};
+use super::page::{KeySelection, Page, PageItem};
 use super::redact::Redact;
 use crate::handle::{NodeHandle, Stopped};
-use crate::observability::events::{Start, WatchStart};
-use crate::observability::subscription::{Subscriber, Subscription};
+use crate::observability::events::{WatchFrom, WatchStart};
+use crate::observability::subscription::{SubscriberKind, Subscription};
 use crate::runtime::budget::UNCOUNTED_BYTES_MAX;
 use crate::runtime::convert::KeyEvent;
 use crate::runtime::store_driver::{StoreDriver, extended_status};
@@ -16,16 +16,16 @@ use std::sync::Arc;
 
 /// Reads the keys in a scope for as long as a credential is valid.
 #[derive(Debug, Clone)]
-pub(crate) struct Reader {
+pub(crate) struct ScopedReader {
     node: NodeHandle,
     scope: Scope,
     credential: Option<Credential>,
-    subscriber: Subscriber,
+    subscriber: SubscriberKind,
 }
 
 /// The reason that a read failed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum Interrupted {
+pub(crate) enum ReadInterrupted {
     #[error(transparent)]
     Stopped(#[from] Stopped),
     #[error(transparent)]
@@ -34,14 +34,14 @@ pub(crate) enum Interrupted {
     Overrun,
 }
 
-impl Reader {
+impl ScopedReader {
     pub(crate) fn new(node: NodeHandle, scope: Scope, credential: Option<Credential>) -> Self {
-        Self { node, scope, credential, subscriber: Subscriber::Client }
+        Self { node, scope, credential, subscriber: SubscriberKind::Client }
     }
 
     /// Returns a reader for the node itself or a library caller. It fails only if the node has stopped.
     pub(crate) fn unrestricted(node: &NodeHandle) -> Self {
-        Self { node: node.clone(), scope: Scope::ALL, credential: None, subscriber: Subscriber::Library }
+        Self { node: node.clone(), scope: Scope::ALL, credential: None, subscriber: SubscriberKind::Library }
     }
 
     /// Returns the node, for data to which scopes do not apply, such as members and services.
@@ -58,12 +58,12 @@ impl Reader {
     }
 
     /// Returns the keys in the scope that start with `prefix`.
-    pub(crate) fn select(&self, prefix: &str) -> Selection {
-        Selection { prefixes: self.scope.narrow(prefix).into() }
+    pub(crate) fn select(&self, prefix: &str) -> KeySelection {
+        KeySelection { prefixes: self.scope.intersect_prefix(prefix).into() }
     }
 
     /// Returns the entries of a key. Concurrent writes can give a key several kinds, and a register then comes first.
-    pub(crate) async fn entries<T: PageItem>(&self, key: &Key) -> Result<Vec<T>, Interrupted> {
+    pub(crate) async fn entries<T: PageItem>(&self, key: &Key) -> Result<Vec<T>, ReadInterrupted> {
         if !self.scope.contains(key.as_str()) {
             return Ok(Vec::new());
         }
@@ -80,35 +80,35 @@ impl Reader {
     }
 
     /// Returns the first of the [entries](Self::entries) of a key.
-    pub(crate) async fn entry<T: PageItem>(&self, key: &Key) -> Result<Option<T>, Interrupted> {
+    pub(crate) async fn entry<T: PageItem>(&self, key: &Key) -> Result<Option<T>, ReadInterrupted> {
         Ok(self.entries(key).await?.into_iter().next())
     }
 
     /// Subscribes to the changes of the selected keys. A subscription records keys, and no values.
     pub(crate) async fn subscribe(
         &self,
-        selection: &Selection,
-        start: Start,
-    ) -> Result<WatchStart, Interrupted> {
+        selection: &KeySelection,
+        start: WatchFrom,
+    ) -> Result<WatchStart, ReadInterrupted> {
         let prefixes = selection.prefixes.clone();
         let subscriber = self.subscriber;
-        self.call(move |driver| driver.listener.watch(&prefixes, &start, subscriber)).await
+        self.call_driver(move |driver| driver.event_listener.watch_keys(&prefixes, &start, subscriber)).await
     }
 
     /// Removes the oldest page of changes from a subscription, and returns it with the current values.
     pub(crate) async fn page_of_changes(
         &self,
         subscription: &Arc<Subscription>,
-    ) -> Result<Page<KeyEvent>, Interrupted> {
+    ) -> Result<Page<KeyEvent>, ReadInterrupted> {
         subscription.changes().begin_batch();
         let shared = subscription.clone();
         let read = self.read_page(move |driver| {
             let mut page = Page::new();
-            for change in &shared.changes().batch {
+            for change in &shared.changes().batch_being_sent {
                 if page.is_full() {
                     break;
                 }
-                let event = driver.listener.watch_event(change, &driver.engine);
+                let event = driver.event_listener.to_watch_event(change, &driver.engine);
                 page.push(event.entry.as_ref().map_or(event.key.len(), PageItem::bytes), event);
             }
             page
@@ -116,9 +116,9 @@ impl Reader {
         let page = read.await?;
         let mut changes = subscription.changes();
         if changes.is_overrun {
-            return Err(Interrupted::Overrun);
+            return Err(ReadInterrupted::Overrun);
         }
-        changes.advance(page.items.len());
+        changes.remove_sent(page.items.len());
         Ok(page)
     }
 
@@ -127,17 +127,17 @@ impl Reader {
     pub(super) async fn read_page<T: Send + 'static>(
         &self,
         read: impl Fn(&StoreDriver) -> Page<T> + Send + 'static,
-    ) -> Result<Page<T>, Interrupted> {
-        if self.subscriber == Subscriber::Library {
+    ) -> Result<Page<T>, ReadInterrupted> {
+        if self.subscriber == SubscriberKind::Library {
             // The caller may keep a page indefinitely, and must not wait for slow clients.
-            return self.call(move |driver| read(driver)).await;
+            return self.call_driver(move |driver| read(driver)).await;
         }
-        let budget = self.node.0.large_pages.clone();
-        let attempt = self.call(move |driver| {
+        let budget = self.node.0.large_page_budget.clone();
+        let attempt = self.call_driver(move |driver| {
             let mut page = read(driver);
             if page.bytes > UNCOUNTED_BYTES_MAX {
-                page.reservation = budget.try_reserve(page.bytes);
-                if page.reservation.is_none() {
+                page.memory_reservation = budget.try_reserve(page.bytes);
+                if page.memory_reservation.is_none() {
                     return Err((page.bytes, read));
                 }
             }
@@ -147,53 +147,54 @@ impl Reader {
             Ok(page) => return Ok(page),
             Err(retry) => retry,
         };
-        let reservation = self.node.0.large_pages.reserve(bytes).await;
-        let mut page = self.call(move |driver| read(driver)).await?;
-        page.reservation = Some(reservation);
+        let reservation = self.node.0.large_page_budget.reserve(bytes).await;
+        let mut page = self.call_driver(move |driver| read(driver)).await?;
+        page.memory_reservation = Some(reservation);
         Ok(page)
     }
 
-    pub(crate) async fn status(&self) -> Result<ExtendedStatus, Interrupted> {
-        self.view(|driver| extended_status(driver)).await
+    pub(crate) async fn status(&self) -> Result<ExtendedStatus, ReadInterrupted> {
+        self.read_redacted(|driver| extended_status(driver)).await
     }
 
-    pub(crate) async fn minutes(&self) -> Result<MinuteList, Interrupted> {
-        self.view(|driver| MinuteList { minutes: driver.listener.minutes.all() }).await
+    pub(crate) async fn minute_stats(&self) -> Result<MinuteList, ReadInterrupted> {
+        self.read_redacted(|driver| MinuteList { minutes: driver.event_listener.minutes.completed_minutes() })
+            .await
     }
 
     /// Returns the part of [`NodeHandle::trace`] that is in the scope.
-    pub(crate) async fn trace(&self) -> Result<Vec<TraceRecord>, Interrupted> {
+    pub(crate) async fn trace(&self) -> Result<Vec<TraceRecord>, ReadInterrupted> {
         self.redact(self.node.trace().await?)
     }
 
     /// Runs `read` on the driver task, and returns the part of its result that is in the scope.
-    pub(crate) async fn view<T: Redact + Send + 'static>(
+    pub(crate) async fn read_redacted<T: Redact + Send + 'static>(
         &self,
         read: impl FnOnce(&mut StoreDriver) -> T + Send + 'static,
-    ) -> Result<T, Interrupted> {
-        let data = self.call(read).await?;
+    ) -> Result<T, ReadInterrupted> {
+        let data = self.call_driver(read).await?;
         Ok(data.within(&self.scope))
     }
 
     /// Returns the part of `data` that is in the scope, for data from another source, such as a peer.
-    pub(crate) fn redact<T: Redact>(&self, data: T) -> Result<T, Interrupted> {
-        self.check()?;
+    pub(crate) fn redact<T: Redact>(&self, data: T) -> Result<T, ReadInterrupted> {
+        self.check_credential()?;
         Ok(data.within(&self.scope))
     }
 
     /// Runs `read` on the driver task. The credential is checked afterwards, so a result never contains a write that
     /// followed a revocation.
-    async fn call<T: Send + 'static>(
+    async fn call_driver<T: Send + 'static>(
         &self,
         read: impl FnOnce(&mut StoreDriver) -> T + Send + 'static,
-    ) -> Result<T, Interrupted> {
-        let result = self.node.call(read).await?;
-        self.check()?;
+    ) -> Result<T, ReadInterrupted> {
+        let result = self.node.call_driver(read).await?;
+        self.check_credential()?;
         Ok(result)
     }
 
     /// Fails if the credential is no longer valid.
-    pub(crate) fn check(&self) -> Result<(), Invalidated> {
+    pub(crate) fn check_credential(&self) -> Result<(), Invalidated> {
         self.credential().map_or(Ok(()), Credential::check)
     }
 }

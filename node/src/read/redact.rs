@@ -20,7 +20,7 @@ pub(crate) trait Redact: Sized {
 }
 
 /// Removes the numbers of entries, which reveal the size of the store.
-pub(crate) fn hide_progress(sync: &mut SyncView) {
+pub(crate) fn hide_entry_counts(sync: &mut SyncView) {
     sync.keys = None;
     sync.of = None;
 }
@@ -39,7 +39,7 @@ impl Redact for ExtendedStatus {
         self.base.redact(scope);
         self.extension.capacity = None;
         if let Some(sync) = &mut self.extension.sync {
-            hide_progress(sync);
+            hide_entry_counts(sync);
         }
         self.extension.scope = Some(scope.prefixes().to_vec());
     }

@@ -1,7 +1,7 @@
 //! Lists entries page by page.
 
-use super::page::{self, Page, PageItem, Remainder, Selection};
-use super::reader::{Interrupted, Reader};
+use super::page::{self, KeySelection, Page, PageItem, Remainder};
+use super::reader::{ReadInterrupted, ScopedReader};
 use crate::handle::{NodeHandle, Stopped};
 use crate::runtime::budget::Reservation;
 use crate::runtime::convert::{Entry, to_entry_view};
@@ -9,25 +9,25 @@ use rumormill_api::EntryView;
 
 /// A listing in key order. Gossip continues between its pages, so it is not a snapshot.
 #[derive(Debug)]
-pub(crate) struct Scan {
-    reader: Reader,
-    selection: Selection,
+pub(crate) struct KeyScan {
+    reader: ScopedReader,
+    selection: KeySelection,
     /// The key after which the next page starts. It is empty at the start, and `None` after the last key.
     cursor: Option<String>,
     /// The number of entries that the limit still allows.
-    remaining: usize,
+    remaining_entries: usize,
     /// The memory of the latest page, if it is large.
-    reservation: Option<Reservation>,
+    memory_reservation: Option<Reservation>,
 }
 
-impl Scan {
-    pub(crate) fn new(reader: &Reader, selection: Selection) -> Self {
+impl KeyScan {
+    pub(crate) fn new(reader: &ScopedReader, selection: KeySelection) -> Self {
         Self {
             reader: reader.clone(),
             selection,
             cursor: Some(String::new()),
-            remaining: usize::MAX,
-            reservation: None,
+            remaining_entries: usize::MAX,
+            memory_reservation: None,
         }
     }
 
@@ -38,12 +38,12 @@ impl Scan {
 
     /// Ends the scan with the key at which it has returned `limit` entries.
     pub(crate) fn limit(self, limit: usize) -> Self {
-        Self { remaining: limit, ..self }
+        Self { remaining_entries: limit, ..self }
     }
 
     /// Returns `true` if the scan has reached the last key or its limit.
     pub(crate) fn is_done(&self) -> bool {
-        self.cursor.is_none() || self.remaining == 0
+        self.cursor.is_none() || self.remaining_entries == 0
     }
 
     /// Returns the key after which another scan can continue, or `None` if no selected key follows.
@@ -52,36 +52,40 @@ impl Scan {
     }
 
     /// Reads the next page. Only the last page can be empty.
-    pub(crate) async fn next_page<T: PageItem>(&mut self) -> Result<Vec<T>, Interrupted> {
-        self.reservation = None;
+    pub(crate) async fn next_page<T: PageItem>(&mut self) -> Result<Vec<T>, ReadInterrupted> {
+        self.memory_reservation = None;
         let Some(after) = self.cursor.clone() else { return Ok(Vec::new()) };
-        let page = self.read_after(after, self.remaining).await?;
-        let has_more = match &page.rest {
+        let page = self.read_after(after, self.remaining_entries).await?;
+        let has_more = match &page.remainder {
             Remainder::Empty => false,
             Remainder::NotEmpty => true,
             Remainder::UnknownAfter(key) => self.has_entry_after(key.as_str()).await?,
         };
         self.cursor = if has_more { page.last_key.map(|key| key.as_str().to_owned()) } else { None };
-        self.remaining = self.remaining.saturating_sub(page.items.len());
-        self.reservation = page.reservation;
+        self.remaining_entries = self.remaining_entries.saturating_sub(page.items.len());
+        self.memory_reservation = page.memory_reservation;
         Ok(page.items)
     }
 
     /// Returns `true` if a selected entry follows `key`.
-    pub(super) async fn has_entry_after(&self, key: &str) -> Result<bool, Interrupted> {
+    pub(super) async fn has_entry_after(&self, key: &str) -> Result<bool, ReadInterrupted> {
         let page = self.read_after::<Entry>(key.to_owned(), 0).await?;
-        Ok(page.rest == Remainder::NotEmpty)
+        Ok(page.remainder == Remainder::NotEmpty)
     }
 
     /// Skips the deleted keys that follow `after`, in as many calls as that takes, and reads a page.
-    async fn read_after<T: PageItem>(&self, mut after: String, limit: usize) -> Result<Page<T>, Interrupted> {
+    async fn read_after<T: PageItem>(
+        &self,
+        mut after: String,
+        limit: usize,
+    ) -> Result<Page<T>, ReadInterrupted> {
         loop {
             let selection = self.selection.clone();
             let page = self
                 .reader
                 .read_page(move |driver| page::read(&driver.engine, &selection, &after, limit))
                 .await?;
-            match &page.rest {
+            match &page.remainder {
                 Remainder::UnknownAfter(key) if page.items.is_empty() => after = key.as_str().to_owned(),
                 _ => return Ok(page),
             }
@@ -95,8 +99,8 @@ impl NodeHandle {
     /// # Errors
     /// Fails if the node has stopped.
     pub async fn keys(&self, prefix: &str) -> Result<Vec<EntryView>, Stopped> {
-        let reader = Reader::unrestricted(self);
-        let mut scan = Scan::new(&reader, reader.select(prefix));
+        let reader = ScopedReader::unrestricted(self);
+        let mut scan = KeyScan::new(&reader, reader.select(prefix));
         let mut entries = Vec::new();
         while !scan.is_done() {
             let page = scan.next_page().await.map_err(|_| Stopped)?;

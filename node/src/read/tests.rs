@@ -2,7 +2,7 @@
 
 use super::page::{PAGE_BYTES, Remainder, SKIPPED_MAX};
 use super::*;
-use crate::observability::events::Start;
+use crate::observability::events::WatchFrom;
 use crate::runtime::convert::Entry;
 use crate::trust::{Claims, Invalidated, Key};
 use crate::{Node, NodeHandle};
@@ -10,16 +10,16 @@ use rumormill_api::Role;
 use std::time::{Duration, SystemTime};
 
 /// Starts a node, and returns a reader whose token is limited to `a/` and `c/`.
-async fn start() -> Reader {
+async fn start() -> ScopedReader {
     let node =
         Node::builder().listen("127.0.0.1:0").keys(Key::random()).start().await.expect("the node starts");
-    let proofs = node.call(|driver| driver.proofs.clone()).await.expect("the node is running");
+    let proofs = node.call_driver(|driver| driver.proofs.clone()).await.expect("the node is running");
     let proofs = proofs.expect("the node has a key");
     let claims = Claims::new(Role::Read).scoped(["a/", "c/"]).expect("a valid scope");
     let now = SystemTime::now();
-    let token = proofs.token(&claims, Duration::from_secs(3_600), now);
-    let (claims, credential) = proofs.verify(&token, node.id(), now).expect("a valid token");
-    Reader::new(node, claims.scope, Some(credential))
+    let token = proofs.issue_token(&claims, Duration::from_secs(3_600), now);
+    let (claims, credential) = proofs.verify_token(&token, node.id(), now).expect("a valid token");
+    ScopedReader::new(node, claims.scope, Some(credential))
 }
 
 /// Writes values of which two fill a page.
@@ -33,7 +33,8 @@ async fn fill(node: &NodeHandle, letter: &str) {
 async fn watch_pages_end_by_size_and_count_only_keys_in_the_scope() {
     let reader = start().await;
     fill(reader.node(), "x").await;
-    let mut feed = Feed::start(reader.clone(), reader.select(""), Start::Current).await.expect("a watch");
+    let mut feed =
+        WatchFeed::start(reader.clone(), reader.select(""), WatchFrom::Current).await.expect("a watch");
     fill(reader.node(), "y").await;
     for phase in ["snapshot", "changes"] {
         for expected in ["a/1 a/2", "a/3 c/1", "c/2"] {
@@ -58,13 +59,14 @@ async fn key_outside_the_scope_is_absent() {
 async fn reads_fail_immediately_after_a_revocation() {
     let reader = start().await;
     fill(reader.node(), "x").await;
-    let mut scan = Scan::new(&reader, reader.select(""));
+    let mut scan = KeyScan::new(&reader, reader.select(""));
     scan.next_page::<Entry>().await.expect("the token is valid");
-    let mut feed = Feed::start(reader.clone(), reader.select(""), Start::Now).await.expect("a watch");
+    let mut feed =
+        WatchFeed::start(reader.clone(), reader.select(""), WatchFrom::Now).await.expect("a watch");
 
     let token = reader.credential().and_then(|credential| credential.token_id()).expect("a token");
     reader.node().revoke(token).await.expect("the node is running");
-    let revoked = Some(Interrupted::Invalidated(Invalidated::Revoked));
+    let revoked = Some(ReadInterrupted::Invalidated(Invalidated::Revoked));
     assert_eq!(scan.next_page::<Entry>().await.err(), revoked);
     reader.node().set("a/later", 1).await.expect("set");
     assert_eq!(feed.next_page().await.err(), revoked);
@@ -87,14 +89,15 @@ async fn runs_of_deleted_keys_take_several_calls_and_cause_no_empty_page() {
     node.set("a/2", 1).await.expect("set");
     node.set("a/4", 1).await.expect("set");
     let selection = reader.select("");
-    let first = node.call(move |driver| page::read::<Entry>(&driver.engine, &selection, "", 10));
-    assert!(matches!(first.await.expect("a page").rest, Remainder::UnknownAfter(_)));
+    let first = node.call_driver(move |driver| page::read::<Entry>(&driver.engine, &selection, "", 10));
+    assert!(matches!(first.await.expect("a page").remainder, Remainder::UnknownAfter(_)));
 
-    let mut scan = Scan::new(&reader, reader.select(""));
+    let mut scan = KeyScan::new(&reader, reader.select(""));
     for (key, cursor) in [("a/2", Some("a/2")), ("a/4", None)] {
         assert_eq!(scan.next_page::<Entry>().await.expect("a page")[0].key, key);
         assert_eq!(scan.cursor(), cursor);
     }
-    let feed = Feed::start(reader.clone(), reader.select("c/"), Start::Current).await.expect("a watch");
+    let feed =
+        WatchFeed::start(reader.clone(), reader.select("c/"), WatchFrom::Current).await.expect("a watch");
     assert!(matches!(feed.preamble(), Preamble::Everything { is_empty: true, .. }));
 }

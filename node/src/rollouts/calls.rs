@@ -22,8 +22,8 @@ impl NodeHandle {
     /// Fails if the key is invalid or has no rollout, or if the node is not ready or has stopped.
     pub async fn rollout(&self, key: &str) -> Result<RolloutView, RolloutError> {
         let key = Key::new(key)?;
-        self.pass_gate().await?;
-        self.call(move |driver| read(driver, &key)).await?
+        self.require_ready().await?;
+        self.call_driver(move |driver| read_rollout(driver, &key)).await?
     }
 
     /// Returns the latest rollout of each key.
@@ -35,8 +35,8 @@ impl NodeHandle {
     }
 
     pub(crate) async fn rollouts_within(&self, scope: Scope) -> Result<RolloutList, RolloutError> {
-        self.pass_gate().await?;
-        Ok(self.call(move |driver| list(driver, &scope)).await?)
+        self.require_ready().await?;
+        Ok(self.call_driver(move |driver| list_rollouts(driver, &scope)).await?)
     }
 
     /// Aborts the running rollout of a key. With an `id`, no other rollout is aborted.
@@ -48,35 +48,35 @@ impl NodeHandle {
     pub async fn abort_rollout(&self, key: &str, id: Option<&str>) -> Result<RolloutView, RolloutError> {
         let key = Key::new(key)?;
         let id = id.map(str::to_owned);
-        let token = self.author().unwrap_or_default();
-        self.pass_gate().await?;
-        self.call(move |driver| {
+        let token = self.author_token_name().unwrap_or_default();
+        self.require_ready().await?;
+        self.call_driver(move |driver| {
             if !is_active_member(&driver.engine) {
                 return Err(ChangeError::Left.into());
             }
-            let current = read(driver, &key)?;
+            let current = read_rollout(driver, &key)?;
             if id.is_some_and(|id| id != current.id) {
                 return Err(RolloutError::NotFound);
             }
             let now = driver.now();
             let write = rollout::abort(&key, &token, driver.engine.state(), now);
-            local::apply(write.ok_or(RolloutError::Ended(current.state))?, &mut driver.engine, now);
+            local::apply_write(write.ok_or(RolloutError::Ended(current.state))?, &mut driver.engine, now);
             info!(node = %driver.engine.id(), %key, rollout = %current.id, "aborted a rollout");
-            read(driver, &key)
+            read_rollout(driver, &key)
         })
         .await?
     }
 }
 
-fn read(driver: &StoreDriver, key: &Key) -> Result<RolloutView, RolloutError> {
+fn read_rollout(driver: &StoreDriver, key: &Key) -> Result<RolloutView, RolloutError> {
     let store = driver.engine.state();
     let status = Status::read(store, key).ok_or(RolloutError::NotFound)?;
     Ok(view::rollout(&status, store.unix(driver.now())))
 }
 
-fn list(driver: &StoreDriver, scope: &Scope) -> RolloutList {
+fn list_rollouts(driver: &StoreDriver, scope: &Scope) -> RolloutList {
     let store = driver.engine.state();
-    let keys = scope.narrow("").into_iter().flat_map(|prefix| planned_keys(store, &prefix));
+    let keys = scope.intersect_prefix("").into_iter().flat_map(|prefix| planned_keys(store, &prefix));
     let mut statuses: Vec<Status> = keys.filter_map(|key| Status::read(store, &key)).collect();
     statuses.sort_unstable_by_key(|status| Reverse((status.is_running(), status.plan.id)));
 

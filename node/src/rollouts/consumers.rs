@@ -27,18 +27,18 @@ pub(crate) struct ConsumerId {
 
 /// A validated request of a consumer.
 #[derive(Debug)]
-pub(crate) struct Declaration {
+pub(crate) struct ConsumerDeclaration {
     pub(super) id: ConsumerId,
-    pub(super) received: Option<RolloutId>,
+    pub(super) received_rollout: Option<RolloutId>,
     service: String,
     keys: Vec<String>,
     prefixes: Vec<String>,
     scope: Scope,
-    applied: Option<RolloutId>,
+    applied_rollout: Option<RolloutId>,
     rejection: Option<Rejection>,
 }
 
-impl Declaration {
+impl ConsumerDeclaration {
     pub(crate) fn new(id: ConsumerId, body: ConsumerBody, scope: Scope) -> Result<Self, String> {
         let ConsumerBody { service, keys, prefixes, received, applied, failed, output, .. } = body;
         if id.name.len() > ID_BYTES_MAX {
@@ -52,13 +52,22 @@ impl Declaration {
             ));
         }
         let output = output[..output.floor_char_boundary(OUTPUT_BYTES_MAX)].to_owned();
-        let rejection = parse_rollout("failed", failed)?.map(|id| Rejection { id, output });
-        let received = parse_rollout("received", received)?;
-        let applied = parse_rollout("applied", applied)?;
-        Ok(Self { id, received, service, keys, prefixes, scope, applied, rejection })
+        let rejection = parse_rollout_id("failed", failed)?.map(|id| Rejection { id, output });
+        let received = parse_rollout_id("received", received)?;
+        let applied = parse_rollout_id("applied", applied)?;
+        Ok(Self {
+            id,
+            received_rollout: received,
+            service,
+            keys,
+            prefixes,
+            scope,
+            applied_rollout: applied,
+            rejection,
+        })
     }
 
-    fn uses(&self, service: &str, key: &Key) -> bool {
+    fn uses_key(&self, service: &str, key: &Key) -> bool {
         let key = key.as_str();
         let is_named = self.keys.iter().any(|named| named == key);
         let is_under_prefix = self.prefixes.iter().any(|prefix| key.starts_with(prefix));
@@ -66,7 +75,7 @@ impl Declaration {
     }
 }
 
-fn parse_rollout(field: &str, text: Option<String>) -> Result<Option<RolloutId>, String> {
+fn parse_rollout_id(field: &str, text: Option<String>) -> Result<Option<RolloutId>, String> {
     let Some(text) = text else { return Ok(None) };
     RolloutId::parse(&text).map(Some).ok_or_else(|| format!("'{field}' must be the ID of a rollout, or null"))
 }
@@ -78,12 +87,12 @@ fn parse_rollout(field: &str, text: Option<String>) -> Result<Option<RolloutId>,
 pub(crate) struct TooManyConsumers;
 
 #[derive(Debug)]
-struct Entry {
+struct ConsumerEntry {
     number: u64,
     polled_at: Instant,
-    declaration: Declaration,
+    declaration: ConsumerDeclaration,
     /// The latest value that the consumer has received.
-    delivery: Option<Delivery>,
+    last_delivery: Option<Delivery>,
 }
 
 #[derive(Debug)]
@@ -94,13 +103,17 @@ struct Delivery {
 
 #[derive(Debug, Default)]
 pub(super) struct Consumers {
-    entries: Vec<Entry>,
-    last_number: u64,
+    entries: Vec<ConsumerEntry>,
+    last_assigned_number: u64,
 }
 
 impl Consumers {
     /// Adds or renews a consumer, and returns its number.
-    pub(super) fn renew(&mut self, declaration: Declaration, now: Instant) -> Result<u64, TooManyConsumers> {
+    pub(super) fn renew(
+        &mut self,
+        declaration: ConsumerDeclaration,
+        now: Instant,
+    ) -> Result<u64, TooManyConsumers> {
         self.expire(now);
         if let Some(entry) = self.entries.iter_mut().find(|entry| entry.declaration.id == declaration.id) {
             entry.polled_at = now;
@@ -112,9 +125,14 @@ impl Consumers {
         if self.entries.len() >= CONSUMERS_MAX || (token.is_some() && with_token >= CONSUMERS_PER_TOKEN_MAX) {
             return Err(TooManyConsumers);
         }
-        self.last_number += 1;
-        self.entries.push(Entry { number: self.last_number, polled_at: now, declaration, delivery: None });
-        Ok(self.last_number)
+        self.last_assigned_number += 1;
+        self.entries.push(ConsumerEntry {
+            number: self.last_assigned_number,
+            polled_at: now,
+            declaration,
+            last_delivery: None,
+        });
+        Ok(self.last_assigned_number)
     }
 
     pub(super) fn remove(&mut self, id: &ConsumerId) {
@@ -126,7 +144,7 @@ impl Consumers {
     }
 
     /// Returns when the next lease expires.
-    pub(super) fn deadline(&self) -> Option<Instant> {
+    pub(super) fn next_lease_expiry(&self) -> Option<Instant> {
         self.entries.iter().map(|entry| entry.polled_at + LEASE).min()
     }
 
@@ -135,12 +153,12 @@ impl Consumers {
     }
 
     /// Returns the consumers that use `key` for `service`, oldest first.
-    pub(super) fn using(&self, service: &str, key: &Key) -> Vec<Consumer> {
-        let entries = self.entries.iter().filter(|entry| entry.declaration.uses(service, key));
+    pub(super) fn using_key(&self, service: &str, key: &Key) -> Vec<Consumer> {
+        let entries = self.entries.iter().filter(|entry| entry.declaration.uses_key(service, key));
         let consumers = entries.map(|entry| Consumer {
             number: entry.number,
             polled_at: entry.polled_at,
-            applied: entry.declaration.applied,
+            applied: entry.declaration.applied_rollout,
             rejection: entry.declaration.rejection.clone(),
         });
         consumers.collect()
@@ -148,13 +166,13 @@ impl Consumers {
 
     pub(super) fn record_delivery(&mut self, number: u64, rollout: RolloutId, key: &Key) {
         if let Some(entry) = self.entries.iter_mut().find(|entry| entry.number == number) {
-            entry.delivery = Some(Delivery { rollout, key: key.clone() });
+            entry.last_delivery = Some(Delivery { rollout, key: key.clone() });
         }
     }
 
     /// Returns the key of `rollout`, if that is the latest one that the consumer has received.
     pub(super) fn delivered_key(&self, number: u64, rollout: RolloutId) -> Option<&Key> {
-        let delivery = self.entries.iter().find(|entry| entry.number == number)?.delivery.as_ref()?;
+        let delivery = self.entries.iter().find(|entry| entry.number == number)?.last_delivery.as_ref()?;
         if delivery.rollout == rollout { Some(&delivery.key) } else { None }
     }
 }

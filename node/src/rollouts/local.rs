@@ -2,13 +2,13 @@
 //!
 //! The decisions follow each relevant input immediately, so they cannot miss a brief failure.
 
-use super::consumers::{ConsumerId, Consumers, Declaration, TooManyConsumers};
-use super::marks::StartMarks;
-use super::survey::{self, Survey};
+use super::consumers::{ConsumerDeclaration, ConsumerId, Consumers, TooManyConsumers};
+use super::marks::RolloutStartMarks;
+use super::survey::{self, ReadinessSurvey};
 use super::view;
 use crate::history::recorder::History;
 use crate::services::evidence;
-use crate::services::registry::Registry;
+use crate::services::registry::ServiceRegistry;
 use rumormill_api::rollouts::ConsumerView;
 use rumormill_core::rollout::{
     Action, Machine, Mark, PREFIX, RolloutId, Rollouts, ServiceState, Status, Write,
@@ -23,11 +23,11 @@ use tracing::{error, info, warn};
 pub(crate) struct LocalRollouts {
     protocol: Rollouts,
     consumers: Consumers,
-    marks: StartMarks,
+    start_marks: RolloutStartMarks,
     /// The marks to save. Each service has at most one pending.
-    mark_requests: Option<mpsc::UnboundedSender<RolloutId>>,
+    mark_save_requests: Option<mpsc::UnboundedSender<RolloutId>>,
     /// The keys of the surveys that await a response.
-    surveys: Vec<Key>,
+    unanswered_survey_keys: Vec<Key>,
     needs_decision: bool,
     /// The rollouts whose values are staged. A change wakes the consumers' requests.
     staged: watch::Sender<Vec<StagedRollout>>,
@@ -42,20 +42,20 @@ pub(super) struct StagedRollout {
 
 impl LocalRollouts {
     /// Returns the requests to save a mark.
-    pub(super) fn mark_requests(&mut self) -> mpsc::UnboundedReceiver<RolloutId> {
+    pub(super) fn subscribe_to_mark_saves(&mut self) -> mpsc::UnboundedReceiver<RolloutId> {
         let (sender, receiver) = mpsc::unbounded_channel();
-        self.mark_requests = Some(sender);
+        self.mark_save_requests = Some(sender);
         receiver
     }
 
-    pub(super) fn set_marks(&mut self, marks: StartMarks) {
-        self.marks = marks;
+    pub(super) fn set_start_marks(&mut self, marks: RolloutStartMarks) {
+        self.start_marks = marks;
         self.needs_decision = true;
     }
 
     pub(super) fn renew_consumer(
         &mut self,
-        declaration: Declaration,
+        declaration: ConsumerDeclaration,
         now: Instant,
     ) -> Result<u64, TooManyConsumers> {
         self.needs_decision |= !self.protocol.is_idle();
@@ -112,7 +112,7 @@ impl LocalRollouts {
     pub(crate) fn on_event(&mut self, event: &Event) {
         self.needs_decision |= match event {
             Event::Changed { key, .. } if key.as_str().starts_with(survey::REQUEST_PREFIX) => {
-                self.surveys.push(key.clone());
+                self.unanswered_survey_keys.push(key.clone());
                 true
             }
             Event::Changed { key, .. } => {
@@ -140,17 +140,18 @@ impl LocalRollouts {
     pub(crate) fn decide(
         &mut self,
         engine: &mut Engine<Store>,
-        registry: &Registry,
+        registry: &ServiceRegistry,
         history: Option<&History>,
         now: Instant,
     ) {
         self.needs_decision = false;
         self.consumers.expire(now);
-        let surveys = mem::take(&mut self.surveys);
+        let surveys = mem::take(&mut self.unanswered_survey_keys);
         if engine.sync_status().is_ready && !engine.is_stopped() {
-            let machine = LocalMachine { registry, consumers: &self.consumers, marks: &self.marks, now };
+            let machine =
+                LocalMachine { registry, consumers: &self.consumers, start_marks: &self.start_marks, now };
             let mut actions = self.protocol.decide(engine.state(), &machine, now);
-            let responses = surveys.iter().filter_map(|key| Survey::respond(key, engine, &machine));
+            let responses = surveys.iter().filter_map(|key| ReadinessSurvey::respond(key, engine, &machine));
             actions.extend(responses.map(Action::Write));
             for action in actions {
                 self.perform_action(action, engine, history, now);
@@ -158,7 +159,7 @@ impl LocalRollouts {
         } else {
             self.protocol = Rollouts::default();
         }
-        self.deadline = self.protocol.deadline().into_iter().chain(self.consumers.deadline()).min();
+        self.deadline = self.protocol.deadline().into_iter().chain(self.consumers.next_lease_expiry()).min();
         self.publish_staged(engine);
     }
 
@@ -171,18 +172,18 @@ impl LocalRollouts {
     ) {
         match action {
             Action::SaveMark(id) => {
-                if let Some(requests) = &self.mark_requests {
+                if let Some(requests) = &self.mark_save_requests {
                     // The send fails only while the node stops.
                     let _ = requests.send(id);
                 }
             }
-            Action::Write(write) => apply(write, engine, now),
+            Action::Write(write) => apply_write(write, engine, now),
             Action::Commit { id, write, token } => {
                 info!(node = %engine.id(), key = %write.key, rollout = %id, "committing a rollout");
-                let Some(history) = history else { return apply(write, engine, now) };
-                history.set_token(Some(token.into()));
-                apply(write, engine, now);
-                history.set_token(None);
+                let Some(history) = history else { return apply_write(write, engine, now) };
+                history.set_author_token(Some(token.into()));
+                apply_write(write, engine, now);
+                history.set_author_token(None);
             }
         }
     }
@@ -209,29 +210,29 @@ impl LocalRollouts {
 }
 
 /// Makes a write of the protocol. The store's limits do not apply, because a rollout must be able to end.
-pub(crate) fn apply(write: Write, engine: &mut Engine<Store>, now: Instant) {
+pub(crate) fn apply_write(write: Write, engine: &mut Engine<Store>, now: Instant) {
     if let Err(error) = engine.write(now, |store| write.apply(store, now)) {
         error!(node = %engine.id(), %error, "failed to write a key of a rollout, which is a bug");
     }
 }
 
 struct LocalMachine<'a> {
-    registry: &'a Registry,
+    registry: &'a ServiceRegistry,
     consumers: &'a Consumers,
-    marks: &'a StartMarks,
+    start_marks: &'a RolloutStartMarks,
     now: Instant,
 }
 
 impl Machine for LocalMachine<'_> {
     fn service(&self, service: &str, key: &Key) -> ServiceState {
         ServiceState {
-            health: evidence::health(self.registry, service),
-            checks: evidence::checks(self.registry, service, self.now),
-            consumers: self.consumers.using(service, key),
+            health: evidence::require_healthy(self.registry, service),
+            checks: evidence::summarize_checks(self.registry, service, self.now),
+            consumers: self.consumers.using_key(service, key),
         }
     }
 
     fn mark(&self, id: RolloutId) -> Mark {
-        self.marks.get(id)
+        self.start_marks.get(id)
     }
 }

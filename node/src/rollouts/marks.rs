@@ -15,16 +15,16 @@ const FILE: &str = "rollouts.json";
 const MARKS_MAX: usize = 256;
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
-struct Contents {
+struct MarkFile {
     /// The marks, oldest first.
     started: Vec<RolloutId>,
 }
 
 #[derive(Debug, Clone, Default)]
-pub(super) struct StartMarks {
+pub(super) struct RolloutStartMarks {
     /// `None` if the node has no data directory.
     path: Option<PathBuf>,
-    contents: Contents,
+    contents: MarkFile,
     /// The error from reading the file. Earlier attempts are then unknown, so the node starts no rollout.
     read_error: Option<String>,
     last_failure: Option<SaveFailure>,
@@ -36,12 +36,12 @@ struct SaveFailure {
     reason: String,
 }
 
-impl StartMarks {
+impl RolloutStartMarks {
     pub(super) fn open(directory: Option<&Path>) -> Self {
         let Some(directory) = directory else { return Self::default() };
         let path = directory.join(FILE);
         let mut marks = Self::default();
-        match read(&path) {
+        match read_mark_file(&path) {
             Ok(contents) => marks.contents = contents,
             Err(error) if error.kind() == io::ErrorKind::NotFound => {}
             Err(error) => {
@@ -62,7 +62,7 @@ impl StartMarks {
     }
 
     /// Returns the marks after an attempt to add one. Blocks until the file is on disk.
-    pub(super) fn with_saved(mut self, id: RolloutId) -> Self {
+    pub(super) fn with_saved_mark(mut self, id: RolloutId) -> Self {
         let mut contents = self.contents.clone();
         contents.started.push(id);
         if contents.started.len() > MARKS_MAX {
@@ -75,7 +75,7 @@ impl StartMarks {
         self
     }
 
-    fn write(&self, contents: &Contents) -> Result<(), String> {
+    fn write(&self, contents: &MarkFile) -> Result<(), String> {
         let Some(path) = &self.path else { return Ok(()) };
         if let Some(error) = &self.read_error {
             return Err(error.clone());
@@ -87,6 +87,6 @@ impl StartMarks {
     }
 }
 
-fn read(path: &Path) -> io::Result<Contents> {
+fn read_mark_file(path: &Path) -> io::Result<MarkFile> {
     Ok(serde_json::from_slice(&fs::read(path)?)?)
 }

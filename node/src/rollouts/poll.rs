@@ -1,6 +1,6 @@
 //! The long-polling request through which a consumer reports its state and receives a staged value.
 
-use super::consumers::{ConsumerId, Declaration, TooManyConsumers};
+use super::consumers::{ConsumerDeclaration, ConsumerId, TooManyConsumers};
 use crate::handle::{NodeHandle, Stopped};
 use rumormill_api::rollouts::ConsumerView;
 use rumormill_core::rollout::RolloutId;
@@ -40,15 +40,19 @@ impl Drop for RemoveOnDrop {
 }
 
 impl NodeHandle {
-    pub(crate) async fn poll_consumer(&self, declaration: Declaration) -> Result<ConsumerView, PollError> {
-        let received = declaration.received;
+    pub(crate) async fn poll_consumer(
+        &self,
+        declaration: ConsumerDeclaration,
+    ) -> Result<ConsumerView, PollError> {
+        let received = declaration.received_rollout;
         let mut guard = RemoveOnDrop { node: self.clone(), id: Some(declaration.id.clone()) };
-        let number =
-            self.call(|driver| driver.rollouts.renew_consumer(declaration, driver.clock.now())).await??;
-        let mut changes = self.call(|driver| driver.rollouts.watch_staged()).await?;
+        let number = self
+            .call_driver(|driver| driver.rollouts.renew_consumer(declaration, driver.clock.now()))
+            .await??;
+        let mut changes = self.call_driver(|driver| driver.rollouts.watch_staged()).await?;
 
         let is_up_to_date =
-            self.call(move |driver| driver.rollouts.confirm_delivery(number, received)).await?;
+            self.call_driver(move |driver| driver.rollouts.confirm_delivery(number, received)).await?;
         if is_up_to_date {
             let hold = if received.is_some() { STAGED_HOLD } else { IDLE_HOLD };
             let _ = timeout(hold, changes.changed()).await;
@@ -59,11 +63,11 @@ impl NodeHandle {
     }
 
     pub(crate) async fn remove_consumer(&self, id: ConsumerId) -> Result<(), Stopped> {
-        self.call(move |driver| driver.rollouts.remove_consumer(&id)).await
+        self.call_driver(move |driver| driver.rollouts.remove_consumer(&id)).await
     }
 
     async fn consumer_view(&self, number: u64, received: Option<RolloutId>) -> Result<ConsumerView, Stopped> {
-        self.call(move |driver| {
+        self.call_driver(move |driver| {
             let now = driver.now();
             driver.rollouts.consumer_view(number, received, driver.engine.state(), now)
         })

@@ -1,7 +1,7 @@
 //! Starts a rollout: validates the request, selects the participants, surveys them, and writes the plan.
 
 use super::error::RolloutError;
-use super::survey::Survey;
+use super::survey::ReadinessSurvey;
 use super::{local, view};
 use crate::handle::NodeHandle;
 use crate::runtime::capacity::{ExceededLimit, Growth};
@@ -32,11 +32,11 @@ const SURVEY_TIMEOUT: time::Duration = time::Duration::from_secs(5);
 const SURVEY_POLL_INTERVAL: time::Duration = time::Duration::from_millis(25);
 
 /// A validated request.
-struct Request {
+struct StartRequest {
     /// The proposal, without its participants.
     proposal: Proposal,
     waves: Waves,
-    excluded: Vec<NodeId>,
+    excluded_nodes: Vec<NodeId>,
 }
 
 impl NodeHandle {
@@ -58,10 +58,11 @@ impl NodeHandle {
     /// # Errors
     /// Fails unless the key is a register without a TTL, and every participant is ready. See [`RolloutError`].
     pub async fn start_rollout(&self, key: &str, body: RolloutRequest) -> Result<RolloutStart, RolloutError> {
-        let request = Arc::new(Request::parse(key, &body, &self.author().unwrap_or_default())?);
-        self.pass_gate().await?;
+        let request =
+            Arc::new(StartRequest::parse(key, &body, &self.author_token_name().unwrap_or_default())?);
+        self.require_ready().await?;
         let shared = request.clone();
-        let (surveyed, _) = self.call(move |driver| shared.plan(driver, driver.now())).await??;
+        let (surveyed, _) = self.call_driver(move |driver| shared.plan(driver, driver.now())).await??;
         let hash = plan_hash(&surveyed);
         if body.plan.is_some_and(|expected| expected != hash) {
             return Err(RolloutError::PlanChanged);
@@ -70,19 +71,19 @@ impl NodeHandle {
         if !body.dry_run && !obstacles.is_empty() {
             return Err(RolloutError::Obstacles(obstacles));
         }
-        self.call(move |driver| {
+        self.call_driver(move |driver| {
             let now = driver.now();
             let (plan, write) = request.plan(driver, now)?;
             if plan_hash(&plan) != hash {
                 return Err(RolloutError::PlanChanged);
             }
-            let mut response = request.describe(plan, driver.engine.state(), now);
+            let mut response = request.build_response(plan, driver.engine.state(), now);
             response.obstacles = obstacles;
             if body.dry_run {
                 response.rollout.id.clear();
                 return Ok(response);
             }
-            local::apply(write, &mut driver.engine, now);
+            local::apply_write(write, &mut driver.engine, now);
             let key = &request.proposal.key;
             info!(node = %driver.engine.id(), %key, rollout = %response.rollout.id, "started a rollout");
             response.started = true;
@@ -93,9 +94,9 @@ impl NodeHandle {
 
     async fn survey_participants(&self, plan: Plan) -> Result<Vec<Obstacle>, RolloutError> {
         let id = RandomState::new().hash_one(plan.id.stamp);
-        let survey = Survey { id, service: plan.service.clone(), key: plan.key.clone() };
-        let write = survey.request();
-        self.call(|driver| local::apply(write, &mut driver.engine, driver.clock.now())).await?;
+        let survey = ReadinessSurvey { id, service: plan.service.clone(), key: plan.key.clone() };
+        let write = survey.request_write();
+        self.call_driver(|driver| local::apply_write(write, &mut driver.engine, driver.clock.now())).await?;
 
         let plan = Arc::new(plan);
         let ends_at = time::Instant::now() + SURVEY_TIMEOUT;
@@ -104,9 +105,9 @@ impl NodeHandle {
             let has_time = time::Instant::now() < ends_at;
             let survey = survey.clone();
             let plan = plan.clone();
-            let result = self.call(move |driver| {
+            let result = self.call_driver(move |driver| {
                 let engine = &driver.engine;
-                if has_time && plan.participants().any(|node| survey.awaits(node, engine)) {
+                if has_time && plan.participants().any(|node| survey.awaits_response_from(node, engine)) {
                     return None;
                 }
                 let nodes = plan.participants();
@@ -119,10 +120,10 @@ impl NodeHandle {
     }
 }
 
-impl Request {
+impl StartRequest {
     fn parse(key: &str, body: &RolloutRequest, token: &str) -> Result<Self, RolloutError> {
         let key = parse_client_key(key)?;
-        Service::new(&body.service).check().map_err(invalid)?;
+        Service::new(&body.service).check().map_err(invalid_request)?;
         let proposal = Proposal {
             key,
             value: parse_value(&body.value, body.binary)?,
@@ -134,7 +135,7 @@ impl Request {
             token: token.to_owned(),
         };
         let waves: Result<Waves, InvalidWaves> = body.waves.as_deref().unwrap_or(DEFAULT_WAVES).parse();
-        Ok(Self { proposal, waves: waves.map_err(invalid)?, excluded: body.without.clone() })
+        Ok(Self { proposal, waves: waves.map_err(invalid_request)?, excluded_nodes: body.without.clone() })
     }
 
     /// Returns the plan for the current members and the current value, and the write that would start it.
@@ -148,17 +149,20 @@ impl Request {
                 "this node is missing data; use a node that is synced".to_owned(),
             ));
         }
-        driver.capacity.admit(engine.state(), || Growth::Data).map_err(ExceededLimit::into_error)?;
+        driver.capacity.admit_write(engine.state(), || Growth::Data).map_err(ExceededLimit::into_error)?;
         let waves = self.waves.assign(&self.participants(engine)?);
         let proposal = Proposal { waves, ..self.proposal.clone() };
-        rollout::start(proposal, engine.state(), now).map_err(|error| self.explain(&error))
+        rollout::start(proposal, engine.state(), now).map_err(|error| self.explain_start_error(&error))
     }
 
     /// Returns the members that offer the service and are not excluded, in the order of their names.
     fn participants(&self, engine: &Engine<Store>) -> Result<Vec<NodeId>, RolloutError> {
         // A misspelt name would leave the intended node in the rollout.
-        if let Some(unknown) = self.excluded.iter().find(|node| engine.members().member(node).is_none()) {
-            return Err(invalid(format!("cannot exclude '{unknown}', because no member has that name")));
+        if let Some(unknown) = self.excluded_nodes.iter().find(|node| engine.members().member(node).is_none())
+        {
+            return Err(invalid_request(format!(
+                "cannot exclude '{unknown}', because no member has that name"
+            )));
         }
         let service = &self.proposal.service;
         let mut nodes = Vec::new();
@@ -173,11 +177,11 @@ impl Request {
             )));
         }
         nodes.dedup();
-        nodes.retain(|node| !self.excluded.contains(node));
+        nodes.retain(|node| !self.excluded_nodes.contains(node));
         Ok(nodes)
     }
 
-    fn explain(&self, error: &StartError) -> RolloutError {
+    fn explain_start_error(&self, error: &StartError) -> RolloutError {
         match error {
             // The other key may be outside the client's scope.
             StartError::Running(key) if *key != self.proposal.key => RolloutError::Refused(format!(
@@ -189,12 +193,12 @@ impl Request {
                 "every node that offers '{}' is excluded; exclude fewer nodes",
                 self.proposal.service
             )),
-            StartError::KeyTooLong | StartError::TooLarge | StartError::Deadline(_) => invalid(error),
+            StartError::KeyTooLong | StartError::TooLarge | StartError::Deadline(_) => invalid_request(error),
             _ => RolloutError::Refused(error.to_string()),
         }
     }
 
-    fn describe(&self, plan: Plan, store: &Store, now: Instant) -> RolloutStart {
+    fn build_response(&self, plan: Plan, store: &Store, now: Instant) -> RolloutStart {
         let stable = store.register(&plan.key);
         let mut response = RolloutStart::default();
         response.plan = plan_hash(&plan);
@@ -210,15 +214,15 @@ fn parse_value(value: &Json, is_binary: bool) -> Result<Value, RolloutError> {
     if !is_binary {
         return Ok(to_store_value(value)?);
     }
-    let bytes = parse_byte_list(value).map_err(invalid)?;
+    let bytes = parse_byte_list(value).map_err(invalid_request)?;
     Ok(Value::bytes(&bytes).map_err(ChangeError::from)?)
 }
 
 /// Hashes the parts of a plan that an operator reviews, and that the request does not determine.
 fn plan_hash(plan: &Plan) -> String {
-    convert::hash(xxh3_64(&record::encode(&(plan.base, &plan.waves))))
+    convert::format_hash(xxh3_64(&record::encode(&(plan.base, &plan.waves))))
 }
 
-fn invalid(reason: impl ToString) -> RolloutError {
+fn invalid_request(reason: impl ToString) -> RolloutError {
     RolloutError::Invalid(reason.to_string())
 }

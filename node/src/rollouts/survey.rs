@@ -16,7 +16,7 @@ pub(super) const REQUEST_PREFIX: &str = "rumormill:rollout:survey:";
 const TTL: Duration = Duration::from_secs(10);
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub(super) struct Survey {
+pub(super) struct ReadinessSurvey {
     /// A random number.
     pub(super) id: u64,
     pub(super) service: String,
@@ -24,36 +24,36 @@ pub(super) struct Survey {
 }
 
 #[derive(Debug, Serialize, Deserialize)]
-struct Response {
+struct SurveyResponse {
     has_consumer: bool,
     has_checks: bool,
     /// The reason that the service is not healthy.
     health_problem: Option<String>,
 }
 
-impl Survey {
-    pub(super) fn request(&self) -> Write {
+impl ReadinessSurvey {
+    pub(super) fn request_write(&self) -> Write {
         let key = Key::new(&format!("{REQUEST_PREFIX}{:x}", self.id)).expect("the key is short");
-        write(key, self)
+        json_write_with_ttl(key, self)
     }
 
     /// Returns this node's response to the request that is stored at `key`, if the node offers the service.
     pub(super) fn respond(key: &Key, engine: &Engine<Store>, machine: &dyn Machine) -> Option<Write> {
-        let survey: Self = read(engine.state(), key)?;
+        let survey: Self = read_json(engine.state(), key)?;
         if !engine.own_instances().any(|instance| instance.service.name == survey.service) {
             return None;
         }
         let service = machine.service(&survey.service, &survey.key);
-        let response = Response {
+        let response = SurveyResponse {
             has_consumer: !service.consumers.is_empty(),
             has_checks: service.checks.covers_all_instances,
             health_problem: service.health.err(),
         };
-        Some(write(survey.response_key(engine.id()), &response))
+        Some(json_write_with_ttl(survey.response_key(engine.id()), &response))
     }
 
     /// Returns `true` if `node` has not responded, but may still do so.
-    pub(super) fn awaits(&self, node: &NodeId, engine: &Engine<Store>) -> bool {
+    pub(super) fn awaits_response_from(&self, node: &NodeId, engine: &Engine<Store>) -> bool {
         is_up(node, engine) && engine.state().register(&self.response_key(node)).is_none()
     }
 
@@ -65,7 +65,7 @@ impl Survey {
         engine: &Engine<Store>,
     ) -> Vec<Obstacle> {
         let Self { service, key, .. } = self;
-        let Some(response) = read::<Response>(engine.state(), &self.response_key(node)) else {
+        let Some(response) = read_json::<SurveyResponse>(engine.state(), &self.response_key(node)) else {
             if !is_up(node, engine) {
                 return vec![obstacle(node, "down", "is down or is leaving; wait for it")];
             }
@@ -107,12 +107,12 @@ fn is_up(node: &NodeId, engine: &Engine<Store>) -> bool {
     engine.members().status(node).is_some_and(Status::is_active)
 }
 
-fn write(key: Key, content: &impl Serialize) -> Write {
+fn json_write_with_ttl(key: Key, content: &impl Serialize) -> Write {
     let text = serde_json::to_string(content).expect("a survey always encodes");
     Write { key, value: Value::Json(text.into()), ttl: Some(TTL), stamp: None }
 }
 
-fn read<T: DeserializeOwned>(store: &Store, key: &Key) -> Option<T> {
+fn read_json<T: DeserializeOwned>(store: &Store, key: &Key) -> Option<T> {
     let Value::Json(text) = store.register(key)? else { return None };
     serde_json::from_str(text).ok()
 }

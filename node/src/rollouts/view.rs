@@ -18,15 +18,15 @@ const STALL_MARGIN: Duration = Duration::from_secs(120);
 
 /// The numbers of rollouts for the metrics.
 #[derive(Debug, Default)]
-pub(crate) struct Counts {
+pub(crate) struct RolloutCounts {
     pub(crate) running: u64,
     pub(crate) stalled: u64,
     pub(crate) failed: u64,
 }
 
-pub(crate) fn counts(store: &Store, now: Instant) -> Counts {
+pub(crate) fn counts(store: &Store, now: Instant) -> RolloutCounts {
     let unix = store.unix(now);
-    let mut counts = Counts::default();
+    let mut counts = RolloutCounts::default();
     for status in planned_keys(store, "").iter().filter_map(|key| Status::read(store, key)) {
         counts.failed += u64::from(is_incident(&status, unix));
         if status.is_running() {

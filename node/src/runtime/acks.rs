@@ -6,7 +6,7 @@ use std::collections::HashMap;
 use tokio::sync::{mpsc, oneshot};
 
 /// A request to find out when `peer` has the writes of `writer` up to `sequence`.
-pub(crate) struct Query {
+pub(crate) struct AckQuery {
     pub(crate) peer: NodeId,
     pub(crate) writer: Writer,
     pub(crate) sequence: u32,
@@ -15,20 +15,20 @@ pub(crate) struct Query {
 /// The receivers of acknowledgement events. The engine ends every wait, so no entry remains for long.
 #[derive(Default)]
 pub(crate) struct AckReceivers {
-    waits: HashMap<AckId, oneshot::Sender<u32>>,
-    queries: Option<mpsc::UnboundedSender<Query>>,
+    waiters: HashMap<AckId, oneshot::Sender<u32>>,
+    queries: Option<mpsc::UnboundedSender<AckQuery>>,
 }
 
 impl AckReceivers {
     /// Returns a receiver for the result of a wait.
     pub(crate) fn subscribe(&mut self, id: AckId) -> oneshot::Receiver<u32> {
         let (sender, receiver) = oneshot::channel();
-        self.waits.insert(id, sender);
+        self.waiters.insert(id, sender);
         receiver
     }
 
     /// Returns the receiver of all queries.
-    pub(crate) fn queries(&mut self) -> mpsc::UnboundedReceiver<Query> {
+    pub(crate) fn subscribe_to_queries(&mut self) -> mpsc::UnboundedReceiver<AckQuery> {
         let (sender, receiver) = mpsc::unbounded_channel();
         self.queries = Some(sender);
         receiver
@@ -38,10 +38,11 @@ impl AckReceivers {
     pub(crate) fn deliver(&mut self, event: AckEvent) {
         match event {
             AckEvent::Done { id, acks, .. } => {
-                let _ = self.waits.remove(&id).map(|caller| caller.send(acks));
+                let _ = self.waiters.remove(&id).map(|caller| caller.send(acks));
             }
             AckEvent::Query { peer, writer, sequence, .. } => {
-                let _ = self.queries.as_ref().map(|queries| queries.send(Query { peer, writer, sequence }));
+                let _ =
+                    self.queries.as_ref().map(|queries| queries.send(AckQuery { peer, writer, sequence }));
             }
             _ => {}
         }

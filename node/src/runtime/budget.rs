@@ -17,37 +17,37 @@ const BUDGET_BYTES_MAX: u64 = 256 << 20;
 
 /// Returns the size of each of a node's four budgets: for pages, responses, pending changes and blocking queries.
 /// Together they equal the store's limit, which is the headroom that the manual tells operators to allow.
-pub(crate) fn size(store_memory_max: Option<u64>) -> usize {
+pub(crate) fn bytes_per_budget(store_memory_max: Option<u64>) -> usize {
     let share = store_memory_max.map_or(BUDGET_BYTES_MAX, |limit| limit / 4);
     share.clamp(BUDGET_BYTES_MIN, BUDGET_BYTES_MAX) as usize
 }
 
 /// A number of bytes that tasks can reserve. A request for more than the total reserves all of it.
 #[derive(Debug, Clone)]
-pub(crate) struct Budget {
-    available: Arc<Semaphore>,
+pub(crate) struct MemoryBudget {
+    available_bytes: Arc<Semaphore>,
     pub(crate) bytes_max: usize,
 }
 
-/// A part of a [`Budget`], which is returned when the reservation is dropped.
+/// A part of a [`MemoryBudget`], which is returned when the reservation is dropped.
 pub(crate) type Reservation = OwnedSemaphorePermit;
 
-impl Budget {
+impl MemoryBudget {
     pub(crate) fn new(bytes_max: usize) -> Self {
-        Self { available: Arc::new(Semaphore::new(bytes_max)), bytes_max }
+        Self { available_bytes: Arc::new(Semaphore::new(bytes_max)), bytes_max }
     }
 
     pub(crate) fn try_reserve(&self, bytes: usize) -> Option<Reservation> {
-        self.available.clone().try_acquire_many_owned(self.permits(bytes)).ok()
+        self.available_bytes.clone().try_acquire_many_owned(self.permits_for_bytes(bytes)).ok()
     }
 
     /// Waits for a reservation. Callers are served in order.
     pub(crate) async fn reserve(&self, bytes: usize) -> Reservation {
-        let acquiring = self.available.clone().acquire_many_owned(self.permits(bytes));
+        let acquiring = self.available_bytes.clone().acquire_many_owned(self.permits_for_bytes(bytes));
         acquiring.await.expect("the semaphore is never closed")
     }
 
-    fn permits(&self, bytes: usize) -> u32 {
+    fn permits_for_bytes(&self, bytes: usize) -> u32 {
         bytes.min(self.bytes_max) as u32
     }
 }

@@ -46,18 +46,18 @@ pub(crate) enum ExceededLimit {
 
 /// The limits of one store.
 #[derive(Debug)]
-pub(crate) struct Capacity {
+pub(crate) struct StoreCapacity {
     bytes_max: u64,
     pub(crate) memory_max: Option<u64>,
     /// The highest level that has been logged since usage was last below [`CLEAR_RATIO`].
     logged_level: CapacityLevel,
     /// Number of writes rejected since the node started.
-    pub(crate) rejected: u64,
+    pub(crate) rejected_writes: u64,
 }
 
-impl Capacity {
+impl StoreCapacity {
     pub(crate) const UNLIMITED: Self =
-        Self { bytes_max: u64::MAX, memory_max: None, logged_level: CapacityLevel::Ok, rejected: 0 };
+        Self { bytes_max: u64::MAX, memory_max: None, logged_level: CapacityLevel::Ok, rejected_writes: 0 };
 
     /// Sets up the limits for `store`. A `memory_max` of `None` selects the default, and 0 disables that limit.
     pub(crate) fn new(bytes_max: u64, memory_max: Option<u64>, store: &mut Store) -> Self {
@@ -70,7 +70,7 @@ impl Capacity {
     }
 
     /// Decides whether a client write is accepted. `growth` is called only if the store has reached a limit.
-    pub(crate) fn admit(
+    pub(crate) fn admit_write(
         &mut self,
         store: &Store,
         growth: impl FnOnce() -> Growth,
@@ -92,12 +92,12 @@ impl Capacity {
             }
             (Growth::CounterShare | Growth::None, _) => return Ok(()),
         };
-        self.rejected += 1;
+        self.rejected_writes += 1;
         Err(exceeded)
     }
 
     /// Returns the highest fraction used of any limit, and the name of that limit's setting.
-    pub(crate) fn usage(&self, store: &Store) -> (f64, &'static str) {
+    pub(crate) fn highest_usage_and_setting(&self, store: &Store) -> (f64, &'static str) {
         let ratio = |used: usize, max: u64| if max == 0 { 1.0 } else { used as f64 / max as f64 };
         let bytes = ratio(store.bytes(), self.bytes_max);
         match self.memory_max.map(|max| ratio(store.memory(), max)) {
@@ -107,9 +107,9 @@ impl Capacity {
     }
 
     pub(crate) fn view(&self, store: &Store) -> CapacityView {
-        let (ratio, _) = self.usage(store);
+        let (ratio, _) = self.highest_usage_and_setting(store);
         let mut view = CapacityView::default();
-        view.level = level(ratio);
+        view.level = level_for_ratio(ratio);
         view.used_percent = (ratio * 100.0) as u32;
         view.bytes_max = self.bytes_max;
         view.memory = store.memory() as u64;
@@ -118,9 +118,9 @@ impl Capacity {
     }
 
     /// Logs when the store becomes nearly full or full, and when it has free capacity again.
-    pub(crate) fn log_changes(&mut self, node: &NodeId, store: &Store) {
-        let (ratio, limit) = self.usage(store);
-        let level = level(ratio);
+    pub(crate) fn log_level_changes(&mut self, node: &NodeId, store: &Store) {
+        let (ratio, limit) = self.highest_usage_and_setting(store);
+        let level = level_for_ratio(ratio);
         let used_percent = (ratio * 100.0) as u32;
         if level > self.logged_level {
             let state = if level == CapacityLevel::Full {
@@ -137,7 +137,7 @@ impl Capacity {
     }
 }
 
-fn level(ratio: f64) -> CapacityLevel {
+fn level_for_ratio(ratio: f64) -> CapacityLevel {
     match ratio {
         1.0.. => CapacityLevel::Full,
         WARN_RATIO.. => CapacityLevel::NearlyFull,
@@ -163,7 +163,7 @@ mod tests {
     #[test]
     fn zero_disables_the_memory_limit() {
         let mut store = store();
-        assert_eq!(Capacity::new(1, Some(0), &mut store).admit(&store, || Growth::Data), Ok(()));
+        assert_eq!(StoreCapacity::new(1, Some(0), &mut store).admit_write(&store, || Growth::Data), Ok(()));
     }
 
     #[test]
@@ -171,9 +171,9 @@ mod tests {
         let mut store = store();
         let memory = store.memory() as u64;
         let mut admitted = |limit| {
-            let mut capacity = Capacity::new(u64::MAX, Some(limit), &mut store);
+            let mut capacity = StoreCapacity::new(u64::MAX, Some(limit), &mut store);
             [Growth::Data, Growth::CounterShare, Growth::None]
-                .map(|growth| capacity.admit(&store, || growth).is_ok())
+                .map(|growth| capacity.admit_write(&store, || growth).is_ok())
         };
         assert_eq!(admitted(memory + 1), [true, true, true]);
         assert_eq!(admitted(memory), [false, true, true]);

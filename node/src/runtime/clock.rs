@@ -22,33 +22,33 @@ const PEERS_MAX: usize = 15;
 
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Clock {
-    unix_us: u64,
-    started: Duration,
+    start_unix_us: u64,
+    start_since_boot: Duration,
 }
 
 impl Clock {
     pub(crate) fn start() -> Self {
-        Self { unix_us: unix().as_micros(), started: since_boot() }
+        Self { start_unix_us: unix_now().as_micros(), start_since_boot: since_boot() }
     }
 
     /// Returns the monotonic time that the engine uses.
     pub(crate) fn now(&self) -> Instant {
-        Instant::from_micros(self.unix_us.saturating_add(micros(self.uptime())))
+        Instant::from_micros(self.start_unix_us.saturating_add(micros(self.uptime())))
     }
 
     /// Returns the start time in milliseconds since the Unix epoch. A node uses it as its generation.
-    pub(crate) fn start_ms(&self) -> u64 {
-        self.unix_us / 1_000
+    pub(crate) fn start_unix_ms(&self) -> u64 {
+        self.start_unix_us / 1_000
     }
 
     pub(crate) fn uptime(&self) -> Duration {
-        since_boot().saturating_sub(self.started)
+        since_boot().saturating_sub(self.start_since_boot)
     }
 
     /// Estimates how far a peer's clock is ahead of this one, in microseconds. The peer read its clock
     /// between `requested_at` and now, so the error is at most half of that interval. Returns `None` if the response
     /// has no valid clock header.
-    pub(crate) fn compare(&self, answer: &HeaderMap, requested_at: Instant) -> Option<i64> {
+    pub(crate) fn estimate_peer_ahead_us(&self, answer: &HeaderMap, requested_at: Instant) -> Option<i64> {
         let peer_time_us: i64 = answer.get(CLOCK)?.to_str().ok()?.parse().ok()?;
         let requested_at = requested_at.as_micros();
         let now = self.now().as_micros();
@@ -56,7 +56,7 @@ impl Clock {
     }
 
     /// Converts an engine instant to a tokio instant.
-    pub(crate) fn runtime_instant(&self, at: Instant) -> tokio::time::Instant {
+    pub(crate) fn to_tokio_instant(self, at: Instant) -> tokio::time::Instant {
         tokio::time::Instant::now() + Duration::from_micros(at.since(self.now()).as_micros())
     }
 }
@@ -74,7 +74,7 @@ pub(crate) async fn sleep_until(end: Duration) {
 }
 
 /// Returns the wall-clock time.
-pub(crate) fn unix() -> Instant {
+pub(crate) fn unix_now() -> Instant {
     unix_at(SystemTime::now())
 }
 
@@ -85,7 +85,7 @@ pub(crate) fn unix_at(at: SystemTime) -> Instant {
 
 /// Adds the wall-clock time to the headers of a link's handshake response.
 pub(crate) fn add_clock_header(answer: &mut HeaderMap) {
-    answer.insert(CLOCK, HeaderValue::from(unix().as_micros()));
+    answer.insert(CLOCK, HeaderValue::from(unix_now().as_micros()));
 }
 
 /// The difference between a peer's clock and this node's.
@@ -93,7 +93,7 @@ pub(crate) fn add_clock_header(answer: &mut HeaderMap) {
 pub(crate) struct ClockOffset {
     pub(crate) remote: SocketAddr,
     /// The offset in microseconds, which is positive if the peer is ahead.
-    pub(crate) ahead_us: i64,
+    pub(crate) peer_ahead_us: i64,
 }
 
 /// How far each peer's clock was ahead of this node's [`Clock`] when it was last dialled, in microseconds.
@@ -110,7 +110,7 @@ impl PeerClocks {
 
     /// Returns the median offset, or `None` if there are no samples. For an even count, it returns the middle
     /// value that is closer to zero, because one of two peers may be wrong.
-    pub(crate) fn median(&self) -> Option<i64> {
+    pub(crate) fn median_offset_us(&self) -> Option<i64> {
         let mut ahead: Vec<i64> = self.0.iter().map(|(_, ahead_us)| *ahead_us).collect();
         ahead.sort_unstable();
         let middle = ahead.get(ahead.len().saturating_sub(1) / 2..=ahead.len() / 2)?;
@@ -149,9 +149,9 @@ mod system {
 
 /// Returns the node's initial writer number: its start time with random low bits. The start time alone is not
 /// unique, because two generations can start in the same millisecond.
-pub(crate) fn first_writer(clock: &Clock) -> Generation {
-    let drawn = RandomState::new().hash_one(clock.start_ms()) & ((1 << DRAWN_BITS) - 1);
-    Generation((clock.start_ms() << DRAWN_BITS) | drawn)
+pub(crate) fn initial_writer_number(clock: &Clock) -> Generation {
+    let drawn = RandomState::new().hash_one(clock.start_unix_ms()) & ((1 << DRAWN_BITS) - 1);
+    Generation((clock.start_unix_ms() << DRAWN_BITS) | drawn)
 }
 
 /// Returns `true` if the writer number belongs to the generation `life`.
@@ -181,7 +181,7 @@ mod tests {
     /// Simulates a forward step of the node's wall clock.
     async fn set_ahead(node: &NodeHandle) {
         let ahead = || unix_at(SystemTime::now() + HOURS);
-        node.call(move |driver| driver.machine_clock = ahead).await.expect("the node is running");
+        node.call_driver(move |driver| driver.read_system_clock = ahead).await.expect("the node is running");
     }
 
     #[tokio::test]
@@ -225,17 +225,17 @@ mod tests {
     #[test]
     fn median_offset_ignores_one_wrong_clock() {
         let mut clocks = PeerClocks::default();
-        assert_eq!(clocks.median(), None);
+        assert_eq!(clocks.median_offset_us(), None);
         let at = |port| SocketAddr::from(([127, 0, 0, 1], port));
         clocks.record_offset(at(1), 3_600_000_000);
-        assert_eq!(clocks.median(), Some(3_600_000_000), "there is no other");
+        assert_eq!(clocks.median_offset_us(), Some(3_600_000_000), "there is no other");
         clocks.record_offset(at(2), 20);
-        assert_eq!(clocks.median(), Some(20), "one of the two is wrong");
+        assert_eq!(clocks.median_offset_us(), Some(20), "one of the two is wrong");
         clocks.record_offset(at(3), 10);
-        assert_eq!(clocks.median(), Some(20));
+        assert_eq!(clocks.median_offset_us(), Some(20));
         clocks.record_offset(at(1), 0);
-        assert_eq!(clocks.median(), Some(10), "the clock was corrected");
+        assert_eq!(clocks.median_offset_us(), Some(10), "the clock was corrected");
         (10..110).for_each(|port| clocks.record_offset(at(port), 5));
-        assert_eq!((clocks.0.len(), clocks.median()), (PEERS_MAX, Some(5)));
+        assert_eq!((clocks.0.len(), clocks.median_offset_us()), (PEERS_MAX, Some(5)));
     }
 }

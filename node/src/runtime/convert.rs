@@ -39,7 +39,7 @@ fn report_view(engine: &Engine<Store>, at: Instant, report: &Report) -> ReportVi
     ReportView {
         at_us: engine.state().unix(at).as_micros(),
         version: report.version,
-        store: hash(report.store.0),
+        store: format_hash(report.store.0),
         in_sync: report.store == engine.state().version().hash,
         active: report.active,
         known: report.known,
@@ -53,12 +53,16 @@ fn report_view(engine: &Engine<Store>, at: Instant, report: &Report) -> ReportVi
 /// Returns the entry for a key. If concurrent writes gave the key several kinds, the register takes
 /// precedence.
 pub(crate) fn entry(engine: &Engine<Store>, key: &Key) -> Option<Entry> {
-    engine.state().get(key).next().map(|reading| view(key, &reading))
+    engine.state().get(key).next().map(|reading| entry_from_reading(key, &reading))
 }
 
 /// Returns the entry of the given kind for a key.
-pub(crate) fn entry_of(engine: &Engine<Store>, key: &Key, kind: Kind) -> Option<Entry> {
-    engine.state().get(key).find(|reading| reading.kind() == kind).map(|reading| view(key, &reading))
+pub(crate) fn entry_of_kind(engine: &Engine<Store>, key: &Key, kind: Kind) -> Option<Entry> {
+    engine
+        .state()
+        .get(key)
+        .find(|reading| reading.kind() == kind)
+        .map(|reading| entry_from_reading(key, &reading))
 }
 
 /// An entry as the HTTP API sends it, with numbers at full precision.
@@ -70,17 +74,18 @@ pub(crate) type ExtendedEntry = rumormill_api::Extended<Entry, rumormill_api::En
 /// An [`exact::WatchEvent`] whose entry has the newer fields.
 #[derive(Debug, PartialEq, Serialize)]
 pub(crate) struct KeyEvent {
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) id: Option<String>,
+    #[serde(rename = "id", skip_serializing_if = "Option::is_none")]
+    pub(crate) resume_id: Option<String>,
     pub(crate) at_us: u64,
-    pub(crate) from: Option<NodeId>,
+    #[serde(rename = "from")]
+    pub(crate) from_peer: Option<NodeId>,
     pub(crate) key: String,
     pub(crate) kind: Kind,
     pub(crate) entry: Option<ExtendedEntry>,
 }
 
 /// Adds the newer fields to an entry that has just been read from `engine`.
-pub(crate) fn extended(engine: &Engine<Store>, entry: Entry) -> ExtendedEntry {
+pub(crate) fn extended_entry(engine: &Engine<Store>, entry: Entry) -> ExtendedEntry {
     let mut extension = rumormill_api::EntryExtension::default();
     // Bytes are shown as a list, so other values need no second lookup.
     if entry.kind == Kind::Register && entry.value.0.get().starts_with('[') {
@@ -97,18 +102,18 @@ pub(crate) fn to_entry_view(entry: Entry) -> EntryView {
     EntryView { key, kind, value, author, stamp_us, expires_us, version }
 }
 
-pub(crate) fn view(key: &Key, reading: &Reading<'_>) -> Entry {
+pub(crate) fn entry_from_reading(key: &Key, reading: &Reading<'_>) -> Entry {
     let mut expires_us = None;
     let (value, author, stamp_us) = match reading {
         Reading::Register { value, stamp, author, expires } => {
             expires_us = expires.map(|at| at.as_micros());
             (value.to_raw(), Some(author.node.clone()), Some(stamp.0))
         }
-        Reading::Counter { sum } => (raw(sum), None, None),
+        Reading::Counter { sum } => (to_raw_json(sum), None, None),
         Reading::MultiValue { values } => {
-            (raw(&values.iter().map(|(value, _)| value.to_raw()).collect::<Vec<_>>()), None, None)
+            (to_raw_json(&values.iter().map(|(value, _)| value.to_raw()).collect::<Vec<_>>()), None, None)
         }
-        Reading::Set { elements } => (raw_array(elements), None, None),
+        Reading::Set { elements } => (to_raw_json_array(elements), None, None),
     };
     let key = key.as_str().to_owned();
     let mut view = Entry {
@@ -121,17 +126,17 @@ pub(crate) fn view(key: &Key, reading: &Reading<'_>) -> Entry {
         version: String::new(),
     };
     // The expiry time depends on each node's clock, so it is excluded from the version.
-    view.version = version(&view);
+    view.version = entry_version(&view);
     view.expires_us = expires_us;
     view
 }
 
-fn raw(value: &impl Serialize) -> Box<RawValue> {
+fn to_raw_json(value: &impl Serialize) -> Box<RawValue> {
     to_raw_value(value).expect("values encode")
 }
 
 /// Encodes the elements of a set, one at a time.
-fn raw_array(elements: &[rumormill_core::Value]) -> Box<RawValue> {
+fn to_raw_json_array(elements: &[rumormill_core::Value]) -> Box<RawValue> {
     let bytes: usize = elements.iter().map(|element| element.len() + 1).sum();
     let mut text = String::with_capacity(bytes + 1);
     text.push('[');
@@ -146,14 +151,14 @@ fn raw_array(elements: &[rumormill_core::Value]) -> Box<RawValue> {
 }
 
 /// Returns a hash of the entry, which is equal on all nodes that read the same entry.
-fn version(view: &Entry) -> String {
+fn entry_version(view: &Entry) -> String {
     // A vector that grows while a large set is encoded would need several times its size.
     let mut text = Vec::with_capacity(view.value.0.get().len() + 512);
     serde_json::to_writer(&mut text, view).expect("an entry always encodes");
-    hash(xxh3_64(&text))
+    format_hash(xxh3_64(&text))
 }
 
 /// Formats a hash for the API.
-pub(crate) fn hash(hash: u64) -> String {
+pub(crate) fn format_hash(hash: u64) -> String {
     format!("{hash:016x}")
 }

@@ -6,10 +6,10 @@
 //!
 //! The task also saves the history, so that its file has a checkpoint for each commit.
 
-use super::driver::{Caller, Listener};
+use super::driver::{DriverHandle, Listener};
 use super::stopped::Stopped;
-use crate::history::journal::Batch;
-use crate::history::saver::Saver;
+use crate::history::journal::HistoryBatch;
+use crate::history::saver::HistorySaver;
 use crate::services::saved::SavedInstances;
 use rumormill_api::DiskView;
 use rumormill_core::store::Saved;
@@ -60,42 +60,42 @@ pub(crate) struct CommitSchedule {
     /// Interval between commits.
     commit_interval: Duration,
     /// Number of pending changes that triggers an immediate commit.
-    changes_max: usize,
+    pending_changes_max: usize,
 }
 
 impl Default for CommitSchedule {
     fn default() -> Self {
-        Self { commit_interval: COMMIT_EVERY, changes_max: CHANGES_MAX }
+        Self { commit_interval: COMMIT_EVERY, pending_changes_max: CHANGES_MAX }
     }
 }
 
 /// The state of the commit task.
 #[derive(Debug, Clone, Default)]
-struct Progress {
+struct CommitProgress {
     /// Number of the last batch that is on disk.
-    committed: u64,
-    commits: u64,
+    last_committed_batch: u64,
+    commit_count: u64,
     /// Number of commits that have failed.
-    failures: u64,
-    refused: Option<String>,
+    failure_count: u64,
+    write_error: Option<String>,
 }
 
 /// A handle for observing the commit task and requesting commits. Cloning is cheap.
 #[derive(Debug, Clone)]
-pub(crate) struct DiskWatch {
+pub(crate) struct CommitHandle {
     /// Number of batches taken from the store.
     batches_taken: Arc<AtomicU64>,
     /// The batch that must be on disk for a shutdown to lose nothing.
     final_batch: Arc<OnceLock<u64>>,
     commit_requested: Arc<Notify>,
-    changes_max: usize,
-    progress: watch::Receiver<Progress>,
+    pending_changes_max: usize,
+    progress: watch::Receiver<CommitProgress>,
 }
 
-impl DiskWatch {
+impl CommitHandle {
     /// Reports the number of pending changes, and triggers a commit if there are enough.
-    pub(crate) fn note_waiting(&self, changes: usize) {
-        if changes >= self.changes_max {
+    pub(crate) fn report_pending_changes(&self, changes: usize) {
+        if changes >= self.pending_changes_max {
             self.commit_requested.notify_one();
         }
     }
@@ -105,37 +105,40 @@ impl DiskWatch {
         let next = self.batches_taken.load(Ordering::SeqCst) + 1;
         self.commit_requested.notify_one();
         let mut progress = self.progress.clone();
-        let done =
-            progress.wait_for(|progress| progress.committed >= next || progress.refused.is_some()).await;
+        let done = progress
+            .wait_for(|progress| progress.last_committed_batch >= next || progress.write_error.is_some())
+            .await;
         let done = done.map_err(|_| Stopped)?;
-        match &done.refused {
-            Some(why) if done.committed < next => Err(FlushError::Refused(why.clone())),
+        match &done.write_error {
+            Some(why) if done.last_committed_batch < next => Err(FlushError::Refused(why.clone())),
             _ => Ok(()),
         }
     }
 
     /// Commits the last changes before a shutdown, waiting at most [`LAST_COMMIT_MAX`].
-    pub(crate) async fn finish(&self) {
+    pub(crate) async fn commit_before_shutdown(&self) {
         let final_batch = *self.final_batch.get_or_init(|| self.batches_taken.load(Ordering::SeqCst) + 1);
         self.commit_requested.notify_one();
         let mut progress = self.progress.clone();
         // Unlike `flush`, wait for one more attempt if the disk is failing: space may have been freed since the last.
-        let failures = progress.borrow().failures;
-        let attempted =
-            progress.wait_for(|progress| progress.committed >= final_batch || progress.failures > failures);
+        let failures = progress.borrow().failure_count;
+        let attempted = progress.wait_for(|progress| {
+            progress.last_committed_batch >= final_batch || progress.failure_count > failures
+        });
         let _ = timeout(LAST_COMMIT_MAX, attempted).await;
-        if self.final_result().is_err() {
+        if self.final_commit_result().is_err() {
             error!(target: "rumormill_node::disk", "failed to write the latest changes to disk before shutdown");
         }
     }
 
-    /// Returns an error if changes that were made before [`finish`](Self::finish) are not on disk.
-    pub(crate) fn final_result(&self) -> Result<(), FlushError> {
+    /// Returns an error if changes that were made before [`commit_before_shutdown`](Self::commit_before_shutdown) are
+    /// not on disk.
+    pub(crate) fn final_commit_result(&self) -> Result<(), FlushError> {
         let progress = self.progress.borrow();
-        if self.final_batch.get().is_some_and(|final_batch| progress.committed >= *final_batch) {
+        if self.final_batch.get().is_some_and(|final_batch| progress.last_committed_batch >= *final_batch) {
             return Ok(());
         }
-        Err(progress.refused.clone().map_or(Stopped.into(), FlushError::Refused))
+        Err(progress.write_error.clone().map_or(Stopped.into(), FlushError::Refused))
     }
 
     /// Waits until the file is closed.
@@ -145,16 +148,17 @@ impl DiskWatch {
     }
 
     pub(crate) fn view(&self) -> DiskView {
-        let Progress { commits, refused, .. } = self.progress.borrow().clone();
+        let CommitProgress { commit_count: commits, write_error: refused, .. } =
+            self.progress.borrow().clone();
         DiskView { commits, refused }
     }
 }
 
 /// The changes of the store and of its history up to the same moment.
 #[derive(Debug, Default)]
-struct Changes {
+struct UncommittedChanges {
     store: Vec<Saved>,
-    history: Option<Batch>,
+    history: Option<HistoryBatch>,
 }
 
 /// The commit task.
@@ -162,13 +166,13 @@ struct Changes {
 pub(crate) struct CommitTask {
     node: NodeId,
     disk: Disk<Folder>,
-    saved: SavedInstances,
+    saved_instances: SavedInstances,
     commit_interval: Duration,
     batches_taken: Arc<AtomicU64>,
     /// Set once a shutdown has begun.
     final_batch: Arc<OnceLock<u64>>,
     commit_requested: Arc<Notify>,
-    progress: watch::Sender<Progress>,
+    progress: watch::Sender<CommitProgress>,
 }
 
 impl CommitTask {
@@ -176,23 +180,23 @@ impl CommitTask {
         node: NodeId,
         disk: Disk<Folder>,
         saved: SavedInstances,
-        CommitSchedule { commit_interval, changes_max }: CommitSchedule,
-    ) -> (Self, DiskWatch) {
+        CommitSchedule { commit_interval, pending_changes_max: changes_max }: CommitSchedule,
+    ) -> (Self, CommitHandle) {
         let batches_taken = Arc::new(AtomicU64::new(0));
         let commit_requested = Arc::new(Notify::new());
-        let (progress, watched) = watch::channel(Progress::default());
-        let watch = DiskWatch {
+        let (progress, watched) = watch::channel(CommitProgress::default());
+        let watch = CommitHandle {
             batches_taken: batches_taken.clone(),
             final_batch: Arc::default(),
             commit_requested: commit_requested.clone(),
-            changes_max,
+            pending_changes_max: changes_max,
             progress: watched,
         };
         (
             Self {
                 node,
                 disk,
-                saved,
+                saved_instances: saved,
                 commit_interval,
                 batches_taken,
                 final_batch: watch.final_batch.clone(),
@@ -204,11 +208,15 @@ impl CommitTask {
     }
 
     /// Commits changes until the node stops.
-    pub(crate) async fn run<L: Listener<Store>>(self, caller: Caller<Store, L>, saver: Option<Saver>) {
+    pub(crate) async fn run<L: Listener<Store>>(
+        self,
+        caller: DriverHandle<Store, L>,
+        saver: Option<HistorySaver>,
+    ) {
         let Self {
             node,
             mut disk,
-            mut saved,
+            saved_instances: mut saved,
             commit_interval,
             batches_taken,
             final_batch,
@@ -219,31 +227,31 @@ impl CommitTask {
         // The size of the store when the last batch was taken.
         let mut batch_size = (0, 0);
         loop {
-            let is_refused = progress.borrow().refused.is_some();
+            let is_refused = progress.borrow().write_error.is_some();
             if is_refused {
                 sleep(RETRY_AFTER).await;
             } else {
                 // Wait for the interval, a durable write or a burst of changes.
                 tokio::select! {
                     _ = timeout(commit_interval, commit_requested.notified()) => {}
-                    () = caller.ended() => break,
+                    () = caller.exited() => break,
                 }
             }
             // While the disk is failing, only the failed batch is retried, because taking more changes would copy them
             // in memory. The exception is a store that has shrunk: its deletes may be what makes the commit fit.
             let count = batches_taken.clone();
             let is_last = final_batch.get().is_some();
-            let read_instances = saved.reader(is_last);
+            let read_instances = saved.snapshot_taker(is_last);
             let pending = caller.call(move |driver| {
                 let contacts = driver.engine.contacts();
                 let instances = read_instances(&driver.registry, driver.now());
                 let size = (driver.engine.state().bytes(), driver.engine.state().deletes());
                 if is_refused && size >= batch_size {
-                    return (Changes::default(), contacts, instances, batch_size);
+                    return (UncommittedChanges::default(), contacts, instances, batch_size);
                 }
                 count.fetch_add(1, Ordering::SeqCst);
-                let history = driver.history.as_ref().map(|history| history.take_batch(is_last));
-                (Changes { store: driver.engine.save(), history }, contacts, instances, size)
+                let history = driver.history.as_ref().map(|history| history.take_unsaved_batch(is_last));
+                (UncommittedChanges { store: driver.engine.save(), history }, contacts, instances, size)
             });
             let Some((changes, contacts, instances, size)) = pending.await else { break };
             batch_size = size;
@@ -267,9 +275,9 @@ impl CommitTask {
                         info!(target: "rumormill_node::disk", %node, "disk writes succeed again");
                     }
                     progress.send_modify(|progress| {
-                        progress.committed = batches_taken.load(Ordering::SeqCst);
-                        progress.commits += u64::from(has_changes);
-                        progress.refused = None;
+                        progress.last_committed_batch = batches_taken.load(Ordering::SeqCst);
+                        progress.commit_count += u64::from(has_changes);
+                        progress.write_error = None;
                     });
                 }
                 Err(CommitError::Refused(why)) => {
@@ -277,13 +285,13 @@ impl CommitTask {
                         error!(target: "rumormill_node::disk", %node, %why, "failed to write to disk; serving from memory and retrying");
                     }
                     progress.send_modify(|progress| {
-                        progress.failures += 1;
-                        progress.refused = Some(why);
+                        progress.failure_count += 1;
+                        progress.write_error = Some(why);
                     });
                 }
                 Err(lost @ CommitError::Lost(_)) => {
                     error!(target: "rumormill_node::disk", %node, "{lost}");
-                    progress.send_modify(|progress| progress.refused = None);
+                    progress.send_modify(|progress| progress.write_error = None);
                     if caller.call(|driver| driver.engine.forget_saved()).await.is_none() {
                         break;
                     }
@@ -334,7 +342,7 @@ mod tests {
         let folder = std::env::temp_dir().join(format!("rumormill-burst-{}", std::process::id()));
         let mut builder = Node::builder().listen("127.0.0.1:0").data_dir(&folder);
         builder.commit_schedule =
-            CommitSchedule { commit_interval: Duration::from_secs(24 * 3_600), changes_max: 10 };
+            CommitSchedule { commit_interval: Duration::from_secs(24 * 3_600), pending_changes_max: 10 };
         let node = builder.start().await.expect("start");
         let commits = async || node.status().await.expect("status").disk.expect("disk status").commits;
         for burst in 1..=3 {

@@ -4,16 +4,16 @@
 //! outputs, and sleeps until the next deadline. It makes no protocol decisions.
 
 use super::acks::AckReceivers;
-use super::capacity::Capacity;
+use super::capacity::StoreCapacity;
 use super::clock::{self, Clock, PeerClocks};
 use crate::history::recorder::History;
 use crate::net::faults::Faults;
 use crate::net::link::{self, CloseConditions, DialError, LinkCommands, LinkEvent, OutboundConnection};
-use crate::observability::floods::Floods;
+use crate::observability::floods::LogThrottle;
 use crate::observability::log;
 use crate::rollouts::local::LocalRollouts;
-use crate::services::registry::Registry;
-use crate::trust::{Credential, Proofs};
+use crate::services::registry::ServiceRegistry;
+use crate::trust::{Credential, KeyProofs};
 use bytes::Bytes;
 use hyper_util::rt::TokioIo;
 use rumormill_api::Protection;
@@ -82,10 +82,10 @@ pub(crate) trait Listener<S: State>: Send + 'static {
 }
 
 /// An accepted WebSocket connection that has negotiated a Rumormill subprotocol.
-pub(crate) struct Accepted {
+pub(crate) struct AcceptedConnection {
     pub(crate) socket: WebSocketStream<TokioIo<hyper::upgrade::Upgraded>>,
     pub(crate) codec: Codec,
-    pub(crate) remote: SocketAddr,
+    pub(crate) remote_addr: SocketAddr,
     /// The key that authenticated the connection, if authentication is required.
     pub(crate) credential: Option<Credential>,
     /// The name of a browser client, which may send only its own updates.
@@ -94,7 +94,7 @@ pub(crate) struct Accepted {
 
 /// Passes accepted connections to a driver.
 #[derive(Debug, Clone)]
-pub(crate) struct Acceptor(mpsc::Sender<Accepted>);
+pub(crate) struct Acceptor(mpsc::Sender<AcceptedConnection>);
 
 impl Acceptor {
     /// Returns `true` if the node has stopped.
@@ -103,7 +103,7 @@ impl Acceptor {
     }
 
     /// Queues a connection. Returns `false` if the node has stopped.
-    pub(crate) async fn accept(&self, accepted: Accepted) -> bool {
+    pub(crate) async fn accept(&self, accepted: AcceptedConnection) -> bool {
         self.0.send(accepted).await.is_ok()
     }
 }
@@ -111,24 +111,24 @@ impl Acceptor {
 type Call<S, L> = Box<dyn FnOnce(&mut Driver<S, L>) + Send>;
 
 /// A handle for running closures on the driver's task. Cloning is cheap.
-pub(crate) struct Caller<S: State, L> {
+pub(crate) struct DriverHandle<S: State, L> {
     calls: mpsc::Sender<Call<S, L>>,
     stop: watch::Sender<bool>,
 }
 
-impl<S: State, L> Clone for Caller<S, L> {
+impl<S: State, L> Clone for DriverHandle<S, L> {
     fn clone(&self) -> Self {
         Self { calls: self.calls.clone(), stop: self.stop.clone() }
     }
 }
 
-impl<S: State, L> fmt::Debug for Caller<S, L> {
+impl<S: State, L> fmt::Debug for DriverHandle<S, L> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Caller").finish_non_exhaustive()
     }
 }
 
-impl<S: State + 'static, L: Listener<S>> Caller<S, L> {
+impl<S: State + 'static, L: Listener<S>> DriverHandle<S, L> {
     /// Runs `call` on the driver's task and returns its result, or `None` if the node has stopped.
     pub(crate) async fn call<T: Send + 'static>(
         &self,
@@ -149,13 +149,13 @@ impl<S: State + 'static, L: Listener<S>> Caller<S, L> {
     }
 
     /// Waits until a stop has been requested.
-    pub(crate) async fn stopping(&self) {
+    pub(crate) async fn stop_requested(&self) {
         // The sender is in `self`, so waiting cannot fail.
         let _ = self.stop.subscribe().wait_for(|stop| *stop).await;
     }
 
     /// Waits until the driver's task has exited.
-    pub(crate) async fn ended(&self) {
+    pub(crate) async fn exited(&self) {
         self.calls.closed().await;
     }
 }
@@ -182,41 +182,41 @@ pub(crate) struct Driver<S: State, L> {
     pub(crate) engine: Engine<S>,
     pub(crate) clock: Clock,
     /// Reads the system clock. Tests replace this function.
-    pub(crate) machine_clock: fn() -> Instant,
+    pub(crate) read_system_clock: fn() -> Instant,
     /// Offset of the system clock from the engine's clock, in microseconds.
-    unix_ahead: i64,
+    system_clock_ahead_us: i64,
     peer_clocks: PeerClocks,
     /// `true` if the node reports itself as not ready because it is about to leave. It still serves requests.
     pub(crate) is_draining: bool,
-    pub(crate) listener: L,
+    pub(crate) event_listener: L,
     /// Set once the node is no longer a member of its cluster.
     pub(crate) exit_reason: watch::Sender<Option<ExitReason>>,
     /// The node's credentials, if the cluster has a key.
-    pub(crate) proofs: Option<Arc<Proofs>>,
+    pub(crate) proofs: Option<Arc<KeyProofs>>,
     /// The protection level that `status` reports.
     pub(crate) protection: Protection,
-    pub(crate) capacity: Capacity,
+    pub(crate) capacity: StoreCapacity,
     /// The history of the store's registers, unless it is disabled.
     pub(crate) history: Option<Arc<History>>,
     /// This node's service instances and their checks.
-    pub(crate) registry: Registry,
+    pub(crate) registry: ServiceRegistry,
     pub(crate) rollouts: LocalRollouts,
     pub(crate) acks: AckReceivers,
     /// Called whenever the engine's outputs have been performed.
-    pub(crate) after_outputs: fn(&mut Self),
-    watchdog: Watchdog,
-    floods: Floods,
+    pub(crate) after_outputs_hook: fn(&mut Self),
+    stuck_timer_watchdog: Watchdog,
+    log_throttle: LogThrottle,
     faults: Option<Faults>,
     links: HashMap<LinkId, LinkHandle>,
-    accepted: u64,
-    tasks: JoinSet<()>,
-    reports: mpsc::Sender<LinkEvent>,
+    accepted_link_count: u64,
+    link_tasks: JoinSet<()>,
+    link_events: mpsc::Sender<LinkEvent>,
     mailbox: Option<Mailbox<S, L>>,
 }
 
 struct Mailbox<S: State, L> {
-    reports: mpsc::Receiver<LinkEvent>,
-    accepted: mpsc::Receiver<Accepted>,
+    link_events: mpsc::Receiver<LinkEvent>,
+    accepted_connections: mpsc::Receiver<AcceptedConnection>,
     calls: mpsc::Receiver<Call<S, L>>,
     stop: watch::Receiver<bool>,
 }
@@ -226,7 +226,7 @@ struct Mailbox<S: State, L> {
 struct LinkHandle {
     commands: LinkCommands,
     /// The remote address, for logging.
-    remote: String,
+    remote_addr: String,
 }
 
 impl<S, L> Driver<S, L>
@@ -242,47 +242,51 @@ where
         clock: Clock,
         listener: L,
         faults: Option<Faults>,
-    ) -> (Self, Caller<S, L>, Acceptor) {
+    ) -> (Self, DriverHandle<S, L>, Acceptor) {
         let (reports, reports_end) = mpsc::channel(REPORTS_MAX);
         let (calls, calls_end) = mpsc::channel(CALLS_MAX);
         let (accepted, accepted_end) = mpsc::channel(ACCEPTED_MAX);
         let (stop, stop_end) = watch::channel(false);
-        let mailbox =
-            Mailbox { reports: reports_end, accepted: accepted_end, calls: calls_end, stop: stop_end };
+        let mailbox = Mailbox {
+            link_events: reports_end,
+            accepted_connections: accepted_end,
+            calls: calls_end,
+            stop: stop_end,
+        };
         let driver = Self {
             engine,
             clock,
-            machine_clock: clock::unix,
-            unix_ahead: 0,
+            read_system_clock: clock::unix_now,
+            system_clock_ahead_us: 0,
             peer_clocks: PeerClocks::default(),
             is_draining: false,
-            listener,
+            event_listener: listener,
             exit_reason: watch::Sender::new(None),
             proofs: None,
             protection: Protection::Loopback,
-            capacity: Capacity::UNLIMITED,
+            capacity: StoreCapacity::UNLIMITED,
             history: None,
-            registry: Registry::default(),
+            registry: ServiceRegistry::default(),
             rollouts: LocalRollouts::default(),
             acks: AckReceivers::default(),
-            after_outputs: |_| {},
-            watchdog: Watchdog::default(),
-            floods: Floods::default(),
+            after_outputs_hook: |_| {},
+            stuck_timer_watchdog: Watchdog::default(),
+            log_throttle: LogThrottle::default(),
             faults,
             links: HashMap::new(),
-            accepted: 0,
-            tasks: JoinSet::new(),
-            reports,
+            accepted_link_count: 0,
+            link_tasks: JoinSet::new(),
+            link_events: reports,
             mailbox: Some(mailbox),
         };
-        (driver, Caller { calls, stop }, Acceptor(accepted))
+        (driver, DriverHandle { calls, stop }, Acceptor(accepted))
     }
 
     /// Runs until a stop is requested.
     pub(crate) async fn run(mut self) {
         let Some(mut mailbox) = self.mailbox.take() else { return };
         let mut batch = Vec::with_capacity(BATCH);
-        self.listener.on_start(&mut self.engine, self.clock.now());
+        self.event_listener.on_start(&mut self.engine, self.clock.now());
         loop {
             self.handle_outputs();
             let deadline = self.deadline();
@@ -297,16 +301,16 @@ where
                     // Even the shortest sleep takes a millisecond, so a steady stream of calls would starve
                     // the timer.
                     Some(_) if is_due => {}
-                    Some(at) => sleep_until(self.clock.runtime_instant(at)).await,
+                    Some(at) => sleep_until(self.clock.to_tokio_instant(at)).await,
                     None => std::future::pending().await,
                 }
             };
             tokio::select! {
-                _ = mailbox.reports.recv_many(&mut batch, BATCH) => {
+                _ = mailbox.link_events.recv_many(&mut batch, BATCH) => {
                     self.detect_clock_step();
                     batch.drain(..).for_each(|event| self.on_link_event(event));
                 }
-                Some(accepted) = mailbox.accepted.recv() => {
+                Some(accepted) = mailbox.accepted_connections.recv() => {
                     self.detect_clock_step();
                     self.accept(accepted);
                 }
@@ -318,17 +322,17 @@ where
                     self.detect_clock_step();
                     // Handle queued messages first, so that a peer whose response has arrived does not time
                     // out.
-                    let waiting = mailbox.reports.len();
-                    batch.extend(std::iter::from_fn(|| mailbox.reports.try_recv().ok()).take(waiting));
+                    let waiting = mailbox.link_events.len();
+                    batch.extend(std::iter::from_fn(|| mailbox.link_events.try_recv().ok()).take(waiting));
                     batch.drain(..).for_each(|event| self.on_link_event(event));
                     self.tick();
                 }
                 _ = mailbox.stop.wait_for(|stop| *stop) => break,
             }
-            while self.tasks.try_join_next().is_some() {}
+            while self.link_tasks.try_join_next().is_some() {}
         }
-        self.floods.summarise(self.engine.id());
-        self.end(ExitReason::ShutDown);
+        self.log_throttle.log_summary(self.engine.id());
+        self.set_exit_reason_once(ExitReason::ShutDown);
         self.close_all().await;
     }
 
@@ -339,9 +343,9 @@ where
 
     /// Returns how far the system clock is ahead of the median of the peers' clocks, in seconds, as measured
     /// when the links were established. Returns `None` if no peer has reported its time.
-    pub(crate) fn ahead_of_peers(&self) -> Option<f64> {
-        let peers_ahead = self.peer_clocks.median()?;
-        Some(self.unix_ahead.saturating_sub(peers_ahead) as f64 / 1e6)
+    pub(crate) fn clock_ahead_of_peers_s(&self) -> Option<f64> {
+        let peers_ahead = self.peer_clocks.median_offset_us()?;
+        Some(self.system_clock_ahead_us.saturating_sub(peers_ahead) as f64 / 1e6)
     }
 
     /// Returns the engine's counters since the node started.
@@ -353,22 +357,22 @@ where
     /// history records the input after the step.
     fn detect_clock_step(&mut self) {
         let now = self.now();
-        let unix = (self.machine_clock)();
+        let unix = (self.read_system_clock)();
         let ahead = unix.as_micros().wrapping_sub(now.as_micros()).cast_signed();
-        if ahead.abs_diff(self.unix_ahead) <= CLOCK_STEP_MAX_US {
+        if ahead.abs_diff(self.system_clock_ahead_us) <= CLOCK_STEP_MAX_US {
             return;
         }
         // A thread that was preempted between the two readings has measured its pause.
         if self.now().since(now).as_micros() > CLOCK_READ_MAX_US {
             return;
         }
-        log::clock_set(self.engine.id(), ahead.saturating_sub(self.unix_ahead));
-        self.unix_ahead = ahead;
-        self.listener.clock_set(&mut self.engine, unix, now);
+        log::clock_stepped(self.engine.id(), ahead.saturating_sub(self.system_clock_ahead_us));
+        self.system_clock_ahead_us = ahead;
+        self.event_listener.clock_set(&mut self.engine, unix, now);
     }
 
     fn deadline(&self) -> Option<Instant> {
-        [self.engine.deadline(), self.listener.deadline(), self.rollouts.deadline()]
+        [self.engine.deadline(), self.event_listener.deadline(), self.rollouts.deadline()]
             .into_iter()
             .flatten()
             .min()
@@ -376,13 +380,13 @@ where
 
     fn tick(&mut self) {
         let now = self.now();
-        if let Some(due) = self.watchdog.on_timeout(self.engine.due()) {
+        if let Some(due) = self.stuck_timer_watchdog.on_timeout(self.engine.due()) {
             log::timer_stuck(self.engine.id(), due);
         }
         self.engine.handle(Input::Timeout, now);
         self.rollouts.on_timeout(now);
-        if self.listener.deadline().is_some_and(|at| at <= now) {
-            self.listener.tick(&mut self.engine, now);
+        if self.event_listener.deadline().is_some_and(|at| at <= now) {
+            self.event_listener.tick(&mut self.engine, now);
         }
     }
 
@@ -391,14 +395,14 @@ where
         match report {
             LinkEvent::Up { link, codec, clock_offset } => {
                 if let Some(offset) = clock_offset {
-                    self.peer_clocks.record_offset(offset.remote, offset.ahead_us);
+                    self.peer_clocks.record_offset(offset.remote, offset.peer_ahead_us);
                 }
                 self.engine.handle(Input::LinkUp { link, codec }, now);
             }
             LinkEvent::Received { link, frame } => {
                 let begun = std::time::Instant::now();
                 self.engine.handle(Input::Received { link, frame }, now);
-                self.listener.record_latency(begun.elapsed());
+                self.event_listener.record_latency(begun.elapsed());
             }
             LinkEvent::Broke { link, refusal } => self.engine.handle(Input::Invalid { link, refusal }, now),
             LinkEvent::Sent { link, frames } => {
@@ -408,14 +412,14 @@ where
             }
             LinkEvent::Closed { link, refusal } => {
                 if let Some(line) = self.links.remove(&link) {
-                    log::closed_by_peer(self.engine.id(), &line.remote, &refusal);
+                    log::closed_by_peer(self.engine.id(), &line.remote_addr, &refusal);
                     self.engine.handle(Input::LinkClosed { link, refusal }, now);
                 }
             }
             LinkEvent::Down { link, failure, reason, is_refused } => {
                 // The engine no longer knows a link that it has closed in the meantime.
                 if let Some(line) = self.links.remove(&link) {
-                    log::link_lost(&self.engine, &line.remote, &reason, is_refused);
+                    log::link_lost(&self.engine, &line.remote_addr, &reason, is_refused);
                     let down = match failure {
                         Some(failure) => Input::LinkFailed { link, failure, reason },
                         None => Input::LinkDown { link, reason },
@@ -426,22 +430,26 @@ where
         }
     }
 
-    fn accept(&mut self, Accepted { socket, codec, remote, credential, browser_peer }: Accepted) {
-        self.accepted += 1;
-        let link = LinkId::Accepted(self.accepted);
-        let (commands, inbox) = link::commands();
-        self.links.insert(link, LinkHandle { commands, remote: remote.to_string() });
-        let span = debug_span!(target: "rumormill_node::driver", "link", id = %label(link), remote = %remote);
+    fn accept(
+        &mut self,
+        AcceptedConnection { socket, codec, remote_addr: remote, credential, browser_peer }: AcceptedConnection,
+    ) {
+        self.accepted_link_count += 1;
+        let link = LinkId::Accepted(self.accepted_link_count);
+        let (commands, inbox) = link::command_channels();
+        self.links.insert(link, LinkHandle { commands, remote_addr: remote.to_string() });
+        let span =
+            debug_span!(target: "rumormill_node::driver", "link", id = %link_label(link), remote = %remote);
         debug!(target: "rumormill_node::driver", parent: &span, "accepted");
         let carried = link::run_link(
             link,
             codec,
             socket,
             inbox,
-            self.reports.clone(),
+            self.link_events.clone(),
             CloseConditions { network_path: None, credential },
         );
-        self.tasks.spawn(carried.instrument(span));
+        self.link_tasks.spawn(carried.instrument(span));
         let now = self.now();
         let up = match browser_peer {
             Some(name) => Input::GuestUp { link, codec, name },
@@ -451,16 +459,16 @@ where
     }
 
     fn dial(&mut self, link: LinkId, address: Address) {
-        let (commands, mut inbox) = link::commands();
-        self.links.insert(link, LinkHandle { commands, remote: address.to_string() });
+        let (commands, mut inbox) = link::command_channels();
+        self.links.insert(link, LinkHandle { commands, remote_addr: address.to_string() });
         let network_path =
             self.faults.as_ref().and_then(|faults| faults.network_path(self.engine.id(), address.as_str()));
-        let reports = self.reports.clone();
+        let reports = self.link_events.clone();
         let proofs = self.proofs.clone();
         let clock = self.clock;
         let own = self.engine.members().member(self.engine.id()).and_then(|own| own.address.clone());
         let span =
-            debug_span!(target: "rumormill_node::driver", "link", id = %label(link), remote = %address);
+            debug_span!(target: "rumormill_node::driver", "link", id = %link_label(link), remote = %address);
         let dialled = async move {
             let outcome = tokio::select! {
                 outcome = link::dial(&address, own.as_ref(), proofs.as_ref(), network_path.as_ref(), &clock) => outcome,
@@ -482,14 +490,14 @@ where
                         .await;
                     }
                 }
-                Err(DialError { failure, reason, is_refused }) => {
+                Err(DialError { failure, reason, is_rejected_by_peer: is_refused }) => {
                     let _ = reports
                         .send(LinkEvent::Down { link, failure, reason: reason.into(), is_refused })
                         .await;
                 }
             }
         };
-        self.tasks.spawn(dialled.instrument(span));
+        self.link_tasks.spawn(dialled.instrument(span));
     }
 
     /// Performs all pending outputs of the engine.
@@ -502,14 +510,14 @@ where
                 Output::Event(event) => {
                     let now = self.now();
                     let node = self.engine.id();
-                    if self.floods.add_to_summary(node, &event, now) {
+                    if self.log_throttle.add_to_summary(node, &event, now) {
                         debug!(target: log::TARGET, %node, ?event, "a member or a service changed");
                     } else {
-                        log::event(node, &event);
+                        log::engine_event(node, &event);
                     }
                     self.record_exit_reason(&event);
                     self.rollouts.on_event(&event);
-                    self.listener.on_event(event, &self.engine, now);
+                    self.event_listener.on_event(event, &self.engine, now);
                 }
             }
         }
@@ -518,12 +526,12 @@ where
                 self.acks.deliver(event);
                 continue;
             }
-            log::notice(self.engine.id(), &notice);
+            log::engine_notice(self.engine.id(), &notice);
             let now = self.now();
-            self.listener.on_notice(notice, &self.engine, now);
+            self.event_listener.on_notice(notice, &self.engine, now);
         }
-        self.listener.on_drained(&self.engine);
-        (self.after_outputs)(self);
+        self.event_listener.on_drained(&self.engine);
+        (self.after_outputs_hook)(self);
     }
 
     fn record_exit_reason(&self, event: &Event) {
@@ -532,13 +540,13 @@ where
                 self.exit_reason.send_replace(Some(ExitReason::NameTaken { other: address.clone() }));
             }
             // A node that lost a name conflict also emits `Stopped`. `end` keeps the first reason.
-            Event::Stopped => self.end(ExitReason::Left),
+            Event::Stopped => self.set_exit_reason_once(ExitReason::Left),
             _ => {}
         }
     }
 
     /// Records the exit reason, unless one has already been recorded.
-    fn end(&self, how: ExitReason) {
+    fn set_exit_reason_once(&self, how: ExitReason) {
         self.exit_reason.send_if_modified(|ending| {
             let is_first = ending.is_none();
             ending.get_or_insert(how);
@@ -548,35 +556,36 @@ where
 
     fn send(&mut self, link: LinkId, frame: Bytes) {
         if let Some(line) = self.links.get(&link)
-            && line.commands.frames.try_send(frame).is_err()
+            && line.commands.outgoing_frames.try_send(frame).is_err()
         {
             // The link's task has exited, and its event is still queued for the engine.
-            debug!(target: "rumormill_node::driver", remote = %line.remote, "dropped a frame for a closed link");
+            debug!(target: "rumormill_node::driver", remote = %line.remote_addr, "dropped a frame for a closed link");
         }
     }
 
     fn close(&mut self, link: LinkId, refusal: Refusal) {
         let Some(line) = self.links.remove(&link) else { return };
-        log::link_closed(self.engine.id(), link, &line.remote, &refusal);
+        log::link_closed(self.engine.id(), link, &line.remote_addr, &refusal);
         // If the task has already exited, the link is already closed.
-        let _ = line.commands.close.send(refusal);
+        let _ = line.commands.close_request.send(refusal);
     }
 
     /// Closes the remaining links, waiting at most `link::CLOSE_TIMEOUT`.
     async fn close_all(mut self) {
         for (_, line) in self.links.drain() {
             let refusal = Refusal::new(CloseCode::GoingAway, "the node stops");
-            let _ = line.commands.close.send(refusal);
+            let _ = line.commands.close_request.send(refusal);
         }
-        drop(self.reports);
-        let ended = timeout(link::CLOSE_TIMEOUT, async { while self.tasks.join_next().await.is_some() {} });
+        drop(self.link_events);
+        let ended =
+            timeout(link::CLOSE_TIMEOUT, async { while self.link_tasks.join_next().await.is_some() {} });
         if ended.await.is_err() {
             debug!(target: "rumormill_node::driver", "dropped links that did not close in time");
         }
     }
 }
 
-fn label(link: LinkId) -> String {
+fn link_label(link: LinkId) -> String {
     match link {
         LinkId::Dialed(number) => format!("dialed-{number}"),
         LinkId::Accepted(number) => format!("accepted-{number}"),

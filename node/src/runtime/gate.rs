@@ -40,17 +40,17 @@ pub struct NotReady {
 
 /// The driver's end of the gate.
 #[derive(Debug, Default)]
-pub(crate) struct Gate {
+pub(crate) struct ReadinessGate {
     is_open: watch::Sender<bool>,
 }
 
-impl Gate {
+impl ReadinessGate {
     pub(crate) fn subscribe(&self) -> watch::Receiver<bool> {
         self.is_open.subscribe()
     }
 
     /// Opens the gate if the node has become ready.
-    pub(crate) fn update(&self, engine: &Engine<Store>) {
+    pub(crate) fn open_if_ready(&self, engine: &Engine<Store>) {
         if engine.sync_status().is_ready && !*self.is_open.borrow() {
             self.is_open.send_replace(true);
         }

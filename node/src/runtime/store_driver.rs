@@ -1,17 +1,17 @@
 //! The driver of a node that replicates a [`Store`], and the status that it reports.
 
 use super::clock::unix_at;
-use super::convert::{VERSION, hash};
-use super::disk::DiskWatch;
-use super::driver::{Caller, Driver};
-use crate::observability::events::Events;
+use super::convert::{VERSION, format_hash};
+use super::disk::CommitHandle;
+use super::driver::{Driver, DriverHandle};
+use crate::observability::events::EventHub;
 use rumormill_api::{ExtendedStatus, RepairView, StatusExtension, StatusView, StoreView, SyncView, Totals};
 use rumormill_core::engine::Readiness;
 use rumormill_core::{Duration, State, Status, Store};
 use std::collections::BTreeMap;
 
-pub(crate) type StoreDriver = Driver<Store, Events>;
-pub(crate) type StoreCaller = Caller<Store, Events>;
+pub(crate) type StoreDriver = Driver<Store, EventHub>;
+pub(crate) type StoreCaller = DriverHandle<Store, EventHub>;
 
 impl StoreDriver {
     /// Returns `Ok` if the node is ready for requests, or else the reason that it is not.
@@ -61,7 +61,7 @@ pub(crate) fn status(driver: &StoreDriver) -> StatusView {
         version: VERSION.to_owned(),
         pid: std::process::id(),
         protection: driver.protection,
-        keys: driver.proofs.as_ref().map(|proofs| proofs.ids()).unwrap_or_default(),
+        keys: driver.proofs.as_ref().map(|proofs| proofs.key_ids()).unwrap_or_default(),
         certificate_expires_us: certificate_ends.map(|at| unix_at(at).as_micros()),
         uptime_ms: u64::try_from(clock.uptime().as_millis()).unwrap_or(u64::MAX),
         at_us: engine.state().unix(now).as_micros(),
@@ -71,14 +71,14 @@ pub(crate) fn status(driver: &StoreDriver) -> StatusView {
             keys: u32::try_from(engine.state().len()).unwrap_or(u32::MAX),
             bytes: engine.state().bytes() as u64,
             version: engine.state().version().writes,
-            hash: hash(engine.state().version().hash.0),
+            hash: format_hash(engine.state().version().hash.0),
             repair: engine.repair().map(|(from, progress)| RepairView {
                 from: from.clone(),
                 keys: progress.here,
                 of: progress.there,
             }),
         },
-        disk: driver.listener.disk.as_ref().map(DiskWatch::view),
+        disk: driver.event_listener.disk.as_ref().map(CommitHandle::view),
         totals: Totals {
             rounds: stats.rounds,
             sent_messages: sent.messages,

@@ -1,13 +1,13 @@
 //! The evidence on which a rollout judges a local service: its health, and the latest passing runs of its checks.
 
-use super::check::{Check, Kind};
-use super::registry::{MonitorOwner, Registry};
+use super::check::{Check, CheckKind};
+use super::registry::{MonitorOwner, ServiceRegistry};
 use rumormill_core::rollout::Checks;
 use rumormill_core::{Health, Instant};
 
 /// Returns `Ok` if the node has instances of `service` and all of them are up, and otherwise the reason.
-pub(crate) fn health(registry: &Registry, service: &str) -> Result<(), String> {
-    let mut instances = registry.table.published();
+pub(crate) fn require_healthy(registry: &ServiceRegistry, service: &str) -> Result<(), String> {
+    let mut instances = registry.table.published_instances();
     instances.retain(|instance| instance.service.name == service);
     if instances.is_empty() {
         return Err(format!("the node has no instance of '{service}'"));
@@ -31,12 +31,14 @@ pub(crate) fn health(registry: &Registry, service: &str) -> Result<(), String> {
 }
 
 /// Summarises the checks of the instances of `service`. A check of the whole node is no evidence about a service.
-pub(crate) fn checks(registry: &Registry, service: &str, now: Instant) -> Checks {
+pub(crate) fn summarize_checks(registry: &ServiceRegistry, service: &str, now: Instant) -> Checks {
     let mut summary = Checks { covers_all_instances: true, passed_since: Some(now) };
     for entry in registry.table.entries().filter(|entry| entry.instance.service.name == service) {
-        let checks = entry.all_checks().filter(|check| check.definition.kind != Kind::Fixed);
-        let mut passes: Vec<Option<Instant>> = checks.map(|check| last_pass(registry, check, now)).collect();
-        if let Some(declared) = registry.monitor(&MonitorOwner::Instance(entry.instance.id.clone())) {
+        let checks = entry.all_checks().filter(|check| check.definition.kind != CheckKind::Fixed);
+        let mut passes: Vec<Option<Instant>> =
+            checks.map(|check| last_pass_at(registry, check, now)).collect();
+        if let Some(declared) = registry.last_passing_run(&MonitorOwner::Instance(entry.instance.id.clone()))
+        {
             passes.push(declared.started_at(now));
         }
         summary.covers_all_instances &= !passes.is_empty();
@@ -45,9 +47,9 @@ pub(crate) fn checks(registry: &Registry, service: &str, now: Instant) -> Checks
     summary
 }
 
-fn last_pass(registry: &Registry, check: &Check, now: Instant) -> Option<Instant> {
-    if check.definition.network().is_some() {
-        return registry.monitor(&MonitorOwner::Job(check.job))?.started_at(now);
+fn last_pass_at(registry: &ServiceRegistry, check: &Check, now: Instant) -> Option<Instant> {
+    if check.definition.as_network_check().is_some() {
+        return registry.last_passing_run(&MonitorOwner::Job(check.job_number))?.started_at(now);
     }
     if check.health == Health::Up { Some(check.updated_at) } else { None }
 }

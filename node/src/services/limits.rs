@@ -1,8 +1,8 @@
 //! The limits on this node's instances and checks. Within them, the engine accepts every combination of results.
 
 use super::check::Check;
-use super::entry::Entry;
-use super::table::Table;
+use super::entry::InstanceEntry;
+use super::table::InstanceTable;
 use rumormill_core::InvalidMetadata;
 use rumormill_core::membership::instance::{INSTANCE_BYTES_MAX, INSTANCES_BYTES_MAX, INSTANCES_MAX};
 
@@ -21,20 +21,20 @@ pub(crate) fn network_checks_max(files_max: Option<u64>) -> usize {
     share.unwrap_or(usize::MAX).min(NETWORK_CHECKS_MAX)
 }
 
-pub(super) fn check_owner(count: usize) -> Result<(), InvalidMetadata> {
-    at_most("checks of one instance or of the whole node", count, OWNER_CHECKS_MAX)
+pub(super) fn validate_checks_per_owner(count: usize) -> Result<(), InvalidMetadata> {
+    require_at_most("checks of one instance or of the whole node", count, OWNER_CHECKS_MAX)
 }
 
 /// Checks the sizes that result from storing `entry`.
-pub(super) fn check_sizes(table: &Table, entry: &Entry) -> Result<(), InvalidMetadata> {
-    if entry.bytes() > INSTANCE_BYTES_MAX {
+pub(super) fn validate_sizes(table: &InstanceTable, entry: &InstanceEntry) -> Result<(), InvalidMetadata> {
+    if entry.size_bound_bytes() > INSTANCE_BYTES_MAX {
         return Err(InvalidMetadata::InstanceTooLarge);
     }
-    if table.entry(&entry.instance.id).is_some_and(|old| old.bytes() >= entry.bytes()) {
+    if table.entry(&entry.instance.id).is_some_and(|old| old.size_bound_bytes() >= entry.size_bound_bytes()) {
         return Ok(());
     }
     let others = table.entries().filter(|other| other.instance.id != entry.instance.id);
-    let bytes: usize = others.clone().chain([entry]).map(Entry::bytes).sum();
+    let bytes: usize = others.clone().chain([entry]).map(InstanceEntry::size_bound_bytes).sum();
     if others.count() >= INSTANCES_MAX || bytes > INSTANCES_BYTES_MAX {
         return Err(InvalidMetadata::TooManyInstances);
     }
@@ -42,27 +42,31 @@ pub(super) fn check_sizes(table: &Table, entry: &Entry) -> Result<(), InvalidMet
 }
 
 /// Checks the numbers that result from replacing the checks `old` of one owner with `new`.
-pub(super) fn check_counts(
-    table: &Table,
+pub(super) fn validate_check_counts(
+    table: &InstanceTable,
     old: &[Check],
     new: &[Check],
     network_max: usize,
 ) -> Result<(), InvalidMetadata> {
-    check_owner(new.len())?;
+    validate_checks_per_owner(new.len())?;
     if new.len() > old.len() {
-        at_most("checks on this node", table.checks().count() + new.len() - old.len(), CHECKS_MAX)?;
+        require_at_most("checks on this node", table.checks().count() + new.len() - old.len(), CHECKS_MAX)?;
     }
-    let added = count_network(new).saturating_sub(count_network(old));
+    let added = count_network_checks(new).saturating_sub(count_network_checks(old));
     if added > 0 {
-        at_most("HTTP and TCP checks on this node", count_network(table.checks()) + added, network_max)?;
+        require_at_most(
+            "HTTP and TCP checks on this node",
+            count_network_checks(table.checks()) + added,
+            network_max,
+        )?;
     }
     Ok(())
 }
 
-fn count_network<'a>(checks: impl IntoIterator<Item = &'a Check>) -> usize {
-    checks.into_iter().filter(|check| check.definition.network().is_some()).count()
+fn count_network_checks<'a>(checks: impl IntoIterator<Item = &'a Check>) -> usize {
+    checks.into_iter().filter(|check| check.definition.as_network_check().is_some()).count()
 }
 
-fn at_most(what: &'static str, count: usize, max: usize) -> Result<(), InvalidMetadata> {
+fn require_at_most(what: &'static str, count: usize, max: usize) -> Result<(), InvalidMetadata> {
     if count > max { Err(InvalidMetadata::Limit { what, max }) } else { Ok(()) }
 }

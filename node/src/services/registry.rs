@@ -3,11 +3,11 @@
 //! The registry is a state machine without I/O, and time is an argument. An operation that fails changes nothing.
 //! The driver task owns the registry, and the engine receives only the combined instances.
 
-use super::check::{Api, Check, Definition, Outputs};
-use super::entry::Entry;
+use super::check::{Check, CheckDefinition, OutputVersion, RegistrationApi};
+use super::entry::InstanceEntry;
 use super::limits;
-use super::table::{NodeChecks, Table};
-use crate::checks::monitor::LastPass;
+use super::table::{InstanceTable, NodeChecks};
+use crate::checks::monitor::LastPassingRun;
 use rumormill_api::NOT_CHECKED;
 use rumormill_core::{CheckResult, Engine, Health, Instance, Instant, InvalidMetadata, Store};
 use std::collections::BTreeMap;
@@ -18,14 +18,14 @@ use tracing::error;
 #[derive(Debug, Clone)]
 pub(crate) struct Registration {
     pub(crate) instance: Instance,
-    pub(crate) checks: Vec<Definition>,
+    pub(crate) checks: Vec<CheckDefinition>,
     /// Whether the instance keeps the checks that the request omits.
-    pub(crate) keeps_checks: bool,
+    pub(crate) keeps_omitted_checks: bool,
 }
 
 impl From<Instance> for Registration {
     fn from(instance: Instance) -> Self {
-        Self { instance, checks: Vec::new(), keeps_checks: false }
+        Self { instance, checks: Vec::new(), keeps_omitted_checks: false }
     }
 }
 
@@ -39,54 +39,54 @@ pub(super) enum MonitorOwner {
 }
 
 #[derive(Debug)]
-pub(crate) struct Registry {
-    pub(super) table: Table,
+pub(crate) struct ServiceRegistry {
+    pub(super) table: InstanceTable,
     pub(crate) network_checks_max: usize,
     /// The revision that the engine has.
-    published: u64,
-    monitors: BTreeMap<MonitorOwner, Weak<LastPass>>,
+    published_revision: u64,
+    last_passing_runs: BTreeMap<MonitorOwner, Weak<LastPassingRun>>,
 }
 
-impl Default for Registry {
+impl Default for ServiceRegistry {
     fn default() -> Self {
         Self {
-            table: Table::default(),
+            table: InstanceTable::default(),
             network_checks_max: limits::NETWORK_CHECKS_MAX,
-            published: 0,
-            monitors: BTreeMap::new(),
+            published_revision: 0,
+            last_passing_runs: BTreeMap::new(),
         }
     }
 }
 
-impl Registry {
+impl ServiceRegistry {
     /// Adds or replaces an instance, and restarts the TTLs that the request mentions.
     pub(crate) fn register(
         &mut self,
         registration: Registration,
         now: Instant,
     ) -> Result<(), InvalidMetadata> {
-        let Registration { instance, checks, keeps_checks } = registration;
+        let Registration { instance, checks, keeps_omitted_checks: keeps_checks } = registration;
         instance.check()?;
-        limits::check_owner(checks.len())?;
+        limits::validate_checks_per_owner(checks.len())?;
         let previous = self.table.entry(&instance.id);
-        let mut entry = Entry::new(instance, previous, now);
+        let mut entry = InstanceEntry::new(instance, previous, now);
         if keeps_checks && let Some(mut previous) = previous.cloned() {
-            previous.detach_ttl(now);
+            previous.move_ttl_to_separate_check(now);
             entry.checks = previous.checks;
         }
         for (position, definition) in checks.iter().enumerate() {
             if checks[..position].iter().any(|other| other.id == definition.id) {
                 return Err(InvalidMetadata::DuplicateCheck);
             }
-            let check = self.define(&mut entry.checks, definition.clone(), now)?;
+            let check = self.upsert_check(&mut entry.checks, definition.clone(), now)?;
             // Applications use a registration with a status as a heartbeat.
-            if let Some(health) = definition.initial
+            if let Some(health) = definition.initial_health
                 && definition.ttl_ms().is_some()
             {
                 check.set_result(health, "", now);
             }
         }
-        self.admit(entry)
+        self.store_if_within_limits(entry)
     }
 
     /// Removes an instance and its checks. Returns `false` if there is none with that ID.
@@ -103,11 +103,12 @@ impl Registry {
         now: Instant,
     ) -> Result<bool, InvalidMetadata> {
         let Some(mut entry) = self.table.entry(id).cloned() else { return Ok(false) };
-        check_reason(reason)?;
-        let check = if entry.sole_ttl_check().is_some() { &mut entry.checks[0] } else { &mut entry.reported };
+        validate_reason(reason)?;
+        let check =
+            if entry.sole_ttl_check().is_some() { &mut entry.checks[0] } else { &mut entry.reported_health };
         check.set_result(health, reason, now);
         check.restart_ttl(now);
-        self.table.store(entry);
+        self.table.store_entry(entry);
         Ok(true)
     }
 
@@ -119,9 +120,9 @@ impl Registry {
         output: &str,
         now: Instant,
     ) -> Result<bool, InvalidMetadata> {
-        check_reason(output)?;
-        let Some(check) = self.check(check_id) else {
-            let Some(id) = self.owner(check_id).map(str::to_owned) else { return Ok(false) };
+        validate_reason(output)?;
+        let Some(check) = self.find_check(check_id) else {
+            let Some(id) = self.instance_id_of_check(check_id).map(str::to_owned) else { return Ok(false) };
             return self.set_health(&id, health, output, now);
         };
         if check.definition.ttl_ms().is_none() {
@@ -135,7 +136,7 @@ impl Registry {
     }
 
     /// Sets the result of a network check, unless the check has been replaced since `job` started.
-    pub(super) fn handle_result(
+    pub(super) fn handle_check_result(
         &mut self,
         check_id: &str,
         job: u64,
@@ -144,7 +145,7 @@ impl Registry {
         now: Instant,
     ) {
         self.edit_check(check_id, |checks, position| {
-            if checks[position].job == job {
+            if checks[position].job_number == job {
                 checks[position].set_result(health, output, now);
             }
         });
@@ -159,71 +160,75 @@ impl Registry {
         let Some(mut entry) = self.table.entry(id).cloned() else { return Ok(false) };
         entry.instance.maintenance = reason;
         entry.instance.check()?;
-        self.table.store(entry);
+        self.table.store_entry(entry);
         Ok(true)
     }
 
     /// Returns an instance with the combined health of its own checks.
     pub(crate) fn instance(&self, id: &str) -> Option<Instance> {
-        self.table.entry(id).map(|entry| entry.with_check_results(&[], Outputs::Latest))
+        self.table.entry(id).map(|entry| entry.with_check_results(&[], OutputVersion::Latest))
     }
 
     /// Returns all instances with the combined health of their own checks, ordered by ID.
     pub(crate) fn instances(&self) -> impl Iterator<Item = Instance> {
-        self.table.entries().map(|entry| entry.with_check_results(&[], Outputs::Latest))
+        self.table.entries().map(|entry| entry.with_check_results(&[], OutputVersion::Latest))
     }
 
     /// Returns the ID of the instance that has this check.
-    pub(crate) fn owner(&self, check_id: &str) -> Option<&str> {
-        let owns = |entry: &&Entry| entry.reports_as(check_id) || position(&entry.checks, check_id).is_some();
+    pub(crate) fn instance_id_of_check(&self, check_id: &str) -> Option<&str> {
+        let owns = |entry: &&InstanceEntry| {
+            entry.is_own_ttl_check_id(check_id) || check_index(&entry.checks, check_id).is_some()
+        };
         self.table.entries().find(owns).map(|entry| entry.instance.id.as_str())
     }
 
     /// Passes the changes since the last call to the engine, as one update.
     pub(crate) fn publish(&mut self, engine: &mut Engine<Store>, now: Instant) {
-        if self.published == self.table.revisions().published {
+        if self.published_revision == self.table.revisions().published_instances {
             return;
         }
-        self.published = self.table.revisions().published;
-        let node_checks = self.table.node_results(Outputs::Published);
-        if let Err(why) = engine.replace_instances(self.table.published(), node_checks, now) {
+        self.published_revision = self.table.revisions().published_instances;
+        let node_checks = self.table.node_check_results(OutputVersion::Published);
+        if let Err(why) = engine.replace_instances(self.table.published_instances(), node_checks, now) {
             error!(node = %engine.id(), %why, "failed to publish the service instances, which is a bug");
         }
     }
 
-    pub(super) fn add_monitor(&mut self, owner: MonitorOwner, last_pass: Weak<LastPass>) {
-        self.monitors.retain(|_, last_pass| last_pass.strong_count() > 0);
-        self.monitors.insert(owner, last_pass);
+    pub(super) fn add_monitor(&mut self, owner: MonitorOwner, last_pass: Weak<LastPassingRun>) {
+        self.last_passing_runs.retain(|_, last_pass| last_pass.strong_count() > 0);
+        self.last_passing_runs.insert(owner, last_pass);
     }
 
     /// Returns the latest pass of a monitor that is still running.
-    pub(super) fn monitor(&self, owner: &MonitorOwner) -> Option<Arc<LastPass>> {
-        self.monitors.get(owner)?.upgrade()
+    pub(super) fn last_passing_run(&self, owner: &MonitorOwner) -> Option<Arc<LastPassingRun>> {
+        self.last_passing_runs.get(owner)?.upgrade()
     }
 
-    fn check(&self, check_id: &str) -> Option<&Check> {
+    fn find_check(&self, check_id: &str) -> Option<&Check> {
         self.table.checks().find(|check| check.definition.id == check_id)
     }
 
     /// Adds a check to a list, or replaces the one with the same ID. A check that exists on this node keeps its result.
-    fn define<'a>(
+    fn upsert_check<'a>(
         &self,
         checks: &'a mut Vec<Check>,
-        definition: Definition,
+        definition: CheckDefinition,
         now: Instant,
     ) -> Result<&'a mut Check, InvalidMetadata> {
         definition.validate()?;
-        let position = position(checks, &definition.id).unwrap_or(checks.len());
-        let check = match checks.get(position).or_else(|| self.check(&definition.id)) {
-            Some(old) if definition.api == Api::Consul || old.definition.kind == definition.kind => {
-                old.redefined(definition, now)
+        let position = check_index(checks, &definition.id).unwrap_or(checks.len());
+        let check = match checks.get(position).or_else(|| self.find_check(&definition.id)) {
+            Some(old)
+                if definition.api == RegistrationApi::Consul || old.definition.kind == definition.kind =>
+            {
+                old.with_definition(definition, now)
             }
             _ => {
-                let health = definition.initial.unwrap_or(Health::Down);
+                let health = definition.initial_health.unwrap_or(Health::Down);
                 let output = match definition.api {
-                    Api::Native if definition.network().is_some() => NOT_CHECKED,
-                    Api::Native => "no heartbeat yet",
-                    Api::Consul => "",
+                    RegistrationApi::Native if definition.as_network_check().is_some() => NOT_CHECKED,
+                    RegistrationApi::Native => "no heartbeat yet",
+                    RegistrationApi::Consul => "",
                 };
                 Check::new(definition, health, output, now)
             }
@@ -236,37 +241,43 @@ impl Registry {
     }
 
     /// Stores an entry if it is within the limits.
-    fn admit(&mut self, entry: Entry) -> Result<(), InvalidMetadata> {
+    fn store_if_within_limits(&mut self, entry: InstanceEntry) -> Result<(), InvalidMetadata> {
         let id = entry.instance.id.as_str();
         let old = self.table.entry(id).map(|old| old.checks.clone()).unwrap_or_default();
-        limits::check_sizes(&self.table, &entry)?;
+        limits::validate_sizes(&self.table, &entry)?;
         let has_ttl = entry.instance.check.is_some() || entry.instance.service.ttl_ms.is_some();
-        if has_ttl && self.is_reported_id_taken(&entry) {
+        if has_ttl && self.is_own_ttl_check_id_taken(&entry) {
             return Err(InvalidMetadata::DuplicateCheck);
         }
         self.claim_check_ids(Some(id), &old, &entry.checks)?;
-        self.table.store(entry);
+        self.table.store_entry(entry);
         Ok(())
     }
 
     /// Stores the node's checks if they are within the limits.
-    pub(super) fn admit_node(&mut self, node: NodeChecks) -> Result<(), InvalidMetadata> {
-        check_reason(node.maintenance.as_deref().unwrap_or_default())?;
-        let old = self.table.node().checks.clone();
+    pub(super) fn store_node_checks_if_within_limits(
+        &mut self,
+        node: NodeChecks,
+    ) -> Result<(), InvalidMetadata> {
+        validate_reason(node.maintenance_reason.as_deref().unwrap_or_default())?;
+        let old = self.table.node_checks().checks.clone();
         self.claim_check_ids(None, &old, &node.checks)?;
-        self.table.store_node(node);
+        self.table.store_node_checks(node);
         Ok(())
     }
 
     /// Returns `true` if another check has the ID under which an entry reports its health.
-    fn is_reported_id_taken(&self, entry: &Entry) -> bool {
+    fn is_own_ttl_check_id_taken(&self, entry: &InstanceEntry) -> bool {
         let others = self.table.entries().filter(|other| other.instance.id != entry.instance.id);
-        let checks =
-            others.clone().chain([entry]).flat_map(|entry| &entry.checks).chain(&self.table.node().checks);
+        let checks = others
+            .clone()
+            .chain([entry])
+            .flat_map(|entry| &entry.checks)
+            .chain(&self.table.node_checks().checks);
         let descriptions = others.filter_map(|other| other.instance.check.as_ref());
         let mut ids =
             checks.map(|check| &check.definition.id).chain(descriptions.map(|description| &description.id));
-        ids.any(|id| entry.reports_as(id))
+        ids.any(|id| entry.is_own_ttl_check_id(id))
     }
 
     /// Prepares to replace the checks of an instance or of the node. As in Consul, a check that is registered through
@@ -277,13 +288,13 @@ impl Registry {
         old: &[Check],
         new: &[Check],
     ) -> Result<(), InvalidMetadata> {
-        limits::check_counts(&self.table, old, new, self.network_checks_max)?;
+        limits::validate_check_counts(&self.table, old, new, self.network_checks_max)?;
         let definitions = new.iter().map(|check| &check.definition);
-        let added = definitions.filter(|definition| position(old, &definition.id).is_none());
+        let added = definitions.filter(|definition| check_index(old, &definition.id).is_none());
         for definition in added.clone() {
-            let is_taken = match self.check(&definition.id) {
-                Some(_) => definition.api == Api::Native,
-                None => self.owner(&definition.id).is_some_and(|other| Some(other) != owner),
+            let is_taken = match self.find_check(&definition.id) {
+                Some(_) => definition.api == RegistrationApi::Native,
+                None => self.instance_id_of_check(&definition.id).is_some_and(|other| Some(other) != owner),
             };
             if is_taken {
                 return Err(InvalidMetadata::DuplicateCheck);
@@ -301,76 +312,81 @@ impl Registry {
 
     /// Calls `edit` with the list that contains a check and with the check's position, if the check exists.
     fn edit_check(&mut self, check_id: &str, edit: impl FnOnce(&mut Vec<Check>, usize)) {
-        if let Some(position) = position(&self.table.node().checks, check_id) {
-            let mut node = self.table.node().clone();
+        if let Some(position) = check_index(&self.table.node_checks().checks, check_id) {
+            let mut node = self.table.node_checks().clone();
             edit(&mut node.checks, position);
-            self.table.store_node(node);
+            self.table.store_node_checks(node);
             return;
         }
-        let found =
-            self.table.entries().find_map(|entry| Some((position(&entry.checks, check_id)?, entry.clone())));
+        let found = self
+            .table
+            .entries()
+            .find_map(|entry| Some((check_index(&entry.checks, check_id)?, entry.clone())));
         if let Some((position, mut entry)) = found {
             edit(&mut entry.checks, position);
-            self.table.store(entry);
+            self.table.store_entry(entry);
         }
     }
 }
 
 #[cfg_attr(not(feature = "consul"), allow(dead_code, reason = "only the Consul API has these operations"))]
-impl Registry {
+impl ServiceRegistry {
     /// Adds a check to an instance, or replaces the one with the same ID. Returns `false` if there is no such instance.
     pub(crate) fn register_check(
         &mut self,
         id: &str,
-        definition: Definition,
+        definition: CheckDefinition,
         now: Instant,
     ) -> Result<bool, InvalidMetadata> {
         let Some(mut entry) = self.table.entry(id).cloned() else { return Ok(false) };
-        if entry.reports_as(&definition.id) {
-            entry.detach_ttl(now);
+        if entry.is_own_ttl_check_id(&definition.id) {
+            entry.move_ttl_to_separate_check(now);
         }
-        self.define(&mut entry.checks, definition, now)?;
-        self.admit(entry)?;
+        self.upsert_check(&mut entry.checks, definition, now)?;
+        self.store_if_within_limits(entry)?;
         Ok(true)
     }
 
     /// Adds a check that applies to all instances, or replaces the one with the same ID.
     pub(crate) fn register_node_check(
         &mut self,
-        mut definition: Definition,
+        mut definition: CheckDefinition,
         now: Instant,
     ) -> Result<(), InvalidMetadata> {
         // As in Consul, a node check deregisters nothing.
         definition.deregister_after_ms = None;
-        let mut node = self.table.node().clone();
-        self.define(&mut node.checks, definition, now)?;
-        self.admit_node(node)
+        let mut node = self.table.node_checks().clone();
+        self.upsert_check(&mut node.checks, definition, now)?;
+        self.store_node_checks_if_within_limits(node)
     }
 
     pub(crate) fn deregister_check(&mut self, check_id: &str, now: Instant) {
-        let reporter = self.table.entries().find(|entry| entry.reports_as(check_id)).cloned();
+        let reporter = self.table.entries().find(|entry| entry.is_own_ttl_check_id(check_id)).cloned();
         if let Some(mut entry) = reporter {
-            entry.detach_ttl(now);
-            self.table.store(entry);
+            entry.move_ttl_to_separate_check(now);
+            self.table.store_entry(entry);
         }
         self.remove_check(check_id);
     }
 
     /// Starts or ends maintenance of all instances, including those that are registered later.
     pub(crate) fn set_node_maintenance(&mut self, reason: Option<String>) -> Result<(), InvalidMetadata> {
-        self.admit_node(NodeChecks { maintenance: reason, ..self.table.node().clone() })
+        self.store_node_checks_if_within_limits(NodeChecks {
+            maintenance_reason: reason,
+            ..self.table.node_checks().clone()
+        })
     }
 
     /// Returns the results of the checks that apply to all instances.
     pub(crate) fn node_checks(&self) -> Vec<CheckResult> {
-        self.table.node_results(Outputs::Latest)
+        self.table.node_check_results(OutputVersion::Latest)
     }
 }
 
-fn position(checks: &[Check], check_id: &str) -> Option<usize> {
+fn check_index(checks: &[Check], check_id: &str) -> Option<usize> {
     checks.iter().position(|check| check.definition.id == check_id)
 }
 
-pub(super) fn check_reason(reason: &str) -> Result<(), InvalidMetadata> {
+pub(super) fn validate_reason(reason: &str) -> Result<(), InvalidMetadata> {
     CheckResult::new(CheckResult::REPORTED, Health::Down, reason).check()
 }

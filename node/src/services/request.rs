@@ -1,8 +1,10 @@
 //! Converts the checks in a request into definitions, and applies the node's rules for network checks.
 
-use super::check::{Api, CHECK_PREFIX, Definition, INTERVAL_MS_MIN, Kind, NetworkCheck};
+use super::check::{
+    CHECK_PREFIX, CheckDefinition, CheckKind, INTERVAL_MS_MIN, NetworkCheck, RegistrationApi,
+};
 use crate::checks::monitor::Schedule;
-use crate::checks::policy::{CheckPolicy, Forbidden, Requester};
+use crate::checks::policy::{CheckPolicy, CheckRequester, Forbidden};
 use crate::checks::target::{HttpTarget, Target};
 use rumormill_api::CheckBody;
 use std::sync::Arc;
@@ -29,37 +31,41 @@ impl From<String> for CheckError {
 
 /// A client that registers checks, and the rules that apply to it.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Registrant<'a> {
+pub(crate) struct CheckRegistrant<'a> {
     pub(crate) policy: &'a CheckPolicy,
-    pub(crate) requester: Requester,
+    pub(crate) requester: CheckRequester,
 }
 
-impl Registrant<'_> {
+impl CheckRegistrant<'_> {
     /// Creates a network check. The addresses of a host name are verified at each connection instead of here.
-    pub(crate) fn network_check(self, target: Target, schedule: Schedule) -> Result<Kind, CheckError> {
+    pub(crate) fn network_check(self, target: Target, schedule: Schedule) -> Result<CheckKind, CheckError> {
         target.check_limits()?;
         if let Err(cause) = self.policy.check_host(&target.host, self.requester) {
             return Err(CheckError::Forbidden { address: target.address(), cause });
         }
-        Ok(Kind::Network(Arc::new(NetworkCheck { target, schedule, requester: self.requester })))
+        Ok(CheckKind::Network(Arc::new(NetworkCheck { target, schedule, requester: self.requester })))
     }
 
     /// Converts the checks of a native registration.
-    pub(crate) fn native_checks(
+    pub(crate) fn parse_native_checks(
         self,
         instance_id: &str,
         bodies: &[CheckBody],
-    ) -> Result<Vec<Definition>, CheckError> {
+    ) -> Result<Vec<CheckDefinition>, CheckError> {
         let mut definitions = Vec::new();
         for (body, number) in bodies.iter().zip(1..) {
             let id = body.id.clone().unwrap_or_else(|| format!("{CHECK_PREFIX}{instance_id}:{number}"));
-            check_id(&id)?;
-            definitions.push(Definition::new(id, self.native_kind(body)?, Api::Native));
+            reject_reserved_check_id(&id)?;
+            definitions.push(CheckDefinition::new(
+                id,
+                self.parse_native_check_kind(body)?,
+                RegistrationApi::Native,
+            ));
         }
         Ok(definitions)
     }
 
-    fn native_kind(self, body: &CheckBody) -> Result<Kind, CheckError> {
+    fn parse_native_check_kind(self, body: &CheckBody) -> Result<CheckKind, CheckError> {
         let invalid = |why: &str| Err(CheckError::Invalid(why.to_owned()));
         if body.http.is_none() && (body.server_name.is_some() || body.skip_verify.is_some()) {
             return invalid("'server_name' and 'skip_verify' require 'http'");
@@ -76,7 +82,7 @@ impl Registrant<'_> {
             (None, None, Some(_)) if has_schedule => {
                 return invalid("'interval_ms', 'timeout_ms' and 'failures' require 'http' or 'tcp'");
             }
-            (None, None, Some(ttl_ms)) => return Ok(Kind::Ttl { ttl_ms }),
+            (None, None, Some(ttl_ms)) => return Ok(CheckKind::Ttl { ttl_ms }),
             _ => return invalid("a check needs exactly one of 'http', 'tcp' and 'ttl_ms'"),
         };
         if body.interval_ms.is_some_and(|interval_ms| interval_ms < INTERVAL_MS_MIN) {
@@ -87,7 +93,7 @@ impl Registrant<'_> {
 }
 
 /// Rejects the IDs of the checks that the node maintains itself.
-pub(crate) fn check_id(id: &str) -> Result<(), CheckError> {
+pub(crate) fn reject_reserved_check_id(id: &str) -> Result<(), CheckError> {
     if matches!(id, SERF_CHECK | NODE_MAINTENANCE_CHECK) || id.starts_with(MAINTENANCE_PREFIX) {
         return Err(CheckError::Invalid(format!("the ID '{id}' is reserved; use another one")));
     }

@@ -2,10 +2,10 @@
 //!
 //! Version 0.2.0 reads and writes only `format` and `instances`.
 
-use super::check::{Api, Check, Definition, INTERVAL_MS_MIN, Outputs};
-use super::entry::Entry;
+use super::check::{Check, CheckDefinition, INTERVAL_MS_MIN, OutputVersion, RegistrationApi};
+use super::entry::InstanceEntry;
 use super::limits;
-use super::registry::{Registry, check_reason};
+use super::registry::{ServiceRegistry, validate_reason};
 use super::table::NodeChecks;
 use crate::checks::monitor::TIMES_MS;
 use rumormill_api::NOT_CHECKED;
@@ -22,12 +22,13 @@ const NEEDS_NEWER_VERSION: &str = "its checks need a newer version of Rumormill;
 
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct SavedRegistry {
-    format: u32,
+    #[serde(rename = "format")]
+    format_version: u32,
     /// All instances, as version 0.2.0 should restore them.
     instances: Vec<Instance>,
     /// The instances for which that form is incomplete, by ID.
-    #[serde(default)]
-    checked: BTreeMap<String, SavedEntry>,
+    #[serde(rename = "checked", default)]
+    instances_with_checks: BTreeMap<String, SavedEntry>,
     #[serde(default)]
     node_checks: Vec<SavedCheck>,
     node_maintenance: Option<String>,
@@ -43,29 +44,30 @@ struct SavedEntry {
 
 #[derive(Debug, Serialize, Deserialize)]
 struct SavedCheck {
-    definition: Definition,
+    definition: CheckDefinition,
     health: Health,
     output: String,
     /// The rest of the TTL at the time of the snapshot.
-    remaining_us: u64,
+    #[serde(rename = "remaining_us")]
+    ttl_remaining_us: u64,
 }
 
 impl SavedRegistry {
     /// Takes a snapshot. `unix` is the wall-clock time that corresponds to `now`.
-    pub(super) fn take(registry: &Registry, unix: Instant, now: Instant) -> Self {
+    pub(super) fn capture(registry: &ServiceRegistry, unix: Instant, now: Instant) -> Self {
         let save = |checks: &[Check]| checks.iter().map(|check| SavedCheck::new(check, now)).collect();
-        let node = registry.table.node();
+        let node = registry.table.node_checks();
         let mut snapshot = Self {
-            format: FORMAT,
+            format_version: FORMAT,
             instances: Vec::new(),
-            checked: BTreeMap::new(),
+            instances_with_checks: BTreeMap::new(),
             node_checks: save(&node.checks),
-            node_maintenance: node.maintenance.clone(),
+            node_maintenance: node.maintenance_reason.clone(),
             saved_at_us: Some(unix.as_micros()),
         };
-        let node_results = registry.table.node_results(Outputs::Latest);
+        let node_results = registry.table.node_check_results(OutputVersion::Latest);
         for entry in registry.table.entries().filter(|entry| entry.instance.persist) {
-            let mut released = entry.with_check_results(&node_results, Outputs::Latest);
+            let mut released = entry.with_check_results(&node_results, OutputVersion::Latest);
             if !released.checks.is_empty() {
                 released.checks.clear();
                 released.service = released.service.with_health(Health::Down, NEEDS_NEWER_VERSION);
@@ -73,7 +75,7 @@ impl SavedRegistry {
             let instance = entry.as_registered();
             if instance != released || !entry.checks.is_empty() {
                 snapshot
-                    .checked
+                    .instances_with_checks
                     .insert(instance.id.clone(), SavedEntry { instance, checks: save(&entry.checks) });
             }
             snapshot.instances.push(released);
@@ -82,9 +84,9 @@ impl SavedRegistry {
     }
 
     /// Builds the registry of a node that has restarted. Fails if the snapshot is invalid.
-    pub(super) fn restore(mut self, unix: Instant, now: Instant) -> Result<Registry, Box<dyn Error>> {
-        if self.format != FORMAT {
-            return Err(format!("another version wrote it (format {})", self.format).into());
+    pub(super) fn restore(mut self, unix: Instant, now: Instant) -> Result<ServiceRegistry, Box<dyn Error>> {
+        if self.format_version != FORMAT {
+            return Err(format!("another version wrote it (format {})", self.format_version).into());
         }
         // If the clock has been set back, the downtime is unknown, and any TTL may have expired.
         let downtime_us =
@@ -92,25 +94,27 @@ impl SavedRegistry {
         let restore = |checks: Vec<SavedCheck>| -> Result<Vec<Check>, _> {
             checks.into_iter().map(|check| check.restore(downtime_us, now)).collect()
         };
-        let mut registry = Registry::default();
-        registry.admit_node(NodeChecks {
+        let mut registry = ServiceRegistry::default();
+        registry.store_node_checks_if_within_limits(NodeChecks {
             checks: restore(self.node_checks)?,
-            maintenance: self.node_maintenance,
+            maintenance_reason: self.node_maintenance,
         })?;
         for instance in self.instances {
-            let saved =
-                self.checked.remove(&instance.id).unwrap_or(SavedEntry { instance, checks: Vec::new() });
-            let mut entry = Entry::new(saved.instance, None, now);
+            let saved = self
+                .instances_with_checks
+                .remove(&instance.id)
+                .unwrap_or(SavedEntry { instance, checks: Vec::new() });
+            let mut entry = InstanceEntry::new(saved.instance, None, now);
             entry.checks = restore(saved.checks)?;
             // The Consul API of version 0.2.0 always set both fields.
             if self.saved_at_us.is_none() && entry.instance.check.is_some() && entry.instance.labels.is_some()
             {
-                entry.detach_ttl(now);
+                entry.move_ttl_to_separate_check(now);
             }
-            limits::check_sizes(&registry.table, &entry)?;
-            limits::check_counts(&registry.table, &[], &entry.checks, limits::NETWORK_CHECKS_MAX)?;
+            limits::validate_sizes(&registry.table, &entry)?;
+            limits::validate_check_counts(&registry.table, &[], &entry.checks, limits::NETWORK_CHECKS_MAX)?;
             // `admit` would also reject a check ID that equals another instance's default, which 0.2.0 allowed.
-            registry.table.store(entry);
+            registry.table.store_entry(entry);
         }
         registry.table.handle_timeout(now);
         Ok(registry)
@@ -123,14 +127,14 @@ impl SavedCheck {
             definition: check.definition.clone(),
             health: check.health,
             output: check.output.clone(),
-            remaining_us: check.expires_at.map_or(0, |at| at.since(now).as_micros()),
+            ttl_remaining_us: check.ttl_expires_at.map_or(0, |at| at.since(now).as_micros()),
         }
     }
 
     fn restore(self, downtime_us: u64, now: Instant) -> Result<Check, Box<dyn Error>> {
         self.definition.validate()?;
-        check_reason(&self.output)?;
-        if let Some(network) = self.definition.network() {
+        validate_reason(&self.output)?;
+        if let Some(network) = self.definition.as_network_check() {
             if !(INTERVAL_MS_MIN..=*TIMES_MS.end()).contains(&network.schedule.interval_ms) {
                 return Err("the interval of a check is out of range".into());
             }
@@ -138,9 +142,9 @@ impl SavedCheck {
             return Ok(Check::new(self.definition, Health::Down, NOT_CHECKED, now));
         }
         let mut check = Check::new(self.definition, self.health, &self.output, now);
-        if check.definition.api == Api::Consul {
-            check.expires_at =
-                Some(now + Duration::from_micros(self.remaining_us.saturating_sub(downtime_us)));
+        if check.definition.api == RegistrationApi::Consul {
+            check.ttl_expires_at =
+                Some(now + Duration::from_micros(self.ttl_remaining_us.saturating_sub(downtime_us)));
         }
         Ok(check)
     }

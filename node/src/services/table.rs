@@ -1,7 +1,7 @@
 //! Stores this node's instances and checks, and records what must be published, run and saved after each change.
 
-use super::check::{Api, Check, NetworkCheck, Outputs};
-use super::entry::Entry;
+use super::check::{Check, NetworkCheck, OutputVersion, RegistrationApi};
+use super::entry::InstanceEntry;
 use rumormill_core::{CheckResult, Health, Instance, Instant};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -10,170 +10,173 @@ use std::sync::Arc;
 #[derive(Debug, Clone, Default)]
 pub(super) struct NodeChecks {
     pub(super) checks: Vec<Check>,
-    pub(super) maintenance: Option<String>,
+    pub(super) maintenance_reason: Option<String>,
 }
 
 /// Counters that increase with each kind of change.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(super) struct Revisions {
+pub(super) struct RegistryRevisions {
     /// The instances or node checks that the cluster sees.
-    pub(super) published: u64,
+    pub(super) published_instances: u64,
     /// The set of network checks.
-    pub(super) jobs: u64,
+    pub(super) network_checks: u64,
     /// A definition or a health that survives a restart.
-    pub(super) saved: u64,
+    pub(super) persistent_state: u64,
     /// The end of a TTL that keeps running during a restart.
-    pub(super) renewed: u64,
+    pub(super) ttl_renewals: u64,
 }
 
 /// A network check that must be running.
 #[derive(Debug, Clone)]
-pub(super) struct Job {
+pub(super) struct CheckJob {
     pub(super) check_id: String,
-    pub(super) network: Arc<NetworkCheck>,
+    pub(super) network_check: Arc<NetworkCheck>,
 }
 
 #[derive(Debug, Default)]
-pub(super) struct Table {
-    entries: BTreeMap<String, Entry>,
-    node: NodeChecks,
+pub(super) struct InstanceTable {
+    entries: BTreeMap<String, InstanceEntry>,
+    node_checks: NodeChecks,
     /// The combined form of each entry.
-    published: BTreeMap<String, Arc<Instance>>,
-    revisions: Revisions,
+    published_instances: BTreeMap<String, Arc<Instance>>,
+    revisions: RegistryRevisions,
     /// No timer is due before this time.
-    deadline: Option<Instant>,
+    next_timer_at: Option<Instant>,
 }
 
-impl Table {
-    pub(super) fn entry(&self, id: &str) -> Option<&Entry> {
+impl InstanceTable {
+    pub(super) fn entry(&self, id: &str) -> Option<&InstanceEntry> {
         self.entries.get(id)
     }
 
-    pub(super) fn entries(&self) -> impl Iterator<Item = &Entry> + Clone {
+    pub(super) fn entries(&self) -> impl Iterator<Item = &InstanceEntry> + Clone {
         self.entries.values()
     }
 
-    pub(super) fn node(&self) -> &NodeChecks {
-        &self.node
+    pub(super) fn node_checks(&self) -> &NodeChecks {
+        &self.node_checks
     }
 
     /// Returns the checks that have an ID.
     pub(super) fn checks(&self) -> impl Iterator<Item = &Check> {
-        self.entries().flat_map(|entry| &entry.checks).chain(&self.node.checks)
+        self.entries().flat_map(|entry| &entry.checks).chain(&self.node_checks.checks)
     }
 
-    pub(super) fn revisions(&self) -> Revisions {
+    pub(super) fn revisions(&self) -> RegistryRevisions {
         self.revisions
     }
 
     pub(super) fn deadline(&self) -> Option<Instant> {
-        self.deadline
+        self.next_timer_at
     }
 
-    pub(super) fn published(&self) -> Vec<Arc<Instance>> {
-        self.published.values().cloned().collect()
+    pub(super) fn published_instances(&self) -> Vec<Arc<Instance>> {
+        self.published_instances.values().cloned().collect()
     }
 
-    pub(super) fn node_results(&self, outputs: Outputs) -> Vec<CheckResult> {
-        let mut results: Vec<_> = self.node.checks.iter().map(|check| check.result(outputs)).collect();
-        if let Some(reason) = &self.node.maintenance {
+    pub(super) fn node_check_results(&self, outputs: OutputVersion) -> Vec<CheckResult> {
+        let mut results: Vec<_> = self.node_checks.checks.iter().map(|check| check.result(outputs)).collect();
+        if let Some(reason) = &self.node_checks.maintenance_reason {
             results.push(CheckResult::new(CheckResult::MAINTENANCE, Health::Down, reason));
         }
         results
     }
 
-    /// Returns the network checks by their [job number](Check::job).
-    pub(super) fn jobs(&self) -> BTreeMap<u64, Job> {
+    /// Returns the network checks by their [job number](Check::job_number).
+    pub(super) fn jobs(&self) -> BTreeMap<u64, CheckJob> {
         let mut jobs = BTreeMap::new();
         for check in self.checks() {
-            if let Some(network) = check.definition.network() {
+            if let Some(network) = check.definition.as_network_check() {
                 jobs.insert(
-                    check.job,
-                    Job { check_id: check.definition.id.clone(), network: network.clone() },
+                    check.job_number,
+                    CheckJob { check_id: check.definition.id.clone(), network_check: network.clone() },
                 );
             }
         }
         jobs
     }
 
-    pub(super) fn store(&mut self, mut entry: Entry) {
+    pub(super) fn store_entry(&mut self, mut entry: InstanceEntry) {
         let id = entry.instance.id.clone();
         let old = self.entries.remove(&id);
         let is_saved = old.iter().chain([&entry]).any(|entry| entry.instance.persist);
         let is_same = old.as_ref().is_some_and(|old| {
-            old.instance == entry.instance && old.reported.health == entry.reported.health
+            old.instance == entry.instance && old.reported_health.health == entry.reported_health.health
         });
-        self.revisions.saved += u64::from(is_saved && !is_same);
+        self.revisions.persistent_state += u64::from(is_saved && !is_same);
         let old_checks = old.map(|old| old.checks).unwrap_or_default();
-        self.compare_checks(&old_checks, &mut entry.checks, is_saved);
-        self.deadline = entry.all_checks().filter_map(Check::deadline).chain(self.deadline).min();
+        self.record_check_changes(&old_checks, &mut entry.checks, is_saved);
+        self.next_timer_at = entry.all_checks().filter_map(Check::deadline).chain(self.next_timer_at).min();
 
-        let combined = entry.with_check_results(&self.node_results(Outputs::Published), Outputs::Published);
-        if self.published.get(&id).map(Arc::as_ref) != Some(&combined) {
-            self.published.insert(id.clone(), Arc::new(combined));
-            self.revisions.published += 1;
+        let combined = entry
+            .with_check_results(&self.node_check_results(OutputVersion::Published), OutputVersion::Published);
+        if self.published_instances.get(&id).map(Arc::as_ref) != Some(&combined) {
+            self.published_instances.insert(id.clone(), Arc::new(combined));
+            self.revisions.published_instances += 1;
         }
         self.entries.insert(id, entry);
     }
 
-    pub(super) fn store_node(&mut self, mut node: NodeChecks) {
-        let old_results = self.node_results(Outputs::Published);
-        let old = std::mem::take(&mut self.node);
-        self.revisions.saved += u64::from(old.maintenance != node.maintenance);
-        self.compare_checks(&old.checks, &mut node.checks, true);
-        self.deadline = node.checks.iter().filter_map(Check::deadline).chain(self.deadline).min();
-        self.node = node;
+    pub(super) fn store_node_checks(&mut self, mut node: NodeChecks) {
+        let old_results = self.node_check_results(OutputVersion::Published);
+        let old = std::mem::take(&mut self.node_checks);
+        self.revisions.persistent_state += u64::from(old.maintenance_reason != node.maintenance_reason);
+        self.record_check_changes(&old.checks, &mut node.checks, true);
+        self.next_timer_at = node.checks.iter().filter_map(Check::deadline).chain(self.next_timer_at).min();
+        self.node_checks = node;
 
-        let results = self.node_results(Outputs::Published);
+        let results = self.node_check_results(OutputVersion::Published);
         if results != old_results {
             for (id, entry) in &self.entries {
-                self.published
-                    .insert(id.clone(), Arc::new(entry.with_check_results(&results, Outputs::Published)));
+                self.published_instances.insert(
+                    id.clone(),
+                    Arc::new(entry.with_check_results(&results, OutputVersion::Published)),
+                );
             }
-            self.revisions.published += 1;
+            self.revisions.published_instances += 1;
         }
     }
 
     /// Removes an instance and its checks. Returns `false` if there is none with that ID.
     pub(super) fn remove(&mut self, id: &str) -> bool {
         let Some(entry) = self.entries.remove(id) else { return false };
-        self.published.remove(id);
-        self.compare_checks(&entry.checks, &mut [], false);
-        self.revisions.published += 1;
-        self.revisions.saved += u64::from(entry.instance.persist);
+        self.published_instances.remove(id);
+        self.record_check_changes(&entry.checks, &mut [], false);
+        self.revisions.published_instances += 1;
+        self.revisions.persistent_state += u64::from(entry.instance.persist);
         true
     }
 
     /// Runs the timers that are due. An early or repeated call does nothing.
     pub(super) fn handle_timeout(&mut self, now: Instant) {
         let is_due = |deadline: Option<Instant>| deadline.is_some_and(|at| at <= now);
-        if !is_due(self.deadline) {
+        if !is_due(self.next_timer_at) {
             return;
         }
-        let has_due_timer = |entry: &&Entry| entry.all_checks().any(|check| is_due(check.deadline()));
-        let due: Vec<Entry> = self.entries().filter(has_due_timer).cloned().collect();
+        let has_due_timer = |entry: &&InstanceEntry| entry.all_checks().any(|check| is_due(check.deadline()));
+        let due: Vec<InstanceEntry> = self.entries().filter(has_due_timer).cloned().collect();
         for mut entry in due {
             if entry.all_checks().any(|check| is_due(check.deregisters_at())) {
                 self.remove(&entry.instance.id);
                 continue;
             }
-            entry.reported.handle_timeout(now);
+            entry.reported_health.handle_timeout(now);
             entry.checks.iter_mut().for_each(|check| check.handle_timeout(now));
-            self.store(entry);
+            self.store_entry(entry);
         }
-        let mut node = self.node.clone();
+        let mut node = self.node_checks.clone();
         node.checks.iter_mut().for_each(|check| check.handle_timeout(now));
-        self.store_node(node);
+        self.store_node_checks(node);
 
-        let checks = self.entries().flat_map(Entry::all_checks).chain(&self.node.checks);
-        self.deadline = checks.filter_map(Check::deadline).min();
+        let checks = self.entries().flat_map(InstanceEntry::all_checks).chain(&self.node_checks.checks);
+        self.next_timer_at = checks.filter_map(Check::deadline).min();
     }
 
     /// Updates the revisions for a changed list of checks, and gives each new network check its job number.
-    fn compare_checks(&mut self, old: &[Check], new: &mut [Check], is_saved: bool) {
+    fn record_check_changes(&mut self, old: &[Check], new: &mut [Check], is_saved: bool) {
         let mut is_changed =
             !old.iter().map(|check| &check.definition).eq(new.iter().map(|check| &check.definition));
-        self.revisions.jobs += u64::from(is_changed);
+        self.revisions.network_checks += u64::from(is_changed);
         for check in new {
             let definition = &check.definition;
             match old
@@ -181,17 +184,18 @@ impl Table {
                 .find(|old| old.definition.id == definition.id && old.definition.kind == definition.kind)
             {
                 Some(old) => {
-                    check.job = old.job;
-                    is_changed |= definition.network().is_none() && old.health != check.health;
-                    let is_renewed = definition.api == Api::Consul && old.expires_at != check.expires_at;
-                    self.revisions.renewed += u64::from(is_saved && is_renewed);
+                    check.job_number = old.job_number;
+                    is_changed |= definition.as_network_check().is_none() && old.health != check.health;
+                    let is_renewed = definition.api == RegistrationApi::Consul
+                        && old.ttl_expires_at != check.ttl_expires_at;
+                    self.revisions.ttl_renewals += u64::from(is_saved && is_renewed);
                 }
                 None => {
-                    self.revisions.jobs += 1;
-                    check.job = self.revisions.jobs;
+                    self.revisions.network_checks += 1;
+                    check.job_number = self.revisions.network_checks;
                 }
             }
         }
-        self.revisions.saved += u64::from(is_saved && is_changed);
+        self.revisions.persistent_state += u64::from(is_saved && is_changed);
     }
 }

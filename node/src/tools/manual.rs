@@ -8,7 +8,7 @@ use crate::handle::Stopped;
 use crate::http;
 use crate::net::address::GOSSIP_PATH;
 use crate::runtime::clock::Clock;
-use crate::runtime::driver::{Caller, Driver, Listener};
+use crate::runtime::driver::{Driver, DriverHandle, Listener};
 use rumormill_core::config::INTERVAL_MAX;
 use rumormill_core::state::text::TextTooLong;
 use rumormill_core::{
@@ -41,9 +41,9 @@ pub struct ManualCluster {
 #[derive(Debug)]
 struct ManualNode {
     id: NodeId,
-    local: SocketAddr,
-    caller: Caller<Text, EventForwarder>,
-    serving: Arc<Semaphore>,
+    local_addr: SocketAddr,
+    caller: DriverHandle<Text, EventForwarder>,
+    server_exit: Arc<Semaphore>,
 }
 
 /// An event from one node of the cluster.
@@ -92,7 +92,7 @@ impl ManualCluster {
     /// Fails if an address cannot be bound or is not a loopback address. No node is started in that case.
     pub async fn start(places: &[(NodeId, SocketAddr)]) -> Result<Self, StartError> {
         let clock = Clock::start();
-        let generation = Generation(clock.start_ms());
+        let generation = Generation(clock.start_unix_ms());
         let mut bound = Vec::new();
         for (id, listen) in places {
             let listening =
@@ -132,18 +132,18 @@ impl ManualCluster {
             let stop = caller.clone();
             let done = serving.clone();
             tokio::spawn(async move {
-                let router = http::bare_router(acceptor);
-                http::serve(socket, router, None, async move { stop.stopping().await }).await;
+                let router = http::gossip_only_router(acceptor);
+                http::serve(socket, router, None, async move { stop.stop_requested().await }).await;
                 done.close();
             });
-            nodes.push(ManualNode { id, local, caller, serving });
+            nodes.push(ManualNode { id, local_addr: local, caller, server_exit: serving });
         }
         Ok(Self { nodes, events })
     }
 
     /// Returns the nodes' names and listen addresses, in order.
     pub fn nodes(&self) -> impl ExactSizeIterator<Item = (&NodeId, SocketAddr)> {
-        self.nodes.iter().map(|node| (&node.id, node.local))
+        self.nodes.iter().map(|node| (&node.id, node.local_addr))
     }
 
     /// Returns each node's string, in order.
@@ -204,9 +204,9 @@ impl ManualCluster {
             node.caller.stop();
         }
         for node in &self.nodes {
-            node.caller.ended().await;
+            node.caller.exited().await;
             // The server closes the semaphore when it exits, so the error is the expected result.
-            let _ = node.serving.acquire().await;
+            let _ = node.server_exit.acquire().await;
         }
     }
 }

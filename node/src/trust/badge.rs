@@ -5,7 +5,7 @@
 //! and verifies badges with an empty key, which gives no protection. The caller decides when a badge is
 //! required.
 
-use super::proof::Proofs;
+use super::proof::KeyProofs;
 use super::random;
 use data_encoding::BASE64URL_NOPAD;
 use ring::hmac;
@@ -23,19 +23,19 @@ const LENGTH: usize = 8;
 
 /// Issues a badge with a random name. It is signed with every active key, so any node that shares one of the
 /// keys accepts it.
-pub(crate) fn issue(proofs: Option<&Proofs>) -> String {
-    let entropy = random::bytes::<LENGTH>();
+pub(crate) fn issue_browser_credential(proofs: Option<&KeyProofs>) -> String {
+    let entropy = random::secure_random_bytes::<LENGTH>();
     let letters = entropy.iter().map(|entropy| char::from(LETTERS[usize::from(entropy % 32)]));
     let name: String = PREFIX.chars().chain(letters).collect();
-    let proofs = keys(proofs).into_iter().map(|key| hmac::sign(&key, name.as_bytes()));
+    let proofs = signing_keys(proofs).into_iter().map(|key| hmac::sign(&key, name.as_bytes()));
     proofs.fold(name.clone(), |badge, proof| badge + "." + &BASE64URL_NOPAD.encode(proof.as_ref()))
 }
 
 /// Returns the name in `badge` if one of its signatures matches an active key.
-pub(crate) fn check(badge: &str, proofs: Option<&Proofs>) -> Option<NodeId> {
+pub(crate) fn verify_browser_credential(badge: &str, proofs: Option<&KeyProofs>) -> Option<NodeId> {
     let mut parts = badge.split('.');
     let name = parts.next().filter(|name| name.starts_with(PREFIX))?;
-    let keys = keys(proofs);
+    let keys = signing_keys(proofs);
     let is_proved = |proof: &str| {
         let proof = BASE64URL_NOPAD.decode(proof.as_bytes()).unwrap_or_default();
         keys.iter().any(|key| hmac::verify(key, name.as_bytes(), &proof).is_ok())
@@ -46,8 +46,8 @@ pub(crate) fn check(badge: &str, proofs: Option<&Proofs>) -> Option<NodeId> {
     NodeId::new(name).ok()
 }
 
-fn keys(proofs: Option<&Proofs>) -> Vec<hmac::Key> {
-    proofs.map_or_else(|| vec![hmac::Key::new(hmac::HMAC_SHA256, &[])], Proofs::badge_keys)
+fn signing_keys(proofs: Option<&KeyProofs>) -> Vec<hmac::Key> {
+    proofs.map_or_else(|| vec![hmac::Key::new(hmac::HMAC_SHA256, &[])], KeyProofs::browser_credential_keys)
 }
 
 #[cfg(test)]
@@ -62,28 +62,28 @@ mod tests {
         let both: Keys = format!("{}\n{}", old.to_secret_text(), new.to_secret_text()).parse().expect("keys");
         let old = Keys::from(old);
         let new = Keys::from(new);
-        let [before, during, after] = [&old, &both, &new].map(|keys| Proofs::new(keys, "a"));
+        let [before, during, after] = [&old, &both, &new].map(|keys| KeyProofs::new(keys, "a"));
         for (drawn, checked, is_good) in [
             (Some(&before), Some(&before), true),
             (Some(&before), Some(&during), true),
             (Some(&during), Some(&before), true),
             (Some(&during), Some(&after), true),
             (Some(&before), Some(&after), false),
-            (Some(&before), Some(&Proofs::new(&old, "b")), false),
+            (Some(&before), Some(&KeyProofs::new(&old, "b")), false),
             (None, Some(&before), false),
             (None, None, true),
         ] {
-            let badge = issue(drawn);
+            let badge = issue_browser_credential(drawn);
             let name = badge.split('.').next().and_then(|name| NodeId::new(name).ok());
             let expected = if is_good { name } else { None };
-            assert_eq!(check(&badge, checked), expected, "{badge}");
+            assert_eq!(verify_browser_credential(&badge, checked), expected, "{badge}");
         }
-        let mine = issue(Some(&before));
-        let other = issue(Some(&before));
+        let mine = issue_browser_credential(Some(&before));
+        let other = issue_browser_credential(Some(&before));
         let name = mine.split('.').next().expect("a name");
         let (_, proof) = other.split_once('.').expect("a proof");
         for forged in [name, &format!("{name}."), &format!("{name}.{proof}"), &mine[1..], ""] {
-            assert_eq!(check(forged, Some(&before)), None, "{forged}");
+            assert_eq!(verify_browser_credential(forged, Some(&before)), None, "{forged}");
         }
     }
 }

@@ -4,8 +4,8 @@
 //! dates in the certificate. Nodes check only that the cluster's CA signed it, because an expired certificate
 //! must not stop a cluster.
 
-use super::proof::Proofs;
-use super::tls::{Ca, Tls, certified_key, checked};
+use super::proof::KeyProofs;
+use super::tls::{Ca, Tls, certified_key, verify_certificate};
 use rumormill_core::NodeId;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, UnixTime};
@@ -82,7 +82,7 @@ pub enum CertificateError {
 
 /// The contents of the files. This type does not implement `Debug` because it contains the private key.
 #[derive(PartialEq, Eq)]
-struct Contents {
+struct PemContents {
     cert: Vec<u8>,
     key: Vec<u8>,
     ca: Option<Vec<u8>>,
@@ -94,21 +94,21 @@ impl CertificateFiles {
         Self { cert: cert.into(), key: key.into(), ca: None, look_every: POLL_INTERVAL }
     }
 
-    fn read(&self) -> Result<Contents, CertificateError> {
+    fn read(&self) -> Result<PemContents, CertificateError> {
         let read = |path: &PathBuf| {
             fs::read(path).map_err(|error| {
                 file_error(path, format!("{error}; specify a PEM file that the node can read"))
             })
         };
-        Ok(Contents {
+        Ok(PemContents {
             cert: read(&self.cert)?,
             key: read(&self.key)?,
             ca: self.ca.as_ref().map(read).transpose()?,
         })
     }
 
-    fn tls(&self, texts: &Contents) -> Result<Tls, CertificateError> {
-        let chain = certificates(&self.cert, &texts.cert)?;
+    fn build_tls(&self, texts: &PemContents) -> Result<Tls, CertificateError> {
+        let chain = parse_certificates(&self.cert, &texts.cert)?;
         let no_key = |_| {
             file_error(
                 &self.key,
@@ -137,7 +137,7 @@ impl CertificateFiles {
         };
         let expires_at = expires_at(&chain[0]).map_err(unreadable)?;
         let ca = self.ca.as_ref().zip(texts.ca.as_ref()).map(|(path, text)| {
-            let ca = Ca::new(certificates(path, text)?).map_err(|error| {
+            let ca = Ca::new(parse_certificates(path, text)?).map_err(|error| {
                 file_error(path, format!("invalid CA certificate ({})", describe_error(&error)))
             })?;
             let unsigned = |error: Error| CertificateError::Unsigned {
@@ -145,7 +145,7 @@ impl CertificateFiles {
                 ca: path.clone(),
                 why: describe_error(&error),
             };
-            ca.check(&chain).map_err(unsigned)?;
+            ca.verify_chain(&chain).map_err(unsigned)?;
             Ok(ca)
         });
         Ok(Tls::new(own, Some(expires_at), ca.transpose()?))
@@ -166,7 +166,7 @@ fn file_error(path: &Path, why: String) -> CertificateError {
 }
 
 /// Parses the certificates in a PEM file. Fails if there are none.
-fn certificates(path: &Path, text: &[u8]) -> Result<Vec<CertificateDer<'static>>, CertificateError> {
+fn parse_certificates(path: &Path, text: &[u8]) -> Result<Vec<CertificateDer<'static>>, CertificateError> {
     let certificates: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(text).collect();
     match certificates {
         Ok(certificates) if !certificates.is_empty() => Ok(certificates),
@@ -184,7 +184,7 @@ fn certificates(path: &Path, text: &[u8]) -> Result<Vec<CertificateDer<'static>>
 /// possible time therefore yields it without a second X.509 parser.
 fn expires_at(certificate: &CertificateDer<'_>) -> Result<SystemTime, Error> {
     let after_all = UnixTime::since_unix_epoch(Duration::MAX);
-    match checked(&RootCertStore::empty(), certificate, &[], after_all) {
+    match verify_certificate(&RootCertStore::empty(), certificate, &[], after_all) {
         Err(Error::InvalidCertificate(Flaw::ExpiredContext { not_after, .. })) => {
             Ok(UNIX_EPOCH + Duration::from_secs(not_after.as_secs()))
         }
@@ -197,14 +197,14 @@ fn expires_at(certificate: &CertificateDer<'_>) -> Result<SystemTime, Error> {
 pub(crate) struct Certificate {
     files: CertificateFiles,
     /// The result of the most recent read.
-    last_read: Result<Contents, CertificateError>,
+    last_read: Result<PemContents, CertificateError>,
 }
 
 impl Certificate {
     /// Loads the files at startup.
     pub(crate) fn read(files: CertificateFiles) -> Result<(Self, Tls), CertificateError> {
         let texts = files.read()?;
-        let tls = files.tls(&texts)?;
+        let tls = files.build_tls(&texts)?;
         Ok((Self { files, last_read: Ok(texts) }, tls))
     }
 
@@ -216,21 +216,21 @@ impl Certificate {
             return None;
         }
         self.last_read = read;
-        Some(self.last_read.as_ref().map_err(Clone::clone).and_then(|texts| self.files.tls(texts)))
+        Some(self.last_read.as_ref().map_err(Clone::clone).and_then(|texts| self.files.build_tls(texts)))
     }
 
     /// Reloads the certificate when its files change and warns before it expires, until `stopping` resolves.
-    pub(crate) async fn follow(
+    pub(crate) async fn watch_files_and_expiry(
         mut self,
         node: NodeId,
-        proofs: Arc<Proofs>,
+        proofs: Arc<KeyProofs>,
         stopping: impl Future<Output = ()>,
     ) {
         let mut stopping = pin!(stopping);
         let cert = self.files.cert.display().to_string();
         let mut warned: Option<Instant> = None;
         loop {
-            let left = proofs.tls().left(SystemTime::now()).unwrap_or(Duration::MAX);
+            let left = proofs.tls().time_until_expiry(SystemTime::now()).unwrap_or(Duration::MAX);
             if left < RENEW_BEFORE && warned.is_none_or(|at| at.elapsed() >= WARN_EVERY) {
                 let days = left.as_secs() / (24 * 3_600);
                 let expiry_text =

@@ -1,8 +1,8 @@
 //! The client side of authentication. Starts TLS if a cluster key is configured, and verifies that the server
 //! has the key too. It is independent of the protocol that runs on the connection.
 
-use super::proof::{Credential, KEY, Proofs};
-use super::tls::Binding;
+use super::proof::{Credential, KEY, KeyProofs};
+use super::tls::ChannelBinding;
 use hyper::HeaderMap;
 use hyper::header::HeaderValue;
 use std::io;
@@ -19,7 +19,7 @@ impl<T: AsyncRead + AsyncWrite + Send + Unpin> Connection for T {}
 pub(crate) type Stream = Box<dyn Connection>;
 
 /// The state of the key handshake on one connection. It is empty for a plaintext connection.
-pub(crate) struct Introduction(Option<(Arc<Proofs>, Binding)>);
+pub(crate) struct KeyHandshake(Option<(Arc<KeyProofs>, ChannelBinding)>);
 
 /// The server did not prove that it has any of the cluster keys.
 #[derive(Debug)]
@@ -28,17 +28,17 @@ pub(crate) struct NoKey;
 /// Starts TLS on `stream` if `proofs` is given. Otherwise the stream remains plaintext.
 pub(crate) async fn begin(
     stream: TcpStream,
-    proofs: Option<&Arc<Proofs>>,
-) -> io::Result<(Stream, Introduction)> {
-    let Some(proofs) = proofs else { return Ok((Box::new(stream), Introduction(None))) };
+    proofs: Option<&Arc<KeyProofs>>,
+) -> io::Result<(Stream, KeyHandshake)> {
+    let Some(proofs) = proofs else { return Ok((Box::new(stream), KeyHandshake(None))) };
     let (stream, binding) = proofs.tls().connect(stream).await?;
-    Ok((Box::new(stream), Introduction(Some((proofs.clone(), binding)))))
+    Ok((Box::new(stream), KeyHandshake(Some((proofs.clone(), binding)))))
 }
 
-impl Introduction {
+impl KeyHandshake {
     /// Returns the value of the [`KEY`] header for the first request.
-    pub(crate) fn offer(&self) -> Option<HeaderValue> {
-        self.0.as_ref().map(|(proofs, binding)| proofs.offer(binding))
+    pub(crate) fn client_proof_header(&self) -> Option<HeaderValue> {
+        self.0.as_ref().map(|(proofs, binding)| proofs.client_proof_header(binding))
     }
 
     /// Verifies the server's proof in the response headers. Returns the credential that limits the lifetime of the
@@ -46,7 +46,7 @@ impl Introduction {
     ///
     /// # Errors
     /// Fails if the server has none of the cluster keys.
-    pub(crate) fn check(&self, headers: &HeaderMap) -> Result<Option<Credential>, NoKey> {
+    pub(crate) fn verify_server_proof(&self, headers: &HeaderMap) -> Result<Option<Credential>, NoKey> {
         let Some((proofs, binding)) = &self.0 else { return Ok(None) };
         headers.get(KEY).and_then(|answer| proofs.verify_server_proof(answer, binding)).map(Some).ok_or(NoKey)
     }
@@ -54,14 +54,14 @@ impl Introduction {
 
 /// Returns `true` if the handshake failed because the peer does not use TLS.
 pub(crate) fn is_plaintext_peer(error: &io::Error) -> bool {
-    matches!(of_tls(error), Some(rustls::Error::InvalidMessage(_)))
+    matches!(as_tls_error(error), Some(rustls::Error::InvalidMessage(_)))
 }
 
 /// Returns `true` if the handshake failed because the CA did not sign the peer's certificate.
-pub(crate) fn is_uncertified(error: &io::Error) -> bool {
-    matches!(of_tls(error), Some(rustls::Error::InvalidCertificate(_)))
+pub(crate) fn is_untrusted_certificate(error: &io::Error) -> bool {
+    matches!(as_tls_error(error), Some(rustls::Error::InvalidCertificate(_)))
 }
 
-fn of_tls(error: &io::Error) -> Option<&rustls::Error> {
+fn as_tls_error(error: &io::Error) -> Option<&rustls::Error> {
     error.get_ref().and_then(|error| error.downcast_ref())
 }

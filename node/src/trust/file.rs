@@ -118,7 +118,7 @@ pub fn create(path: &Path) -> Result<(), KeyFileError> {
     if let Some(folder) = path.parent() {
         create_directory(folder).map_err(failed)?;
     }
-    let beside = write_beside(path, &format_key_entry(&Key::random()), None)?;
+    let beside = write_temporary_sibling(path, &format_key_entry(&Key::random()), None)?;
     // A hard link is atomic and, unlike a rename, never replaces a file that another process created
     // concurrently.
     let linked = fs::hard_link(beside.path(), path).or_else(|source| match source.kind() {
@@ -143,7 +143,9 @@ pub fn add(path: &Path) -> Result<(), KeyFileError> {
     parse_keys(path, &new)?;
     // Replace the target of a symbolic link, not the link itself.
     let path = fs::canonicalize(path).map_err(|source| cannot_write(path, source))?;
-    write_beside(&path, &new, Some(&path))?.replace(&path).map_err(|source| cannot_write(&path, source))
+    write_temporary_sibling(&path, &new, Some(&path))?
+        .replace(&path)
+        .map_err(|source| cannot_write(&path, source))
 }
 
 /// Reads a key file, creating it first if it does not exist.
@@ -165,7 +167,7 @@ fn format_key_entry(key: &Key) -> String {
 
 /// Writes a temporary file in the same directory as `path`. It has the permissions of `original`, or is
 /// private to its owner if there is no original.
-fn write_beside(path: &Path, text: &str, original: Option<&Path>) -> Result<Draft, KeyFileError> {
+fn write_temporary_sibling(path: &Path, text: &str, original: Option<&Path>) -> Result<Draft, KeyFileError> {
     let beside = path.with_added_extension(format!("new-{}", std::process::id()));
     Draft::write(beside, text, original, PRIVATE).map_err(|source| cannot_write(path, source))
 }

@@ -51,7 +51,7 @@ impl Key {
     /// # Panics
     /// Panics if the generator fails.
     pub fn random() -> Self {
-        Self(random::bytes())
+        Self(random::secure_random_bytes())
     }
 
     /// Returns the key in the format of a key file. This string grants full access to the cluster.

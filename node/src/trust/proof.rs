@@ -5,7 +5,7 @@
 //! also signs tokens and badges, and stores the current TLS configuration. It performs no I/O.
 
 use super::key::{KEYS_MAX, Key, Keys};
-use super::tls::{Binding, Tls};
+use super::tls::{ChannelBinding, Tls};
 use super::token_id::TokenId;
 use crate::runtime::clock::{since_boot, sleep_until};
 use crate::runtime::stopped::Stopped;
@@ -53,13 +53,13 @@ pub(super) type Id = [u8; ID_BYTES];
 struct DerivedKeys {
     id: Id,
     /// Signs the client's proof.
-    dial: hmac::Key,
+    client_proof: hmac::Key,
     /// Signs the server's proof.
-    accept: hmac::Key,
+    server_proof: hmac::Key,
     /// Signs access tokens.
-    token: hmac::Key,
+    token_signing: hmac::Key,
     /// Signs the badges of browser clients.
-    badge: hmac::Key,
+    browser_credential_signing: hmac::Key,
 }
 
 /// An HKDF output length in bytes.
@@ -90,10 +90,16 @@ impl DerivedKeys {
         let mut id = [0; ID_BYTES];
         fill("id", &mut id);
         let [dial, accept, token, badge] = ["dial", "accept", "token", "badge"].map(mac_key);
-        Self { id, dial, accept, token, badge }
+        Self {
+            id,
+            client_proof: dial,
+            server_proof: accept,
+            token_signing: token,
+            browser_credential_signing: badge,
+        }
     }
 
-    fn prove(&self, with: &hmac::Key, binding: &Binding) -> String {
+    fn prove(&self, with: &hmac::Key, binding: &ChannelBinding) -> String {
         let mac = hmac::sign(with, binding.as_ref());
         format!("{}.{}", BASE64URL_NOPAD.encode(&self.id), BASE64URL_NOPAD.encode(mac.as_ref()))
     }
@@ -101,14 +107,14 @@ impl DerivedKeys {
     /// Builds a string from this key's ID with `text`, and appends its signature.
     fn sign(&self, text: impl FnOnce(&str) -> String) -> String {
         let text = text(&BASE64URL_NOPAD.encode(&self.id));
-        let mac = hmac::sign(&self.token, text.as_bytes());
+        let mac = hmac::sign(&self.token_signing, text.as_bytes());
         format!("{text}.{}", BASE64URL_NOPAD.encode(mac.as_ref()))
     }
 }
 
 /// A decoded, unverified proof.
 struct UnverifiedProof {
-    id: Vec<u8>,
+    key_id: Vec<u8>,
     mac: Vec<u8>,
 }
 
@@ -118,22 +124,22 @@ fn parse_proofs(header: &HeaderValue) -> Vec<UnverifiedProof> {
     let read = |proof: &str| {
         let (id, mac) = proof.trim().split_once('.')?;
         let decode = |text: &str| BASE64URL_NOPAD.decode(text.as_bytes()).ok();
-        Some(UnverifiedProof { id: decode(id)?, mac: decode(mac)? })
+        Some(UnverifiedProof { key_id: decode(id)?, mac: decode(mac)? })
     };
     text.split(',').take(KEYS_MAX).filter_map(read).collect()
 }
 
 /// Creates and verifies proofs with the active cluster keys, which can change at run time.
-pub(crate) struct Proofs {
+pub(crate) struct KeyProofs {
     cluster: String,
     keys: watch::Sender<Vec<DerivedKeys>>,
     /// IDs of revoked tokens. Entries are never removed.
-    revoked: watch::Sender<BTreeSet<TokenId>>,
+    revoked_tokens: watch::Sender<BTreeSet<TokenId>>,
     /// The TLS configuration for new connections.
     tls: watch::Sender<Tls>,
 }
 
-impl fmt::Debug for Proofs {
+impl fmt::Debug for KeyProofs {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "Proofs({} keys)", self.keys.borrow().len())
     }
@@ -142,17 +148,17 @@ impl fmt::Debug for Proofs {
 /// The credential that authenticated a connection: a cluster key, or a token signed with it.
 #[derive(Debug, Clone)]
 pub(crate) struct Credential {
-    proofs: Arc<Proofs>,
-    key: Id,
-    token: Option<TokenTerm>,
+    proofs: Arc<KeyProofs>,
+    key_id: Id,
+    token: Option<TokenValidity>,
 }
 
 /// The token of a [`Credential`].
 #[derive(Debug, Clone)]
-struct TokenTerm {
+struct TokenValidity {
     id: TokenId,
     /// The expiry time on the boot clock, which advances during system suspend.
-    expires_at: Duration,
+    expires_since_boot: Duration,
 }
 
 /// The reason that a credential is no longer valid.
@@ -174,37 +180,42 @@ impl Credential {
 
     /// Returns `true` if both credentials are the same key or the same token.
     pub(crate) fn is_same(&self, other: &Self) -> bool {
-        self.key == other.key && self.token_id() == other.token_id()
+        self.key_id == other.key_id && self.token_id() == other.token_id()
     }
 
     /// Checks that the credential is still valid.
     pub(crate) fn check(&self) -> Result<(), Invalidated> {
-        if self.proofs.keys.borrow().iter().all(|key| key.id != self.key) {
+        if self.proofs.keys.borrow().iter().all(|key| key.id != self.key_id) {
             return Err(Invalidated::KeyRemoved);
         }
         match &self.token {
             Some(token) if self.proofs.is_revoked(&token.id) => Err(Invalidated::Revoked),
-            Some(token) if since_boot() >= token.expires_at => Err(Invalidated::Expired),
+            Some(token) if since_boot() >= token.expires_since_boot => Err(Invalidated::Expired),
             _ => Ok(()),
         }
     }
 
     /// Waits for the notification that the credential is invalid.
-    async fn invalidation(&self) -> Invalidated {
+    async fn wait_for_invalidation(&self) -> Invalidated {
         // `proofs` keeps the senders alive, so waiting cannot fail.
         let removed = async {
-            let _ =
-                self.proofs.keys.subscribe().wait_for(|keys| keys.iter().all(|key| key.id != self.key)).await;
+            let _ = self
+                .proofs
+                .keys
+                .subscribe()
+                .wait_for(|keys| keys.iter().all(|key| key.id != self.key_id))
+                .await;
             Invalidated::KeyRemoved
         };
         let Some(token) = &self.token else { return removed.await };
         let revoked = async {
-            let _ = self.proofs.revoked.subscribe().wait_for(|revoked| revoked.contains(&token.id)).await;
+            let _ =
+                self.proofs.revoked_tokens.subscribe().wait_for(|revoked| revoked.contains(&token.id)).await;
         };
         tokio::select! {
             reason = removed => reason,
             () = revoked => Invalidated::Revoked,
-            () = sleep_until(token.expires_at) => Invalidated::Expired,
+            () = sleep_until(token.expires_since_boot) => Invalidated::Expired,
         }
     }
 }
@@ -213,9 +224,9 @@ impl Credential {
 ///
 /// Every poll checks the credential, because timers and notifications can be late. As the first branch of a biased
 /// `select!`, it therefore keeps the other branches from resuming with an invalid credential.
-pub(crate) async fn ended(credential: Option<Credential>) -> Invalidated {
+pub(crate) async fn invalidated(credential: Option<Credential>) -> Invalidated {
     let Some(credential) = credential else { return pending().await };
-    let mut invalidation = pin!(credential.invalidation());
+    let mut invalidation = pin!(credential.wait_for_invalidation());
     poll_fn(|cx| match credential.check() {
         Ok(()) => invalidation.as_mut().poll(cx),
         Err(reason) => Poll::Ready(reason),
@@ -231,12 +242,12 @@ pub(crate) async fn while_valid<T>(
     let Some(credential) = credential else { return Ok(work.await) };
     tokio::select! {
         biased;
-        reason = ended(Some(credential.clone())) => Err(reason),
+        reason = invalidated(Some(credential.clone())) => Err(reason),
         result = work => credential.check().map(|()| result),
     }
 }
 
-impl Proofs {
+impl KeyProofs {
     /// Returns the cluster name for which the keys were derived.
     pub(crate) fn cluster(&self) -> &str {
         &self.cluster
@@ -245,7 +256,7 @@ impl Proofs {
     pub(crate) fn new(keys: &Keys, cluster: &str) -> Self {
         let keys = watch::Sender::new(derive_keys(keys, cluster));
         let revoked = watch::Sender::default();
-        Self { cluster: cluster.to_owned(), keys, revoked, tls: watch::Sender::default() }
+        Self { cluster: cluster.to_owned(), keys, revoked_tokens: revoked, tls: watch::Sender::default() }
     }
 
     /// Returns the current TLS configuration.
@@ -260,21 +271,21 @@ impl Proofs {
 
     /// Revokes a token, which closes the connections that it authenticated.
     pub(crate) fn revoke(&self, token: TokenId) {
-        self.revoked.send_if_modified(|revoked| revoked.insert(token));
+        self.revoked_tokens.send_if_modified(|revoked| revoked.insert(token));
     }
 
     /// Returns the IDs of the active keys, in order.
-    pub(crate) fn ids(&self) -> Vec<String> {
+    pub(crate) fn key_ids(&self) -> Vec<String> {
         self.keys.borrow().iter().map(|key| BASE64URL_NOPAD.encode(&key.id)).collect()
     }
 
     pub(super) fn is_revoked(&self, token: &TokenId) -> bool {
-        self.revoked.borrow().contains(token)
+        self.revoked_tokens.borrow().contains(token)
     }
 
     pub(super) fn credential(self: &Arc<Self>, key: Id, token: Option<(TokenId, Duration)>) -> Credential {
-        let token = token.map(|(id, left)| TokenTerm { id, expires_at: since_boot() + left });
-        Credential { proofs: self.clone(), key, token }
+        let token = token.map(|(id, left)| TokenValidity { id, expires_since_boot: since_boot() + left });
+        Credential { proofs: self.clone(), key_id: key, token }
     }
 
     /// Signs a string with the newest key. `text` builds the string from that key's ID.
@@ -288,41 +299,42 @@ impl Proofs {
     }
 
     /// Returns the ID of the active key that signed `signed`, if any.
-    pub(super) fn signer(&self, signed: &str) -> Option<Id> {
+    pub(super) fn signing_key_id(&self, signed: &str) -> Option<Id> {
         let (text, mac) = signed.rsplit_once('.')?;
         let mac = BASE64URL_NOPAD.decode(mac.as_bytes()).ok()?;
         let keys = self.keys.borrow();
         let mut keys = keys.iter();
-        keys.find(|key| hmac::verify(&key.token, text.as_bytes(), &mac).is_ok()).map(|key| key.id)
+        keys.find(|key| hmac::verify(&key.token_signing, text.as_bytes(), &mac).is_ok()).map(|key| key.id)
     }
 
     /// Returns the badge signing key for each active key.
-    pub(super) fn badge_keys(&self) -> Vec<hmac::Key> {
-        self.keys.borrow().iter().map(|key| key.badge.clone()).collect()
+    pub(super) fn browser_credential_keys(&self) -> Vec<hmac::Key> {
+        self.keys.borrow().iter().map(|key| key.browser_credential_signing.clone()).collect()
     }
 
     /// Replaces the active keys, which closes the connections that a removed key authenticated.
-    pub(crate) fn exchange(&self, keys: &Keys) {
+    pub(crate) fn replace_keys(&self, keys: &Keys) {
         self.keys.send_replace(derive_keys(keys, &self.cluster));
     }
 
     /// Returns the client's header value, which contains one proof for each key.
-    pub(crate) fn offer(&self, binding: &Binding) -> HeaderValue {
-        let proofs: Vec<_> = self.keys.borrow().iter().map(|key| key.prove(&key.dial, binding)).collect();
-        header(&proofs.join(", "))
+    pub(crate) fn client_proof_header(&self, binding: &ChannelBinding) -> HeaderValue {
+        let proofs: Vec<_> =
+            self.keys.borrow().iter().map(|key| key.prove(&key.client_proof, binding)).collect();
+        to_header_value(&proofs.join(", "))
     }
 
     /// Verifies a client's proofs. Returns the server's proof and the credential for the matching key, or `None` if
     /// no key matches.
-    pub(crate) fn answer(
+    pub(crate) fn respond_to_client_proof(
         self: &Arc<Self>,
         offer: &HeaderValue,
-        binding: &Binding,
+        binding: &ChannelBinding,
     ) -> Option<(HeaderValue, Credential)> {
         let keys = self.keys.borrow();
-        let matched = find_matching_key(&keys, offer, binding, |key| &key.dial)?;
+        let matched = find_matching_key(&keys, offer, binding, |key| &key.client_proof)?;
         let credential = self.credential(matched.id, None);
-        Some((header(&matched.prove(&matched.accept, binding)), credential))
+        Some((to_header_value(&matched.prove(&matched.server_proof, binding)), credential))
     }
 
     /// Verifies the server's proof and returns the credential for the shared key. The client must send nothing else
@@ -330,10 +342,10 @@ impl Proofs {
     pub(crate) fn verify_server_proof(
         self: &Arc<Self>,
         answer: &HeaderValue,
-        binding: &Binding,
+        binding: &ChannelBinding,
     ) -> Option<Credential> {
         let keys = self.keys.borrow();
-        let matched = find_matching_key(&keys, answer, binding, |key| &key.accept)?;
+        let matched = find_matching_key(&keys, answer, binding, |key| &key.server_proof)?;
         Some(self.credential(matched.id, None))
     }
 }
@@ -345,20 +357,20 @@ fn derive_keys(keys: &Keys, cluster: &str) -> Vec<DerivedKeys> {
 fn find_matching_key<'a>(
     keys: &'a [DerivedKeys],
     header: &HeaderValue,
-    binding: &Binding,
+    binding: &ChannelBinding,
     with: impl Fn(&DerivedKeys) -> &hmac::Key,
 ) -> Option<&'a DerivedKeys> {
     let sent = parse_proofs(header);
     let is_proved = |key: &&DerivedKeys| {
         // `verify` runs in constant time.
-        let mut same = sent.iter().filter(|sent| sent.id == key.id);
+        let mut same = sent.iter().filter(|sent| sent.key_id == key.id);
         same.any(|sent| hmac::verify(with(key), binding.as_ref(), &sent.mac).is_ok())
     };
     // Prefer the newest key, which is last, so that the connection survives the removal of the old key.
     keys.iter().rev().find(is_proved)
 }
 
-fn header(text: &str) -> HeaderValue {
+fn to_header_value(text: &str) -> HeaderValue {
     text.parse().expect("base64url and separators are valid in headers")
 }
 
@@ -372,8 +384,8 @@ mod tests {
         text.parse().expect("keys")
     }
 
-    fn proofs(some: &[&Key], cluster: &str) -> Arc<Proofs> {
-        Arc::new(Proofs::new(&keys(some), cluster))
+    fn proofs(some: &[&Key], cluster: &str) -> Arc<KeyProofs> {
+        Arc::new(KeyProofs::new(&keys(some), cluster))
     }
 
     #[test]
@@ -381,11 +393,11 @@ mod tests {
         let old = Key::random();
         let new = Key::random();
         let other = Key::random();
-        let here = Binding::for_tests(1);
+        let here = ChannelBinding::for_tests(1);
         let check = |dialler: &[&Key], listener: &[&Key], is_known: bool| {
             let dialler = proofs(dialler, "a");
             let listener = proofs(listener, "a");
-            let answer = listener.answer(&dialler.offer(&here), &here);
+            let answer = listener.respond_to_client_proof(&dialler.client_proof_header(&here), &here);
             assert_eq!(answer.is_some(), is_known);
             assert_eq!(
                 answer.is_some_and(|(answer, _)| dialler.verify_server_proof(&answer, &here).is_some()),
@@ -404,16 +416,19 @@ mod tests {
     #[test]
     fn proof_is_bound_to_connection_direction_and_cluster() {
         let key = Key::random();
-        let here = Binding::for_tests(1);
-        let there = Binding::for_tests(2);
+        let here = ChannelBinding::for_tests(1);
+        let there = ChannelBinding::for_tests(2);
         let ours = proofs(&[&key], "ours");
         let others = proofs(&[&key], "others");
-        let offer = ours.offer(&here);
-        assert!(ours.answer(&offer, &there).is_none(), "recorded on another connection");
-        assert!(others.answer(&offer, &here).is_none(), "for another cluster");
+        let offer = ours.client_proof_header(&here);
+        assert!(ours.respond_to_client_proof(&offer, &there).is_none(), "recorded on another connection");
+        assert!(others.respond_to_client_proof(&offer, &here).is_none(), "for another cluster");
         assert!(ours.verify_server_proof(&offer, &here).is_none(), "reflected to the client");
-        let (answer, _) = ours.answer(&offer, &here).expect("the proof is valid");
-        assert!(ours.answer(&answer, &here).is_none(), "a server proof used as a client proof");
+        let (answer, _) = ours.respond_to_client_proof(&offer, &here).expect("the proof is valid");
+        assert!(
+            ours.respond_to_client_proof(&answer, &here).is_none(),
+            "a server proof used as a client proof"
+        );
         assert!(ours.verify_server_proof(&answer, &there).is_none());
     }
 
@@ -421,32 +436,39 @@ mod tests {
     async fn credential_is_invalidated_when_its_key_is_removed() {
         let old = Key::random();
         let new = Key::random();
-        let here = Binding::for_tests(1);
+        let here = ChannelBinding::for_tests(1);
         let ours = proofs(&[&old], "a");
         let theirs = proofs(&[&old], "a");
-        let (_, credential) = ours.answer(&theirs.offer(&here), &here).expect("the proof is valid");
+        let (_, credential) = ours
+            .respond_to_client_proof(&theirs.client_proof_header(&here), &here)
+            .expect("the proof is valid");
         let is_broken = async || {
-            tokio::time::timeout(Duration::from_millis(10), ended(Some(credential.clone()))).await.is_ok()
+            tokio::time::timeout(Duration::from_millis(10), invalidated(Some(credential.clone())))
+                .await
+                .is_ok()
         };
-        ours.exchange(&keys(&[&old, &new]));
+        ours.replace_keys(&keys(&[&old, &new]));
         assert!(!is_broken().await);
-        ours.exchange(&keys(&[&new]));
+        ours.replace_keys(&keys(&[&new]));
         assert!(is_broken().await);
-        assert!(ours.answer(&theirs.offer(&here), &here).is_none());
+        assert!(ours.respond_to_client_proof(&theirs.client_proof_header(&here), &here).is_none());
     }
 
     #[test]
     fn malformed_proof_is_rejected() {
         let key = Key::random();
         let ours = proofs(&[&key], "a");
-        let here = Binding::for_tests(1);
-        let offer = ours.offer(&here).to_str().expect("text").to_owned();
+        let here = ChannelBinding::for_tests(1);
+        let offer = ours.client_proof_header(&here).to_str().expect("text").to_owned();
         let id = offer.split('.').next().expect("an id");
         for text in
             ["", ",", ".", "a.b", id, &format!("{id}."), &offer[..offer.len() - 4], &format!("{offer}AAAA")]
         {
-            assert!(ours.answer(&header(text), &here).is_none(), "{text}");
+            assert!(ours.respond_to_client_proof(&to_header_value(text), &here).is_none(), "{text}");
         }
-        assert!(ours.answer(&HeaderValue::from_bytes(&[0xff; 9]).expect("opaque"), &here).is_none());
+        assert!(
+            ours.respond_to_client_proof(&HeaderValue::from_bytes(&[0xff; 9]).expect("opaque"), &here)
+                .is_none()
+        );
     }
 }

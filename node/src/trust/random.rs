@@ -3,7 +3,7 @@
 use ring::rand::{SecureRandom, SystemRandom};
 
 /// Returns bytes from the operating system's secure generator. Panics if the generator fails.
-pub(crate) fn bytes<const N: usize>() -> [u8; N] {
+pub(crate) fn secure_random_bytes<const N: usize>() -> [u8; N] {
     let mut bytes = [0; N];
     SystemRandom::new().fill(&mut bytes).expect("the system random number generator is available");
     bytes

@@ -1,6 +1,6 @@
 //! The keys in the store that record revoked tokens.
 
-use super::proof::Proofs;
+use super::proof::KeyProofs;
 use super::token_id::{InvalidTokenId, TokenId};
 use rumormill_core::Store;
 
@@ -13,7 +13,7 @@ pub(crate) fn revoked_token_id(key: &str) -> Option<Result<TokenId, InvalidToken
 }
 
 /// Applies all revocations that the store contains.
-pub(crate) fn apply_stored_revocations(store: &Store, proofs: &Proofs) {
+pub(crate) fn apply_stored_revocations(store: &Store, proofs: &KeyProofs) {
     let revoked = store.iter_from(REVOKED_PREFIX).map_while(|entry| revoked_token_id(entry.key.as_str()));
     revoked.flatten().for_each(|token| proofs.revoke(token));
 }

@@ -55,7 +55,7 @@ impl Scope {
             if Prefix::new(prefix).is_err() {
                 return Err(InvalidScope::Malformed);
             }
-            if intersection(prefix, RESERVED_PREFIX).is_some() {
+            if prefix_intersection(prefix, RESERVED_PREFIX).is_some() {
                 return Err(InvalidScope::Reserved(prefix.clone()));
             }
         }
@@ -84,16 +84,16 @@ impl Scope {
     }
 
     /// Returns disjoint prefixes, in key order, that match exactly the keys in the scope that start with `prefix`.
-    pub(crate) fn narrow(&self, prefix: &str) -> Vec<String> {
+    pub(crate) fn intersect_prefix(&self, prefix: &str) -> Vec<String> {
         if !self.is_limited() {
             return vec![prefix.to_owned()];
         }
-        self.prefixes().iter().filter_map(|own| intersection(own, prefix)).map(str::to_owned).collect()
+        self.prefixes().iter().filter_map(|own| prefix_intersection(own, prefix)).map(str::to_owned).collect()
     }
 }
 
 /// Returns the prefix of the keys that start with both `a` and `b`, or `None` if there can be no such key.
-fn intersection<'a>(a: &'a str, b: &'a str) -> Option<&'a str> {
+fn prefix_intersection<'a>(a: &'a str, b: &'a str) -> Option<&'a str> {
     let (short, long) = if a.len() <= b.len() { (a, b) } else { (b, a) };
     long.starts_with(short).then_some(long)
 }
@@ -118,13 +118,13 @@ mod tests {
     #[test]
     fn narrowed_prefixes_are_sorted_and_disjoint() {
         let scope = scope(&["web/", "app/b/", "app/a", "app/a/x", "web/"]).expect("a valid scope");
-        assert_eq!(scope.narrow(""), ["app/a", "app/b/", "web/"]);
-        assert_eq!(scope.narrow("app"), ["app/a", "app/b/"]);
-        assert_eq!(scope.narrow("app/a/x/y"), ["app/a/x/y"]);
-        assert!(scope.narrow("app/c").is_empty());
+        assert_eq!(scope.intersect_prefix(""), ["app/a", "app/b/", "web/"]);
+        assert_eq!(scope.intersect_prefix("app"), ["app/a", "app/b/"]);
+        assert_eq!(scope.intersect_prefix("app/a/x/y"), ["app/a/x/y"]);
+        assert!(scope.intersect_prefix("app/c").is_empty());
         assert!(scope.contains("web/"));
         assert!(!scope.contains("web"));
-        assert_eq!(Scope::ALL.narrow("app"), ["app"]);
+        assert_eq!(Scope::ALL.intersect_prefix("app"), ["app"]);
     }
 
     #[test]

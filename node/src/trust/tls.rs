@@ -49,14 +49,14 @@ impl Ca {
     }
 
     /// Returns the CA subjects, which let a client with several certificates select the right one.
-    pub(super) fn names(&self) -> Vec<DistinguishedName> {
+    pub(super) fn subject_names(&self) -> Vec<DistinguishedName> {
         self.0.subjects()
     }
 
     /// Verifies that one of the CAs signed `chain` for server use. Host names and expiry are ignored, but the
     /// validity periods of the certificates must overlap. Every node is a server, so it uses the same
     /// certificate as a client.
-    pub(super) fn check(&self, chain: &[CertificateDer<'_>]) -> Result<(), Error> {
+    pub(super) fn verify_chain(&self, chain: &[CertificateDer<'_>]) -> Result<(), Error> {
         let (own, between) = chain.split_first().ok_or(Error::NoCertificatesPresented)?;
         if between.len() >= CHAIN_MAX {
             return Err(Error::General(format!("more than {CHAIN_MAX} certificates")));
@@ -64,7 +64,7 @@ impl Ca {
         // Verify at the earliest time at which all certificates of the chain were valid.
         let mut at = UnixTime::since_unix_epoch(Duration::ZERO);
         loop {
-            match checked(&self.0, own, between, at) {
+            match verify_certificate(&self.0, own, between, at) {
                 Err(Error::InvalidCertificate(Flaw::NotValidYetContext { not_before, .. }))
                     if not_before > at =>
                 {
@@ -76,7 +76,7 @@ impl Ca {
     }
 }
 
-pub(super) fn checked(
+pub(super) fn verify_certificate(
     ca: &RootCertStore,
     own: &CertificateDer<'_>,
     between: &[CertificateDer<'_>],
@@ -87,15 +87,15 @@ pub(super) fn checked(
         ca,
         between,
         at,
-        algorithms(),
+        signature_algorithms(),
     )
 }
 
 /// The channel binding of one TLS connection.
 #[derive(Clone)]
-pub(crate) struct Binding {
+pub(crate) struct ChannelBinding {
     /// The exporter value, which only the two endpoints know.
-    secret: [u8; 32],
+    exporter_secret: [u8; 32],
     /// `None` if no CA is configured.
     peer_chain: Option<UnverifiedChain>,
 }
@@ -107,40 +107,40 @@ struct UnverifiedChain {
     certificates: Arc<[CertificateDer<'static>]>,
 }
 
-impl AsRef<[u8]> for Binding {
+impl AsRef<[u8]> for ChannelBinding {
     fn as_ref(&self) -> &[u8] {
-        &self.secret
+        &self.exporter_secret
     }
 }
 
-impl Binding {
+impl ChannelBinding {
     fn of<Data>(connection: &ConnectionCommon<Data>, ca: Option<&Arc<Ca>>) -> io::Result<Self> {
         let secret = connection.export_keying_material([0; 32], LABEL, None).map_err(io::Error::other)?;
         let peer_chain = ca.map(|ca| UnverifiedChain {
             ca: ca.clone(),
             certificates: connection.peer_certificates().unwrap_or_default().into(),
         });
-        Ok(Self { secret, peer_chain })
+        Ok(Self { exporter_secret: secret, peer_chain })
     }
 
     /// Returns `true` if the cluster's CA signed the peer's certificate, or if no CA is configured.
     ///
     /// Call this only after the peer has proved that it has a key. An unauthenticated client could craft a
     /// chain that is expensive to verify.
-    pub(crate) fn is_certified(&self) -> bool {
-        self.peer_chain.as_ref().is_none_or(|chain| chain.ca.check(&chain.certificates).is_ok())
+    pub(crate) fn is_peer_certified(&self) -> bool {
+        self.peer_chain.as_ref().is_none_or(|chain| chain.ca.verify_chain(&chain.certificates).is_ok())
     }
 
     #[cfg(test)]
     pub(super) fn for_tests(number: u8) -> Self {
-        Self { secret: [number; 32], peer_chain: None }
+        Self { exporter_secret: [number; 32], peer_chain: None }
     }
 }
 
 static PROVIDER: LazyLock<Arc<CryptoProvider>> = LazyLock::new(|| Arc::new(provider::default_provider()));
 
 /// Returns the accepted certificate signature algorithms.
-fn algorithms() -> &'static [&'static dyn SignatureVerificationAlgorithm] {
+fn signature_algorithms() -> &'static [&'static dyn SignatureVerificationAlgorithm] {
     PROVIDER.signature_verification_algorithms.all
 }
 
@@ -184,8 +184,8 @@ impl Tls {
     pub(super) fn new(own: CertifiedKey, expires_at: Option<SystemTime>, ca: Option<Ca>) -> Self {
         let own = Arc::new(SingleCertAndKey::from(own));
         let ca = ca.map(Arc::new);
-        let names = ca.as_ref().map(|ca| ca.names()).unwrap_or_default();
-        let others = Arc::new(PeerVerifier { ca: ca.clone(), names });
+        let names = ca.as_ref().map(|ca| ca.subject_names()).unwrap_or_default();
+        let others = Arc::new(PeerVerifier { ca: ca.clone(), ca_subjects: names });
         let mut server_config = ServerConfig::builder_with_provider(PROVIDER.clone())
             .with_protocol_versions(&[&TLS13])
             .expect("the provider supports TLS 1.3")
@@ -211,7 +211,7 @@ impl Tls {
     }
 
     /// Returns the time until the certificate expires, which is zero if it has already expired.
-    pub(crate) fn left(&self, now: SystemTime) -> Option<Duration> {
+    pub(crate) fn time_until_expiry(&self, now: SystemTime) -> Option<Duration> {
         self.expires_at.map(|expires_at| expires_at.duration_since(now).unwrap_or_default())
     }
 
@@ -224,7 +224,7 @@ impl Tls {
         &self,
         stream: TcpStream,
         turns: &Mutex<()>,
-    ) -> io::Result<(server::TlsStream<TcpStream>, Binding)> {
+    ) -> io::Result<(server::TlsStream<TcpStream>, ChannelBinding)> {
         let hello = LazyConfigAcceptor::new(Acceptor::default(), stream).await?;
         let turn = turns.lock().await;
         yield_now().await;
@@ -235,7 +235,7 @@ impl Tls {
         let answered = hello.into_stream(self.server_config.clone());
         drop(turn);
         let stream = answered.await?;
-        let binding = Binding::of(stream.get_ref().1, self.ca.as_ref())?;
+        let binding = ChannelBinding::of(stream.get_ref().1, self.ca.as_ref())?;
         Ok((stream, binding))
     }
 
@@ -243,10 +243,10 @@ impl Tls {
     pub(crate) async fn connect(
         &self,
         stream: TcpStream,
-    ) -> io::Result<(client::TlsStream<TcpStream>, Binding)> {
+    ) -> io::Result<(client::TlsStream<TcpStream>, ChannelBinding)> {
         let placeholder = ServerName::try_from("node.invalid").expect("the name is valid");
         let stream = self.connector.connect(placeholder, stream).await?;
-        let binding = Binding::of(stream.get_ref().1, None)?;
+        let binding = ChannelBinding::of(stream.get_ref().1, None)?;
         Ok((stream, binding))
     }
 }
@@ -261,7 +261,7 @@ struct PeerVerifier {
     ca: Option<Arc<Ca>>,
     /// The CA subjects. A browser offers only certificates from these issuers, and does not prompt if it has
     /// none.
-    names: Vec<DistinguishedName>,
+    ca_subjects: Vec<DistinguishedName>,
 }
 
 impl ServerCertVerifier for PeerVerifier {
@@ -275,7 +275,7 @@ impl ServerCertVerifier for PeerVerifier {
     ) -> Result<ServerCertVerified, Error> {
         if let Some(ca) = &self.ca {
             let chain: Vec<_> = [own].into_iter().chain(between).cloned().collect();
-            ca.check(&chain)?;
+            ca.verify_chain(&chain)?;
         }
         Ok(ServerCertVerified::assertion())
     }
@@ -313,7 +313,7 @@ impl ClientCertVerifier for PeerVerifier {
     }
 
     fn root_hint_subjects(&self) -> &[DistinguishedName] {
-        &self.names
+        &self.ca_subjects
     }
 
     fn verify_client_cert(

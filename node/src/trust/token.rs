@@ -13,7 +13,7 @@
 
 use super::claims::Claims;
 use super::key::Keys;
-use super::proof::{Credential, Proofs};
+use super::proof::{Credential, KeyProofs};
 use super::random;
 use super::token_id::{TOKEN_PREFIX, TokenId};
 use data_encoding::BASE64URL_NOPAD;
@@ -50,26 +50,26 @@ pub(crate) enum BadToken {
     Revoked,
 }
 
-fn seconds(time: SystemTime) -> u64 {
+fn unix_seconds(time: SystemTime) -> u64 {
     time.duration_since(UNIX_EPOCH).unwrap_or_default().as_secs()
 }
 
 /// Encodes a node name for use in a token, because the name may contain the field separator.
-fn name_of(node: &NodeId) -> String {
+fn encode_node_name(node: &NodeId) -> String {
     BASE64URL_NOPAD.encode(node.as_str().as_bytes())
 }
 
 /// The fields of a token, without its signature.
-struct Fields<'a> {
+struct TokenFields<'a> {
     claims: Claims,
-    from: u64,
-    until: u64,
+    valid_from_s: u64,
+    valid_until_s: u64,
     id: &'a str,
     /// The encoded name of the only node that accepts the token.
-    node: Option<&'a str>,
+    only_valid_at_node: Option<&'a str>,
 }
 
-impl<'a> Fields<'a> {
+impl<'a> TokenFields<'a> {
     fn parse(token: &'a str) -> Option<Self> {
         let fields: Vec<&str> = token.split('.').collect();
         let [_, _, role, from, until, id, ref optional @ .., _] = fields[..] else { return None };
@@ -81,12 +81,18 @@ impl<'a> Fields<'a> {
             _ => return None,
         };
         let claims = Claims::decode(role, name, prefixes)?;
-        Some(Self { claims, from: from.parse().ok()?, until: until.parse().ok()?, id, node })
+        Some(Self {
+            claims,
+            valid_from_s: from.parse().ok()?,
+            valid_until_s: until.parse().ok()?,
+            id,
+            only_valid_at_node: node,
+        })
     }
 
     /// Returns the text that the cluster key with the ID `key` signs.
     fn encode(&self, key: &str) -> String {
-        let Self { claims, from, until, id, node } = self;
+        let Self { claims, valid_from_s: from, valid_until_s: until, id, only_valid_at_node: node } = self;
         let node = node.map(|node| format!(".{node}")).unwrap_or_default();
         format!("{TOKEN_PREFIX}.{key}.{}.{from}.{until}.{id}{}{node}", claims.role, claims.encode())
     }
@@ -102,17 +108,26 @@ impl Keys {
 
     /// Like [`Keys::token`], but the token can also have a name and a scope.
     pub fn token_with(&self, cluster: &str, claims: &Claims, lifetime: Duration) -> String {
-        Proofs::new(self, cluster).token(claims, lifetime, SystemTime::now())
+        KeyProofs::new(self, cluster).issue_token(claims, lifetime, SystemTime::now())
     }
 }
 
-impl Proofs {
+impl KeyProofs {
     /// Creates a token that is valid from `now`, signed with the newest key.
-    pub(crate) fn token(&self, claims: &Claims, lifetime: Duration, now: SystemTime) -> String {
-        let id = BASE64URL_NOPAD.encode(&random::bytes::<8>());
-        let from = seconds(now);
+    pub(crate) fn issue_token(&self, claims: &Claims, lifetime: Duration, now: SystemTime) -> String {
+        let id = BASE64URL_NOPAD.encode(&random::secure_random_bytes::<8>());
+        let from = unix_seconds(now);
         let until = from + lifetime.min(TOKEN_LIFETIME_MAX).as_secs();
-        self.sign(|key| Fields { claims: claims.clone(), from, until, id: &id, node: None }.encode(key))
+        self.sign(|key| {
+            TokenFields {
+                claims: claims.clone(),
+                valid_from_s: from,
+                valid_until_s: until,
+                id: &id,
+                only_valid_at_node: None,
+            }
+            .encode(key)
+        })
     }
 
     /// Derives a token that only `node` accepts, so it is useless to any other process that listens at that
@@ -120,14 +135,16 @@ impl Proofs {
     /// key is removed.
     ///
     /// Returns `None` if `token` is already restricted to a node, or if its key is no longer active.
-    pub(crate) fn token_for(&self, token: &str, node: &NodeId) -> Option<String> {
-        let fields = Fields::parse(token).filter(|fields| fields.node.is_none())?;
-        let node = name_of(node);
-        self.sign_with_key(self.signer(token)?, |key| Fields { node: Some(&node), ..fields }.encode(key))
+    pub(crate) fn derive_token_for_node(&self, token: &str, node: &NodeId) -> Option<String> {
+        let fields = TokenFields::parse(token).filter(|fields| fields.only_valid_at_node.is_none())?;
+        let node = encode_node_name(node);
+        self.sign_with_key(self.signing_key_id(token)?, |key| {
+            TokenFields { only_valid_at_node: Some(&node), ..fields }.encode(key)
+        })
     }
 
     /// Verifies a token at `node`. Returns its claims and the credential that limits its lifetime.
-    pub(crate) fn verify(
+    pub(crate) fn verify_token(
         self: &Arc<Self>,
         token: &str,
         node: &NodeId,
@@ -136,15 +153,16 @@ impl Proofs {
         if token.len() > TEXT_BYTES_MAX || !token.starts_with(TOKEN_PREFIX) {
             return Err(BadToken::Unknown);
         }
-        let key = self.signer(token).ok_or(BadToken::Unknown)?;
+        let key = self.signing_key_id(token).ok_or(BadToken::Unknown)?;
         // The signature is valid, so a holder of the cluster key wrote every field.
-        let Fields { claims, from, until, id, node: only } = Fields::parse(token).ok_or(BadToken::Unknown)?;
+        let TokenFields { claims, valid_from_s: from, valid_until_s: until, id, only_valid_at_node: only } =
+            TokenFields::parse(token).ok_or(BadToken::Unknown)?;
         let id = TokenId(id.to_owned());
         let since_epoch = now.duration_since(UNIX_EPOCH).unwrap_or_default();
         let remaining = Duration::from_secs(until).saturating_sub(since_epoch);
         let now = since_epoch.as_secs();
         match () {
-            () if only.is_some_and(|only| only != name_of(node)) => Err(BadToken::Unknown),
+            () if only.is_some_and(|only| only != encode_node_name(node)) => Err(BadToken::Unknown),
             () if from > now + CLOCKS_APART_S => Err(BadToken::Early),
             () if until.saturating_sub(from) > TOKEN_LIFETIME_MAX.as_secs() => Err(BadToken::Unknown),
             () if until <= now => Err(BadToken::Late),
@@ -163,8 +181,8 @@ mod tests {
         NodeId::new(name).expect("a valid name")
     }
 
-    fn proofs(key: &Key, cluster: &str) -> Arc<Proofs> {
-        Arc::new(Proofs::new(&Keys::from(key.clone()), cluster))
+    fn proofs(key: &Key, cluster: &str) -> Arc<KeyProofs> {
+        Arc::new(KeyProofs::new(&Keys::from(key.clone()), cluster))
     }
 
     const HOUR: Duration = Duration::from_secs(3_600);
@@ -176,8 +194,8 @@ mod tests {
             include_str!("../../../released/0.2.0/test-cluster-key").parse().expect("a key file");
         let token = include_str!("../../../released/0.2.0/scoped-token").trim();
         let created = UNIX_EPOCH + Duration::from_secs(1_798_428_720);
-        let proofs = Arc::new(Proofs::new(&keys, "rumormill"));
-        let verify = |at| proofs.verify(token, &node("a"), at).map(|(claims, _)| claims);
+        let proofs = Arc::new(KeyProofs::new(&keys, "rumormill"));
+        let verify = |at| proofs.verify_token(token, &node("a"), at).map(|(claims, _)| claims);
         let named = Claims::new(Role::Write).named("deploy-bot").expect("a valid name");
         let expected = named.scoped(["app/", "web/"]).expect("a valid scope");
         assert_eq!(verify(created), Ok(expected));
@@ -189,8 +207,9 @@ mod tests {
         let key = Key::random();
         let now = SystemTime::now();
         let ours = proofs(&key, "ours");
-        let token = ours.token(&Claims::new(Role::Write), HOUR, now);
-        let verify = |by: &Arc<Proofs>, at| by.verify(&token, &node("a"), at).map(|(claims, _)| claims.role);
+        let token = ours.issue_token(&Claims::new(Role::Write), HOUR, now);
+        let verify =
+            |by: &Arc<KeyProofs>, at| by.verify_token(&token, &node("a"), at).map(|(claims, _)| claims.role);
         assert_eq!(verify(&ours, now), Ok(Role::Write));
         assert_eq!(verify(&proofs(&key, "ours"), now + HOUR / 2), Ok(Role::Write), "any node accepts it");
         assert_eq!(verify(&ours, now + HOUR), Err(BadToken::Late));
@@ -212,20 +231,20 @@ mod tests {
         let key = Key::random();
         let now = SystemTime::now();
         let ours = proofs(&key, "ours");
-        let token = ours.token(claims, HOUR, now);
+        let token = ours.issue_token(claims, HOUR, now);
         for at in 0..token.len() {
             let mut changed = token.clone().into_bytes();
             changed[at] = if changed[at] == b'A' { b'B' } else { b'A' };
             let changed = String::from_utf8(changed).expect("ASCII");
-            assert!(ours.verify(&changed, &node("a"), now).is_err(), "{changed}");
-            assert!(ours.verify(&token[..at], &node("a"), now).is_err(), "{}", &token[..at]);
+            assert!(ours.verify_token(&changed, &node("a"), now).is_err(), "{changed}");
+            assert!(ours.verify_token(&token[..at], &node("a"), now).is_err(), "{}", &token[..at]);
         }
         for longer in
             [format!("{token}A"), format!("{token}."), format!("{token}AAAA"), token.replace('.', "..")]
         {
-            assert!(ours.verify(&longer, &node("a"), now).is_err(), "{longer}");
+            assert!(ours.verify_token(&longer, &node("a"), now).is_err(), "{longer}");
         }
-        assert!(ours.verify(&token.replace(".read.", ".admin."), &node("a"), now).is_err());
+        assert!(ours.verify_token(&token.replace(".read.", ".admin."), &node("a"), now).is_err());
     }
 
     #[test]
@@ -233,22 +252,22 @@ mod tests {
         let now = SystemTime::now();
         let [a, b] = ["a", "b"].map(node);
         let ours = proofs(&Key::random(), "ours");
-        let token = ours.token(&Claims::new(Role::Read), HOUR, now);
-        let only_b = ours.token_for(&token, &b).expect("it is a token");
-        let verify = |token: &str, at, now| ours.verify(token, at, now).map(|(claims, _)| claims.role);
+        let token = ours.issue_token(&Claims::new(Role::Read), HOUR, now);
+        let only_b = ours.derive_token_for_node(&token, &b).expect("it is a token");
+        let verify = |token: &str, at, now| ours.verify_token(token, at, now).map(|(claims, _)| claims.role);
         assert_eq!(
             [verify(&only_b, &b, now), verify(&only_b, &a, now)],
             [Ok(Role::Read), Err(BadToken::Unknown)]
         );
         assert_eq!(verify(&only_b, &b, now + HOUR), Err(BadToken::Late));
-        assert_eq!(ours.token_for(&only_b, &a), None, "a derived token cannot be derived again");
+        assert_eq!(ours.derive_token_for_node(&only_b, &a), None, "a derived token cannot be derived again");
         ours.revoke(token.parse().expect("its id"));
         assert_eq!(verify(&only_b, &b, now), Err(BadToken::Revoked));
         let longest = node(&"n".repeat(64));
         let token = ours
-            .token_for(&ours.token(&Claims::new(Role::Metrics), HOUR, now), &longest)
+            .derive_token_for_node(&ours.issue_token(&Claims::new(Role::Metrics), HOUR, now), &longest)
             .expect("it is a token");
-        assert!(ours.verify(&token, &longest, now).is_ok(), "{}", token.len());
+        assert!(ours.verify_token(&token, &longest, now).is_ok(), "{}", token.len());
     }
 
     #[test]
@@ -258,14 +277,14 @@ mod tests {
         let old = Key::random();
         let new = Key::random();
         let ours = proofs(&old, "ours");
-        let token = ours.token(&Claims::new(Role::Admin), HOUR, now);
+        let token = ours.issue_token(&Claims::new(Role::Admin), HOUR, now);
         let both = format!("{}\n{}", old.to_secret_text(), new.to_secret_text());
-        ours.exchange(&both.parse().expect("keys"));
-        let only_b = ours.token_for(&token, &b).expect("its key is active");
-        assert!(ours.verify(&only_b, &b, now).is_ok());
-        ours.exchange(&Keys::from(new));
-        assert!(ours.verify(&only_b, &b, now).is_err());
-        assert!(ours.token_for(&token, &b).is_none());
+        ours.replace_keys(&both.parse().expect("keys"));
+        let only_b = ours.derive_token_for_node(&token, &b).expect("its key is active");
+        assert!(ours.verify_token(&only_b, &b, now).is_ok());
+        ours.replace_keys(&Keys::from(new));
+        assert!(ours.verify_token(&only_b, &b, now).is_err());
+        assert!(ours.derive_token_for_node(&token, &b).is_none());
     }
 
     #[test]
@@ -278,13 +297,14 @@ mod tests {
         for claims in
             [write().named("a.b@c").unwrap(), write().scoped(["é.~/", "b"]).unwrap(), largest.unwrap()]
         {
-            let token = ours.token(&claims, HOUR, now);
-            let derived = ours.token_for(&token, &longest).expect("it is a token");
-            let verify = |token: &str, at: &NodeId| ours.verify(token, at, now).map(|(claims, _)| claims);
+            let token = ours.issue_token(&claims, HOUR, now);
+            let derived = ours.derive_token_for_node(&token, &longest).expect("it is a token");
+            let verify =
+                |token: &str, at: &NodeId| ours.verify_token(token, at, now).map(|(claims, _)| claims);
             assert_eq!(verify(&token, &node("a")).as_ref(), Ok(&claims));
             assert_eq!(verify(&derived, &longest).as_ref(), Ok(&claims));
             assert_eq!(verify(&derived, &node("a")), Err(BadToken::Unknown));
-            assert_eq!(ours.token_for(&derived, &node("a")), None);
+            assert_eq!(ours.derive_token_for_node(&derived, &node("a")), None);
             assert!(derived.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.~".contains(&byte)));
             // Released nodes accept only 7 or 8 fields.
             assert_eq!([&token, &derived].map(|token| token.split('.').count()), [9, 10]);
@@ -292,7 +312,7 @@ mod tests {
             assert_eq!(verify(&derived, &longest), Err(BadToken::Revoked));
         }
         assert_eq!(
-            ours.token(&write(), HOUR, now).split('.').count(),
+            ours.issue_token(&write(), HOUR, now).split('.').count(),
             7,
             "a plain token has the released format"
         );
@@ -303,10 +323,10 @@ mod tests {
         let now = SystemTime::now();
         let ours = proofs(&Key::random(), "ours");
         let is_valid = |role: &str, rest: &str| {
-            let from = seconds(now);
-            let until = seconds(now + HOUR);
+            let from = unix_seconds(now);
+            let until = unix_seconds(now + HOUR);
             let token = ours.sign(|key| format!("rmt1.{key}.{role}.{from}.{until}.AAAAAAAAAAA.{rest}"));
-            ours.verify(&token, &node("a"), now).is_ok()
+            ours.verify_token(&token, &node("a"), now).is_ok()
         };
         // `YQ` encodes `a`, `cg` encodes `r`, and `Cg` encodes a line feed.
         assert!(is_valid("write", "YQ.YQ"));
@@ -320,7 +340,7 @@ mod tests {
     #[test]
     fn token_id_parses_from_id_or_token() {
         let ours = proofs(&Key::random(), "ours");
-        let token = ours.token(&Claims::new(Role::Read), HOUR, SystemTime::now());
+        let token = ours.issue_token(&Claims::new(Role::Read), HOUR, SystemTime::now());
         let id: TokenId = token.parse().expect("a token has one");
         assert_eq!(id.to_string().parse(), Ok(id));
         for text in ["", "rmt1", "rmt1.a.b", "short", "AAAAAAAAAAAA", "AAAAAAAAAA!"] {

@@ -33,7 +33,7 @@ fn main() -> ExitCode {
         return code;
     }
     #[cfg(target_os = "linux")]
-    if let Some(code) = support::init::supervise() {
+    if let Some(code) = support::init::supervise_if_pid_1() {
         return code;
     }
     let args = without_empty_variables(Args::command()).get_matches();
@@ -42,7 +42,7 @@ fn main() -> ExitCode {
         Err(error) => {
             // If stderr is closed, the exit code still reports the failure.
             let _ = writeln!(std::io::stderr(), "error: {}", format_error(&error));
-            error.downcast_ref().map_or(ExitCode::FAILURE, |exit: &exit::Exit| ExitCode::from(exit.code))
+            error.downcast_ref().map_or(ExitCode::FAILURE, |exit: &exit::ExitError| ExitCode::from(exit.code))
         }
     }
 }
@@ -75,13 +75,17 @@ fn run(args: Args) -> anyhow::Result<()> {
         Command::ClientCommand(ClientCommand::Owners(owners)) => owners.watch,
         _ => false,
     };
-    threads::check(if uses_all_cores { threads::cores() } else { prints_until_stopped.into() })?;
+    threads::check_thread_limit(if uses_all_cores {
+        threads::worker_count()
+    } else {
+        prints_until_stopped.into()
+    })?;
     if prints_until_stopped {
         signals::exit_on_termination()?;
     }
     // Each connection uses a file descriptor, and a demo can run hundreds of nodes in one process.
     if matches!(args.command, Command::Run(_) | Command::Demo(_) | Command::Bench(_)) {
-        file_limit::raise();
+        file_limit::raise_open_file_limit();
     }
     if let Command::Run(run) = args.command {
         return run_node(*run, args.log);
@@ -89,15 +93,17 @@ fn run(args: Args) -> anyhow::Result<()> {
     let _flush_guard =
         start_logging(args.log.log.as_deref(), args.log.log_format.unwrap_or(LogFormat::Text), "warn")?;
     match args.command {
-        Command::Demo(demo) if demo.manual => block_on(Threads::One, demo::manual::run(demo)),
-        Command::Demo(demo) if demo.processes => block_on(Threads::One, demo::processes::run(demo, args.log)),
+        Command::Demo(demo) if demo.manual_gossip => block_on(Threads::One, demo::manual::run(demo)),
+        Command::Demo(demo) if demo.process_per_node => {
+            block_on(Threads::One, demo::processes::run(demo, args.log))
+        }
         Command::Demo(demo) => block_on(Threads::Many, demo::in_process::run(demo)),
         Command::Run(_) => unreachable!("`run` is handled above"),
         Command::Sim(SimArgs { command: Sim::Spread(args) }) => sim::spread::run(args),
         Command::Sim(SimArgs { command: Sim::Run(args) }) => sim::run(&args),
-        Command::Sim(SimArgs { command: Sim::Swarm(args) }) => sim::swarm(&args),
+        Command::Sim(SimArgs { command: Sim::Swarm(args) }) => sim::run_swarm(&args),
         Command::Bench(BenchArgs { command: Bench::Spread(args) }) => {
-            block_on(Threads::Many, demo::bench::spread(args))
+            block_on(Threads::Many, demo::bench::measure_spread(args))
         }
         Command::Maelstrom(args) => run_maelstrom(args),
         Command::History(args) => block_on(Threads::One, commands::history::history(args)),
@@ -106,32 +112,32 @@ fn run(args: Args) -> anyhow::Result<()> {
         Command::Keygen(args) => commands::keygen::run(args),
         Command::Token(args) => commands::token::run(args),
         Command::Dashboard(args) => block_on(Threads::One, commands::dashboard::run(args)),
-        Command::Completions(args) => commands::reference::completions(&args),
-        Command::Man(args) => commands::reference::man(&args),
+        Command::Completions(args) => commands::reference::print_completions(&args),
+        Command::Man(args) => commands::reference::print_man_page(&args),
         Command::ClientCommand(command) => block_on(Threads::One, commands::client::run(command)),
     }
 }
 
 fn run_node(mut args: RunArgs, given: LogArgs) -> anyhow::Result<()> {
     args.log = given;
-    let settings = config::load(&args, std::env::vars_os()).map_err(config::Invalid::into_error)?;
+    let settings = config::load(&args, std::env::vars_os()).map_err(config::InvalidConfig::into_error)?;
     if args.print_config {
         let text = if args.json {
-            format!("{}\n", config::as_json(&settings.origins))
+            format!("{}\n", config::as_json(&settings.value_origins))
         } else {
-            config::as_yaml(&settings.origins)
+            config::as_yaml(&settings.value_origins)
         };
         return output::print(&text);
     }
     let format =
         if settings.log_format.as_deref() == Some("json") { LogFormat::Json } else { LogFormat::Text };
-    let (log, _flush_guard) = start_logging(settings.log.as_deref(), format, "info")?;
+    let (log, _flush_guard) = start_logging(settings.log_filter.as_deref(), format, "info")?;
     block_on(Threads::One, server::run::run(args, settings, log))
 }
 
 fn run_maelstrom(args: MaelstromArgs) -> anyhow::Result<()> {
-    let tuning = args.tuning.tuning_over(Tuning { arity: maelstrom::ARITY, ..Tuning::default() })?;
-    tuning.check().map_err(|error| exit::Exit::usage(error.to_string()))?;
+    let tuning = args.tuning.apply_to(Tuning { arity: maelstrom::ARITY, ..Tuning::default() })?;
+    tuning.check().map_err(|error| exit::ExitError::usage(error.to_string()))?;
     let input = BufReader::new(std::io::stdin());
     let output = std::io::stdout().lock();
     Ok(maelstrom::run(tuning, args.workload, input, output)?)
@@ -141,8 +147,9 @@ fn start_logging(
     wanted: Option<&str>,
     format: LogFormat,
     default: &str,
-) -> anyhow::Result<(Arc<logs::Log>, logs::FlushGuard)> {
-    logs::start(wanted, format, default).map_err(|(named, why)| exit::Exit::usage(format!("{named} {why}")))
+) -> anyhow::Result<(Arc<logs::LogHandle>, logs::FlushGuard)> {
+    logs::install_logger(wanted, format, default)
+        .map_err(|(named, why)| exit::ExitError::usage(format!("{named} {why}")))
 }
 
 enum Threads {
@@ -157,7 +164,7 @@ fn block_on(threads: Threads, work: impl Future<Output = anyhow::Result<()>>) ->
     };
     let runtime = builder.enable_all().build()?;
     let outcome = runtime.block_on(async {
-        signals::ignore_unused()?;
+        signals::ignore_unused_signals()?;
         work.await
     });
     // A normal shutdown would wait for any thread that is blocked reading stdin.

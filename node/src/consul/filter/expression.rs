@@ -7,13 +7,13 @@ pub(super) enum Expression {
     Or(Box<Self>, Box<Self>),
     And(Box<Self>, Box<Self>),
     Not(Box<Self>),
-    Condition(Condition),
+    Condition(FilterCondition),
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-pub(super) struct Condition {
-    pub(super) path: Vec<Step>,
-    pub(super) test: Test,
+pub(super) struct FilterCondition {
+    pub(super) path: Vec<PathStep>,
+    pub(super) test: ValueTest,
     /// Inverts the test for each value. `Checks.Status != passing` is thus true if any check is not passing, whereas
     /// `not Checks.Status == passing` is true if no check is passing.
     pub(super) is_negated: bool,
@@ -21,7 +21,7 @@ pub(super) struct Condition {
 
 /// A step from a value to one of its parts.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-pub(super) enum Step {
+pub(super) enum PathStep {
     /// A field of a record. An omitted field is empty, zero or false.
     Field(&'static str),
     /// An entry of a map. A missing entry fails every test.
@@ -30,7 +30,7 @@ pub(super) enum Step {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-pub(super) enum Test {
+pub(super) enum ValueTest {
     EqualsText(String),
     EqualsInteger(i64),
     EqualsBoolean(bool),
@@ -51,23 +51,23 @@ impl Expression {
     }
 }
 
-impl Condition {
-    fn matches(&self, value: &Value, path: &[Step]) -> bool {
+impl FilterCondition {
+    fn matches(&self, value: &Value, path: &[PathStep]) -> bool {
         let Some((step, rest)) = path.split_first() else {
             return self.test.passes(value) != self.is_negated;
         };
         match step {
-            Step::Field(name) => self.matches(&value[name], rest),
-            Step::Key(key) => match value.get(key) {
+            PathStep::Field(name) => self.matches(&value[name], rest),
+            PathStep::Key(key) => match value.get(key) {
                 Some(entry) => self.matches(entry, rest),
                 None => self.is_negated,
             },
-            Step::AnyElement => elements(value).iter().any(|element| self.matches(element, rest)),
+            PathStep::AnyElement => elements(value).iter().any(|element| self.matches(element, rest)),
         }
     }
 }
 
-impl Test {
+impl ValueTest {
     fn passes(&self, value: &Value) -> bool {
         match self {
             Self::EqualsText(text) => value.as_str().unwrap_or_default() == text,

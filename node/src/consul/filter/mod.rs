@@ -10,29 +10,29 @@ mod expression;
 
 use super::error::Error;
 use super::params::Params;
-use super::route::{AgentView, Route, View};
+use super::route::{AgentView, CatalogView, Route};
 use axum::http::StatusCode;
 use expression::Expression;
-use schema::Type;
+use schema::SelectorType;
 use serde_json::Value;
 
 /// The filter of a request. Without an expression, it selects every element.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-pub(super) struct Selection(Option<Expression>);
+pub(super) struct ExpressionFilter(Option<Expression>);
 
-impl Selection {
+impl ExpressionFilter {
     pub(super) fn parse(route: &Route, params: &Params) -> Result<Self, Error> {
         let mut filters = params.all("filter");
         let Some(text) = filters.next() else {
             return Ok(Self(None));
         };
         if filters.next().is_some() {
-            return Err(rejection("a request can have only one filter; combine them with 'and'"));
+            return Err(invalid_filter_error("a request can have only one filter; combine them with 'and'"));
         }
         let Some(element) = element_type(route) else {
-            return Err(rejection("this endpoint has no filter; remove the parameter"));
+            return Err(invalid_filter_error("this endpoint has no filter; remove the parameter"));
         };
-        let expression = parser::parse(text, element).map_err(|cause| rejection(&cause))?;
+        let expression = parser::parse(text, element).map_err(|cause| invalid_filter_error(&cause))?;
         Ok(Self(Some(expression)))
     }
 
@@ -56,22 +56,23 @@ impl Selection {
 }
 
 /// Returns the type of the elements that an endpoint filters, or `None` if it has no filter.
-fn element_type(route: &Route) -> Option<Type> {
+fn element_type(route: &Route) -> Option<SelectorType> {
     match route {
-        Route::Cluster(View::Nodes) => Some(schema::NODE),
-        Route::Cluster(View::Node(_) | View::NodeServices(_)) | Route::Agent(AgentView::Services) => {
-            Some(schema::SERVICE)
-        }
-        Route::Cluster(View::Services | View::Service(_)) => Some(schema::CATALOG_ENTRY),
-        Route::Cluster(View::ServiceHealth(_)) => Some(schema::HEALTH_ENTRY),
-        Route::Cluster(View::ServiceChecks(_) | View::NodeChecks(_) | View::State(_))
+        Route::Cluster(CatalogView::Nodes) => Some(schema::NODE),
+        Route::Cluster(CatalogView::Node(_) | CatalogView::NodeServices(_))
+        | Route::Agent(AgentView::Services) => Some(schema::SERVICE),
+        Route::Cluster(CatalogView::Services | CatalogView::Service(_)) => Some(schema::CATALOG_ENTRY),
+        Route::Cluster(CatalogView::ServiceHealth(_)) => Some(schema::HEALTH_ENTRY),
+        Route::Cluster(
+            CatalogView::ServiceChecks(_) | CatalogView::NodeChecks(_) | CatalogView::State(_),
+        )
         | Route::Agent(AgentView::Checks) => Some(schema::CHECK),
         Route::Agent(AgentView::Members) => Some(schema::MEMBER),
         _ => None,
     }
 }
 
-fn rejection(cause: &str) -> Error {
+fn invalid_filter_error(cause: &str) -> Error {
     let text = format!("invalid filter: {cause}");
     Error::unsupported(StatusCode::BAD_REQUEST, "filter", &text)
 }

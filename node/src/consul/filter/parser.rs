@@ -10,9 +10,9 @@
 //! selector    = name { "." name | "[" string "]" }
 //! ```
 
-use super::expression::{Condition, Expression};
+use super::expression::{Expression, FilterCondition};
 use super::lexer::{Token, tokenize};
-use super::schema::{Operator, Type};
+use super::schema::{Operator, SelectorType};
 
 /// Maximum length of a filter.
 const BYTES_MAX: usize = 4_096;
@@ -23,122 +23,122 @@ const DEPTH_MAX: usize = 16;
 /// Maximum number of conditions. It bounds the work for each element of a response.
 const CONDITIONS_MAX: usize = 32;
 
-struct Parser<'a> {
+struct FilterParser<'a> {
     /// The tokens that have not been consumed yet.
-    tokens: &'a [Token<'a>],
-    element: Type,
+    remaining_tokens: &'a [Token<'a>],
+    element_type: SelectorType,
     condition_count: usize,
 }
 
 /// Parses a filter for elements of the given type.
-pub(super) fn parse(text: &str, element: Type) -> Result<Expression, String> {
+pub(super) fn parse(text: &str, element: SelectorType) -> Result<Expression, String> {
     if text.len() > BYTES_MAX {
         return Err(format!("it is longer than {BYTES_MAX} bytes; shorten it"));
     }
     let tokens = tokenize(text)?;
-    let mut parser = Parser { tokens: &tokens, element, condition_count: 0 };
-    let expression = parser.disjunction(0)?;
-    if !parser.tokens.is_empty() {
-        return Err(parser.expected("'and', 'or' or the end"));
+    let mut parser = FilterParser { remaining_tokens: &tokens, element_type: element, condition_count: 0 };
+    let expression = parser.parse_disjunction(0)?;
+    if !parser.remaining_tokens.is_empty() {
+        return Err(parser.expected_token_message("'and', 'or' or the end"));
     }
     Ok(expression)
 }
 
-impl Parser<'_> {
-    fn disjunction(&mut self, depth: usize) -> Result<Expression, String> {
-        let mut left = self.conjunction(depth)?;
-        while self.accept("or") {
-            let right = self.conjunction(depth)?;
+impl FilterParser<'_> {
+    fn parse_disjunction(&mut self, depth: usize) -> Result<Expression, String> {
+        let mut left = self.parse_conjunction(depth)?;
+        while self.accept_token("or") {
+            let right = self.parse_conjunction(depth)?;
             left = Expression::Or(Box::new(left), Box::new(right));
         }
         Ok(left)
     }
 
-    fn conjunction(&mut self, depth: usize) -> Result<Expression, String> {
-        let mut left = self.operand(depth)?;
-        while self.accept("and") {
-            let right = self.operand(depth)?;
+    fn parse_conjunction(&mut self, depth: usize) -> Result<Expression, String> {
+        let mut left = self.parse_operand(depth)?;
+        while self.accept_token("and") {
+            let right = self.parse_operand(depth)?;
             left = Expression::And(Box::new(left), Box::new(right));
         }
         Ok(left)
     }
 
-    fn operand(&mut self, depth: usize) -> Result<Expression, String> {
+    fn parse_operand(&mut self, depth: usize) -> Result<Expression, String> {
         if depth > DEPTH_MAX {
             return Err(format!("it has more than {DEPTH_MAX} levels of nesting; simplify it"));
         }
-        if self.accept("not") {
-            let inner = self.operand(depth + 1)?;
+        if self.accept_token("not") {
+            let inner = self.parse_operand(depth + 1)?;
             return Ok(Expression::Not(Box::new(inner)));
         }
-        if self.accept("(") {
-            let inner = self.disjunction(depth + 1)?;
-            self.require(")")?;
+        if self.accept_token("(") {
+            let inner = self.parse_disjunction(depth + 1)?;
+            self.require_token(")")?;
             return Ok(inner);
         }
         self.condition_count += 1;
         if self.condition_count > CONDITIONS_MAX {
             return Err(format!("it has more than {CONDITIONS_MAX} conditions; simplify it"));
         }
-        let condition = match self.tokens {
+        let condition = match self.remaining_tokens {
             [_, Token::Word("in"), ..] | [_, Token::Word("not"), Token::Word("in"), ..] => {
-                self.membership()?
+                self.parse_in_condition()?
             }
-            _ => self.comparison()?,
+            _ => self.parse_comparison()?,
         };
         Ok(Expression::Condition(condition))
     }
 
     /// Parses a condition that starts with its value.
-    fn membership(&mut self) -> Result<Condition, String> {
-        let value = self.value()?;
-        let is_negated = self.accept("not");
-        self.require("in")?;
-        let selector = self.selector()?;
-        self.element.condition(&selector, Operator::Contains(value), is_negated)
+    fn parse_in_condition(&mut self) -> Result<FilterCondition, String> {
+        let value = self.parse_value()?;
+        let is_negated = self.accept_token("not");
+        self.require_token("in")?;
+        let selector = self.parse_selector()?;
+        self.element_type.build_condition(&selector, Operator::Contains(value), is_negated)
     }
 
     /// Parses a condition that starts with its selector.
-    fn comparison(&mut self) -> Result<Condition, String> {
-        let selector = self.selector()?;
-        if self.accept("is") {
-            let is_negated = self.accept("not");
-            self.require("empty")?;
-            return self.element.condition(&selector, Operator::IsEmpty, is_negated);
+    fn parse_comparison(&mut self) -> Result<FilterCondition, String> {
+        let selector = self.parse_selector()?;
+        if self.accept_token("is") {
+            let is_negated = self.accept_token("not");
+            self.require_token("empty")?;
+            return self.element_type.build_condition(&selector, Operator::IsEmpty, is_negated);
         }
-        let is_unequal = self.accept("!=");
-        if is_unequal || self.accept("==") {
-            let value = self.value()?;
-            return self.element.condition(&selector, Operator::Equals(value), is_unequal);
+        let is_unequal = self.accept_token("!=");
+        if is_unequal || self.accept_token("==") {
+            let value = self.parse_value()?;
+            return self.element_type.build_condition(&selector, Operator::Equals(value), is_unequal);
         }
-        let is_negated = self.accept("not");
-        if self.accept("matches") {
+        let is_negated = self.accept_token("not");
+        if self.accept_token("matches") {
             return Err(
                 "Rumormill has no regular expressions; use 'contains' instead of 'matches'".to_owned()
             );
         }
-        if !self.accept("contains") {
-            return Err(self.expected("'==', '!=', 'in', 'contains' or 'is empty'"));
+        if !self.accept_token("contains") {
+            return Err(self.expected_token_message("'==', '!=', 'in', 'contains' or 'is empty'"));
         }
-        let value = self.value()?;
-        self.element.condition(&selector, Operator::Contains(value), is_negated)
+        let value = self.parse_value()?;
+        self.element_type.build_condition(&selector, Operator::Contains(value), is_negated)
     }
 
-    fn selector(&mut self) -> Result<Vec<String>, String> {
-        let [Token::Word(first), rest @ ..] = self.tokens else {
-            return Err(self.expected("a selector"));
+    fn parse_selector(&mut self) -> Result<Vec<String>, String> {
+        let [Token::Word(first), rest @ ..] = self.remaining_tokens else {
+            return Err(self.expected_token_message("a selector"));
         };
-        self.tokens = rest;
+        self.remaining_tokens = rest;
         let mut names: Vec<String> = first.split('.').map(str::to_owned).collect();
         loop {
-            match self.tokens {
+            match self.remaining_tokens {
                 [Token::Symbol("["), Token::Quoted(name), Token::Symbol("]"), rest @ ..] => {
                     names.push(name.clone());
-                    self.tokens = rest;
+                    self.remaining_tokens = rest;
                 }
                 [Token::Word(word), rest @ ..] if word.starts_with('.') => {
                     names.extend(word.split('.').skip(1).map(str::to_owned));
-                    self.tokens = rest;
+                    self.remaining_tokens = rest;
                 }
                 _ => break,
             }
@@ -149,34 +149,34 @@ impl Parser<'_> {
         Ok(names)
     }
 
-    fn value(&mut self) -> Result<String, String> {
-        let [token @ (Token::Word(_) | Token::Quoted(_)), rest @ ..] = self.tokens else {
-            return Err(self.expected("a value"));
+    fn parse_value(&mut self) -> Result<String, String> {
+        let [token @ (Token::Word(_) | Token::Quoted(_)), rest @ ..] = self.remaining_tokens else {
+            return Err(self.expected_token_message("a value"));
         };
-        self.tokens = rest;
+        self.remaining_tokens = rest;
         Ok(token.text().to_owned())
     }
 
     /// Consumes the next token and returns `true` if it is the given keyword or symbol.
-    fn accept(&mut self, wanted: &str) -> bool {
-        match self.tokens {
+    fn accept_token(&mut self, wanted: &str) -> bool {
+        match self.remaining_tokens {
             [Token::Word(text) | Token::Symbol(text), rest @ ..] if *text == wanted => {
-                self.tokens = rest;
+                self.remaining_tokens = rest;
                 true
             }
             _ => false,
         }
     }
 
-    fn require(&mut self, wanted: &str) -> Result<(), String> {
-        if self.accept(wanted) {
+    fn require_token(&mut self, wanted: &str) -> Result<(), String> {
+        if self.accept_token(wanted) {
             return Ok(());
         }
-        Err(self.expected(&format!("'{wanted}'")))
+        Err(self.expected_token_message(&format!("'{wanted}'")))
     }
 
-    fn expected(&self, wanted: &str) -> String {
-        match self.tokens.first() {
+    fn expected_token_message(&self, wanted: &str) -> String {
+        match self.remaining_tokens.first() {
             Some(token) => format!("expected {wanted}, but found '{}'", token.text()),
             None => format!("expected {wanted} at the end"),
         }

@@ -1,10 +1,10 @@
 //! The selectors of each kind of element, and the operators that apply to them.
 
-use super::expression::{Condition, Step, Test};
+use super::expression::{FilterCondition, PathStep, ValueTest};
 use crate::consul::params::parse_boolean;
 
 #[derive(Debug, Clone, Copy)]
-pub(super) enum Type {
+pub(super) enum SelectorType {
     Text,
     Integer,
     Boolean,
@@ -20,114 +20,118 @@ pub(super) enum Operator {
     IsEmpty,
 }
 
-const TEXT_LIST: Type = Type::List(&Type::Text);
-const TEXT_MAP: Type = Type::Map(&Type::Text);
-const ADDRESSES: Type = Type::Map(&Type::Record(&[("Address", Type::Text), ("Port", Type::Integer)]));
-const WEIGHTS: Type = Type::Record(&[("Passing", Type::Integer), ("Warning", Type::Integer)]);
-const CONNECT: Type = Type::Record(&[("Native", Type::Boolean)]);
+const TEXT_LIST: SelectorType = SelectorType::List(&SelectorType::Text);
+const TEXT_MAP: SelectorType = SelectorType::Map(&SelectorType::Text);
+const ADDRESSES: SelectorType = SelectorType::Map(&SelectorType::Record(&[
+    ("Address", SelectorType::Text),
+    ("Port", SelectorType::Integer),
+]));
+const WEIGHTS: SelectorType =
+    SelectorType::Record(&[("Passing", SelectorType::Integer), ("Warning", SelectorType::Integer)]);
+const CONNECT: SelectorType = SelectorType::Record(&[("Native", SelectorType::Boolean)]);
 
-pub(super) const NODE: Type = Type::Record(&[
-    ("ID", Type::Text),
-    ("Node", Type::Text),
-    ("Address", Type::Text),
-    ("Datacenter", Type::Text),
+pub(super) const NODE: SelectorType = SelectorType::Record(&[
+    ("ID", SelectorType::Text),
+    ("Node", SelectorType::Text),
+    ("Address", SelectorType::Text),
+    ("Datacenter", SelectorType::Text),
     ("TaggedAddresses", TEXT_MAP),
     ("Meta", TEXT_MAP),
 ]);
 
-pub(super) const MEMBER: Type = Type::Record(&[
-    ("Name", Type::Text),
-    ("Addr", Type::Text),
-    ("Port", Type::Integer),
+pub(super) const MEMBER: SelectorType = SelectorType::Record(&[
+    ("Name", SelectorType::Text),
+    ("Addr", SelectorType::Text),
+    ("Port", SelectorType::Integer),
     ("Tags", TEXT_MAP),
-    ("Status", Type::Integer),
+    ("Status", SelectorType::Integer),
 ]);
 
-pub(super) const SERVICE: Type = Type::Record(&[
-    ("ID", Type::Text),
-    ("Service", Type::Text),
-    ("Kind", Type::Text),
+pub(super) const SERVICE: SelectorType = SelectorType::Record(&[
+    ("ID", SelectorType::Text),
+    ("Service", SelectorType::Text),
+    ("Kind", SelectorType::Text),
     ("Tags", TEXT_LIST),
-    ("Address", Type::Text),
+    ("Address", SelectorType::Text),
     ("TaggedAddresses", ADDRESSES),
-    ("Port", Type::Integer),
+    ("Port", SelectorType::Integer),
     ("Meta", TEXT_MAP),
     ("Weights", WEIGHTS),
-    ("EnableTagOverride", Type::Boolean),
+    ("EnableTagOverride", SelectorType::Boolean),
     ("Connect", CONNECT),
 ]);
 
-pub(super) const CHECK: Type = Type::Record(&[
-    ("Node", Type::Text),
-    ("CheckID", Type::Text),
-    ("Name", Type::Text),
-    ("Status", Type::Text),
-    ("Notes", Type::Text),
-    ("Output", Type::Text),
-    ("ServiceID", Type::Text),
-    ("ServiceName", Type::Text),
+pub(super) const CHECK: SelectorType = SelectorType::Record(&[
+    ("Node", SelectorType::Text),
+    ("CheckID", SelectorType::Text),
+    ("Name", SelectorType::Text),
+    ("Status", SelectorType::Text),
+    ("Notes", SelectorType::Text),
+    ("Output", SelectorType::Text),
+    ("ServiceID", SelectorType::Text),
+    ("ServiceName", SelectorType::Text),
     ("ServiceTags", TEXT_LIST),
-    ("Type", Type::Text),
+    ("Type", SelectorType::Text),
 ]);
 
-pub(super) const HEALTH_ENTRY: Type =
-    Type::Record(&[("Node", NODE), ("Service", SERVICE), ("Checks", Type::List(&CHECK))]);
+pub(super) const HEALTH_ENTRY: SelectorType =
+    SelectorType::Record(&[("Node", NODE), ("Service", SERVICE), ("Checks", SelectorType::List(&CHECK))]);
 
-pub(super) const CATALOG_ENTRY: Type = Type::Record(&[
-    ("ID", Type::Text),
-    ("Node", Type::Text),
-    ("Address", Type::Text),
-    ("Datacenter", Type::Text),
+pub(super) const CATALOG_ENTRY: SelectorType = SelectorType::Record(&[
+    ("ID", SelectorType::Text),
+    ("Node", SelectorType::Text),
+    ("Address", SelectorType::Text),
+    ("Datacenter", SelectorType::Text),
     ("TaggedAddresses", TEXT_MAP),
     ("NodeMeta", TEXT_MAP),
-    ("ServiceID", Type::Text),
-    ("ServiceName", Type::Text),
-    ("ServiceKind", Type::Text),
+    ("ServiceID", SelectorType::Text),
+    ("ServiceName", SelectorType::Text),
+    ("ServiceKind", SelectorType::Text),
     ("ServiceTags", TEXT_LIST),
-    ("ServiceAddress", Type::Text),
+    ("ServiceAddress", SelectorType::Text),
     ("ServiceTaggedAddresses", ADDRESSES),
-    ("ServicePort", Type::Integer),
+    ("ServicePort", SelectorType::Integer),
     ("ServiceMeta", TEXT_MAP),
     ("ServiceWeights", WEIGHTS),
-    ("ServiceEnableTagOverride", Type::Boolean),
+    ("ServiceEnableTagOverride", SelectorType::Boolean),
     ("ServiceConnect", CONNECT),
 ]);
 
-impl Type {
+impl SelectorType {
     /// Returns the condition that applies `operator` to a selector of this type.
-    pub(super) fn condition(
+    pub(super) fn build_condition(
         self,
         selector: &[String],
         operator: Operator,
         is_negated: bool,
-    ) -> Result<Condition, String> {
+    ) -> Result<FilterCondition, String> {
         let explain = |cause: String| format!("the selector '{}' {cause}", selector.join("."));
         let mut path = Vec::new();
         let mut selected = self;
         for name in selector {
-            selected = selected.descend(name, &mut path).map_err(explain)?;
+            selected = selected.descend_into_field(name, &mut path).map_err(explain)?;
         }
-        let test = selected.test(operator).map_err(explain)?;
-        Ok(Condition { path, test, is_negated })
+        let test = selected.test_for_operator(operator).map_err(explain)?;
+        Ok(FilterCondition { path, test, is_negated })
     }
 
     /// Returns the type of a field or entry, and appends the steps that lead to it.
-    fn descend(self, name: &str, path: &mut Vec<Step>) -> Result<Self, String> {
+    fn descend_into_field(self, name: &str, path: &mut Vec<PathStep>) -> Result<Self, String> {
         match self {
             Self::Record(fields) => {
                 let Some((field, inner)) = fields.iter().find(|(field, _)| *field == name) else {
                     return Err(format!("is unknown; replace '{name}' with one of {}", field_names(fields)));
                 };
-                path.push(Step::Field(field));
+                path.push(PathStep::Field(field));
                 Ok(*inner)
             }
             Self::Map(inner) => {
-                path.push(Step::Key(name.to_owned()));
+                path.push(PathStep::Key(name.to_owned()));
                 Ok(*inner)
             }
             Self::List(inner) => {
-                path.push(Step::AnyElement);
-                inner.descend(name, path)
+                path.push(PathStep::AnyElement);
+                inner.descend_into_field(name, path)
             }
             Self::Text | Self::Integer | Self::Boolean => {
                 Err(format!("is unknown; the value before '{name}' has no fields"))
@@ -135,21 +139,21 @@ impl Type {
         }
     }
 
-    fn test(self, operator: Operator) -> Result<Test, String> {
+    fn test_for_operator(self, operator: Operator) -> Result<ValueTest, String> {
         let test = match (self, operator) {
-            (Self::Text, Operator::Equals(text)) => Some(Test::EqualsText(text)),
-            (Self::Text, Operator::Contains(text)) => Some(Test::HasSubstring(text)),
-            (Self::Integer, Operator::Equals(text)) => text.parse().ok().map(Test::EqualsInteger),
-            (Self::Boolean, Operator::Equals(text)) => parse_boolean(&text).map(Test::EqualsBoolean),
-            (Self::List(Self::Text), Operator::Contains(text)) => Some(Test::HasElement(text)),
-            (Self::Map(_), Operator::Contains(text)) => Some(Test::HasKey(text)),
-            (Self::List(_) | Self::Map(_), Operator::IsEmpty) => Some(Test::IsEmpty),
+            (Self::Text, Operator::Equals(text)) => Some(ValueTest::EqualsText(text)),
+            (Self::Text, Operator::Contains(text)) => Some(ValueTest::HasSubstring(text)),
+            (Self::Integer, Operator::Equals(text)) => text.parse().ok().map(ValueTest::EqualsInteger),
+            (Self::Boolean, Operator::Equals(text)) => parse_boolean(&text).map(ValueTest::EqualsBoolean),
+            (Self::List(Self::Text), Operator::Contains(text)) => Some(ValueTest::HasElement(text)),
+            (Self::Map(_), Operator::Contains(text)) => Some(ValueTest::HasKey(text)),
+            (Self::List(_) | Self::Map(_), Operator::IsEmpty) => Some(ValueTest::IsEmpty),
             _ => None,
         };
-        test.ok_or_else(|| self.usage())
+        test.ok_or_else(|| self.usage_hint())
     }
 
-    fn usage(self) -> String {
+    fn usage_hint(self) -> String {
         match self {
             Self::Text => "is a string; use '==', '!=', 'in' or 'contains'".to_owned(),
             Self::Integer => "is a number; use '==' or '!=' with an integer".to_owned(),
@@ -162,7 +166,7 @@ impl Type {
     }
 }
 
-fn field_names(fields: &[(&str, Type)]) -> String {
+fn field_names(fields: &[(&str, SelectorType)]) -> String {
     let names: Vec<&str> = fields.iter().map(|(name, _)| *name).collect();
     names.join(", ")
 }

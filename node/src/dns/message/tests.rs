@@ -32,7 +32,7 @@ fn query(name: &str, kind: &str) -> Message {
 }
 
 fn ask(query: &Message, transport: Transport, zone: &Zone) -> Message {
-    let source = Source { zones: std::slice::from_ref(zone), ttl_s: 0, is_ready: true };
+    let source = RecordSource { zones: std::slice::from_ref(zone), ttl_s: 0, is_node_ready: true };
     let bytes = respond(&query.to_vec().expect("it encodes"), transport, &source).expect("a response");
     let response = Message::from_vec(&bytes).expect("it decodes");
     assert_eq!(response.to_vec().expect("it encodes").len(), bytes.len(), "nothing follows the records");
@@ -90,7 +90,7 @@ fn names_resolve_to_healthiest_instances() {
         assert_eq!(response.authorities.len(), usize::from(is_absent), "{name} {kind}");
     }
     let left_out = ["service 'a.b'", &format!("service '{long}'"), "the address of service 'odd' on 'n11'"];
-    assert_eq!(Vec::from_iter(zone.unrepresentable), left_out);
+    assert_eq!(Vec::from_iter(zone.unrepresentable_names), left_out);
 }
 
 #[test]
@@ -114,7 +114,7 @@ fn long_answers_are_shuffled_and_truncated() {
 
 #[test]
 fn malformed_query_gets_formerr_and_unready_node_servfail() {
-    let source = Source { zones: &[zone(&[])], ttl_s: 0, is_ready: false };
+    let source = RecordSource { zones: &[zone(&[])], ttl_s: 0, is_node_ready: false };
     let code = |bytes: &[u8]| {
         let response = respond(bytes, Transport::Udp, &source)?;
         assert_eq!(respond(&response, Transport::Udp, &source), None);
@@ -129,8 +129,11 @@ fn malformed_query_gets_formerr_and_unready_node_servfail() {
 
 #[test]
 fn node_that_is_not_ready_does_not_return_a_partial_list_of_instances() {
-    let source =
-        Source { zones: &[zone(&[["shop", "10.0.0.9", "down", "alive"]])], ttl_s: 0, is_ready: false };
+    let source = RecordSource {
+        zones: &[zone(&[["shop", "10.0.0.9", "down", "alive"]])],
+        ttl_s: 0,
+        is_node_ready: false,
+    };
     let code = |name, kind| {
         let bytes = query(name, kind).to_vec().expect("it encodes");
         let response = respond(&bytes, Transport::Udp, &source).expect("a response");
@@ -219,7 +222,11 @@ fn tags_datacenter_and_domain_select_the_instances() {
     ] {
         let request = query(name, kind).to_vec().expect("it encodes");
         let resolve = |is_ready| {
-            let bytes = respond(&request, Transport::Tcp, &Source { zones: &zones, ttl_s: 0, is_ready });
+            let bytes = respond(
+                &request,
+                Transport::Tcp,
+                &RecordSource { zones: &zones, ttl_s: 0, is_node_ready: is_ready },
+            );
             Message::from_vec(&bytes.expect("a response")).expect("it decodes")
         };
         let response = resolve(true);

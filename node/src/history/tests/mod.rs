@@ -9,9 +9,9 @@ mod snapshot;
 mod scenarios;
 mod random;
 
-use super::prefix_plan::PrefixPlanner;
+use super::prefix_plan::PrefixRollbackPlanner;
 use super::recorder::History;
-use super::state::Settings;
+use super::state::HistorySettings;
 use super::{HistoryError, PrefixRollback, RollbackView};
 use rumormill_core::store::{Key, Value};
 use rumormill_core::{Duration, Store};
@@ -19,8 +19,9 @@ use std::fs;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-const DEFAULT: Settings = Settings { bytes_max: 16 << 20, retention: Duration::from_secs(3_600) };
-const SMALL: Settings = Settings { bytes_max: 64 << 10, ..DEFAULT };
+const DEFAULT: HistorySettings =
+    HistorySettings { bytes_max: 16 << 20, retention: Duration::from_secs(3_600) };
+const SMALL: HistorySettings = HistorySettings { bytes_max: 64 << 10, ..DEFAULT };
 
 fn key(text: &str) -> Key {
     Key::new(text).expect("a valid key")
@@ -42,9 +43,9 @@ fn plan_prefix(
     store: &Store,
     request: &PrefixRollback,
 ) -> Result<RollbackView, HistoryError> {
-    let state = history.current();
-    let mut planner = PrefixPlanner::new(request, &state);
-    while planner.advance(&state, store) {}
+    let state = history.lock_and_advance();
+    let mut planner = PrefixRollbackPlanner::new(request, &state);
+    while planner.examine_next_keys(&state, store) {}
     Ok(planner.finish(&state)?.view(false))
 }
 

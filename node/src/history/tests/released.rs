@@ -1,9 +1,9 @@
 //! Imitates the notes and the history file of 0.2.0.
 
-use crate::history::frame::{Checkpoint, head};
-use crate::history::notes::EncodedNotes;
+use crate::history::frame::{Checkpoint, encode_frame_header};
+use crate::history::notes::DeltaNotes;
 use crate::history::recorder::History;
-use crate::history::version::{Content, Version, is_plain};
+use crate::history::version::{Version, VersionKind, is_value_without_ttl};
 use rumormill_core::store::{KeyRange, Kind, Recorder, RegisterChange, SentDelta};
 use rumormill_core::{Instant, Store, record};
 use std::sync::Arc;
@@ -27,9 +27,20 @@ impl Recorder for WithoutAges {
     }
 
     fn notes(&self, delta: &SentDelta<'_>) -> Vec<u8> {
-        let EncodedNotes { names, writes, since_us, deletes, .. } =
-            record::decode(&self.0.notes(delta)).expect("valid notes");
-        record::encode(&EncodedNotes { names, writes, since_us, deletes, ..EncodedNotes::default() })
+        let DeltaNotes {
+            token_names: names,
+            write_notes: writes,
+            deletes_complete_since_us: since_us,
+            deletes,
+            ..
+        } = record::decode(&self.0.notes(delta)).expect("valid notes");
+        record::encode(&DeltaNotes {
+            token_names: names,
+            write_notes: writes,
+            deletes_complete_since_us: since_us,
+            deletes,
+            ..DeltaNotes::default()
+        })
     }
 
     fn on_notes(&self, notes: &[u8]) {
@@ -44,21 +55,21 @@ impl Recorder for WithoutAges {
 /// Returns a file of format 1 with the versions of `history`.
 pub(super) fn format_1(history: &History, store: &Store) -> Vec<u8> {
     let state = history.lock();
-    let values = store.register_writes_from("").filter(|(_, write)| is_plain(write));
+    let values = store.register_writes_from("").filter(|(_, write)| is_value_without_ttl(write));
     let store_hash = values.fold(0, |hash, (_, write)| hash ^ write.id);
     let mut body = Checkpoint { at: Instant::ZERO, store_hash }.to_bytes().to_vec();
     let mut author_number = 0_usize;
     for key in state.table.keys_from("") {
         let list = state.table.get(key.as_str()).expect("every key in the index has a list");
-        for version in list.versions().iter().filter(|version| version.content != Content::Marker) {
+        for version in list.versions().iter().filter(|version| version.kind != VersionKind::Marker) {
             // The encoder omits trailing fields that are zero.
-            let version = Version { arrival: None, known_purge_us: 0, ..version.clone() };
+            let version = Version { arrival: None, purge_known_to_writer_us: 0, ..version.clone() };
             let line = record::encode(&(Some(key.as_str()), Some(&*version.author), author_number, &version));
             body.extend((line.len() as u32).to_le_bytes());
             body.extend(line);
             author_number += 1;
         }
     }
-    let head = head(body.len(), xxh3_64(&body)).expect("a small frame");
+    let head = encode_frame_header(body.len(), xxh3_64(&body)).expect("a small frame");
     [b"rumormill history 1\n".as_slice(), &head, &body].concat()
 }

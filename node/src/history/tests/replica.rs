@@ -1,11 +1,11 @@
 //! A store with a history, but without an engine.
 
 use super::{DEFAULT, Directory, describe_plan, key, plan_prefix, request, text};
-use crate::history::plan::Plan;
-use crate::history::purge::Subject;
+use crate::history::plan::RollbackPlan;
+use crate::history::purge::PurgeSubject;
 use crate::history::recorder::History;
-use crate::history::saver::Saver;
-use crate::history::state::Settings;
+use crate::history::saver::HistorySaver;
+use crate::history::state::HistorySettings;
 use crate::history::table::KeyHash;
 use crate::history::{HistoryError, VersionView, load, timeline};
 use rumormill_core::store::{Delta, Limits};
@@ -32,7 +32,7 @@ pub(super) fn store(name: &str) -> Store {
 pub(super) struct Replica {
     pub(super) store: Store,
     pub(super) history: Arc<History>,
-    saver: Option<Saver>,
+    saver: Option<HistorySaver>,
 }
 
 impl Replica {
@@ -40,15 +40,20 @@ impl Replica {
         Self::open(store(name), None, DEFAULT)
     }
 
-    pub(super) fn open(store: Store, directory: Option<&Directory>, settings: Settings) -> Self {
+    pub(super) fn open(store: Store, directory: Option<&Directory>, settings: HistorySettings) -> Self {
         let replica = Self::unsynced(store, directory, settings);
-        replica.history.current().start_recording();
+        replica.history.lock_and_advance().start_recording();
         replica
     }
 
-    pub(super) fn unsynced(mut store: Store, directory: Option<&Directory>, settings: Settings) -> Self {
+    pub(super) fn unsynced(
+        mut store: Store,
+        directory: Option<&Directory>,
+        settings: HistorySettings,
+    ) -> Self {
         let path = directory.map(|directory| directory.0.as_path());
-        let history = load::open(&mut store, path, settings, Box::new(now)).expect("the history is enabled");
+        let history =
+            load::open_history(&mut store, path, settings, Box::new(now)).expect("the history is enabled");
         Self { store, history, saver: None }
     }
 
@@ -56,7 +61,7 @@ impl Replica {
     pub(super) fn save(&mut self, directory: &Directory) {
         match &self.saver {
             Some(saver) => saver.save(),
-            None => self.saver = Some(Saver::new(self.history.clone(), directory.0.clone())),
+            None => self.saver = Some(HistorySaver::new(self.history.clone(), directory.0.clone())),
         }
     }
 
@@ -87,12 +92,12 @@ impl Replica {
 
     /// Returns the JSON text that a rollback to the previous value writes.
     pub(super) fn previous(&self, name: &str) -> Result<String, HistoryError> {
-        let view = Plan::for_key(&self.history.lock(), &self.store, &key(name), None)?.view(false);
+        let view = RollbackPlan::for_key(&self.history.lock(), &self.store, &key(name), None)?.view(false);
         Ok(view.changes[0].value.as_ref().map_or("deleted", |value| value.0.get()).to_owned())
     }
 
     pub(super) fn purge(&mut self, name: &str) {
-        let (key, value) = Subject::Key(KeyHash::of(name)).mark(now().as_micros());
+        let (key, value) = PurgeSubject::Key(KeyHash::of(name)).encode_mark(now().as_micros());
         self.store.set(&key, value, None, now()).expect("a register");
     }
 

@@ -8,7 +8,7 @@ use rumormill_core::{Instant, State};
 #[test]
 fn token_name_travels_with_rumors_and_repair_but_not_through_a_store_without_history() {
     let [mut a, mut b, mut c, mut d] = ["a", "b", "c", "d"].map(Replica::new);
-    a.history.set_token(Some("bot".into()));
+    a.history.set_author_token(Some("bot".into()));
     let rumor = a.set("k", "1");
     b.receive(&a.store, rumor.clone());
     repair(&mut b.store, &mut c.store);
@@ -22,7 +22,7 @@ fn reordered_rumors_keep_their_token_names_and_leave_no_gap() {
     let [mut a, mut b, mut c] = ["a", "b", "c"].map(Replica::new);
     let first = a.set("k", "1");
     repair(&mut a.store, &mut b.store);
-    b.history.set_token(Some("bot".into()));
+    b.history.set_author_token(Some("bot".into()));
     let second = b.set("k", "2");
     c.receive(&b.store, second);
     assert!(c.versions("k").is_empty(), "the rumor waits for its predecessor");
@@ -68,7 +68,7 @@ fn deletes_without_tombstones_keep_their_time_and_token() {
     repair(&mut a.store, &mut b.store);
     repair(&mut a.store, &mut c.store);
     let before = now();
-    a.history.set_token(Some("bot".into()));
+    a.history.set_author_token(Some("bot".into()));
     names.iter().for_each(|name| drop(a.delete(name)));
     collect_tombstones(&mut a.store);
     repair(&mut a.store, &mut b.store);
@@ -110,7 +110,7 @@ fn node_that_synced_later_refuses_earlier_times() {
     a.set("k", "1");
     let mut late = Replica::unsynced(store("late"), None, DEFAULT);
     repair(&mut a.store, &mut late.store);
-    late.history.current().start_recording();
+    late.history.lock_and_advance().start_recording();
     assert_eq!(late.history.lock().table.lists().count(), 0, "the first sync is not recorded");
     assert!(matches!(late.plan(before), Err(HistoryError::TooOld { .. })));
     assert_eq!(late.plan(now()), Ok(Vec::new()));
@@ -216,7 +216,7 @@ fn deleted_leases_do_not_evict_the_history_of_registers() {
     for name in (0..5_000).map(|number| format!("lease/{number}")) {
         a.lease(&name, 600);
         a.delete(&name);
-        assert!(a.history.lock().table.presence.bytes() <= SMALL.bytes_max / 16);
+        assert!(a.history.lock().table.unversioned_values.memory_bytes() <= SMALL.bytes_max / 16);
     }
     assert_eq!(a.plan(before).expect("no gap"), ["quiet=old"]);
 }
@@ -228,7 +228,7 @@ fn key_that_was_created_after_an_expired_delete_is_deleted() {
     a.delete("k");
     let cutoff = now();
     a.set("k", "2");
-    a.history.current().expire(cutoff);
+    a.history.lock_and_advance().expire(cutoff);
     assert_eq!(a.plan(cutoff).expect("no gap"), ["k deleted"]);
 }
 
@@ -328,7 +328,7 @@ fn versions_expire_by_the_time_since_they_were_replaced() {
     a.delete("gone");
     let cutoff = now();
     a.set("k", "3");
-    a.history.current().expire(cutoff);
+    a.history.lock_and_advance().expire(cutoff);
     assert_eq!(a.versions("k"), ["3//Current", "2//Replaced"]);
     assert!(a.history.lock().table.get("gone").is_none());
     assert_eq!(a.plan(cutoff).expect("no gap"), ["k=2"]);

@@ -21,7 +21,7 @@ fn rewrite_saves_the_state_at_its_start_in_small_parts_while_the_history_changes
     }
     let expected = contents(&a);
     let store = a.store.clone();
-    let checkpoint = a.history.take_batch(false).checkpoint;
+    let checkpoint = a.history.take_unsaved_batch(false).checkpoint;
     let mut sizes = Vec::new();
     let parts = std::iter::from_fn(|| {
         for name in names.iter().skip(sizes.len()).step_by(20) {
@@ -33,8 +33,8 @@ fn rewrite_saves_the_state_at_its_start_in_small_parts_while_the_history_changes
         }
         a.history.lock().table.next_snapshot_part().inspect(|part| sizes.push(part.len()))
     });
-    let file = HistoryFile::create(&directory.0, checkpoint, parts).expect("write the file");
-    file.install(&directory.0).expect("rename the file");
+    let file = HistoryFile::create_temporary(&directory.0, checkpoint, parts).expect("write the file");
+    file.replace_current_file(&directory.0).expect("rename the file");
     // The expiry changes all lists, so the sixth part contains all that remain.
     assert_eq!(sizes.len(), 6);
     assert!(sizes[..5].iter().all(|size| *size < 130 << 10), "{sizes:?}");
@@ -50,11 +50,11 @@ fn backlog_of_purges_visits_only_the_purged_lists() {
         a.delete(&format!("k/{number}"));
     }
     // A snapshot in progress marks each list that an update visits.
-    a.history.take_batch(false);
+    a.history.take_unsaved_batch(false);
     for number in 0..500 {
         a.purge(&format!("k/{number}"));
     }
     let state = a.history.lock();
     assert_eq!(state.purged_versions, 1_000);
-    assert_eq!(state.table.lists().filter(|list| list.snapshot > 0).count(), 500);
+    assert_eq!(state.table.lists().filter(|list| list.last_dump_number > 0).count(), 500);
 }

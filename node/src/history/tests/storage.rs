@@ -2,7 +2,7 @@
 
 use super::replica::{Replica, now, store};
 use super::{DEFAULT, Directory, SMALL, released};
-use crate::history::state::Settings;
+use crate::history::state::HistorySettings;
 use crate::history::{HistoryError, load};
 use std::fs;
 
@@ -15,9 +15,9 @@ fn busy_key_stays_within_the_limit_and_does_not_evict_quiet_keys() {
     }
     let busy = "b".repeat(256);
     for number in 0..10_000 {
-        a.history.set_token(Some(format!("{:064}", number % 2).into()));
+        a.history.set_author_token(Some(format!("{:064}", number % 2).into()));
         a.set(&busy, &number.to_string());
-        assert!(a.history.lock().table.bytes() <= SMALL.bytes_max);
+        assert!(a.history.lock().table.memory_bytes() <= SMALL.bytes_max);
         if number % 50 == 0 {
             a.save(&directory);
             assert!(file_size(&directory) <= SMALL.bytes_max);
@@ -37,9 +37,9 @@ fn steady_overwrites_of_a_full_history_need_no_further_evictions() {
     let mut overwrite = |rounds: std::ops::Range<usize>| {
         let mut evictions = 0;
         for number in rounds.start * 20..rounds.end * 20 {
-            let before = a.history.lock().table.bytes();
+            let before = a.history.lock().table.memory_bytes();
             a.set(&format!("key/{}", number % 20), &format!("{:04}", number / 20));
-            evictions += usize::from(a.history.lock().table.bytes() < before);
+            evictions += usize::from(a.history.lock().table.memory_bytes() < before);
         }
         evictions
     };
@@ -52,7 +52,7 @@ fn steady_overwrites_of_a_full_history_need_no_further_evictions() {
     assert_eq!(versions[1..].join(" "), expected.join(" ") + "/gap");
 
     // The lists grow again once there is room.
-    a.history.current().expire(now());
+    a.history.lock_and_advance().expire(now());
     (0..100).for_each(|round| drop(a.set("key/7", &round.to_string())));
     assert_eq!(a.versions("key/7").len(), 101);
 }
@@ -85,8 +85,13 @@ fn damaged_or_outdated_file_keeps_intact_versions_but_is_not_trusted() {
         }
     }
     assert!(
-        load::open(&mut store("a"), Some(&directory.0), Settings { bytes_max: 0, ..DEFAULT }, Box::new(now))
-            .is_none()
+        load::open_history(
+            &mut store("a"),
+            Some(&directory.0),
+            HistorySettings { bytes_max: 0, ..DEFAULT },
+            Box::new(now)
+        )
+        .is_none()
     );
     assert!(!file.exists(), "disabling the history removes its file");
 }
@@ -102,7 +107,7 @@ fn ten_million_overwrites_stay_within_the_default_limit() {
         // Half of the writes go to one key, and the others to 10,000 keys.
         let slot = if number % 2 == 0 { 10_000 } else { number / 2 % 10_000 };
         a.set(&format!("bench/{slot}"), "0123456789abcdef0123456789abcdef");
-        memory_max = memory_max.max(a.history.lock().table.bytes());
+        memory_max = memory_max.max(a.history.lock().table.memory_bytes());
         if number % 10_000 == 0 {
             a.save(&directory);
             file_max = file_max.max(file_size(&directory));
@@ -121,7 +126,7 @@ fn full_file_of_format_1_opens_with_all_versions() {
     for number in 0..600 {
         a.set("k", &number.to_string());
     }
-    assert!(a.history.lock().table.bytes() > SMALL.bytes_max);
+    assert!(a.history.lock().table.memory_bytes() > SMALL.bytes_max);
     fs::write(directory.history_file(), released::format_1(&a.history, &a.store)).expect("write the file");
     let upgraded = Replica::open(a.store.clone(), Some(&directory), SMALL);
     assert_eq!(upgraded.versions("k"), a.versions("k"));

@@ -1,6 +1,6 @@
 //! The reasons for which an observer's connection ends.
 
-use crate::read::Interrupted;
+use crate::read::ReadInterrupted;
 
 /// The reason that an observer's connection ended.
 #[derive(Debug, Clone, Copy)]
@@ -13,12 +13,12 @@ pub(super) enum CloseReason {
     Invalidated,
 }
 
-impl From<Interrupted> for CloseReason {
-    fn from(error: Interrupted) -> Self {
+impl From<ReadInterrupted> for CloseReason {
+    fn from(error: ReadInterrupted) -> Self {
         match error {
-            Interrupted::Stopped(_) => Self::NodeStops,
-            Interrupted::Invalidated(_) => Self::Invalidated,
-            Interrupted::Overrun => Self::Slow,
+            ReadInterrupted::Stopped(_) => Self::NodeStops,
+            ReadInterrupted::Invalidated(_) => Self::Invalidated,
+            ReadInterrupted::Overrun => Self::Slow,
         }
     }
 }

@@ -10,11 +10,11 @@ mod requests;
 
 use crate::handle::NodeHandle;
 use crate::http::authentication::Authenticator;
-use crate::http::policy::{Policy, ScopeRule};
+use crate::http::policy::{RoutePolicy, ScopeRule};
 use crate::http::problem::{Failure, problem};
 use crate::http::quota::Quota;
 use crate::http::routes::Routes;
-use crate::http::upgrade::upgrade;
+use crate::http::upgrade::validate_upgrade;
 use crate::net::address::OBSERVE_PATH;
 use crate::runtime::gate::SyncRequirement;
 use axum::Extension;
@@ -43,7 +43,7 @@ pub(super) fn routes() -> Routes {
     Routes::new().get(
         OBSERVE_PATH,
         observe,
-        Policy::new(Role::Read, ScopeRule::Filtered, SyncRequirement::Revocations),
+        RoutePolicy::new(Role::Read, ScopeRule::Filtered, SyncRequirement::Revocations),
     )
 }
 
@@ -52,14 +52,14 @@ async fn observe(
     Extension(authenticator): Extension<Authenticator>,
     request: axum::extract::Request,
 ) -> Result<Response, Failure> {
-    let upgrade = upgrade(request, "the observer endpoint for dashboards", SUBPROTOCOLS)?;
+    let upgrade = validate_upgrade(request, "the observer endpoint for dashboards", SUBPROTOCOLS)?;
     let permissions = upgrade.permissions();
     let Some(permit) = SLOTS.acquire(permissions.token_id()) else {
         let detail = format!("the limit of {OBSERVERS_MAX} observers is reached; close one and retry");
         return Err(problem(StatusCode::SERVICE_UNAVAILABLE, "busy", "Too many observers", detail));
     };
     let remote = upgrade.remote();
-    let badge = permissions.can_join().then(|| authenticator.issue_badge());
+    let badge = permissions.can_join_as_browser_client().then(|| authenticator.issue_browser_credential());
     let config = WebSocketConfig::default()
         .read_buffer_size(BUFFER_BYTES)
         .write_buffer_size(BUFFER_BYTES)
@@ -67,7 +67,8 @@ async fn observe(
         .max_frame_size(Some(REQUEST_BYTES_MAX));
     Ok(upgrade.open(config, async move |socket| {
         info!(node = %node.id(), %remote, "an observer connected");
-        let end = observer::serve(node.clone(), socket, authenticator, permissions, badge, permit).await;
+        let end =
+            observer::serve_observer(node.clone(), socket, authenticator, permissions, badge, permit).await;
         info!(node = %node.id(), %remote, because = end.as_str(), "an observer disconnected");
     }))
 }

@@ -10,9 +10,9 @@ use crate::http::quota::Permit;
 use crate::http::trace;
 use crate::http::upgrade::{Socket, close};
 use crate::net::address::is_loopback;
-use crate::observability::events::Start;
+use crate::observability::events::WatchFrom;
 use crate::observability::subscription::Subscription;
-use crate::read::{Interrupted, Reader, Scan};
+use crate::read::{KeyScan, ReadInterrupted, ScopedReader};
 use crate::runtime::convert;
 use crate::runtime::store_driver::status;
 use bytes::Bytes;
@@ -51,7 +51,7 @@ const TRACE_BATCH_MAX: usize = 512;
 /// Time limit for a write to an observer that is not reading. The observer is then disconnected.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(20);
 
-pub(super) async fn serve(
+pub(super) async fn serve_observer(
     node: NodeHandle,
     socket: Socket,
     authenticator: Authenticator,
@@ -85,28 +85,28 @@ enum Never {}
 
 pub(super) struct Observer {
     pub(super) node: NodeHandle,
-    pub(super) reader: Reader,
+    pub(super) reader: ScopedReader,
     socket: Socket,
     authenticator: Authenticator,
     pub(super) permissions: Permissions,
     subscription: Arc<Subscription>,
     trace: broadcast::Receiver<TraceRecord>,
     /// The number of the store's facts that precede those still to be sent.
-    fact_count: u64,
+    sent_fact_count: u64,
     /// The member list as last sent to the observer.
-    members: BTreeMap<NodeId, MemberView>,
+    sent_members: BTreeMap<NodeId, MemberView>,
     /// Whether a member has appeared or changed since failover tokens were last sent.
     has_member_changes: bool,
     /// The members for which the observer has a failover token.
-    members_with_token: BTreeSet<NodeId>,
-    updated_at: Instant,
+    members_with_failover_token: BTreeSet<NodeId>,
+    last_update_sent_at: Instant,
     /// The time of the oldest unanswered ping.
     unanswered_ping_at: Option<Instant>,
     pub(super) queries: PendingQueries,
 }
 
 /// The part of a snapshot or an update that describes the node and the cluster.
-struct Overview {
+struct ClusterOverview {
     at_us: u64,
     status: Box<StatusView>,
     members: Vec<MemberView>,
@@ -118,28 +118,31 @@ impl Observer {
         socket: Socket,
         authenticator: Authenticator,
         permissions: Permissions,
-    ) -> Result<Self, Interrupted> {
+    ) -> Result<Self, ReadInterrupted> {
         let reader = permissions.reader(&node);
-        let subscription = reader.subscribe(&reader.select(""), Start::Now).await?.subscription;
+        let subscription = reader.subscribe(&reader.select(""), WatchFrom::Now).await?.subscription;
         let (trace, fact_count) = node
-            .call(|driver| {
+            .call_driver(|driver| {
                 let now = driver.now();
-                (driver.listener.observe(&mut driver.engine, now), driver.engine.state().fact_count())
+                (
+                    driver.event_listener.subscribe_to_trace(&mut driver.engine, now),
+                    driver.engine.state().fact_count(),
+                )
             })
             .await?;
         Ok(Self {
-            node: node.with_author(permissions.name()),
+            node: node.with_author(permissions.token_name()),
             reader: reader.clone(),
             socket,
             authenticator,
             permissions,
             subscription,
             trace,
-            fact_count,
-            members: BTreeMap::new(),
+            sent_fact_count: fact_count,
+            sent_members: BTreeMap::new(),
             has_member_changes: false,
-            members_with_token: BTreeSet::new(),
-            updated_at: Instant::now(),
+            members_with_failover_token: BTreeSet::new(),
+            last_update_sent_at: Instant::now(),
             unanswered_ping_at: None,
             queries: PendingQueries::new(reader),
         })
@@ -156,12 +159,12 @@ impl Observer {
         let mut tick = interval(TICK);
         tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let node = self.node.clone();
-        let stopping = node.stopping();
+        let stopping = node.shutdown_requested();
         tokio::pin!(stopping);
         loop {
             tokio::select! {
                 _ = tick.tick() => {
-                    self.update().await?;
+                    self.send_pending_updates().await?;
                     self.send_failover_tokens().await?;
                     self.send_trace().await?;
                     self.send_facts().await?;
@@ -170,7 +173,7 @@ impl Observer {
                     // A pong may have arrived while a long update was being sent.
                     if let Some(message) = self.socket.next().now_or_never() {
                         self.unanswered_ping_at = None;
-                        self.receive(message).await?;
+                        self.handle_message(message).await?;
                     }
                     if self.unanswered_ping_at.is_some_and(|unanswered_ping_at| unanswered_ping_at.elapsed() >= SILENCE_MAX) {
                         return Err(CloseReason::Silent);
@@ -180,10 +183,10 @@ impl Observer {
                 }
                 message = self.socket.next() => {
                     self.unanswered_ping_at = None;
-                    self.receive(message).await?;
+                    self.handle_message(message).await?;
                 }
-                Some(QueryResult { message, turn }) = self.queries.next() => {
-                    self.send(text(message)).await?;
+                Some(QueryResult { encoded_reply: message, reply_slot: turn }) = self.queries.next() => {
+                    self.send(text_message(message)).await?;
                     drop(turn);
                 }
                 () = &mut stopping => return Err(CloseReason::NodeStops),
@@ -191,11 +194,11 @@ impl Observer {
         }
     }
 
-    async fn update(&mut self) -> Result<(), CloseReason> {
-        if !self.subscription.changes().has_events && self.updated_at.elapsed() < HEARTBEAT {
+    async fn send_pending_updates(&mut self) -> Result<(), CloseReason> {
+        if !self.subscription.changes().has_events && self.last_update_sent_at.elapsed() < HEARTBEAT {
             return Ok(());
         }
-        self.updated_at = Instant::now();
+        self.last_update_sent_at = Instant::now();
         loop {
             let mut entries = Vec::new();
             let mut gone = Vec::new();
@@ -207,7 +210,7 @@ impl Observer {
                 }
             }
             self.send_update(entries, gone).await?;
-            if self.subscription.changes().batch.is_empty() {
+            if self.subscription.changes().batch_being_sent.is_empty() {
                 return Ok(());
             }
         }
@@ -215,9 +218,9 @@ impl Observer {
 
     /// Sends the first page of entries as a snapshot, and each further page as an update.
     async fn send_snapshot(&mut self, badge: Option<String>) -> Result<(), CloseReason> {
-        let mut scan = Scan::new(&self.reader, self.reader.select(""));
+        let mut scan = KeyScan::new(&self.reader, self.reader.select(""));
         let entries = scan.next_page().await?;
-        let Overview { at_us, status, members } = self.overview().await?;
+        let ClusterOverview { at_us, status, members } = self.read_overview().await?;
         self.send_message(&ServerMessage::Snapshot { at_us, status, members, entries, badge }).await?;
         while !scan.is_done() {
             let entries = scan.next_page().await?;
@@ -227,28 +230,28 @@ impl Observer {
     }
 
     async fn send_update(&mut self, entries: Vec<EntryView>, gone: Vec<Gone>) -> Result<(), CloseReason> {
-        let Overview { at_us, status, members } = self.overview().await?;
+        let ClusterOverview { at_us, status, members } = self.read_overview().await?;
         self.send_message(&ServerMessage::Update { at_us, status, members, entries, gone }).await
     }
 
     /// Reads the node's status, and the members that differ from the observer's list.
-    async fn overview(&mut self) -> Result<Overview, Interrupted> {
-        let read = self.node.call(|driver| Overview {
+    async fn read_overview(&mut self) -> Result<ClusterOverview, ReadInterrupted> {
+        let read = self.node.call_driver(|driver| ClusterOverview {
             at_us: driver.engine.state().unix(driver.now()).as_micros(),
             status: Box::new(status(driver)),
             members: convert::members(&driver.engine, driver.now()),
         });
         let mut overview = read.await?;
         *overview.status = self.reader.redact(*overview.status)?;
-        overview.members.retain(|member| self.members.get(&member.id) != Some(member));
+        overview.members.retain(|member| self.sent_members.get(&member.id) != Some(member));
         for member in &overview.members {
-            let before = self.members.insert(member.id.clone(), member.clone());
+            let before = self.sent_members.insert(member.id.clone(), member.clone());
             let is_active = member.status.is_active();
             let is_same = |before: MemberView| {
                 before.address == member.address && before.status.is_active() == is_active
             };
             if !before.is_some_and(is_same) {
-                self.members_with_token.remove(&member.id);
+                self.members_with_failover_token.remove(&member.id);
                 self.has_member_changes = true;
             }
         }
@@ -266,19 +269,20 @@ impl Observer {
         }
         let Some(token) = &self.permissions.token else { return Ok(()) };
         self.has_member_changes = false;
-        let others = self.members.values().filter(|member| {
+        let others = self.sent_members.values().filter(|member| {
             let address = member.address.as_deref().and_then(|address| Address::new(address).ok());
-            let is_other = member.id != *self.node.id() && !self.members_with_token.contains(&member.id);
+            let is_other =
+                member.id != *self.node.id() && !self.members_with_failover_token.contains(&member.id);
             is_other && member.status.is_active() && address.is_some_and(|at| is_loopback(at.host()))
         });
         let passes: Vec<(NodeId, String)> = others
-            .take(PASSES_MAX - self.members_with_token.len())
+            .take(PASSES_MAX - self.members_with_failover_token.len())
             .filter_map(|member| {
                 Some((member.id.clone(), self.authenticator.issue_failover_token(token, &member.id)?))
             })
             .collect();
         for (id, token) in passes {
-            self.members_with_token.insert(id.clone());
+            self.members_with_failover_token.insert(id.clone());
             self.send_message(&ServerMessage::Token { token, at: Some(id) }).await?;
         }
         Ok(())
@@ -329,8 +333,8 @@ impl Observer {
         enum FactMessage {
             Trace { facts: FactList, records: [(); 0], dropped: u64 },
         }
-        let (facts, count) = trace::facts_after(&self.reader, self.fact_count).await?;
-        self.fact_count = count;
+        let (facts, count) = trace::facts_after(&self.reader, self.sent_fact_count).await?;
+        self.sent_fact_count = count;
         if facts.records.is_empty() {
             return Ok(());
         }
@@ -351,10 +355,10 @@ impl Observer {
 }
 
 fn encode(notice: &impl Serialize) -> Message {
-    text(serde_json::to_vec(notice).expect("a server message always encodes").into())
+    text_message(serde_json::to_vec(notice).expect("a server message always encodes").into())
 }
 
-fn text(json: Bytes) -> Message {
+fn text_message(json: Bytes) -> Message {
     Message::Text(Utf8Bytes::try_from(json).expect("JSON is UTF-8"))
 }
 

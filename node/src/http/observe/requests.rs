@@ -3,9 +3,9 @@
 use super::close_reason::CloseReason;
 use super::observer::Observer;
 use crate::handle::NodeHandle;
-use crate::http::keys::entry_of;
+use crate::http::keys::entry_of_kind;
 use crate::http::peers;
-use crate::read::Reader;
+use crate::read::ScopedReader;
 use crate::write::{ChangeError, Condition, ValidatedChange, to_store_value};
 use rumormill_api::exact::{Command, Reply, ServerMessage, TimedRequest};
 use rumormill_api::{ArrivalRequest, Role};
@@ -17,7 +17,7 @@ use tracing::debug;
 const QUERIES_MAX: usize = 64;
 
 impl Observer {
-    pub(super) async fn receive(
+    pub(super) async fn handle_message(
         &mut self,
         message: Option<Result<Message, tokio_tungstenite::tungstenite::Error>>,
     ) -> Result<(), CloseReason> {
@@ -42,14 +42,16 @@ impl Observer {
                         }
                         Command::Query { at, query } => {
                             let reader = self.reader.clone();
-                            self.queries
-                                .spawn(id, &at, |turn| peers::query(reader, at.clone(), query, role, turn));
+                            self.queries.spawn(id, &at, |turn| {
+                                peers::query_member(reader, at.clone(), query, role, turn)
+                            });
                             return Ok(());
                         }
                         Command::Configure { at, changes } => {
                             let reader = self.reader.clone();
-                            self.queries
-                                .spawn(id, &at, |_| peers::configure(reader, at.clone(), changes, role));
+                            self.queries.spawn(id, &at, |_| {
+                                peers::configure_member(reader, at.clone(), changes, role)
+                            });
                             return Ok(());
                         }
                         command => {
@@ -67,8 +69,8 @@ impl Observer {
                     self.send_message(&ServerMessage::Answer { id, reply }).await
                 }
                 Err(error) => match serde_json::from_str(&text) {
-                    Ok(request) => self.query_arrival(request).await,
-                    Err(_) => self.refuse(&text, &error).await,
+                    Ok(request) => self.query_write_arrival(request).await,
+                    Err(_) => self.reject_malformed_request(&text, &error).await,
                 },
             },
             Some(Ok(Message::Binary(_)) | Err(tokio_tungstenite::tungstenite::Error::Capacity(_))) => {
@@ -79,7 +81,7 @@ impl Observer {
         }
     }
 
-    async fn query_arrival(&mut self, request: ArrivalRequest) -> Result<(), CloseReason> {
+    async fn query_write_arrival(&mut self, request: ArrivalRequest) -> Result<(), CloseReason> {
         let id = request.id;
         if self.queries.len() >= QUERIES_MAX {
             return self.send_message(&ServerMessage::Answer { id, reply: too_many_queries() }).await;
@@ -93,7 +95,11 @@ impl Observer {
     /// Replies with an error to a malformed request that has an ID, and otherwise closes the connection.
     ///
     /// Released dashboards match on the prefix "not a request", so it must not change.
-    async fn refuse(&mut self, text: &str, error: &serde_json::Error) -> Result<(), CloseReason> {
+    async fn reject_malformed_request(
+        &mut self,
+        text: &str,
+        error: &serde_json::Error,
+    ) -> Result<(), CloseReason> {
         debug!(target: "rumormill_node::http::observe", %error, "an observer sent an invalid request");
         let id = serde_json::from_str::<serde_json::Value>(text).ok().and_then(|value| value["id"].as_u64());
         match id {
@@ -113,22 +119,27 @@ fn too_many_queries() -> Reply {
 /// Returns `true` if the deadline has passed on the clock that the node reports to observers.
 async fn is_past_deadline(node: &NodeHandle, deadline_us: Option<u64>) -> bool {
     let Some(deadline_us) = deadline_us else { return false };
-    let now = node.call(|driver| driver.engine.state().unix(driver.now())).await;
+    let now = node.call_driver(|driver| driver.engine.state().unix(driver.now())).await;
     now.is_ok_and(|now| now.as_micros() > deadline_us)
 }
 
 /// Executes an observer's write command.
-async fn execute_write(node: &NodeHandle, reader: &Reader, command: Command, ttl: Option<Duration>) -> Reply {
+async fn execute_write(
+    node: &NodeHandle,
+    reader: &ScopedReader,
+    command: Command,
+    ttl: Option<Duration>,
+) -> Reply {
     let key = command.key();
     let kind = command.kind();
     let written =
-        async { node.change_checked(key, validate_command(&command, ttl)?, Condition::Always).await };
+        async { node.change_client_key(key, validate_command(&command, ttl)?, Condition::Always).await };
     let changed = match written.await {
         Ok((changed, _)) => changed,
         Err(why) => return Reply::Refused(why.to_string()),
     };
     let entry = match kind {
-        Some(kind) => entry_of(reader, key, kind).await.ok(),
+        Some(kind) => entry_of_kind(reader, key, kind).await.ok(),
         None => None,
     };
     entry.map_or(Reply::Gone { changed }, Reply::Done)

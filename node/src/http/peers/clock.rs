@@ -14,28 +14,30 @@ const APART_MAX_US: u64 = 100 * 366 * 24 * 3_600 * 1_000_000;
 
 /// The estimated offset of a member's clock from this node's, and its error bound.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct ClockRead {
-    pub(super) ahead_us: Option<i64>,
-    pub(super) within_us: u64,
+pub(super) struct ClockOffsetEstimate {
+    pub(super) peer_ahead_us: Option<i64>,
+    pub(super) error_bound_us: u64,
 }
 
-impl ClockRead {
+impl ClockOffsetEstimate {
     /// Converts a time on this node's clock to the earliest possible time on the member's clock, so that
     /// clock error cannot hide an event.
-    pub(super) fn earliest(self, at_us: u64) -> u64 {
-        at_us.saturating_add_signed(self.ahead_us.unwrap_or_default()).saturating_sub(self.within_us)
+    pub(super) fn earliest_peer_time_us(self, at_us: u64) -> u64 {
+        at_us
+            .saturating_add_signed(self.peer_ahead_us.unwrap_or_default())
+            .saturating_sub(self.error_bound_us)
     }
 }
 
 /// A clock sample, taken at some point between a request and its response.
 #[derive(Debug, Clone, Copy)]
-struct Reading {
+struct ClockSample {
     at_us: u64,
     requested_at: Instant,
     round_trip: Duration,
 }
 
-impl Reading {
+impl ClockSample {
     fn new(at_us: u64, requested_at: Instant) -> Self {
         Self { at_us, requested_at, round_trip: requested_at.elapsed() }
     }
@@ -48,17 +50,22 @@ impl Reading {
 
 /// Estimates the offset of a member's clock. Reading this node's own clock also goes through the driver and
 /// can be slow under load, so both samples contribute to the error bound.
-pub(super) async fn estimate(node: &NodeHandle, client: &Client) -> Result<ClockRead, String> {
-    let mut best = ClockRead { ahead_us: None, within_us: 0 };
+pub(super) async fn estimate_clock_offset(
+    node: &NodeHandle,
+    client: &Client,
+) -> Result<ClockOffsetEstimate, String> {
+    let mut best = ClockOffsetEstimate { peer_ahead_us: None, error_bound_us: 0 };
     for _ in 0..CLOCK_READINGS {
         let requested_at = Instant::now();
         let own = node.status().await.map_err(|error| error.to_string())?;
-        let own = Reading::new(own.at_us, requested_at);
+        let own = ClockSample::new(own.at_us, requested_at);
         let requested_at = Instant::now();
         let remote: StatusView = client.get("status").await.map_err(|error| error.to_string())?;
-        let remote = Reading::new(remote.at_us, requested_at);
+        let remote = ClockSample::new(remote.at_us, requested_at);
         let read = offset_between(own, remote)?;
-        if read.ahead_us.is_some() && (best.ahead_us.is_none() || read.within_us < best.within_us) {
+        if read.peer_ahead_us.is_some()
+            && (best.peer_ahead_us.is_none() || read.error_bound_us < best.error_bound_us)
+        {
             best = read;
         }
     }
@@ -67,10 +74,10 @@ pub(super) async fn estimate(node: &NodeHandle, client: &Client) -> Result<Clock
 
 /// Computes how far the member's clock is ahead of this node's. The error bound is half of the sum of both
 /// round trips.
-fn offset_between(own: Reading, remote: Reading) -> Result<ClockRead, String> {
+fn offset_between(own: ClockSample, remote: ClockSample) -> Result<ClockOffsetEstimate, String> {
     let within_us = micros((own.round_trip + remote.round_trip) / 2).max(1);
     if remote.at_us == 0 {
-        return Ok(ClockRead { ahead_us: None, within_us });
+        return Ok(ClockOffsetEstimate { peer_ahead_us: None, error_bound_us: within_us });
     }
     let here = own.at_us.saturating_add(micros(remote.midpoint().saturating_duration_since(own.midpoint())));
     if remote.at_us.abs_diff(here) > APART_MAX_US {
@@ -80,7 +87,10 @@ fn offset_between(own: Reading, remote: Reading) -> Result<ClockRead, String> {
             remote.at_us
         ));
     }
-    Ok(ClockRead { ahead_us: Some(remote.at_us.wrapping_sub(here).cast_signed()), within_us })
+    Ok(ClockOffsetEstimate {
+        peer_ahead_us: Some(remote.at_us.wrapping_sub(here).cast_signed()),
+        error_bound_us: within_us,
+    })
 }
 
 fn micros(span: Duration) -> u64 {
@@ -92,9 +102,9 @@ mod tests {
     use super::*;
 
     /// Returns a sample that starts `begun_us` after `first` and takes `took_us`.
-    fn reading(first: Instant, at_us: u64, begun_us: u64, took_us: u64) -> Reading {
+    fn reading(first: Instant, at_us: u64, begun_us: u64, took_us: u64) -> ClockSample {
         let [begun, round_trip] = [begun_us, took_us].map(Duration::from_micros);
-        Reading { at_us, requested_at: first + begun, round_trip }
+        ClockSample { at_us, requested_at: first + begun, round_trip }
     }
 
     #[test]
@@ -103,7 +113,7 @@ mod tests {
         let ahead = |own_took, told_at| {
             let own = reading(first, 1_000_000, 0, own_took);
             offset_between(own, reading(first, told_at, own_took, 200))
-                .map(|read| (read.ahead_us, read.within_us))
+                .map(|read| (read.peer_ahead_us, read.error_bound_us))
         };
         assert_eq!(ahead(0, 1_000_100), Ok((Some(0), 100)));
         assert_eq!(ahead(0, 1_005_100), Ok((Some(5_000), 100)));
@@ -126,6 +136,6 @@ mod tests {
             let refused = remote(own_at, at).unwrap_err();
             assert!(refused.contains("correct the clock that is wrong"), "{refused}");
         }
-        assert_eq!(remote(u64::MAX, u64::MAX).map(|read| read.ahead_us), Ok(Some(0)));
+        assert_eq!(remote(u64::MAX, u64::MAX).map(|read| read.peer_ahead_us), Ok(Some(0)));
     }
 }

@@ -7,14 +7,14 @@
 mod source;
 mod clock;
 
-pub(crate) use source::{client, local_seen_sequence};
+pub(crate) use source::{local_seen_sequence, member_client};
 
 use super::pending_queries::ReplySlot;
 use super::trace::FactQuery;
 use crate::handle::NodeHandle;
-use crate::observability::trace::is_routine;
-use crate::read::Reader;
-use clock::ClockRead;
+use crate::observability::trace::is_message_or_round;
+use crate::read::ScopedReader;
+use clock::ClockOffsetEstimate;
 use hyper::Method;
 use rumormill_api::exact::{self, Json, Reply};
 use rumormill_api::{
@@ -26,57 +26,63 @@ use rumormill_core::{Event, Kind, NodeId, TraceEvent, TraceRecord};
 use serde::Serialize;
 use serde_json::value::to_raw_value;
 use serde_json::{Map, Value};
-use source::{QueryError, Source};
+use source::{QueriedMember, QueryError};
 use std::collections::BTreeMap;
 
 /// Runs a query on the member `at`.
-pub(super) async fn query(
-    reader: Reader,
+pub(super) async fn query_member(
+    reader: ScopedReader,
     at: NodeId,
     query: PeerQuery,
     role: Role,
     turn: ReplySlot,
 ) -> Reply {
     let result = async {
-        let source = Source::new(&reader, &at, role).await?;
+        let source = QueriedMember::new(&reader, &at, role).await?;
         evaluate(&source, query, &turn).await
     };
-    reply(result.await)
+    to_reply(result.await)
 }
 
 /// Changes the settings of the member `at`.
-pub(super) async fn configure(reader: Reader, at: NodeId, changes: Map<String, Value>, role: Role) -> Reply {
+pub(super) async fn configure_member(
+    reader: ScopedReader,
+    at: NodeId,
+    changes: Map<String, Value>,
+    role: Role,
+) -> Reply {
     let result = async {
-        let source = Source::new(&reader, &at, role).await?;
-        Ok(json(&source.configure(changes).await?))
+        let source = QueriedMember::new(&reader, &at, role).await?;
+        Ok(to_json(&source.configure(changes).await?))
     };
-    reply(result.await)
+    to_reply(result.await)
 }
 
 /// Reports when, and from which peer, a member applied a write.
-pub(super) async fn query_write_arrival(reader: Reader, request: ArrivalRequest) -> Reply {
+pub(super) async fn query_write_arrival(reader: ScopedReader, request: ArrivalRequest) -> Reply {
     let ArrivalRequest { at, writer, sequence, .. } = request;
     let result = async {
-        let source = Source::new(&reader, &at, Role::Read).await?;
+        let source = QueriedMember::new(&reader, &at, Role::Read).await?;
         let query = FactQuery { after_us: None, writer: Some(writer.to_string()), sequence: Some(sequence) };
-        let Some(facts) = source.facts(query).await? else {
+        let Some(facts) = source.replication_facts(query).await? else {
             return Err(QueryError::Other(format!("the version of {at} does not record applied writes")));
         };
-        let ClockRead { ahead_us, within_us } = source.clock().await?;
+        let ClockOffsetEstimate { peer_ahead_us: ahead_us, error_bound_us: within_us } =
+            source.clock_offset().await?;
         let first = facts.records.into_iter().next();
         let at_us = first.as_ref().map(|record| record.at.as_micros());
         let from = first.and_then(|record| match record.fact {
             Fact::Applied { from, .. } | Fact::Changed { from, .. } => from,
             _ => None,
         });
-        Ok(json(&ArrivalView { at_us, from, ahead_us, within_us }))
+        Ok(to_json(&ArrivalView { at_us, from, ahead_us, within_us }))
     };
-    reply(result.await)
+    to_reply(result.await)
 }
 
 /// Makes the member `at` leave the cluster. The server's request timeout limits the wait.
-pub(super) async fn leave(node: &NodeHandle, at: &NodeId) -> Result<ExtendedStatus, String> {
-    let client = client(node, at, Role::Admin).await?;
+pub(super) async fn request_leave(node: &NodeHandle, at: &NodeId) -> Result<ExtendedStatus, String> {
+    let client = member_client(node, at, Role::Admin).await?;
     client.send(Method::POST, "leave", None::<&()>).await.map_err(|error| error.to_string())
 }
 
@@ -95,7 +101,7 @@ struct PastExtension {
     facts: Option<FactList>,
 }
 
-fn reply(result: Result<Json, QueryError>) -> Reply {
+fn to_reply(result: Result<Json, QueryError>) -> Reply {
     match result {
         Ok(value) => Reply::Shown(value),
         Err(error) => Reply::Refused(error.to_string()),
@@ -104,62 +110,71 @@ fn reply(result: Result<Json, QueryError>) -> Reply {
 
 /// Evaluates a query. A query that reads a clock does so before it waits for its turn, so that an unresponsive member
 /// does not delay the queries to other members.
-async fn evaluate(source: &Source<'_>, query: PeerQuery, turn: &ReplySlot) -> Result<Json, QueryError> {
+async fn evaluate(
+    source: &QueriedMember<'_>,
+    query: PeerQuery,
+    turn: &ReplySlot,
+) -> Result<Json, QueryError> {
     Ok(match query {
         PeerQuery::Members => {
             let members = source.members().await?;
             let status = source.status().await?;
-            json(&MembersReply { members, status })
+            to_json(&MembersReply { members, status })
         }
-        PeerQuery::Incidents => json(&source.incidents().await?),
-        PeerQuery::ZoneTag => json(&source.zone_tag()?),
-        PeerQuery::Seen { node, generation } => json(&source.seen(node, generation).await?),
-        PeerQuery::Config => json(&source.config().await?),
+        PeerQuery::Incidents => to_json(&source.incidents().await?),
+        PeerQuery::ZoneTag => to_json(&source.zone_tag()?),
+        PeerQuery::Seen { node, generation } => to_json(&source.seen_sequence(node, generation).await?),
+        PeerQuery::Config => to_json(&source.config().await?),
         PeerQuery::Versions { key } => {
             let key = Key::new(&key).map_err(|error| QueryError::Other(error.to_string()))?;
-            json(&versions(source.entries(&key).await?))
+            to_json(&versions_by_kind(source.entries(&key).await?))
         }
         PeerQuery::Services => {
-            turn.wait().await;
-            json(&source.services().await?)
+            turn.acquire().await;
+            to_json(&source.services().await?)
         }
         PeerQuery::Minutes => {
-            turn.wait().await;
-            json(&source.minutes().await?)
+            turn.acquire().await;
+            to_json(&source.minute_stats().await?)
         }
         PeerQuery::Trace { after_us } => {
-            turn.wait().await;
+            turn.acquire().await;
             let mut records = source.trace(Some(after_us)).await?;
-            records.retain(|record| !is_routine(&record.event));
-            json(&newest_records(records, after_us))
+            records.retain(|record| !is_message_or_round(&record.event));
+            to_json(&newest_records(records, after_us))
         }
         PeerQuery::Recent { after_us } => {
-            let ClockRead { ahead_us, within_us } = source.clock().await?;
-            turn.wait().await;
+            let ClockOffsetEstimate { peer_ahead_us: ahead_us, error_bound_us: within_us } =
+                source.clock_offset().await?;
+            turn.acquire().await;
             let records = newest_records(source.trace(Some(after_us)).await?, after_us);
-            let facts = source.facts(FactQuery { after_us: Some(after_us), ..FactQuery::default() }).await?;
+            let facts = source
+                .replication_facts(FactQuery { after_us: Some(after_us), ..FactQuery::default() })
+                .await?;
             let view = PastView { members: Vec::new(), records, ahead_us, within_us };
-            json(&Extended::new(view, PastExtension { facts }))
+            to_json(&Extended::new(view, PastExtension { facts }))
         }
         PeerQuery::Past => {
-            let ClockRead { ahead_us, within_us } = source.clock().await?;
+            let ClockOffsetEstimate { peer_ahead_us: ahead_us, error_bound_us: within_us } =
+                source.clock_offset().await?;
             let members = source.members().await?;
-            turn.wait().await;
+            turn.acquire().await;
             let records = source.trace(None).await?;
-            let facts = source.facts(FactQuery::default()).await?;
+            let facts = source.replication_facts(FactQuery::default()).await?;
             let view = PastView { members, records, ahead_us, within_us };
-            json(&Extended::new(view, PastExtension { facts }))
+            to_json(&Extended::new(view, PastExtension { facts }))
         }
         PeerQuery::Arrival { key, after_us } => {
-            let clock = source.clock().await?;
-            turn.wait().await;
-            let mut records = source.trace(Some(clock.earliest(after_us).saturating_sub(1))).await?;
+            let clock = source.clock_offset().await?;
+            turn.acquire().await;
+            let mut records =
+                source.trace(Some(clock.earliest_peer_time_us(after_us).saturating_sub(1))).await?;
             if source.is_local() {
                 // The observer knows this node's clock only approximately, so assume that it means the latest write.
                 records.retain(is_own_write);
                 records.reverse();
             }
-            json(&find_first_change(records.iter(), &key, after_us, clock))
+            to_json(&find_first_change(records.iter(), &key, after_us, clock))
         }
     })
 }
@@ -170,9 +185,9 @@ fn find_first_change<'a>(
     mut records: impl Iterator<Item = &'a TraceRecord>,
     wanted: &str,
     after_us: u64,
-    clock: ClockRead,
+    clock: ClockOffsetEstimate,
 ) -> ArrivalView {
-    let after_us = clock.earliest(after_us);
+    let after_us = clock.earliest_peer_time_us(after_us);
     let first = records.find_map(|record| match &record.event {
         TraceEvent::Node(Event::Changed { key, from, .. })
             if key.as_str() == wanted && record.at.as_micros() >= after_us =>
@@ -184,8 +199,8 @@ fn find_first_change<'a>(
     ArrivalView {
         at_us: first.as_ref().map(|(at_us, _)| *at_us),
         from: first.and_then(|(_, from)| from),
-        ahead_us: clock.ahead_us,
-        within_us: clock.within_us,
+        ahead_us: clock.peer_ahead_us,
+        within_us: clock.error_bound_us,
     }
 }
 
@@ -194,7 +209,7 @@ fn is_own_write(record: &TraceRecord) -> bool {
 }
 
 /// Returns the versions of a key's entries, by kind.
-fn versions(entries: Vec<exact::EntryView>) -> BTreeMap<Kind, String> {
+fn versions_by_kind(entries: Vec<exact::EntryView>) -> BTreeMap<Kind, String> {
     entries.into_iter().map(|entry| (entry.kind, entry.version)).collect()
 }
 
@@ -205,7 +220,7 @@ fn newest_records(mut records: Vec<TraceRecord>, after_us: u64) -> Vec<TraceReco
     records
 }
 
-fn json(value: &impl Serialize) -> Json {
+fn to_json(value: &impl Serialize) -> Json {
     Json(to_raw_value(value).expect("API types always encode"))
 }
 
@@ -224,7 +239,13 @@ mod tests {
     fn arrival_is_first_change_after_offset_adjusted_time() {
         let records = [changed(900, "k"), changed(5_000, "other"), changed(5_100, "k"), changed(6_000, "k")];
         let at = |after_us, ahead_us, within_us| {
-            find_first_change(records.iter(), "k", after_us, ClockRead { ahead_us, within_us }).at_us
+            find_first_change(
+                records.iter(),
+                "k",
+                after_us,
+                ClockOffsetEstimate { peer_ahead_us: ahead_us, error_bound_us: within_us },
+            )
+            .at_us
         };
         assert_eq!(at(900, Some(0), 0), Some(900), "at the moment itself");
         assert_eq!(at(1_000, Some(0), 0), Some(5_100));

@@ -3,12 +3,12 @@
 //! A member receives the observer's role but not its scope, which a released node would ignore. Each response that can
 //! describe keys therefore passes through the observer's reader.
 
-use super::clock::{self, ClockRead};
+use super::clock::{self, ClockOffsetEstimate};
 use crate::client::{Client, query_value};
 use crate::handle::{NodeHandle, Stopped};
 use crate::http::config;
 use crate::http::trace::{self, FactQuery};
-use crate::read::{Interrupted, Reader};
+use crate::read::{ReadInterrupted, ScopedReader};
 use crate::runtime::clock::is_of_generation;
 use hyper::{Method, StatusCode};
 use rumormill_api::{
@@ -31,14 +31,14 @@ pub(super) enum QueryError {
     #[error(transparent)]
     Stopped(#[from] Stopped),
     #[error(transparent)]
-    Interrupted(#[from] Interrupted),
+    Interrupted(#[from] ReadInterrupted),
     #[error("{0}")]
     Other(String),
 }
 
 /// The member that an observer queries.
-pub(super) struct Source<'a> {
-    reader: &'a Reader,
+pub(super) struct QueriedMember<'a> {
+    reader: &'a ScopedReader,
     /// `None` if the member is this node.
     peer: Option<Peer<'a>>,
 }
@@ -54,12 +54,16 @@ impl Peer<'_> {
     }
 }
 
-impl<'a> Source<'a> {
-    pub(super) async fn new(reader: &'a Reader, id: &'a NodeId, role: Role) -> Result<Self, QueryError> {
+impl<'a> QueriedMember<'a> {
+    pub(super) async fn new(
+        reader: &'a ScopedReader,
+        id: &'a NodeId,
+        role: Role,
+    ) -> Result<Self, QueryError> {
         if id == reader.node().id() {
             return Ok(Self { reader, peer: None });
         }
-        let client = client(reader.node(), id, role).await.map_err(QueryError::Other)?;
+        let client = member_client(reader.node(), id, role).await.map_err(QueryError::Other)?;
         Ok(Self { reader, peer: Some(Peer { id, client }) })
     }
 
@@ -73,8 +77,8 @@ impl<'a> Source<'a> {
         Ok(self.reader.redact(status)?)
     }
 
-    pub(super) async fn minutes(&self) -> Result<MinuteList, QueryError> {
-        let Some(peer) = &self.peer else { return Ok(self.reader.minutes().await?) };
+    pub(super) async fn minute_stats(&self) -> Result<MinuteList, QueryError> {
+        let Some(peer) = &self.peer else { return Ok(self.reader.minute_stats().await?) };
         let minutes = peer.get("minutes").await?;
         Ok(self.reader.redact(minutes)?)
     }
@@ -90,12 +94,12 @@ impl<'a> Source<'a> {
     }
 
     /// Returns the matching facts, or `None` if the member's version does not record facts.
-    pub(super) async fn facts(&self, query: FactQuery) -> Result<Option<FactList>, QueryError> {
+    pub(super) async fn replication_facts(&self, query: FactQuery) -> Result<Option<FactList>, QueryError> {
         let Some(peer) = &self.peer else {
             return Ok(Some(trace::matching_facts(self.reader, query).await?));
         };
         let request = async {
-            match peer.client.get(&format!("trace/facts?{}", query.encode())).await {
+            match peer.client.get(&format!("trace/facts?{}", query.to_query_string())).await {
                 Err(error) if error.status() == Some(StatusCode::NOT_FOUND) => Ok(None),
                 facts => facts.map(Some),
             }
@@ -129,9 +133,11 @@ impl<'a> Source<'a> {
     pub(super) async fn incidents(&self) -> Result<ExtendedIncidentList, QueryError> {
         match &self.peer {
             Some(peer) => peer.get("incidents").await,
-            None => {
-                Ok(self.reader.node().call(|driver| driver.listener.incidents.report(&driver.engine)).await?)
-            }
+            None => Ok(self
+                .reader
+                .node()
+                .call_driver(|driver| driver.event_listener.incidents.report(&driver.engine))
+                .await?),
         }
     }
 
@@ -139,7 +145,7 @@ impl<'a> Source<'a> {
         if let Some(peer) = &self.peer {
             return peer.get("config").await;
         }
-        let settings = config::configuration(self.reader.node()).await;
+        let settings = config::current_settings(self.reader.node()).await;
         settings.map_err(|failure| QueryError::Other(failure.detail()))
     }
 
@@ -156,7 +162,11 @@ impl<'a> Source<'a> {
         settings.map_err(|failure| QueryError::Other(failure.detail()))
     }
 
-    pub(super) async fn seen(&self, writer: NodeId, generation: Generation) -> Result<SeenView, QueryError> {
+    pub(super) async fn seen_sequence(
+        &self,
+        writer: NodeId,
+        generation: Generation,
+    ) -> Result<SeenView, QueryError> {
         match &self.peer {
             Some(peer) => peer.get(&format!("seen/{writer}/{}", generation.0)).await,
             None => Ok(local_seen_sequence(self.reader.node(), writer, generation).await?),
@@ -173,12 +183,13 @@ impl<'a> Source<'a> {
     }
 
     /// Returns the offset of the member's clock from this node's.
-    pub(super) async fn clock(&self) -> Result<ClockRead, QueryError> {
+    pub(super) async fn clock_offset(&self) -> Result<ClockOffsetEstimate, QueryError> {
         match &self.peer {
             Some(peer) => {
-                with_query_timeout(peer.id, clock::estimate(self.reader.node(), &peer.client)).await
+                with_query_timeout(peer.id, clock::estimate_clock_offset(self.reader.node(), &peer.client))
+                    .await
             }
-            None => Ok(ClockRead { ahead_us: Some(0), within_us: 0 }),
+            None => Ok(ClockOffsetEstimate { peer_ahead_us: Some(0), error_bound_us: 0 }),
         }
     }
 }
@@ -190,7 +201,7 @@ pub(crate) async fn local_seen_sequence(
     run: Generation,
 ) -> Result<SeenView, Stopped> {
     let requested = Writer { node: writer, generation: run };
-    node.call(move |driver| {
+    node.call_driver(move |driver| {
         let store = driver.engine.state();
         let in_generation = store
             .writers_of(&requested.node)
@@ -202,9 +213,9 @@ pub(crate) async fn local_seen_sequence(
 
 /// Returns a client for the HTTP API of the member `at`, limited to `role`. The API has the same address as
 /// the gossip socket.
-pub(crate) async fn client(node: &NodeHandle, at: &NodeId, role: Role) -> Result<Client, String> {
+pub(crate) async fn member_client(node: &NodeHandle, at: &NodeId, role: Role) -> Result<Client, String> {
     let id = at.clone();
-    let known = node.call(move |driver| {
+    let known = node.call_driver(move |driver| {
         let member = driver.engine.members().member(&id);
         (member.map(|member| member.address.clone()), driver.proofs.clone())
     });

@@ -1,17 +1,17 @@
-//! The watch of keys. Server-sent events and WebSocket messages are two encodings of the same [`Feed`].
+//! The watch of keys. Server-sent events and WebSocket messages are two encodings of the same [`WatchFeed`].
 
 #![allow(unused_qualifications, reason = "the utoipa macro generates qualified paths")]
 
 use super::socket::{self, Closed, Source, WatchSocket};
 use crate::handle::NodeHandle;
 use crate::http::admission::Admission;
-use crate::http::authorization::{Permissions, select};
-use crate::http::policy::{Policy, ScopeRule};
+use crate::http::authorization::{Permissions, select_keys_in_scope};
+use crate::http::policy::{RoutePolicy, ScopeRule};
 use crate::http::problem::{Failure, QueryString};
 use crate::http::routes::Routes;
 use crate::http::{sse, upgrade};
-use crate::observability::events::Start;
-use crate::read::{Feed, Preamble, Reader};
+use crate::observability::events::WatchFrom;
+use crate::read::{Preamble, ScopedReader, WatchFeed};
 use crate::runtime::convert::KeyEvent;
 use crate::runtime::gate::SyncRequirement;
 use axum::Extension;
@@ -28,8 +28,10 @@ use utoipa::IntoParams;
 use utoipa_axum::routes;
 
 pub(super) fn routes() -> Routes {
-    Routes::new()
-        .api(routes!(watch), Policy::new(Role::Read, ScopeRule::Filtered, SyncRequirement::Revocations))
+    Routes::new().api_route(
+        routes!(watch),
+        RoutePolicy::new(Role::Read, ScopeRule::Filtered, SyncRequirement::Revocations),
+    )
 }
 
 #[derive(Debug, Deserialize, IntoParams)]
@@ -68,21 +70,21 @@ struct WatchQuery {
 ))]
 async fn watch(
     State(node): State<NodeHandle>,
-    reader: Reader,
+    reader: ScopedReader,
     Extension(permissions): Extension<Permissions>,
     Extension(admission): Extension<Admission>,
     QueryString(WatchQuery { prefix, last_event_id }): QueryString<WatchQuery>,
     request: Request,
 ) -> Result<Response, Failure> {
-    let selection = select(&reader, &prefix)?;
+    let selection = select_keys_in_scope(&reader, &prefix)?;
     let header = request.headers().get("last-event-id");
     let header = header.map(|id| String::from_utf8_lossy(id.as_bytes()).into_owned());
-    let start = header.or(last_event_id).map_or(Start::Now, Start::After);
-    if matches!(start, Start::After(_)) {
-        node.pass_gate().await?;
+    let start = header.or(last_event_id).map_or(WatchFrom::Now, WatchFrom::After);
+    if matches!(start, WatchFrom::After(_)) {
+        node.require_ready().await?;
     }
-    let feed = Feed::start(reader, selection, start).await?;
-    if upgrade::is_requested(request.headers()) {
+    let feed = WatchFeed::start(reader, selection, start).await?;
+    if upgrade::is_upgrade_requested(request.headers()) {
         return socket::respond(feed, request, admission, node);
     }
     let first = preamble_event(feed.preamble());
@@ -90,7 +92,7 @@ async fn watch(
     Ok(sse::respond(events, permissions, &admission))
 }
 
-impl Source for Feed {
+impl Source for WatchFeed {
     async fn send_to(mut self, socket: &mut WatchSocket) -> Result<Infallible, Closed> {
         socket.send(preamble_message(self.preamble()).into_iter().collect()).await?;
         loop {
@@ -132,7 +134,7 @@ fn preamble_message(preamble: &Preamble) -> Option<Message> {
 fn change_event(change: KeyEvent) -> Event {
     let text = serde_json::to_string(&change).expect("a watch event always encodes");
     let event = Event::default().event(event_name(&change)).data(text);
-    match change.id {
+    match change.resume_id {
         Some(id) => event.id(id),
         None => event,
     }
@@ -140,12 +142,13 @@ fn change_event(change: KeyEvent) -> Event {
 
 fn change_message(change: KeyEvent) -> Message {
     #[derive(Serialize)]
-    struct Content {
-        event: &'static str,
+    struct ChangeMessage {
+        #[serde(rename = "event")]
+        event_name: &'static str,
         #[serde(flatten)]
         change: KeyEvent,
     }
-    let content = Content { event: event_name(&change), change };
+    let content = ChangeMessage { event_name: event_name(&change), change };
     Message::text(serde_json::to_string(&content).expect("a watch event always encodes"))
 }
 

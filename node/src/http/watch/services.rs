@@ -5,11 +5,11 @@
 use super::socket::{self, Closed, Source, WatchSocket};
 use crate::cluster::Updates;
 use crate::http::admission::Admission;
-use crate::http::policy::{Policy, ScopeRule};
+use crate::http::policy::{RoutePolicy, ScopeRule};
 use crate::http::problem::{Failure, QueryString, problem};
 use crate::http::routes::Routes;
 use crate::http::service_query::ServiceQuery;
-use crate::read::{Interrupted, Reader, json};
+use crate::read::{ReadInterrupted, ScopedReader, json};
 use crate::runtime::convert;
 use crate::runtime::gate::SyncRequirement;
 use axum::Extension;
@@ -24,8 +24,10 @@ use utoipa_axum::routes;
 use xxhash_rust::xxh3::Xxh3Default;
 
 pub(super) fn routes() -> Routes {
-    Routes::new()
-        .api(routes!(watch_services), Policy::new(Role::Read, ScopeRule::Filtered, SyncRequirement::Ready))
+    Routes::new().api_route(
+        routes!(watch_services),
+        RoutePolicy::new(Role::Read, ScopeRule::Filtered, SyncRequirement::Ready),
+    )
 }
 
 /// Streams the selected service instances over a WebSocket.
@@ -44,54 +46,59 @@ pub(super) fn routes() -> Routes {
     (status = 426, description = "The request is not a WebSocket handshake"),
 ))]
 async fn watch_services(
-    reader: Reader,
+    reader: ScopedReader,
     Extension(admission): Extension<Admission>,
     QueryString(mut pairs): QueryString<Vec<(String, String)>>,
     request: Request,
 ) -> Result<Response, Failure> {
     let last_id = pairs.extract_if(.., |(name, _)| name == "last_event_id").last().map(|(_, id)| id);
     let query = ServiceQuery::parse(pairs)?;
-    if let Some(name) = &query.unknown {
+    if let Some(name) = &query.unknown_parameter {
         let detail = format!("unknown parameter '{name}'; use name, label, tag, select or last_event_id");
         return Err(problem(StatusCode::BAD_REQUEST, "invalid-query", "Invalid query", detail));
     }
     let node = reader.node().clone();
     let catalogs = node.watch_catalog().await?;
-    socket::respond(ServiceWatch { reader, query, catalogs, last_id }, request, admission, node)
+    socket::respond(
+        ServiceWatch { reader, query, catalogs, last_sent_list_id: last_id },
+        request,
+        admission,
+        node,
+    )
 }
 
 struct ServiceWatch {
-    reader: Reader,
+    reader: ScopedReader,
     query: ServiceQuery,
     catalogs: Updates<Arc<Catalog>>,
     /// The ID of the list that the client has.
-    last_id: Option<String>,
+    last_sent_list_id: Option<String>,
 }
 
 impl Source for ServiceWatch {
     async fn send_to(mut self, socket: &mut WatchSocket) -> Result<Infallible, Closed> {
         loop {
             let catalog = socket.wait_for(self.catalogs.next()).await?.ok_or(Closed::Stopping)?;
-            self.reader.check().map_err(Interrupted::from)?;
-            let positions = self.query.positions(&catalog).into_iter();
+            self.reader.check_credential().map_err(ReadInterrupted::from)?;
+            let positions = self.query.matching_indexes(&catalog).into_iter();
             let instances: Vec<&InstanceView> =
                 positions.map(|position| &catalog.instances[position]).collect();
-            let id = list_id(&instances).await;
-            if self.last_id.as_ref() == Some(&id) {
+            let id = instance_list_id(&instances).await;
+            if self.last_sent_list_id.as_ref() == Some(&id) {
                 continue;
             }
             let prefix = format!(r#"{{"event":"change","id":"{id}","services":"#);
-            socket.send_chunks(json::array(&prefix, instances.iter(), "}".to_owned())).await?;
-            self.last_id = Some(id);
+            socket.send_chunks(json::array_chunks(&prefix, instances.iter(), "}".to_owned())).await?;
+            self.last_sent_list_id = Some(id);
         }
     }
 }
 
-async fn list_id(instances: &[&InstanceView]) -> String {
+async fn instance_list_id(instances: &[&InstanceView]) -> String {
     let mut hasher = Xxh3Default::new();
-    for chunk in json::array("", instances.iter(), String::new()) {
+    for chunk in json::array_chunks("", instances.iter(), String::new()) {
         hasher.update(&chunk);
         yield_now().await;
     }
-    convert::hash(hasher.digest())
+    convert::format_hash(hasher.digest())
 }

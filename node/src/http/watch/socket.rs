@@ -7,9 +7,9 @@ use crate::client::KEEP_ALIVE_INTERVAL;
 use crate::handle::NodeHandle;
 use crate::http::admission::Admission;
 use crate::http::fragments::{FRAGMENT_BYTES_MAX, send_chunks, send_in_fragments};
-use crate::http::problem::{Failure, full};
-use crate::http::upgrade::{Socket, close, upgrade};
-use crate::read::Interrupted;
+use crate::http::problem::{Failure, connection_limit_response};
+use crate::http::upgrade::{Socket, close, validate_upgrade};
+use crate::read::ReadInterrupted;
 use axum::extract::Request;
 use axum::response::Response;
 use bytes::Bytes;
@@ -52,7 +52,7 @@ pub(super) enum Closed {
     #[error("the node is stopping")]
     Stopping,
     #[error(transparent)]
-    Interrupted(#[from] Interrupted),
+    Interrupted(#[from] ReadInterrupted),
 }
 
 /// Responds to an upgrade request, and then sends the messages of `source`.
@@ -62,9 +62,9 @@ pub(super) fn respond(
     admission: Admission,
     node: NodeHandle,
 ) -> Result<Response, Failure> {
-    let upgrade = upgrade(request, "a watch", SUBPROTOCOLS)?;
+    let upgrade = validate_upgrade(request, "a watch", SUBPROTOCOLS)?;
     if !admission.admit_watcher(&upgrade.permissions()) {
-        return Ok(full());
+        return Ok(connection_limit_response());
     }
     let remote = upgrade.remote();
     let config = WebSocketConfig::default()
@@ -75,13 +75,13 @@ pub(super) fn respond(
     Ok(upgrade.open(config, async move |socket| {
         let mut watch = WatchSocket {
             socket,
-            ping_at: Instant::now() + KEEP_ALIVE_INTERVAL,
-            pending_pings: 0,
+            next_ping_at: Instant::now() + KEEP_ALIVE_INTERVAL,
+            unanswered_pings: 0,
             _admission: admission,
         };
         let reason = tokio::select! {
             Err(reason) = source.send_to(&mut watch) => reason,
-            () = node.stopping() => Closed::Stopping,
+            () = node.shutdown_requested() => Closed::Stopping,
         };
         debug!(%remote, %reason, "a watch ended");
         let code = match reason {
@@ -95,9 +95,9 @@ pub(super) fn respond(
 /// The open WebSocket of a watch.
 pub(super) struct WatchSocket {
     socket: Socket,
-    ping_at: Instant,
+    next_ping_at: Instant,
     /// The number of pings since the client's last pong.
-    pending_pings: u32,
+    unanswered_pings: u32,
     /// Keeps the socket counted as a connection and as a watch.
     _admission: Admission,
 }
@@ -127,7 +127,7 @@ impl WatchSocket {
         loop {
             tokio::select! {
                 frame = self.socket.next() => self.on_frame(frame).await?,
-                () = sleep_until(self.ping_at) => self.ping().await?,
+                () = sleep_until(self.next_ping_at) => self.ping().await?,
                 value = &mut next => return Ok(value),
             }
         }
@@ -138,7 +138,7 @@ impl WatchSocket {
             // The library has queued a pong. Without a flush, a client that never reads could grow that queue.
             Some(Ok(Message::Ping(_))) => self.flush().await,
             Some(Ok(Message::Pong(_))) => {
-                self.pending_pings = 0;
+                self.unanswered_pings = 0;
                 Ok(())
             }
             Some(Ok(Message::Text(_) | Message::Binary(_)) | Err(Error::Capacity(_))) => {
@@ -149,11 +149,11 @@ impl WatchSocket {
     }
 
     async fn ping(&mut self) -> Result<(), Closed> {
-        if self.pending_pings == PENDING_PINGS_MAX {
+        if self.unanswered_pings == PENDING_PINGS_MAX {
             return Err(Closed::Unresponsive);
         }
-        self.pending_pings += 1;
-        self.ping_at = Instant::now() + KEEP_ALIVE_INTERVAL;
+        self.unanswered_pings += 1;
+        self.next_ping_at = Instant::now() + KEEP_ALIVE_INTERVAL;
         self.send(vec![Message::Ping(Bytes::new())]).await
     }
 

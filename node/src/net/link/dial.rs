@@ -1,11 +1,11 @@
 //! Opens an outbound gossip link, and turns each failure into a message for the operator.
 
-use super::socket::{failure, socket_config};
-use crate::net::address::{self, pin_to_ip, pinned};
+use super::socket::{socket_config, to_link_failure};
+use crate::net::address::{self, pin_to_ip, split_pinned_ip};
 use crate::net::faults::NetworkPath;
 use crate::net::resolver;
 use crate::runtime::clock::{Clock, ClockOffset};
-use crate::trust::{self, Credential, KEY, NoKey, Proofs, Stream};
+use crate::trust::{self, Credential, KEY, KeyProofs, NoKey, Stream};
 use hyper::{StatusCode, Uri, header};
 use rumormill_core::engine::LinkFailure;
 use rumormill_core::{Address, Codec};
@@ -40,12 +40,12 @@ pub(crate) struct DialError {
     pub(crate) failure: Option<LinkFailure>,
     pub(crate) reason: String,
     /// Whether the peer responded and rejected the link. Retrying does not fix such a failure.
-    pub(crate) is_refused: bool,
+    pub(crate) is_rejected_by_peer: bool,
 }
 
 impl From<String> for DialError {
     fn from(reason: String) -> Self {
-        Self { failure: None, reason, is_refused: false }
+        Self { failure: None, reason, is_rejected_by_peer: false }
     }
 }
 
@@ -53,14 +53,14 @@ impl From<String> for DialError {
 pub(crate) async fn dial(
     address: &Address,
     own: Option<&Address>,
-    proofs: Option<&Arc<Proofs>>,
+    proofs: Option<&Arc<KeyProofs>>,
     network_path: Option<&NetworkPath>,
     clock: &Clock,
 ) -> Result<OutboundConnection, DialError> {
     if network_path.is_some_and(NetworkPath::is_partitioned) {
         return Err("blocked by an injected network partition".to_owned().into());
     }
-    let (url, number) = pinned(address.as_str());
+    let (url, number) = split_pinned_ip(address.as_str());
     let uri: Uri = url.parse().map_err(|error| format!("not a URL: {error}"))?;
     if uri.scheme_str() != Some("ws") {
         let reason =
@@ -70,13 +70,13 @@ pub(crate) async fn dial(
     let port = uri.port_u16().unwrap_or(80);
     let candidates = match number {
         Some(number) => vec![(number, port).into()],
-        None => resolver::look_up(address.host(), port).await.map_err(|error| describe(&error))?,
+        None => resolver::look_up(address.host(), port).await.map_err(|error| describe_error(&error))?,
     };
     match timeout(CONNECT_TIMEOUT, connect(address, &uri, &candidates, own, proofs, clock)).await {
         Ok(outcome) => outcome,
         Err(_) => {
             let reason = format!("no response within {} s", CONNECT_TIMEOUT.as_secs());
-            Err(DialError { failure: Some(LinkFailure::NoAnswer), reason, is_refused: false })
+            Err(DialError { failure: Some(LinkFailure::NoAnswer), reason, is_rejected_by_peer: false })
         }
     }
 }
@@ -86,47 +86,50 @@ async fn connect(
     uri: &Uri,
     candidates: &[SocketAddr],
     own: Option<&Address>,
-    proofs: Option<&Arc<Proofs>>,
+    proofs: Option<&Arc<KeyProofs>>,
     clock: &Clock,
 ) -> Result<OutboundConnection, DialError> {
     let connected = TcpStream::connect(candidates).await;
-    let stream =
-        connected.map_err(|error| DialError { failure: failure(&error), ..describe(&error).into() })?;
+    let stream = connected
+        .map_err(|error| DialError { failure: to_link_failure(&error), ..describe_error(&error).into() })?;
     // Gossip frames are small and latency-sensitive.
-    stream.set_nodelay(true).map_err(|error| describe(&error))?;
-    let remote = stream.peer_addr().map_err(|error| describe(&error))?;
-    check_reach(own, address, remote.ip())?;
-    let (stream, introduction) = trust::begin(stream, proofs).await.map_err(|error| describe(&error))?;
-    let mut request = request(uri)?;
-    let offer = introduction.offer();
+    stream.set_nodelay(true).map_err(|error| describe_error(&error))?;
+    let remote = stream.peer_addr().map_err(|error| describe_error(&error))?;
+    check_reachable_from_peer(own, address, remote.ip())?;
+    let (stream, introduction) =
+        trust::begin(stream, proofs).await.map_err(|error| describe_error(&error))?;
+    let mut request = handshake_request(uri)?;
+    let offer = introduction.client_proof_header();
     let has_key = offer.is_some();
     request.headers_mut().extend(offer.map(|offer| (KEY, offer)));
     let requested_at = clock.now();
     let opened = client_async_with_config(request, stream, Some(socket_config(false))).await;
-    let (socket, response) = opened
-        .map_err(|error| DialError { is_refused: true, ..describe_rejection(error, has_key).into() })?;
-    let clock_offset =
-        clock.compare(response.headers(), requested_at).map(|ahead_us| ClockOffset { remote, ahead_us });
+    let (socket, response) = opened.map_err(|error| DialError {
+        is_rejected_by_peer: true,
+        ..describe_rejection(error, has_key).into()
+    })?;
+    let clock_offset = clock
+        .estimate_peer_ahead_us(response.headers(), requested_at)
+        .map(|ahead_us| ClockOffset { remote, peer_ahead_us: ahead_us });
     let no_key = |NoKey| DialError {
-        is_refused: true,
+        is_rejected_by_peer: true,
         ..DialError::from("the peer has none of this cluster's keys".to_owned())
     };
-    let credential = introduction.check(response.headers()).map_err(no_key)?;
+    let credential = introduction.verify_server_proof(response.headers()).map_err(no_key)?;
     Ok(OutboundConnection { socket, codec: negotiated_codec(&response)?, credential, clock_offset })
 }
 
 /// Checks that the peer at `remote` can reach this node's advertised address. The check at startup is not
 /// enough, because the peer's name may not have resolved then.
-fn check_reach(own: Option<&Address>, address: &Address, remote: IpAddr) -> Result<(), String> {
+fn check_reachable_from_peer(own: Option<&Address>, address: &Address, remote: IpAddr) -> Result<(), String> {
     match (own, pin_to_ip(address, remote)) {
-        (Some(own), Some(there)) => {
-            address::check_reach(own, &[there]).map_err(|error| format!("{error}; set --advertise"))
-        }
+        (Some(own), Some(there)) => address::check_reachable_from_seeds(own, &[there])
+            .map_err(|error| format!("{error}; set --advertise")),
         _ => Ok(()),
     }
 }
 
-fn request(uri: &Uri) -> Result<Request, String> {
+fn handshake_request(uri: &Uri) -> Result<Request, String> {
     let mut request = uri.clone().into_client_request().map_err(|error| error.to_string())?;
     let offered = Codec::ALL.map(Codec::subprotocol).join(", ");
     let offered = offered.parse().expect("subprotocol names are valid in headers");
@@ -178,18 +181,18 @@ fn describe_rejection(error: Error, has_key: bool) -> String {
         Error::Protocol(error) => {
             format!("the WebSocket handshake failed ({error}); is it a Rumormill node?")
         }
-        Error::Io(error) => describe(&error),
+        Error::Io(error) => describe_error(&error),
         error => error.to_string(),
     }
 }
 
-fn describe(error: &io::Error) -> String {
+fn describe_error(error: &io::Error) -> String {
     if trust::is_plaintext_peer(error) {
         return "the peer does not use TLS, so it has no cluster key; start it with this cluster's key file \
              (--key-file)"
             .to_owned();
     }
-    if trust::is_uncertified(error) {
+    if trust::is_untrusted_certificate(error) {
         return "the peer's certificate is not signed by this node's CA (--tls-ca); issue the peer a \
              certificate from that CA"
             .to_owned();
@@ -213,7 +216,8 @@ mod tests {
         let address = |text| Address::new(text).expect("a URL");
         let own = address("ws://127.0.0.1:7701/gossip");
         let name = address("ws://seed.test:7700/gossip");
-        let reached = |remote: &str| check_reach(Some(&own), &name, remote.parse().expect("a number"));
+        let reached =
+            |remote: &str| check_reachable_from_peer(Some(&own), &name, remote.parse().expect("a number"));
         assert_eq!(reached("127.0.0.1"), Ok(()));
         // A documentation address (RFC 5737), which is never local.
         let why = reached("192.0.2.1").expect_err("a remote peer cannot reach a loopback address");

@@ -12,7 +12,7 @@ pub(crate) use socket::socket_config;
 
 use super::faults::NetworkPath;
 use crate::runtime::clock::ClockOffset;
-use crate::trust::{Credential, ended};
+use crate::trust::{Credential, invalidated};
 use bytes::Bytes;
 use futures_util::{FutureExt, Sink, SinkExt, Stream};
 use rumormill_core::engine::LinkFailure;
@@ -62,31 +62,34 @@ pub(crate) enum LinkEvent {
 #[derive(Debug)]
 pub(crate) struct LinkCommands {
     /// The send queue.
-    pub(crate) frames: mpsc::Sender<Bytes>,
+    pub(crate) outgoing_frames: mpsc::Sender<Bytes>,
     /// Requests that the task flush the queue and close the link.
-    pub(crate) close: oneshot::Sender<Refusal>,
+    pub(crate) close_request: oneshot::Sender<Refusal>,
 }
 
 /// The receiving side of [`LinkCommands`].
 #[derive(Debug)]
-pub(crate) struct Inbox {
-    frames: mpsc::Receiver<Bytes>,
-    close: oneshot::Receiver<Refusal>,
+pub(crate) struct LinkInbox {
+    outgoing_frames: mpsc::Receiver<Bytes>,
+    close_request: oneshot::Receiver<Refusal>,
 }
 
-impl Inbox {
+impl LinkInbox {
     /// Resolves when a close is requested or the driver has stopped. It consumes the request, so use it only
     /// before the link is established.
     pub(crate) async fn closed(&mut self) {
         // Both outcomes end the link.
-        let _ = (&mut self.close).await;
+        let _ = (&mut self.close_request).await;
     }
 }
 
-pub(crate) fn commands() -> (LinkCommands, Inbox) {
+pub(crate) fn command_channels() -> (LinkCommands, LinkInbox) {
     let (frames, frames_end) = mpsc::channel(LINK_QUEUE_MAX);
     let (close, close_end) = oneshot::channel();
-    (LinkCommands { frames, close }, Inbox { frames: frames_end, close: close_end })
+    (
+        LinkCommands { outgoing_frames: frames, close_request: close },
+        LinkInbox { outgoing_frames: frames_end, close_request: close_end },
+    )
 }
 
 /// External conditions that end a link: an injected network partition, or a credential that becomes invalid.
@@ -98,16 +101,16 @@ pub(crate) struct CloseConditions {
 
 impl CloseConditions {
     /// Resolves with the reason when one of the conditions occurs.
-    async fn next(self) -> Cow<'static, str> {
+    async fn wait_for_any(self) -> Cow<'static, str> {
         let network_path = async {
             match self.network_path {
-                Some(mut network_path) => network_path.cut().await,
+                Some(mut network_path) => network_path.wait_for_partition().await,
                 None => std::future::pending().await,
             }
         };
         tokio::select! {
             () = network_path => "disconnected by an injected network partition".into(),
-            _ = ended(self.credential) => "the key or token of this connection is no longer valid".into(),
+            _ = invalidated(self.credential) => "the key or token of this connection is no longer valid".into(),
         }
     }
 }
@@ -118,37 +121,37 @@ pub(crate) async fn run_link<T: AsyncRead + AsyncWrite + Unpin>(
     link: LinkId,
     codec: Codec,
     mut socket: WebSocketStream<T>,
-    mut inbox: Inbox,
+    mut inbox: LinkInbox,
     reports: mpsc::Sender<LinkEvent>,
     close_conditions: CloseConditions,
 ) {
-    let cut = close_conditions.next();
+    let cut = close_conditions.wait_for_any();
     tokio::pin!(cut);
     let mut written = 0;
     let (failure, reason) = loop {
         let step = tokio::select! {
             biased;
-            why = &mut cut => Step::Termination(None, why),
+            why = &mut cut => LinkStep::Termination(None, why),
             step = poll_fn(|cx| poll_step(cx, &mut socket, codec, &mut inbox, &mut written)) => step,
         };
         let report = match step {
-            Step::Received(Ok(frame)) => LinkEvent::Received { link, frame },
-            Step::Received(Err(refusal)) => {
+            LinkStep::Received(Ok(frame)) => LinkEvent::Received { link, frame },
+            LinkStep::Received(Err(refusal)) => {
                 // The rest of the stream is unreadable. The engine chooses the close code.
                 if reports.send(LinkEvent::Broke { link, refusal }).await.is_ok()
-                    && let Ok(refusal) = (&mut inbox.close).await
+                    && let Ok(refusal) = (&mut inbox.close_request).await
                 {
-                    finish(socket, codec, inbox, Some(refusal)).await;
+                    flush_and_close(socket, codec, inbox, Some(refusal)).await;
                 }
                 return;
             }
-            Step::Sent(frames) => LinkEvent::Sent { link, frames },
-            Step::Close(refusal) => return finish(socket, codec, inbox, Some(refusal)).await,
-            Step::Abandoned => return,
-            Step::Termination(failure, reason) => break (failure, reason),
-            Step::Closed(frame) => {
+            LinkStep::Sent(frames) => LinkEvent::Sent { link, frames },
+            LinkStep::Close(refusal) => return flush_and_close(socket, codec, inbox, Some(refusal)).await,
+            LinkStep::Abandoned => return,
+            LinkStep::Termination(failure, reason) => break (failure, reason),
+            LinkStep::Closed(frame) => {
                 if reports.send(closed_by_peer(link, frame)).await.is_ok() {
-                    finish(socket, codec, inbox, None).await;
+                    flush_and_close(socket, codec, inbox, None).await;
                 }
                 return;
             }
@@ -162,7 +165,7 @@ pub(crate) async fn run_link<T: AsyncRead + AsyncWrite + Unpin>(
 }
 
 /// The result of polling a link.
-enum Step {
+enum LinkStep {
     Received(Result<Bytes, Refusal>),
     Sent(u16),
     /// The driver requested a close.
@@ -180,24 +183,24 @@ fn poll_step<T: AsyncRead + AsyncWrite + Unpin>(
     cx: &mut Context<'_>,
     socket: &mut WebSocketStream<T>,
     codec: Codec,
-    inbox: &mut Inbox,
+    inbox: &mut LinkInbox,
     written: &mut u16,
-) -> Poll<Step> {
-    match inbox.close.poll_unpin(cx) {
-        Poll::Ready(Ok(refusal)) => return Poll::Ready(Step::Close(refusal)),
-        Poll::Ready(Err(_)) => return Poll::Ready(Step::Abandoned),
+) -> Poll<LinkStep> {
+    match inbox.close_request.poll_unpin(cx) {
+        Poll::Ready(Ok(refusal)) => return Poll::Ready(LinkStep::Close(refusal)),
+        Poll::Ready(Err(_)) => return Poll::Ready(LinkStep::Abandoned),
         Poll::Pending => {}
     }
     loop {
         if *written > 0 {
             match Pin::new(&mut *socket).poll_flush(cx) {
-                Poll::Ready(Ok(())) => return Poll::Ready(Step::Sent(std::mem::take(written))),
+                Poll::Ready(Ok(())) => return Poll::Ready(LinkStep::Sent(std::mem::take(written))),
                 Poll::Ready(Err(error)) => return Poll::Ready(step_for_error(&error)),
                 Poll::Pending => break,
             }
         }
-        while let Poll::Ready(Some(frame)) = inbox.frames.poll_recv(cx) {
-            if let Err(error) = Pin::new(&mut *socket).start_send(message(frame, codec)) {
+        while let Poll::Ready(Some(frame)) = inbox.outgoing_frames.poll_recv(cx) {
+            if let Err(error) = Pin::new(&mut *socket).start_send(frame_to_message(frame, codec)) {
                 return Poll::Ready(step_for_error(&error));
             }
             *written += 1;
@@ -209,17 +212,19 @@ fn poll_step<T: AsyncRead + AsyncWrite + Unpin>(
     loop {
         let Poll::Ready(read) = Pin::new(&mut *socket).poll_next(cx) else { return Poll::Pending };
         return Poll::Ready(match read {
-            Some(Ok(Message::Binary(frame))) if codec == Codec::Postcard => Step::Received(Ok(frame)),
-            Some(Ok(Message::Text(frame))) if codec == Codec::Json => Step::Received(Ok(frame.into())),
-            Some(Ok(Message::Binary(_) | Message::Text(_))) => Step::Received(Err(wrong_type(codec))),
-            Some(Ok(Message::Close(frame))) => Step::Closed(frame),
-            Some(Ok(Message::Ping(_) | Message::Pong(_) | Message::Frame(_))) => continue,
-            Some(Err(Error::Capacity(error))) => Step::Received(Err(too_large(&error))),
-            Some(Err(Error::Protocol(ProtocolError::ResetWithoutClosingHandshake))) | None => {
-                Step::Termination(Some(LinkFailure::Closed), NO_CLOSE_FRAME.into())
+            Some(Ok(Message::Binary(frame))) if codec == Codec::Postcard => LinkStep::Received(Ok(frame)),
+            Some(Ok(Message::Text(frame))) if codec == Codec::Json => LinkStep::Received(Ok(frame.into())),
+            Some(Ok(Message::Binary(_) | Message::Text(_))) => {
+                LinkStep::Received(Err(wrong_frame_type(codec)))
             }
-            Some(Err(Error::Protocol(error))) => Step::Received(Err(malformed_frame(&error.to_string()))),
-            Some(Err(Error::Utf8(_))) => Step::Received(Err(malformed_frame("text that is not UTF-8"))),
+            Some(Ok(Message::Close(frame))) => LinkStep::Closed(frame),
+            Some(Ok(Message::Ping(_) | Message::Pong(_) | Message::Frame(_))) => continue,
+            Some(Err(Error::Capacity(error))) => LinkStep::Received(Err(frame_too_large(&error))),
+            Some(Err(Error::Protocol(ProtocolError::ResetWithoutClosingHandshake))) | None => {
+                LinkStep::Termination(Some(LinkFailure::Closed), NO_CLOSE_FRAME.into())
+            }
+            Some(Err(Error::Protocol(error))) => LinkStep::Received(Err(malformed_frame(&error.to_string()))),
+            Some(Err(Error::Utf8(_))) => LinkStep::Received(Err(malformed_frame("text that is not UTF-8"))),
             Some(Err(error)) => step_for_error(&error),
         });
     }
@@ -227,16 +232,16 @@ fn poll_step<T: AsyncRead + AsyncWrite + Unpin>(
 
 /// Writes the queued frames and the close frame, then waits for the peer to close. Closing the socket
 /// immediately could make the kernel discard unread data.
-async fn finish<T: AsyncRead + AsyncWrite + Unpin>(
+async fn flush_and_close<T: AsyncRead + AsyncWrite + Unpin>(
     mut socket: WebSocketStream<T>,
     codec: Codec,
-    mut inbox: Inbox,
+    mut inbox: LinkInbox,
     refusal: Option<Refusal>,
 ) {
     let closing = async {
-        while let Ok(frame) = inbox.frames.try_recv() {
+        while let Ok(frame) = inbox.outgoing_frames.try_recv() {
             if refusal.is_some() {
-                socket.feed(message(frame, codec)).await.ok()?;
+                socket.feed(frame_to_message(frame, codec)).await.ok()?;
             }
         }
         if let Some(Refusal { code, reason }) = refusal {
@@ -255,14 +260,14 @@ async fn finish<T: AsyncRead + AsyncWrite + Unpin>(
     let _ = timeout(CLOSE_TIMEOUT, closing).await;
 }
 
-fn message(frame: Bytes, codec: Codec) -> Message {
+fn frame_to_message(frame: Bytes, codec: Codec) -> Message {
     match codec {
         Codec::Postcard => Message::Binary(frame),
         Codec::Json => Message::Text(Utf8Bytes::try_from(frame).expect("the JSON codec encodes to UTF-8")),
     }
 }
 
-fn wrong_type(codec: Codec) -> Refusal {
+fn wrong_frame_type(codec: Codec) -> Refusal {
     Refusal::new(
         CloseCode::Malformed,
         match codec {
@@ -272,7 +277,7 @@ fn wrong_type(codec: Codec) -> Refusal {
     )
 }
 
-fn too_large(error: &CapacityError) -> Refusal {
+fn frame_too_large(error: &CapacityError) -> Refusal {
     let largest = match error {
         CapacityError::MessageTooLong { max_size, .. } => *max_size,
         CapacityError::TooManyHeaders => FRAME_BYTES_MAX,
@@ -301,18 +306,19 @@ fn closed_by_peer(link: LinkId, frame: Option<CloseFrame>) -> LinkEvent {
 
 const NO_CLOSE_FRAME: &str = "the connection closed without a close frame";
 
-fn step_for_error(error: &Error) -> Step {
+fn step_for_error(error: &Error) -> LinkStep {
     match error {
         // rustls reports a missing `close_notify` this way. Its own message contains a link to its manual.
         Error::Io(error) if error.kind() == std::io::ErrorKind::UnexpectedEof => {
-            Step::Termination(socket::failure(error), NO_CLOSE_FRAME.into())
+            LinkStep::Termination(socket::to_link_failure(error), NO_CLOSE_FRAME.into())
         }
-        Error::Io(error) => {
-            Step::Termination(socket::failure(error), format!("the connection failed: {error}").into())
-        }
+        Error::Io(error) => LinkStep::Termination(
+            socket::to_link_failure(error),
+            format!("the connection failed: {error}").into(),
+        ),
         Error::ConnectionClosed | Error::AlreadyClosed => {
-            Step::Termination(Some(LinkFailure::Closed), "the connection closed".into())
+            LinkStep::Termination(Some(LinkFailure::Closed), "the connection closed".into())
         }
-        error => Step::Termination(None, error.to_string().into()),
+        error => LinkStep::Termination(None, error.to_string().into()),
     }
 }

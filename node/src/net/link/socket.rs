@@ -26,7 +26,7 @@ pub(crate) fn socket_config(is_page: bool) -> WebSocketConfig {
 }
 
 /// Maps an I/O error to a link failure. Returns `None` if the error implies nothing about the peer.
-pub(super) fn failure(error: &io::Error) -> Option<LinkFailure> {
+pub(super) fn to_link_failure(error: &io::Error) -> Option<LinkFailure> {
     match error.kind() {
         ErrorKind::ConnectionRefused => Some(LinkFailure::Refused),
         ErrorKind::ConnectionReset | ErrorKind::ConnectionAborted | ErrorKind::BrokenPipe => {

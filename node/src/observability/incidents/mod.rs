@@ -51,12 +51,12 @@ impl MemberGeneration {
 
 /// The member or the service instance that an incident is about.
 #[derive(Clone, Copy)]
-struct Subject<'a> {
+struct IncidentSubject<'a> {
     node: &'a NodeId,
     service: Option<&'a str>,
 }
 
-impl<'a> Subject<'a> {
+impl<'a> IncidentSubject<'a> {
     fn member(node: &'a NodeId) -> Self {
         Self { node, service: None }
     }
@@ -81,13 +81,14 @@ pub(crate) struct Incidents {
     healthy_generations: BTreeMap<NodeId, MemberGeneration>,
     /// The services whose health is known. An incident of any other service may have begun before this node
     /// learned of it.
-    services: BTreeSet<(NodeId, String)>,
+    services_with_known_health: BTreeSet<(NodeId, String)>,
     /// The subject of the latest member event, if it became inactive. The events for its services follow
     /// immediately, although the member list may already show it as active again.
-    last_inactive: Option<NodeId>,
+    last_inactive_member: Option<NodeId>,
     /// The latest link failures, oldest first.
     failed_links: VecDeque<FailedLink>,
-    /// The time of the latest event of a failing instance that [`Self::classify`] has not handled yet.
+    /// The time of the latest event of a failing instance that [`Self::classify_service_incidents`] has not handled
+    /// yet.
     unclassified_change_at: Option<Instant>,
 }
 
@@ -96,7 +97,7 @@ impl Incidents {
     pub(crate) fn on_event(&mut self, event: &Event, members: &Members, now: Instant) {
         match event {
             Event::Member { id, status, was, .. } => {
-                self.last_inactive = (!status.is_active()).then(|| id.clone());
+                self.last_inactive_member = (!status.is_active()).then(|| id.clone());
                 // Closing or reloading a browser client's tab is routine.
                 if members.member(id).is_some_and(|member| {
                     member.is_client() && !member.is_outbound_only() && member.services().is_empty()
@@ -115,7 +116,7 @@ impl Incidents {
                 // A node can restart before any peer suspects it.
                 if let Some(before) = before.filter(|before| before.generation != generation && !is_unhealthy)
                 {
-                    self.open_incident(Subject::member(id), Status::Down.as_str(), &before, now);
+                    self.open_incident(IncidentSubject::member(id), Status::Down.as_str(), &before, now);
                 }
                 // A change from down, left or purged to left is an operator's `forget`, which closes the
                 // incident without opening another.
@@ -131,7 +132,7 @@ impl Incidents {
                 let is_forgotten = status == Status::Left
                     && (was_purged || matches!(was, Some(Status::Down | Status::Left)));
                 self.record_state(
-                    Subject::member(id),
+                    IncidentSubject::member(id),
                     status.as_str(),
                     is_unhealthy && !is_forgotten,
                     members,
@@ -139,14 +140,14 @@ impl Incidents {
                 );
                 // If this node could not reach the member, it may have received the leave message late.
                 if was.is_none() || (status == Status::Left && *was == Some(Status::Suspect)) {
-                    self.mark_began_earlier(Subject::member(id));
+                    self.mark_began_earlier(IncidentSubject::member(id));
                 }
                 let cause = self
                     .failed_links
                     .iter()
                     .rfind(|link| link.peer == *id && now.since(link.failed_at) <= CAUSE_WITHIN);
                 if let Some(reason) = cause.map(|link| link.reason.clone()) {
-                    self.set_reason(Subject::member(id), &reason);
+                    self.set_reason(IncidentSubject::member(id), &reason);
                 }
             }
             // The services of an inactive member are covered by the member's own incident.
@@ -160,25 +161,31 @@ impl Incidents {
                 let state = health.map_or(WITHDRAWN, Health::as_str);
                 let is_unhealthy = health.is_some_and(|health| health != Health::Up);
                 let service = (node.clone(), name.to_string());
-                let was_known = self.services.remove(&service);
-                if members.is_active(node) && self.last_inactive.as_ref() != Some(node) {
-                    self.record_state(Subject::service(node, name), state, is_unhealthy, members, now);
+                let was_known = self.services_with_known_health.remove(&service);
+                if members.is_active(node) && self.last_inactive_member.as_ref() != Some(node) {
+                    self.record_state(
+                        IncidentSubject::service(node, name),
+                        state,
+                        is_unhealthy,
+                        members,
+                        now,
+                    );
                     if !was_known {
-                        self.mark_began_earlier(Subject::service(node, name));
+                        self.mark_began_earlier(IncidentSubject::service(node, name));
                     }
                     if health.is_some() {
-                        self.services.insert(service);
+                        self.services_with_known_health.insert(service);
                     }
-                    if let Some(index) = self.open_index(Subject::service(node, name)) {
+                    if let Some(index) = self.open_incident_index(IncidentSubject::service(node, name)) {
                         self.unclassified_change_at = Some(now);
                         // A later reason may belong to a new incident, which `classify` decides.
                         if self.retained[index].extension.service_name.is_none() {
-                            self.set_reason(Subject::service(node, name), reason);
+                            self.set_reason(IncidentSubject::service(node, name), reason);
                         }
                     }
                 } else {
                     self.record_state(
-                        Subject::service(node, name),
+                        IncidentSubject::service(node, name),
                         "gone with its node",
                         false,
                         members,
@@ -189,7 +196,7 @@ impl Incidents {
             Event::LinkDown { peer: Some(peer), code: None, reason } => {
                 // Drop the advice after the semicolon, which applies only to join addresses.
                 let reason = reason.split(';').next().unwrap_or_default();
-                self.set_reason(Subject::member(peer), reason);
+                self.set_reason(IncidentSubject::member(peer), reason);
                 self.failed_links.drain(..self.failed_links.len().saturating_sub(KEPT_MAX));
                 self.failed_links.push_back(FailedLink {
                     peer: peer.clone(),
@@ -226,26 +233,29 @@ impl Incidents {
     /// Opens an incident for a merge of two clusters that `via` detected when it connected to `peer`.
     pub(crate) fn on_merge(&mut self, via: &NodeId, peer: &NodeId, members: &Members, now: Instant) {
         self.open_incident(
-            Subject::service(via, MERGE_SUBJECT),
+            IncidentSubject::service(via, MERGE_SUBJECT),
             "merged",
             &MemberGeneration::of(members.member(via)),
             now,
         );
         let reason = format!("{via} connected to {peer}, which joined two clusters that both had data");
-        self.set_reason(Subject::service(via, MERGE_SUBJECT), &reason);
+        self.set_reason(IncidentSubject::service(via, MERGE_SUBJECT), &reason);
     }
 
     /// Adds service names to the open incidents, and starts a new incident if maintenance has begun or ended. Events
     /// contain neither fact. This visits all instances, so it runs once per round instead of once per event.
-    pub(crate) fn classify<'a>(&mut self, instances: impl Iterator<Item = (&'a Member, Arc<Instance>)>) {
+    pub(crate) fn classify_service_incidents<'a>(
+        &mut self,
+        instances: impl Iterator<Item = (&'a Member, Arc<Instance>)>,
+    ) {
         let Some(changed) = self.unclassified_change_at.take() else { return };
         for (member, instance) in instances {
             let is_maintenance = instance.maintenance.is_some();
             if !is_maintenance && instance.service.health == Health::Up {
                 continue;
             }
-            let subject = Subject::service(&member.id, &instance.id);
-            let Some(mut index) = self.open_index(subject) else { continue };
+            let subject = IncidentSubject::service(&member.id, &instance.id);
+            let Some(mut index) = self.open_incident_index(subject) else { continue };
             let Extended { base, extension, .. } = &mut self.retained[index];
             if extension.service_name.is_some() && extension.maintenance != is_maintenance {
                 let state = base.state.clone();
@@ -263,7 +273,7 @@ impl Incidents {
 
     /// Returns all incidents that are kept, and the nodes that are in maintenance.
     pub(crate) fn report(&mut self, engine: &Engine<Store>) -> ExtendedIncidentList {
-        self.classify(engine.instances());
+        self.classify_service_incidents(engine.instances());
         let mut list = ExtendedIncidentList::default();
         list.incidents.clone_from(&self.retained);
         for member in engine.members().iter() {
@@ -275,24 +285,24 @@ impl Incidents {
         list
     }
 
-    fn open_index(&self, Subject { node, service }: Subject<'_>) -> Option<usize> {
+    fn open_incident_index(&self, IncidentSubject { node, service }: IncidentSubject<'_>) -> Option<usize> {
         self.retained.iter().rposition(|Extended { base, .. }| {
             base.until_us.is_none() && base.node == *node && base.service.as_deref() == service
         })
     }
 
-    fn find_open(&mut self, subject: Subject<'_>) -> Option<&mut IncidentView> {
-        let index = self.open_index(subject)?;
+    fn find_open(&mut self, subject: IncidentSubject<'_>) -> Option<&mut IncidentView> {
+        let index = self.open_incident_index(subject)?;
         Some(&mut self.retained[index].base)
     }
 
-    fn mark_began_earlier(&mut self, subject: Subject<'_>) {
+    fn mark_began_earlier(&mut self, subject: IncidentSubject<'_>) {
         if let Some(incident) = self.find_open(subject) {
             incident.began_earlier = true;
         }
     }
 
-    fn set_reason(&mut self, subject: Subject<'_>, reason: &str) {
+    fn set_reason(&mut self, subject: IncidentSubject<'_>, reason: &str) {
         if let Some(incident) =
             self.find_open(subject).filter(|incident| incident.state != Status::Left.as_str())
         {
@@ -303,13 +313,13 @@ impl Incidents {
     /// Records the new state of a member or a service, closing and opening incidents as needed.
     fn record_state(
         &mut self,
-        subject: Subject<'_>,
+        subject: IncidentSubject<'_>,
         state: &str,
         is_unhealthy: bool,
         members: &Members,
         now: Instant,
     ) {
-        let Subject { node, service } = subject;
+        let IncidentSubject { node, service } = subject;
         let run = MemberGeneration::of(members.member(node));
         if let Some(open) = self.find_open(subject) {
             // A suspicion that ends with the member being down is a single incident.
@@ -331,7 +341,7 @@ impl Incidents {
 
     fn open_incident(
         &mut self,
-        Subject { node, service }: Subject<'_>,
+        IncidentSubject { node, service }: IncidentSubject<'_>,
         state: &str,
         run: &MemberGeneration,
         now: Instant,

@@ -257,7 +257,7 @@ fn maintenance_of_a_failing_instance_is_a_separate_incident() {
             reason,
         };
         incidents.on_event(&event, &members, Instant::ZERO);
-        incidents.classify([(&member, Arc::new(instance))].into_iter());
+        incidents.classify_service_incidents([(&member, Arc::new(instance))].into_iter());
     }
     let kept = incidents
         .retained

@@ -3,10 +3,10 @@
 /// Random operations, compared with a simple model.
 mod random;
 
-use super::check::{Api, Definition, Kind, NetworkCheck};
-use super::registry::{Registration, Registry};
+use super::check::{CheckDefinition, CheckKind, NetworkCheck, RegistrationApi};
+use super::registry::{Registration, ServiceRegistry};
 use super::snapshot::SavedRegistry;
-use crate::checks::policy::Requester;
+use crate::checks::policy::CheckRequester;
 use crate::checks::{Schedule, Target};
 use rumormill_core::{
     Engine, EngineConfig, Generation, Health, Instance, Instant, InvalidMetadata, NodeId, Service, Store,
@@ -18,28 +18,28 @@ fn at(seconds: u64) -> Instant {
     Instant::from_micros(seconds * 1_000_000)
 }
 
-fn ttl(id: &str, seconds: u64) -> Definition {
-    Definition::new(id.to_owned(), Kind::Ttl { ttl_ms: seconds * 1_000 }, Api::Consul)
+fn ttl(id: &str, seconds: u64) -> CheckDefinition {
+    CheckDefinition::new(id.to_owned(), CheckKind::Ttl { ttl_ms: seconds * 1_000 }, RegistrationApi::Consul)
 }
 
-fn tcp(id: &str, port: u16) -> Definition {
+fn tcp(id: &str, port: u16) -> CheckDefinition {
     let network = NetworkCheck {
         target: Target::tcp(&format!("127.0.0.1:{port}")).expect("a valid address"),
         schedule: Schedule::new(None, None, None).expect("a valid schedule"),
-        requester: Requester::Local,
+        requester: CheckRequester::Local,
     };
-    Definition::new(id.to_owned(), Kind::Network(Arc::new(network)), Api::Consul)
+    CheckDefinition::new(id.to_owned(), CheckKind::Network(Arc::new(network)), RegistrationApi::Consul)
 }
 
-fn registration(id: &str, checks: Vec<Definition>) -> Registration {
+fn registration(id: &str, checks: Vec<CheckDefinition>) -> Registration {
     let mut instance = Instance::new(Service::new("web")).with_id(id);
     instance.persist = true;
-    Registration { instance, checks, keeps_checks: true }
+    Registration { instance, checks, keeps_omitted_checks: true }
 }
 
 /// Returns a registry in which the instance `web` was registered at time 0.
-fn with_check(check: Definition) -> Registry {
-    let mut registry = Registry::default();
+fn with_check(check: CheckDefinition) -> ServiceRegistry {
+    let mut registry = ServiceRegistry::default();
     registry.register(registration("web", vec![check]), at(0)).expect("a valid registration");
     registry
 }
@@ -51,24 +51,24 @@ fn engine() -> Engine<Store> {
     Engine::new(config, Store::new(id, Generation(1)), 1, at(0)).expect("a valid configuration")
 }
 
-fn save(registry: &Registry, seconds: u64) -> String {
-    serde_json::to_string(&SavedRegistry::take(registry, at(seconds), at(seconds)))
+fn save(registry: &ServiceRegistry, seconds: u64) -> String {
+    serde_json::to_string(&SavedRegistry::capture(registry, at(seconds), at(seconds)))
         .expect("a snapshot encodes")
 }
 
-fn restore(file: &str, seconds: u64) -> Registry {
+fn restore(file: &str, seconds: u64) -> ServiceRegistry {
     let snapshot: SavedRegistry = serde_json::from_str(file).expect("a snapshot decodes");
     snapshot.restore(at(seconds), at(seconds)).expect("a valid snapshot")
 }
 
-fn published(registry: &Registry) -> Service {
-    registry.table.published()[0].service.clone()
+fn published(registry: &ServiceRegistry) -> Service {
+    registry.table.published_instances()[0].service.clone()
 }
 
 #[test]
 fn change_of_output_alone_is_delayed_only_for_the_consul_api() {
-    for (api, early_output) in [(Api::Consul, "1"), (Api::Native, "9")] {
-        let mut registry = with_check(Definition { api, ..ttl("c", 3_600) });
+    for (api, early_output) in [(RegistrationApi::Consul, "1"), (RegistrationApi::Native, "9")] {
+        let mut registry = with_check(CheckDefinition { api, ..ttl("c", 3_600) });
         for second in 1..=9 {
             assert_eq!(registry.heartbeat("c", Health::Up, &second.to_string(), at(second)), Ok(true));
         }
@@ -84,13 +84,13 @@ fn change_of_output_alone_is_delayed_only_for_the_consul_api() {
 #[test]
 fn saved_ttl_keeps_running_only_for_the_consul_api() {
     for (api, restarted_at, health) in [
-        (Api::Consul, 109, Health::Up),
-        (Api::Consul, 110, Health::Down),
+        (RegistrationApi::Consul, 109, Health::Up),
+        (RegistrationApi::Consul, 110, Health::Down),
         // The clock has been set back.
-        (Api::Consul, 50, Health::Down),
-        (Api::Native, 1_000, Health::Up),
+        (RegistrationApi::Consul, 50, Health::Down),
+        (RegistrationApi::Native, 1_000, Health::Up),
     ] {
-        let mut registry = with_check(Definition { api, ..ttl("c", 10) });
+        let mut registry = with_check(CheckDefinition { api, ..ttl("c", 10) });
         assert_eq!(registry.heartbeat("c", Health::Up, "", at(100)), Ok(true));
         let restored = restore(&save(&registry, 105), restarted_at);
         assert_eq!(published(&restored).health, health, "{api:?} at {restarted_at}");
@@ -119,7 +119,7 @@ fn late_result_of_a_replaced_check_is_ignored() {
     assert_eq!(registry.table.revisions(), revisions, "an unchanged check keeps running");
 
     assert_eq!(registry.register_check("web", tcp("c", 2), at(2)), Ok(true));
-    registry.handle_result("c", job, Health::Up, "connected", at(3));
+    registry.handle_check_result("c", job, Health::Up, "connected", at(3));
     assert_eq!(published(&registry).health, Health::Down);
 }
 
@@ -137,7 +137,7 @@ fn network_checks_are_limited_but_can_be_replaced_at_the_limit() {
 #[test]
 fn engine_accepts_a_full_registry() {
     for (checks, id_bytes) in [(2, 250), (32, 480)] {
-        let mut registry = Registry::default();
+        let mut registry = ServiceRegistry::default();
         for number in 0.. {
             let ids = (0..checks).map(|check| format!("{:0id_bytes$}", number * checks + check));
             let mut full = registration(&number.to_string(), ids.map(|id| ttl(&id, 1)).collect());
@@ -148,6 +148,9 @@ fn engine_accepts_a_full_registry() {
             }
         }
         assert_eq!(registry.table.checks().count(), 2_048);
-        assert_eq!(engine().replace_instances(registry.table.published(), Vec::new(), at(0)), Ok(()));
+        assert_eq!(
+            engine().replace_instances(registry.table.published_instances(), Vec::new(), at(0)),
+            Ok(())
+        );
     }
 }

@@ -1,6 +1,6 @@
 use super::{at, engine, registration, restore, save, tcp, ttl};
-use crate::services::check::Definition;
-use crate::services::registry::{Registration, Registry};
+use crate::services::check::CheckDefinition;
+use crate::services::registry::{Registration, ServiceRegistry};
 use rumormill_core::rng::Rng;
 use rumormill_core::{Engine, Health, Store};
 use std::collections::{BTreeMap, BTreeSet};
@@ -35,7 +35,7 @@ impl ModelCheck {
 }
 
 impl Model {
-    fn define(&mut self, owner: Option<&'static str>, definition: &Definition) {
+    fn define(&mut self, owner: Option<&'static str>, definition: &CheckDefinition) {
         let deregisters = owner.is_some() && definition.deregister_after_ms.is_some();
         let mut check = ModelCheck {
             owner,
@@ -85,7 +85,7 @@ struct Run {
     rng: Rng,
     now_s: u64,
     model: Model,
-    registry: Registry,
+    registry: ServiceRegistry,
     engine: Engine<Store>,
     file: String,
     jobs: BTreeMap<String, u64>,
@@ -96,9 +96,9 @@ impl Run {
         choices[self.rng.below(choices.len() as u64) as usize]
     }
 
-    fn definition(&mut self, id: &str) -> Definition {
+    fn definition(&mut self, id: &str) -> CheckDefinition {
         let definition = if self.pick(&[true, false]) { ttl(id, TTL_S) } else { tcp(id, self.pick(&[1, 2])) };
-        Definition { deregister_after_ms: self.pick(&[None, Some(5_000)]), ..definition }
+        CheckDefinition { deregister_after_ms: self.pick(&[None, Some(5_000)]), ..definition }
     }
 
     fn step(&mut self) {
@@ -119,10 +119,10 @@ impl Run {
             _ => return self.restart(),
         }
         let after = self.registry.table.revisions();
-        if after.saved != before.saved || after.renewed != before.renewed {
+        if after.persistent_state != before.persistent_state || after.ttl_renewals != before.ttl_renewals {
             self.file = save(&self.registry, self.now_s);
         }
-        if after.jobs != before.jobs {
+        if after.network_checks != before.network_checks {
             self.start_jobs();
         }
     }
@@ -137,7 +137,7 @@ impl Run {
             self.pick(&[&[][..], &["1"], &["2"], &["3", "4"], &["4", "1"], &["2", "2"], &["3", ""]]);
         let checks: Vec<_> = check_ids.iter().map(|id| self.definition(id)).collect();
         let keeps_checks = self.pick(&[true, false]);
-        let request = Registration { keeps_checks, ..registration(id, checks.clone()) };
+        let request = Registration { keeps_omitted_checks: keeps_checks, ..registration(id, checks.clone()) };
         let is_valid = !matches!(check_ids, ["2", "2"] | [_, ""]);
         assert_eq!(self.registry.register(request, at(self.now_s)).is_ok(), is_valid);
         if !is_valid {
@@ -185,7 +185,7 @@ impl Run {
         let has_ttl = self.model.checks.get(check_id).is_some_and(|check| check.age_s.is_some());
         assert_eq!(self.registry.heartbeat(check_id, health, output, at(self.now_s)), Ok(has_ttl));
         if let Some(job) = self.jobs.get(check_id) {
-            self.registry.handle_result(check_id, *job, health, output, at(self.now_s));
+            self.registry.handle_check_result(check_id, *job, health, output, at(self.now_s));
         }
         if let Some(check) = self.model.checks.get_mut(check_id) {
             check.set(health);
@@ -230,7 +230,7 @@ impl Run {
         for check in self.registry.table.checks() {
             let expected = &self.model.checks[&check.definition.id];
             assert_eq!(check.health, expected.health, "{place}");
-            assert_eq!(self.registry.owner(&check.definition.id), expected.owner, "{place}");
+            assert_eq!(self.registry.instance_id_of_check(&check.definition.id), expected.owner, "{place}");
         }
         let network_checks = self.model.checks.iter().filter(|(_, check)| check.age_s.is_none());
         assert!(self.jobs.keys().eq(network_checks.map(|(id, _)| id)), "{place}");
@@ -245,9 +245,9 @@ fn random_operations_and_restarts_match_the_model() {
             rng: Rng::new(seed),
             now_s: 0,
             model: Model::default(),
-            registry: Registry::default(),
+            registry: ServiceRegistry::default(),
             engine: engine(),
-            file: save(&Registry::default(), 0),
+            file: save(&ServiceRegistry::default(), 0),
             jobs: BTreeMap::new(),
         };
         for step in 0..150 {

@@ -23,7 +23,7 @@ pub const ANSWER_WITHIN: Duration = Duration::from_secs(2);
 /// if that node is the sender.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub(super) enum Part {
+pub(super) enum BatchPart {
     /// Opens a link.
     Dial { link: u64 },
     /// A frame of the `rumormill.v1+json` subprotocol. It is sent as a string because Maelstrom may re-encode
@@ -35,30 +35,30 @@ pub(super) enum Part {
 
 /// The links of one node.
 #[derive(Debug, Default)]
-pub(super) struct Links {
+pub(super) struct VirtualLinks {
     links: BTreeMap<LinkId, VirtualLink>,
     /// IDs of inbound links, by peer name and the peer's link number.
-    accepted: BTreeMap<(String, u64), LinkId>,
+    inbound_link_ids: BTreeMap<(String, u64), LinkId>,
     accepted_count: u64,
-    outgoing: BTreeMap<String, Batch>,
+    outgoing: BTreeMap<String, OutgoingBatch>,
 }
 
 #[derive(Debug)]
 struct VirtualLink {
     peer: String,
     /// The link number that the dialling node assigned.
-    number: u64,
+    dialer_link_number: u64,
     /// The dial deadline, or `None` once the link is established.
     dialing_until: Option<Instant>,
 }
 
 /// The pending batch for one node.
 #[derive(Debug)]
-struct Batch {
-    at: Instant,
-    parts: Vec<Part>,
+struct OutgoingBatch {
+    send_at: Instant,
+    parts: Vec<BatchPart>,
     /// The link of each frame in the batch.
-    frames: Vec<LinkId>,
+    frame_links: Vec<LinkId>,
 }
 
 /// Returns the address that represents the Maelstrom node `node`.
@@ -66,17 +66,23 @@ pub(super) fn address_of(node: &str) -> String {
     format!("ws://{node}/")
 }
 
-fn node_at(address: &str) -> String {
+fn node_name_of(address: &str) -> String {
     address.trim_start_matches("ws://").trim_end_matches('/').to_owned()
 }
 
-impl Links {
+impl VirtualLinks {
     /// Handles a batch from another node.
-    pub(super) fn handle(&mut self, from: &str, parts: Vec<Part>, engine: &mut Engine<Store>, now: Instant) {
+    pub(super) fn handle(
+        &mut self,
+        from: &str,
+        parts: Vec<BatchPart>,
+        engine: &mut Engine<Store>,
+        now: Instant,
+    ) {
         for part in parts {
             match part {
-                Part::Dial { link } => self.accept(from, link, engine, now),
-                Part::Frame { link, dialed, text } => match self.resolve_link(from, link, dialed) {
+                BatchPart::Dial { link } => self.accept(from, link, engine, now),
+                BatchPart::Frame { link, dialed, text } => match self.resolve_link(from, link, dialed) {
                     Some(id) => {
                         if self.links.get_mut(&id).is_some_and(|wire| wire.dialing_until.take().is_some()) {
                             engine.handle(Input::LinkUp { link: id, codec: Codec::Json }, now);
@@ -85,13 +91,13 @@ impl Links {
                     }
                     None => {
                         let reason = "unknown link".to_owned();
-                        let close = Part::Close { link, dialed: !dialed, code: None, reason };
+                        let close = BatchPart::Close { link, dialed: !dialed, code: None, reason };
                         self.enqueue(from.to_owned(), close, now);
                     }
                 },
-                Part::Close { link, dialed, code, reason } => {
+                BatchPart::Close { link, dialed, code, reason } => {
                     if let Some(id) = self.resolve_link(from, link, dialed) {
-                        self.forget(id);
+                        self.remove_link(id);
                         let code = code.and_then(CloseCode::from_number);
                         engine.handle(
                             match code {
@@ -115,26 +121,35 @@ impl Links {
             match output {
                 Output::Dial { link, address } => {
                     let LinkId::Dialed(number) = link else { continue };
-                    let peer = node_at(address.as_str());
+                    let peer = node_name_of(address.as_str());
                     let dialing_until = Some(now + ANSWER_WITHIN);
-                    self.links.insert(link, VirtualLink { peer: peer.clone(), number, dialing_until });
-                    self.enqueue(peer, Part::Dial { link: number }, now);
+                    self.links.insert(
+                        link,
+                        VirtualLink { peer: peer.clone(), dialer_link_number: number, dialing_until },
+                    );
+                    self.enqueue(peer, BatchPart::Dial { link: number }, now);
                 }
                 Output::Send { link, frame } => {
                     let Some(wire) = self.links.get(&link) else { continue };
                     let text = String::from_utf8_lossy(&frame).into_owned();
-                    let part = Part::Frame { link: wire.number, dialed: is_dialed(link), text };
-                    self.enqueue(wire.peer.clone(), part, now).frames.push(link);
+                    let part =
+                        BatchPart::Frame { link: wire.dialer_link_number, dialed: is_outbound(link), text };
+                    self.enqueue(wire.peer.clone(), part, now).frame_links.push(link);
                 }
                 Output::Close { link, refusal } => {
-                    let Some(wire) = self.forget(link) else { continue };
+                    let Some(wire) = self.remove_link(link) else { continue };
                     log::link_closed(engine.id(), link, &wire.peer, &refusal);
                     let code = Some(refusal.code.number());
                     let reason = refusal.reason.into_owned();
-                    let part = Part::Close { link: wire.number, dialed: is_dialed(link), code, reason };
+                    let part = BatchPart::Close {
+                        link: wire.dialer_link_number,
+                        dialed: is_outbound(link),
+                        code,
+                        reason,
+                    };
                     self.enqueue(wire.peer, part, now);
                 }
-                Output::Event(event) => log::event(engine.id(), &event),
+                Output::Event(event) => log::engine_event(engine.id(), &event),
             }
         }
     }
@@ -142,16 +157,16 @@ impl Links {
     /// Returns the earliest dial or batch deadline.
     pub(super) fn deadline(&self) -> Option<Instant> {
         let answers = self.links.values().filter_map(|wire| wire.dialing_until);
-        answers.chain(self.outgoing.values().map(|leaving| leaving.at)).min()
+        answers.chain(self.outgoing.values().map(|leaving| leaving.send_at)).min()
     }
 
     /// Fails the dials that have timed out and returns the batches that are due.
-    pub(super) fn tick(&mut self, engine: &mut Engine<Store>, now: Instant) -> Vec<(String, Vec<Part>)> {
+    pub(super) fn tick(&mut self, engine: &mut Engine<Store>, now: Instant) -> Vec<(String, Vec<BatchPart>)> {
         let late = |wire: &VirtualLink| wire.dialing_until.is_some_and(|until| until <= now);
         let silent: Vec<LinkId> =
             self.links.iter().filter(|(_, wire)| late(wire)).map(|(id, _)| *id).collect();
         for link in silent {
-            self.forget(link);
+            self.remove_link(link);
             let reason = format!("no response within {} s", ANSWER_WITHIN.as_micros() / 1_000_000);
             engine.handle(Input::LinkDown { link, reason: reason.into() }, now);
         }
@@ -159,14 +174,14 @@ impl Links {
         let due: Vec<String> = self
             .outgoing
             .iter()
-            .filter(|(_, leaving)| leaving.at <= now)
+            .filter(|(_, leaving)| leaving.send_at <= now)
             .map(|(node, _)| node.clone())
             .collect();
         let mut messages = Vec::new();
         for node in due {
             let Some(leaving) = self.outgoing.remove(&node) else { continue };
             messages.push((node, leaving.parts));
-            for link in leaving.frames {
+            for link in leaving.frame_links {
                 engine.handle(Input::Sent { link }, now);
             }
         }
@@ -176,43 +191,49 @@ impl Links {
 
     fn accept(&mut self, from: &str, number: u64, engine: &mut Engine<Store>, now: Instant) {
         let name = (from.to_owned(), number);
-        if self.accepted.contains_key(&name) {
+        if self.inbound_link_ids.contains_key(&name) {
             return;
         }
         self.accepted_count += 1;
         let link = LinkId::Accepted(self.accepted_count);
-        self.accepted.insert(name, link);
-        self.links.insert(link, VirtualLink { peer: from.to_owned(), number, dialing_until: None });
+        self.inbound_link_ids.insert(name, link);
+        self.links.insert(
+            link,
+            VirtualLink { peer: from.to_owned(), dialer_link_number: number, dialing_until: None },
+        );
         engine.handle(Input::LinkUp { link, codec: Codec::Json }, now);
     }
 
     /// Resolves a link number in a message from `peer` to the local link ID.
     fn resolve_link(&self, peer: &str, number: u64, dialed: bool) -> Option<LinkId> {
         if dialed {
-            return self.accepted.get(&(peer.to_owned(), number)).copied();
+            return self.inbound_link_ids.get(&(peer.to_owned(), number)).copied();
         }
         let id = LinkId::Dialed(number);
         let wire = self.links.get(&id)?;
         if wire.peer == peer { Some(id) } else { None }
     }
 
-    fn forget(&mut self, link: LinkId) -> Option<VirtualLink> {
+    fn remove_link(&mut self, link: LinkId) -> Option<VirtualLink> {
         let wire = self.links.remove(&link)?;
-        if !is_dialed(link) {
-            self.accepted.remove(&(wire.peer.clone(), wire.number));
+        if !is_outbound(link) {
+            self.inbound_link_ids.remove(&(wire.peer.clone(), wire.dialer_link_number));
         }
         Some(wire)
     }
 
-    fn enqueue(&mut self, node: String, part: Part, now: Instant) -> &mut Batch {
+    fn enqueue(&mut self, node: String, part: BatchPart, now: Instant) -> &mut OutgoingBatch {
         let at = now + GATHER;
-        let leaving =
-            self.outgoing.entry(node).or_insert_with(|| Batch { at, parts: Vec::new(), frames: Vec::new() });
+        let leaving = self.outgoing.entry(node).or_insert_with(|| OutgoingBatch {
+            send_at: at,
+            parts: Vec::new(),
+            frame_links: Vec::new(),
+        });
         leaving.parts.push(part);
         leaving
     }
 }
 
-fn is_dialed(link: LinkId) -> bool {
+fn is_outbound(link: LinkId) -> bool {
     matches!(link, LinkId::Dialed(_))
 }

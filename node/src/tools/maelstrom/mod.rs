@@ -14,7 +14,7 @@ pub use links::{ANSWER_WITHIN, GATHER};
 pub use workloads::{UnknownWorkload, Workload};
 
 use crate::runtime::clock::Clock;
-use links::{Links, Part, address_of};
+use links::{BatchPart, VirtualLinks, address_of};
 use protocol::{Code, Gossip, Message, Reply, ReplyBody, Request, RequestBody};
 use rumormill_core::config::EngineConfig;
 use rumormill_core::{
@@ -49,14 +49,14 @@ where
     R: BufRead + Send + 'static,
 {
     let clock = Clock::start();
-    let seed = RandomState::new().hash_one(clock.start_ms());
-    let mut server = Server::new(tuning, workload, clock.start_ms(), seed);
+    let seed = RandomState::new().hash_one(clock.start_unix_ms());
+    let mut server = MaelstromServer::new(tuning, workload, clock.start_unix_ms(), seed);
     let (lines, received) = mpsc::sync_channel(LINES_MAX);
     // The thread exits at the end of the input, or at the first line after the receiver is dropped.
     thread::Builder::new().spawn(move || input.lines().try_for_each(|line| lines.send(line).ok()))?;
     loop {
         server.tick(clock.now());
-        for line in server.lines.drain(..) {
+        for line in server.output_lines.drain(..) {
             output.write_all(line.as_bytes())?;
         }
         output.flush()?;
@@ -67,7 +67,7 @@ where
             None => received.recv().map_err(RecvTimeoutError::from),
         };
         match line {
-            Ok(line) => server.handle(&line?, clock.now()),
+            Ok(line) => server.handle_line(&line?, clock.now()),
             Err(RecvTimeoutError::Timeout) => {}
             Err(RecvTimeoutError::Disconnected) => return Ok(()),
         }
@@ -75,28 +75,36 @@ where
 }
 
 /// The state of a Maelstrom node, without a clock or I/O.
-struct Server {
+struct MaelstromServer {
     tuning: Tuning,
     workload: Option<Workload>,
     /// The node's generation: its start time in milliseconds since the Unix epoch.
     generation_ms: u64,
     seed: u64,
-    generated_ids: u64,
+    generated_id_count: u64,
     node: Option<Node>,
     /// Pending output lines, including their line endings.
-    lines: Vec<String>,
+    output_lines: Vec<String>,
 }
 
 /// The state that exists after Maelstrom's `init` message.
 struct Node {
     name: String,
     engine: Engine<Store>,
-    links: Links,
+    links: VirtualLinks,
 }
 
-impl Server {
+impl MaelstromServer {
     fn new(tuning: Tuning, workload: Option<Workload>, generation_ms: u64, seed: u64) -> Self {
-        Self { tuning, workload, generation_ms, seed, generated_ids: 0, node: None, lines: Vec::new() }
+        Self {
+            tuning,
+            workload,
+            generation_ms,
+            seed,
+            generated_id_count: 0,
+            node: None,
+            output_lines: Vec::new(),
+        }
     }
 
     fn deadline(&self) -> Option<Instant> {
@@ -110,11 +118,11 @@ impl Server {
             engine.handle(Input::Timeout, now);
         }
         for (dest, parts) in links.tick(engine, now) {
-            self.lines.push(line(name.clone(), dest, Gossip { parts }));
+            self.output_lines.push(encode_message_line(name.clone(), dest, Gossip { parts }));
         }
     }
 
-    fn handle(&mut self, text: &str, now: Instant) {
+    fn handle_line(&mut self, text: &str, now: Instant) {
         let message: Message<serde_json::Value> = match serde_json::from_str(text) {
             Ok(message) => message,
             // The sender is unknown, so no error reply is possible.
@@ -129,23 +137,23 @@ impl Server {
         }
         let msg_id = body.get("msg_id").and_then(serde_json::Value::as_u64);
         let answer = match serde_json::from_value::<Request>(body) {
-            Ok(Request { what: RequestBody::Rumormill { parts }, .. }) => {
-                return self.gossip(&src, parts, now);
+            Ok(Request { body: RequestBody::Rumormill { parts }, .. }) => {
+                return self.on_gossip(&src, parts, now);
             }
-            Ok(request) => self.answer(request.what, now),
+            Ok(request) => self.reply_to(request.body, now),
             Err(error) => ReplyBody::Error { code: Code::MalformedRequest, text: error.to_string() },
         };
-        self.lines.push(line(dest, src, Reply { in_reply_to: msg_id, answer }));
+        self.output_lines.push(encode_message_line(dest, src, Reply { in_reply_to: msg_id, body: answer }));
     }
 
     /// Handles a message from another node. Messages that arrive before `init` are dropped.
-    fn gossip(&mut self, from: &str, parts: Vec<Part>, now: Instant) {
+    fn on_gossip(&mut self, from: &str, parts: Vec<BatchPart>, now: Instant) {
         if let Some(Node { engine, links, .. }) = &mut self.node {
             links.handle(from, parts, engine, now);
         }
     }
 
-    fn answer(&mut self, request_body: RequestBody, now: Instant) -> ReplyBody {
+    fn reply_to(&mut self, request_body: RequestBody, now: Instant) -> ReplyBody {
         if let RequestBody::Init { node_id, node_ids } = request_body {
             return self.init(node_id, &node_ids, now);
         }
@@ -161,12 +169,14 @@ impl Server {
             }
             RequestBody::Echo { echo } => ReplyBody::EchoOk { echo },
             RequestBody::Generate {} => {
-                self.generated_ids += 1;
-                ReplyBody::GenerateOk { id: format!("{name}-{}-{}", self.generation_ms, self.generated_ids) }
+                self.generated_id_count += 1;
+                ReplyBody::GenerateOk {
+                    id: format!("{name}-{}-{}", self.generation_ms, self.generated_id_count),
+                }
             }
             RequestBody::Broadcast { message } => workloads::broadcast(engine, &message, now),
-            RequestBody::Add { element, delta } => workloads::add(engine, element.as_ref(), delta, now),
-            RequestBody::Read {} => workloads::read(engine, self.workload),
+            RequestBody::Add { element, delta } => workloads::on_add(engine, element.as_ref(), delta, now),
+            RequestBody::Read {} => workloads::on_read(engine, self.workload),
             RequestBody::Init { .. } | RequestBody::Rumormill { .. } | RequestBody::Unknown => {
                 ReplyBody::Error { code: Code::NotSupported, text: "unsupported operation".to_owned() }
             }
@@ -183,7 +193,7 @@ impl Server {
             let text = format!("the node is already initialised as {}", node.name);
             return ReplyBody::Error { code: Code::PreconditionFailed, text };
         }
-        match self.start(name, others, now) {
+        match self.start_node(name, others, now) {
             Ok(node) => {
                 self.node = Some(node);
                 ReplyBody::InitOk
@@ -193,7 +203,7 @@ impl Server {
     }
 
     /// Starts a node with the complete member list from `init`, so no join is needed.
-    fn start(&self, name: String, others: &[String], now: Instant) -> Result<Node, String> {
+    fn start_node(&self, name: String, others: &[String], now: Instant) -> Result<Node, String> {
         let id = |name: &str| NodeId::new(name).map_err(|why| format!("the node name '{name}' {why}"));
         let address = |name: &str| {
             Address::new(&address_of(name)).map_err(|why| format!("the address of '{name}' {why}"))
@@ -215,13 +225,13 @@ impl Server {
         let store = Store::new(own, Generation(self.generation_ms));
         let mut engine = Engine::with_members(config, store, members, self.seed, now)
             .map_err(|error| error.to_string())?;
-        let mut links = Links::default();
+        let mut links = VirtualLinks::default();
         links.handle_outputs(&mut engine, now);
         Ok(Node { name, engine, links })
     }
 }
 
-fn line(src: String, dest: String, body: impl Serialize) -> String {
+fn encode_message_line(src: String, dest: String, body: impl Serialize) -> String {
     let text = serde_json::to_string(&Message { src, dest, body }).expect("these types always encode");
     text + "\n"
 }

@@ -4,7 +4,7 @@
 //!
 //! Source: Maelstrom's `doc/protocol.md` and `doc/workloads.md`.
 
-use super::links::Part;
+use super::links::BatchPart;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -24,7 +24,7 @@ pub(super) struct Request {
     /// The ID to return as `in_reply_to`.
     pub(super) msg_id: Option<u64>,
     #[serde(flatten)]
-    pub(super) what: RequestBody,
+    pub(super) body: RequestBody,
 }
 
 #[derive(Debug, Clone, PartialEq, Deserialize)]
@@ -53,7 +53,7 @@ pub(super) enum RequestBody {
     Read {},
     /// Gossip from another node.
     Rumormill {
-        parts: Vec<Part>,
+        parts: Vec<BatchPart>,
     },
     #[serde(other)]
     Unknown,
@@ -63,7 +63,7 @@ pub(super) enum RequestBody {
 #[derive(Debug, Clone, PartialEq, Serialize)]
 #[serde(tag = "type", rename = "rumormill")]
 pub(super) struct Gossip {
-    pub(super) parts: Vec<Part>,
+    pub(super) parts: Vec<BatchPart>,
 }
 
 /// A reply to a client.
@@ -72,7 +72,7 @@ pub(super) struct Reply {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) in_reply_to: Option<u64>,
     #[serde(flatten)]
-    pub(super) answer: ReplyBody,
+    pub(super) body: ReplyBody,
 }
 
 #[derive(Debug, Clone, PartialEq, Serialize)]

@@ -1,6 +1,6 @@
 //! The broadcast challenge of Gossip Glomers in virtual time, so that its results do not depend on machine load.
 
-use super::{ARITY, Server};
+use super::{ARITY, MaelstromServer};
 use rumormill_core::rng::Rng;
 use rumormill_core::{Duration, Instant, Tuning};
 use serde_json::{Value, json};
@@ -12,7 +12,7 @@ const OPERATIONS: u64 = 1_500;
 const OPERATION_INTERVAL_MS: u64 = 10;
 
 struct Network {
-    servers: Vec<Server>,
+    servers: Vec<MaelstromServer>,
     now: Instant,
     /// The arrival time, receiver and text of each message. The latency is constant, so they arrive in order.
     in_flight: VecDeque<(Instant, usize, String)>,
@@ -22,7 +22,7 @@ struct Network {
 impl Network {
     fn start() -> Self {
         let tuning = Tuning { arity: ARITY, ..Tuning::default() };
-        let servers = (0..NODES).map(|node| Server::new(tuning, None, 1, node as u64)).collect();
+        let servers = (0..NODES).map(|node| MaelstromServer::new(tuning, None, 1, node as u64)).collect();
         let mut network = Self { servers, now: Instant::ZERO, in_flight: VecDeque::new(), messages: 0 };
         let names: Vec<String> = (0..NODES).map(|node| format!("n{node}")).collect();
         for (node, name) in names.iter().enumerate() {
@@ -35,8 +35,11 @@ impl Network {
     /// Sends a client request and returns the body of the reply.
     fn call(&mut self, node: usize, body: Value) -> Value {
         let server = &mut self.servers[node];
-        server.handle(&json!({"src": "c1", "dest": format!("n{node}"), "body": body}).to_string(), self.now);
-        let reply: Value = serde_json::from_str(&server.lines.pop().expect("a reply")).expect("JSON");
+        server.handle_line(
+            &json!({"src": "c1", "dest": format!("n{node}"), "body": body}).to_string(),
+            self.now,
+        );
+        let reply: Value = serde_json::from_str(&server.output_lines.pop().expect("a reply")).expect("JSON");
         assert_ne!(reply["body"]["type"], "error", "{reply}");
         reply["body"].clone()
     }
@@ -49,11 +52,11 @@ impl Network {
         for _ in 0..milliseconds {
             self.now = self.now + Duration::from_millis(1);
             while let Some((_, node, line)) = self.in_flight.pop_front_if(|(at, ..)| *at <= self.now) {
-                self.servers[node].handle(&line, self.now);
+                self.servers[node].handle_line(&line, self.now);
             }
             for server in &mut self.servers {
                 server.tick(self.now);
-                for line in server.lines.drain(..) {
+                for line in server.output_lines.drain(..) {
                     let message: Value = serde_json::from_str(&line).expect("JSON");
                     let node =
                         message["dest"].as_str().and_then(|name| name[1..].parse().ok()).expect("a node");

@@ -68,18 +68,18 @@ impl fmt::Display for UnknownWorkload {
 impl std::error::Error for UnknownWorkload {}
 
 pub(super) fn broadcast(engine: &mut Engine<Store>, message: &Value, now: Instant) -> ReplyBody {
-    insert(engine, Workload::Broadcast, message, now)
+    insert_element(engine, Workload::Broadcast, message, now)
         .map_or_else(|refused| refused, |()| ReplyBody::BroadcastOk)
 }
 
-pub(super) fn add(
+pub(super) fn on_add(
     engine: &mut Engine<Store>,
     element: Option<&Value>,
     delta: Option<i64>,
     now: Instant,
 ) -> ReplyBody {
     let done = match (element, delta) {
-        (Some(element), None) => insert(engine, Workload::Set, element, now),
+        (Some(element), None) => insert_element(engine, Workload::Set, element, now),
         (None, Some(0)) => Ok(()),
         (None, Some(by)) => {
             let added = engine.increment(&Workload::Counter.key(), by, None, now);
@@ -93,7 +93,7 @@ pub(super) fn add(
     done.map_or_else(|refused| refused, |()| ReplyBody::AddOk)
 }
 
-pub(super) fn read(engine: &Engine<Store>, workload: Option<Workload>) -> ReplyBody {
+pub(super) fn on_read(engine: &Engine<Store>, workload: Option<Workload>) -> ReplyBody {
     let workload = workload.unwrap_or_else(|| Workload::infer(engine));
     let key = workload.key();
     let elements = || engine.state().elements(&key).iter().map(Stored::to_json).collect::<Vec<_>>();
@@ -104,7 +104,7 @@ pub(super) fn read(engine: &Engine<Store>, workload: Option<Workload>) -> ReplyB
     }
 }
 
-fn insert(
+fn insert_element(
     engine: &mut Engine<Store>,
     workload: Workload,
     element: &Value,

@@ -2,7 +2,7 @@
 
 use super::parse;
 use super::service::ServiceCommand;
-use super::target::Target;
+use super::target::TargetNode;
 use clap::{Args as ClapArgs, Subcommand};
 use rumormill_core::store::{InvalidKey, Key};
 use rumormill_node::prefix::Prefix;
@@ -14,9 +14,9 @@ use std::path::PathBuf;
 #[derive(Debug, Subcommand)]
 pub(crate) enum ClientCommand {
     /// Show the status of a node
-    Status(Target),
+    Status(TargetNode),
     /// List the cluster members known to a node
-    Members(Target),
+    Members(TargetNode),
     /// List keys and their values
     #[command(visible_aliases = ["ls", "list"], after_help = "Aliases: ls, list")]
     Keys {
@@ -24,12 +24,12 @@ pub(crate) enum ClientCommand {
         #[arg(default_value = "")]
         prefix: String,
         #[command(flatten)]
-        target: Target,
+        target: TargetNode,
     },
     /// Print the value of a key
     Get {
         /// Key to read
-        #[arg(value_parser = key)]
+        #[arg(value_parser = parse_key)]
         key: String,
         /// Do not print a trailing newline
         #[arg(short = 'n', long)]
@@ -38,7 +38,7 @@ pub(crate) enum ClientCommand {
         #[arg(long, conflicts_with = "json")]
         raw: bool,
         #[command(flatten)]
-        target: Target,
+        target: TargetNode,
     },
     /// Set a key and replicate it to all nodes
     #[command(
@@ -48,7 +48,7 @@ pub(crate) enum ClientCommand {
     )]
     Set {
         /// Key to write
-        #[arg(value_parser = key)]
+        #[arg(value_parser = parse_key)]
         key: String,
         /// New value, stored as a string unless --value-json or --bytes is given. Use `-` to read it from stdin
         #[arg(allow_hyphen_values = true)]
@@ -63,16 +63,16 @@ pub(crate) enum ClientCommand {
         #[arg(long, value_name = "MS")]
         ttl_ms: Option<u64>,
         #[command(flatten)]
-        target: Target,
+        target: TargetNode,
     },
     /// Delete a key, or all keys with a prefix. A concurrent write on another node survives the delete
     #[command(visible_aliases = ["delete", "rm"], after_help = "Aliases: delete, rm\n\nExamples:\n  rumormill del app/mode\n  rumormill del --prefix app/ --yes")]
     Del {
         /// Key to delete
-        #[arg(value_parser = key, required_unless_present = "prefix", conflicts_with_all = ["prefix", "force"])]
+        #[arg(value_parser = parse_key, required_unless_present = "prefix", conflicts_with_all = ["prefix", "force"])]
         key: Option<String>,
         /// Delete all keys with this prefix, after a confirmation. The keys are deleted one by one, not atomically
-        #[arg(long, value_parser = deleted_prefix)]
+        #[arg(long, value_parser = parse_prefix_to_delete)]
         prefix: Option<Prefix>,
         /// Do not ask for confirmation
         #[arg(short, long)]
@@ -81,19 +81,19 @@ pub(crate) enum ClientCommand {
         #[arg(long)]
         force: bool,
         #[command(flatten)]
-        target: Target,
+        target: TargetNode,
     },
     /// Increment or decrement a counter
     #[command(after_help = "Examples:\n  rumormill incr hits\n  rumormill incr stock -3 --json")]
     Incr {
         /// Key of the counter
-        #[arg(value_parser = key)]
+        #[arg(value_parser = parse_key)]
         counter: String,
         /// Amount to add; a negative number subtracts
-        #[arg(default_value_t = 1, value_parser = integer, allow_negative_numbers = true)]
+        #[arg(default_value_t = 1, value_parser = parse_integer, allow_negative_numbers = true)]
         by: i64,
         #[command(flatten)]
-        target: Target,
+        target: TargetNode,
     },
     /// Stream key changes until interrupted, reconnecting if the node restarts
     #[command(
@@ -111,14 +111,14 @@ pub(crate) enum ClientCommand {
     /// Show the healthy nodes that own a key. Ownership is advisory and is not a lock
     Owners(OwnersArgs),
     /// Show which cluster keys are in use, to check whether an old key can be removed
-    Keyring(Target),
+    Keyring(TargetNode),
     /// Permanently revoke a token on all nodes
     Revoke {
         /// Token to revoke, or its ID (the sixth dot-separated field)
         #[arg(value_name = "TOKEN", allow_hyphen_values = true)]
         revoked: String,
         #[command(flatten)]
-        target: Target,
+        target: TargetNode,
     },
     /// Export all keys with their values and TTLs as JSON Lines
     Backup(BackupArgs),
@@ -129,29 +129,29 @@ pub(crate) enum ClientCommand {
         after_help = "Prefer reconnecting a node that has the data. Otherwise run this on each incomplete node, then \
                       restore a backup and repeat any token revocations that may have been lost."
     )]
-    AcceptLoss(Target),
+    AcceptLoss(TargetNode),
     /// Remove a permanently failed member from the member list of all nodes
     #[command(after_help = "Examples:\n  rumormill forget db-7")]
     Forget {
         /// Name of the member, which must be down
         node: String,
         #[command(flatten)]
-        target: Target,
+        target: TargetNode,
     },
     /// Collect diagnostics from all nodes and print them as JSON
     #[command(
         after_help = "Examples:\n  rumormill report > report.json\n\nThe report contains node names and addresses, key names, tags and service \
                       details. It contains no stored values or secrets."
     )]
-    Report(Target),
+    Report(TargetNode),
     /// Make a node leave its cluster gracefully
-    Leave(Target),
+    Leave(TargetNode),
     /// Make a node join the cluster of another node
     Join {
         /// URL of a node in the cluster to join
         other: String,
         #[command(flatten)]
-        target: Target,
+        target: TargetNode,
     },
 }
 
@@ -164,13 +164,13 @@ pub(crate) struct BackupArgs {
     #[arg(default_value = "")]
     pub(crate) prefix: Prefix,
     /// Also export the token revocations. Restoring them requires the admin role
-    #[arg(long)]
-    pub(crate) revocations: bool,
+    #[arg(id = "revocations", long = "revocations")]
+    pub(crate) include_revocations: bool,
     /// Export the keys even if the node is known to be missing data
-    #[arg(long)]
-    pub(crate) force: bool,
+    #[arg(id = "force", long = "force")]
+    pub(crate) allow_incomplete_store: bool,
     #[command(flatten)]
-    pub(crate) target: Target,
+    pub(crate) target: TargetNode,
 }
 
 #[derive(Debug, Clone, ClapArgs)]
@@ -180,7 +180,7 @@ pub(crate) struct BackupArgs {
 )]
 pub(crate) struct RestoreArgs {
     /// Backup file, or the output of `consul kv export` [default: stdin]
-    #[arg(value_parser = parse::path_flag())]
+    #[arg(value_parser = parse::path_value_parser())]
     pub(crate) file: Option<PathBuf>,
     /// Also overwrite existing keys with the values in the backup
     #[arg(long)]
@@ -194,10 +194,10 @@ pub(crate) struct RestoreArgs {
     pub(crate) skip_unsupported: bool,
     /// Restore even if the node is known to be missing data. If that data returns, counters are counted twice
     /// and newer values are replaced
-    #[arg(long)]
-    pub(crate) force: bool,
+    #[arg(id = "force", long = "force")]
+    pub(crate) allow_incomplete_store: bool,
     #[command(flatten)]
-    pub(crate) target: Target,
+    pub(crate) target: TargetNode,
 }
 
 #[derive(Debug, Clone, ClapArgs)]
@@ -215,36 +215,39 @@ pub(crate) struct WatchArgs {
     #[arg(long, requires = "exec")]
     pub(crate) only_new: bool,
     /// Record the processed values in this file, and resume from it after a restart
-    #[arg(long, value_name = "FILE", requires = "exec", value_parser = parse::path_flag())]
-    pub(crate) state: Option<PathBuf>,
+    #[arg(id = "state", long = "state", value_name = "FILE", requires = "exec")]
+    #[arg(value_parser = parse::path_value_parser())]
+    pub(crate) state_file: Option<PathBuf>,
     /// Participate in the rollouts of this service: run the command with a staged value, and again with the stable value
     /// if the rollout fails. Requires --state
-    #[arg(long, value_name = "SERVICE", requires = "state", value_parser = parse::service_name)]
-    pub(crate) staged: Option<String>,
+    #[arg(id = "staged", long = "staged", value_name = "SERVICE", requires = "state")]
+    #[arg(value_parser = parse::validated_service_name)]
+    pub(crate) staged_service: Option<String>,
     /// If a crash left a staged value in use, run the command with the stable value. Then exit. No node is needed
-    #[arg(long, requires = "state")]
-    pub(crate) restore: bool,
+    #[arg(id = "restore", long = "restore", requires = "state")]
+    pub(crate) restore_stable: bool,
     /// Kill the command if it runs for longer than this, and retry it [default: no limit]
     #[arg(long, value_name = "MS", requires = "exec", value_parser = clap::value_parser!(u64).range(1..))]
     pub(crate) command_timeout_ms: Option<u64>,
     #[command(flatten)]
-    pub(crate) target: Target,
+    pub(crate) target: TargetNode,
 }
 
 #[derive(Debug, Clone, ClapArgs)]
 #[command(after_help = "Examples:\n  rumormill owners user/17 --n 3\n  rumormill owners cron --watch")]
 pub(crate) struct OwnersArgs {
     /// Key to look up; it does not have to exist in the store
-    #[arg(value_name = "KEY", value_parser = key)]
-    pub(crate) owned: String,
+    #[arg(id = "owned", value_name = "KEY", value_parser = parse_key)]
+    pub(crate) key: String,
     /// Number of owners to print, in order of preference
-    #[arg(short, long, default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..))]
-    pub(crate) n: u32,
+    #[arg(id = "n", short = 'n', long = "n", value_name = "N", default_value_t = 1)]
+    #[arg(value_parser = clap::value_parser!(u32).range(1..))]
+    pub(crate) owner_count: u32,
     /// Keep running and print a new line whenever the list changes
     #[arg(long)]
     pub(crate) watch: bool,
     #[command(flatten)]
-    pub(crate) target: Target,
+    pub(crate) target: TargetNode,
 }
 
 #[derive(Debug, Clone, ClapArgs)]
@@ -256,25 +259,26 @@ Examples:
   rumormill render nginx.conf.j2 nginx.conf --check 'nginx -t -c {}' --exec nginx -s reload")]
 pub(crate) struct RenderArgs {
     /// Template file, which is read at startup and on SIGHUP
-    #[arg(value_parser = parse::path_flag())]
+    #[arg(value_parser = parse::path_value_parser())]
     pub(crate) template: PathBuf,
     /// Output file. Use `-` to render once to stdout
-    #[arg(value_parser = parse::path_flag())]
+    #[arg(value_parser = parse::path_value_parser())]
     pub(crate) out: PathBuf,
     /// Render once and exit
     #[arg(long)]
     pub(crate) once: bool,
     /// Participate in the rollouts of this service: render a staged value, and restore the stable output if the rollout
     /// fails
-    #[arg(long, value_name = "SERVICE", conflicts_with = "once", value_parser = parse::service_name)]
-    pub(crate) staged: Option<String>,
+    #[arg(id = "staged", long = "staged", value_name = "SERVICE", conflicts_with = "once")]
+    #[arg(value_parser = parse::validated_service_name)]
+    pub(crate) staged_service: Option<String>,
     /// If a crash left a staged value in the file, restore the stable output. Then exit. No node is needed
-    #[arg(long, conflicts_with = "once")]
-    pub(crate) restore: bool,
+    #[arg(id = "restore", long = "restore", conflicts_with = "once")]
+    pub(crate) restore_stable: bool,
     /// Command, as one quoted string, that validates new output before it replaces the file. The path of a
     /// temporary file with the output is substituted for {}, or appended if there is no {}
-    #[arg(long, value_name = "CMD", value_parser = parse::command)]
-    pub(crate) check: Option<Box<[String]>>,
+    #[arg(id = "check", long = "check", value_name = "CMD", value_parser = parse::split_command_line)]
+    pub(crate) check_command: Option<Box<[String]>>,
     /// Kill a --check or --exec command that runs for longer than this, which counts as a failure [default: no limit]
     #[arg(long, value_name = "MS", value_parser = clap::value_parser!(u64).range(1..))]
     pub(crate) command_timeout_ms: Option<u64>,
@@ -282,30 +286,30 @@ pub(crate) struct RenderArgs {
     #[arg(long, value_name = "CMD", num_args = 1.., allow_hyphen_values = true)]
     pub(crate) exec: Vec<OsString>,
     #[command(flatten)]
-    pub(crate) target: Target,
+    pub(crate) target: TargetNode,
 }
 
 /// Validates a key before it is put into a URL path, because proxies normalise segments such as `..`.
-pub(super) fn key(text: &str) -> Result<String, InvalidKey> {
+pub(super) fn parse_key(text: &str) -> Result<String, InvalidKey> {
     Key::new(text).map(|key| key.as_str().to_owned())
 }
 
 /// Validates a prefix to delete. An empty one is rejected because an unset shell variable would delete every key.
-fn deleted_prefix(text: &str) -> Result<Prefix, String> {
+fn parse_prefix_to_delete(text: &str) -> Result<Prefix, String> {
     match text {
         "" => Err("must not be empty, because that would delete every key".to_owned()),
-        _ => client_prefix(text),
+        _ => parse_writable_prefix(text),
     }
 }
 
 /// Validates the prefix of keys that clients can write.
-pub(super) fn client_prefix(text: &str) -> Result<Prefix, String> {
+pub(super) fn parse_writable_prefix(text: &str) -> Result<Prefix, String> {
     if text.starts_with(OWN_PREFIX) {
         return Err(format!("keys that start with '{OWN_PREFIX}' are reserved"));
     }
     Prefix::new(text).map_err(|error| error.to_string())
 }
 
-fn integer(text: &str) -> Result<i64, String> {
+fn parse_integer(text: &str) -> Result<i64, String> {
     text.parse().map_err(|_| "must be a whole number, such as 3 or -3".to_owned())
 }

@@ -48,14 +48,14 @@ impl GroupedHelp for Command {
             .render_help();
         let template = format!(
             "{{about-with-newline}}\n{{usage-heading}} {{usage}}\n\n{}{}{{after-help}}",
-            command_list(&self),
+            format_command_list(&self),
             options.ansi().to_string().trim_end()
         );
         self.help_template(template).mut_subcommands(with_connection_heading)
     }
 }
 
-fn command_list(program: &Command) -> String {
+fn format_command_list(program: &Command) -> String {
     let about = |command: &Command| command.get_about().map(ToString::to_string).unwrap_or_default();
     let mut commands: Vec<_> =
         program.get_subcommands().map(|command| (command.get_name(), about(command))).collect();

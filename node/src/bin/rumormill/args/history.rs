@@ -1,7 +1,7 @@
 //! Argument definitions for the `history` and `rollback` commands.
 
-use super::client::client_prefix;
-use super::target::Target;
+use super::client::parse_writable_prefix;
+use super::target::TargetNode;
 use clap::{ArgGroup, Args};
 use rumormill_core::store::Key;
 use rumormill_node::prefix::Prefix;
@@ -21,8 +21,8 @@ Examples:
   rumormill history --prefix secret/ --purge")]
 pub(crate) struct HistoryArgs {
     /// Key whose versions to list [default: the recent changes of all keys]
-    #[arg(value_name = "KEY", value_parser = Key::new, group = "subject")]
-    pub(crate) name: Option<Key>,
+    #[arg(id = "name", value_name = "KEY", value_parser = Key::new, group = "subject")]
+    pub(crate) key: Option<Key>,
     /// List the recent changes of the keys with this prefix, or purge these keys
     #[arg(long, group = "subject")]
     pub(crate) prefix: Option<String>,
@@ -41,7 +41,7 @@ pub(crate) struct HistoryArgs {
     #[arg(long, short, requires = "purge")]
     pub(crate) yes: bool,
     #[command(flatten)]
-    pub(crate) target: Target,
+    pub(crate) target: TargetNode,
 }
 
 #[derive(Debug, Clone, Args)]
@@ -55,18 +55,18 @@ Examples:
   rumormill rollback --all --to 2026-01-31T14:00:00Z")]
 pub(crate) struct RollbackArgs {
     /// Key to roll back
-    #[arg(value_name = "KEY", value_parser = Key::new, group = "subject")]
-    pub(crate) name: Option<Key>,
+    #[arg(id = "name", value_name = "KEY", value_parser = Key::new, group = "subject")]
+    pub(crate) key: Option<Key>,
     /// Roll back all keys with this prefix: deleted keys return, and keys that were created since are deleted
-    #[arg(long, group = "subject", requires = "to", value_parser = restored_prefix)]
+    #[arg(long, group = "subject", requires = "to", value_parser = parse_prefix_to_roll_back)]
     pub(crate) prefix: Option<Prefix>,
     /// Like --prefix, for all keys
-    #[arg(long, group = "subject", requires = "to")]
-    pub(crate) all: bool,
+    #[arg(id = "all", long = "all", group = "subject", requires = "to")]
+    pub(crate) all_keys: bool,
     /// For a key, a version from `rumormill history` [default: the latest different value]. For a prefix, an age such as
     /// 10m, or a timestamp such as 2026-01-31T14:00:00Z
-    #[arg(long, value_name = "VERSION|TIME")]
-    pub(crate) to: Option<String>,
+    #[arg(id = "to", long = "to", value_name = "VERSION|TIME")]
+    pub(crate) to_version_or_time: Option<String>,
     /// Show the changes without making them
     #[arg(long)]
     pub(crate) dry_run: bool,
@@ -77,22 +77,22 @@ pub(crate) struct RollbackArgs {
     #[arg(long, short)]
     pub(crate) yes: bool,
     #[command(flatten)]
-    pub(crate) target: Target,
+    pub(crate) target: TargetNode,
 }
 
 /// Validates a prefix to roll back. An empty one is rejected because an unset shell variable would select every key.
-fn restored_prefix(text: &str) -> Result<Prefix, String> {
+fn parse_prefix_to_roll_back(text: &str) -> Result<Prefix, String> {
     match text {
         "" | "/" => Err("must be the start of a key; to roll back every key, use --all".to_owned()),
-        _ => client_prefix(text),
+        _ => parse_writable_prefix(text),
     }
 }
 
 /// Validates a prefix to purge. An empty one is rejected for the same reason as in a rollback.
-pub(crate) fn purged_prefix(text: &str) -> Result<Prefix, String> {
+pub(crate) fn parse_prefix_to_purge(text: &str) -> Result<Prefix, String> {
     match text {
         "" => Err("must not be empty, because that would purge every key".to_owned()),
-        _ => client_prefix(text),
+        _ => parse_writable_prefix(text),
     }
 }
 

@@ -8,6 +8,6 @@ use std::path::PathBuf;
 #[derive(Debug, Clone, Default, ClapArgs)]
 pub(crate) struct KeyArgs {
     /// Cluster key file [default: rumormill/key in your configuration directory]
-    #[arg(long, value_name = "FILE", env = "RUMORMILL_KEY_FILE", value_parser = parse::path_flag())]
+    #[arg(long, value_name = "FILE", env = "RUMORMILL_KEY_FILE", value_parser = parse::path_value_parser())]
     pub(crate) key_file: Option<PathBuf>,
 }

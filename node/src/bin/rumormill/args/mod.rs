@@ -12,11 +12,11 @@ mod target;
 mod token;
 
 pub(crate) use client::{BackupArgs, ClientCommand, OwnersArgs, RenderArgs, RestoreArgs, WatchArgs};
-pub(crate) use history::{HistoryArgs, RollbackArgs, Time, purged_prefix};
+pub(crate) use history::{HistoryArgs, RollbackArgs, Time, parse_prefix_to_purge};
 pub(crate) use key::KeyArgs;
-pub(crate) use rollout::{RolloutCommand, StartArgs};
+pub(crate) use rollout::{RolloutCommand, RolloutStartArgs};
 pub(crate) use service::ServiceCommand;
-pub(crate) use target::Target;
+pub(crate) use target::TargetNode;
 pub(crate) use token::TokenArgs;
 
 use clap::{Args as ClapArgs, Parser, Subcommand, ValueEnum};
@@ -137,13 +137,13 @@ pub(crate) struct DashboardArgs {
     #[arg(long, default_value_t = Role::Admin)]
     pub(crate) role: Role,
     /// Name that the history records for the session's writes, such as alice. Requires a cluster key
-    #[arg(long)]
-    pub(crate) name: Option<String>,
+    #[arg(id = "name", long = "name", value_name = "NAME")]
+    pub(crate) session_name: Option<String>,
     /// Print the link without opening a browser
     #[arg(long)]
     pub(crate) no_open: bool,
     #[command(flatten)]
-    pub(crate) target: Target,
+    pub(crate) target: TargetNode,
 }
 
 #[derive(Debug, Clone, ClapArgs)]
@@ -197,25 +197,26 @@ pub(crate) struct DemoArgs {
     #[arg(long, value_enum, conflicts_with = "manual")]
     pub(crate) scenario: Option<Scenario>,
     /// Run each node in its own process
-    #[arg(long)]
-    pub(crate) processes: bool,
+    #[arg(id = "processes", long = "processes")]
+    pub(crate) process_per_node: bool,
     /// Print a QR code that lets phones on this network join the cluster [default: this machine's address and
     /// the port after the last node's]
-    #[arg(long, value_name = "ADDRESS", conflicts_with_all = ["processes", "manual", "insecure", "scenario"])]
-    pub(crate) room: Option<Option<SocketAddr>>,
+    #[arg(id = "room", long = "room", value_name = "ADDRESS")]
+    #[arg(conflicts_with_all = ["processes", "manual", "insecure", "scenario"])]
+    pub(crate) audience_address: Option<Option<SocketAddr>>,
     /// Do not open the dashboard in a browser
     #[arg(long)]
     pub(crate) no_open: bool,
     /// Run a minimal demo with fixed nodes and one string. Each press of Enter sends it to one random peer
-    #[arg(long, conflicts_with_all = ["processes", "no_open", "page", "origins", "hosts"])]
-    pub(crate) manual: bool,
+    #[arg(id = "manual", long = "manual", conflicts_with_all = ["processes", "no_open", "page", "origins", "hosts"])]
+    pub(crate) manual_gossip: bool,
     #[command(flatten)]
     pub(crate) key: KeyArgs,
     /// Start the nodes without a cluster key
     #[arg(long)]
     pub(crate) insecure: bool,
     #[command(flatten)]
-    pub(crate) pages: PageArgs,
+    pub(crate) dashboard: DashboardServingArgs,
     #[command(flatten)]
     pub(crate) tuning: TuningArgs,
 }
@@ -233,7 +234,7 @@ Examples:
 pub(crate) struct RunArgs {
     /// Configuration file (.yaml, .yml, .toml or .json). A file that contains only a list is read as the
     /// nodes to join
-    #[arg(long, value_name = "FILE", env = "RUMORMILL_CONFIG", value_parser = parse::path_flag())]
+    #[arg(long, value_name = "FILE", env = "RUMORMILL_CONFIG", value_parser = parse::path_value_parser())]
     pub(crate) config: Option<PathBuf>,
     /// Node name, unique in the cluster [default: the name in the data directory, else the host name and the
     /// port]
@@ -262,22 +263,22 @@ pub(crate) struct RunArgs {
     #[arg(long, value_name = "URL")]
     pub(crate) join: Vec<String>,
     /// JSON or YAML file with a list of seed nodes
-    #[arg(long, value_name = "FILE", value_parser = parse::path_flag())]
+    #[arg(long, value_name = "FILE", value_parser = parse::path_value_parser())]
     pub(crate) join_file: Option<PathBuf>,
     /// Cluster name; nodes of other clusters are rejected [default: rumormill]
     #[arg(long)]
     pub(crate) cluster: Option<String>,
     /// File with the cluster keys [default: the file that `rumormill keygen` writes, if it exists]
-    #[arg(long, value_name = "FILE", value_parser = parse::path_flag())]
+    #[arg(long, value_name = "FILE", value_parser = parse::path_value_parser())]
     pub(crate) key_file: Option<PathBuf>,
     /// PEM certificate to present to browsers and other nodes [default: a self-signed certificate]
-    #[arg(long, value_name = "FILE", value_parser = parse::path_flag())]
+    #[arg(long, value_name = "FILE", value_parser = parse::path_value_parser())]
     pub(crate) tls_cert: Option<PathBuf>,
     /// PEM private key of the certificate
-    #[arg(long, value_name = "FILE", value_parser = parse::path_flag())]
+    #[arg(long, value_name = "FILE", value_parser = parse::path_value_parser())]
     pub(crate) tls_key: Option<PathBuf>,
     /// PEM certificate of the CA that must have signed every node's certificate. Clients need no certificate
-    #[arg(long, value_name = "FILE", value_parser = parse::path_flag())]
+    #[arg(long, value_name = "FILE", value_parser = parse::path_value_parser())]
     pub(crate) tls_ca: Option<PathBuf>,
     /// Run without a cluster key, even if other machines can reach the node. Anyone who can connect can read
     /// and write
@@ -289,26 +290,26 @@ pub(crate) struct RunArgs {
     pub(crate) outbound_only: bool,
     /// Directory for persistent data. After a restart, the node loads its data and rejoins its cluster
     /// automatically [default: keep data in memory only]
-    #[arg(long, value_name = "DIR", value_parser = parse::path_flag())]
+    #[arg(long, value_name = "DIR", value_parser = parse::path_value_parser())]
     pub(crate) data_dir: Option<PathBuf>,
     /// Limit on the total size of keys and values [default: 1073741824]
-    #[arg(long, value_name = "BYTES", value_parser = whole_number::<u64>, allow_negative_numbers = true)]
+    #[arg(long, value_name = "BYTES", value_parser = parse_whole_number::<u64>, allow_negative_numbers = true)]
     pub(crate) store_bytes_max: Option<u64>,
     /// Limit on the store's estimated memory use; 0 disables it [default: derived from the cgroup memory limit, if any]
-    #[arg(long, value_name = "BYTES", value_parser = whole_number::<u64>, allow_negative_numbers = true)]
+    #[arg(long, value_name = "BYTES", value_parser = parse_whole_number::<u64>, allow_negative_numbers = true)]
     pub(crate) store_memory_max: Option<u64>,
     /// Limit on the history of replaced and deleted values; 0 disables it [default: 16777216, and at most a
     /// sixteenth of the cgroup memory limit]
-    #[arg(long, value_name = "BYTES", value_parser = whole_number::<u64>, allow_negative_numbers = true)]
+    #[arg(long, value_name = "BYTES", value_parser = parse_whole_number::<u64>, allow_negative_numbers = true)]
     pub(crate) history_bytes_max: Option<u64>,
     /// Time to keep serving after SIGTERM while /readyz reports not ready, in milliseconds [default: 1000]
-    #[arg(long, value_name = "MS", value_parser = whole_number::<u64>, allow_negative_numbers = true)]
+    #[arg(long, value_name = "MS", value_parser = parse_whole_number::<u64>, allow_negative_numbers = true)]
     pub(crate) drain_ms: Option<u64>,
     /// Time limit for leaving the cluster gracefully, in milliseconds [default: 5000]
-    #[arg(long, value_name = "MS", value_parser = whole_number::<u64>, allow_negative_numbers = true)]
+    #[arg(long, value_name = "MS", value_parser = parse_whole_number::<u64>, allow_negative_numbers = true)]
     pub(crate) leave_timeout_ms: Option<u64>,
     #[command(flatten)]
-    pub(crate) pages: PageArgs,
+    pub(crate) dashboard: DashboardServingArgs,
     #[command(flatten)]
     pub(crate) tuning: TuningArgs,
     /// Print the configuration with the origin of each value, and exit
@@ -328,42 +329,42 @@ pub(crate) struct RunArgs {
 /// The dashboard directory and the options for browser access.
 #[derive(Debug, Clone, Default, ClapArgs)]
 #[command(next_help_heading = "Browser access")]
-pub(crate) struct PageArgs {
+pub(crate) struct DashboardServingArgs {
     /// Directory with the dashboard's files, as built by `cargo xtask bundle` [default: the built-in
     /// dashboard]
-    #[arg(long, value_name = "DIR", value_parser = parse::path_flag())]
-    pub(crate) page: Option<PathBuf>,
+    #[arg(id = "page", long = "page", value_name = "DIR", value_parser = parse::path_value_parser())]
+    pub(crate) dashboard_dir: Option<PathBuf>,
     /// Allow browser requests from this origin, such as `https://gossip.example`; can be repeated. The node's
     /// own dashboard and those of nodes on loopback addresses are always allowed
-    #[arg(long, value_name = "ORIGIN")]
-    pub(crate) origins: Vec<String>,
+    #[arg(id = "origins", long = "origins", value_name = "ORIGIN")]
+    pub(crate) allowed_origins: Vec<String>,
     /// Allow this name in the Host header; can be repeated. IP addresses, localhost and the names in the
     /// node's configuration are always allowed
-    #[arg(long, value_name = "NAME")]
-    pub(crate) hosts: Vec<String>,
+    #[arg(id = "hosts", long = "hosts", value_name = "NAME")]
+    pub(crate) allowed_hosts: Vec<String>,
 }
 
 #[derive(Debug, Clone, Default, ClapArgs)]
 #[command(next_help_heading = "Tuning")]
 pub(crate) struct TuningArgs {
     /// Dissemination strategy: random, tree, hybrid or plumtree [default: hybrid]
-    #[arg(long, value_parser = parse::word::<Strategy>)]
+    #[arg(long, value_parser = parse::case_insensitive_keyword::<Strategy>)]
     pub(crate) strategy: Option<Strategy>,
     /// Direction of an exchange with the random strategy: push, pull or push-pull [default: push-pull]
-    #[arg(long, value_parser = parse::word::<Mode>)]
-    pub(crate) mode: Option<Mode>,
+    #[arg(id = "mode", long = "mode", value_name = "MODE", value_parser = parse::case_insensitive_keyword::<Mode>)]
+    pub(crate) exchange_mode: Option<Mode>,
     /// Number of members contacted per round [default: 1]
-    #[arg(long, value_parser = whole_number::<u32>, allow_negative_numbers = true)]
+    #[arg(long, value_parser = parse_whole_number::<u32>, allow_negative_numbers = true)]
     pub(crate) fanout: Option<u32>,
     /// Number of children per node in the broadcast tree [default: 2]
-    #[arg(long, value_parser = whole_number::<u32>, allow_negative_numbers = true)]
+    #[arg(long, value_parser = parse_whole_number::<u32>, allow_negative_numbers = true)]
     pub(crate) arity: Option<u32>,
     /// Interval between gossip rounds, in milliseconds [default: 1000]
-    #[arg(long, value_name = "MS", value_parser = whole_number::<u64>, allow_negative_numbers = true)]
+    #[arg(long, value_name = "MS", value_parser = parse_whole_number::<u64>, allow_negative_numbers = true)]
     pub(crate) interval_ms: Option<u64>,
     /// Time for a member to respond to a direct or indirect probe before it is suspected, in milliseconds
     /// [default: 1000]
-    #[arg(long, value_name = "MS", value_parser = whole_number::<u64>, allow_negative_numbers = true)]
+    #[arg(long, value_name = "MS", value_parser = parse_whole_number::<u64>, allow_negative_numbers = true)]
     pub(crate) probe_ms: Option<u64>,
     /// Rate limit for sending: unlimited, or JSON such as {"bucket": {"capacity": 256, "refill_per_s": 128,
     /// "reserve": 32}}
@@ -383,7 +384,7 @@ pub(crate) enum Sim {
     Spread(SpreadArgs),
     /// Run a scenario with all checkers, for one or more seeds
     #[command(after_help = "Examples:\n  rumormill sim run split.yaml --seeds 0..1000")]
-    Run(crate::sim::RunArgs),
+    Run(crate::sim::SimRunArgs),
     /// Run random scenarios with all checkers until one finds a violation
     #[command(
         after_help = "Examples:\n  rumormill sim swarm --minutes 10\n  rumormill sim swarm --seeds 0..1000"
@@ -400,8 +401,8 @@ pub(crate) struct SpreadArgs {
     #[arg(long, default_value_t = Strategy::default())]
     pub(crate) strategy: Strategy,
     /// Direction of an exchange with the random strategy: push, pull or push-pull
-    #[arg(long, default_value_t = Mode::default())]
-    pub(crate) mode: Mode,
+    #[arg(id = "mode", long = "mode", value_name = "MODE", default_value_t = Mode::default())]
+    pub(crate) exchange_mode: Mode,
     /// Number of members contacted per round
     #[arg(long, default_value_t = 1)]
     pub(crate) fanout: u32,
@@ -409,20 +410,20 @@ pub(crate) struct SpreadArgs {
     #[arg(long, default_value_t = 2)]
     pub(crate) arity: u32,
     /// Fraction of messages that are lost, from 0 to 1
-    #[arg(long, default_value_t = 0.0, value_parser = fraction)]
+    #[arg(long, default_value_t = 0.0, value_parser = parse_fraction)]
     pub(crate) loss: f64,
     /// One-way message latency, in milliseconds
     #[arg(long, default_value_t = 10)]
     pub(crate) latency_ms: u64,
     /// Number of nodes in each zone except the last; 40,20 creates three zones
-    #[arg(long, value_delimiter = ',')]
-    pub(crate) zones: Vec<u32>,
+    #[arg(id = "zones", long = "zones", value_name = "ZONES", value_delimiter = ',')]
+    pub(crate) zone_sizes: Vec<u32>,
     /// One-way latency between zones, in milliseconds
     #[arg(long, default_value_t = 80, requires = "zones")]
     pub(crate) zone_latency_ms: u64,
     /// Range from which the latency of each pair of nodes is drawn, in milliseconds, such as 10..150
-    #[arg(long, value_parser = number_range)]
-    pub(crate) distances_ms: Option<RangeInclusive<u64>>,
+    #[arg(id = "distances_ms", long = "distances-ms", value_name = "DISTANCES_MS", value_parser = parse_number_range)]
+    pub(crate) pair_latency_range_ms: Option<RangeInclusive<u64>>,
     /// Interval between gossip rounds, in milliseconds
     #[arg(long, default_value_t = 1_000)]
     pub(crate) interval_ms: u64,
@@ -459,10 +460,10 @@ pub(crate) struct BenchSpreadArgs {
     #[arg(long, default_value_t = 10, value_parser = clap::value_parser!(u16).range(1..=5_000))]
     pub(crate) nodes: u16,
     /// Run each node in its own process
-    #[arg(long)]
-    pub(crate) processes: bool,
+    #[arg(id = "processes", long = "processes")]
+    pub(crate) process_per_node: bool,
     /// File with the cluster keys [default: no keys and no TLS]
-    #[arg(long, value_name = "FILE", value_parser = parse::path_flag())]
+    #[arg(long, value_name = "FILE", value_parser = parse::path_value_parser())]
     pub(crate) key_file: Option<PathBuf>,
     /// Write to one shared key instead of one key per node. Each message then also names up to three earlier
     /// writes
@@ -490,18 +491,18 @@ pub(crate) struct BenchSpreadArgs {
     pub(crate) tuning: TuningArgs,
 }
 
-fn whole_number<T: FromStr>(text: &str) -> Result<T, String> {
-    parse::bare(text).parse().map_err(|_| "must be a whole number".to_owned())
+fn parse_whole_number<T: FromStr>(text: &str) -> Result<T, String> {
+    parse::trim_and_unquote(text).parse().map_err(|_| "must be a whole number".to_owned())
 }
 
-fn fraction(text: &str) -> Result<f64, String> {
+fn parse_fraction(text: &str) -> Result<f64, String> {
     match text.parse::<f64>() {
         Ok(fraction) if (0.0..=1.0).contains(&fraction) => Ok(fraction),
         _ => Err("must be a number from 0 to 1".to_owned()),
     }
 }
 
-fn number_range(text: &str) -> Result<RangeInclusive<u64>, String> {
+fn parse_number_range(text: &str) -> Result<RangeInclusive<u64>, String> {
     let range = text.split_once("..").and_then(|(min, max)| Some(min.parse().ok()?..=max.parse().ok()?));
     range.ok_or_else(|| "must be two numbers, like 10..150".to_owned())
 }
@@ -543,7 +544,7 @@ mod tests {
     #[test]
     fn tuning_flags_override_defaults() {
         let args = TuningArgs { interval_ms: Some(5_000), probe_ms: Some(300), ..TuningArgs::default() };
-        let tuning = args.tuning().expect("no limiter was given");
+        let tuning = args.to_tuning().expect("no limiter was given");
         assert_eq!(tuning.interval_us, Duration::from_secs(5));
         assert_eq!(tuning.probe_us, Duration::from_millis(300));
         assert!(tuning.check().is_ok());

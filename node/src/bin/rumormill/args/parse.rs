@@ -11,25 +11,25 @@ use std::path::{Path, PathBuf};
 use std::str::FromStr;
 
 /// Strips surrounding whitespace and one pair of matching quotes.
-pub(crate) fn bare(text: &str) -> &str {
+pub(crate) fn trim_and_unquote(text: &str) -> &str {
     let text = text.trim();
     let within = |quote| text.strip_prefix(quote)?.strip_suffix(quote);
     within('"').or_else(|| within('\'')).map_or(text, str::trim)
 }
 
-/// [`bare`] as a clap value parser, for flags that can also be set by an environment variable.
-pub(crate) fn text(text: &str) -> Result<String, std::convert::Infallible> {
-    Ok(bare(text).to_owned())
+/// [`trim_and_unquote`] as a clap value parser, for flags that can also be set by an environment variable.
+pub(crate) fn unquoted_text(text: &str) -> Result<String, std::convert::Infallible> {
+    Ok(trim_and_unquote(text).to_owned())
 }
 
 /// Parses a keyword, ignoring case and surrounding whitespace and quotes.
-pub(crate) fn word<T: FromStr>(text: &str) -> Result<T, T::Err> {
-    bare(text).to_lowercase().parse()
+pub(crate) fn case_insensitive_keyword<T: FromStr>(text: &str) -> Result<T, T::Err> {
+    trim_and_unquote(text).to_lowercase().parse()
 }
 
 /// Parses a boolean such as `true`, `yes`, `on` or `1`. An empty string is `false`.
-pub(crate) fn switch(text: &str) -> Result<bool, &'static str> {
-    match bare(text).to_lowercase().as_str() {
+pub(crate) fn boolean(text: &str) -> Result<bool, &'static str> {
+    match trim_and_unquote(text).to_lowercase().as_str() {
         "1" | "true" | "yes" | "on" | "y" | "t" => Ok(true),
         "0" | "false" | "no" | "off" | "n" | "f" | "" => Ok(false),
         _ => Err("must be yes or no"),
@@ -37,7 +37,7 @@ pub(crate) fn switch(text: &str) -> Result<bool, &'static str> {
 }
 
 /// Checks that `text` has the form `HOST:PORT`. The host is not validated until the address is used.
-pub(crate) fn host_and_port(text: &str) -> Result<(), String> {
+pub(crate) fn check_host_and_port(text: &str) -> Result<(), String> {
     match text.rsplit_once(':') {
         Some((host, port)) if !host.is_empty() && port.parse::<u16>().is_ok() => Ok(()),
         _ => Err("expected an address and a port, like 127.0.0.1:7700 or [::1]:7700".to_owned()),
@@ -45,7 +45,7 @@ pub(crate) fn host_and_port(text: &str) -> Result<(), String> {
 }
 
 /// Parses the host of a service: an IP address or a host name.
-pub(crate) fn host(text: &str) -> Result<String, &'static str> {
+pub(crate) fn validated_host(text: &str) -> Result<String, &'static str> {
     let why = "expected an IP address or host name without a scheme or port, such as 10.0.0.9 or db.example";
     cluster::host(text).map(str::to_owned).ok_or(why)
 }
@@ -62,7 +62,7 @@ pub(crate) fn duration_ms(text: &str) -> Result<u64, &'static str> {
 }
 
 /// Validates a service name.
-pub(crate) fn service_name(text: &str) -> Result<String, String> {
+pub(crate) fn validated_service_name(text: &str) -> Result<String, String> {
     match Service::new(text).check() {
         Ok(()) => Ok(text.to_owned()),
         Err(rule) => {
@@ -73,16 +73,16 @@ pub(crate) fn service_name(text: &str) -> Result<String, String> {
 
 /// Splits `text` into a program and its arguments, using shell quoting rules. Rejects pipes, redirections and
 /// command lists.
-pub(crate) fn command(text: &str) -> Result<Box<[String]>, &'static str> {
+pub(crate) fn split_command_line(text: &str) -> Result<Box<[String]>, &'static str> {
     let words = shlex::split(text).ok_or("the command has an unterminated quote")?;
     if words.iter().any(|word| ["|", "||", "&&", ";", "<", ">"].contains(&word.as_str())) {
         return Err("the command runs without a shell; use sh -c '...' for pipes, redirections and lists");
     }
-    if words.is_empty() { Err("the command is empty") } else { with_home(&words) }
+    if words.is_empty() { Err("the command is empty") } else { expand_home_in_words(&words) }
 }
 
 /// Expands a leading `~/` in each argument to the home directory.
-pub(crate) fn with_home(words: &[String]) -> Result<Box<[String]>, &'static str> {
+pub(crate) fn expand_home_in_words(words: &[String]) -> Result<Box<[String]>, &'static str> {
     let fill = |word: &String| match word.strip_prefix("~/") {
         Some(below) => Some(format!("{}/{below}", std::env::home_dir()?.to_str()?)),
         None => Some(word.clone()),
@@ -96,7 +96,7 @@ pub(crate) fn with_home(words: &[String]) -> Result<Box<[String]>, &'static str>
 
 /// Parses a path and expands a leading `~`. Shells do not expand `~` after `=`, in quotes or in files. A path
 /// that starts with `$` is rejected as an unexpanded environment variable.
-pub(crate) fn path(given: &OsStr) -> Result<PathBuf, String> {
+pub(crate) fn path_with_home_expanded(given: &OsStr) -> Result<PathBuf, String> {
     // Use an existing path verbatim, for compatibility with earlier versions that did no expansion.
     if Path::new(given).exists() {
         return Ok(given.into());
@@ -104,7 +104,7 @@ pub(crate) fn path(given: &OsStr) -> Result<PathBuf, String> {
     if given.is_empty() {
         return Err("the path is empty; omit it or specify a file or directory".to_owned());
     }
-    let path = Path::new(given.to_str().map_or(given, |text| OsStr::new(bare(text))));
+    let path = Path::new(given.to_str().map_or(given, |text| OsStr::new(trim_and_unquote(text))));
     if path.as_os_str().as_encoded_bytes().starts_with(b"$") {
         return Err(format!(
             "environment variables are not expanded in '{}'; use the full path",
@@ -122,8 +122,8 @@ pub(crate) fn path(given: &OsStr) -> Result<PathBuf, String> {
 }
 
 /// Returns a clap value parser for a file or directory path.
-pub(crate) fn path_flag() -> impl TypedValueParser<Value = PathBuf> {
-    OsStringValueParser::new().try_map(|given| path(&given))
+pub(crate) fn path_value_parser() -> impl TypedValueParser<Value = PathBuf> {
+    OsStringValueParser::new().try_map(|given| path_with_home_expanded(&given))
 }
 
 #[cfg(test)]
@@ -133,18 +133,21 @@ mod tests {
     #[test]
     fn values_ignore_whitespace_quotes_and_case() {
         for yes in ["1", "true", "TRUE", " yes ", "\"on\"", "'Y'", "\" true \""] {
-            assert_eq!(switch(yes), Ok(true), "{yes}");
+            assert_eq!(boolean(yes), Ok(true), "{yes}");
         }
         for no in ["0", "False", "no", "off", "\"\"", ""] {
-            assert_eq!(switch(no), Ok(false), "{no}");
+            assert_eq!(boolean(no), Ok(false), "{no}");
         }
-        assert!(switch("maybe").is_err());
-        assert_eq!((bare("\""), bare("'a\""), bare(" a b ")), ("\"", "'a\"", "a b"));
+        assert!(boolean("maybe").is_err());
+        assert_eq!(
+            (trim_and_unquote("\""), trim_and_unquote("'a\""), trim_and_unquote(" a b ")),
+            ("\"", "'a\"", "a b")
+        );
     }
 
     #[test]
     fn path_expands_tilde_and_rejects_variables() {
-        let read = |text: &str| path(OsStr::new(text));
+        let read = |text: &str| path_with_home_expanded(OsStr::new(text));
         let home = std::env::home_dir().expect("home directory");
         assert_eq!(read("~/none/x"), Ok(home.join("none/x")));
         assert_eq!(read(" \"none/x\" "), Ok("none/x".into()));
@@ -155,7 +158,7 @@ mod tests {
         #[cfg(unix)]
         {
             let odd: &OsStr = std::os::unix::ffi::OsStrExt::from_bytes(b"none/\xE9");
-            assert_eq!(path(odd), Ok(odd.into()));
+            assert_eq!(path_with_home_expanded(odd), Ok(odd.into()));
         }
     }
 }

@@ -1,39 +1,39 @@
 //! The arguments of `rumormill rollout`.
 
-use super::client::key;
+use super::client::parse_key;
 use super::parse;
-use super::target::Target;
+use super::target::TargetNode;
 use clap::{Args as ClapArgs, Subcommand};
 use rumormill_core::NodeId;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum RolloutCommand {
     /// Show the change and the waves, start the rollout and wait for its outcome
-    Start(StartArgs),
+    Start(RolloutStartArgs),
     /// Show the latest rollout of a key, with the state of each participant
     Status {
         /// Key of the rollout
-        #[arg(value_parser = key)]
+        #[arg(value_parser = parse_key)]
         key: String,
         /// Wait for the outcome, and exit with status 1 unless the value is committed
         #[arg(long)]
         follow: bool,
         #[command(flatten)]
-        target: Target,
+        target: TargetNode,
     },
     /// List the latest rollout of each key
     #[command(visible_alias = "ls")]
-    List(Target),
+    List(TargetNode),
     /// Stop a running rollout, so that its participants restore the stable value
     Abort {
         /// Key of the rollout
-        #[arg(value_parser = key)]
+        #[arg(value_parser = parse_key)]
         key: String,
         /// Abort the rollout only if it has this ID
         #[arg(long)]
         id: Option<String>,
         #[command(flatten)]
-        target: Target,
+        target: TargetNode,
     },
 }
 
@@ -45,16 +45,16 @@ value is committed, and 1 if the rollout is refused or fails. Interrupting the c
 Examples:
   rumormill rollout start app/mode dark --service shop
   rumormill rollout start app/config @new.json --service shop --waves 1,3,6 --soak 1m --yes")]
-pub(crate) struct StartArgs {
+pub(crate) struct RolloutStartArgs {
     /// Key to change. It must be an existing register without a TTL
-    #[arg(value_parser = key)]
+    #[arg(value_parser = parse_key)]
     pub(crate) key: String,
     /// New value, `@FILE` to read it from a file, or `-` for stdin. By default, it is stored like the current value: as a
     /// string, as JSON or as bytes
     #[arg(allow_negative_numbers = true)]
     pub(crate) value: String,
     /// Service whose nodes try the value
-    #[arg(long, value_parser = parse::service_name)]
+    #[arg(long, value_parser = parse::validated_service_name)]
     pub(crate) service: String,
     /// Size of each wave, as a count or a percentage of all participants. The remaining nodes form a last wave
     /// [default: 1,10%,100%]
@@ -67,20 +67,21 @@ pub(crate) struct StartArgs {
     #[arg(long = "deadline", value_name = "TIME", value_parser = parse::duration_ms)]
     pub(crate) deadline_ms: Option<u64>,
     /// Exclude this node, which then receives the value at the commit; can be repeated
-    #[arg(long, value_name = "NODE", value_delimiter = ',', value_parser = |name: &str| NodeId::new(name))]
-    pub(crate) without: Vec<NodeId>,
+    #[arg(id = "without", long = "without", value_name = "NODE", value_delimiter = ',')]
+    #[arg(value_parser = |name: &str| NodeId::new(name))]
+    pub(crate) excluded_nodes: Vec<NodeId>,
     /// Accept participants whose service has no health check
-    #[arg(long)]
-    pub(crate) unchecked: bool,
+    #[arg(id = "unchecked", long = "unchecked")]
+    pub(crate) allow_missing_checks: bool,
     /// Store the value as a string
-    #[arg(long, group = "encoding")]
-    pub(crate) string: bool,
+    #[arg(id = "string", long = "string", group = "encoding")]
+    pub(crate) as_string: bool,
     /// Parse the value as JSON
     #[arg(long, group = "encoding")]
     pub(crate) value_json: bool,
     /// Store the exact bytes as a binary value
-    #[arg(long, group = "encoding")]
-    pub(crate) bytes: bool,
+    #[arg(id = "bytes", long = "bytes", group = "encoding")]
+    pub(crate) as_bytes: bool,
     /// Show the change and the waves, and check the participants, without starting
     #[arg(long)]
     pub(crate) dry_run: bool,
@@ -91,5 +92,5 @@ pub(crate) struct StartArgs {
     #[arg(short, long)]
     pub(crate) yes: bool,
     #[command(flatten)]
-    pub(crate) target: Target,
+    pub(crate) target: TargetNode,
 }

@@ -1,7 +1,7 @@
 //! The arguments of `rumormill service`.
 
 use super::parse;
-use super::target::Target;
+use super::target::TargetNode;
 use clap::{ArgGroup, Args, Subcommand};
 use rumormill_api::CheckBody;
 use rumormill_core::Health;
@@ -16,7 +16,7 @@ pub(crate) enum ServiceCommand {
                       The instance ends when the node stops, unless --persist is given. The node's setting check_networks must allow the address of each check.")]
     Add {
         /// Service name
-        #[arg(value_parser = parse::service_name)]
+        #[arg(value_parser = parse::validated_service_name)]
         name: String,
         /// Instance ID. An existing instance with this ID on the node is replaced [default: the service name]
         #[arg(long)]
@@ -25,7 +25,7 @@ pub(crate) enum ServiceCommand {
         #[arg(long, value_parser = clap::value_parser!(u16).range(1..))]
         port: Option<u16>,
         /// IP address or host name of the service [default: the node's host, unless it is outbound-only]
-        #[arg(long, value_name = "HOST", value_parser = parse::host)]
+        #[arg(long, value_name = "HOST", value_parser = parse::validated_host)]
         address: Option<String>,
         /// Tag such as version=2; can be repeated
         #[arg(long, value_name = "NAME=VALUE", value_parser = parse_tag)]
@@ -34,7 +34,7 @@ pub(crate) enum ServiceCommand {
         #[arg(long, value_name = "TEXT")]
         label: Vec<String>,
         /// Health of the service: up, degraded or down
-        #[arg(long, default_value_t = Health::Up, value_parser = parse::word::<Health>)]
+        #[arg(long, default_value_t = Health::Up, value_parser = parse::case_insensitive_keyword::<Health>)]
         health: Health,
         /// Explanation of the health status
         #[arg(long)]
@@ -48,21 +48,21 @@ pub(crate) enum ServiceCommand {
         #[command(flatten)]
         checks: Box<CheckArgs>,
         #[command(flatten)]
-        target: Target,
+        target: TargetNode,
     },
     /// Remove an instance from the node and list the remaining instances of its service
     Remove {
         /// Instance ID, which is the service name unless the instance was added with --id
         name: String,
         #[command(flatten)]
-        target: Target,
+        target: TargetNode,
     },
     /// List the services of all nodes and their health
     List {
         /// List only the instances of this service
         name: Option<String>,
         #[command(flatten)]
-        target: Target,
+        target: TargetNode,
     },
 }
 
@@ -95,7 +95,7 @@ pub(crate) struct CheckArgs {
 
 impl CheckArgs {
     /// Returns the checks in the form of the HTTP API.
-    pub(crate) fn bodies(&self) -> Vec<CheckBody> {
+    pub(crate) fn to_check_bodies(&self) -> Vec<CheckBody> {
         let mut common = CheckBody::default();
         common.interval_ms = self.check_interval_ms;
         common.timeout_ms = self.check_timeout_ms;

@@ -7,20 +7,20 @@ use rumormill_node::builder::DEFAULT_CLUSTER;
 
 /// Connection and output options shared by the client commands.
 #[derive(Debug, Clone, ClapArgs)]
-pub(crate) struct Target {
+pub(crate) struct TargetNode {
     /// URL of the node
-    #[arg(long, default_value = "http://127.0.0.1:7700", env = "RUMORMILL_URL", value_parser = parse::text)]
+    #[arg(long, default_value = "http://127.0.0.1:7700", env = "RUMORMILL_URL", value_parser = parse::unquoted_text)]
     pub(crate) url: String,
     #[command(flatten)]
     pub(crate) key: KeyArgs,
     /// Name of the node's cluster. The cluster key is accepted only with the matching name
-    #[arg(long, default_value = DEFAULT_CLUSTER, env = "RUMORMILL_CLUSTER", value_parser = parse::text)]
+    #[arg(long, default_value = DEFAULT_CLUSTER, env = "RUMORMILL_CLUSTER", value_parser = parse::unquoted_text)]
     pub(crate) cluster: String,
     /// Connect over plain HTTP without a cluster key
-    #[arg(long, env = "RUMORMILL_INSECURE", value_parser = parse::switch)]
+    #[arg(long, env = "RUMORMILL_INSECURE", value_parser = parse::boolean)]
     pub(crate) insecure: bool,
     /// Access token to use instead of the cluster key
-    #[arg(long, env = "RUMORMILL_TOKEN", hide_env_values = true, value_parser = parse::text)]
+    #[arg(long, env = "RUMORMILL_TOKEN", hide_env_values = true, value_parser = parse::unquoted_text)]
     pub(crate) token: Option<String>,
     /// Print JSON: a single value, or one value per line
     #[arg(long)]

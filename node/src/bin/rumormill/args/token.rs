@@ -37,10 +37,10 @@ pub(crate) struct TokenArgs {
     #[arg(long)]
     pub(crate) prefix: Vec<Prefix>,
     /// Let a read token confirm and reject the staged values of this service, as `render --staged` does
-    #[arg(long, value_name = "SERVICE", value_parser = parse::service_name)]
-    pub(crate) staged: Option<String>,
+    #[arg(id = "staged", long = "staged", value_name = "SERVICE", value_parser = parse::validated_service_name)]
+    pub(crate) staged_service: Option<String>,
     /// The token's lifetime, such as 30d, 12h or 15m; at most 365d
-    #[arg(long = "for", value_name = "TIME", default_value = "1h", value_parser = lifetime)]
+    #[arg(long = "for", value_name = "TIME", default_value = "1h", value_parser = parse_lifetime)]
     pub(crate) lifetime: std::time::Duration,
     #[command(flatten)]
     pub(crate) key: KeyArgs,
@@ -50,7 +50,7 @@ pub(crate) struct TokenArgs {
 }
 
 /// Parses a token lifetime: a number followed by s, m, h or d.
-fn lifetime(text: &str) -> Result<std::time::Duration, String> {
+fn parse_lifetime(text: &str) -> Result<std::time::Duration, String> {
     let units = [('s', 1), ('m', 60), ('h', 3_600), ('d', 24 * 3_600)];
     let read = units.iter().find_map(|(unit, seconds)| {
         let number: u64 = text.strip_suffix(*unit)?.parse().ok()?;

@@ -3,8 +3,8 @@
 //! Callers receive only complete snapshots from a node that is ready. A node that has just started may be
 //! missing keys and members, which would otherwise look like deletions.
 
-use crate::args::Target;
-use crate::commands::connect::{client, explain};
+use crate::args::TargetNode;
+use crate::commands::connect::{client, explain_client_error};
 use rumormill_api::exact::{EntryView, WatchEvent};
 use rumormill_api::{Catalog, InstanceView, NOT_CHECKED};
 use rumormill_core::Kind;
@@ -21,9 +21,9 @@ pub(super) const RECONNECT_PAUSE: Duration = Duration::from_millis(250);
 
 /// A local copy of the keys under one prefix.
 #[derive(Debug, Default)]
-pub(crate) struct Mirror(BTreeMap<String, BTreeMap<Kind, Box<EntryView>>>);
+pub(crate) struct KeyMirror(BTreeMap<String, BTreeMap<Kind, Box<EntryView>>>);
 
-impl Mirror {
+impl KeyMirror {
     /// Returns the entry for `key`. If concurrent writes gave the key several kinds, returns the same entry
     /// as `rumormill get`.
     pub(crate) fn entry(&self, key: &str) -> Option<&EntryView> {
@@ -35,10 +35,10 @@ impl Mirror {
         keys.filter_map(|(key, _)| self.entry(key))
     }
 
-    pub(crate) fn apply(&mut self, update: Update) {
+    pub(crate) fn apply(&mut self, update: KeyUpdate) {
         let WatchEvent { key, kind, entry, .. } = match update {
-            Update::Snapshot(all) => return *self = all,
-            Update::Change(event) => *event,
+            KeyUpdate::Snapshot(all) => return *self = all,
+            KeyUpdate::Change(event) => *event,
         };
         let mut kinds = self.0.remove(&key).unwrap_or_default();
         kinds.remove(&kind);
@@ -49,26 +49,30 @@ impl Mirror {
     }
 }
 
-pub(crate) enum Update {
+pub(crate) enum KeyUpdate {
     /// All keys under the prefix. This is the first update on every connection.
-    Snapshot(Mirror),
+    Snapshot(KeyMirror),
     Change(Box<WatchEvent>),
 }
 
 /// Watches the keys under `prefix` and passes each update to `emit`. Returns only on an error that retrying
 /// cannot fix.
-pub(crate) async fn keys(prefix: &str, target: &Target, mut emit: impl FnMut(Update)) -> anyhow::Error {
+pub(crate) async fn watch_keys(
+    prefix: &str,
+    target: &TargetNode,
+    mut emit: impl FnMut(KeyUpdate),
+) -> anyhow::Error {
     let path = format!("watch?prefix={}&last_event_id=0", query_value(prefix));
     let mut snapshot = None;
     let on_event = |event, stream: &WatchStream| {
         match (event, &mut snapshot) {
-            (None, _) => snapshot = Some(Mirror::default()),
-            (Some(event), Some(snapshot)) => snapshot.apply(Update::Change(event)),
-            (Some(event), None) => emit(Update::Change(event)),
+            (None, _) => snapshot = Some(KeyMirror::default()),
+            (Some(event), Some(snapshot)) => snapshot.apply(KeyUpdate::Change(event)),
+            (Some(event), None) => emit(KeyUpdate::Change(event)),
         }
         // The first event ID marks the end of the snapshot.
         if let Some(snapshot) = snapshot.take_if(|_| stream.last_event_id().is_some()) {
-            emit(Update::Snapshot(snapshot));
+            emit(KeyUpdate::Snapshot(snapshot));
         }
     };
     let error = watch_events(&path, target, on_event).await;
@@ -77,9 +81,9 @@ pub(crate) async fn keys(prefix: &str, target: &Target, mut emit: impl FnMut(Upd
 
 /// Watches `watch/{path}`, a stream in which every event is a complete value, and passes each value to
 /// `emit`. Returns only on an error that retrying cannot fix.
-pub(crate) async fn values<T: DeserializeOwned>(
+pub(crate) async fn watch_values<T: DeserializeOwned>(
     path: &str,
-    target: &Target,
+    target: &TargetNode,
     mut emit: impl FnMut(T),
 ) -> anyhow::Error {
     watch_events(&format!("watch/{path}"), target, |value, _| value.map_or((), &mut emit)).await
@@ -90,7 +94,7 @@ pub(crate) async fn values<T: DeserializeOwned>(
 ///
 /// A restart of the node is hidden. Views in which it is leaving are skipped, and afterwards its instances keep their
 /// previous health until their first check has a result.
-pub(crate) async fn cluster(target: &Target, mut emit: impl FnMut(Catalog)) -> anyhow::Error {
+pub(crate) async fn watch_cluster(target: &TargetNode, mut emit: impl FnMut(Catalog)) -> anyhow::Error {
     let mut local: Vec<InstanceView> = Vec::new();
     let on_view = |mut view: Catalog| {
         let Some(node) = view.members.iter().find(|member| member.is_self && member.status.is_active())
@@ -109,12 +113,12 @@ pub(crate) async fn cluster(target: &Target, mut emit: impl FnMut(Catalog)) -> a
         }
         emit(view);
     };
-    values("cluster", target, on_view).await
+    watch_values("cluster", target, on_view).await
 }
 
 async fn watch_events<T: DeserializeOwned>(
     path: &str,
-    target: &Target,
+    target: &TargetNode,
     mut emit: impl FnMut(Option<T>, &WatchStream),
 ) -> anyhow::Error {
     let mut was_connected = false;
@@ -124,7 +128,7 @@ async fn watch_events<T: DeserializeOwned>(
             Ok(client) => client,
             Err(error) => return error,
         };
-        let why = match open(path, &client).await {
+        let why = match open_stream_if_ready(path, &client).await {
             Ok(Ok(mut stream)) => {
                 was_connected = true;
                 log_recovery();
@@ -137,9 +141,11 @@ async fn watch_events<T: DeserializeOwned>(
                 }
             }
             Ok(Err(not_ready)) => not_ready,
-            Err(error @ ClientError::Untrusted { .. }) if !was_connected => return explain(error),
+            Err(error @ ClientError::Untrusted { .. }) if !was_connected => {
+                return explain_client_error(error);
+            }
             Err(error) if error.status().is_some_and(|status| status.is_client_error()) => {
-                return explain(error);
+                return explain_client_error(error);
             }
             Err(error) => error.to_string(),
         };
@@ -149,7 +155,10 @@ async fn watch_events<T: DeserializeOwned>(
 }
 
 /// Opens the stream if the node is ready. The inner error is the reason why the node is not ready.
-async fn open(path: &str, client: &Client) -> Result<Result<WatchStream, String>, ClientError> {
+async fn open_stream_if_ready(
+    path: &str,
+    client: &Client,
+) -> Result<Result<WatchStream, String>, ClientError> {
     if let Err(why) = client.readiness().await? {
         return Ok(Err(why));
     }
@@ -161,14 +170,14 @@ async fn open(path: &str, client: &Client) -> Result<Result<WatchStream, String>
 /// Logs why the node is unavailable. Each distinct reason is logged once per outage, regardless of the number
 /// of watches.
 pub(crate) fn log_outage(why: &str) {
-    if logged_reasons().insert(why.to_owned()) {
+    if logged_outage_reasons().insert(why.to_owned()) {
         warn!(target: "rumormill::follow", "{why}; waiting for the node");
     }
 }
 
 /// Logs the end of the current outage, if there is one.
 pub(crate) fn log_recovery() {
-    if !std::mem::take(&mut *logged_reasons()).is_empty() {
+    if !std::mem::take(&mut *logged_outage_reasons()).is_empty() {
         // Use the same level as for the outage, so that a log filter shows both messages or neither.
         warn!(target: "rumormill::follow", "reconnected to the node");
     }
@@ -176,7 +185,7 @@ pub(crate) fn log_recovery() {
 
 /// Returns the reasons logged during the current outage. The set is global because a process watches only one
 /// node.
-fn logged_reasons() -> MutexGuard<'static, BTreeSet<String>> {
+fn logged_outage_reasons() -> MutexGuard<'static, BTreeSet<String>> {
     static LOGGED: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
     LOGGED.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -5,15 +5,16 @@ mod consul;
 mod file;
 
 use super::connect::{
-    CONCURRENCY, Method, client, count, explain, list, narrowing_scope, print_json, wait_for_sync,
+    CONCURRENCY, Method, client, count_with_noun, explain_client_error, for_each_entry_page, print_json,
+    scope_hiding_part_of_prefix, wait_for_sync,
 };
 use crate::args::{BackupArgs, RestoreArgs};
-use crate::support::exit::Exit;
+use crate::support::exit::ExitError;
 use crate::support::input;
 use crate::support::output::print;
 use crate::support::terminal::Progress;
 use anyhow::{bail, ensure};
-use file::{Line, elements, parse_backup, sum};
+use file::{BackupLine, array_elements, counter_value, parse_backup};
 use futures_util::{StreamExt, stream};
 use hyper::{StatusCode, header};
 use rumormill_api::exact::{Json, SetBody, SetChange};
@@ -64,9 +65,9 @@ enum RestoreOutcome {
 pub(crate) async fn backup(args: &BackupArgs) -> anyhow::Result<()> {
     let client = client(&args.target)?;
     // On a terminal, the output itself shows the progress.
-    let progress = (!stdout().is_terminal()).then(|| Progress::start("backing up", None));
-    let before = wait_for_sync(&client, "back up", args.force).await?;
-    if let Some(scope) = narrowing_scope(&before, args.prefix.as_str()) {
+    let progress = (!stdout().is_terminal()).then(|| Progress::start_counter("backing up", None));
+    let before = wait_for_sync(&client, "back up", args.allow_incomplete_store).await?;
+    if let Some(scope) = scope_hiding_part_of_prefix(&before, args.prefix.as_str()) {
         warn!(target: "rumormill::backup", ?scope, "the backup contains only the keys in the token's scope");
     }
     let export = |keys: Vec<EntryView>| {
@@ -75,20 +76,20 @@ pub(crate) async fn backup(args: &BackupArgs) -> anyhow::Result<()> {
         }
         let mut lines = String::new();
         for EntryView { key, kind, value, expires_us, binary, .. } in keys {
-            lines += &(serde_json::to_string(&Line { key, kind, value, expires_us, binary })? + "\n");
+            lines += &(serde_json::to_string(&BackupLine { key, kind, value, expires_us, binary })? + "\n");
         }
         print(&lines)
     };
     let mut revocations = Vec::new();
     // A scoped token cannot read revocations.
-    if args.revocations || before.extension.scope.is_none() {
-        list(&client, REVOKED_PREFIX, |keys: Vec<EntryView>| {
+    if args.include_revocations || before.extension.scope.is_none() {
+        for_each_entry_page(&client, REVOKED_PREFIX, |keys: Vec<EntryView>| {
             revocations.extend(keys);
             Ok(())
         })
         .await?;
     }
-    if args.revocations {
+    if args.include_revocations {
         export(revocations)?;
     } else if !revocations.is_empty() {
         warn!(
@@ -98,12 +99,12 @@ pub(crate) async fn backup(args: &BackupArgs) -> anyhow::Result<()> {
              use --revocations to include them"
         );
     }
-    list(&client, args.prefix.as_str(), |mut keys: Vec<EntryView>| {
+    for_each_entry_page(&client, args.prefix.as_str(), |mut keys: Vec<EntryView>| {
         keys.retain(|entry| !entry.key.starts_with(OWN_PREFIX));
         export(keys)
     })
     .await?;
-    let status: StatusView = client.get("status").await.map_err(explain)?;
+    let status: StatusView = client.get("status").await.map_err(explain_client_error)?;
     ensure!(
         status.generation == before.base.generation,
         "the node restarted during the backup; discard the output and retry"
@@ -114,15 +115,16 @@ pub(crate) async fn backup(args: &BackupArgs) -> anyhow::Result<()> {
 /// Restores the missing keys of a backup, or all keys with `--overwrite`. Writes nothing if the file is
 /// invalid.
 pub(crate) async fn restore(args: &RestoreArgs) -> anyhow::Result<()> {
-    let RestoreArgs { file, overwrite, dry_run, skip_unsupported, force, target } = args;
+    let RestoreArgs { file, overwrite, dry_run, skip_unsupported, allow_incomplete_store: force, target } =
+        args;
     let path = file.as_deref().unwrap_or(Path::new("-"));
     let name = if path == Path::new("-") { "stdin".to_owned() } else { path.display().to_string() };
-    let invalid = |why| Exit::usage(format!("{name}: {why}; nothing was written"));
-    let text = input::read(path).map_err(invalid)?;
+    let invalid = |why| ExitError::usage(format!("{name}: {why}; nothing was written"));
+    let text = input::read_text_file(path).map_err(invalid)?;
     let mut skipped = 0;
     let lines = if consul::is_export(&text) {
-        let export = consul::read(&text, *skip_unsupported).map_err(invalid)?;
-        skipped = export.unsupported.len();
+        let export = consul::read_export(&text, *skip_unsupported).map_err(invalid)?;
+        skipped = export.unsupported_keys.len();
         export.lines
     } else {
         parse_backup(&text).map_err(invalid)?
@@ -130,12 +132,12 @@ pub(crate) async fn restore(args: &RestoreArgs) -> anyhow::Result<()> {
     drop(text);
     let client = client(target)?;
     let all = lines.len();
-    let progress = Progress::start("restoring", Some(all));
+    let progress = Progress::start_counter("restoring", Some(all));
     wait_for_sync(&client, "restore", *force).await?;
     let existing = if all < LISTED_MIN { None } else { Some(existing_entries(&client).await?) };
     let client = client.reusing_connections();
-    let restorer = &Restorer { client, existing, overwrite: *overwrite, dry_run: *dry_run };
-    let restore_all = |lines: Vec<Line>| {
+    let restorer = &Restorer { client, existing_entries: existing, overwrite: *overwrite, dry_run: *dry_run };
+    let restore_all = |lines: Vec<BackupLine>| {
         let done = stream::iter(lines).map(|line| async move { (restorer.restore(&line).await, line.key) });
         done.buffer_unordered(CONCURRENCY)
     };
@@ -163,7 +165,7 @@ pub(crate) async fn restore(args: &RestoreArgs) -> anyhow::Result<()> {
                 };
                 let is_forbidden =
                     error.downcast_ref().and_then(ClientError::status).is_some_and(|status| status == 403);
-                let error = error.downcast::<ClientError>().map_or_else(|other| other, explain);
+                let error = error.downcast::<ClientError>().map_or_else(|other| other, explain_client_error);
                 if ends {
                     let changed = written + replaced;
                     let what = if key.starts_with(REVOKED_PREFIX) {
@@ -196,13 +198,16 @@ pub(crate) async fn restore(args: &RestoreArgs) -> anyhow::Result<()> {
         let others = if *overwrite {
             format!("{replaced} replaced; {kept} unchanged")
         } else {
-            format!("{} kept", count(kept as u64, "existing key"))
+            format!("{} kept", count_with_noun(kept as u64, "existing key"))
         };
         let skipped = if *skip_unsupported { format!("; {skipped} skipped") } else { String::new() };
-        print(&format!("{} {were}; {others}; {ended} expired{skipped}\n", count(written as u64, "key")))?;
+        print(&format!(
+            "{} {were}; {others}; {ended} expired{skipped}\n",
+            count_with_noun(written as u64, "key")
+        ))?;
     }
     if refused > 0 {
-        bail!("{} could not be written; see the warnings above", count(refused as u64, "key"));
+        bail!("{} could not be written; see the warnings above", count_with_noun(refused as u64, "key"));
     }
     Ok(())
 }
@@ -210,7 +215,7 @@ pub(crate) async fn restore(args: &RestoreArgs) -> anyhow::Result<()> {
 /// Returns all entries of the node, by key.
 async fn existing_entries(client: &Client) -> anyhow::Result<HashMap<String, EntryView>> {
     let mut all = HashMap::new();
-    list(client, "", |keys: Vec<EntryView>| {
+    for_each_entry_page(client, "", |keys: Vec<EntryView>| {
         // If concurrent writes gave a key two kinds, reads return the first.
         for entry in keys {
             all.entry(entry.key.clone()).or_insert(entry);
@@ -225,33 +230,33 @@ async fn existing_entries(client: &Client) -> anyhow::Result<HashMap<String, Ent
 struct Restorer {
     client: Client,
     /// The node's entries at the start of the restore, if they were listed.
-    existing: Option<HashMap<String, EntryView>>,
+    existing_entries: Option<HashMap<String, EntryView>>,
     overwrite: bool,
     dry_run: bool,
 }
 
 impl Restorer {
-    async fn restore(&self, line: &Line) -> anyhow::Result<RestoreOutcome> {
+    async fn restore(&self, line: &BackupLine) -> anyhow::Result<RestoreOutcome> {
         let mut tries = 0;
         loop {
             tries += 1;
             match self.try_restore(line, tries == 1).await {
                 // Another client has changed the key since it was read.
-                Err(error) if has_changed(&error) && tries < TRIES => {}
+                Err(error) if is_concurrent_change_error(&error) && tries < TRIES => {}
                 done => return done,
             }
         }
     }
 
-    async fn try_restore(&self, line: &Line, is_first: bool) -> anyhow::Result<RestoreOutcome> {
-        let Line { key, kind, value, expires_us, binary } = line;
+    async fn try_restore(&self, line: &BackupLine, is_first: bool) -> anyhow::Result<RestoreOutcome> {
+        let BackupLine { key, kind, value, expires_us, binary } = line;
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_micros();
         let left = expires_us.map(|at| u128::from(at).saturating_sub(now) / 1_000);
         if left == Some(0) {
             return Ok(RestoreOutcome::Expired);
         }
         let name = key_path(key);
-        let current = match &self.existing {
+        let current = match &self.existing_entries {
             Some(existing) if is_first => existing.get(key).cloned(),
             _ => match self.client.get::<EntryView>(&format!("keys/{name}")).await {
                 Ok(entry) => Some(entry),
@@ -271,8 +276,8 @@ impl Restorer {
         let mut missing = Vec::new();
         let mut surplus = Vec::new();
         if *kind == Kind::Set {
-            let wanted = elements(value).unwrap_or_default();
-            let present = existing.and_then(elements).unwrap_or_default();
+            let wanted = array_elements(value).unwrap_or_default();
+            let present = existing.and_then(array_elements).unwrap_or_default();
             missing = difference(&wanted, &present);
             surplus = difference(&present, &wanted);
         }
@@ -323,8 +328,8 @@ impl Restorer {
                 return Ok(restored);
             }
             Kind::Counter => {
-                let wanted = sum(value).unwrap_or(0);
-                let existing = existing.and_then(sum).unwrap_or(0);
+                let wanted = counter_value(value).unwrap_or(0);
+                let existing = existing.and_then(counter_value).unwrap_or(0);
                 let body = CounterBody { by: wanted.wrapping_sub(existing) };
                 let path = format!("counters/{name}");
                 self.client.send_with::<Value>(Method::POST, &path, &condition, Some(&body)).await?;
@@ -345,7 +350,7 @@ fn difference(set: &[Json], other: &[Json]) -> Vec<Json> {
     set.iter().filter(|element| !other.contains(element)).cloned().collect()
 }
 
-fn has_changed(error: &anyhow::Error) -> bool {
+fn is_concurrent_change_error(error: &anyhow::Error) -> bool {
     let status = error.downcast_ref().and_then(ClientError::status);
     status == Some(StatusCode::PRECONDITION_FAILED)
 }

@@ -5,11 +5,13 @@ mod delete;
 mod incidents;
 mod status;
 
-use super::connect::{Method, client, decode_entry, explain, plain_text, preview, print_json};
+use super::connect::{
+    Method, client, decode_entry, explain_client_error, plain_text, preview_value, print_json,
+};
 use super::{backup, keyring, owners, service};
-use crate::args::{ClientCommand, Target, WatchArgs};
+use crate::args::{ClientCommand, TargetNode, WatchArgs};
 use crate::automation::{exec, render, subscription};
-use crate::support::exit::Exit;
+use crate::support::exit::ExitError;
 use crate::support::input;
 use crate::support::output::{print, print_bytes, stdout_closed, table};
 use anyhow::{Context, anyhow};
@@ -47,26 +49,32 @@ pub(crate) async fn run(command: ClientCommand) -> anyhow::Result<()> {
         warn!(target: "rumormill::prefix", "{error}");
     }
     match command {
-        ClientCommand::Status(target) => status::run(&target).await,
-        ClientCommand::Members(target) => members(&target).await,
-        ClientCommand::Keys { prefix, target } => keys(&prefix, &target).await,
-        ClientCommand::Get { key, no_newline, raw, target } => get(&key, no_newline, raw, &target).await,
+        ClientCommand::Status(target) => status::print_status(&target).await,
+        ClientCommand::Members(target) => print_members(&target).await,
+        ClientCommand::Keys { prefix, target } => print_keys(&prefix, &target).await,
+        ClientCommand::Get { key, no_newline, raw, target } => {
+            print_value(&key, no_newline, raw, &target).await
+        }
         ClientCommand::Set { key, value, bytes: true, ttl_ms, target, .. } => {
             let value = if value == "-" {
-                input::binary_value(value.as_ref()).map_err(Exit::usage)?
+                input::read_binary_value(value.as_ref()).map_err(ExitError::usage)?
             } else {
                 value.into_bytes()
             };
             set_bytes(&key, &value, ttl_ms, &target).await
         }
         ClientCommand::Set { key, value, value_json, ttl_ms, target, bytes: false } => {
-            let value = if value == "-" { input::value(value.as_ref()).map_err(Exit::usage)? } else { value };
+            let value = if value == "-" {
+                input::read_value(value.as_ref()).map_err(ExitError::usage)?
+            } else {
+                value
+            };
             set(&key, &value, value_json, ttl_ms, &target).await
         }
-        ClientCommand::Del { key: Some(key), target, .. } => delete::one(&key, &target).await,
+        ClientCommand::Del { key: Some(key), target, .. } => delete::delete_key(&key, &target).await,
         ClientCommand::Del { key: None, prefix, yes, force, target } => {
             let prefix = prefix.expect("clap requires a key or a prefix");
-            delete::all(prefix.as_str(), yes, force, &target).await
+            delete::delete_prefix(prefix.as_str(), yes, force, &target).await
         }
         ClientCommand::Incr { counter, by, target } => increment(&counter, by, &target).await,
         ClientCommand::Watch(args) if !args.exec.is_empty() => exec::run(&args).await,
@@ -79,19 +87,21 @@ pub(crate) async fn run(command: ClientCommand) -> anyhow::Result<()> {
         ClientCommand::Owners(args) => owners::run(&args).await,
         ClientCommand::Revoke { revoked, target } => revoke(revoked, &target).await,
         ClientCommand::Backup(args) => backup::backup(&args).await,
-        ClientCommand::AcceptLoss(target) => accept_loss(&target).await,
+        ClientCommand::AcceptLoss(target) => accept_data_loss(&target).await,
         ClientCommand::Restore(args) => backup::restore(&args).await,
-        ClientCommand::Keyring(target) => keyring::run(&target).await,
-        ClientCommand::Forget { node, target } => forget(&node, &target).await,
-        ClientCommand::Report(target) => report(&target).await,
+        ClientCommand::Keyring(target) => keyring::print_cluster_key_usage(&target).await,
+        ClientCommand::Forget { node, target } => forget_member(&node, &target).await,
+        ClientCommand::Report(target) => print_cluster_diagnostics(&target).await,
         ClientCommand::Leave(target) => leave(&target).await,
         ClientCommand::Join { other, target } => join(other, &target).await,
     }
 }
 
-async fn accept_loss(target: &Target) -> anyhow::Result<()> {
-    let sync: SyncView =
-        client(target)?.send(Method::POST, "sync/accept-loss", None::<&()>).await.map_err(explain)?;
+async fn accept_data_loss(target: &TargetNode) -> anyhow::Result<()> {
+    let sync: SyncView = client(target)?
+        .send(Method::POST, "sync/accept-loss", None::<&()>)
+        .await
+        .map_err(explain_client_error)?;
     if target.json { print_json(&sync) } else { print(&format!("the node is {sync}\n")) }
 }
 
@@ -105,8 +115,8 @@ fn describe_address(member: &MemberView) -> String {
     }
 }
 
-async fn members(target: &Target) -> anyhow::Result<()> {
-    let list: MemberList = client(target)?.get("members").await.map_err(explain)?;
+async fn print_members(target: &TargetNode) -> anyhow::Result<()> {
+    let list: MemberList = client(target)?.get("members").await.map_err(explain_client_error)?;
     if target.json {
         return print_json(&list);
     }
@@ -134,32 +144,32 @@ async fn members(target: &Target) -> anyhow::Result<()> {
     print(&table(["NODE", "STATUS", "ADDRESS", "STARTED", "NOTE"], &rows))
 }
 
-async fn keys(prefix: &str, target: &Target) -> anyhow::Result<()> {
+async fn print_keys(prefix: &str, target: &TargetNode) -> anyhow::Result<()> {
     let path = format!("keys?prefix={}", query_value(prefix));
     if target.json {
         return print_response(&path, target).await;
     }
-    let list: KeyPage<Json> = client(target)?.get(&path).await.map_err(explain)?;
+    let list: KeyPage<Json> = client(target)?.get(&path).await.map_err(explain_client_error)?;
     let row = |json| {
         let (entry, is_binary) = decode_entry(json)?;
         let author = entry.author.as_ref().map_or_else(String::new, ToString::to_string);
-        Ok([entry.key, entry.kind.to_string(), preview(&entry.value, is_binary), author])
+        Ok([entry.key, entry.kind.to_string(), preview_value(&entry.value, is_binary), author])
     };
     let rows = list.keys.iter().map(row).collect::<anyhow::Result<Vec<_>>>()?;
     print(&table(["KEY", "KIND", "VALUE", "AUTHOR"], &rows))
 }
 
 /// Prints a response verbatim, including the fields that the released response types lack.
-async fn print_response(path: &str, target: &Target) -> anyhow::Result<()> {
-    print_json(&client(target)?.get::<Json>(path).await.map_err(explain)?)
+async fn print_response(path: &str, target: &TargetNode) -> anyhow::Result<()> {
+    print_json(&client(target)?.get::<Json>(path).await.map_err(explain_client_error)?)
 }
 
-async fn get(key: &str, no_newline: bool, raw: bool, target: &Target) -> anyhow::Result<()> {
+async fn print_value(key: &str, no_newline: bool, raw: bool, target: &TargetNode) -> anyhow::Result<()> {
     let path = format!("keys/{}", key_path(key));
     if target.json {
         return print_response(&path, target).await;
     }
-    let (entry, is_binary) = decode_entry(&client(target)?.get(&path).await.map_err(explain)?)?;
+    let (entry, is_binary) = decode_entry(&client(target)?.get(&path).await.map_err(explain_client_error)?)?;
     if is_binary {
         if raw {
             return print_bytes(&serde_json::from_str::<Vec<u8>>(entry.value.0.get())?);
@@ -176,12 +186,12 @@ async fn set(
     value: &str,
     value_json: bool,
     ttl_ms: Option<u64>,
-    target: &Target,
+    target: &TargetNode,
 ) -> anyhow::Result<()> {
     let looks_typed = serde_json::from_str::<Value>(value).is_ok_and(|parsed| !parsed.is_string());
     let value = if value_json {
         let why = |error| {
-            Exit::usage(format!("'{value}' is not JSON ({error}); omit --value-json to store a string"))
+            ExitError::usage(format!("'{value}' is not JSON ({error}); omit --value-json to store a string"))
         };
         serde_json::from_str(value).map_err(why)?
     } else {
@@ -189,7 +199,8 @@ async fn set(
     };
     let path = format!("keys/{}", key_path(key));
     let body = SetBody { value, ttl_ms, kind: SetKind::Register };
-    let entry: EntryView = client(target)?.send(Method::PUT, &path, Some(&body)).await.map_err(explain)?;
+    let entry: EntryView =
+        client(target)?.send(Method::PUT, &path, Some(&body)).await.map_err(explain_client_error)?;
     if looks_typed && !value_json && stderr().is_terminal() {
         eprintln!(
             "note: the value was stored as a string; use --value-json to store a boolean, a number or other JSON"
@@ -202,24 +213,26 @@ async fn set(
     }
 }
 
-async fn set_bytes(key: &str, bytes: &[u8], ttl_ms: Option<u64>, target: &Target) -> anyhow::Result<()> {
+async fn set_bytes(key: &str, bytes: &[u8], ttl_ms: Option<u64>, target: &TargetNode) -> anyhow::Result<()> {
     let body = SetBody { value: Json(to_raw_value(bytes)?), ttl_ms, kind: SetKind::Register };
     let mut body = Extended::new(body, EntryExtension::default());
     body.extension.binary = true;
     let path = format!("keys/{}", key_path(key));
-    let entry: Json = client(target)?.send(Method::PUT, &path, Some(&body)).await.map_err(explain)?;
+    let entry: Json =
+        client(target)?.send(Method::PUT, &path, Some(&body)).await.map_err(explain_client_error)?;
     if target.json { print_json(&entry) } else { print(&format!("{key} = {} bytes\n", bytes.len())) }
 }
 
-async fn increment(counter: &str, by: i64, target: &Target) -> anyhow::Result<()> {
+async fn increment(counter: &str, by: i64, target: &TargetNode) -> anyhow::Result<()> {
     let path = format!("counters/{}", key_path(counter));
     let body = CounterBody { by };
-    let sum: CounterView = client(target)?.send(Method::POST, &path, Some(&body)).await.map_err(explain)?;
+    let sum: CounterView =
+        client(target)?.send(Method::POST, &path, Some(&body)).await.map_err(explain_client_error)?;
     if target.json { print_json(&sum) } else { print(&format!("{} = {}\n", sum.name, sum.value)) }
 }
 
-async fn watch(prefix: &str, target: &Target) -> anyhow::Result<()> {
-    let mut changes = client(target)?.watch(prefix, None).await.map_err(explain)?;
+async fn watch(prefix: &str, target: &TargetNode) -> anyhow::Result<()> {
+    let mut changes = client(target)?.watch(prefix, None).await.map_err(explain_client_error)?;
     loop {
         let why = match changes.next_as::<Json>().await {
             Ok(Some(Some(change))) => {
@@ -246,7 +259,7 @@ async fn watch(prefix: &str, target: &Target) -> anyhow::Result<()> {
         subscription::log_outage(&why);
         while let Err(error) = changes.resume().await {
             if matches!(error, ClientError::Refused(ref problem) if problem.status < 500) {
-                return Err(explain(error));
+                return Err(explain_client_error(error));
             }
             subscription::log_outage(&error.to_string());
             sleep(RECONNECT_DELAY).await;
@@ -274,14 +287,15 @@ fn format_change(json: &Json) -> anyhow::Result<String> {
     let key = &change.key;
     let kind = if change.kind == Kind::Register { String::new() } else { format!(" ({})", change.kind) };
     Ok(match &change.entry {
-        Some(entry) => format!("{time}  {key}{kind} = {}  {from}\n", preview(&entry.value, is_binary)),
+        Some(entry) => format!("{time}  {key}{kind} = {}  {from}\n", preview_value(&entry.value, is_binary)),
         None => format!("{time}  {key}{kind} is gone  {from}\n"),
     })
 }
 
-async fn forget(node: &str, target: &Target) -> anyhow::Result<()> {
+async fn forget_member(node: &str, target: &TargetNode) -> anyhow::Result<()> {
     let path = format!("members/{}", key_path(node));
-    let list: MemberList = client(target)?.send(Method::DELETE, &path, None::<&()>).await.map_err(explain)?;
+    let list: MemberList =
+        client(target)?.send(Method::DELETE, &path, None::<&()>).await.map_err(explain_client_error)?;
     if target.json {
         return print_json(&list);
     }
@@ -290,14 +304,14 @@ async fn forget(node: &str, target: &Target) -> anyhow::Result<()> {
 
 /// Collects diagnostics from all members. The result has an error in place of each member that did not
 /// respond.
-async fn report(target: &Target) -> anyhow::Result<()> {
+async fn print_cluster_diagnostics(target: &TargetNode) -> anyhow::Result<()> {
     let local = client(target)?;
-    let list: MemberList = local.get("members").await.map_err(explain)?;
+    let list: MemberList = local.get("members").await.map_err(explain_client_error)?;
     let query = async |member: &MemberView| {
         let response = match &member.address {
-            _ if member.is_self => diagnostics(&local).await,
+            _ if member.is_self => fetch_diagnostics(&local).await,
             Some(address) => match local.at_member(address) {
-                Ok(client) => diagnostics(&client.meant_for(&member.id)).await,
+                Ok(client) => fetch_diagnostics(&client.meant_for(&member.id)).await,
                 Err(error) => Err(error),
             },
             None => Ok(json!({ "error": "it cannot be dialled" })),
@@ -310,7 +324,7 @@ async fn report(target: &Target) -> anyhow::Result<()> {
     print_json(&json!({ "asked": target.url, "by": env!("CARGO_PKG_VERSION"), "nodes": nodes }))
 }
 
-async fn diagnostics(node: &Client) -> Result<Value, ClientError> {
+async fn fetch_diagnostics(node: &Client) -> Result<Value, ClientError> {
     let mut response = serde_json::Map::new();
     for part in ["status", "members", "services", "config", "minutes", "trace"] {
         response.insert(part.to_owned(), node.get(part).await?);
@@ -318,9 +332,10 @@ async fn diagnostics(node: &Client) -> Result<Value, ClientError> {
     Ok(response.into())
 }
 
-async fn leave(target: &Target) -> anyhow::Result<()> {
+async fn leave(target: &TargetNode) -> anyhow::Result<()> {
     let client = client(target)?;
-    let status: StatusView = client.send(Method::POST, "leave", None::<&()>).await.map_err(explain)?;
+    let status: StatusView =
+        client.send(Method::POST, "leave", None::<&()>).await.map_err(explain_client_error)?;
     if target.json {
         print_json(&status)
     } else {
@@ -328,10 +343,10 @@ async fn leave(target: &Target) -> anyhow::Result<()> {
     }
 }
 
-async fn join(other: String, target: &Target) -> anyhow::Result<()> {
+async fn join(other: String, target: &TargetNode) -> anyhow::Result<()> {
     let body = JoinBody { url: other };
     let joining: JoiningView =
-        client(target)?.send(Method::POST, "join", Some(&body)).await.map_err(explain)?;
+        client(target)?.send(Method::POST, "join", Some(&body)).await.map_err(explain_client_error)?;
     if target.json {
         print_json(&joining)?;
     }
@@ -349,10 +364,10 @@ async fn join(other: String, target: &Target) -> anyhow::Result<()> {
     }
 }
 
-async fn revoke(token: String, target: &Target) -> anyhow::Result<()> {
+async fn revoke(token: String, target: &TargetNode) -> anyhow::Result<()> {
     let body = RevokeBody { token };
     let revoked: RevokeBody =
-        client(target)?.send(Method::POST, "revocations", Some(&body)).await.map_err(explain)?;
+        client(target)?.send(Method::POST, "revocations", Some(&body)).await.map_err(explain_client_error)?;
     if target.json {
         return print_json(&revoked);
     }

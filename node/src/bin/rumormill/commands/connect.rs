@@ -1,7 +1,7 @@
 //! Helpers shared by the client commands: client construction, listings, error hints and output formatting.
 
-use crate::args::Target;
-use crate::support::exit::Exit;
+use crate::args::TargetNode;
+use crate::support::exit::ExitError;
 use crate::support::key_file;
 use crate::support::output::print;
 use anyhow::{Context, anyhow, bail, ensure};
@@ -36,12 +36,13 @@ pub(crate) type Method = hyper::Method;
 
 /// Creates a client for `target`. It authenticates with the token if one is given, and otherwise with the
 /// cluster key, if there is one and `--insecure` is not set.
-pub(crate) fn client(target: &Target) -> anyhow::Result<Client> {
-    let client = Client::new(&target.url).map_err(explain)?;
+pub(crate) fn client(target: &TargetNode) -> anyhow::Result<Client> {
+    let client = Client::new(&target.url).map_err(explain_client_error)?;
     if let Some(token) = &target.token {
-        return client.with_token(token).map_err(explain);
+        return client.with_token(token).map_err(explain_client_error);
     }
-    let keys = if target.insecure { None } else { key_file::find(target.key.key_file.as_deref())? };
+    let keys =
+        if target.insecure { None } else { key_file::find_cluster_keys(target.key.key_file.as_deref())? };
     Ok(match keys {
         Some((_, keys)) => client.with_keys(&keys, &target.cluster),
         None => client,
@@ -49,7 +50,7 @@ pub(crate) fn client(target: &Target) -> anyhow::Result<Client> {
 }
 
 /// Converts a client error into a CLI error with a suggested next step and the matching exit code.
-pub(crate) fn explain(error: ClientError) -> anyhow::Error {
+pub(crate) fn explain_client_error(error: ClientError) -> anyhow::Error {
     match error {
         ClientError::Unreachable { .. } => {
             anyhow!("{error}; start a node there with `rumormill run`, or select another node with --url")
@@ -60,20 +61,20 @@ pub(crate) fn explain(error: ClientError) -> anyhow::Error {
         ClientError::UnexpectedResponse { .. } => {
             anyhow!("{error}; check that --url points to a Rumormill node")
         }
-        ClientError::Refused(ref problem) if problem.status == 404 => Exit::missing(error),
-        ClientError::Url { .. } => Exit::usage(format!("--url: {error}")),
-        ClientError::Token => Exit::usage(format!("--token: {error}")),
+        ClientError::Refused(ref problem) if problem.status == 404 => ExitError::not_found(error),
+        ClientError::Url { .. } => ExitError::usage(format!("--url: {error}")),
+        ClientError::Token => ExitError::usage(format!("--token: {error}")),
         _ => error.into(),
     }
 }
 
-/// Like [`explain`], for the routes of rollouts, which older nodes lack.
+/// Like [`explain_client_error`], for the routes of rollouts, which older nodes lack.
 pub(crate) fn explain_rollout_error(error: ClientError) -> anyhow::Error {
     match &error {
         ClientError::Refused(problem) if problem.status == 404 && problem.kind != "/problems/no-rollout" => {
             anyhow!("this node has no rollouts, because it runs a release before 0.3.0; upgrade it")
         }
-        _ => explain(error),
+        _ => explain_client_error(error),
     }
 }
 
@@ -85,7 +86,10 @@ pub(crate) fn decode_entry(json: &Json) -> anyhow::Result<(EntryView, bool)> {
 }
 
 /// Returns the token's scope if it hides some of the keys with the prefix.
-pub(crate) fn narrowing_scope<'a>(status: &'a ExtendedStatus, prefix: &str) -> Option<&'a [String]> {
+pub(crate) fn scope_hiding_part_of_prefix<'a>(
+    status: &'a ExtendedStatus,
+    prefix: &str,
+) -> Option<&'a [String]> {
     status.extension.scope.as_deref().filter(|scope| !scope.iter().any(|allowed| prefix.starts_with(allowed)))
 }
 
@@ -99,7 +103,7 @@ pub(crate) async fn wait_for_sync(
 ) -> anyhow::Result<ExtendedStatus> {
     let started = Instant::now();
     loop {
-        let status: ExtendedStatus = client.get("status").await.map_err(explain)?;
+        let status: ExtendedStatus = client.get("status").await.map_err(explain_client_error)?;
         let reason = match &status.extension.sync {
             Some(sync) if sync.state == SyncState::Synced => return Ok(status),
             Some(sync) if sync.ready && force => {
@@ -112,7 +116,7 @@ pub(crate) async fn wait_for_sync(
             ),
             Some(sync) => format!("the node is {sync}"),
             // Versions before 0.2.0 report only readiness.
-            None => match client.readiness().await.map_err(explain)? {
+            None => match client.readiness().await.map_err(explain_client_error)? {
                 Ok(()) => return Ok(status),
                 Err(reason) => reason,
             },
@@ -129,7 +133,7 @@ pub(crate) async fn wait_for_sync(
 ///
 /// The API limits a page by its number of keys, so that number adapts to the size of the values. No response is in
 /// progress while `take` runs, so it may block for any time.
-pub(crate) async fn list<E: DeserializeOwned>(
+pub(crate) async fn for_each_entry_page<E: DeserializeOwned>(
     client: &Client,
     prefix: &str,
     mut take: impl FnMut(Vec<E>) -> anyhow::Result<()>,
@@ -139,7 +143,7 @@ pub(crate) async fn list<E: DeserializeOwned>(
     loop {
         let path = format!("keys?prefix={}&limit={limit}{from}", query_value(prefix));
         let bytes_max = if limit == 1 { ANSWER_BYTES_MAX } else { PAGE_BYTES_MAX };
-        let Some(body) = client.get_up_to(&path, bytes_max).await.map_err(explain)? else {
+        let Some(body) = client.get_up_to(&path, bytes_max).await.map_err(explain_client_error)? else {
             ensure!(limit > 1, "failed to list the keys: an entry exceeds {bytes_max} bytes");
             limit = limit.div_ceil(16);
             continue;
@@ -160,11 +164,11 @@ pub(crate) fn print_json(value: &impl Serialize) -> anyhow::Result<()> {
 }
 
 /// Returns the start of a value's JSON text, or the size of a binary value.
-pub(crate) fn preview(value: &Json, is_binary: bool) -> String {
+pub(crate) fn preview_value(value: &Json, is_binary: bool) -> String {
     let text = value.0.get();
     if is_binary {
         let len = serde_json::from_str::<Vec<u8>>(text).map_or(0, |bytes| bytes.len());
-        return format!("(binary, {})", count(len as u64, "byte"));
+        return format!("(binary, {})", count_with_noun(len as u64, "byte"));
     }
     // JSON text can contain control characters above U+007E, which terminals interpret.
     let chars = text.chars().map(|c| if c.is_control() { '\u{fffd}' } else { c });
@@ -175,7 +179,7 @@ pub(crate) fn preview(value: &Json, is_binary: bool) -> String {
 }
 
 /// Formats a number with its noun, such as `1 key` or `2 keys`.
-pub(crate) fn count(number: u64, noun: &str) -> String {
+pub(crate) fn count_with_noun(number: u64, noun: &str) -> String {
     format!("{number} {noun}{}", if number == 1 { "" } else { "s" })
 }
 

@@ -4,7 +4,7 @@
 
 use super::connect;
 use crate::args::DashboardArgs;
-use crate::support::exit::Exit;
+use crate::support::exit::ExitError;
 use crate::support::output::print;
 use anyhow::ensure;
 use rumormill_api::{CodeView, NamedCodeBody, Role};
@@ -15,19 +15,21 @@ use std::process::{Command, Stdio};
 use std::time::Duration;
 
 pub(crate) async fn run(args: DashboardArgs) -> anyhow::Result<()> {
-    if let Some(name) = &args.name {
+    if let Some(name) = &args.session_name {
         Claims::new(args.role)
             .named(name)
-            .map_err(|error| Exit::usage(format!("invalid --name: {error}")))?;
+            .map_err(|error| ExitError::usage(format!("invalid --name: {error}")))?;
     }
     let client = connect::client(&args.target)?;
-    let link = link(&client, args.role, args.name.clone(), None).await.map_err(connect::explain)?;
+    let link = create_login_link(&client, args.role, args.session_name.clone(), None)
+        .await
+        .map_err(connect::explain_client_error)?;
     ensure!(
-        args.name.is_none() || link.contains("#code="),
+        args.session_name.is_none() || link.contains("#code="),
         "cannot record a name, because the node has no cluster key; omit --name"
     );
     print(&format!("{link}\n"))?;
-    if !args.no_open && stdout().is_terminal() && !open(&link) {
+    if !args.no_open && stdout().is_terminal() && !open_in_browser(&link) {
         println!("Failed to start a browser. Open the link manually.");
     }
     Ok(())
@@ -35,7 +37,7 @@ pub(crate) async fn run(args: DashboardArgs) -> anyhow::Result<()> {
 
 /// Returns a link to the node's dashboard. Its login code can be used once and expires after `lifetime`, or
 /// after one minute by default.
-pub(crate) async fn link(
+pub(crate) async fn create_login_link(
     client: &Client,
     role: Role,
     name: Option<String>,
@@ -49,7 +51,7 @@ pub(crate) async fn link(
 }
 
 /// Opens `url` in the default browser. Returns `false` if the system's launcher cannot be started.
-pub(crate) fn open(url: &str) -> bool {
+pub(crate) fn open_in_browser(url: &str) -> bool {
     let (program, arguments): (&str, &[&str]) = match std::env::consts::OS {
         "macos" => ("open", &[]),
         "windows" => ("cmd", &["/C", "start"]),

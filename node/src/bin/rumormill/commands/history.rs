@@ -1,8 +1,8 @@
 //! `rumormill history`, which lists and purges versions.
 
-use super::connect::{Method, client, count, explain, preview, print_json};
-use crate::args::{HistoryArgs, Time, purged_prefix};
-use crate::support::exit::Exit;
+use super::connect::{Method, client, count_with_noun, explain_client_error, preview_value, print_json};
+use crate::args::{HistoryArgs, Time, parse_prefix_to_purge};
+use crate::support::exit::ExitError;
 use crate::support::output::{print, table};
 use crate::support::terminal::confirm;
 use anyhow::{anyhow, bail, ensure};
@@ -14,15 +14,15 @@ use rumormill_node::prefix::Prefix;
 
 pub(crate) async fn history(args: HistoryArgs) -> anyhow::Result<()> {
     let client = client(&args.target)?;
-    match (&args.name, args.purge) {
-        (Some(key), false) => versions(&client, key.as_str(), &args).await,
+    match (&args.key, args.purge) {
+        (Some(key), false) => print_key_history(&client, key.as_str(), &args).await,
         (Some(key), true) => purge_key(&client, key.as_str(), &args).await,
-        (None, false) => changes(&client, &args).await,
+        (None, false) => print_recent_changes(&client, &args).await,
         (None, true) => purge_prefix(&client, &args).await,
     }
 }
 
-async fn versions(client: &Client, key: &str, args: &HistoryArgs) -> anyhow::Result<()> {
+async fn print_key_history(client: &Client, key: &str, args: &HistoryArgs) -> anyhow::Result<()> {
     let path = format!("history/keys/{}", key_path(key));
     let history: KeyHistory =
         client.get(&format!("{path}?limit={}", args.limit)).await.map_err(explain_history_error)?;
@@ -30,12 +30,12 @@ async fn versions(client: &Client, key: &str, args: &HistoryArgs) -> anyhow::Res
     if history.versions.is_empty() {
         let hint = if history.purged {
             "its history was purged".to_owned()
-        } else if is_prefix(client, key).await {
+        } else if looks_like_prefix(client, key).await {
             format!("to list the keys that start with it, use --prefix {key}")
         } else {
             "counters, sets, multi-value registers and values with a TTL have no history".to_owned()
         };
-        return Err(Exit::missing(format!("this node has no versions of '{key}'; {hint}")));
+        return Err(ExitError::not_found(format!("this node has no versions of '{key}'; {hint}")));
     }
     if args.target.json {
         return print_json(&history);
@@ -50,14 +50,14 @@ async fn versions(client: &Client, key: &str, args: &HistoryArgs) -> anyhow::Res
     Ok(())
 }
 
-async fn changes(client: &Client, args: &HistoryArgs) -> anyhow::Result<()> {
+async fn print_recent_changes(client: &Client, args: &HistoryArgs) -> anyhow::Result<()> {
     let prefix = args.prefix.as_deref().unwrap_or_default();
     if let Err(error) = Prefix::new(prefix) {
         eprintln!("warning: {error}");
     }
     let mut path = format!("history/changes?prefix={}&limit={}", query_value(prefix), args.limit);
     if let Some(before) = args.before {
-        path += &format!("&before_us={}", resolve(client, before).await?);
+        path += &format!("&before_us={}", to_unix_us(client, before).await?);
     }
     let list: ChangeList = client.get(&path).await.map_err(explain_history_error)?;
     ensure!(list.enabled, HistoryError::Disabled);
@@ -72,8 +72,8 @@ async fn changes(client: &Client, args: &HistoryArgs) -> anyhow::Result<()> {
 }
 
 async fn purge_key(client: &Client, key: &str, args: &HistoryArgs) -> anyhow::Result<()> {
-    if key.ends_with('/') && is_prefix(client, key).await && has_changes(client, key).await {
-        return Err(Exit::usage(format!(
+    if key.ends_with('/') && looks_like_prefix(client, key).await && has_changes(client, key).await {
+        return Err(ExitError::usage(format!(
             "this node has no versions of '{key}'; to purge the keys that start with it, use --prefix {key}"
         )));
     }
@@ -93,7 +93,7 @@ async fn purge_key(client: &Client, key: &str, args: &HistoryArgs) -> anyhow::Re
     if args.target.json {
         return print_json(&purge);
     }
-    let versions = count(purge.purged, "version");
+    let versions = count_with_noun(purge.purged, "version");
     print(&format!(
         "purged {versions} of '{key}'; the other nodes purge theirs when they receive this request\n"
     ))
@@ -101,7 +101,7 @@ async fn purge_key(client: &Client, key: &str, args: &HistoryArgs) -> anyhow::Re
 
 async fn purge_prefix(client: &Client, args: &HistoryArgs) -> anyhow::Result<()> {
     let prefix = args.prefix.as_deref().expect("clap requires a key or a prefix");
-    let prefix = purged_prefix(prefix).map_err(|why| Exit::usage(format!("--prefix: {why}")))?;
+    let prefix = parse_prefix_to_purge(prefix).map_err(|why| ExitError::usage(format!("--prefix: {why}")))?;
     if !args.yes {
         confirm(&format!(
             "permanently remove the earlier versions of the keys under '{prefix}' from all nodes"
@@ -115,7 +115,7 @@ async fn purge_prefix(client: &Client, args: &HistoryArgs) -> anyhow::Result<()>
         result => result.map_err(explain_history_error)?,
     };
     if purge.values > 0 {
-        let values = count(purge.values, "current value");
+        let values = count_with_noun(purge.values, "current value");
         eprintln!("note: the purge keeps {values} under '{prefix}'; delete or replace any that is a secret");
     } else if purge.purged == 0 {
         eprintln!("note: this node has neither values nor versions under '{prefix}'; check the prefix");
@@ -123,7 +123,7 @@ async fn purge_prefix(client: &Client, args: &HistoryArgs) -> anyhow::Result<()>
     if args.target.json {
         return print_json(&purge);
     }
-    let versions = count(purge.purged, "version");
+    let versions = count_with_noun(purge.purged, "version");
     print(&format!(
         "purged {versions} under '{prefix}'; the other nodes purge theirs when they receive this request, except \
          while they run 0.2.0\n"
@@ -137,32 +137,37 @@ async fn has_changes(client: &Client, prefix: &str) -> bool {
 }
 
 /// Returns `true` if `key` was probably meant as a prefix. It only selects a hint, so errors are ignored.
-pub(super) async fn is_prefix(client: &Client, key: &str) -> bool {
+pub(super) async fn looks_like_prefix(client: &Client, key: &str) -> bool {
     let path = format!("history/keys/{}?limit=1", key_path(key));
     client.get::<KeyHistory>(&path).await.is_ok_and(|history| history.versions.is_empty())
         && (key.ends_with('/') || has_changes(client, key).await)
 }
 
-pub(super) fn has_type(error: &ClientError, name: &str) -> bool {
+pub(super) fn has_problem_type(error: &ClientError, name: &str) -> bool {
     matches!(error, ClientError::Refused(problem) if problem.kind.strip_prefix("/problems/") == Some(name))
 }
 
 /// Converts a time to microseconds since the Unix epoch.
-pub(super) async fn resolve(client: &Client, time: Time) -> anyhow::Result<u64> {
+pub(super) async fn to_unix_us(client: &Client, time: Time) -> anyhow::Result<u64> {
     Ok(match time {
         Time::At(at_us) => at_us,
-        Time::Ago(age_us) => {
-            client.get::<StatusView>("status").await.map_err(explain)?.at_us.saturating_sub(age_us)
-        }
+        Time::Ago(age_us) => client
+            .get::<StatusView>("status")
+            .await
+            .map_err(explain_client_error)?
+            .at_us
+            .saturating_sub(age_us),
     })
 }
 
 pub(super) fn explain_history_error(error: ClientError) -> anyhow::Error {
     match &error {
-        ClientError::Refused(problem) if problem.status == 404 && !has_type(&error, "no-such-version") => {
+        ClientError::Refused(problem)
+            if problem.status == 404 && !has_problem_type(&error, "no-such-version") =>
+        {
             anyhow!("this node has no history, because it runs a release before 0.2.0; use another node")
         }
-        _ => explain(error),
+        _ => explain_client_error(error),
     }
 }
 
@@ -189,7 +194,7 @@ fn print_versions(versions: &[VersionView]) -> anyhow::Result<()> {
             version
                 .value
                 .as_ref()
-                .map_or_else(|| "(deleted)".to_owned(), |value| preview(value, version.binary)),
+                .map_or_else(|| "(deleted)".to_owned(), |value| preview_value(value, version.binary)),
         ]
     };
     let rows: Vec<_> = versions.iter().map(row).collect();

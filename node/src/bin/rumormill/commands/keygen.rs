@@ -2,7 +2,7 @@
 //! look for it.
 
 use crate::args::KeygenArgs;
-use crate::support::exit::Exit;
+use crate::support::exit::ExitError;
 use crate::support::output::print;
 use rumormill_node::trust::{Key, file};
 
@@ -10,7 +10,7 @@ pub(crate) fn run(args: KeygenArgs) -> anyhow::Result<()> {
     if args.print {
         return print(&format!("{}\n", Key::random().to_secret_text()));
     }
-    let nowhere = || Exit::usage("cannot determine your configuration directory; pass --key-file");
+    let nowhere = || ExitError::usage("cannot determine your configuration directory; pass --key-file");
     let path = args.key.key_file.or_else(file::default_path).ok_or_else(nowhere)?;
     let shown = path.display();
     if args.add {

@@ -1,7 +1,7 @@
 //! `rumormill owners`: prints the nodes that own a key on one line. With `--watch`, prints a new line on each
 //! change.
 
-use super::connect::{client, explain};
+use super::connect::{client, explain_client_error};
 use crate::args::OwnersArgs;
 use crate::automation::subscription;
 use crate::support::output::stdout_closed;
@@ -11,7 +11,7 @@ use rumormill_node::client::key_path;
 use serde_json::json;
 
 pub(crate) async fn run(args: &OwnersArgs) -> anyhow::Result<()> {
-    let path = format!("owners/{}?n={}", key_path(&args.owned), args.n);
+    let path = format!("owners/{}?n={}", key_path(&args.key), args.owner_count);
     let mut last = None;
     let mut show = |list: OwnerList| {
         // Skip duplicates, because the node resends the current list after a reconnection.
@@ -22,7 +22,7 @@ pub(crate) async fn run(args: &OwnersArgs) -> anyhow::Result<()> {
         }
     };
     if !args.watch {
-        let list: OwnerList = client(&args.target)?.get(&path).await.map_err(explain)?;
+        let list: OwnerList = client(&args.target)?.get(&path).await.map_err(explain_client_error)?;
         anyhow::ensure!(
             !list.owners.is_empty(),
             "no owner found: {} sees no healthy node; see `rumormill status`",
@@ -32,7 +32,7 @@ pub(crate) async fn run(args: &OwnersArgs) -> anyhow::Result<()> {
         return Ok(());
     }
     tokio::select! {
-        error = subscription::values(&path, &args.target, show) => Err(error),
+        error = subscription::watch_values(&path, &args.target, show) => Err(error),
         () = stdout_closed() => Ok(()),
     }
 }

@@ -1,9 +1,9 @@
 //! `rumormill rollback`.
 
-use super::connect::{Method, client, count, explain, preview, print_json};
-use super::history::{explain_history_error, has_type, is_prefix, resolve};
+use super::connect::{Method, client, count_with_noun, explain_client_error, preview_value, print_json};
+use super::history::{explain_history_error, has_problem_type, looks_like_prefix, to_unix_us};
 use crate::args::{RollbackArgs, Time};
-use crate::support::exit::Exit;
+use crate::support::exit::ExitError;
 use crate::support::output::{print, table};
 use crate::support::terminal::{Progress, confirm};
 use anyhow::anyhow;
@@ -15,14 +15,14 @@ use rumormill_node::history::format_time;
 
 pub(crate) async fn rollback(args: RollbackArgs) -> anyhow::Result<()> {
     let client = client(&args.target)?;
-    let done = match &args.name {
+    let done = match &args.key {
         Some(key) => rollback_key(&client, key.as_str(), &args).await?,
         None => rollback_prefix(&client, &args).await?,
     };
-    let keys = count(done.changes.len() as u64, "key");
+    let keys = count_with_noun(done.changes.len() as u64, "key");
     let skipped = match done.skipped.len() as u64 {
         0 => String::new(),
-        skipped => format!("; cannot restore {}", count(skipped, "key")),
+        skipped => format!("; cannot restore {}", count_with_noun(skipped, "key")),
     };
     match (args.target.json, done.changes.is_empty(), done.applied) {
         (true, ..) => print_json(&done),
@@ -33,19 +33,19 @@ pub(crate) async fn rollback(args: RollbackArgs) -> anyhow::Result<()> {
 }
 
 async fn rollback_key(client: &Client, key: &str, args: &RollbackArgs) -> anyhow::Result<RollbackView> {
-    if args.to.as_deref().is_some_and(|to| to.parse::<Time>().is_ok()) {
-        return Err(Exit::usage(format!(
+    if args.to_version_or_time.as_deref().is_some_and(|to| to.parse::<Time>().is_ok()) {
+        return Err(ExitError::usage(format!(
             "--to: a time needs --prefix; for one key, pass a VERSION from `rumormill history {key}`"
         )));
     }
     let mut request = KeyRollback::default();
-    request.version = args.to.clone();
+    request.version = args.to_version_or_time.clone();
     request.dry_run = args.dry_run;
     let path = format!("rollback/keys/{}", key_path(key));
     let done = match client.send(Method::POST, &path, Some(&request)).await {
         Ok(done) => done,
-        Err(error) if has_type(&error, "no-such-version") && is_prefix(client, key).await => {
-            return Err(Exit::missing(format!(
+        Err(error) if has_problem_type(&error, "no-such-version") && looks_like_prefix(client, key).await => {
+            return Err(ExitError::not_found(format!(
                 "this node has no versions of '{key}'; to roll back the keys that start with it, use --prefix {key} \
                  --to TIME"
             )));
@@ -58,17 +58,23 @@ async fn rollback_key(client: &Client, key: &str, args: &RollbackArgs) -> anyhow
 
 /// Shows the changes, and then makes exactly those.
 async fn rollback_prefix(client: &Client, args: &RollbackArgs) -> anyhow::Result<RollbackView> {
-    let to =
-        args.to.as_deref().unwrap_or_default().parse().map_err(|why| Exit::usage(format!("--to: {why}")))?;
+    let to = args
+        .to_version_or_time
+        .as_deref()
+        .unwrap_or_default()
+        .parse()
+        .map_err(|why| ExitError::usage(format!("--to: {why}")))?;
     let mut request = PrefixRollback::default();
     request.prefix = args.prefix.clone().unwrap_or_default().to_string();
-    request.to_us = resolve(client, to).await?;
+    request.to_us = to_unix_us(client, to).await?;
     request.force = args.force;
     request.dry_run = true;
-    let status: StatusView = client.get("status").await.map_err(explain)?;
+    let status: StatusView = client.get("status").await.map_err(explain_client_error)?;
     if request.to_us > status.at_us {
         let now = format_time(status.at_us);
-        return Err(Exit::usage(format!("--to: the time is in the future; the node's clock shows {now}")));
+        return Err(ExitError::usage(format!(
+            "--to: the time is in the future; the node's clock shows {now}"
+        )));
     }
     let planned = send_prefix_rollback(client, &request).await?;
     print_plan(&planned, args)?;
@@ -83,11 +89,11 @@ async fn rollback_prefix(client: &Client, args: &RollbackArgs) -> anyhow::Result
     if !args.yes {
         let skipped = match planned.skipped.len() as u64 {
             0 => String::new(),
-            skipped => format!(" (skipping {})", count(skipped, "key")),
+            skipped => format!(" (skipping {})", count_with_noun(skipped, "key")),
         };
         confirm(&format!(
             "roll back {} to {}{skipped}",
-            count(planned.changes.len() as u64, "key"),
+            count_with_noun(planned.changes.len() as u64, "key"),
             format_time(request.to_us)
         ))?;
     }
@@ -103,7 +109,7 @@ fn isolation_warning(status: &StatusView, to_us: u64) -> Option<String> {
     let unreachable = members(Status::Suspect) + members(Status::Down);
     let has_restarted = to_us < status.at_us.saturating_sub(status.uptime_ms * 1_000);
     if unreachable > 0 {
-        Some(format!("this node cannot reach {}", count(unreachable, "member")))
+        Some(format!("this node cannot reach {}", count_with_noun(unreachable, "member")))
     } else {
         (has_restarted && members(Status::Alive) <= 1)
             .then(|| "this node has restarted since that time and knows no other node".to_owned())
@@ -111,11 +117,12 @@ fn isolation_warning(status: &StatusView, to_us: u64) -> Option<String> {
 }
 
 async fn send_prefix_rollback(client: &Client, request: &PrefixRollback) -> anyhow::Result<RollbackView> {
-    let progress = Progress::waiting(if request.dry_run { "finding the changes" } else { "rolling back" });
+    let progress =
+        Progress::start_timer(if request.dry_run { "finding the changes" } else { "rolling back" });
     let result = client.send(Method::POST, "rollback", Some(request)).await;
     drop(progress);
     match result {
-        Err(error) if has_type(&error, "history-too-short") => {
+        Err(error) if has_problem_type(&error, "history-too-short") => {
             let filter = if request.prefix.is_empty() {
                 String::new()
             } else {
@@ -139,7 +146,7 @@ fn print_plan(plan: &RollbackView, args: &RollbackArgs) -> anyhow::Result<()> {
         None => [change.key.clone(), "delete".to_owned(), String::new()],
         Some(value) => {
             let action = if change.created { "restore" } else { "overwrite" };
-            [change.key.clone(), action.to_owned(), preview(value, change.binary)]
+            [change.key.clone(), action.to_owned(), preview_value(value, change.binary)]
         }
     };
     let skipped = plan

@@ -1,6 +1,6 @@
 //! `rumormill service`: registers, removes and lists services.
 
-use super::connect::{client, explain, print_json};
+use super::connect::{client, explain_client_error, print_json};
 use crate::args::ServiceCommand;
 use crate::support::output::{print, table};
 use rumormill_api::{InstanceBody, InstanceList, InstanceView, StatusView};
@@ -33,7 +33,7 @@ pub(crate) async fn run(command: ServiceCommand) -> anyhow::Result<()> {
             body.id = id;
             body.labels = (!label.is_empty()).then_some(label);
             body.persist = persist;
-            body.checks = checks.bodies();
+            body.checks = checks.to_check_bodies();
             let client = client(&target)?;
             let mut response = client.register(&body).await;
             if let Ok(list) = &mut response
@@ -46,7 +46,7 @@ pub(crate) async fn run(command: ServiceCommand) -> anyhow::Result<()> {
         }
         ServiceCommand::Remove { name: id, target } => {
             let client = client(&target)?;
-            let before = client.instances().await.map_err(explain)?;
+            let before = client.instances().await.map_err(explain_client_error)?;
             let response = client.deregister(&id).await;
             // Other nodes may use the same ID for another service.
             let remains = |old: &InstanceView| {
@@ -66,7 +66,7 @@ pub(crate) async fn run(command: ServiceCommand) -> anyhow::Result<()> {
             (client(&target)?.get(&path).await, name, target)
         }
     };
-    let mut list: InstanceList = response.map_err(explain)?;
+    let mut list: InstanceList = response.map_err(explain_client_error)?;
     list.instances.retain(|instance| name.as_ref().is_none_or(|name| *name == instance.name));
     for warning in &list.warnings {
         let _ = writeln!(io::stderr(), "warning: {warning}");
@@ -76,7 +76,7 @@ pub(crate) async fn run(command: ServiceCommand) -> anyhow::Result<()> {
     }
     // Scripts may read the columns by position, so the ID column appears only if it adds information.
     let has_ids = list.instances.iter().any(|instance| instance.id != instance.name);
-    let rows = list.instances.into_iter().map(row);
+    let rows = list.instances.into_iter().map(instance_row);
     print(&if has_ids {
         let rows: Vec<_> = rows.collect();
         table(["SERVICE", "NODE", "HEALTH", "ADDRESS", "PORT", "ID", "TAGS", "REASON"], &rows)
@@ -94,7 +94,7 @@ async fn is_outbound_only(client: &Client) -> bool {
     client.get::<StatusView>("status").await.is_ok_and(|status| status.address.is_none())
 }
 
-fn row(instance: InstanceView) -> [String; 8] {
+fn instance_row(instance: InstanceView) -> [String; 8] {
     let InstanceView { name, id, node, health, address, port, tags, reason, .. } = instance;
     let tags: Vec<String> = tags.iter().map(|(name, value)| format!("{name}={value}")).collect();
     let port = port.map_or_else(String::new, |port| port.to_string());

@@ -3,7 +3,7 @@
 //! Tokens are signed locally, without contacting a node.
 
 use crate::args::TokenArgs;
-use crate::support::exit::Exit;
+use crate::support::exit::ExitError;
 use crate::support::key_file;
 use crate::support::output::print;
 use anyhow::Context;
@@ -13,7 +13,7 @@ use rumormill_node::trust::Claims;
 pub(crate) fn run(args: TokenArgs) -> anyhow::Result<()> {
     let mut claims = Claims::new(args.role);
     if let Some(name) = &args.name {
-        claims = claims.named(name).map_err(|why| Exit::usage(format!("--name: {why}")))?;
+        claims = claims.named(name).map_err(|why| ExitError::usage(format!("--name: {why}")))?;
     }
     for prefix in args.prefix.iter().filter(|prefix| prefix.as_str().contains(['*', ','])) {
         eprintln!(
@@ -23,17 +23,17 @@ pub(crate) fn run(args: TokenArgs) -> anyhow::Result<()> {
     }
     if !args.prefix.is_empty() {
         let prefixes = args.prefix.iter().map(ToString::to_string);
-        claims = claims.scoped(prefixes).map_err(|why| Exit::usage(format!("--prefix: {why}")))?;
+        claims = claims.scoped(prefixes).map_err(|why| ExitError::usage(format!("--prefix: {why}")))?;
     }
-    if let Some(service) = &args.staged {
+    if let Some(service) = &args.staged_service {
         if args.role != Role::Read {
-            return Err(Exit::usage(
+            return Err(ExitError::usage(
                 "--staged requires --role read; write and admin tokens can stage any service",
             ));
         }
-        claims = claims.staging(service).map_err(|why| Exit::usage(format!("--staged: {why}")))?;
+        claims = claims.staging(service).map_err(|why| ExitError::usage(format!("--staged: {why}")))?;
     }
-    let found = key_file::find(args.key.key_file.as_deref())?;
+    let found = key_file::find_cluster_keys(args.key.key_file.as_deref())?;
     let (_, keys) = found.context(
         "failed to sign the token: no cluster key found; pass --key-file or run `rumormill keygen`",
     )?;

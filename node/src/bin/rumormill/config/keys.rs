@@ -27,25 +27,25 @@ pub(crate) const HISTORY_RETENTION_MS: u64 = HISTORY_RETENTION.as_millis() as u6
 
 /// A configuration key.
 #[derive(Debug, Clone)]
-pub(crate) struct Key {
+pub(crate) struct ConfigKey {
     pub(crate) name: String,
-    pub(crate) allowed: Allowed,
+    pub(crate) allowed: AllowedValues,
     /// The default value, or `None` if there is none or it is determined at startup.
     pub(crate) default: Option<Value>,
     /// The field of [`Tuning`] that the key sets, if any.
-    pub(crate) field: Option<String>,
+    pub(crate) tuning_field: Option<String>,
 }
 
-impl Key {
+impl ConfigKey {
     /// Returns the name as used in an environment variable, in lower case: `tls_cert` for `tls.cert`.
-    pub(crate) fn plain_name(&self) -> String {
+    pub(crate) fn lowercase_variable_name(&self) -> String {
         self.name.replace('.', "_")
     }
 }
 
 /// The type and range of a key's value.
 #[derive(Debug, Clone)]
-pub(crate) enum Allowed {
+pub(crate) enum AllowedValues {
     Text,
     /// The path of a file or directory.
     Path,
@@ -69,59 +69,72 @@ pub(crate) enum Allowed {
 }
 
 /// Returns all keys.
-pub(crate) fn all_keys() -> Vec<Key> {
-    let node = |name: &str, allowed, default| Key { name: name.to_owned(), allowed, default, field: None };
+pub(crate) fn all_keys() -> Vec<ConfigKey> {
+    let node = |name: &str, allowed, default| ConfigKey {
+        name: name.to_owned(),
+        allowed,
+        default,
+        tuning_field: None,
+    };
     let mut keys = vec![
-        node("name", Allowed::Text, None),
-        node("cluster", Allowed::Text, Some(DEFAULT_CLUSTER.into())),
-        node("key_file", Allowed::Path, None),
-        node("tls.cert", Allowed::Path, None),
-        node("tls.key", Allowed::Path, None),
-        node("tls.ca", Allowed::Path, None),
-        node("insecure", Allowed::Bool, Some(false.into())),
-        node("data_dir", Allowed::Path, None),
-        node("listen", Allowed::Text, Some(DEFAULT_LISTEN.into())),
-        node("advertise", Allowed::Text, None),
-        node("join", Allowed::List("node URLs, such as http://127.0.0.1:7700"), Some(json!([]))),
-        node("outbound_only", Allowed::Bool, Some(false.into())),
+        node("name", AllowedValues::Text, None),
+        node("cluster", AllowedValues::Text, Some(DEFAULT_CLUSTER.into())),
+        node("key_file", AllowedValues::Path, None),
+        node("tls.cert", AllowedValues::Path, None),
+        node("tls.key", AllowedValues::Path, None),
+        node("tls.ca", AllowedValues::Path, None),
+        node("insecure", AllowedValues::Bool, Some(false.into())),
+        node("data_dir", AllowedValues::Path, None),
+        node("listen", AllowedValues::Text, Some(DEFAULT_LISTEN.into())),
+        node("advertise", AllowedValues::Text, None),
+        node("join", AllowedValues::List("node URLs, such as http://127.0.0.1:7700"), Some(json!([]))),
+        node("outbound_only", AllowedValues::Bool, Some(false.into())),
         node(
             "outbound_peers_max",
-            Allowed::Number { min: 0, max: u32::MAX.into() },
+            AllowedValues::Number { min: 0, max: u32::MAX.into() },
             Some(OUTBOUND_PEERS_MAX.into()),
         ),
-        node("require_seed", Allowed::Bool, Some(false.into())),
-        node("tags", Allowed::List("tags, such as zone=eu-1"), Some(json!([]))),
-        node("zone_tag", Allowed::Text, Some(DEFAULT_ZONE_TAG.into())),
-        node("services", Allowed::Services, Some(json!([]))),
-        node("dns", Allowed::Text, None),
-        node("dns_domains", Allowed::List("domains, such as consul"), Some(json!(["rumormill"]))),
-        node("dns_ttl_s", Allowed::Number { min: 0, max: 86_400 }, Some(0.into())),
-        node("consul", Allowed::Text, None),
-        node("consul_datacenter", Allowed::Text, Some(DEFAULT_DATACENTER.into())),
-        node("consul_cas", Allowed::Bool, Some(false.into())),
+        node("require_seed", AllowedValues::Bool, Some(false.into())),
+        node("tags", AllowedValues::List("tags, such as zone=eu-1"), Some(json!([]))),
+        node("zone_tag", AllowedValues::Text, Some(DEFAULT_ZONE_TAG.into())),
+        node("services", AllowedValues::Services, Some(json!([]))),
+        node("dns", AllowedValues::Text, None),
+        node("dns_domains", AllowedValues::List("domains, such as consul"), Some(json!(["rumormill"]))),
+        node("dns_ttl_s", AllowedValues::Number { min: 0, max: 86_400 }, Some(0.into())),
+        node("consul", AllowedValues::Text, None),
+        node("consul_datacenter", AllowedValues::Text, Some(DEFAULT_DATACENTER.into())),
+        node("consul_cas", AllowedValues::Bool, Some(false.into())),
         node(
             "check_networks",
-            Allowed::List("networks, such as 10.0.0.0/8, or the word client"),
+            AllowedValues::List("networks, such as 10.0.0.0/8, or the word client"),
             Some(json!([])),
         ),
-        node("join_file", Allowed::Path, None),
-        node("page", Allowed::Path, None),
-        node("origins", Allowed::List("origins, such as https://gossip.example"), Some(json!([]))),
-        node("hosts", Allowed::List("host names, such as gossip.example"), Some(json!([]))),
-        node("log", Allowed::Text, Some("info".into())),
-        node("log_format", Allowed::OneOf(&["text", "json"]), Some("text".into())),
-        node("store_bytes_max", Allowed::Number { min: 0, max: u64::MAX }, Some(STORE_BYTES_MAX.into())),
-        node("store_memory_max", Allowed::Number { min: 0, max: u64::MAX }, None),
-        node("history_bytes_max", Allowed::Number { min: 0, max: u64::MAX }, None),
+        node("join_file", AllowedValues::Path, None),
+        node("page", AllowedValues::Path, None),
+        node("origins", AllowedValues::List("origins, such as https://gossip.example"), Some(json!([]))),
+        node("hosts", AllowedValues::List("host names, such as gossip.example"), Some(json!([]))),
+        node("log", AllowedValues::Text, Some("info".into())),
+        node("log_format", AllowedValues::OneOf(&["text", "json"]), Some("text".into())),
+        node(
+            "store_bytes_max",
+            AllowedValues::Number { min: 0, max: u64::MAX },
+            Some(STORE_BYTES_MAX.into()),
+        ),
+        node("store_memory_max", AllowedValues::Number { min: 0, max: u64::MAX }, None),
+        node("history_bytes_max", AllowedValues::Number { min: 0, max: u64::MAX }, None),
         node(
             "history_retention_ms",
-            Allowed::Millis { min: 1, max: MS_MAX },
+            AllowedValues::Millis { min: 1, max: MS_MAX },
             Some(HISTORY_RETENTION_MS.into()),
         ),
-        node("ack_limit", Allowed::OneOf(&["auto", "exempt", "limited"]), Some("auto".into())),
-        node("crash_detection", Allowed::OneOf(&["auto", "fast", "timeout"]), Some("auto".into())),
-        node("drain_ms", Allowed::Millis { min: 0, max: MS_MAX }, Some(DRAIN_MS.into())),
-        node("leave_timeout_ms", Allowed::Millis { min: 0, max: MS_MAX }, Some(LEAVE_TIMEOUT_MS.into())),
+        node("ack_limit", AllowedValues::OneOf(&["auto", "exempt", "limited"]), Some("auto".into())),
+        node("crash_detection", AllowedValues::OneOf(&["auto", "fast", "timeout"]), Some("auto".into())),
+        node("drain_ms", AllowedValues::Millis { min: 0, max: MS_MAX }, Some(DRAIN_MS.into())),
+        node(
+            "leave_timeout_ms",
+            AllowedValues::Millis { min: 0, max: MS_MAX },
+            Some(LEAVE_TIMEOUT_MS.into()),
+        ),
     ];
     let defaults = serde_json::to_value(Tuning::default()).expect("a tuning encodes");
     keys.extend(
@@ -130,7 +143,7 @@ pub(crate) fn all_keys() -> Vec<Key> {
     keys
 }
 
-fn tuning_key(field: &str, default: &Value) -> Key {
+fn tuning_key(field: &str, default: &Value) -> ConfigKey {
     let (name, allowed, default) = match (field.strip_suffix("_us"), default) {
         (Some(span), Value::Number(us)) => {
             let (min, max) = match span {
@@ -138,7 +151,7 @@ fn tuning_key(field: &str, default: &Value) -> Key {
                 _ => (0, MS_MAX),
             };
             let ms = us.as_u64().unwrap_or_default() / 1_000;
-            (format!("{span}_ms"), Allowed::Millis { min, max }, ms.into())
+            (format!("{span}_ms"), AllowedValues::Millis { min, max }, ms.into())
         }
         (_, Value::Number(number)) => {
             let (min, max) = match field {
@@ -150,15 +163,15 @@ fn tuning_key(field: &str, default: &Value) -> Key {
                 "links_max" => (4, u32::MAX.into()),
                 _ => (0, u32::MAX.into()),
             };
-            (field.to_owned(), Allowed::Number { min, max }, number.clone().into())
+            (field.to_owned(), AllowedValues::Number { min, max }, number.clone().into())
         }
-        (_, Value::Bool(value)) => (field.to_owned(), Allowed::Bool, (*value).into()),
-        (_, value) => (field.to_owned(), Allowed::Field(field.to_owned()), value.clone()),
+        (_, Value::Bool(value)) => (field.to_owned(), AllowedValues::Bool, (*value).into()),
+        (_, value) => (field.to_owned(), AllowedValues::Field(field.to_owned()), value.clone()),
     };
-    Key { name, allowed, default: Some(default), field: Some(field.to_owned()) }
+    ConfigKey { name, allowed, default: Some(default), tuning_field: Some(field.to_owned()) }
 }
 
-impl Allowed {
+impl AllowedValues {
     /// Validates a value. The error describes the allowed values.
     pub(crate) fn check(&self, value: &Value) -> Result<(), String> {
         let is_allowed = match self {
@@ -171,7 +184,7 @@ impl Allowed {
                 value.as_u64().is_some_and(|number| (*min..=*max).contains(&number))
             }
             Self::Field(field) => {
-                let alone = json!({ field: self.as_field(value) });
+                let alone = json!({ field: self.to_tuning_value(value) });
                 return serde_json::from_value::<Tuning>(alone)
                     .map(drop)
                     .map_err(|error| format!("{error}; {self}"));
@@ -181,7 +194,7 @@ impl Allowed {
     }
 
     /// Converts a value to the representation that [`Tuning`] uses.
-    pub(crate) fn as_field(&self, value: &Value) -> Value {
+    pub(crate) fn to_tuning_value(&self, value: &Value) -> Value {
         match (self, value) {
             (Self::Millis { .. }, value) => value.as_u64().map(|ms| ms.saturating_mul(1_000)).into(),
             // Flags and environment variables give the limiter as a JSON string.
@@ -194,25 +207,29 @@ impl Allowed {
     }
 
     /// Parses the text of an environment variable.
-    pub(crate) fn read(&self, text: &str) -> Value {
+    pub(crate) fn parse_variable(&self, text: &str) -> Value {
         match self {
-            Self::List(_) => {
-                parse::bare(text).split(',').map(parse::bare).filter(|text| !text.is_empty()).collect()
+            Self::List(_) => parse::trim_and_unquote(text)
+                .split(',')
+                .map(parse::trim_and_unquote)
+                .filter(|text| !text.is_empty())
+                .collect(),
+            Self::Services => {
+                serde_json::from_str(parse::trim_and_unquote(text)).unwrap_or_else(|_| text.into())
             }
-            Self::Services => serde_json::from_str(parse::bare(text)).unwrap_or_else(|_| text.into()),
             // Quotes are removed later, and only if no file has this exact name.
             Self::Path => text.into(),
-            _ => self.normalize(parse::bare(text).into()),
+            _ => self.normalize(parse::trim_and_unquote(text).into()),
         }
     }
 
     /// Normalises a value. Templates often quote numbers and booleans, and keywords are not case-sensitive.
     pub(crate) fn normalize(&self, value: Value) -> Value {
         let read = match (self, &value) {
-            (Self::Bool, Value::String(text)) => parse::switch(text).ok().map(Value::from),
-            (Self::Bool, Value::Number(number)) => parse::switch(&number.to_string()).ok().map(Value::from),
+            (Self::Bool, Value::String(text)) => parse::boolean(text).ok().map(Value::from),
+            (Self::Bool, Value::Number(number)) => parse::boolean(&number.to_string()).ok().map(Value::from),
             (Self::Number { .. } | Self::Millis { .. }, Value::String(text)) => {
-                parse::bare(text).parse::<u64>().ok().map(Value::from)
+                parse::trim_and_unquote(text).parse::<u64>().ok().map(Value::from)
             }
             (Self::Number { .. } | Self::Millis { .. }, Value::Number(number)) => number
                 .to_string()
@@ -220,7 +237,7 @@ impl Allowed {
                 .and_then(|whole| whole.parse::<u64>().ok())
                 .map(Value::from),
             (Self::OneOf(_) | Self::Field(_), Value::String(text)) => {
-                Some(parse::bare(text).to_lowercase().into())
+                Some(parse::trim_and_unquote(text).to_lowercase().into())
             }
             _ => None,
         };
@@ -228,7 +245,7 @@ impl Allowed {
     }
 }
 
-impl std::fmt::Display for Allowed {
+impl std::fmt::Display for AllowedValues {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
             Self::Text | Self::Path => f.write_str("it must be a string (put it in quotes)"),
@@ -254,7 +271,7 @@ fn normalize_numbers(value: Value) -> Value {
         Value::Object(fields) => {
             fields.into_iter().map(|(name, field)| (name, normalize_numbers(field))).collect()
         }
-        value => Allowed::Number { min: 0, max: u64::MAX }.normalize(value),
+        value => AllowedValues::Number { min: 0, max: u64::MAX }.normalize(value),
     }
 }
 

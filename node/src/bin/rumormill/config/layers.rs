@@ -1,8 +1,8 @@
 //! The sources of the configuration: a file, `RUMORMILL_*` environment variables, and flags. Each layer
 //! records the origin of its values. Validation happens after the layers are merged.
 
-use super::keys::{self, Allowed, Key, all_keys};
-use super::{Invalid, Paths};
+use super::keys::{self, AllowedValues, ConfigKey, all_keys};
+use super::{InvalidConfig, Paths};
 use crate::args::{LogFormat, RunArgs};
 use crate::automation::exec;
 use crate::support::input;
@@ -19,9 +19,9 @@ const ELSEWHERE: [&str; 3] = ["RUMORMILL_CONFIG", "RUMORMILL_URL", "RUMORMILL_TO
 
 /// The values of one source.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Layer(Map<String, Value>);
+pub(crate) struct ConfigLayer(Map<String, Value>);
 
-impl Source for Layer {
+impl Source for ConfigLayer {
     fn clone_into_box(&self) -> Box<dyn Source + Send + Sync> {
         Box::new(self.clone())
     }
@@ -31,32 +31,32 @@ impl Source for Layer {
     }
 }
 
-impl Layer {
+impl ConfigLayer {
     fn put(&mut self, key: &str, origin: &str, value: serde_json::Value) {
         self.0.insert(key.to_owned(), from_json(&origin.to_owned(), &value));
     }
 }
 
 /// Reads a YAML, TOML or JSON file. A file that contains only a list is read as the nodes to join.
-pub(crate) fn file(path: &Path) -> Result<Layer, Invalid> {
+pub(crate) fn read_file(path: &Path) -> Result<ConfigLayer, InvalidConfig> {
     let origin = path.display().to_string();
-    let text = input::read(path).map_err(|why| Invalid::new(&origin, why))?;
-    let form = form(path, &text);
+    let text = input::read_text_file(path).map_err(|why| InvalidConfig::new(&origin, why))?;
+    let form = detect_syntax(path, &text);
     let mut fields = match form {
         FileSyntax::Toml => FileFormat::Toml
             .parse(Some(&origin), &text)
-            .map_err(|error| Invalid::new(&origin, error.to_string()))?,
+            .map_err(|error| InvalidConfig::new(&origin, error.to_string()))?,
         form => match parse_file(&form, &origin, &text)? {
             serde_json::Value::Null => Map::new(),
             serde_json::Value::Object(fields) => {
                 fields.iter().map(|(name, value)| (name.clone(), from_json(&origin, value))).collect()
             }
             list @ serde_json::Value::Array(_) => {
-                let urls = urls(&list).map_err(|why| Invalid::new(&origin, why))?;
+                let urls = extract_node_urls(&list).map_err(|why| InvalidConfig::new(&origin, why))?;
                 [("join".to_owned(), from_json(&origin, &urls.into()))].into()
             }
             _ => {
-                return Err(Invalid::new(
+                return Err(InvalidConfig::new(
                     origin,
                     "it must contain a map of settings, or a list of nodes to join",
                 ));
@@ -67,28 +67,29 @@ pub(crate) fn file(path: &Path) -> Result<Layer, Invalid> {
     if let Some(limiter) = fields.get_mut("limiter")
         && let ValueKind::Table(_) = &limiter.kind
     {
-        *limiter = Value::new(Some(&origin), super::json(limiter).to_string());
+        *limiter = Value::new(Some(&origin), super::to_json(limiter).to_string());
     }
-    Ok(Layer(fields))
+    Ok(ConfigLayer(fields))
 }
 
 /// Reads the list of nodes in a `join_file`.
-pub(crate) fn nodes(path: &Path, origin: &str) -> Result<Vec<String>, Invalid> {
+pub(crate) fn read_join_file(path: &Path, origin: &str) -> Result<Vec<String>, InvalidConfig> {
     let at = path.display().to_string();
-    let text = input::read(path).map_err(|why| Invalid::new(origin, format!("'join_file': {at}: {why}")))?;
-    let list = match form(path, &text) {
-        FileSyntax::Toml => return Err(Invalid::new(at, "a list of nodes must be JSON or YAML")),
+    let text = input::read_text_file(path)
+        .map_err(|why| InvalidConfig::new(origin, format!("'join_file': {at}: {why}")))?;
+    let list = match detect_syntax(path, &text) {
+        FileSyntax::Toml => return Err(InvalidConfig::new(at, "a list of nodes must be JSON or YAML")),
         form => parse_file(&form, &at, &text)?,
     };
-    let urls = urls(&list).map_err(|why| Invalid::new(&at, why))?;
+    let urls = extract_node_urls(&list).map_err(|why| InvalidConfig::new(&at, why))?;
     for url in &urls {
-        rumormill_node::join_address(url).map_err(|error| Invalid::new(&at, error.to_string()))?;
+        rumormill_node::join_address(url).map_err(|error| InvalidConfig::new(&at, error.to_string()))?;
     }
     Ok(urls)
 }
 
 /// Extracts node URLs from a list of strings, or of objects with a `url` or `address` field.
-fn urls(list: &serde_json::Value) -> Result<Vec<String>, String> {
+fn extract_node_urls(list: &serde_json::Value) -> Result<Vec<String>, String> {
     let node = |node: &serde_json::Value| {
         let url = node.as_str().or_else(|| node["url"].as_str()).or_else(|| node["address"].as_str());
         url.map(str::to_owned).ok_or_else(|| {
@@ -102,12 +103,12 @@ fn urls(list: &serde_json::Value) -> Result<Vec<String>, String> {
 }
 
 /// Reads the environment variables that configure a node.
-pub(crate) fn environment(
+pub(crate) fn read_environment(
     variables: impl IntoIterator<Item = (OsString, OsString)>,
     paths: &mut Paths,
-) -> Result<Layer, Invalid> {
+) -> Result<ConfigLayer, InvalidConfig> {
     let keys = all_keys();
-    let mut layer = Layer::default();
+    let mut layer = ConfigLayer::default();
     let mut variables: Vec<_> = variables.into_iter().collect();
     // A command run by `watch --exec` may start a node. In any other case, `RUMORMILL_KEY` is an error.
     if variables.iter().any(|(name, _)| name == exec::VARIABLES[0]) {
@@ -117,16 +118,21 @@ pub(crate) fn environment(
         let Some(variable) = variable.to_str().map(str::to_owned) else { continue };
         let Some(name) = variable.strip_prefix(PREFIX) else { continue };
         let text = path_to_text(&given, paths);
-        if text.is_empty() || ELSEWHERE.contains(&variable.as_str()) || is_injected(&variable, &text) {
+        if text.is_empty()
+            || ELSEWHERE.contains(&variable.as_str())
+            || is_injected_by_kubernetes(&variable, &text)
+        {
             continue;
         }
         let name = name.to_lowercase();
-        match keys.iter().find(|key| key.plain_name() == name) {
-            Some(Key { allowed, .. }) if given.to_str().is_none() && !matches!(allowed, Allowed::Path) => {
-                return Err(Invalid::new(variable, "the value is not valid UTF-8"));
+        match keys.iter().find(|key| key.lowercase_variable_name() == name) {
+            Some(ConfigKey { allowed, .. })
+                if given.to_str().is_none() && !matches!(allowed, AllowedValues::Path) =>
+            {
+                return Err(InvalidConfig::new(variable, "the value is not valid UTF-8"));
             }
-            Some(key) => layer.put(&key.name, &variable, key.allowed.read(&text)),
-            None => return Err(Invalid::new(variable, keys::unknown_key_message(&name))),
+            Some(key) => layer.put(&key.name, &variable, key.allowed.parse_variable(&text)),
+            None => return Err(InvalidConfig::new(variable, keys::unknown_key_message(&name))),
         }
     }
     Ok(layer)
@@ -144,7 +150,7 @@ fn path_to_text(path: &OsStr, paths: &mut Paths) -> String {
 
 /// Returns `true` for the variables that Kubernetes injects for each service. A service named `rumormill`
 /// must not prevent nodes from starting.
-fn is_injected(variable: &str, text: &str) -> bool {
+fn is_injected_by_kubernetes(variable: &str, text: &str) -> bool {
     variable.ends_with("_SERVICE_HOST")
         || variable.contains("_SERVICE_PORT")
         || (variable.contains("_PORT")
@@ -153,8 +159,8 @@ fn is_injected(variable: &str, text: &str) -> bool {
 }
 
 /// Reads the command-line flags.
-pub(crate) fn flags(args: &RunArgs, paths: &mut Paths) -> Layer {
-    let mut layer = Layer::default();
+pub(crate) fn read_flags(args: &RunArgs, paths: &mut Paths) -> ConfigLayer {
+    let mut layer = ConfigLayer::default();
     let tuning = &args.tuning;
     let mut path = |path: &Option<PathBuf>| path.as_ref().map(|path| path_to_text(path.as_os_str(), paths));
     let texts = [
@@ -170,10 +176,10 @@ pub(crate) fn flags(args: &RunArgs, paths: &mut Paths) -> Layer {
         ("tls.ca", "--tls-ca", path(&args.tls_ca)),
         ("data_dir", "--data-dir", path(&args.data_dir)),
         ("join_file", "--join-file", path(&args.join_file)),
-        ("page", "--page", path(&args.pages.page)),
+        ("page", "--page", path(&args.dashboard.dashboard_dir)),
         ("log", "--log", args.log.log.clone()),
         ("strategy", "--strategy", tuning.strategy.map(|strategy| strategy.to_string())),
-        ("mode", "--mode", tuning.mode.map(|mode| mode.to_string())),
+        ("mode", "--mode", tuning.exchange_mode.map(|mode| mode.to_string())),
         ("limiter", "--limiter", tuning.limiter.clone()),
     ];
     for (key, flag, value) in texts {
@@ -201,8 +207,8 @@ pub(crate) fn flags(args: &RunArgs, paths: &mut Paths) -> Layer {
         ("join", "--join", &args.join),
         ("tags", "--tag", &args.tag),
         ("check_networks", "--check-networks", &args.check_networks),
-        ("origins", "--origins", &args.pages.origins),
-        ("hosts", "--hosts", &args.pages.hosts),
+        ("origins", "--origins", &args.dashboard.allowed_origins),
+        ("hosts", "--hosts", &args.dashboard.allowed_hosts),
     ];
     for (key, flag, values) in lists {
         if !values.is_empty() {
@@ -230,7 +236,7 @@ enum FileSyntax {
 
 /// Detects a file's format from its extension, or else from its content. Deployment tools validate a file
 /// under a temporary name before they install it.
-fn form(path: &Path, text: &str) -> FileSyntax {
+fn detect_syntax(path: &Path, text: &str) -> FileSyntax {
     let extension = path.extension().map(|extension| extension.to_string_lossy().to_lowercase());
     match extension.as_deref() {
         Some("yaml" | "yml") => FileSyntax::Yaml,
@@ -250,14 +256,14 @@ fn form(path: &Path, text: &str) -> FileSyntax {
     }
 }
 
-fn parse_file(form: &FileSyntax, origin: &str, text: &str) -> Result<serde_json::Value, Invalid> {
+fn parse_file(form: &FileSyntax, origin: &str, text: &str) -> Result<serde_json::Value, InvalidConfig> {
     let parsed = match form {
         FileSyntax::Json => serde_json::from_str(text).map_err(|error| format!("is not JSON: {error}")),
         // The additional booleans of YAML 1.1 are read as strings, so that `log: off` and `name: n` work.
         _ => serde_saphyr::from_str_with_options(text, options! { strict_booleans: true })
             .map_err(|error| format!("is not YAML: {error}")),
     };
-    parsed.map_err(|why| Invalid::new(origin, why))
+    parsed.map_err(|why| InvalidConfig::new(origin, why))
 }
 
 fn from_json(origin: &String, value: &serde_json::Value) -> Value {

@@ -14,8 +14,8 @@ pub(crate) use keys::{DRAIN_MS, HISTORY_RETENTION_MS, LEAVE_TIMEOUT_MS, all_keys
 pub(crate) use print::{Origins, as_json, as_yaml};
 
 use crate::args::parse;
-use crate::args::{PageArgs, RunArgs};
-use crate::support::exit::Exit;
+use crate::args::{DashboardServingArgs, RunArgs};
+use crate::support::exit::ExitError;
 use config::{Config, Value, ValueKind};
 use rumormill_core::config::CLUSTER_BYTES_MAX;
 use rumormill_core::config::{AckLimit, CrashDetection};
@@ -52,18 +52,18 @@ pub(crate) struct Settings {
     pub(crate) outbound_peers_max: Option<u32>,
     pub(crate) tags: Tags,
     pub(crate) services: Vec<ConfiguredInstance>,
-    pub(crate) dns: Option<String>,
+    pub(crate) dns_listen: Option<String>,
     pub(crate) dns_domains: Vec<Domain>,
     pub(crate) dns_ttl_s: u32,
-    pub(crate) consul: Option<String>,
+    pub(crate) consul_listen: Option<String>,
     pub(crate) consul_datacenter: Option<String>,
     pub(crate) consul_cas: bool,
     pub(crate) check_networks: Vec<CheckNetwork>,
     pub(crate) zone_tag: Option<String>,
     pub(crate) crash_detection: CrashDetection,
     pub(crate) ack_limit: AckLimit,
-    pub(crate) pages: Pages,
-    pub(crate) log: Option<String>,
+    pub(crate) dashboard: DashboardSettings,
+    pub(crate) log_filter: Option<String>,
     pub(crate) log_format: Option<String>,
     pub(crate) store_bytes_max: u64,
     pub(crate) store_memory_max: Option<u64>,
@@ -73,27 +73,27 @@ pub(crate) struct Settings {
     pub(crate) leave_timeout_ms: u64,
     pub(crate) tuning: Tuning,
     /// The value and origin of every key.
-    pub(crate) origins: Origins,
+    pub(crate) value_origins: Origins,
 }
 
 /// The dashboard directory and the settings for browser access.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Pages {
-    folder: Option<PathBuf>,
-    origins: Vec<String>,
-    hosts: Vec<String>,
+pub(crate) struct DashboardSettings {
+    directory: Option<PathBuf>,
+    allowed_origins: Vec<String>,
+    allowed_hosts: Vec<String>,
 }
 
-impl Pages {
+impl DashboardSettings {
     /// Applies these settings to a builder.
     pub(crate) fn apply_to(&self, mut builder: NodeBuilder) -> NodeBuilder {
-        if let Some(folder) = &self.folder {
+        if let Some(folder) = &self.directory {
             builder = builder.page(folder);
         }
-        for origin in &self.origins {
+        for origin in &self.allowed_origins {
             builder = builder.origin(origin);
         }
-        for name in &self.hosts {
+        for name in &self.allowed_hosts {
             builder = builder.host(name);
         }
         builder
@@ -102,58 +102,58 @@ impl Pages {
 
 /// A configuration error.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Invalid {
+pub(crate) struct InvalidConfig {
     /// The file, environment variable or flag that contains the error.
     pub(crate) origin: String,
     /// The error and the allowed values.
-    pub(crate) why: String,
+    pub(crate) reason: String,
 }
 
-impl fmt::Display for Invalid {
+impl fmt::Display for InvalidConfig {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}: {}", self.origin, self.why)
+        write!(f, "{}: {}", self.origin, self.reason)
     }
 }
 
-impl std::error::Error for Invalid {}
+impl std::error::Error for InvalidConfig {}
 
-impl Invalid {
+impl InvalidConfig {
     fn new(origin: impl Into<String>, why: impl Into<String>) -> Self {
-        Self { origin: origin.into(), why: why.into() }
+        Self { origin: origin.into(), reason: why.into() }
     }
 
     /// Converts this to a usage error. Its exit status of 2 tells a supervisor that a restart would not help.
     pub(crate) fn into_error(self) -> anyhow::Error {
-        Exit::usage(self)
+        ExitError::usage(self)
     }
 }
 
 /// Reads the settings that the nodes of a demo take from the environment and from flags.
-pub(crate) fn pages(
-    args: &PageArgs,
+pub(crate) fn load_dashboard_settings(
+    args: &DashboardServingArgs,
     environment: impl IntoIterator<Item = (OsString, OsString)>,
-) -> Result<Pages, Invalid> {
+) -> Result<DashboardSettings, InvalidConfig> {
     let known = ["RUMORMILL_PAGE", "RUMORMILL_ORIGINS", "RUMORMILL_HOSTS"];
     let environment = environment.into_iter().filter(|(name, _)| known.iter().any(|known| name == known));
-    Ok(load(&RunArgs { pages: args.clone(), ..RunArgs::default() }, environment)?.pages)
+    Ok(load(&RunArgs { dashboard: args.clone(), ..RunArgs::default() }, environment)?.dashboard)
 }
 
 /// Reads, merges and validates all layers.
 pub(crate) fn load(
     args: &RunArgs,
     environment: impl IntoIterator<Item = (OsString, OsString)>,
-) -> Result<Settings, Invalid> {
+) -> Result<Settings, InvalidConfig> {
     let mut paths = Paths::default();
-    let environment = layers::environment(environment, &mut paths)?;
+    let environment = layers::read_environment(environment, &mut paths)?;
     let mut builder = Config::builder();
     if let Some(path) = &args.config {
-        builder = builder.add_source(layers::file(path)?);
+        builder = builder.add_source(layers::read_file(path)?);
     }
-    builder = builder.add_source(environment).add_source(layers::flags(args, &mut paths));
-    let merged = builder.build().map_err(|error| Invalid::new("configuration", error.to_string()))?;
+    builder = builder.add_source(environment).add_source(layers::read_flags(args, &mut paths));
+    let merged = builder.build().map_err(|error| InvalidConfig::new("configuration", error.to_string()))?;
     let given =
-        merged.cache.into_table().map_err(|error| Invalid::new("configuration", error.to_string()))?;
-    settings(flatten_tables(given), &paths)
+        merged.cache.into_table().map_err(|error| InvalidConfig::new("configuration", error.to_string()))?;
+    build_settings(flatten_tables(given), &paths)
 }
 
 /// Paths that are not valid UTF-8, indexed by their lossy string form.
@@ -175,7 +175,7 @@ fn flatten_tables(given: impl IntoIterator<Item = (String, Value)>) -> BTreeMap<
     flat
 }
 
-fn settings(given: BTreeMap<String, Value>, paths: &Paths) -> Result<Settings, Invalid> {
+fn build_settings(given: BTreeMap<String, Value>, paths: &Paths) -> Result<Settings, InvalidConfig> {
     let given = check_types(given)?;
     let mut origins = BTreeMap::new();
     for key in all_keys() {
@@ -185,12 +185,13 @@ fn settings(given: BTreeMap<String, Value>, paths: &Paths) -> Result<Settings, I
         origins.insert(key.name, (value, origin));
     }
     let text = |key: &str| given.get(key).and_then(|(value, _)| value.as_str()).map(str::to_owned);
-    let path = |key: &str| -> Result<Option<PathBuf>, Invalid> {
+    let path = |key: &str| -> Result<Option<PathBuf>, InvalidConfig> {
         let Some((value, origin)) = given.get(key) else { return Ok(None) };
         let path_text = value.as_str().unwrap_or_default();
-        let path =
-            paths.get(path_text).map_or_else(|| parse::path(OsStr::new(path_text)), |path| Ok(path.clone()));
-        path.map(Some).map_err(|why| Invalid::new(origin, format!("'{key}': {why}")))
+        let path = paths
+            .get(path_text)
+            .map_or_else(|| parse::path_with_home_expanded(OsStr::new(path_text)), |path| Ok(path.clone()));
+        path.map(Some).map_err(|why| InvalidConfig::new(origin, format!("'{key}': {why}")))
     };
     let number = |key: &str| given.get(key).and_then(|(value, _)| value.as_u64());
     let list = |key: &str| -> Vec<String> {
@@ -199,31 +200,35 @@ fn settings(given: BTreeMap<String, Value>, paths: &Paths) -> Result<Settings, I
     };
     let mut join = list("join");
     check_each("join", &join, &given, join_address)?;
-    let pages = Pages { folder: path("page")?, origins: list("origins"), hosts: list("hosts") };
-    check_each("origins", &pages.origins, &given, str::parse::<Origin>)?;
-    check_each("hosts", &pages.hosts, &given, str::parse::<HostName>)?;
+    let pages = DashboardSettings {
+        directory: path("page")?,
+        allowed_origins: list("origins"),
+        allowed_hosts: list("hosts"),
+    };
+    check_each("origins", &pages.allowed_origins, &given, str::parse::<Origin>)?;
+    check_each("hosts", &pages.allowed_hosts, &given, str::parse::<HostName>)?;
     let check_networks = list("check_networks");
     check_each("check_networks", &check_networks, &given, str::parse::<CheckNetwork>)?;
     let tags = list("tags");
     check_each("tags", &tags, &given, read_tag)?;
     let tags: Tags = tags.iter().filter_map(|tag| read_tag(tag).ok()).collect();
     if let Some(path) = path("join_file")? {
-        join.extend(layers::nodes(&path, &given["join_file"].1)?);
+        join.extend(layers::read_join_file(&path, &given["join_file"].1)?);
     }
-    check_texts(&given)?;
-    if let Some(folder) = pages.folder.as_ref().filter(|folder| !folder.join("index.html").is_file()) {
+    check_names_and_addresses(&given)?;
+    if let Some(folder) = pages.directory.as_ref().filter(|folder| !folder.join("index.html").is_file()) {
         let why = "it must be a directory with an index.html, such as dist/ after `cargo xtask bundle`";
         let (_, origin) = &given["page"];
-        return Err(Invalid::new(origin, format!("'page' cannot be \"{}\": {why}", folder.display())));
+        return Err(InvalidConfig::new(origin, format!("'page' cannot be \"{}\": {why}", folder.display())));
     }
     let advertise = text("advertise");
     check_each("advertise", advertise.as_slice(), &given, join_address)?;
-    let tuning = tuning(&given)?;
+    let tuning = build_tuning(&given)?;
     Ok(Settings {
         name: text("name"),
         cluster: text("cluster").unwrap_or_else(|| DEFAULT_CLUSTER.to_owned()),
         key_file: path("key_file")?,
-        certificate: certificate(&given, path)?,
+        certificate: certificate_files(&given, path)?,
         insecure: given.get("insecure").is_some_and(|(value, _)| value == true),
         data_dir: path("data_dir")?,
         listen: text("listen").unwrap_or_else(|| DEFAULT_LISTEN.to_owned()),
@@ -234,18 +239,18 @@ fn settings(given: BTreeMap<String, Value>, paths: &Paths) -> Result<Settings, I
         join,
         services: configured_instances(&given)?,
         tags,
-        dns: text("dns"),
+        dns_listen: text("dns"),
         dns_domains: dns_domains(&list("dns_domains"), &given)?,
         dns_ttl_s: number("dns_ttl_s").and_then(|ttl| ttl.try_into().ok()).unwrap_or_default(),
-        consul: text("consul"),
+        consul_listen: text("consul"),
         consul_datacenter: text("consul_datacenter"),
         consul_cas: given.get("consul_cas").is_some_and(|(value, _)| value == true),
         check_networks: check_networks.iter().filter_map(|network| network.parse().ok()).collect(),
         zone_tag: text("zone_tag"),
         ack_limit: text("ack_limit").and_then(|word| word.parse().ok()).unwrap_or_default(),
         crash_detection: text("crash_detection").and_then(|word| word.parse().ok()).unwrap_or_default(),
-        pages,
-        log: text("log"),
+        dashboard: pages,
+        log_filter: text("log"),
         log_format: text("log_format"),
         store_bytes_max: number("store_bytes_max").unwrap_or(STORE_BYTES_MAX),
         store_memory_max: number("store_memory_max"),
@@ -254,27 +259,27 @@ fn settings(given: BTreeMap<String, Value>, paths: &Paths) -> Result<Settings, I
         drain_ms: number("drain_ms").unwrap_or(DRAIN_MS),
         leave_timeout_ms: number("leave_timeout_ms").unwrap_or(LEAVE_TIMEOUT_MS),
         tuning,
-        origins,
+        value_origins: origins,
     })
 }
 
 /// Returns the configured service instances.
-fn configured_instances(given: &RawSettings) -> Result<Vec<ConfiguredInstance>, Invalid> {
+fn configured_instances(given: &RawSettings) -> Result<Vec<ConfiguredInstance>, InvalidConfig> {
     let Some((list, origin)) = given.get("services") else { return Ok(Vec::new()) };
-    services::read(list).map_err(|why| Invalid::new(origin, format!("'services': {why}")))
+    services::parse_instances(list).map_err(|why| InvalidConfig::new(origin, format!("'services': {why}")))
 }
 
 /// Returns the certificate files, if any are configured.
-fn certificate(
+fn certificate_files(
     given: &RawSettings,
-    path: impl Fn(&str) -> Result<Option<PathBuf>, Invalid>,
-) -> Result<Option<CertificateFiles>, Invalid> {
+    path: impl Fn(&str) -> Result<Option<PathBuf>, InvalidConfig>,
+) -> Result<Option<CertificateFiles>, InvalidConfig> {
     if let (Some(cert), Some(key)) = (path("tls.cert")?, path("tls.key")?) {
         return Ok(Some(CertificateFiles { ca: path("tls.ca")?, ..CertificateFiles::new(cert, key) }));
     }
     match ["tls.cert", "tls.key", "tls.ca"].into_iter().find_map(|key| given.get(key)) {
         None => Ok(None),
-        Some((_, origin)) => Err(Invalid::new(
+        Some((_, origin)) => Err(InvalidConfig::new(
             origin,
             "'tls.cert' and 'tls.key' must be set together, and 'tls.ca' requires both, because a node that verifies \
              its peers' certificates needs one itself",
@@ -285,18 +290,18 @@ fn certificate(
 type RawSettings = BTreeMap<String, (serde_json::Value, String)>;
 
 /// Checks that every key is known and that every value has its key's type.
-fn check_types(given: BTreeMap<String, Value>) -> Result<RawSettings, Invalid> {
+fn check_types(given: BTreeMap<String, Value>) -> Result<RawSettings, InvalidConfig> {
     let known = all_keys();
     let mut checked = RawSettings::new();
     for (name, value) in given {
-        let origin = origin(&value).unwrap_or("configuration").to_owned();
+        let origin = value_origin(&value).unwrap_or("configuration").to_owned();
         let Some(key) = known.iter().find(|key| key.name == name) else {
-            return Err(Invalid::new(origin, keys::unknown_key_message(&name)));
+            return Err(InvalidConfig::new(origin, keys::unknown_key_message(&name)));
         };
-        let value = key.allowed.normalize(json(&value));
+        let value = key.allowed.normalize(to_json(&value));
         key.allowed
             .check(&value)
-            .map_err(|why| Invalid::new(&origin, format!("'{name}' cannot be {value}: {why}")))?;
+            .map_err(|why| InvalidConfig::new(&origin, format!("'{name}' cannot be {value}: {why}")))?;
         checked.insert(name, (value, origin));
     }
     Ok(checked)
@@ -304,57 +309,57 @@ fn check_types(given: BTreeMap<String, Value>) -> Result<RawSettings, Invalid> {
 
 /// Returns the origin of a value. A merged table has none of its own, so the origin of one of its fields is
 /// used.
-fn origin(value: &Value) -> Option<&str> {
+fn value_origin(value: &Value) -> Option<&str> {
     let inner = || match &value.kind {
-        ValueKind::Table(fields) => fields.values().find_map(origin),
+        ValueKind::Table(fields) => fields.values().find_map(value_origin),
         _ => None,
     };
     value.origin().or_else(inner)
 }
 
-fn dns_domains(texts: &[String], given: &RawSettings) -> Result<Vec<Domain>, Invalid> {
+fn dns_domains(texts: &[String], given: &RawSettings) -> Result<Vec<Domain>, InvalidConfig> {
     let Some((_, origin)) = given.get("dns_domains") else { return Ok(vec![Domain::default()]) };
     if texts.is_empty() {
-        return Err(Invalid::new(
+        return Err(InvalidConfig::new(
             origin,
             "'dns_domains' cannot be empty; omit 'dns' to turn DNS off".to_owned(),
         ));
     }
     let domains: Result<Vec<Domain>, _> = texts.iter().map(|text| text.parse()).collect();
-    domains.map_err(|error| Invalid::new(origin, format!("'dns_domains': {error}")))
+    domains.map_err(|error| InvalidConfig::new(origin, format!("'dns_domains': {error}")))
 }
 
 /// Validates a string. The error describes the allowed values.
 type Check = fn(&str) -> Result<(), String>;
 
 /// Validates the names of the node, the cluster and the datacenter, and the listen addresses.
-fn check_texts(given: &RawSettings) -> Result<(), Invalid> {
+fn check_names_and_addresses(given: &RawSettings) -> Result<(), InvalidConfig> {
     let checks: [(&str, Check); 6] = [
-        ("name", name),
-        ("cluster", cluster),
-        ("listen", parse::host_and_port),
-        ("dns", parse::host_and_port),
-        ("consul", parse::host_and_port),
-        ("consul_datacenter", datacenter),
+        ("name", check_node_name),
+        ("cluster", check_cluster_name),
+        ("listen", parse::check_host_and_port),
+        ("dns", parse::check_host_and_port),
+        ("consul", parse::check_host_and_port),
+        ("consul_datacenter", check_datacenter_name),
     ];
     for (key, check) in checks {
         if let Some((value, origin)) = given.get(key) {
             check(value.as_str().unwrap_or_default())
-                .map_err(|why| Invalid::new(origin, format!("'{key}' cannot be {value}: {why}")))?;
+                .map_err(|why| InvalidConfig::new(origin, format!("'{key}' cannot be {value}: {why}")))?;
         }
     }
     Ok(())
 }
 
-fn name(text: &str) -> Result<(), String> {
+fn check_node_name(text: &str) -> Result<(), String> {
     NodeId::new(text).map(drop).map_err(|error| format!("it {error}"))
 }
 
-fn cluster(text: &str) -> Result<(), String> {
+fn check_cluster_name(text: &str) -> Result<(), String> {
     if (1..=CLUSTER_BYTES_MAX).contains(&text.len()) { Ok(()) } else { Err(ConfigError::Cluster.to_string()) }
 }
 
-fn datacenter(text: &str) -> Result<(), String> {
+fn check_datacenter_name(text: &str) -> Result<(), String> {
     let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"-_".contains(&byte);
     let is_valid = !text.is_empty() && text.bytes().all(is_allowed);
     if is_valid { Ok(()) } else { Err("it must consist of letters, digits, '-' and '_'".to_owned()) }
@@ -366,37 +371,38 @@ fn check_each<T, E: fmt::Display>(
     texts: &[String],
     given: &RawSettings,
     read: impl Fn(&str) -> Result<T, E>,
-) -> Result<(), Invalid> {
+) -> Result<(), InvalidConfig> {
     for text in texts {
         read(text).map_err(|error| {
             let origin = given.get(key).map_or(DEFAULT, |(_, origin)| origin.as_str());
-            Invalid::new(origin, format!("'{key}': {error}"))
+            InvalidConfig::new(origin, format!("'{key}': {error}"))
         })?;
     }
     Ok(())
 }
 
 /// Applies the configured values to the default tuning and validates the result.
-fn tuning(given: &RawSettings) -> Result<Tuning, Invalid> {
+fn build_tuning(given: &RawSettings) -> Result<Tuning, InvalidConfig> {
     let mut fields = serde_json::to_value(Tuning::default()).expect("a tuning encodes");
     for key in all_keys() {
-        if let (Some(field), Some((value, _))) = (&key.field, given.get(&key.name)) {
-            fields[field] = key.allowed.as_field(value);
+        if let (Some(field), Some((value, _))) = (&key.tuning_field, given.get(&key.name)) {
+            fields[field] = key.allowed.to_tuning_value(value);
         }
     }
-    let tuning: Tuning = serde_json::from_value(fields)
-        .map_err(|error| Invalid::new("configuration", format!("{error}; this is a bug in rumormill")))?;
+    let tuning: Tuning = serde_json::from_value(fields).map_err(|error| {
+        InvalidConfig::new("configuration", format!("{error}; this is a bug in rumormill"))
+    })?;
     tuning.check().map_err(|error| {
-        let key = key_of(error);
+        let key = config_key_of_error(error);
         let origin = key.and_then(|key| given.get(key)).map_or(DEFAULT, |(_, origin)| origin.as_str());
         let key = key.map_or_else(String::new, |key| format!("'{key}': "));
-        Invalid::new(origin, format!("{key}{error}"))
+        InvalidConfig::new(origin, format!("{key}{error}"))
     })?;
     Ok(tuning)
 }
 
 /// Returns the key to which a validation error refers.
-fn key_of(error: ConfigError) -> Option<&'static str> {
+fn config_key_of_error(error: ConfigError) -> Option<&'static str> {
     Some(match error {
         ConfigError::Fanout => "fanout",
         ConfigError::Arity => "arity",
@@ -414,7 +420,7 @@ fn key_of(error: ConfigError) -> Option<&'static str> {
     })
 }
 
-fn json(value: &Value) -> serde_json::Value {
+fn to_json(value: &Value) -> serde_json::Value {
     match &value.kind {
         ValueKind::Nil => serde_json::Value::Null,
         ValueKind::Boolean(value) => (*value).into(),
@@ -424,8 +430,10 @@ fn json(value: &Value) -> serde_json::Value {
         ValueKind::U128(value) => u64::try_from(*value).map_or_else(|_| value.to_string().into(), Into::into),
         ValueKind::Float(value) => (*value).into(),
         ValueKind::String(value) => value.as_str().into(),
-        ValueKind::Array(values) => values.iter().map(json).collect(),
-        ValueKind::Table(fields) => fields.iter().map(|(name, value)| (name.clone(), json(value))).collect(),
+        ValueKind::Array(values) => values.iter().map(to_json).collect(),
+        ValueKind::Table(fields) => {
+            fields.iter().map(|(name, value)| (name.clone(), to_json(value))).collect()
+        }
     }
 }
 

@@ -3,7 +3,7 @@
 //! A [`Probe`] is constructed only here, so no network input can make a node run a program or bypass
 //! `check_networks`.
 
-use super::keys::Allowed;
+use super::keys::AllowedValues;
 use crate::args::parse;
 use crate::support::input;
 use anyhow::anyhow;
@@ -19,11 +19,11 @@ use serde_json::Value;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct ConfiguredInstance {
     pub(crate) instance: Instance,
-    pub(crate) check: Option<Check>,
+    pub(crate) check: Option<ConfiguredCheck>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Check {
+pub(crate) struct ConfiguredCheck {
     pub(crate) probe: Probe,
     pub(crate) schedule: Schedule,
 }
@@ -55,10 +55,12 @@ struct CheckFields {
     command: Option<CommandLine>,
     ca: Option<String>,
     server_name: Option<String>,
-    output: Option<bool>,
+    #[serde(rename = "output")]
+    shows_response_body: Option<bool>,
     interval_ms: Option<BoundedInteger<0, { u64::MAX }>>,
     timeout_ms: Option<BoundedInteger<0, { u64::MAX }>>,
-    failures: Option<BoundedInteger<1, { u32::MAX as u64 }>>,
+    #[serde(rename = "failures")]
+    failures_until_down: Option<BoundedInteger<1, { u32::MAX as u64 }>>,
 }
 
 /// A whole number in any spelling that a top-level setting accepts.
@@ -66,7 +68,7 @@ struct BoundedInteger<const MIN: u64, const MAX: u64>(u64);
 
 impl<'de, const MIN: u64, const MAX: u64> Deserialize<'de> for BoundedInteger<MIN, MAX> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let allowed = Allowed::Number { min: MIN, max: MAX };
+        let allowed = AllowedValues::Number { min: MIN, max: MAX };
         let value = allowed.normalize(Value::deserialize(deserializer)?);
         allowed.check(&value).map_err(D::Error::custom)?;
         u64::deserialize(value).map(Self).map_err(D::Error::custom)
@@ -81,7 +83,7 @@ enum CommandLine {
 }
 
 /// Parses the list of instances. An error names the invalid instance.
-pub(super) fn read(list: &Value) -> Result<Vec<ConfiguredInstance>, String> {
+pub(super) fn parse_instances(list: &Value) -> Result<Vec<ConfiguredInstance>, String> {
     let list: Vec<ServiceFields> =
         serde_path_to_error::deserialize(list).map_err(|error| error.to_string())?;
     if list.len() > INSTANCES_MAX {
@@ -101,9 +103,13 @@ pub(super) fn read(list: &Value) -> Result<Vec<ConfiguredInstance>, String> {
 fn parse_instance(id: &str, fields: ServiceFields) -> anyhow::Result<ConfiguredInstance> {
     let tags = fields.tags.iter().map(|tag| read_tag(tag)).collect::<Result<_, _>>();
     let tags = tags.map_err(|why| anyhow!("'tags': {why}; use 'labels' for free text"))?;
-    let name = parse::service_name(&fields.name).map_err(anyhow::Error::msg)?;
-    let address =
-        fields.address.as_deref().map(parse::host).transpose().map_err(|why| anyhow!("'address': {why}"))?;
+    let name = parse::validated_service_name(&fields.name).map_err(anyhow::Error::msg)?;
+    let address = fields
+        .address
+        .as_deref()
+        .map(parse::validated_host)
+        .transpose()
+        .map_err(|why| anyhow!("'address': {why}"))?;
     let service =
         Service { address, port: fields.port.map(|port| port.0 as u16), tags, ..Service::new(&name) };
     let mut instance = Instance::new(service).with_id(id);
@@ -111,45 +117,46 @@ fn parse_instance(id: &str, fields: ServiceFields) -> anyhow::Result<ConfiguredI
     instance.check()?;
     Ok(ConfiguredInstance {
         instance,
-        check: fields.check.map(check).transpose().map_err(anyhow::Error::msg)?,
+        check: fields.check.map(parse_check).transpose().map_err(anyhow::Error::msg)?,
     })
 }
 
-fn check(fields: CheckFields) -> Result<Check, String> {
-    let shows_body = fields.output.unwrap_or(false);
+fn parse_check(fields: CheckFields) -> Result<ConfiguredCheck, String> {
+    let shows_body = fields.shows_response_body.unwrap_or(false);
     let probe = match (&fields.http, &fields.tcp, &fields.command) {
-        (Some(url), None, None) => Probe::Network { target: http(url, &fields)?, shows_body },
+        (Some(url), None, None) => Probe::Network { target: parse_http_target(url, &fields)?, shows_body },
         (None, Some(address), None) => {
             let target = Target::tcp(address).map_err(|why| format!("'tcp': {why}"))?;
             Probe::Network { target, shows_body }
         }
         (None, None, Some(CommandLine::Line(line))) => {
-            Probe::Command(parse::command(line).map_err(|why| format!("'command': {why}"))?)
+            Probe::Command(parse::split_command_line(line).map_err(|why| format!("'command': {why}"))?)
         }
         (None, None, Some(CommandLine::List(words))) if !words.is_empty() => {
-            Probe::Command(parse::with_home(words)?)
+            Probe::Command(parse::expand_home_in_words(words)?)
         }
         _ => return Err("a check needs exactly one of 'http', 'tcp' and 'command'".to_owned()),
     };
-    let has_http_fields = fields.ca.is_some() || fields.server_name.is_some() || fields.output.is_some();
+    let has_http_fields =
+        fields.ca.is_some() || fields.server_name.is_some() || fields.shows_response_body.is_some();
     if has_http_fields && fields.http.is_none() {
         return Err("'ca', 'server_name' and 'output' require 'http'".to_owned());
     }
     let interval_ms = fields.interval_ms.map(|ms| ms.0);
     let timeout_ms = fields.timeout_ms.map(|ms| ms.0);
-    let failures = fields.failures.map(|count| count.0 as u32);
-    Ok(Check { probe, schedule: Schedule::new(interval_ms, timeout_ms, failures)? })
+    let failures = fields.failures_until_down.map(|count| count.0 as u32);
+    Ok(ConfiguredCheck { probe, schedule: Schedule::new(interval_ms, timeout_ms, failures)? })
 }
 
-fn http(url: &str, fields: &CheckFields) -> Result<Target, String> {
+fn parse_http_target(url: &str, fields: &CheckFields) -> Result<Target, String> {
     let mut http = HttpTarget::new(url);
     http.server_name.clone_from(&fields.server_name);
     if let Some(path) = &fields.ca {
         if !http.is_tls() {
             return Err("'ca' requires an https:// URL in 'http'".to_owned());
         }
-        let path = parse::path(path.as_ref()).map_err(|why| format!("'ca': {why}"))?;
-        let certificates = input::read(&path).and_then(|text| parse_ca(&text));
+        let path = parse::path_with_home_expanded(path.as_ref()).map_err(|why| format!("'ca': {why}"))?;
+        let certificates = input::read_text_file(&path).and_then(|text| parse_ca(&text));
         http.ca = Some(certificates.map_err(|why| format!("'ca': {}: {why}", path.display()))?);
     }
     Target::http(http).map_err(|why| format!("'http': {why}"))
@@ -178,7 +185,7 @@ mod tests {
             (json!({ "tcp": "a:1", "interval_ms": 10 }), "'interval_ms' must be 100 to"),
             (json!({ "tcp": "a:1", "interval": 10 }), "unknown field `interval`"),
         ] {
-            let why = read(&json!([{ "name": "shop", "check": check }])).expect_err(part);
+            let why = parse_instances(&json!([{ "name": "shop", "check": check }])).expect_err(part);
             assert!(why.contains(part), "{why}");
         }
         let many = Vec::from_iter((0..=INSTANCES_MAX).map(|id| json!({ "name": "a", "id": id.to_string() })));
@@ -190,7 +197,7 @@ mod tests {
             (json!([{ "name": "a", "labels": ["\n"] }]), "label"),
             (json!(many), "at most"),
         ] {
-            let why = read(&list).expect_err(part);
+            let why = parse_instances(&list).expect_err(part);
             assert!(why.contains(part), "{why}");
         }
     }

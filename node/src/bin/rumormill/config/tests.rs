@@ -39,14 +39,18 @@ fn run_args(flags: &[&str]) -> RunArgs {
     }
 }
 
-fn load_all(file: Option<&Path>, variables: &[(&str, &str)], flags: &[&str]) -> Result<Settings, Invalid> {
+fn load_all(
+    file: Option<&Path>,
+    variables: &[(&str, &str)],
+    flags: &[&str],
+) -> Result<Settings, InvalidConfig> {
     let mut args = run_args(flags);
     args.config = file.map(Path::to_owned);
     load(&args, variables.iter().map(|(name, value)| (name.into(), value.into())))
 }
 
 fn origin<'a>(settings: &'a Settings, key: &str) -> &'a str {
-    &settings.origins[key].1
+    &settings.value_origins[key].1
 }
 
 #[test]
@@ -120,7 +124,7 @@ fn dotted_key_can_be_set_in_every_layer() {
             let settings = load_all(Some(&file), variables, flags).unwrap_or_else(|error| panic!("{error}"));
             assert_eq!(settings.certificate.as_ref(), Some(&expected), "{name}");
             assert_eq!(origin(&settings, "tls.cert"), file.display().to_string());
-            let printed = folder.file("printed.yaml", &as_yaml(&settings.origins));
+            let printed = folder.file("printed.yaml", &as_yaml(&settings.value_origins));
             assert_eq!(load_all(Some(&printed), &[], &[]).expect("valid").certificate, settings.certificate);
         }
     }
@@ -205,8 +209,10 @@ fn demo_reads_only_browser_settings_from_the_environment() {
     let variables =
         [("RUMORMILL_ORIGINS", "http://a:1, http://b:2"), ("RUMORMILL_NAME", "a"), ("RUMORMILL_ODD", "")];
     let variables = variables.map(|(name, value)| (name.into(), value.into()));
-    let args = PageArgs { hosts: vec!["c".to_owned()], ..PageArgs::default() };
-    let Pages { folder, origins, hosts } = pages(&args, variables).expect("valid");
+    let args =
+        DashboardServingArgs { allowed_hosts: vec!["c".to_owned()], ..DashboardServingArgs::default() };
+    let DashboardSettings { directory: folder, allowed_origins: origins, allowed_hosts: hosts } =
+        load_dashboard_settings(&args, variables).expect("valid");
     assert_eq!(folder, None);
     assert_eq!(
         (origins, hosts),
@@ -234,7 +240,7 @@ fn printed_configuration_round_trips() {
     let folder = Folder::new();
     let first = load_all(None, &[("RUMORMILL_NAME", "a")], &["--interval-ms", "5000", "--join", "b:1"])
         .expect("valid");
-    let printed = as_yaml(&first.origins);
+    let printed = as_yaml(&first.value_origins);
     assert!(printed.contains("# RUMORMILL_NAME"), "{printed}");
     assert!(printed.contains("# --interval-ms"), "{printed}");
     let again = load_all(Some(&folder.file("printed.yaml", &printed)), &[], &[]).expect("valid");
@@ -242,9 +248,9 @@ fn printed_configuration_round_trips() {
         (again.name, again.join, again.tuning),
         (first.name.clone(), first.join.clone(), first.tuning)
     );
-    assert_eq!(as_json(&first.origins)["interval_ms"]["value"], 5_000);
+    assert_eq!(as_json(&first.value_origins)["interval_ms"]["value"], 5_000);
     assert_eq!(
-        as_json(&first.origins)["name"],
+        as_json(&first.value_origins)["name"],
         serde_json::json!({ "value": "a", "origin": "RUMORMILL_NAME" })
     );
 }

@@ -1,8 +1,8 @@
 //! Converts the tuning flags to a [`Tuning`].
 
-use super::keys::Allowed;
+use super::keys::AllowedValues;
 use crate::args::TuningArgs;
-use crate::support::exit::Exit;
+use crate::support::exit::ExitError;
 use rumormill_core::{Duration, Tuning};
 
 impl TuningArgs {
@@ -10,17 +10,17 @@ impl TuningArgs {
     ///
     /// # Errors
     /// Fails if `--limiter` is invalid.
-    pub(crate) fn tuning(&self) -> anyhow::Result<Tuning> {
-        self.tuning_over(Tuning::default())
+    pub(crate) fn to_tuning(&self) -> anyhow::Result<Tuning> {
+        self.apply_to(Tuning::default())
     }
 
     /// Applies the flags to `tuning`.
     ///
     /// # Errors
     /// Fails if `--limiter` is invalid.
-    pub(crate) fn tuning_over(&self, mut tuning: Tuning) -> anyhow::Result<Tuning> {
+    pub(crate) fn apply_to(&self, mut tuning: Tuning) -> anyhow::Result<Tuning> {
         tuning.strategy = self.strategy.unwrap_or(tuning.strategy);
-        tuning.mode = self.mode.unwrap_or(tuning.mode);
+        tuning.mode = self.exchange_mode.unwrap_or(tuning.mode);
         tuning.fanout = self.fanout.unwrap_or(tuning.fanout);
         tuning.arity = self.arity.unwrap_or(tuning.arity);
         if let Some(ms) = self.interval_ms {
@@ -30,10 +30,10 @@ impl TuningArgs {
             tuning.probe_us = Duration::from_millis(ms);
         }
         if let Some(text) = &self.limiter {
-            let allowed = Allowed::Field("limiter".to_owned());
-            let value = allowed.read(text);
-            allowed.check(&value).map_err(|why| Exit::usage(format!("--limiter {text}: {why}")))?;
-            tuning.limiter = serde_json::from_value(allowed.as_field(&value))?;
+            let allowed = AllowedValues::Field("limiter".to_owned());
+            let value = allowed.parse_variable(text);
+            allowed.check(&value).map_err(|why| ExitError::usage(format!("--limiter {text}: {why}")))?;
+            tuning.limiter = serde_json::from_value(allowed.to_tuning_value(&value))?;
         }
         Ok(tuning)
     }

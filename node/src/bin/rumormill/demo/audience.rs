@@ -2,7 +2,7 @@
 //! prints its QR code and a security notice.
 
 use super::cluster::DemoCluster;
-use crate::support::exit::Exit;
+use crate::support::exit::ExitError;
 use anstyle::{Ansi256Color, Style};
 use anyhow::Context;
 use qrcode::render::unicode::Dense1x2;
@@ -17,11 +17,14 @@ const CODE_STYLE: Style =
 
 /// Opens the listener at `address`. The default is this machine's network address and the port after the last
 /// node's.
-pub(crate) async fn open(address: Option<SocketAddr>, cluster: &DemoCluster) -> anyhow::Result<Room> {
+pub(crate) async fn open_listener(
+    address: Option<SocketAddr>,
+    cluster: &DemoCluster,
+) -> anyhow::Result<Room> {
     let next_port = cluster.specs.last().map_or(0, |last| last.listen.port().wrapping_add(1));
-    let address = address.or_else(|| Some(SocketAddr::new(own_address()?, next_port)));
+    let address = address.or_else(|| Some(SocketAddr::new(default_route_ip()?, next_port)));
     let Some(address) = address.filter(|address| !address.ip().is_unspecified()) else {
-        return Err(Exit::usage(format!(
+        return Err(ExitError::usage(format!(
             "cannot determine an address that phones can reach; specify one, such as --room 192.168.1.20:{next_port}"
         )));
     };
@@ -45,7 +48,7 @@ pub(crate) async fn open(address: Option<SocketAddr>, cluster: &DemoCluster) -> 
 }
 
 /// Returns the local address of the default route. Connecting a UDP socket sends no packets.
-fn own_address() -> Option<IpAddr> {
+fn default_route_ip() -> Option<IpAddr> {
     let socket = UdpSocket::bind("0.0.0.0:0").ok()?;
     // This address is reserved for documentation (RFC 5737).
     socket.connect("192.0.2.1:9").ok()?;

@@ -8,9 +8,9 @@
 
 use super::cluster::{self, DemoCluster, NodeSpec};
 use super::processes::{self, NodeProcess};
-use crate::args::{BenchSpreadArgs, LogArgs, PageArgs};
-use crate::config::Pages;
-use crate::support::exit::Exit;
+use crate::args::{BenchSpreadArgs, DashboardServingArgs, LogArgs};
+use crate::config::DashboardSettings;
+use crate::support::exit::ExitError;
 use crate::support::{key_file, output};
 use anyhow::{Context, bail};
 use rumormill_api::{EntryView, SetBody, SetKind, StatusView};
@@ -44,24 +44,30 @@ const TICKS_PER_S: f64 = 100.0;
 
 /// The measurement of one update.
 #[derive(Debug, Serialize)]
-struct Update {
-    update: u32,
-    node: String,
+struct UpdateMeasurement {
+    #[serde(rename = "update")]
+    number: u32,
+    #[serde(rename = "node")]
+    writing_node: String,
     /// Time until the last node received the update, or `None` if it did not reach all nodes in time.
-    ms: Option<f64>,
-    reached: usize,
+    #[serde(rename = "ms")]
+    propagation_ms: Option<f64>,
+    #[serde(rename = "reached")]
+    reached_nodes: usize,
 }
 
 #[derive(Debug, Serialize)]
-struct Summary {
+struct BenchSummary {
     nodes: usize,
     processes: bool,
     one_key: bool,
     strategy: String,
     interval_ms: u64,
     updates: u32,
-    lost: usize,
-    joined_ms: f64,
+    #[serde(rename = "lost")]
+    lost_updates: usize,
+    #[serde(rename = "joined_ms")]
+    join_duration_ms: f64,
     median_ms: Option<f64>,
     p99_ms: Option<f64>,
     max_ms: Option<f64>,
@@ -74,38 +80,39 @@ struct Summary {
     cpu_seconds_per_second_per_node_idle: Option<f64>,
     rss_bytes_per_node: Option<f64>,
     /// Anonymous resident memory. Excludes the executable and other mapped files, which processes share.
-    own_bytes_per_node: Option<f64>,
+    #[serde(rename = "own_bytes_per_node")]
+    private_bytes_per_node: Option<f64>,
 }
 
-pub(crate) async fn spread(args: BenchSpreadArgs) -> anyhow::Result<()> {
+pub(crate) async fn measure_spread(args: BenchSpreadArgs) -> anyhow::Result<()> {
     let started_at = Instant::now();
-    let mut cluster = Cluster::start(&args).await?;
+    let mut cluster = BenchCluster::start(&args).await?;
     for at in 0..cluster.names.len() {
         cluster.wait_for_all_members(at, started_at).await?;
     }
     let joined_ms = millis(started_at.elapsed());
-    progress(&format!("{} nodes joined in {joined_ms:.0} ms; measuring idle cost", args.nodes));
-    let arrivals = cluster.watch().await?;
+    show_progress(&format!("{} nodes joined in {joined_ms:.0} ms; measuring idle cost", args.nodes));
+    let arrivals = cluster.watch_arrivals().await?;
     // Let the traffic caused by joining subside before measuring the idle cost.
     sleep(Duration::from_secs(2)).await;
     let idle = cluster.measure_idle(Duration::from_secs(args.idle_s)).await?;
-    let (updates, spent) = cluster.updates(&args, arrivals).await?;
-    let tuning = args.tuning.tuning()?;
-    let mut times: Vec<f64> = updates.iter().filter_map(|update| update.ms).collect();
+    let (updates, spent) = cluster.measure_updates(&args, arrivals).await?;
+    let tuning = args.tuning.to_tuning()?;
+    let mut times: Vec<f64> = updates.iter().filter_map(|update| update.propagation_ms).collect();
     times.sort_by(f64::total_cmp);
-    let seconds = spent.span.as_secs_f64();
+    let seconds = spent.duration.as_secs_f64();
     let count = f64::from(args.updates);
     let nodes = f64::from(args.nodes);
     let per_update = |spent: u64, idle: f64| ((spent as f64 - idle * nodes * seconds) / count).max(0.0);
-    let summary = Summary {
+    let summary = BenchSummary {
         nodes: usize::from(args.nodes),
-        processes: args.processes,
+        processes: args.process_per_node,
         one_key: args.one_key,
         strategy: tuning.strategy.to_string(),
         interval_ms: tuning.interval_us.as_millis(),
         updates: args.updates,
-        lost: updates.iter().filter(|update| update.ms.is_none()).count(),
-        joined_ms,
+        lost_updates: updates.iter().filter(|update| update.propagation_ms.is_none()).count(),
+        join_duration_ms: joined_ms,
         median_ms: quantile(&times, 0.5),
         p99_ms: quantile(&times, 0.99),
         max_ms: times.last().copied(),
@@ -113,9 +120,9 @@ pub(crate) async fn spread(args: BenchSpreadArgs) -> anyhow::Result<()> {
         bytes_per_update: per_update(spent.bytes, idle.bytes_per_s),
         idle_messages_per_second_per_node: idle.messages_per_s,
         idle_bytes_per_second_per_node: idle.bytes_per_s,
-        cpu_seconds_per_second_per_node_idle: idle.cpu,
-        rss_bytes_per_node: idle.rss,
-        own_bytes_per_node: idle.private_bytes,
+        cpu_seconds_per_second_per_node_idle: idle.cpu_seconds_per_s,
+        rss_bytes_per_node: idle.rss_bytes,
+        private_bytes_per_node: idle.private_bytes,
     };
     cluster.stop_nodes().await;
     if args.json {
@@ -125,7 +132,7 @@ pub(crate) async fn spread(args: BenchSpreadArgs) -> anyhow::Result<()> {
     }
 }
 
-fn print_summary(summary: &Summary) -> anyhow::Result<()> {
+fn print_summary(summary: &BenchSummary) -> anyhow::Result<()> {
     let fields = serde_json::to_value(summary)?;
     let lines = fields.as_object().into_iter().flatten().map(|(name, value)| match value.as_f64() {
         Some(number) if value.is_f64() => format!("{name:37} {number:.3}\n"),
@@ -135,57 +142,62 @@ fn print_summary(summary: &Summary) -> anyhow::Result<()> {
 }
 
 /// The nodes under test, running either in this process or as child processes.
-struct Cluster {
+struct BenchCluster {
     clients: Vec<Client>,
     names: Vec<String>,
     handles: Vec<NodeHandle>,
     children: Vec<NodeProcess>,
 }
 
-/// Traffic sent by all nodes during `span`.
+/// Traffic sent by all nodes during `duration`.
 struct Traffic {
     messages: u64,
     bytes: u64,
-    span: Duration,
+    duration: Duration,
 }
 
 /// Average resource usage of one idle node.
 struct IdleUsage {
     messages_per_s: f64,
     bytes_per_s: f64,
-    cpu: Option<f64>,
-    rss: Option<f64>,
+    cpu_seconds_per_s: Option<f64>,
+    rss_bytes: Option<f64>,
     private_bytes: Option<f64>,
 }
 
 /// Receives `(node index, update number)` whenever an update arrives at a node.
 type Arrivals = mpsc::UnboundedReceiver<(usize, u64)>;
 
-impl Cluster {
+impl BenchCluster {
     async fn start(args: &BenchSpreadArgs) -> anyhow::Result<Self> {
         let count = usize::from(args.nodes);
         let mut cluster =
             Self { clients: Vec::new(), names: Vec::new(), handles: Vec::new(), children: Vec::new() };
         let digits = count.to_string().len();
         let name = |at: usize| format!("n{:0digits$}", at + 1);
-        let tuning = args.tuning.tuning()?;
-        let pages = Pages::default();
-        let found = args.key_file.as_deref().map(|path| key_file::find(Some(path))).transpose()?.flatten();
+        let tuning = args.tuning.to_tuning()?;
+        let pages = DashboardSettings::default();
+        let found = args
+            .key_file
+            .as_deref()
+            .map(|path| key_file::find_cluster_keys(Some(path)))
+            .transpose()?
+            .flatten();
         let (key_file, keys) = found.unzip();
         let mut stage = DemoCluster { specs: Vec::new(), tuning, pages, keys, nodes: Vec::new() };
         for at in 0..count {
-            let port = if args.processes { port(args, at)? } else { 0 };
+            let port = if args.process_per_node { node_port(args, at)? } else { 0 };
             let spec = NodeSpec { name: name(at), listen: SocketAddr::new(args.listen.ip(), port) };
             stage.specs.push(spec);
         }
         for at in 0..count {
             cluster.names.push(stage.specs[at].name.clone());
-            if args.processes {
+            if args.process_per_node {
                 let spec = &stage.specs[at];
                 let first = &stage.specs[0];
-                let mut command = processes::command(spec, first, &args.tuning, key_file.as_deref())?;
-                processes::add_options(&mut command, &PageArgs::default(), &LogArgs::default());
-                let child = processes::spawn(spec, command)?;
+                let mut command = processes::node_command(spec, first, &args.tuning, key_file.as_deref())?;
+                processes::add_options(&mut command, &DashboardServingArgs::default(), &LogArgs::default());
+                let child = processes::spawn_node(spec, command)?;
                 cluster.children.push(child);
                 if at == 0 {
                     processes::wait_for_response(spec, stage.keys.as_ref(), &mut cluster.children).await?;
@@ -193,7 +205,7 @@ impl Cluster {
             } else {
                 // Join in a binary tree, two new nodes per existing node. A single seed would reach its
                 // connection limit.
-                let node = stage.start(at, at / 2).await?;
+                let node = stage.start_node(at, at / 2).await?;
                 // Record the port that the system assigned, so that later nodes can join through it.
                 stage.specs[at].listen = node.local_addr();
                 cluster.handles.push(node);
@@ -203,7 +215,7 @@ impl Cluster {
         Ok(cluster)
     }
 
-    async fn status(&self, at: usize) -> anyhow::Result<StatusView> {
+    async fn node_status(&self, at: usize) -> anyhow::Result<StatusView> {
         match self.handles.get(at) {
             Some(node) => Ok(node.status().await?),
             None => Ok(self.clients[at].get("status").await?),
@@ -215,7 +227,7 @@ impl Cluster {
         let count = self.names.len();
         loop {
             let alive = self
-                .status(at)
+                .node_status(at)
                 .await
                 .map_or(0, |status| status.members.get(&Status::Alive).copied().unwrap_or(0));
             if alive as usize == count {
@@ -238,7 +250,7 @@ impl Cluster {
     }
 
     /// Starts a watcher on every node and returns the channel on which they report arrivals.
-    async fn watch(&self) -> anyhow::Result<Arrivals> {
+    async fn watch_arrivals(&self) -> anyhow::Result<Arrivals> {
         let (sender, arrivals) = mpsc::unbounded_channel();
         for at in 0..self.names.len() {
             let sender = sender.clone();
@@ -269,11 +281,11 @@ impl Cluster {
     }
 
     /// Returns the total number of messages and bytes sent by all nodes.
-    async fn total_sent(&self) -> anyhow::Result<(u64, u64)> {
+    async fn sent_messages_and_bytes(&self) -> anyhow::Result<(u64, u64)> {
         let mut messages = 0;
         let mut bytes = 0;
         for at in 0..self.names.len() {
-            let totals = self.status(at).await?.totals;
+            let totals = self.node_status(at).await?.totals;
             messages += totals.sent_messages;
             bytes += totals.sent_bytes;
         }
@@ -281,60 +293,62 @@ impl Cluster {
     }
 
     async fn measure_idle(&self, span: Duration) -> anyhow::Result<IdleUsage> {
-        let before = self.total_sent().await?;
+        let before = self.sent_messages_and_bytes().await?;
         let started_at = Instant::now();
         let cpu_before = self.cpu_seconds();
         sleep(span).await;
         let seconds = started_at.elapsed().as_secs_f64();
         let cpu_after = self.cpu_seconds();
-        let after = self.total_sent().await?;
+        let after = self.sent_messages_and_bytes().await?;
         let nodes = self.names.len() as f64;
         let rate = |before: u64, after: u64| (after - before) as f64 / seconds / nodes;
         Ok(IdleUsage {
             messages_per_s: rate(before.0, after.0),
             bytes_per_s: rate(before.1, after.1),
-            cpu: cpu_before.zip(cpu_after).map(|(before, after)| (after - before) / seconds / nodes),
-            rss: self.memory_bytes("VmRSS:").map(|bytes| bytes as f64 / nodes),
+            cpu_seconds_per_s: cpu_before
+                .zip(cpu_after)
+                .map(|(before, after)| (after - before) / seconds / nodes),
+            rss_bytes: self.memory_bytes("VmRSS:").map(|bytes| bytes as f64 / nodes),
             private_bytes: self.memory_bytes("RssAnon:").map(|bytes| bytes as f64 / nodes),
         })
     }
 
-    async fn updates(
+    async fn measure_updates(
         &self,
         args: &BenchSpreadArgs,
         mut arrivals: Arrivals,
-    ) -> anyhow::Result<(Vec<Update>, Traffic)> {
-        let before = self.total_sent().await?;
+    ) -> anyhow::Result<(Vec<UpdateMeasurement>, Traffic)> {
+        let before = self.sent_messages_and_bytes().await?;
         let started_at = Instant::now();
         let mut updates = Vec::new();
         let mut seed = args.seed;
         for number in 0..args.updates {
-            let at = next(&mut seed) as usize % self.names.len();
+            let at = next_random(&mut seed) as usize % self.names.len();
             let key = if args.one_key { KEY.to_owned() } else { format!("{KEY}{}", self.names[at]) };
-            let update = self.update(number, at, &key, &mut arrivals).await?;
+            let update = self.measure_update(number, at, &key, &mut arrivals).await?;
             if args.json {
                 output::print(&format!("{}\n", serde_json::to_string(&update)?))?;
             } else {
-                progress(&format!("update {} of {}", number + 1, args.updates));
+                show_progress(&format!("update {} of {}", number + 1, args.updates));
             }
             updates.push(update);
             sleep(Duration::from_millis(args.pause_ms)).await;
         }
         let span = started_at.elapsed();
-        let after = self.total_sent().await?;
+        let after = self.sent_messages_and_bytes().await?;
         if !args.json {
-            progress("");
+            show_progress("");
         }
-        Ok((updates, Traffic { messages: after.0 - before.0, bytes: after.1 - before.1, span }))
+        Ok((updates, Traffic { messages: after.0 - before.0, bytes: after.1 - before.1, duration: span }))
     }
 
-    async fn update(
+    async fn measure_update(
         &self,
         number: u32,
         at: usize,
         key: &str,
         arrivals: &mut Arrivals,
-    ) -> anyhow::Result<Update> {
+    ) -> anyhow::Result<UpdateMeasurement> {
         let started_at = Instant::now();
         if let Some(node) = self.handles.get(at) {
             node.set(key, number).await?;
@@ -355,7 +369,12 @@ impl Cluster {
         }
         let reached = reached.into_iter().filter(|reached| *reached).count();
         let ms = (reached == self.names.len()).then(|| millis(last));
-        Ok(Update { update: number, node: self.names[at].clone(), ms, reached })
+        Ok(UpdateMeasurement {
+            number,
+            writing_node: self.names[at].clone(),
+            propagation_ms: ms,
+            reached_nodes: reached,
+        })
     }
 
     /// Returns the `/proc` directory names of the processes that run the nodes.
@@ -400,10 +419,10 @@ impl Cluster {
     }
 }
 
-fn port(args: &BenchSpreadArgs, at: usize) -> anyhow::Result<u16> {
+fn node_port(args: &BenchSpreadArgs, at: usize) -> anyhow::Result<u16> {
     let port = u16::try_from(at).ok().and_then(|at| args.listen.port().checked_add(at));
     port.ok_or_else(|| {
-        Exit::usage(format!(
+        ExitError::usage(format!(
             "--listen {} is too high for {} consecutive ports; choose a lower port",
             args.listen, args.nodes
         ))
@@ -421,7 +440,7 @@ fn millis(span: Duration) -> f64 {
 }
 
 /// SplitMix64 (Steele, Lea and Flood 2014), used to choose the writing nodes reproducibly.
-fn next(state: &mut u64) -> u64 {
+fn next_random(state: &mut u64) -> u64 {
     *state = state.wrapping_add(0x9e37_79b9_7f4a_7c15);
     let mut mixed = *state;
     mixed = (mixed ^ (mixed >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
@@ -430,7 +449,7 @@ fn next(state: &mut u64) -> u64 {
 }
 
 /// Overwrites the progress line on stderr if stderr is a terminal.
-fn progress(line: &str) {
+fn show_progress(line: &str) {
     if stderr().is_terminal() {
         eprint!("\r\x1b[K{line}");
         // Progress output is optional, so ignore errors.

@@ -1,7 +1,7 @@
 //! The nodes of a demo or benchmark, and API clients for them. The nodes run in this process or as child
 //! processes.
 
-use crate::config::Pages;
+use crate::config::DashboardSettings;
 use crate::server::start_error;
 use rumormill_core::Tuning;
 use rumormill_node::builder::DEFAULT_CLUSTER;
@@ -28,7 +28,7 @@ impl NodeSpec {
 pub(crate) struct DemoCluster {
     pub(crate) specs: Vec<NodeSpec>,
     pub(crate) tuning: Tuning,
-    pub(crate) pages: Pages,
+    pub(crate) pages: DashboardSettings,
     /// The cluster keys, or `None` for an insecure cluster.
     pub(crate) keys: Option<Keys>,
     /// The in-process nodes, in the same order as `specs`. Empty if the nodes are child processes.
@@ -42,7 +42,7 @@ impl DemoCluster {
 
     /// Starts the node at index `at` and joins it through the node at index `through`, unless the two are
     /// equal.
-    pub(crate) async fn start(&self, at: usize, through: usize) -> anyhow::Result<NodeHandle> {
+    pub(crate) async fn start_node(&self, at: usize, through: usize) -> anyhow::Result<NodeHandle> {
         let NodeSpec { name, listen } = &self.specs[at];
         let mut builder = Node::builder().name(name.clone()).listen(listen.to_string());
         builder = self.pages.apply_to(builder.tuning(self.tuning));

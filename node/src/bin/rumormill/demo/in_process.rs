@@ -5,7 +5,7 @@ use super::{audience, scenarios};
 use crate::args::{DemoArgs, Scenario};
 use crate::commands::{connect, dashboard};
 use crate::config;
-use crate::support::exit::Exit;
+use crate::support::exit::ExitError;
 use crate::support::{key_file, output, signals};
 use rumormill_api::Role;
 use rumormill_node::NodeHandle;
@@ -18,13 +18,14 @@ use std::time::Duration;
 const LINK_LIFETIME: Duration = Duration::from_secs(3_600);
 
 pub(crate) async fn run(args: DemoArgs) -> anyhow::Result<()> {
-    let pages = config::pages(&args.pages, std::env::vars_os()).map_err(config::Invalid::into_error)?;
-    let specs = specs(&args)?;
-    let tuning = args.tuning.tuning()?;
-    let keys = key_file::for_demo(&args.key, args.insecure)?.map(|(_, keys)| keys);
+    let pages = config::load_dashboard_settings(&args.dashboard, std::env::vars_os())
+        .map_err(config::InvalidConfig::into_error)?;
+    let specs = node_specs(&args)?;
+    let tuning = args.tuning.to_tuning()?;
+    let keys = key_file::keys_for_demo(&args.key, args.insecure)?.map(|(_, keys)| keys);
     let mut cluster = DemoCluster { specs, tuning, pages, keys, nodes: Vec::new() };
     for at in 0..cluster.specs.len() {
-        match cluster.start(at, 0).await {
+        match cluster.start_node(at, 0).await {
             Ok(node) => cluster.nodes.push(node),
             Err(error) => {
                 stop_nodes(&cluster.nodes).await;
@@ -34,13 +35,13 @@ pub(crate) async fn run(args: DemoArgs) -> anyhow::Result<()> {
     }
     let pid = std::process::id();
     print_nodes(&cluster.specs, |_| pid);
-    let _room = match args.room {
-        Some(address) => Some(audience::open(address, &cluster).await?),
+    let _room = match args.audience_address {
+        Some(address) => Some(audience::open_listener(address, &cluster).await?),
         None => None,
     };
-    announce(&args, &cluster.specs, cluster.keys.as_ref()).await?;
+    announce_dashboard(&args, &cluster.specs, cluster.keys.as_ref()).await?;
     let outcome = tokio::select! {
-        () = signals::termination() => Ok(()),
+        () = signals::wait_for_termination() => Ok(()),
         outcome = play_and_keep_running(args.scenario, &mut cluster) => outcome,
     };
     println!("stopping");
@@ -69,7 +70,7 @@ async fn stop_nodes(nodes: &[NodeHandle]) {
 }
 
 /// Assigns a name and a consecutive port to each node. Names are zero-padded so that they sort numerically.
-pub(crate) fn specs(args: &DemoArgs) -> anyhow::Result<Vec<NodeSpec>> {
+pub(crate) fn node_specs(args: &DemoArgs) -> anyhow::Result<Vec<NodeSpec>> {
     let first = args.listen;
     let count = args.nodes;
     let why = if first.port() == 0 {
@@ -82,7 +83,7 @@ pub(crate) fn specs(args: &DemoArgs) -> anyhow::Result<Vec<NodeSpec>> {
         None
     };
     if let Some(why) = why {
-        return Err(Exit::usage(format!("--listen {first} {why}")));
+        return Err(ExitError::usage(format!("--listen {first} {why}")));
     }
     let digits = count.to_string().len();
     Ok((0..count)
@@ -102,11 +103,17 @@ pub(crate) fn print_nodes(specs: &[NodeSpec], pid: impl Fn(usize) -> u32) {
 }
 
 /// Prints the dashboard link, and opens it in a browser if stdout is a terminal.
-pub(crate) async fn announce(args: &DemoArgs, specs: &[NodeSpec], keys: Option<&Keys>) -> anyhow::Result<()> {
+pub(crate) async fn announce_dashboard(
+    args: &DemoArgs,
+    specs: &[NodeSpec],
+    keys: Option<&Keys>,
+) -> anyhow::Result<()> {
     let client = client(&specs[0], keys)?;
     // Login codes are single-use, so the printed link and the browser each get their own.
     let link = async || {
-        dashboard::link(&client, Role::Admin, None, Some(LINK_LIFETIME)).await.map_err(connect::explain)
+        dashboard::create_login_link(&client, Role::Admin, None, Some(LINK_LIFETIME))
+            .await
+            .map_err(connect::explain_client_error)
     };
     println!("\nDashboard: {}", link().await?);
     if keys.is_some() {
@@ -120,7 +127,7 @@ pub(crate) async fn announce(args: &DemoArgs, specs: &[NodeSpec], keys: Option<&
     println!("Ctrl-C stops the demo.");
     // Flush so that a reader on a pipe sees the output immediately.
     let _ = stdout().flush();
-    if !args.no_open && stdout().is_terminal() && !dashboard::open(&link().await?) {
+    if !args.no_open && stdout().is_terminal() && !dashboard::open_in_browser(&link().await?) {
         println!("Failed to start a browser. Open the link manually.");
     }
     Ok(())

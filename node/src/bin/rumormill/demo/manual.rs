@@ -1,7 +1,7 @@
 //! `rumormill demo --manual`: step-by-step gossip. Each input line, typed or piped, makes one node send to
 //! one peer.
 
-use super::in_process::specs;
+use super::in_process::node_specs;
 use crate::args::DemoArgs;
 use crate::server::start_error;
 use crate::support::{output, signals};
@@ -18,7 +18,7 @@ q Enter      quit
 ";
 
 pub(crate) async fn run(args: DemoArgs) -> anyhow::Result<()> {
-    let specs = specs(&args)?;
+    let specs = node_specs(&args)?;
     let named = specs.iter().map(|spec| Ok((NodeId::new(&spec.name)?, spec.listen)));
     let named = named.collect::<anyhow::Result<Vec<_>>>()?;
     let mut cluster = ManualCluster::start(&named).await.map_err(start_error::explain)?;
@@ -30,7 +30,7 @@ pub(crate) async fn run(args: DemoArgs) -> anyhow::Result<()> {
     );
     let outcome = tokio::select! {
         outcome = prompt_loop(&mut cluster) => outcome,
-        () = signals::termination() => Ok(()),
+        () = signals::wait_for_termination() => Ok(()),
     };
     cluster.shutdown().await;
     outcome

@@ -4,9 +4,9 @@
 //! therefore stop even if this process is killed.
 
 use super::cluster::{DemoCluster, NodeSpec, client};
-use super::in_process::{announce, play_and_keep_running, print_nodes, specs};
-use crate::args::{DemoArgs, LogArgs, LogFormat, PageArgs, TuningArgs};
-use crate::config::Pages;
+use super::in_process::{announce_dashboard, node_specs, play_and_keep_running, print_nodes};
+use crate::args::{DashboardServingArgs, DemoArgs, LogArgs, LogFormat, TuningArgs};
+use crate::config::DashboardSettings;
 use crate::support::{key_file, signals};
 use anyhow::{Context, bail};
 use rumormill_api::StatusView;
@@ -33,14 +33,14 @@ pub(crate) struct NodeProcess {
 }
 
 pub(crate) async fn run(args: DemoArgs, log: LogArgs) -> anyhow::Result<()> {
-    let specs = specs(&args)?;
-    let found = key_file::for_demo(&args.key, args.insecure)?;
+    let specs = node_specs(&args)?;
+    let found = key_file::keys_for_demo(&args.key, args.insecure)?;
     let (key_file, keys) = found.unzip();
     let mut children = Vec::new();
     for spec in &specs {
-        let mut command = command(spec, &specs[0], &args.tuning, key_file.as_deref())?;
-        add_options(&mut command, &args.pages, &log);
-        children.push(spawn(spec, command)?);
+        let mut command = node_command(spec, &specs[0], &args.tuning, key_file.as_deref())?;
+        add_options(&mut command, &args.dashboard, &log);
+        children.push(spawn_node(spec, command)?);
         if let Err(error) = wait_for_response(spec, keys.as_ref(), &mut children).await {
             stop_nodes(children).await;
             return Err(error);
@@ -48,7 +48,7 @@ pub(crate) async fn run(args: DemoArgs, log: LogArgs) -> anyhow::Result<()> {
     }
     let pids: Vec<u32> = children.iter().map(|node| node.child.id().unwrap_or_default()).collect();
     print_nodes(&specs, |at| pids[at]);
-    announce(&args, &specs, keys.as_ref()).await?;
+    announce_dashboard(&args, &specs, keys.as_ref()).await?;
 
     let mut ended = JoinSet::new();
     let mut pipes = Vec::new();
@@ -56,10 +56,10 @@ pub(crate) async fn run(args: DemoArgs, log: LogArgs) -> anyhow::Result<()> {
         pipes.extend(child.stdin.take());
         ended.spawn(async move { (name, child.id(), child.wait().await) });
     }
-    let tuning = args.tuning.tuning()?;
-    let pages = Pages::default();
+    let tuning = args.tuning.to_tuning()?;
+    let pages = DashboardSettings::default();
     let mut stage = DemoCluster { specs, tuning, pages, keys, nodes: Vec::new() };
-    let signal = signals::termination();
+    let signal = signals::wait_for_termination();
     let play = play_and_keep_running(args.scenario, &mut stage);
     tokio::pin!(signal, play);
     loop {
@@ -86,7 +86,7 @@ pub(crate) async fn run(args: DemoArgs, log: LogArgs) -> anyhow::Result<()> {
 }
 
 /// Builds the command that starts the node at `spec` and joins it through `first`.
-pub(crate) fn command(
+pub(crate) fn node_command(
     spec: &NodeSpec,
     first: &NodeSpec,
     tuning: &TuningArgs,
@@ -105,7 +105,7 @@ pub(crate) fn command(
     }
     let numbers = [
         ("--strategy", tuning.strategy.map(|strategy| strategy.to_string())),
-        ("--mode", tuning.mode.map(|mode| mode.to_string())),
+        ("--mode", tuning.exchange_mode.map(|mode| mode.to_string())),
         ("--fanout", tuning.fanout.map(|fanout| fanout.to_string())),
         ("--arity", tuning.arity.map(|arity| arity.to_string())),
         ("--interval-ms", tuning.interval_ms.map(|ms| ms.to_string())),
@@ -121,20 +121,20 @@ pub(crate) fn command(
 }
 
 /// Adds the logging and dashboard options to a node's command line.
-pub(crate) fn add_options(command: &mut Command, pages: &PageArgs, log: &LogArgs) {
+pub(crate) fn add_options(command: &mut Command, pages: &DashboardServingArgs, log: &LogArgs) {
     command.args(["--log", log.log.as_deref().unwrap_or("warn")]);
     if log.log_format == Some(LogFormat::Json) {
         command.args(["--log-format", "json"]);
     }
-    if let Some(folder) = &pages.page {
+    if let Some(folder) = &pages.dashboard_dir {
         command.arg("--page").arg(folder);
     }
-    for (flag, values) in [("--origins", &pages.origins), ("--hosts", &pages.hosts)] {
+    for (flag, values) in [("--origins", &pages.allowed_origins), ("--hosts", &pages.allowed_hosts)] {
         command.args(values.iter().flat_map(|value| [flag, value]));
     }
 }
 
-pub(crate) fn spawn(spec: &NodeSpec, mut command: Command) -> anyhow::Result<NodeProcess> {
+pub(crate) fn spawn_node(spec: &NodeSpec, mut command: Command) -> anyhow::Result<NodeProcess> {
     command.stdin(Stdio::piped()).stdout(Stdio::null()).kill_on_drop(true);
     let child = command.spawn().with_context(|| format!("failed to start the process for {}", spec.name))?;
     Ok(NodeProcess { name: spec.name.clone(), child })

@@ -44,15 +44,15 @@ const LIMIT: Duration = Duration::from_secs(60);
 pub(crate) async fn play(scenario: Scenario, cluster: &mut DemoCluster) -> anyhow::Result<()> {
     println!();
     match scenario {
-        Scenario::Counter => counter(cluster).await,
-        Scenario::Config => config(cluster).await,
-        Scenario::Health => health(cluster).await,
-        Scenario::Sample => sample(cluster).await,
+        Scenario::Counter => play_counter_scenario(cluster).await,
+        Scenario::Config => play_config_scenario(cluster).await,
+        Scenario::Health => play_health_scenario(cluster).await,
+        Scenario::Sample => write_sample_data(cluster).await,
     }
 }
 
 /// Writes a few keys and registers three services, each on a different set of nodes.
-async fn sample(cluster: &DemoCluster) -> anyhow::Result<()> {
+async fn write_sample_data(cluster: &DemoCluster) -> anyhow::Result<()> {
     let clients = cluster.clients()?;
     let settings = [
         ("shop/banner", json!("Free delivery this week")),
@@ -63,22 +63,23 @@ async fn sample(cluster: &DemoCluster) -> anyhow::Result<()> {
     ];
     for (client, (key, value)) in clients.iter().cycle().zip(settings) {
         let body = SetBody { value, ttl_ms: None, kind: SetKind::Register };
-        let _: EntryView = send(client, hyper::Method::PUT, &format!("keys/{key}"), &body).await?;
+        let _: EntryView = send_request(client, hyper::Method::PUT, &format!("keys/{key}"), &body).await?;
     }
     let _: CounterView =
-        send(&clients[0], hyper::Method::POST, "counters/shop/orders", &CounterBody { by: 42 }).await?;
+        send_request(&clients[0], hyper::Method::POST, "counters/shop/orders", &CounterBody { by: 42 })
+            .await?;
     for (name, port, first_node, count) in [("shop", 8080, 0, 3), ("search", 9200, 2, 2), ("db", 5432, 4, 1)]
     {
         for client in clients.iter().cycle().skip(first_node).take(count) {
             let body = InstanceBody::from(Service { port: Some(port), ..Service::new(name) });
-            let _: InstanceList = send(client, hyper::Method::POST, "services", &body).await?;
+            let _: InstanceList = send_request(client, hyper::Method::POST, "services", &body).await?;
         }
     }
     println!("Added sample keys under shop/ and search/, and the services shop, search and db.");
     Ok(())
 }
 
-async fn counter(cluster: &DemoCluster) -> anyhow::Result<()> {
+async fn play_counter_scenario(cluster: &DemoCluster) -> anyhow::Result<()> {
     let clients = cluster.clients()?;
     let count = cluster.specs.len();
     let expected = INCREMENTS * i64::try_from(count)?;
@@ -92,7 +93,8 @@ async fn counter(cluster: &DemoCluster) -> anyhow::Result<()> {
         adding.spawn(async move {
             for _ in 0..INCREMENTS {
                 let body = CounterBody { by: 1 };
-                let _: CounterView = send(&client, hyper::Method::POST, &counter_path(), &body).await?;
+                let _: CounterView =
+                    send_request(&client, hyper::Method::POST, &counter_path(), &body).await?;
             }
             Ok::<_, ClientError>(())
         });
@@ -126,7 +128,7 @@ fn counter_path() -> String {
     format!("counters/{}", rumormill_node::client::key_path(COUNTER))
 }
 
-async fn config(cluster: &DemoCluster) -> anyhow::Result<()> {
+async fn play_config_scenario(cluster: &DemoCluster) -> anyhow::Result<()> {
     let clients = cluster.clients()?;
     println!("The nodes take turns writing settings. A watcher on each node reports when they arrive.");
     let (sender, mut receiver) = mpsc::channel(1_024);
@@ -157,7 +159,7 @@ async fn config(cluster: &DemoCluster) -> anyhow::Result<()> {
         println!("\n{} sets {SETTINGS}{key} = {value}", cluster.specs[at].name);
         let body = SetBody { value, ttl_ms: None, kind: SetKind::Register };
         let begun = Instant::now();
-        let entry: EntryView = send(&clients[at], hyper::Method::PUT, &path, &body).await?;
+        let entry: EntryView = send_request(&clients[at], hyper::Method::PUT, &path, &body).await?;
         let mut missing = clients.len();
         while missing > 0 {
             let next = tokio::time::timeout_at(begun + LIMIT, receiver.recv()).await;
@@ -187,12 +189,12 @@ async fn config(cluster: &DemoCluster) -> anyhow::Result<()> {
     bail!("all nodes have stopped")
 }
 
-async fn health(cluster: &mut DemoCluster) -> anyhow::Result<()> {
+async fn play_health_scenario(cluster: &mut DemoCluster) -> anyhow::Result<()> {
     let clients = cluster.clients()?;
     println!("Each node publishes the health of its service '{SERVICE}'; every node sees all of them.");
     println!("The dashboard shows the health on its Services tab.");
     for client in &clients {
-        publish(client, Health::Up, "").await?;
+        publish_service(client, Health::Up, "").await?;
     }
     let everyone: Vec<usize> = (0..clients.len()).collect();
     for at in &everyone {
@@ -201,25 +203,25 @@ async fn health(cluster: &mut DemoCluster) -> anyhow::Result<()> {
     println!("\nEvery node sees all {} instances as up.", clients.len());
     let last = clients.len() - 1;
     sleep(PAUSE).await;
-    step(cluster, "reports its service as degraded");
-    publish(&clients[last], Health::Degraded, "the database is slow").await?;
+    print_step(cluster, "reports its service as degraded");
+    publish_service(&clients[last], Health::Degraded, "the database is slow").await?;
     wait_for_health(cluster, &clients, &everyone, last, Health::Degraded).await?;
     sleep(PAUSE).await;
-    step(cluster, "reports its service as healthy again");
-    publish(&clients[last], Health::Up, "").await?;
+    print_step(cluster, "reports its service as healthy again");
+    publish_service(&clients[last], Health::Up, "").await?;
     wait_for_health(cluster, &clients, &everyone, last, Health::Up).await?;
     if cluster.nodes.is_empty() || last == 0 {
         println!("\nStop a node's process (kill PID) to see its service marked as down.");
         return Ok(());
     }
     sleep(PAUSE).await;
-    step(cluster, "crashes. Its peers suspect it and then mark it as down");
+    print_step(cluster, "crashes. Its peers suspect it and then mark it as down");
     cluster.nodes[last].shutdown().await;
     wait_for_health(cluster, &clients, &everyone[..last], last, Health::Down).await?;
     sleep(PAUSE).await;
-    step(cluster, "restarts and publishes its service again");
-    cluster.nodes[last] = cluster.start(last, 0).await?;
-    publish(&clients[last], Health::Up, "").await?;
+    print_step(cluster, "restarts and publishes its service again");
+    cluster.nodes[last] = cluster.start_node(last, 0).await?;
+    publish_service(&clients[last], Health::Up, "").await?;
     wait_for_health(cluster, &clients, &everyone, last, Health::Up).await?;
     println!(
         "\nTry it yourself: curl -X POST {}/api/v1/services -H 'content-type: application/json' \\",
@@ -229,15 +231,15 @@ async fn health(cluster: &mut DemoCluster) -> anyhow::Result<()> {
     Ok(())
 }
 
-fn step(cluster: &DemoCluster, what: &str) {
+fn print_step(cluster: &DemoCluster, what: &str) {
     println!("\n{} {what}.", cluster.specs.last().map_or("", |spec| &spec.name));
 }
 
-async fn publish(client: &Client, health: Health, reason: &str) -> Result<(), ClientError> {
+async fn publish_service(client: &Client, health: Health, reason: &str) -> Result<(), ClientError> {
     let name = SERVICE.to_owned();
     let reason = reason.to_owned();
     let body = InstanceBody::from(Service { health, reason, ..Service::new(&name) });
-    send::<InstanceList>(client, hyper::Method::POST, "services", &body).await.map(drop)
+    send_request::<InstanceList>(client, hyper::Method::POST, "services", &body).await.map(drop)
 }
 
 /// Waits until every node in `by` sees the service of node `of` with the given health, and prints how long
@@ -279,7 +281,7 @@ async fn wait_for_health(
     Ok(())
 }
 
-async fn send<T: serde::de::DeserializeOwned>(
+async fn send_request<T: serde::de::DeserializeOwned>(
     client: &Client,
     method: hyper::Method,
     path: &str,

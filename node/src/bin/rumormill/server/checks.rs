@@ -1,7 +1,7 @@
 //! Publishes the service instances declared in the node's configuration and runs their health checks.
 
-use crate::config::services::{Check, ConfiguredInstance, Probe};
-use crate::support::process::{End, Finished, Program, Role};
+use crate::config::services::{ConfiguredCheck, ConfiguredInstance, Probe};
+use crate::support::process::{ExitCause, FinishedProgram, Program, ProgramRole};
 use futures_util::future::{join, join_all};
 use rumormill_api::NOT_CHECKED;
 use rumormill_core::membership::metadata::TEXT_BYTES_MAX;
@@ -17,9 +17,9 @@ use tracing::{error, warn};
 
 /// The declared instances by ID, each with its health check task if it has a check.
 #[derive(Default)]
-pub(crate) struct Checks(BTreeMap<String, (ConfiguredInstance, Option<JoinHandle<()>>)>);
+pub(crate) struct DeclaredInstances(BTreeMap<String, (ConfiguredInstance, Option<JoinHandle<()>>)>);
 
-impl Checks {
+impl DeclaredInstances {
     /// Replaces the set of declared instances with `wanted`. Checks of unchanged instances keep running.
     pub(crate) async fn configure(&mut self, wanted: &[ConfiguredInstance], node: &NodeHandle) {
         node.reserve_services(wanted.iter().map(|declared| declared.instance.id.clone()));
@@ -30,7 +30,7 @@ impl Checks {
             wanted.iter().filter(|new| !self.0.contains_key(&new.instance.id)).collect();
         let changed = added.iter().map(|new| outdated.remove(&new.instance.id).is_some());
         let registrations: Vec<_> =
-            added.iter().zip(changed).map(|(new, is_changed)| add(new, is_changed, node)).collect();
+            added.iter().zip(changed).map(|(new, is_changed)| add_instance(new, is_changed, node)).collect();
         // All requests are queued together, so that clients do not see a partly applied list. A removal fails only
         // if the node has stopped.
         let removals = outdated.keys().map(|id| node.deregister(id));
@@ -39,10 +39,10 @@ impl Checks {
         for ((new, _), position) in
             added.into_iter().zip(are_added).filter(|(_, is_added)| *is_added).zip(1..)
         {
-            let start = |check: Check| {
+            let start = |check: ConfiguredCheck| {
                 // All checks run immediately, but their later runs are spread over the interval.
                 let second = check.schedule.interval() * position / count;
-                tokio::spawn(run(new.instance.clone(), check, second, node.clone()))
+                tokio::spawn(run_check_periodically(new.instance.clone(), check, second, node.clone()))
             };
             self.0.insert(new.instance.id.clone(), (new.clone(), new.check.clone().map(start)));
         }
@@ -50,7 +50,7 @@ impl Checks {
 }
 
 /// Registers an instance that is new, or whose declaration has changed. Returns `true` on success.
-async fn add(
+async fn add_instance(
     ConfiguredInstance { instance, check }: &ConfiguredInstance,
     is_changed: bool,
     node: &NodeHandle,
@@ -59,28 +59,33 @@ async fn add(
         warn!(target: "rumormill::checks", service = instance.id, "{warning}");
     }
     match check {
-        None => register(instance, Health::Up, "", node).await,
+        None => register_instance(instance, Health::Up, "", node).await,
         // Keep the existing record until the new check has a result.
         Some(_) if is_changed => true,
-        Some(_) => register(instance, Health::Down, NOT_CHECKED, node).await,
+        Some(_) => register_instance(instance, Health::Down, NOT_CHECKED, node).await,
     }
 }
 
 /// Runs a check immediately, again after `second`, and from then on at its interval.
-async fn run(instance: Instance, check: Check, second: Duration, node: NodeHandle) {
+async fn run_check_periodically(
+    instance: Instance,
+    check: ConfiguredCheck,
+    second: Duration,
+    node: NodeHandle,
+) {
     let mut monitor = Monitor::new(check.schedule, second);
     if node.add_monitor(&instance.id, &monitor).await.is_err() {
         return;
     }
     loop {
         let report = monitor.next(|| run_once(&check)).await;
-        if !register(&instance, report.health, &report.reason, &node).await {
+        if !register_instance(&instance, report.health, &report.reason, &node).await {
             monitor.forget_report();
         }
     }
 }
 
-async fn run_once(check: &Check) -> Outcome {
+async fn run_once(check: &ConfiguredCheck) -> Outcome {
     match &check.probe {
         Probe::Network { target, shows_body } => {
             run_declared(target, check.schedule.timeout(), *shows_body).await
@@ -90,21 +95,21 @@ async fn run_once(check: &Check) -> Outcome {
 }
 
 async fn run_command(words: &[String], limit: Duration) -> Outcome {
-    let role = Role::Probe { output_bytes_max: TEXT_BYTES_MAX };
-    let Finished { end, output } =
+    let role = ProgramRole::Probe { output_bytes_max: TEXT_BYTES_MAX };
+    let FinishedProgram { exit_cause: end, output } =
         match Program::new(words).run(role, Some(limit), std::future::pending()).await {
             Ok(finished) => finished,
             Err(error) => return Outcome::new(Health::Down, format!("{error:#}")),
         };
     match end {
-        End::Exited(status) if status.success() => Outcome::new(Health::Up, status.to_string()),
-        End::Exited(status) => Outcome::new(Health::Down, status.to_string()).with_output(output),
-        End::TimedOut(_) | End::Cancelled => Outcome::timed_out(limit).with_output(output),
+        ExitCause::Exited(status) if status.success() => Outcome::new(Health::Up, status.to_string()),
+        ExitCause::Exited(status) => Outcome::new(Health::Down, status.to_string()).with_output(output),
+        ExitCause::TimedOut(_) | ExitCause::Cancelled => Outcome::timed_out(limit).with_output(output),
     }
 }
 
 /// Registers `instance` with the given health, and returns `true` on success.
-async fn register(instance: &Instance, health: Health, reason: &str, node: &NodeHandle) -> bool {
+async fn register_instance(instance: &Instance, health: Health, reason: &str, node: &NodeHandle) -> bool {
     let mut current = instance.clone();
     current.service = current.service.with_health(health, reason);
     match node.register(current).await {

@@ -4,13 +4,13 @@
 //! A node that loses a name conflict exits with an error, so that a supervisor can distinguish this from a
 //! requested leave. So does a node that is stopped while it cannot save its latest changes.
 
-use super::checks::Checks;
+use super::checks::DeclaredInstances;
 use super::{start_error, systemd};
 use crate::args::RunArgs;
 use crate::config::{self, Settings, all_keys};
 use crate::support::key_file;
 use crate::support::key_file::KeyFileWatcher;
-use crate::support::logs::Log;
+use crate::support::logs::LogHandle;
 use crate::support::signals::{self, Termination};
 use anyhow::{Context, anyhow};
 use rumormill_api::{InstanceView, NOT_CHECKED};
@@ -31,7 +31,7 @@ use tracing::{error, info, warn};
 /// How long the Consul API waits for the first results of health checks. It is a check's default timeout.
 const FIRST_CHECKS_WAIT: Duration = Duration::from_secs(5);
 
-pub(crate) async fn run(args: RunArgs, mut settings: Settings, log: Arc<Log>) -> anyhow::Result<()> {
+pub(crate) async fn run(args: RunArgs, mut settings: Settings, log: Arc<LogHandle>) -> anyhow::Result<()> {
     let mut builder = Node::builder()
         .cluster(&settings.cluster)
         .listen(&settings.listen)
@@ -39,8 +39,9 @@ pub(crate) async fn run(args: RunArgs, mut settings: Settings, log: Arc<Log>) ->
         .store_bytes_max(settings.store_bytes_max)
         .history_retention(Duration::from_millis(settings.history_retention_ms))
         .log(log.clone());
-    builder = settings.pages.apply_to(builder);
-    let keys = if settings.insecure { None } else { key_file::find(settings.key_file.as_deref())? };
+    builder = settings.dashboard.apply_to(builder);
+    let keys =
+        if settings.insecure { None } else { key_file::find_cluster_keys(settings.key_file.as_deref())? };
     let key_file = keys.as_ref().map_or_else(|| "none".to_owned(), |(path, _)| path.display().to_string());
     if let Some((_, keys)) = &keys {
         builder = builder.keys(keys.clone());
@@ -95,13 +96,13 @@ pub(crate) async fn run(args: RunArgs, mut settings: Settings, log: Arc<Log>) ->
     let (node, dns) = start_with_dns(builder, consul, &settings).await?;
     let gossip = if settings.outbound_only { "outbound-only" } else { node.address().as_str() };
     info!(target: "rumormill::run", node = %node.id(), url = node.url(), %gossip, key_file, pid = std::process::id(), "started");
-    let mut checks = Checks::default();
+    let mut checks = DeclaredInstances::default();
     checks.configure(&settings.services, &node).await;
     if let Some(dns) = dns {
         dns.start(&node, settings.dns_ttl_s).await?;
     }
     if let Some(pause) = consul_pause {
-        tokio::spawn(resume_after_first_checks(pause, node.clone()));
+        tokio::spawn(resume_consul_after_first_checks(pause, node.clone()));
     }
     let ready = node.clone();
     tokio::spawn(async move {
@@ -110,7 +111,7 @@ pub(crate) async fn run(args: RunArgs, mut settings: Settings, log: Arc<Log>) ->
         }
     });
     let in_terminal = stdin().is_terminal();
-    let parent = stdin_ended(args.until_stdin_ends);
+    let parent = wait_for_stdin_close(args.until_stdin_ends);
     tokio::pin!(parent);
     loop {
         tokio::select! {
@@ -131,7 +132,7 @@ pub(crate) async fn run(args: RunArgs, mut settings: Settings, log: Arc<Log>) ->
                     break;
                 }
                 reload_system_roots();
-                settings = reload(&args, settings, &node, &log).await;
+                settings = reload_settings(&args, settings, &node, &log).await;
                 checks.configure(&settings.services, &node).await;
                 watched.poll_now();
             }
@@ -169,7 +170,7 @@ fn flush_error(error: FlushError) -> anyhow::Error {
 
 /// Binds the port of the Consul-compatible API, if it is enabled.
 async fn bind_consul(settings: &Settings) -> anyhow::Result<Option<ConsulServer>> {
-    let Some(listen) = &settings.consul else { return Ok(None) };
+    let Some(listen) = &settings.consul_listen else { return Ok(None) };
     let mut server = ConsulServer::bind(listen).await.with_context(|| {
         format!("cannot serve the Consul API on {listen} (choose another address with --consul)")
     })?;
@@ -181,7 +182,7 @@ async fn bind_consul(settings: &Settings) -> anyhow::Result<Option<ConsulServer>
 
 /// Ends the pause of the Consul API once all services have been checked. Until then they are reported as
 /// down, so a proxy would stop using them after every restart of the node.
-async fn resume_after_first_checks(_pause: Pause, node: NodeHandle) {
+async fn resume_consul_after_first_checks(_pause: Pause, node: NodeHandle) {
     let is_unchecked =
         |instance: &InstanceView| instance.node == *node.id() && instance.reason == NOT_CHECKED;
     let checked = async {
@@ -206,7 +207,9 @@ async fn start_with_dns(
         Some(consul) => builder.start_with_consul(consul).await,
         None => builder.start().await,
     };
-    let Some(listen) = &settings.dns else { return Ok((start().await.map_err(start_error::explain)?, None)) };
+    let Some(listen) = &settings.dns_listen else {
+        return Ok((start().await.map_err(start_error::explain)?, None));
+    };
     let dns = DnsServer::bind(listen).await;
     let dns =
         dns.with_context(|| format!("cannot serve DNS on {listen} (choose another address with --dns)"))?;
@@ -287,7 +290,7 @@ async fn rotate_keys(node: &NodeHandle, keys: Result<Keys, KeyFileError>) {
 
 /// Reloads the settings that can change at run time. Keeps the previous settings if the configuration is
 /// invalid.
-async fn reload(args: &RunArgs, settings: Settings, node: &NodeHandle, log: &Log) -> Settings {
+async fn reload_settings(args: &RunArgs, settings: Settings, node: &NodeHandle, log: &LogHandle) -> Settings {
     let next = match config::load(args, std::env::vars_os()) {
         Ok(next) => next,
         Err(invalid) => {
@@ -296,8 +299,10 @@ async fn reload(args: &RunArgs, settings: Settings, node: &NodeHandle, log: &Log
         }
     };
     // The filter may have been changed through the HTTP API.
-    if next.log != settings.log || next.log.as_ref().is_some_and(|filter| *filter != log.filter()) {
-        let filter = next.log.as_deref().unwrap_or("info");
+    if next.log_filter != settings.log_filter
+        || next.log_filter.as_ref().is_some_and(|filter| *filter != log.filter())
+    {
+        let filter = next.log_filter.as_deref().unwrap_or("info");
         if let Err(why) = node.set_log_filter(filter).await {
             error!(target: "rumormill::run", %why, "failed to reload the configuration; keeping the previous settings");
             return settings;
@@ -310,19 +315,20 @@ async fn reload(args: &RunArgs, settings: Settings, node: &NodeHandle, log: &Log
     info!(target: "rumormill::run", log = log.filter(), tuning = %serde_json::json!(next.tuning), "reloaded the configuration");
     let fixed = all_keys()
         .into_iter()
-        .filter(|key| key.field.is_none() && !["log", "services"].contains(&key.name.as_str()));
+        .filter(|key| key.tuning_field.is_none() && !["log", "services"].contains(&key.name.as_str()));
     let changed = fixed.filter(|key| {
-        next.origins.get(&key.name).map(|now| &now.0) != settings.origins.get(&key.name).map(|was| &was.0)
+        next.value_origins.get(&key.name).map(|now| &now.0)
+            != settings.value_origins.get(&key.name).map(|was| &was.0)
     });
     let changed: Vec<String> = changed.map(|key| key.name).collect();
     if !changed.is_empty() {
         warn!(target: "rumormill::run", keys = changed.join(", "), "these settings take effect only after a restart");
     }
     // Keep the old values of the other settings, so that the next reload warns about them again.
-    Settings { log: next.log, tuning: next.tuning, services: next.services, ..settings }
+    Settings { log_filter: next.log_filter, tuning: next.tuning, services: next.services, ..settings }
 }
 
-async fn stdin_ended(wanted: bool) {
+async fn wait_for_stdin_close(wanted: bool) {
     if !wanted {
         std::future::pending::<()>().await;
     }

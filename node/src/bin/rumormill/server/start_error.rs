@@ -1,6 +1,6 @@
 //! Turns a node's start errors into messages that name the flag to change.
 
-use crate::support::exit::Exit;
+use crate::support::exit::ExitError;
 use anyhow::anyhow;
 use rumormill_node::StartError;
 use std::io;
@@ -14,24 +14,26 @@ pub(crate) fn explain(error: StartError) -> anyhow::Error {
             anyhow!("cannot listen on {listen} ({source}); choose another address with --listen")
         }
         StartError::Disk { .. } => anyhow!("{error}"),
-        StartError::Name { .. } => Exit::usage(format!("{error}; choose another with --name")),
+        StartError::Name { .. } => ExitError::usage(format!("{error}; choose another with --name")),
         StartError::Advertise(local) => {
             let example = format!("--advertise http://THIS-HOST:{}", local.port());
-            Exit::usage(format!("{error}; set one with --advertise, for example {example}"))
+            ExitError::usage(format!("{error}; set one with --advertise, for example {example}"))
         }
-        StartError::NoKey(_) => Exit::usage(format!(
+        StartError::NoKey(_) => ExitError::usage(format!(
             "{error}; create a key with `rumormill keygen` and copy it to all machines of the cluster, or allow \
              unauthenticated access with --insecure"
         )),
-        StartError::OutOfReach(_) => Exit::usage(format!(
+        StartError::OutOfReach(_) => ExitError::usage(format!(
             "{error}; listen on an address that the other nodes can reach, for example --listen 0.0.0.0:7700 --advertise \
              http://THIS-HOST:7700, or use --outbound-only if they cannot reach this machine"
         )),
         StartError::OutboundOnlyAdvertises => {
-            Exit::usage(format!("{error}; remove --advertise or --outbound-only"))
+            ExitError::usage(format!("{error}; remove --advertise or --outbound-only"))
         }
-        StartError::NoHub => Exit::usage(format!("{error}; pass two members that it can reach with --join")),
-        StartError::Page(_) => Exit::usage(format!("{error}; `cargo xtask bundle` builds one in dist/")),
-        error => Exit::usage(error),
+        StartError::NoHub => {
+            ExitError::usage(format!("{error}; pass two members that it can reach with --join"))
+        }
+        StartError::Page(_) => ExitError::usage(format!("{error}; `cargo xtask bundle` builds one in dist/")),
+        error => ExitError::usage(error),
     }
 }

@@ -6,17 +6,17 @@ use sd_notify::{NotifyState, notify};
 /// Notifies systemd that the node is ready, so that dependent units can start.
 pub(crate) fn notify_ready() {
     #[cfg(unix)]
-    send(NotifyState::Ready);
+    send_notification(NotifyState::Ready);
 }
 
 /// Notifies systemd that the node is shutting down.
 pub(crate) fn notify_stopping() {
     #[cfg(unix)]
-    send(NotifyState::Stopping);
+    send_notification(NotifyState::Stopping);
 }
 
 #[cfg(unix)]
-fn send(state: NotifyState<'_>) {
+fn send_notification(state: NotifyState<'_>) {
     if let Err(error) = notify(&[state]) {
         tracing::warn!(target: "rumormill::systemd", %error, "failed to send a status notification to systemd");
     }

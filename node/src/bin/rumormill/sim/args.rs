@@ -6,16 +6,16 @@ use std::path::PathBuf;
 use std::str::FromStr;
 
 #[derive(Debug, Args)]
-pub(crate) struct RunArgs {
+pub(crate) struct SimRunArgs {
     /// Scenario file, in YAML or JSON
-    #[arg(value_parser = parse::path_flag())]
+    #[arg(value_parser = parse::path_value_parser())]
     pub(crate) scenario: PathBuf,
     /// Range of seeds to run, from A (inclusive) to B (exclusive) [default: the scenario's seed]
     #[arg(long, value_name = "A..B")]
-    pub(crate) seeds: Option<Seeds>,
+    pub(crate) seeds: Option<SeedRange>,
     /// Write the complete trace to this file as JSON Lines. The dashboard's Replay view opens files of up to
     /// 64 MB and reads the first 300,000 events
-    #[arg(long, value_name = "FILE", conflicts_with = "seeds", value_parser = parse::path_flag())]
+    #[arg(long, value_name = "FILE", conflicts_with = "seeds", value_parser = parse::path_value_parser())]
     pub(crate) trace: Option<PathBuf>,
     /// Print the result as a single JSON value
     #[arg(long)]
@@ -25,17 +25,17 @@ pub(crate) struct RunArgs {
 #[derive(Debug, Args)]
 pub(crate) struct SwarmArgs {
     /// Time limit in minutes [default: until all seeds have run or a property is violated]
-    #[arg(long, value_parser = minutes, required_unless_present = "seeds")]
+    #[arg(long, value_parser = parse_minutes, required_unless_present = "seeds")]
     pub(crate) minutes: Option<f64>,
     /// Range of seeds to run, from A (inclusive) to B (exclusive) [default: new seeds on each run]
     #[arg(long, value_name = "A..B")]
-    pub(crate) seeds: Option<Seeds>,
+    pub(crate) seeds: Option<SeedRange>,
     /// Generate scenarios with thousands of keys; each seed takes about a second
-    #[arg(long)]
-    pub(crate) large: bool,
+    #[arg(id = "large", long = "large")]
+    pub(crate) large_stores: bool,
     /// Generate scenarios with power failures, including one that affects all nodes
-    #[arg(long, conflicts_with = "large")]
-    pub(crate) power: bool,
+    #[arg(id = "power", long = "power", conflicts_with = "large")]
+    pub(crate) power_failures: bool,
     /// Generate scenarios with staged rollouts, and check their guarantees
     #[arg(long, conflicts_with_all = ["large", "power"])]
     pub(crate) rollouts: bool,
@@ -46,12 +46,12 @@ pub(crate) struct SwarmArgs {
 
 /// A half-open range of seeds, `first..end`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Seeds {
+pub(crate) struct SeedRange {
     pub(crate) first: u64,
     pub(crate) end: u64,
 }
 
-impl FromStr for Seeds {
+impl FromStr for SeedRange {
     type Err = &'static str;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
@@ -62,7 +62,7 @@ impl FromStr for Seeds {
     }
 }
 
-fn minutes(text: &str) -> Result<f64, String> {
+fn parse_minutes(text: &str) -> Result<f64, String> {
     match text.parse::<f64>() {
         Ok(minutes) if minutes > 0.0 && minutes <= 100_000.0 => Ok(minutes),
         _ => Err("must be greater than 0 and at most 100000 minutes".to_owned()),
@@ -75,9 +75,9 @@ mod tests {
 
     #[test]
     fn seed_range_requires_two_ascending_numbers() {
-        assert_eq!("3..10".parse(), Ok(Seeds { first: 3, end: 10 }));
+        assert_eq!("3..10".parse(), Ok(SeedRange { first: 3, end: 10 }));
         for wrong in ["3", "10..3", "3..3", "a..b", "-1..2", ""] {
-            assert!(wrong.parse::<Seeds>().is_err(), "{wrong}");
+            assert!(wrong.parse::<SeedRange>().is_err(), "{wrong}");
         }
     }
 }

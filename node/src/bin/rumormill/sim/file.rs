@@ -7,7 +7,9 @@ use std::path::Path;
 
 /// Reads a scenario. The error contains the path, the problem and the allowed values.
 pub(crate) fn read(path: &Path) -> Result<ExtendedScenario, String> {
-    input::read(path).and_then(|text| parse(&text)).map_err(|why| format!("{}: {why}", path.display()))
+    input::read_text_file(path)
+        .and_then(|text| parse(&text))
+        .map_err(|why| format!("{}: {why}", path.display()))
 }
 
 /// Parses a scenario. JSON is a subset of YAML, so one parser handles both. Converting through a JSON value

@@ -9,9 +9,9 @@ mod play;
 pub(crate) mod spread;
 mod trace;
 
-pub(crate) use args::{RunArgs, SwarmArgs};
+pub(crate) use args::{SimRunArgs, SwarmArgs};
 
-use crate::support::exit::Exit;
+use crate::support::exit::ExitError;
 use crate::support::output::print;
 use anyhow::anyhow;
 use play::{Failure, SeedResults};
@@ -22,10 +22,13 @@ use std::time::{Duration, Instant};
 
 /// The final summary: how many seeds ran, and the violation if one was found.
 #[derive(Debug, Serialize)]
-struct Report {
-    seeds: u64,
-    settled: u64,
-    seconds: f64,
+struct SimReport {
+    #[serde(rename = "seeds")]
+    seed_count: u64,
+    #[serde(rename = "settled")]
+    settled_runs: u64,
+    #[serde(rename = "seconds")]
+    elapsed_seconds: f64,
     /// Set for a single run only. The same scenario and seed produce the same hash on every platform.
     #[serde(skip_serializing_if = "Option::is_none")]
     trace_hash: Option<String>,
@@ -47,24 +50,25 @@ struct Finding {
 #[derive(Debug, Serialize)]
 struct SavedScenario {
     scenario: PathBuf,
-    replay: String,
+    #[serde(rename = "replay")]
+    replay_command: String,
 }
 
-pub(crate) fn run(args: &RunArgs) -> anyhow::Result<()> {
-    let scenario = file::read(&args.scenario).map_err(Exit::usage)?;
+pub(crate) fn run(args: &SimRunArgs) -> anyhow::Result<()> {
+    let scenario = file::read(&args.scenario).map_err(ExitError::usage)?;
     let end = scenario.base.seed.checked_add(1);
-    let own = end.map(|end| args::Seeds { first: scenario.base.seed, end });
+    let own = end.map(|end| args::SeedRange { first: scenario.base.seed, end });
     let seeds = args.seeds.or(own).ok_or_else(|| {
-        Exit::usage(format!(
+        ExitError::usage(format!(
             "the scenario's seed {} is too large; use a smaller seed or pass --seeds",
             scenario.base.seed
         ))
     })?;
     let is_single = seeds.end - seeds.first == 1;
     let single = is_single.then(|| with_seed(&scenario, seeds.first));
-    let hash = single.map(|single| trace::hash(&single, args.trace.as_deref())).transpose()?;
+    let hash = single.map(|single| trace::run_and_hash_trace(&single, args.trace.as_deref())).transpose()?;
     let summary = play::run_seeds(seeds, None, |seed| with_seed(&scenario, seed));
-    finish(summary, hash, args.json)
+    report_results(summary, hash, args.json)
 }
 
 fn with_seed(scenario: &ExtendedScenario, seed: u64) -> ExtendedScenario {
@@ -73,27 +77,33 @@ fn with_seed(scenario: &ExtendedScenario, seed: u64) -> ExtendedScenario {
     scenario
 }
 
-pub(crate) fn swarm(args: &SwarmArgs) -> anyhow::Result<()> {
+pub(crate) fn run_swarm(args: &SwarmArgs) -> anyhow::Result<()> {
     // By default, derive the first seed from the clock. It advances by one every 256 ns, much faster than
     // seeds can run, so consecutive invocations use different seeds.
     let first = || std::time::UNIX_EPOCH.elapsed().map_or(0, |since| since.as_nanos() as u64 >> 8);
-    let seeds = args.seeds.unwrap_or_else(|| args::Seeds { first: first(), end: u64::MAX });
+    let seeds = args.seeds.unwrap_or_else(|| args::SeedRange { first: first(), end: u64::MAX });
     let until = args.minutes.map(|minutes| Instant::now() + Duration::from_secs_f64(minutes * 60.0));
     let draw = |seed| match args {
-        SwarmArgs { large: true, .. } => swarm::large_scenario(seed).into(),
+        SwarmArgs { large_stores: true, .. } => swarm::large_scenario(seed).into(),
         SwarmArgs { rollouts: true, .. } => swarm::rollout_scenario(seed),
-        SwarmArgs { power: true, .. } => swarm::power_scenario(seed).into(),
+        SwarmArgs { power_failures: true, .. } => swarm::power_scenario(seed).into(),
         _ => swarm::extended_scenario(seed),
     };
-    finish(play::run_seeds(seeds, until, draw), None, args.json)
+    report_results(play::run_seeds(seeds, until, draw), None, args.json)
 }
 
-fn finish(summary: SeedResults, hash: Option<u64>, json: bool) -> anyhow::Result<()> {
-    let SeedResults { seeds, settled, took, failure } = summary;
+fn report_results(summary: SeedResults, hash: Option<u64>, json: bool) -> anyhow::Result<()> {
+    let SeedResults { seed_count: seeds, settled_runs: settled, elapsed: took, failure } = summary;
     let failure = failure.map(|failure| shrink_and_save(&failure)).transpose()?;
     let failed = failure.is_some();
     let trace_hash = hash.map(|hash| format!("{hash:016x}"));
-    let report = Report { seeds, settled, seconds: took.as_secs_f64(), trace_hash, failure };
+    let report = SimReport {
+        seed_count: seeds,
+        settled_runs: settled,
+        elapsed_seconds: took.as_secs_f64(),
+        trace_hash,
+        failure,
+    };
     print(&if json { format!("{}\n", serde_json::to_string(&report)?) } else { format_report(&report) })?;
     if failed { Err(anyhow!("a property was violated")) } else { Ok(()) }
 }
@@ -123,7 +133,7 @@ fn save_scenario(
         match std::fs::write(&path, &text) {
             Ok(()) => {
                 let replay = format!("rumormill sim run {}", path.display());
-                return Ok(Some(SavedScenario { scenario: path, replay }));
+                return Ok(Some(SavedScenario { scenario: path, replay_command: replay }));
             }
             Err(error) => eprintln!("failed to write {}: {error}", path.display()),
         }
@@ -132,8 +142,9 @@ fn save_scenario(
     Ok(None)
 }
 
-fn format_report(report: &Report) -> String {
-    let Report { seeds, settled, seconds, trace_hash, failure } = report;
+fn format_report(report: &SimReport) -> String {
+    let SimReport { seed_count: seeds, settled_runs: settled, elapsed_seconds: seconds, trace_hash, failure } =
+        report;
     let hash = trace_hash.as_ref().map(|hash| format!("trace hash {hash}\n")).unwrap_or_default();
     let early = match seeds - settled {
         0 => String::new(),
@@ -143,7 +154,7 @@ fn format_report(report: &Report) -> String {
     match failure {
         None => format!("{ran}: every property holds\n"),
         Some(Finding { seed, violation, saved }) => {
-            let saved = saved.as_ref().map(|SavedScenario { scenario, replay }| {
+            let saved = saved.as_ref().map(|SavedScenario { scenario, replay_command: replay }| {
                 format!("shrunken scenario: {}\nreplay: {replay}\n", scenario.display())
             });
             format!("{ran}\nseed {seed}: {violation}\n{}", saved.unwrap_or_default())

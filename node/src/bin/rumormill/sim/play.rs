@@ -1,6 +1,6 @@
 //! Runs a range of seeds in parallel on all cores, stopping at the first failure.
 
-use super::args::Seeds;
+use super::args::SeedRange;
 use rumormill_sim::{Checked, ExtendedScenario, Violation, check_extended, check_extended_until_settled};
 use std::io::{IsTerminal, stderr};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -14,9 +14,9 @@ const PROGRESS_INTERVAL: Duration = Duration::from_secs(2);
 /// The result of running a range of seeds.
 #[derive(Debug)]
 pub(crate) struct SeedResults {
-    pub(crate) seeds: u64,
-    pub(crate) settled: u64,
-    pub(crate) took: Duration,
+    pub(crate) seed_count: u64,
+    pub(crate) settled_runs: u64,
+    pub(crate) elapsed: Duration,
     pub(crate) failure: Option<Failure>,
 }
 
@@ -30,16 +30,16 @@ pub(crate) struct Failure {
 /// Runs the scenario for each seed until all seeds have run, `until` has passed or a property is violated. If
 /// several seeds fail, the lowest one is reported.
 pub(crate) fn run_seeds(
-    seeds: Seeds,
+    seeds: SeedRange,
     until: Option<Instant>,
     scenario: impl Fn(u64) -> ExtendedScenario + Sync,
 ) -> SeedResults {
     let started = Instant::now();
-    let threads = crate::support::threads::cores();
+    let threads = crate::support::threads::worker_count();
     let next = AtomicU64::new(seeds.first);
     let has_failed = AtomicBool::new(false);
     let (sender, results) = mpsc::sync_channel(threads);
-    let mut summary = SeedResults { seeds: 0, settled: 0, took: Duration::ZERO, failure: None };
+    let mut summary = SeedResults { seed_count: 0, settled_runs: 0, elapsed: Duration::ZERO, failure: None };
     thread::scope(|scope| {
         for _ in 0..threads {
             let sender = sender.clone();
@@ -71,19 +71,19 @@ pub(crate) fn run_seeds(
             summary.record(scenario, checked);
             has_failed.store(summary.failure.is_some(), Ordering::Relaxed);
             if stderr().is_terminal() && Instant::now() >= report_at {
-                eprintln!("{} seeds …", summary.seeds);
+                eprintln!("{} seeds …", summary.seed_count);
                 report_at = Instant::now() + PROGRESS_INTERVAL;
             }
         }
     });
-    summary.took = started.elapsed();
+    summary.elapsed = started.elapsed();
     summary
 }
 
 impl SeedResults {
     fn record(&mut self, scenario: ExtendedScenario, checked: Checked) {
-        self.seeds += 1;
-        self.settled += u64::from(checked.settled);
+        self.seed_count += 1;
+        self.settled_runs += u64::from(checked.settled);
         let Some(violation) = checked.violation else { return };
         if self.failure.as_ref().is_none_or(|known| scenario.base.seed < known.scenario.base.seed) {
             self.failure = Some(Failure { scenario, violation });

@@ -2,7 +2,7 @@
 //! prints the results in seed order.
 
 use crate::args::SpreadArgs;
-use crate::support::exit::Exit;
+use crate::support::exit::ExitError;
 use crate::support::output::print;
 use rumormill_core::Duration;
 use rumormill_sim::{Act, Latency, ScenarioError, SpreadConfig, SpreadResult, spread};
@@ -16,25 +16,29 @@ const PPM: f64 = 1_000_000.0;
 
 pub(crate) fn run(args: SpreadArgs) -> anyhow::Result<()> {
     let config = config(&args);
-    let topology = topology(&args);
+    let topology = topology_actions(&args);
     let mut results = Vec::new();
     run_in_order(&config, &topology, |result| {
-        let result = result.map_err(Exit::usage)?;
+        let result = result.map_err(ExitError::usage)?;
         if results.is_empty() && !args.json {
-            print(&heading())?;
+            print(&table_heading())?;
         }
-        print(&if args.json { format!("{}\n", serde_json::to_string(&result)?) } else { row(&result) })?;
+        print(&if args.json {
+            format!("{}\n", serde_json::to_string(&result)?)
+        } else {
+            format_result_row(&result)
+        })?;
         results.push(result);
         Ok(())
     })?;
-    if args.json { Ok(()) } else { print(&summary(&results)) }
+    if args.json { Ok(()) } else { print(&format_summary(&results)) }
 }
 
 fn config(args: &SpreadArgs) -> SpreadConfig {
     SpreadConfig {
         nodes: args.nodes,
         strategy: args.strategy,
-        mode: args.mode,
+        mode: args.exchange_mode,
         fanout: args.fanout,
         arity: args.arity,
         loss_ppm: (args.loss * PPM).round() as u32,
@@ -46,12 +50,12 @@ fn config(args: &SpreadArgs) -> SpreadConfig {
 }
 
 /// Returns the actions that set up zones and pairwise latencies. The list is empty for a uniform network.
-fn topology(args: &SpreadArgs) -> Vec<Act> {
+fn topology_actions(args: &SpreadArgs) -> Vec<Act> {
     let ms = Duration::from_millis;
     let latency = Latency::Fixed(ms(args.zone_latency_ms));
-    let zones = (!args.zones.is_empty()).then(|| Act::Zones { sizes: args.zones.clone(), latency });
+    let zones = (!args.zone_sizes.is_empty()).then(|| Act::Zones { sizes: args.zone_sizes.clone(), latency });
     let distances = args
-        .distances_ms
+        .pair_latency_range_ms
         .as_ref()
         .map(|range| Act::Distances { min_us: ms(*range.start()), max_us: ms(*range.end()) });
     distances.into_iter().chain(zones).collect()
@@ -63,7 +67,7 @@ fn run_in_order(
     topology: &[Act],
     mut each: impl FnMut(Result<SpreadResult, ScenarioError>) -> anyhow::Result<()>,
 ) -> anyhow::Result<()> {
-    let cores = crate::support::threads::cores();
+    let cores = crate::support::threads::worker_count();
     let threads = cores.min(config.runs as usize);
     let next = AtomicU32::new(0);
     // The channel holds one result per thread, so workers block if the consumer falls behind.
@@ -102,16 +106,16 @@ fn run_in_order(
     })
 }
 
-fn heading() -> String {
-    line(
+fn table_heading() -> String {
+    format_cells(
         ["SEED", "INFORMED", "ROUNDS", "ALL AFTER", "MESSAGES", "UNTIL QUIET", "BYTES", "HOPS"]
             .map(str::to_owned),
     )
 }
 
-fn row(result: &SpreadResult) -> String {
+fn format_result_row(result: &SpreadResult) -> String {
     let or_dash = |text: Option<String>| text.unwrap_or_else(|| "-".to_owned());
-    line([
+    format_cells([
         result.seed.to_string(),
         format!("{}/{}", result.informed, result.nodes),
         or_dash(result.rounds.map(|rounds| rounds.to_string())),
@@ -125,14 +129,14 @@ fn row(result: &SpreadResult) -> String {
 
 /// Formats one row. Column widths are fixed, because rows are printed as they complete. They fit any
 /// experiment that terminates.
-fn line(cells: [String; 8]) -> String {
+fn format_cells(cells: [String; 8]) -> String {
     let [seed, informed, rounds, after, messages, quiet, bytes, hops] = cells;
     format!(
         "{seed:>10}  {informed:>11}  {rounds:>6}  {after:>12}  {messages:>9}  {quiet:>11}  {bytes:>11}  {hops:>4}\n"
     )
 }
 
-fn summary(results: &[SpreadResult]) -> String {
+fn format_summary(results: &[SpreadResult]) -> String {
     let complete: Vec<&SpreadResult> =
         results.iter().filter(|result| result.informed == result.nodes).collect();
     let mut text = format!("\nthe change reached all nodes in {} of {} runs", complete.len(), results.len());

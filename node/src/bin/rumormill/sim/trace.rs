@@ -13,41 +13,41 @@ const BATCH: u32 = 10_000;
 
 /// Runs `scenario` to completion and returns the hash of its trace. Also writes the trace to `file`, if
 /// given.
-pub(crate) fn hash(scenario: &ExtendedScenario, file: Option<&Path>) -> anyhow::Result<u64> {
+pub(crate) fn run_and_hash_trace(scenario: &ExtendedScenario, file: Option<&Path>) -> anyhow::Result<u64> {
     let mut sim = Sim::extended(scenario.clone())?;
     let Some(path) = file else {
         sim.keep_trace(0);
         sim.run_to_end();
-        report_refusals(&sim);
+        report_refused_conditions(&sim);
         return Ok(sim.trace_hash());
     };
     let failed = || format!("failed to write {}", path.display());
     let mut file = BufWriter::new(File::create(path).with_context(failed)?);
     let header = scenario.base.trace_header(&format!("the scenario “{}”", scenario.base.name));
-    write(&mut file, &header).with_context(failed)?;
+    write_line(&mut file, &header).with_context(failed)?;
     sim.keep_trace(u32::MAX);
     let end = Instant::ZERO + scenario.base.until_us;
     loop {
         let is_over = sim.run_until(end, BATCH) < BATCH;
         for record in sim.take_trace() {
-            write(&mut file, &record).with_context(failed)?;
+            write_line(&mut file, &record).with_context(failed)?;
         }
         if is_over {
             break;
         }
     }
     file.flush().with_context(failed)?;
-    report_refusals(&sim);
+    report_refused_conditions(&sim);
     Ok(sim.trace_hash())
 }
 
-fn report_refusals(sim: &Sim) {
+fn report_refused_conditions(sim: &Sim) {
     for refused in sim.refused_conditions() {
         eprintln!("condition {} was refused: {}", refused.index, refused.error);
     }
 }
 
-fn write(file: &mut impl Write, line: &impl Serialize) -> anyhow::Result<()> {
+fn write_line(file: &mut impl Write, line: &impl Serialize) -> anyhow::Result<()> {
     serde_json::to_writer(&mut *file, line)?;
     Ok(file.write_all(b"\n")?)
 }
@@ -64,8 +64,8 @@ mod tests {
         let scenario =
             Scenario { name: "short".to_owned(), until_us: Duration::from_secs(3), ..Scenario::default() };
         let path = std::env::temp_dir().join(format!("rumormill-trace-{}.jsonl", std::process::id()));
-        let with = hash(&scenario.clone().into(), Some(&path)).unwrap();
-        let without = hash(&scenario.clone().into(), None).unwrap();
+        let with = run_and_hash_trace(&scenario.clone().into(), Some(&path)).unwrap();
+        let without = run_and_hash_trace(&scenario.clone().into(), None).unwrap();
         assert_eq!(with, without);
         let text = std::fs::read_to_string(&path).unwrap();
         std::fs::remove_file(&path).unwrap();
@@ -82,7 +82,8 @@ mod tests {
     #[test]
     fn write_error_names_the_file() {
         let error =
-            hash(&ExtendedScenario::default(), Some(Path::new("/no/such/folder/trace.jsonl"))).unwrap_err();
+            run_and_hash_trace(&ExtendedScenario::default(), Some(Path::new("/no/such/folder/trace.jsonl")))
+                .unwrap_err();
         assert!(format!("{error:#}").contains("/no/such/folder/trace.jsonl"), "{error:#}");
     }
 }

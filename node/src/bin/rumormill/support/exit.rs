@@ -5,29 +5,29 @@ use std::fmt;
 
 /// An error message and the exit code to report it with.
 #[derive(Debug)]
-pub(crate) struct Exit {
+pub(crate) struct ExitError {
     /// Exit code of the process.
     pub(crate) code: u8,
-    why: String,
+    message: String,
 }
 
-impl Exit {
+impl ExitError {
     /// Creates a usage error, which exits with status 2 like clap's own errors. The message should state
     /// which input is valid.
     pub(crate) fn usage(why: impl fmt::Display) -> anyhow::Error {
-        Self { code: 2, why: why.to_string() }.into()
+        Self { code: 2, message: why.to_string() }.into()
     }
 
     /// Creates a "not found" error, which exits with status 3.
-    pub(crate) fn missing(why: impl fmt::Display) -> anyhow::Error {
-        Self { code: 3, why: why.to_string() }.into()
+    pub(crate) fn not_found(why: impl fmt::Display) -> anyhow::Error {
+        Self { code: 3, message: why.to_string() }.into()
     }
 }
 
-impl fmt::Display for Exit {
+impl fmt::Display for ExitError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.why)
+        f.write_str(&self.message)
     }
 }
 
-impl std::error::Error for Exit {}
+impl std::error::Error for ExitError {}

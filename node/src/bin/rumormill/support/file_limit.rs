@@ -25,7 +25,7 @@ mod system {
     static ORIGINAL: OnceLock<u64> = OnceLock::new();
 
     /// Raises the soft limit to the hard limit.
-    pub(crate) fn raise() {
+    pub(crate) fn raise_open_file_limit() {
         let original = getrlimit(Resource::Nofile).current;
         if let Some(original) = original
             && rlimit::raise_limit() != Some(original)
@@ -35,7 +35,7 @@ mod system {
     }
 
     /// Returns a command that runs `program` with the original limit.
-    pub(crate) fn command(program: &OsStr) -> Command {
+    pub(crate) fn command_with_original_limit(program: &OsStr) -> Command {
         let Some((limit, binary)) = ORIGINAL.get().zip(own_binary()) else { return Command::new(program) };
         let mut command = Command::new(binary);
         command.args([FLAG, &limit.to_string()]).arg(program);
@@ -50,8 +50,8 @@ mod system {
             .find(|path| path.exists())
     }
 
-    /// Executes the program if this process was started by [`command`], and returns an exit code if that fails.
-    /// Returns `None` in any other process.
+    /// Executes the program if this process was started by [`command_with_original_limit`], and returns an exit code
+    /// if that fails. Returns `None` in any other process.
     pub(crate) fn exec_if_requested() -> Option<ExitCode> {
         let mut arguments = std::env::args_os().skip(1);
         arguments.next().filter(|first| first == FLAG)?;
@@ -70,9 +70,9 @@ mod system {
     use std::ffi::OsStr;
     use std::process::{Command, ExitCode};
 
-    pub(crate) fn raise() {}
+    pub(crate) fn raise_open_file_limit() {}
 
-    pub(crate) fn command(program: &OsStr) -> Command {
+    pub(crate) fn command_with_original_limit(program: &OsStr) -> Command {
         Command::new(program)
     }
 
@@ -81,4 +81,4 @@ mod system {
     }
 }
 
-pub(crate) use system::{command, exec_if_requested, raise};
+pub(crate) use system::{command_with_original_limit, exec_if_requested, raise_open_file_limit};

@@ -18,15 +18,15 @@ const FORWARDED: [Signal; 6] =
 ///
 /// Returns `None` if the caller should run the command itself. That includes a failure to start the child,
 /// because a node that does not reap orphans is better than none.
-pub(crate) fn supervise() -> Option<ExitCode> {
+pub(crate) fn supervise_if_pid_1() -> Option<ExitCode> {
     if std::process::id() != 1 {
         return None;
     }
     let runtime = tokio::runtime::Builder::new_current_thread().enable_io().build().ok()?;
-    runtime.block_on(run()).ok()
+    runtime.block_on(supervise_child()).ok()
 }
 
-async fn run() -> io::Result<ExitCode> {
+async fn supervise_child() -> io::Result<ExitCode> {
     let program = std::env::current_exe()?;
     let listen = |kind: Signal| {
         let mut listener = signal(SignalKind::from_raw(kind.as_raw()))?;

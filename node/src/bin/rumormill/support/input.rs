@@ -6,23 +6,23 @@ use std::io::{self, Read};
 use std::path::Path;
 
 /// Reads and decodes a text file, normalising its line endings. The error does not include the path.
-pub(crate) fn read(path: &Path) -> Result<String, String> {
-    read_text(&bytes(path)?).map_err(|error| error.to_string())
+pub(crate) fn read_text_file(path: &Path) -> Result<String, String> {
+    read_text(&read_bytes(path)?).map_err(|error| error.to_string())
 }
 
-/// Like [`read`], but preserves line endings.
+/// Like [`read_text_file`], but preserves line endings.
 pub(crate) fn read_verbatim(path: &Path) -> Result<String, String> {
-    decode_text(&bytes(path)?).map_err(|error| error.to_string())
+    decode_text(&read_bytes(path)?).map_err(|error| error.to_string())
 }
 
-fn bytes(path: &Path) -> Result<Vec<u8>, String> {
-    let bytes = if path == Path::new("-") { stdin() } else { std::fs::read(path) };
+fn read_bytes(path: &Path) -> Result<Vec<u8>, String> {
+    let bytes = if path == Path::new("-") { read_stdin() } else { std::fs::read(path) };
     bytes.map_err(|error| format!("cannot be read ({error})"))
 }
 
 /// Reads a value and strips one trailing line ending, such as the one that `echo` appends.
-pub(crate) fn value(path: &Path) -> Result<String, String> {
-    let mut text = decode_value(read_up_to(path, u64::MAX)?, &name(path))?;
+pub(crate) fn read_value(path: &Path) -> Result<String, String> {
+    let mut text = decode_value(read_up_to(path, u64::MAX)?, &display_name(path))?;
     if text.ends_with('\n') {
         text.pop();
         text.truncate(text.strip_suffix('\r').unwrap_or(&text).len());
@@ -31,10 +31,13 @@ pub(crate) fn value(path: &Path) -> Result<String, String> {
 }
 
 /// Reads a binary value. It stops after one byte too many, so that an endless input is rejected too.
-pub(crate) fn binary_value(path: &Path) -> Result<Vec<u8>, String> {
+pub(crate) fn read_binary_value(path: &Path) -> Result<Vec<u8>, String> {
     let bytes = read_up_to(path, VALUE_BYTES_MAX as u64 + 1)?;
     if bytes.len() > VALUE_BYTES_MAX {
-        return Err(format!("{} is too large: a value can have at most {VALUE_BYTES_MAX} bytes", name(path)));
+        return Err(format!(
+            "{} is too large: a value can have at most {VALUE_BYTES_MAX} bytes",
+            display_name(path)
+        ));
     }
     Ok(bytes)
 }
@@ -46,11 +49,11 @@ fn read_up_to(path: &Path, bytes_max: u64) -> Result<Vec<u8>, String> {
     } else {
         std::fs::File::open(path).and_then(|file| file.take(bytes_max).read_to_end(&mut bytes))
     };
-    read.map_err(|error| format!("failed to read {}: {error}", name(path)))?;
+    read.map_err(|error| format!("failed to read {}: {error}", display_name(path)))?;
     Ok(bytes)
 }
 
-fn name(path: &Path) -> String {
+fn display_name(path: &Path) -> String {
     if path == Path::new("-") { "stdin".to_owned() } else { path.display().to_string() }
 }
 
@@ -68,7 +71,7 @@ fn decode_value(bytes: Vec<u8>, name: &str) -> Result<String, String> {
     String::from_utf8(bytes).map_err(|_| format!("{name} is not text; pass --bytes to store a binary value"))
 }
 
-fn stdin() -> io::Result<Vec<u8>> {
+fn read_stdin() -> io::Result<Vec<u8>> {
     let mut bytes = Vec::new();
     io::stdin().lock().read_to_end(&mut bytes).map(|_| bytes)
 }

@@ -16,7 +16,7 @@ const POLL_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Reads the keys from `named`, or from the default location. Returns `None` if no path is given and the
 /// default file does not exist.
-pub(crate) fn find(named: Option<&Path>) -> anyhow::Result<Option<(PathBuf, Keys)>> {
+pub(crate) fn find_cluster_keys(named: Option<&Path>) -> anyhow::Result<Option<(PathBuf, Keys)>> {
     let path = match named {
         Some(path) => Some(path.to_owned()),
         None => file::default_path().filter(|path| path.exists()),
@@ -75,7 +75,7 @@ impl KeyFileWatcher {
 }
 
 /// Returns the keys for a demo, creating the key file if necessary. Returns `None` if `insecure` is set.
-pub(crate) fn for_demo(args: &KeyArgs, insecure: bool) -> anyhow::Result<Option<(PathBuf, Keys)>> {
+pub(crate) fn keys_for_demo(args: &KeyArgs, insecure: bool) -> anyhow::Result<Option<(PathBuf, Keys)>> {
     if insecure {
         return Ok(None);
     }

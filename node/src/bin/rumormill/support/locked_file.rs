@@ -20,7 +20,7 @@ pub(crate) struct LockedFile {
 
 impl LockedFile {
     /// Locks the file at `given`, which does not have to exist. A symbolic link is resolved to its target.
-    pub(crate) fn take(given: &Path) -> anyhow::Result<Self> {
+    pub(crate) fn acquire(given: &Path) -> anyhow::Result<Self> {
         let mut path = std::path::absolute(given)?;
         let name = given.display();
         for _ in 0..LINKS_MAX {
@@ -54,7 +54,12 @@ impl LockedFile {
 
     /// Writes the next version of the file to the temporary file `.NAME.new`, with `extension` appended.
     /// `mode` applies only if the file does not exist yet.
-    pub(crate) fn draft(&self, text: &str, extension: Option<&OsStr>, mode: u32) -> io::Result<Draft> {
+    pub(crate) fn write_temporary(
+        &self,
+        text: &str,
+        extension: Option<&OsStr>,
+        mode: u32,
+    ) -> io::Result<Draft> {
         let path = self.hidden_sibling("new").with_added_extension(extension.unwrap_or_default());
         Draft::write(path, text, Some(&self.path), mode)
     }

@@ -25,13 +25,13 @@ pub(crate) type FlushGuard = WorkerGuard;
 
 /// A handle for changing the log filter and reading the number of dropped lines.
 #[derive(Debug)]
-pub(crate) struct Log {
+pub(crate) struct LogHandle {
     /// Number of lines dropped because the buffer was full.
-    dropped: ErrorCounter,
+    dropped_lines: ErrorCounter,
     /// Number of lines dropped because the write failed.
     failed_writes: Arc<AtomicU64>,
     filter: Mutex<String>,
-    handle: reload::Handle<Targets, Registry>,
+    filter_handle: reload::Handle<Targets, Registry>,
 }
 
 /// Installs the global logger. The filter is `wanted` if given, otherwise `RUST_LOG`, otherwise `default`.
@@ -39,22 +39,26 @@ pub(crate) struct Log {
 /// # Errors
 /// If the filter is invalid, returns its source (such as `--log`) and a message that describes the valid
 /// syntax.
-pub(crate) fn start(
+pub(crate) fn install_logger(
     wanted: Option<&str>,
     format: LogFormat,
     default: &str,
-) -> Result<(Arc<Log>, FlushGuard), (&'static str, String)> {
+) -> Result<(Arc<LogHandle>, FlushGuard), (&'static str, String)> {
     let from_environment = std::env::var("RUST_LOG").ok().filter(|filter| !filter.is_empty());
     let (wanted, named) = match (wanted, from_environment) {
         (Some(wanted), _) => (wanted.to_owned(), "--log"),
         (None, Some(filter)) => (filter, "RUST_LOG"),
         (None, None) => (default.to_owned(), "the default"),
     };
-    let filter = parse(&wanted).map_err(|why| (named, why))?;
+    let filter = parse_filter(&wanted).map_err(|why| (named, why))?;
     let (filter, handle) = reload::Layer::new(filter);
     let registry = tracing_subscriber::registry().with(filter);
     let failed_writes = Arc::default();
-    let to = Lines { to: stderr(), failed_writes: Arc::clone(&failed_writes), is_torn: false };
+    let to = LossyLineWriter {
+        output: stderr(),
+        failed_writes: Arc::clone(&failed_writes),
+        has_partial_line: false,
+    };
     let (writer, written) = NonBlockingBuilder::default().buffered_lines_limit(LINES_MAX).finish(to);
     let dropped = writer.error_counter();
     let lines = tracing_subscriber::fmt::layer().with_writer(writer);
@@ -64,21 +68,29 @@ pub(crate) fn start(
         }
         LogFormat::Json => registry.with(lines.json().flatten_event(true)).init(),
     }
-    Ok((Arc::new(Log { dropped, failed_writes, filter: Mutex::new(wanted), handle }), written))
+    Ok((
+        Arc::new(LogHandle {
+            dropped_lines: dropped,
+            failed_writes,
+            filter: Mutex::new(wanted),
+            filter_handle: handle,
+        }),
+        written,
+    ))
 }
 
-impl LogControl for Log {
+impl LogControl for LogHandle {
     fn filter(&self) -> String {
         self.filter.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
     fn dropped(&self) -> u64 {
-        self.dropped.dropped_lines() as u64 + self.failed_writes.load(Ordering::Relaxed)
+        self.dropped_lines.dropped_lines() as u64 + self.failed_writes.load(Ordering::Relaxed)
     }
 
     fn set_filter(&self, filter: &str) -> Result<(), String> {
-        let parsed = parse(filter)?;
-        self.handle.reload(parsed).map_err(|error| error.to_string())?;
+        let parsed = parse_filter(filter)?;
+        self.filter_handle.reload(parsed).map_err(|error| error.to_string())?;
         *self.filter.lock().unwrap_or_else(PoisonError::into_inner) = filter.to_owned();
         Ok(())
     }
@@ -86,23 +98,24 @@ impl LogControl for Log {
 
 /// A line writer that counts failed writes instead of returning errors.
 #[derive(Debug)]
-struct Lines<W> {
-    to: W,
+struct LossyLineWriter<W> {
+    output: W,
     failed_writes: Arc<AtomicU64>,
     /// Whether the last write failed and may have left a partial line in the output.
-    is_torn: bool,
+    has_partial_line: bool,
 }
 
-impl<W: Write> Write for Lines<W> {
+impl<W: Write> Write for LossyLineWriter<W> {
     fn write(&mut self, line: &[u8]) -> io::Result<usize> {
-        let end = if self.is_torn { "\n" } else { "" };
-        self.is_torn = self.to.write_all(end.as_bytes()).and_then(|()| self.to.write_all(line)).is_err();
-        self.failed_writes.fetch_add(self.is_torn.into(), Ordering::Relaxed);
+        let end = if self.has_partial_line { "\n" } else { "" };
+        self.has_partial_line =
+            self.output.write_all(end.as_bytes()).and_then(|()| self.output.write_all(line)).is_err();
+        self.failed_writes.fetch_add(self.has_partial_line.into(), Ordering::Relaxed);
         Ok(line.len())
     }
 
     fn flush(&mut self) -> io::Result<()> {
-        self.to.flush()
+        self.output.flush()
     }
 }
 
@@ -123,8 +136,9 @@ const LIBRARIES: [&str; 10] = [
 
 /// Parses a log filter: either a level, or a comma-separated list of levels, modules and `module=level`
 /// pairs.
-pub(crate) fn parse(wanted: &str) -> Result<Targets, String> {
-    let wanted_items = parse::bare(wanted).split(',').map(|item| item.replace(char::is_whitespace, ""));
+pub(crate) fn parse_filter(wanted: &str) -> Result<Targets, String> {
+    let wanted_items =
+        parse::trim_and_unquote(wanted).split(',').map(|item| item.replace(char::is_whitespace, ""));
     let items: Vec<String> = wanted_items.filter(|item| !item.is_empty()).collect();
     let is_level = |item: &str| item.parse::<LevelFilter>().is_ok();
     let is_module = |item: &str| {
@@ -165,10 +179,10 @@ mod tests {
             ("hyper", "hyper"),
             ("rumormill_node::link=trace", "rumormill_node::link=trace"),
         ] {
-            assert_eq!(parse(wanted), Ok(expected.parse().expect("valid filter")), "{wanted}");
+            assert_eq!(parse_filter(wanted), Ok(expected.parse().expect("valid filter")), "{wanted}");
         }
         for wanted in ["", "info.", "verbose", "inof,warn", "rumormill=loud", "ruormill_node=debug", "\"\""] {
-            assert!(parse(wanted).is_err(), "{wanted}");
+            assert!(parse_filter(wanted).is_err(), "{wanted}");
         }
     }
 
@@ -176,11 +190,12 @@ mod tests {
     fn output_resumes_on_new_line_after_failed_write() {
         let mut full = [0; 10];
         let mut roomy = [0; 8];
-        let mut lines = Lines { to: &mut full[..], failed_writes: Arc::default(), is_torn: false };
+        let mut lines =
+            LossyLineWriter { output: &mut full[..], failed_writes: Arc::default(), has_partial_line: false };
         for line in ["first\n", "second\n", "third\n"] {
             lines.write_all(line.as_bytes()).expect("write errors are not propagated");
         }
-        lines.to = &mut roomy;
+        lines.output = &mut roomy;
         lines.write_all(b"fourth\n").expect("write errors are not propagated");
         assert_eq!(lines.failed_writes.load(Ordering::Relaxed), 2);
         assert_eq!((&full, &roomy), (b"first\nseco", b"\nfourth\n"));

@@ -19,13 +19,13 @@ pub(crate) fn is_coloured(stream: &impl RawStream) -> bool {
 /// widest cell.
 pub(crate) fn table<const N: usize>(heading: [&str; N], rows: &[[String; N]]) -> String {
     let mut rows = rows.to_vec();
-    rows.sort_by_cached_key(|row| row.each_ref().map(|cell| natural_key(cell)));
+    rows.sort_by_cached_key(|row| row.each_ref().map(|cell| natural_sort_key(cell)));
     format_table(heading, &rows, is_coloured(&stdout()))
 }
 
 /// Returns a sort key in which numbers compare by value, so that `n2` precedes `n10`. The original text breaks
 /// ties, such as that between `n02` and `n2`.
-pub(crate) fn natural_key(text: &str) -> (Vec<u8>, String) {
+pub(crate) fn natural_sort_key(text: &str) -> (Vec<u8>, String) {
     let mut key = Vec::new();
     for run in text.as_bytes().chunk_by(|a, b| a.is_ascii_digit() == b.is_ascii_digit()) {
         let digits = &run[run.iter().take_while(|byte| **byte == b'0').count()..];
@@ -60,7 +60,7 @@ fn format_table<const N: usize>(heading: [&str; N], rows: &[[String; N]], colour
     let mut text = line(heading, &|_| Style::new().bold());
     for row in rows {
         let style = |column: usize| {
-            if COLOURED.contains(&heading[column]) { colour(&row[column]) } else { Style::new() }
+            if COLOURED.contains(&heading[column]) { status_style(&row[column]) } else { Style::new() }
         };
         text.push_str(&line(row.each_ref().map(String::as_str), &style));
     }
@@ -68,7 +68,7 @@ fn format_table<const N: usize>(heading: [&str; N], rows: &[[String; N]], colour
 }
 
 /// Returns the style for a member status or service health.
-fn colour(word: &str) -> Style {
+fn status_style(word: &str) -> Style {
     let of = |colour: AnsiColor| colour.on_default();
     match word {
         "alive" | "up" | "passed" | "committed" => of(AnsiColor::Green),
@@ -158,7 +158,7 @@ mod tests {
             "n99999999999999999999",
             "na",
         ];
-        assert!(sorted.is_sorted_by(|a, b| natural_key(a) < natural_key(b)));
+        assert!(sorted.is_sorted_by(|a, b| natural_sort_key(a) < natural_sort_key(b)));
     }
 
     #[test]

@@ -4,7 +4,7 @@
 //! started. It inherits the resource limits that this process was started with.
 
 use super::file_limit;
-use super::transcript::Transcript;
+use super::transcript::ChildOutput;
 use anyhow::Context;
 use std::ffi::OsStr;
 use std::future::pending;
@@ -29,7 +29,7 @@ pub(crate) struct Program {
 
 /// The purpose of a program, which determines its standard streams and the fate of its child processes.
 #[derive(Clone, Copy)]
-pub(crate) enum Role<'a> {
+pub(crate) enum ProgramRole<'a> {
     /// A health check. The start of each output stream is captured, and its process group is killed when it
     /// ends. If this process receives SIGKILL, a running check continues without its time limit.
     Probe { output_bytes_max: usize },
@@ -38,14 +38,14 @@ pub(crate) enum Role<'a> {
     Action { input: &'a str, keeps_output: bool },
 }
 
-pub(crate) enum End {
+pub(crate) enum ExitCause {
     Exited(ExitStatus),
     TimedOut(Duration),
     Cancelled,
 }
 
-pub(crate) struct Finished {
-    pub(crate) end: End,
+pub(crate) struct FinishedProgram {
+    pub(crate) exit_cause: ExitCause,
     /// The captured output. For a probe, stderr precedes stdout.
     pub(crate) output: String,
 }
@@ -54,7 +54,7 @@ impl Program {
     /// Creates a program from its name followed by its arguments. Panics if `words` is empty.
     pub(crate) fn new(words: &[impl AsRef<OsStr>]) -> Self {
         let (name, arguments) = words.split_first().expect("empty commands are rejected during parsing");
-        let mut command = Command::from(file_limit::command(name.as_ref()));
+        let mut command = Command::from(file_limit::command_with_original_limit(name.as_ref()));
         command.args(arguments).kill_on_drop(true);
         Self { name: name.as_ref().display().to_string(), command }
     }
@@ -62,17 +62,17 @@ impl Program {
     /// Runs the program until it exits, `limit` elapses or `cancel` completes. Dropping the future kills it.
     pub(crate) async fn run(
         self,
-        role: Role<'_>,
+        role: ProgramRole<'_>,
         limit: Option<Duration>,
         cancel: impl Future<Output = ()>,
-    ) -> anyhow::Result<Finished> {
+    ) -> anyhow::Result<FinishedProgram> {
         let (mut child, group) = self.spawn(role)?;
         let (input, bytes_max) = match role {
-            Role::Probe { output_bytes_max } => ("", output_bytes_max),
-            Role::Action { input, .. } => (input, 0),
+            ProgramRole::Probe { output_bytes_max } => ("", output_bytes_max),
+            ProgramRole::Action { input, .. } => (input, 0),
         };
         let transcript = match role {
-            Role::Action { keeps_output: true, .. } => Some(Transcript::start(&mut child)),
+            ProgramRole::Action { keeps_output: true, .. } => Some(ChildOutput::start(&mut child)),
             _ => None,
         };
         let stdin = child.stdin.take();
@@ -89,7 +89,10 @@ impl Program {
                 pending().await
             };
             let mut read = pin!(async {
-                tokio::join!(head(stdout, &mut out, bytes_max), head(stderr, &mut err, bytes_max))
+                tokio::join!(
+                    capture_output_start(stdout, &mut out, bytes_max),
+                    capture_output_start(stderr, &mut err, bytes_max)
+                )
             });
             let mut wait = pin!(wait(child, group, role, limit, cancel));
             tokio::select! {
@@ -109,19 +112,19 @@ impl Program {
             Some(transcript) => transcript.finish(OUTPUT_GRACE).await,
             None => format!("{} {}", String::from_utf8_lossy(&err), String::from_utf8_lossy(&out)),
         };
-        Ok(Finished { end, output })
+        Ok(FinishedProgram { exit_cause: end, output })
     }
 
-    fn spawn(self, role: Role<'_>) -> anyhow::Result<(Child, system::Group)> {
+    fn spawn(self, role: ProgramRole<'_>) -> anyhow::Result<(Child, system::ProcessGroupGuard)> {
         let Self { name, mut command } = self;
         let has_group = match role {
-            Role::Probe { .. } => {
+            ProgramRole::Probe { .. } => {
                 command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
                 // A check must not report to the service manager on behalf of the node.
                 command.env_remove("NOTIFY_SOCKET");
                 true
             }
-            Role::Action { keeps_output, .. } => {
+            ProgramRole::Action { keeps_output, .. } => {
                 command.stdin(Stdio::piped());
                 if keeps_output {
                     command.stdout(Stdio::piped()).stderr(Stdio::piped());
@@ -137,12 +140,12 @@ impl Program {
 
 async fn wait(
     mut child: Child,
-    group: system::Group,
-    role: Role<'_>,
+    group: system::ProcessGroupGuard,
+    role: ProgramRole<'_>,
     limit: Option<Duration>,
     cancel: impl Future<Output = ()>,
-) -> io::Result<End> {
-    let is_action = matches!(role, Role::Action { .. });
+) -> io::Result<ExitCause> {
+    let is_action = matches!(role, ProgramRole::Action { .. });
     let expiry = async {
         let Some(limit) = limit else { return pending().await };
         sleep(limit).await;
@@ -150,12 +153,12 @@ async fn wait(
     };
     let end = tokio::select! {
         biased;
-        status = child.wait() => End::Exited(status?),
-        limit = expiry => End::TimedOut(limit),
-        () = cancel => End::Cancelled,
+        status = child.wait() => ExitCause::Exited(status?),
+        limit = expiry => ExitCause::TimedOut(limit),
+        () = cancel => ExitCause::Cancelled,
     };
     match end {
-        End::Exited(_) if is_action => group.release(),
+        ExitCause::Exited(_) if is_action => group.disarm(),
         _ if is_action && group.terminate(&child) => drop(timeout(KILL_GRACE, child.wait()).await),
         _ => {}
     }
@@ -164,7 +167,11 @@ async fn wait(
 }
 
 /// Appends the first `bytes_max` bytes from `pipe` to `head`. The rest is discarded, so the writer never blocks.
-async fn head(pipe: Option<impl AsyncRead + Unpin>, head: &mut Vec<u8>, bytes_max: usize) -> io::Result<()> {
+async fn capture_output_start(
+    pipe: Option<impl AsyncRead + Unpin>,
+    head: &mut Vec<u8>,
+    bytes_max: usize,
+) -> io::Result<()> {
     if let Some(mut pipe) = pipe {
         (&mut pipe).take(bytes_max as u64).read_to_end(head).await?;
         io::copy(&mut pipe, &mut io::sink()).await?;
@@ -180,18 +187,18 @@ mod system {
     use std::fs::File;
 
     /// A guard that kills a program's process group, if it has its own, when dropped.
-    pub(super) struct Group(Option<Pid>);
+    pub(super) struct ProcessGroupGuard(Option<Pid>);
 
     pub(super) fn is_in_foreground() -> bool {
         File::open("/dev/tty").is_ok_and(|terminal| tcgetpgrp(terminal) == Ok(getpgrp()))
     }
 
-    pub(super) fn spawn(command: &mut Command, has_group: bool) -> io::Result<(Child, Group)> {
+    pub(super) fn spawn(command: &mut Command, has_group: bool) -> io::Result<(Child, ProcessGroupGuard)> {
         if has_group {
             command.process_group(0);
         }
         let child = command.spawn()?;
-        let group = Group(if has_group { pid(&child) } else { None });
+        let group = ProcessGroupGuard(if has_group { pid(&child) } else { None });
         Ok((child, group))
     }
 
@@ -199,9 +206,9 @@ mod system {
         Pid::from_raw(child.id()?.cast_signed())
     }
 
-    impl Group {
+    impl ProcessGroupGuard {
         /// Lets the remaining processes keep running.
-        pub(super) fn release(mut self) {
+        pub(super) fn disarm(mut self) {
             self.0 = None;
         }
 
@@ -214,7 +221,7 @@ mod system {
         }
     }
 
-    impl Drop for Group {
+    impl Drop for ProcessGroupGuard {
         fn drop(&mut self) {
             if let Some(group) = self.0 {
                 // This usually fails because all processes in the group have already exited.
@@ -229,18 +236,18 @@ mod system {
     use super::{Child, Command, io};
 
     /// A placeholder for platforms without process groups.
-    pub(super) struct Group;
+    pub(super) struct ProcessGroupGuard;
 
     pub(super) fn is_in_foreground() -> bool {
         false
     }
 
-    pub(super) fn spawn(command: &mut Command, _has_group: bool) -> io::Result<(Child, Group)> {
-        Ok((command.spawn()?, Group))
+    pub(super) fn spawn(command: &mut Command, _has_group: bool) -> io::Result<(Child, ProcessGroupGuard)> {
+        Ok((command.spawn()?, ProcessGroupGuard))
     }
 
-    impl Group {
-        pub(super) fn release(self) {}
+    impl ProcessGroupGuard {
+        pub(super) fn disarm(self) {}
 
         pub(super) fn terminate(&self, _child: &Child) -> bool {
             false

@@ -4,7 +4,7 @@
 //! command and recording its result.
 
 use super::locked_file::{LockedFile, try_lock};
-use super::process::{End, Finished, Program, Role};
+use super::process::{ExitCause, FinishedProgram, Program, ProgramRole};
 use super::signals::StopSignals;
 use anyhow::{Context, bail};
 use std::fs::{self, File};
@@ -24,25 +24,25 @@ const BACKOFF_MAX: Duration = Duration::from_secs(60);
 /// Polling interval while waiting for a command that a killed predecessor left running.
 const LOCK_PAUSE: Duration = Duration::from_millis(50);
 
-pub(crate) struct Runner {
-    stops: StopSignals,
+pub(crate) struct CommandRunner {
+    stop_signals: StopSignals,
     is_stopping: bool,
-    has_killed: bool,
+    has_killed_command: bool,
     time_limit: Option<Duration>,
     /// A file that is locked while a command runs. The command inherits the lock, so the lock is held even if
     /// this process is killed.
-    lock: Option<PathBuf>,
+    lock_path: Option<PathBuf>,
 }
 
-impl Runner {
+impl CommandRunner {
     /// Creates a runner. Commands for the same `file` never run concurrently, even across restarts.
     pub(crate) fn new(file: Option<&LockedFile>, timeout_ms: Option<u64>) -> anyhow::Result<Self> {
         Ok(Self {
-            stops: StopSignals::new()?,
+            stop_signals: StopSignals::new()?,
             is_stopping: false,
-            has_killed: false,
+            has_killed_command: false,
             time_limit: timeout_ms.map(Duration::from_millis),
-            lock: file.map(|file| file.hidden_sibling("running")),
+            lock_path: file.map(|file| file.hidden_sibling("running")),
         })
     }
 
@@ -51,7 +51,7 @@ impl Runner {
         if !self.is_stopping {
             tokio::select! {
                 biased;
-                () = self.stops.next() => self.is_stopping = true,
+                () = self.stop_signals.next() => self.is_stopping = true,
                 done = work => return Some(done),
             }
         }
@@ -64,8 +64,8 @@ impl Runner {
     }
 
     /// Returns the result of a process that stops after `failure`. Only a forced stop is an error.
-    pub(crate) fn stop_after(&self, failure: anyhow::Error) -> anyhow::Result<()> {
-        if self.has_killed {
+    pub(crate) fn exit_result_after(&self, failure: anyhow::Error) -> anyhow::Result<()> {
+        if self.has_killed_command {
             return Err(failure);
         }
         warn!(target: "rumormill::runner", "{failure:#}; stopping without a retry");
@@ -88,39 +88,39 @@ impl Runner {
     ) -> anyhow::Result<()> {
         let mut cancel = pin!(cancel);
         let _lock = tokio::select! {
-            lock = self.lock() => lock?,
+            lock = self.acquire_command_lock() => lock?,
             () = &mut cancel => bail!("'{}' was cancelled", program.name),
         };
         let name = program.name.clone();
         let forced_stop = async {
-            self.stops.next().await;
+            self.stop_signals.next().await;
             if !std::mem::replace(&mut self.is_stopping, true) {
                 warn!(target: "rumormill::runner", "waiting for '{name}' to exit before stopping; send a second signal to kill it");
-                self.stops.next().await;
+                self.stop_signals.next().await;
             }
         };
         let kill = async {
             tokio::select! {
-                () = forced_stop => self.has_killed = true,
+                () = forced_stop => self.has_killed_command = true,
                 () = cancel => {}
             }
         };
-        let finished = program.run(Role::Action { input, keeps_output }, self.time_limit, kill).await;
+        let finished = program.run(ProgramRole::Action { input, keeps_output }, self.time_limit, kill).await;
         // A daemon started by the command would hold the inherited lock indefinitely, so the next command locks
         // a new file. After a kill the file stays, and the next command waits for any surviving process.
-        if let Some(path) = &self.lock
-            && matches!(finished, Ok(Finished { end: End::Exited(_), .. }) | Err(_))
+        if let Some(path) = &self.lock_path
+            && matches!(finished, Ok(FinishedProgram { exit_cause: ExitCause::Exited(_), .. }) | Err(_))
         {
             let _ = fs::remove_file(path);
         }
-        let Finished { end, output } = finished?;
+        let FinishedProgram { exit_cause: end, output } = finished?;
         let failure = match end {
-            End::Exited(status) if status.success() => return Ok(()),
-            End::Exited(status) => format!("'{name}' failed ({status})"),
-            End::TimedOut(limit) => {
+            ExitCause::Exited(status) if status.success() => return Ok(()),
+            ExitCause::Exited(status) => format!("'{name}' failed ({status})"),
+            ExitCause::TimedOut(limit) => {
                 format!("'{name}' did not finish within {} ms and was killed", limit.as_millis())
             }
-            End::Cancelled => format!("'{name}' was killed"),
+            ExitCause::Cancelled => format!("'{name}' was killed"),
         };
         if output.trim().is_empty() {
             bail!(failure);
@@ -129,9 +129,9 @@ impl Runner {
     }
 
     /// Waits for the lock, if there is one, and lets the next child process inherit it.
-    async fn lock(&mut self) -> anyhow::Result<Option<File>> {
-        let Some(path) = self.lock.clone() else { return Ok(None) };
-        let file = self.unless_stopped(lock(&path)).await.context("interrupted by a signal")??;
+    async fn acquire_command_lock(&mut self) -> anyhow::Result<Option<File>> {
+        let Some(path) = self.lock_path.clone() else { return Ok(None) };
+        let file = self.unless_stopped(lock_file(&path)).await.context("interrupted by a signal")??;
         #[cfg(unix)]
         rustix::io::fcntl_setfd(&file, rustix::io::FdFlags::empty())?;
         Ok(Some(file))
@@ -139,7 +139,7 @@ impl Runner {
 }
 
 /// Returns the next retry delay, given the previous delay `last`.
-pub(crate) fn backoff(last: Duration) -> Duration {
+pub(crate) fn next_retry_delay(last: Duration) -> Duration {
     (last * 2).clamp(BACKOFF_MIN, BACKOFF_MAX)
 }
 
@@ -151,7 +151,7 @@ pub(crate) async fn sleep_until_some(at: Option<Instant>) {
     }
 }
 
-async fn lock(path: &Path) -> anyhow::Result<File> {
+async fn lock_file(path: &Path) -> anyhow::Result<File> {
     let mut has_warned = false;
     loop {
         if let Some(lock) = try_lock(path).with_context(|| format!("failed to lock {}", path.display()))? {

@@ -17,12 +17,16 @@ pub(crate) struct StopSignals {
     terminations: Terminations,
     hangups: Hangups,
     /// Whether stdin, stdout and stderr are terminals. Under `nohup`, none is.
-    terminals: [bool; 3],
+    stdio_is_terminal: [bool; 3],
 }
 
 impl StopSignals {
     pub(crate) fn new() -> io::Result<Self> {
-        Ok(Self { terminals: terminals(), terminations: Terminations::new()?, hangups: Hangups::new()? })
+        Ok(Self {
+            stdio_is_terminal: stdio_is_terminal(),
+            terminations: Terminations::new()?,
+            hangups: Hangups::new()?,
+        })
     }
 
     /// Waits for the next request.
@@ -30,7 +34,7 @@ impl StopSignals {
         loop {
             tokio::select! {
                 _ = self.terminations.next() => return,
-                () = self.hangups.next() => if std::mem::replace(&mut self.terminals, terminals()) != self.terminals {
+                () = self.hangups.next() => if std::mem::replace(&mut self.stdio_is_terminal, stdio_is_terminal()) != self.stdio_is_terminal {
                     return;
                 },
             }
@@ -38,12 +42,12 @@ impl StopSignals {
     }
 }
 
-fn terminals() -> [bool; 3] {
+fn stdio_is_terminal() -> [bool; 3] {
     [io::stdin().is_terminal(), io::stdout().is_terminal(), io::stderr().is_terminal()]
 }
 
 /// Waits for a request to stop.
-pub(crate) async fn termination() {
+pub(crate) async fn wait_for_termination() {
     match StopSignals::new() {
         Ok(mut stops) => stops.next().await,
         Err(_) => std::future::pending().await,
@@ -69,7 +73,7 @@ mod system {
 
     /// Keeps signals that have no meaning for this program from killing it. Log rotation often sends SIGUSR1 or
     /// SIGUSR2. SIGXFSZ accompanies a write beyond the file size limit, which then fails with an error instead.
-    pub(crate) fn ignore_unused() -> io::Result<()> {
+    pub(crate) fn ignore_unused_signals() -> io::Result<()> {
         let file_size = SignalKind::from_raw(rustix::process::Signal::XFSZ.as_raw());
         // Tokio never removes a handler. Unlike an ignored signal, a handler is not inherited by child processes.
         [SignalKind::user_defined1(), SignalKind::user_defined2(), file_size]
@@ -118,7 +122,7 @@ mod system {
 mod system {
     use super::{Termination, io};
 
-    pub(crate) fn ignore_unused() -> io::Result<()> {
+    pub(crate) fn ignore_unused_signals() -> io::Result<()> {
         Ok(())
     }
 
@@ -154,4 +158,4 @@ mod system {
     }
 }
 
-pub(crate) use system::{Hangups, Terminations, ignore_unused};
+pub(crate) use system::{Hangups, Terminations, ignore_unused_signals};

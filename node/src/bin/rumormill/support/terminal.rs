@@ -1,6 +1,6 @@
 //! Interaction with an operator at a terminal: a progress line and a confirmation prompt. Both use stderr.
 
-use super::exit::Exit;
+use super::exit::ExitError;
 use anyhow::{Context, ensure};
 use std::io::{IsTerminal, Write, stderr, stdin};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -16,32 +16,32 @@ const REDRAW_INTERVAL: Duration = Duration::from_millis(200);
 /// A line such as `restoring: 1200 of 5000 keys (24%)`. It appears only if stderr is a terminal and the operation
 /// takes long, and it is erased when this value is dropped.
 #[derive(Debug)]
-pub(crate) struct Progress(Arc<Mutex<Line>>);
+pub(crate) struct Progress(Arc<Mutex<ProgressLine>>);
 
 #[derive(Debug, Default)]
-struct Line {
-    done: usize,
+struct ProgressLine {
+    processed_keys: usize,
     /// Number of characters on the screen.
-    width: usize,
+    drawn_width: usize,
     is_finished: bool,
 }
 
 impl Progress {
     /// Starts to count the keys that `activity` has processed, out of `total` if that is known.
-    pub(crate) fn start(activity: &'static str, total: Option<usize>) -> Self {
-        Self::spawn(move |done| match total {
+    pub(crate) fn start_counter(activity: &'static str, total: Option<usize>) -> Self {
+        Self::spawn_redraw_task(move |done| match total {
             Some(total) => format!("{activity}: {done} of {total} keys ({}%)", done * 100 / total.max(1)),
             None => format!("{activity}: {done} keys"),
         })
     }
 
     /// Starts to show the duration of an `activity` that is a single request.
-    pub(crate) fn waiting(activity: &'static str) -> Self {
+    pub(crate) fn start_timer(activity: &'static str) -> Self {
         let started = Instant::now();
-        Self::spawn(move |_| format!("{activity}: {} s", started.elapsed().as_secs()))
+        Self::spawn_redraw_task(move |_| format!("{activity}: {} s", started.elapsed().as_secs()))
     }
 
-    fn spawn(describe: impl Fn(usize) -> String + Send + 'static) -> Self {
+    fn spawn_redraw_task(describe: impl Fn(usize) -> String + Send + 'static) -> Self {
         let progress = Self(Arc::default());
         if stderr().is_terminal() {
             tokio::spawn(draw(progress.0.clone(), describe));
@@ -51,7 +51,7 @@ impl Progress {
 
     /// Adds `keys` to the number of processed keys.
     pub(crate) fn advance(&self, keys: usize) {
-        lock(&self.0).done += keys;
+        lock(&self.0).processed_keys += keys;
     }
 }
 
@@ -59,13 +59,13 @@ impl Drop for Progress {
     fn drop(&mut self) {
         let mut line = lock(&self.0);
         line.is_finished = true;
-        if line.width > 0 {
-            overwrite(&" ".repeat(line.width));
+        if line.drawn_width > 0 {
+            overwrite_line(&" ".repeat(line.drawn_width));
         }
     }
 }
 
-async fn draw(line: Arc<Mutex<Line>>, describe: impl Fn(usize) -> String) {
+async fn draw(line: Arc<Mutex<ProgressLine>>, describe: impl Fn(usize) -> String) {
     sleep(PROGRESS_DELAY).await;
     loop {
         {
@@ -73,20 +73,20 @@ async fn draw(line: Arc<Mutex<Line>>, describe: impl Fn(usize) -> String) {
             if line.is_finished {
                 return;
             }
-            let text = describe(line.done);
-            line.width = text.len();
-            overwrite(&text);
+            let text = describe(line.processed_keys);
+            line.drawn_width = text.len();
+            overwrite_line(&text);
         }
         sleep(REDRAW_INTERVAL).await;
     }
 }
 
-fn lock(line: &Mutex<Line>) -> MutexGuard<'_, Line> {
+fn lock(line: &Mutex<ProgressLine>) -> MutexGuard<'_, ProgressLine> {
     line.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// Writes `text` and returns the cursor to the start of the line, so that a log message replaces the text.
-fn overwrite(text: &str) {
+fn overwrite_line(text: &str) {
     // A closed terminal must not interrupt the operation.
     let _ = stderr().write_all(format!("{text}\r").as_bytes());
 }
@@ -97,7 +97,7 @@ fn overwrite(text: &str) {
 /// Fails if the operator declines, and with a usage error if there is no terminal.
 pub(crate) fn confirm(action: &str) -> anyhow::Result<()> {
     if !stdin().is_terminal() || !stderr().is_terminal() {
-        return Err(Exit::usage(format!(
+        return Err(ExitError::usage(format!(
             "refusing to {action} without confirmation; run the command in a terminal, or pass --yes"
         )));
     }

@@ -12,12 +12,12 @@ use std::thread;
 const BASE: usize = 2;
 
 /// Returns the number of worker threads for commands that use all cores.
-pub(crate) fn cores() -> usize {
+pub(crate) fn worker_count() -> usize {
     thread::available_parallelism().map_or(1, NonZero::get)
 }
 
 /// Checks that the process can run `workers` worker threads in addition to those that every command needs.
-pub(crate) fn check(workers: usize) -> anyhow::Result<()> {
+pub(crate) fn check_thread_limit(workers: usize) -> anyhow::Result<()> {
     let count = BASE + workers;
     let barrier = RwLock::new(());
     thread::scope(|scope| {

@@ -11,12 +11,12 @@ use tokio::time::timeout;
 const TAIL_BYTES_MAX: usize = 768;
 
 /// The last bytes of a child's stdout and stderr.
-pub(super) struct Transcript {
+pub(super) struct ChildOutput {
     tail: Arc<Mutex<Vec<u8>>>,
     forwarder: JoinHandle<()>,
 }
 
-impl Transcript {
+impl ChildOutput {
     /// Takes the child's pipes, and forwards them until they close. A daemon can therefore keep writing to them.
     pub(super) fn start(child: &mut Child) -> Self {
         let tail = Arc::default();
@@ -43,14 +43,14 @@ async fn forward(
     let Some(mut pipe) = pipe else { return };
     let mut buffer = vec![0; 64 * 1_024];
     while let Ok(length @ 1..) = pipe.read(&mut buffer).await {
-        append(&mut lock(&tail), &buffer[..length]);
+        append_to_tail(&mut lock(&tail), &buffer[..length]);
         // A closed log must not make the command fail.
         let _ = sink.write_all(&buffer[..length]).await;
         let _ = sink.flush().await;
     }
 }
 
-fn append(tail: &mut Vec<u8>, bytes: &[u8]) {
+fn append_to_tail(tail: &mut Vec<u8>, bytes: &[u8]) {
     tail.extend_from_slice(bytes);
     tail.drain(..tail.len().saturating_sub(TAIL_BYTES_MAX));
 }

@@ -1,11 +1,11 @@
 //! One machine and the node that runs on it. This file imitates the builder and the commit task.
 
 use super::network::address;
-use crate::history::plan::Plan;
+use crate::history::plan::RollbackPlan;
 use crate::history::purge_plan::PurgePlanner;
 use crate::history::recorder::History;
-use crate::history::saver::{Rewrite, Saver};
-use crate::history::state::Settings;
+use crate::history::saver::{FileRewrite, HistorySaver};
+use crate::history::state::HistorySettings;
 use crate::history::tests::{DEFAULT, key, plan_prefix, released};
 use crate::history::{HistoryError, PrefixRollback, RollbackView, VersionView, load, timeline};
 use rumormill_core::engine::SyncState;
@@ -21,7 +21,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Options {
     pub(crate) seed: u64,
-    pub(crate) history: Settings,
+    pub(crate) history: HistorySettings,
     pub(crate) limits: Limits,
 }
 
@@ -62,9 +62,9 @@ pub(crate) struct Process {
     /// The true time of the engine's next timer.
     pub(super) deadline: Option<Instant>,
     history: Option<Arc<History>>,
-    saver: Option<Saver>,
+    saver: Option<HistorySaver>,
     /// The rewrite that the last commit has started. It finishes after the next one.
-    rewrite: Option<Rewrite>,
+    rewrite: Option<FileRewrite>,
     /// The engine's time minus true time.
     offset_us: i64,
     engine_time_us: Arc<AtomicU64>,
@@ -107,7 +107,7 @@ impl Machine {
         let mut store = Store::load(&self.records, writer, self.options.limits).expect("the store loads");
         let engine_time_us = Arc::new(AtomicU64::new(wall.as_micros()));
         let history = self.open_history(&mut store, release, engine_time_us.clone());
-        let saver = history.clone().map(|history| Saver::new(history, self.directory.clone()));
+        let saver = history.clone().map(|history| HistorySaver::new(history, self.directory.clone()));
         if !seeds.is_empty() {
             store.doubt_ends(wall);
         }
@@ -143,7 +143,7 @@ impl Machine {
             return None;
         }
         let clock = Box::new(move || Instant::from_micros(time_us.load(Ordering::Relaxed)));
-        let history = load::open(store, Some(&self.directory), self.options.history, clock)?;
+        let history = load::open_history(store, Some(&self.directory), self.options.history, clock)?;
         if release == Release::V0_2 {
             store.set_recorder(Arc::new(released::WithoutAges(history.clone())));
         }
@@ -160,7 +160,7 @@ impl Machine {
     pub(super) fn append_history(&mut self, now: Instant) {
         let process = self.process_at(now);
         let (Some(history), Some(saver)) = (&process.history, &process.saver) else { return };
-        let started = saver.append(history.take_batch(false));
+        let started = saver.append(history.take_unsaved_batch(false));
         if let Some(rewrite) = std::mem::replace(&mut process.rewrite, started) {
             rewrite.run();
         }
@@ -189,7 +189,7 @@ impl Machine {
         } else {
             PurgePlanner::for_key(&key(name))
         };
-        while planner.advance(process.engine.state()) {}
+        while planner.examine_next_keys(process.engine.state()) {}
         let engine_time = process.advance(now);
         planner
             .apply(&mut process.engine, process.history.as_deref(), engine_time)
@@ -266,7 +266,7 @@ impl Process {
     }
 
     pub(super) fn plan_key(&self, key: &Key) -> Result<RollbackView, HistoryError> {
-        Ok(Plan::for_key(&self.history().lock(), self.engine.state(), key, None)?.view(false))
+        Ok(RollbackPlan::for_key(&self.history().lock(), self.engine.state(), key, None)?.view(false))
     }
 
     pub(crate) fn versions(&self, key: &Key) -> Vec<VersionView> {

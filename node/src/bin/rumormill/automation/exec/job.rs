@@ -17,17 +17,17 @@ pub(crate) const VARIABLES: [&str; 4] =
 const VARIABLE_BYTES_MAX: usize = 64 * 1024;
 
 /// One invocation of the command.
-pub(super) struct Job {
+pub(super) struct ExecJob {
     pub(super) key: String,
     pub(super) kind: Kind,
     /// The current entry, or `None` if the key was deleted or has expired.
     pub(super) entry: Option<EntryView>,
     /// Backoff delay that preceded this attempt. It is zero for a first attempt.
-    pub(super) pause: Duration,
+    pub(super) retry_delay: Duration,
 }
 
-impl Job {
-    pub(super) fn program(&self, words: &[OsString]) -> Program {
+impl ExecJob {
+    pub(super) fn to_program(&self, words: &[OsString]) -> Program {
         let [event, key, kind, value] = VARIABLES;
         let mut program = Program::new(words);
         let command = &mut program.command;
@@ -42,7 +42,7 @@ impl Job {
         program
     }
 
-    pub(super) fn input(&self) -> String {
+    pub(super) fn stdin_text(&self) -> String {
         let line = match &self.entry {
             Some(entry) => serde_json::to_string(entry).expect("an entry always encodes"),
             None => json!({ "key": self.key, "kind": self.kind, "gone": true }).to_string(),

@@ -1,10 +1,10 @@
 //! Records the value of each key for which the `--exec` command last ran.
 //!
-//! The `--state` file is in JSON Lines format. A [`Header`] is followed by one `[key, record]` line before
+//! The `--state` file is in JSON Lines format. A [`JournalHeader`] is followed by one `[key, record]` line before
 //! and one after each run. The record is `null` once a deletion has been processed. The last line for a key
 //! takes precedence.
 
-use crate::support::exit::Exit;
+use crate::support::exit::ExitError;
 use crate::support::locked_file::LockedFile;
 use anyhow::{Context, ensure};
 use rumormill_api::exact::EntryView;
@@ -22,56 +22,62 @@ const FORMAT: u32 = 1;
 const SLACK_LINES: usize = if cfg!(test) { 4 } else { 1_000 };
 
 #[derive(Serialize, Deserialize)]
-struct Header {
-    rumormill_watch: u32,
+struct JournalHeader {
+    #[serde(rename = "rumormill_watch")]
+    format_version: u32,
     prefix: String,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Record {
+pub(super) struct RunRecord {
     pub(super) kind: Kind,
     /// Hash of the processed value, or `None` if the run has not completed successfully.
-    done: Option<String>,
+    #[serde(rename = "done")]
+    processed_value_hash: Option<String>,
 }
 
-impl Record {
+impl RunRecord {
     /// Returns the record of a run in progress. It matches no value, because a failed or interrupted run may
     /// have had partial effects and must be repeated.
     pub(super) fn in_progress(kind: Kind) -> Self {
-        Self { kind, done: None }
+        Self { kind, processed_value_hash: None }
     }
 
-    pub(super) fn done(entry: &EntryView) -> Self {
-        Self { kind: entry.kind, done: Some(format!("{:032x}", xxh3_128(entry.value.0.get().as_bytes()))) }
+    pub(super) fn completed(entry: &EntryView) -> Self {
+        Self {
+            kind: entry.kind,
+            processed_value_hash: Some(format!("{:032x}", xxh3_128(entry.value.0.get().as_bytes()))),
+        }
     }
 }
 
-pub(super) struct Journal {
-    prefix: String,
-    records: BTreeMap<String, Record>,
+pub(super) struct RunJournal {
+    watched_prefix: String,
+    records: BTreeMap<String, RunRecord>,
     file: Option<LockedFile>,
     is_new: bool,
     /// Number of lines that can be appended before the file is rewritten. It starts at zero because an
     /// existing file may end in a partial line.
-    appends_left: usize,
+    appends_until_rewrite: usize,
 }
 
-impl Journal {
+impl RunJournal {
     pub(super) fn open(prefix: &str, file: Option<LockedFile>) -> anyhow::Result<Self> {
         let mut records = None;
         if let Some(path) = file.as_ref().map(LockedFile::path).filter(|path| path.exists()) {
             let bytes = fs::read(path).with_context(|| format!("failed to read {}", path.display()))?;
-            let refuse =
-                |why| Exit::usage(format!("{}: {why}; pass a different file to --state", path.display()));
-            records = parse(prefix, &bytes).map_err(refuse)?;
+            let refuse = |why| {
+                ExitError::usage(format!("{}: {why}; pass a different file to --state", path.display()))
+            };
+            records = parse_state_file(prefix, &bytes).map_err(refuse)?;
         }
         let is_new = records.is_none();
         Ok(Self {
-            prefix: prefix.to_owned(),
+            watched_prefix: prefix.to_owned(),
             records: records.unwrap_or_default(),
             file,
             is_new,
-            appends_left: 0,
+            appends_until_rewrite: 0,
         })
     }
 
@@ -88,49 +94,57 @@ impl Journal {
         self.records.keys()
     }
 
-    pub(super) fn record(&self, key: &str) -> Option<&Record> {
+    pub(super) fn record(&self, key: &str) -> Option<&RunRecord> {
         self.records.get(key)
     }
 
     /// Marks `entries` as processed without running the command.
-    pub(super) fn skip<'a>(&mut self, entries: impl Iterator<Item = &'a EntryView>) -> anyhow::Result<()> {
-        self.records.extend(entries.map(|entry| (entry.key.clone(), Record::done(entry))));
-        self.save(None)
+    pub(super) fn mark_as_processed<'a>(
+        &mut self,
+        entries: impl Iterator<Item = &'a EntryView>,
+    ) -> anyhow::Result<()> {
+        self.records.extend(entries.map(|entry| (entry.key.clone(), RunRecord::completed(entry))));
+        self.append_or_rewrite(None)
     }
 
-    pub(super) fn set_record(&mut self, key: &str, record: Option<Record>) -> anyhow::Result<()> {
-        let line = line(&(key, &record));
-        put(&mut self.records, key.to_owned(), record);
-        self.save(Some(&line))
+    pub(super) fn set_record(&mut self, key: &str, record: Option<RunRecord>) -> anyhow::Result<()> {
+        let line = to_json_line(&(key, &record));
+        insert_or_remove_record(&mut self.records, key.to_owned(), record);
+        self.append_or_rewrite(Some(&line))
     }
 
     /// Appends the line `new` to the file. Rewrites the whole file instead if there is no new line,
     /// compaction is due or appending fails.
-    fn save(&mut self, new: Option<&str>) -> anyhow::Result<()> {
+    fn append_or_rewrite(&mut self, new: Option<&str>) -> anyhow::Result<()> {
         let Some(file) = &self.file else { return Ok(()) };
-        if self.appends_left > 0 && new.is_some_and(|line| append(file, line).is_ok()) {
-            self.appends_left -= 1;
+        if self.appends_until_rewrite > 0 && new.is_some_and(|line| append_line(file, line).is_ok()) {
+            self.appends_until_rewrite -= 1;
             return Ok(());
         }
-        let mut text = line(&Header { rumormill_watch: FORMAT, prefix: self.prefix.clone() });
-        text.extend(self.records.iter().map(|record| line(&record)));
-        self.appends_left = self.records.len() + SLACK_LINES;
-        let written = file.draft(&text, None, PRIVATE).and_then(|draft| draft.replace(file.path()));
+        let mut text =
+            to_json_line(&JournalHeader { format_version: FORMAT, prefix: self.watched_prefix.clone() });
+        text.extend(self.records.iter().map(|record| to_json_line(&record)));
+        self.appends_until_rewrite = self.records.len() + SLACK_LINES;
+        let written = file.write_temporary(&text, None, PRIVATE).and_then(|draft| draft.replace(file.path()));
         written.with_context(|| format!("failed to write {}", file.path().display()))
     }
 }
 
-fn append(file: &LockedFile, line: &str) -> io::Result<()> {
+fn append_line(file: &LockedFile, line: &str) -> io::Result<()> {
     let mut file = File::options().append(true).open(file.path())?;
     file.write_all(line.as_bytes())?;
     file.sync_data()
 }
 
-fn line(value: &impl Serialize) -> String {
+fn to_json_line(value: &impl Serialize) -> String {
     serde_json::to_string(value).expect("records always encode") + "\n"
 }
 
-fn put(records: &mut BTreeMap<String, Record>, key: String, record: Option<Record>) {
+fn insert_or_remove_record(
+    records: &mut BTreeMap<String, RunRecord>,
+    key: String,
+    record: Option<RunRecord>,
+) {
     match record {
         Some(record) => records.insert(key, record),
         None => records.remove(&key),
@@ -139,17 +153,17 @@ fn put(records: &mut BTreeMap<String, Record>, key: String, record: Option<Recor
 
 /// Parses a state file, ignoring a partial last line. Returns `None` for an empty file, such as one created
 /// by `mktemp`.
-fn parse(prefix: &str, bytes: &[u8]) -> anyhow::Result<Option<BTreeMap<String, Record>>> {
+fn parse_state_file(prefix: &str, bytes: &[u8]) -> anyhow::Result<Option<BTreeMap<String, RunRecord>>> {
     let mut lines = bytes.split_inclusive(|byte| *byte == b'\n');
     let Some(first) = lines.next() else { return Ok(None) };
-    let header: Header = serde_json::from_slice(first).context("not a watch state file")?;
-    ensure!(header.rumormill_watch == FORMAT, "the state file was written by a newer version");
+    let header: JournalHeader = serde_json::from_slice(first).context("not a watch state file")?;
+    ensure!(header.format_version == FORMAT, "the state file was written by a newer version");
     ensure!(header.prefix == prefix, "the state file belongs to the prefix '{}'", header.prefix);
     let mut records = BTreeMap::new();
     for (line, number) in lines.filter(|line| line.ends_with(b"\n")).zip(2..) {
         let (key, record) =
             serde_json::from_slice(line).with_context(|| format!("line {number} is corrupt"))?;
-        put(&mut records, key, record);
+        insert_or_remove_record(&mut records, key, record);
     }
     Ok(Some(records))
 }
@@ -166,14 +180,17 @@ mod tests {
         let stored = "{\"rumormill_watch\":1,\"prefix\":\"\"}\n[\"old\",{\"kind\":\"set\",\"done\":\"1\"}]\n[\"old\",nu";
         fs::write(&path, stored).expect("write file");
         let mut journal =
-            Journal::open("", Some(LockedFile::take(&path).expect("lock file"))).expect("open journal");
+            RunJournal::open("", Some(LockedFile::acquire(&path).expect("lock file"))).expect("open journal");
         assert!(journal.record("old").is_some());
         for run in 0..20 {
             journal
-                .set_record("key", (run % 2 == 0).then(|| Record::in_progress(Kind::Register)))
+                .set_record("key", (run % 2 == 0).then(|| RunRecord::in_progress(Kind::Register)))
                 .expect("record run");
             let text = fs::read_to_string(&path).expect("read file");
-            assert_eq!(parse("", text.as_bytes()).expect("valid").as_ref(), Some(&journal.records));
+            assert_eq!(
+                parse_state_file("", text.as_bytes()).expect("valid").as_ref(),
+                Some(&journal.records)
+            );
             assert!(text.lines().count() <= 5 + SLACK_LINES, "{text}");
         }
         fs::remove_dir_all(folder).expect("remove directory");

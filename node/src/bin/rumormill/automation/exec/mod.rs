@@ -10,26 +10,26 @@ mod watcher;
 
 pub(crate) use job::VARIABLES;
 
-use super::staged::Consumer;
+use super::staged::RolloutConsumer;
 use super::subscription;
 use crate::args::WatchArgs;
 use crate::support::locked_file::LockedFile;
-use crate::support::runner::{Runner, sleep_until_some};
-use job::Job;
-use journal::Journal;
+use crate::support::runner::{CommandRunner, sleep_until_some};
+use job::ExecJob;
+use journal::RunJournal;
 use std::cell::RefCell;
 use tokio::sync::Notify;
-use watcher::Watcher;
+use watcher::ExecWatcher;
 
 pub(crate) async fn run(args: &WatchArgs) -> anyhow::Result<()> {
-    let file = args.state.as_deref().map(LockedFile::take).transpose()?;
-    let mut runner = Runner::new(file.as_ref(), args.command_timeout_ms)?;
-    let journal = Journal::open(&args.prefix, file)?;
-    let consumer = Consumer::start(args.staged.as_deref(), &args.target);
+    let file = args.state_file.as_deref().map(LockedFile::acquire).transpose()?;
+    let mut runner = CommandRunner::new(file.as_ref(), args.command_timeout_ms)?;
+    let journal = RunJournal::open(&args.prefix, file)?;
+    let consumer = RolloutConsumer::start(args.staged_service.as_deref(), &args.target);
     let resubscribe = Notify::new();
-    let mut watcher = Watcher::new(journal, args, &consumer, &resubscribe)?;
-    if args.restore {
-        return restore(&mut watcher, args, &consumer, &mut runner).await;
+    let mut watcher = ExecWatcher::new(journal, args, &consumer, &resubscribe)?;
+    if args.restore_stable {
+        return run_with_stable_value(&mut watcher, args, &consumer, &mut runner).await;
     }
     let watcher = RefCell::new(watcher);
     let changed = Notify::new();
@@ -42,19 +42,19 @@ pub(crate) async fn run(args: &WatchArgs) -> anyhow::Result<()> {
             tokio::select! {
                 biased;
                 () = resubscribe.notified() => {}
-                failure = subscription::keys(&args.prefix, &args.target, on_update) => break failure,
+                failure = subscription::watch_keys(&args.prefix, &args.target, on_update) => break failure,
             }
         };
-        watcher.borrow_mut().failure = Some(failure);
+        watcher.borrow_mut().fatal_error = Some(failure);
         changed.notify_one();
         std::future::pending().await
     };
     let work = async {
         while let Some(job) = runner.unless_stopped(next_job(&watcher, &consumer, &changed)).await {
             let job = job?;
-            match consumer.run(job.program(&args.exec), &job.input(), &mut runner).await {
-                Err(failure) if runner.is_stopping() => return runner.stop_after(failure),
-                outcome => watcher.borrow_mut().finish(job, outcome)?,
+            match consumer.run_command(job.to_program(&args.exec), &job.stdin_text(), &mut runner).await {
+                Err(failure) if runner.is_stopping() => return runner.exit_result_after(failure),
+                outcome => watcher.borrow_mut().finish_job(job, outcome)?,
             }
         }
         Ok(())
@@ -65,41 +65,41 @@ pub(crate) async fn run(args: &WatchArgs) -> anyhow::Result<()> {
     };
     consumer.stop().await;
     runner.begin_cleanup();
-    let restored = restore(&mut watcher.into_inner(), args, &consumer, &mut runner).await;
+    let restored = run_with_stable_value(&mut watcher.into_inner(), args, &consumer, &mut runner).await;
     result.and(restored)
 }
 
 async fn next_job(
-    watcher: &RefCell<Watcher<'_>>,
-    consumer: &Consumer,
+    watcher: &RefCell<ExecWatcher<'_>>,
+    consumer: &RolloutConsumer,
     changed: &Notify,
-) -> anyhow::Result<Job> {
+) -> anyhow::Result<ExecJob> {
     loop {
-        if let Some(job) = watcher.borrow_mut().begin()? {
+        if let Some(job) = watcher.borrow_mut().begin_next_job()? {
             return Ok(job);
         }
-        let deadline = watcher.borrow().deadline();
-        let can_stage = watcher.borrow().can_stage();
+        let deadline = watcher.borrow().next_job_at();
+        let can_stage = watcher.borrow().can_take_staged_value();
         tokio::select! {
             () = changed.notified() => {}
             () = sleep_until_some(deadline) => {}
             () = consumer.wait_for_offer(), if can_stage => {}
-            ending = consumer.wait_for_ending() => ending?,
+            ending = consumer.wait_for_offer_outcome() => ending?,
         }
     }
 }
 
 /// Runs the command once with the stable value, if a staged value may be in use.
-async fn restore(
-    watcher: &mut Watcher<'_>,
+async fn run_with_stable_value(
+    watcher: &mut ExecWatcher<'_>,
     args: &WatchArgs,
-    consumer: &Consumer,
-    runner: &mut Runner,
+    consumer: &RolloutConsumer,
+    runner: &mut CommandRunner,
 ) -> anyhow::Result<()> {
-    let Some(job) = watcher.restore_job()? else { return Ok(()) };
+    let Some(job) = watcher.job_to_restore_stable()? else { return Ok(()) };
     // A full disk must not prevent the restore.
     let recorded = watcher.record_start(&job);
-    consumer.run(job.program(&args.exec), &job.input(), runner).await?;
+    consumer.run_command(job.to_program(&args.exec), &job.stdin_text(), runner).await?;
     recorded?;
-    watcher.finish(job, Ok(()))
+    watcher.finish_job(job, Ok(()))
 }

@@ -11,35 +11,35 @@ use tokio::time::Instant;
 type Position = (Instant, u64);
 
 #[derive(Default)]
-pub(super) struct Queue {
-    waiting: BTreeMap<Position, (String, Duration)>,
-    positions: HashMap<String, Position>,
-    sequence: u64,
+pub(super) struct KeyRunQueue {
+    scheduled_keys: BTreeMap<Position, (String, Duration)>,
+    positions_by_key: HashMap<String, Position>,
+    push_count: u64,
 }
 
-impl Queue {
+impl KeyRunQueue {
     /// Schedules `key` for `now + pause`, unless it is already scheduled earlier.
     pub(super) fn push(&mut self, key: &str, pause: Duration, now: Instant) {
-        self.sequence += 1;
-        let position = (now + pause, self.sequence);
-        if self.positions.get(key).is_some_and(|old| *old < position) {
+        self.push_count += 1;
+        let position = (now + pause, self.push_count);
+        if self.positions_by_key.get(key).is_some_and(|old| *old < position) {
             return;
         }
-        if let Some(old) = self.positions.insert(key.to_owned(), position) {
-            self.waiting.remove(&old);
+        if let Some(old) = self.positions_by_key.insert(key.to_owned(), position) {
+            self.scheduled_keys.remove(&old);
         }
-        self.waiting.insert(position, (key.to_owned(), pause));
+        self.scheduled_keys.insert(position, (key.to_owned(), pause));
     }
 
     /// Removes and returns the key that has been due the longest, with the delay that it was scheduled with.
-    pub(super) fn pop(&mut self, now: Instant) -> Option<(String, Duration)> {
-        let (key, pause) = self.waiting.first_entry().filter(|first| first.key().0 <= now)?.remove();
-        self.positions.remove(&key);
+    pub(super) fn pop_due(&mut self, now: Instant) -> Option<(String, Duration)> {
+        let (key, pause) = self.scheduled_keys.first_entry().filter(|first| first.key().0 <= now)?.remove();
+        self.positions_by_key.remove(&key);
         Some((key, pause))
     }
 
-    pub(super) fn deadline(&self) -> Option<Instant> {
-        self.waiting.keys().next().map(|(due, _)| *due)
+    pub(super) fn next_due_at(&self) -> Option<Instant> {
+        self.scheduled_keys.keys().next().map(|(due, _)| *due)
     }
 }
 
@@ -49,15 +49,15 @@ mod tests {
 
     #[test]
     fn key_is_queued_once_at_its_earliest_deadline() {
-        let mut queue = Queue::default();
+        let mut queue = KeyRunQueue::default();
         let now = Instant::now();
         for (key, pause) in
             [("failed", 9), ("updated", 9), ("b", 0), ("a", 0), ("b", 0), ("updated", 0), ("a", 9)]
         {
             queue.push(key, Duration::from_secs(pause), now);
         }
-        let due: Vec<String> = std::iter::from_fn(|| queue.pop(now)).map(|(key, _)| key).collect();
+        let due: Vec<String> = std::iter::from_fn(|| queue.pop_due(now)).map(|(key, _)| key).collect();
         assert_eq!(due, ["b", "a", "updated"]);
-        assert_eq!(queue.deadline(), Some(now + Duration::from_secs(9)));
+        assert_eq!(queue.next_due_at(), Some(now + Duration::from_secs(9)));
     }
 }

@@ -43,15 +43,15 @@ static BUILT_IN: LazyLock<Environment<'static>> = LazyLock::new(Environment::new
 /// A prefix that marks a [`LongNumber`] while it is serialised as a string. It is random, so no stored string has it.
 static MARK: LazyLock<String> = LazyLock::new(|| format!("long{:016x}", RandomState::new().hash_one(())));
 
-pub(super) fn install(environment: &mut Environment<'_>) {
+pub(super) fn add_to_environment(environment: &mut Environment<'_>) {
     // Print values as JSON instead of Python-style (`True`, `None`).
     environment.set_formatter(|out, state, value| match as_json(value)? {
         Some(json) => Ok(out.write_str(&json)?),
         None => escape_formatter(out, state, value),
     });
     environment.add_filter("tojson", |value: &Value, indent: Option<Value>, options: Kwargs| {
-        let json = filters::tojson(&marked(value)?, indent, options)?;
-        Ok::<_, Error>(Value::from_safe_string(unmarked(&json.to_string())))
+        let json = filters::tojson(&mark_long_numbers(value)?, indent, options)?;
+        Ok::<_, Error>(Value::from_safe_string(unmark_long_numbers(&json.to_string())))
     });
     environment.add_filter("shellquote", |state: &State, value: &Value| {
         require_defined(state, value)?;
@@ -59,29 +59,29 @@ pub(super) fn install(environment: &mut Environment<'_>) {
     });
     for name in [&TEXT[..], &AGGREGATE, &NUMERIC, &COLLECTION].concat() {
         environment.add_filter(name, move |state: &State, arguments: Rest<ValueOrKwargs>| {
-            apply_checked(name, state, arguments.into_values())
+            apply_checked_filter(name, state, arguments.into_values())
         });
     }
 }
 
 /// Applies the built-in filter `name` after checking its arguments, the first of which is its input.
-fn apply_checked(name: &str, state: &State, mut arguments: Vec<Value>) -> Result<Value, Error> {
+fn apply_checked_filter(name: &str, state: &State, mut arguments: Vec<Value>) -> Result<Value, Error> {
     let mut built_in = BUILT_IN.empty_state();
     if name == "join" {
-        select_attribute(&mut built_in, &mut arguments)?;
+        map_join_attribute(&mut built_in, &mut arguments)?;
     }
     for argument in &mut arguments {
         if TEXT.contains(&name) || AGGREGATE.contains(&name) || argument.is_kwargs() {
-            require_complete(state, argument)?;
+            require_deeply_defined(state, argument)?;
         } else {
             require_defined(state, argument)?;
         }
         if NUMERIC.contains(&name)
             && let Some(long) = argument.downcast_object::<LongNumber>()
         {
-            *argument = match long.text.as_deref().and_then(integer_part) {
+            *argument = match long.exact_text.as_deref().and_then(integer_part) {
                 Some(integer) if name == "int" => integer.into(),
-                _ => long.float.into(),
+                _ => long.nearest_float.into(),
             };
         }
     }
@@ -104,7 +104,7 @@ fn integer_part(number: &str) -> Option<i128> {
 }
 
 /// Rewrites the arguments of `join(separator, attribute)` to those of `map(attribute=…) | join(separator)`.
-fn select_attribute(state: &mut State, arguments: &mut Vec<Value>) -> Result<(), Error> {
+fn map_join_attribute(state: &mut State, arguments: &mut Vec<Value>) -> Result<(), Error> {
     let mut attribute = None;
     if let Some(options) = arguments.pop_if(|last| last.is_kwargs()) {
         let options = Kwargs::try_from(options)?;
@@ -131,14 +131,14 @@ pub(super) fn require_defined(state: &State, value: &Value) -> Result<(), Error>
 }
 
 /// Like [`require_defined`], but also checks the contents of lists and maps.
-fn require_complete(state: &State, value: &Value) -> Result<(), Error> {
+fn require_deeply_defined(state: &State, value: &Value) -> Result<(), Error> {
     match value.kind() {
         ValueKind::Seq | ValueKind::Iterable => {
-            value.try_iter()?.try_for_each(|item| require_complete(state, &item))
+            value.try_iter()?.try_for_each(|item| require_deeply_defined(state, &item))
         }
         ValueKind::Map => value.try_iter()?.try_for_each(|key| {
-            require_complete(state, &key)?;
-            require_complete(state, &value.get_item(&key)?)
+            require_deeply_defined(state, &key)?;
+            require_deeply_defined(state, &value.get_item(&key)?)
         }),
         _ => require_defined(state, value),
     }
@@ -152,31 +152,36 @@ fn as_json(value: &Value) -> Result<Option<String>, Error> {
     {
         return Ok(None);
     }
-    Ok(serde_json::to_string(&marked(value)?).ok().map(|json| unmarked(&json)))
+    Ok(serde_json::to_string(&mark_long_numbers(value)?).ok().map(|json| unmark_long_numbers(&json)))
 }
 
 /// Prepares a value for serialisation by replacing each [`LongNumber`] with a marked string.
 ///
 /// Rejects values that JSON would misrepresent: an undefined value would become `null`, and a function would become
 /// its Rust name.
-fn marked(value: &Value) -> Result<Value, Error> {
+fn mark_long_numbers(value: &Value) -> Result<Value, Error> {
     match value.kind() {
         ValueKind::Undefined => Err(ErrorKind::UndefinedError.into()),
         ValueKind::Plain => match value.downcast_object_ref::<LongNumber>() {
-            Some(LongNumber { text: Some(text), .. }) => Ok(format!("{}{text}", *MARK).into()),
-            Some(LongNumber { float, .. }) => Ok((*float).into()),
+            Some(LongNumber { exact_text: Some(text), .. }) => Ok(format!("{}{text}", *MARK).into()),
+            Some(LongNumber { nearest_float: float, .. }) => Ok((*float).into()),
             None => Err(Error::new(
                 ErrorKind::InvalidOperation,
                 "cannot print a function; add parentheses to call it",
             )),
         },
-        ValueKind::Seq | ValueKind::Iterable => {
-            value.try_iter()?.map(|item| marked(&item)).collect::<Result<Vec<_>, _>>().map(Value::from)
-        }
+        ValueKind::Seq | ValueKind::Iterable => value
+            .try_iter()?
+            .map(|item| mark_long_numbers(&item))
+            .collect::<Result<Vec<_>, _>>()
+            .map(Value::from),
         ValueKind::Map => {
-            let pairs = value
-                .try_iter()?
-                .map(|key| Ok((marked(&key).map(|_| key.clone())?, marked(&value.get_item(&key)?)?)));
+            let pairs = value.try_iter()?.map(|key| {
+                Ok((
+                    mark_long_numbers(&key).map(|_| key.clone())?,
+                    mark_long_numbers(&value.get_item(&key)?)?,
+                ))
+            });
             pairs.collect::<Result<Vec<_>, Error>>().map(Value::from_pairs)
         }
         _ => Ok(value.clone()),
@@ -184,7 +189,7 @@ fn marked(value: &Value) -> Result<Value, Error> {
 }
 
 /// Replaces the marked strings in `json` with the numbers that they contain.
-fn unmarked(json: &str) -> String {
+fn unmark_long_numbers(json: &str) -> String {
     let start = format!("\"{}", *MARK);
     let mut parts = json.split(&start);
     let first = parts.next().unwrap_or_default().to_owned();

@@ -2,7 +2,7 @@
 //!
 //! A missing key is an undefined value. The engine turns a slice of it into an empty list, and its `~` operator
 //! writes `undefined` for one inside a list or a map. Operators cannot be replaced, so the template is rendered
-//! again with a [`Missing`] object in place of each undefined value, and that object exposes both uses.
+//! again with a [`MissingKey`] object in place of each undefined value, and that object exposes both uses.
 
 use minijinja::value::{Object, ObjectRepr, Rest};
 use minijinja::{Environment, Error, State, Value, filters};
@@ -10,13 +10,13 @@ use std::fmt;
 use std::sync::{Arc, OnceLock};
 
 #[derive(Debug)]
-pub(super) struct Missing {
+pub(super) struct MissingKey {
     pub(super) key: String,
     /// Receives the first key that is converted to text.
-    pub(super) printed: Arc<OnceLock<String>>,
+    pub(super) first_printed_key: Arc<OnceLock<String>>,
 }
 
-impl Object for Missing {
+impl Object for MissingKey {
     fn repr(self: &Arc<Self>) -> ObjectRepr {
         ObjectRepr::Plain
     }
@@ -26,13 +26,13 @@ impl Object for Missing {
     }
 
     fn render(self: &Arc<Self>, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.printed.get_or_init(|| self.key.clone());
+        self.first_printed_key.get_or_init(|| self.key.clone());
         f.write_str("undefined")
     }
 }
 
-/// Makes `default` and the tests for undefined values recognise [`Missing`].
-pub(super) fn install(environment: &mut Environment<'_>) {
+/// Makes `default` and the tests for undefined values recognise [`MissingKey`].
+pub(super) fn override_undefined_tests(environment: &mut Environment<'_>) {
     for name in ["default", "d"] {
         environment.add_filter(name, |state: &State, value: &Value, others: Rest<Value>| {
             filters::default(state, if is_missing(value) { &Value::UNDEFINED } else { value }, others)
@@ -43,10 +43,10 @@ pub(super) fn install(environment: &mut Environment<'_>) {
 }
 
 fn is_missing(value: &Value) -> bool {
-    value.is_undefined() || value.downcast_object_ref::<Missing>().is_some()
+    value.is_undefined() || value.downcast_object_ref::<MissingKey>().is_some()
 }
 
-/// Returns `true` if `error` comes from slicing a [`Missing`] object.
-pub(super) fn is_sliced(error: &Error) -> bool {
+/// Returns `true` if `error` comes from slicing a [`MissingKey`] object.
+pub(super) fn is_missing_key_slice_error(error: &Error) -> bool {
     error.detail().is_some_and(|detail| detail.contains("cannot be sliced"))
 }

@@ -11,14 +11,14 @@ mod renderer;
 mod sources;
 mod template;
 
-use super::staged::Consumer;
+use super::staged::RolloutConsumer;
 use crate::args::RenderArgs;
-use crate::commands::connect::{client, explain};
-use crate::support::exit::Exit;
+use crate::commands::connect::{client, explain_client_error};
+use crate::support::exit::ExitError;
 use crate::support::output::print;
-use output::Output;
+use output::OutputFile;
 use renderer::Renderer;
-use sources::Sources;
+use sources::TemplateSources;
 use std::path::Path;
 use template::Template;
 
@@ -29,21 +29,21 @@ const STDOUT: [&str; 4] = ["-", "/dev/stdout", "/dev/fd/1", "/proc/self/fd/1"];
 pub(crate) async fn run(args: &RenderArgs) -> anyhow::Result<()> {
     let is_stdout = STDOUT.iter().any(|path| args.out == Path::new(path));
     check_output_path(args, is_stdout)?;
-    let consumer = Consumer::start(args.staged.as_deref(), &args.target);
-    if args.restore {
-        return Output::open(args, &consumer)?.restore().await;
+    let consumer = RolloutConsumer::start(args.staged_service.as_deref(), &args.target);
+    if args.restore_stable {
+        return OutputFile::open(args, &consumer)?.restore_and_run_command().await;
     }
-    let mut sources = Sources::new(&args.target);
+    let mut sources = TemplateSources::new(&args.target);
     let template = Template::read(&args.template, sources.data());
-    if template.is_err() && args.staged.is_some() {
+    if template.is_err() && args.staged_service.is_some() {
         // A broken template must not leave an uncommitted value in place.
-        Output::open(args, &consumer)?.restore().await?;
+        OutputFile::open(args, &consumer)?.restore_and_run_command().await?;
     }
     let template = template?;
     if args.once || is_stdout {
         // A one-shot render waits for a node that is starting, but fails immediately if the node is
         // unreachable.
-        let _ready = client(&args.target)?.readiness().await.map_err(explain)?;
+        let _ready = client(&args.target)?.readiness().await.map_err(explain_client_error)?;
     }
     if is_stdout {
         return print(&sources.load_and_render(|| template.render()).await?.text?);
@@ -52,14 +52,18 @@ pub(crate) async fn run(args: &RenderArgs) -> anyhow::Result<()> {
 }
 
 fn check_output_path(args: &RenderArgs, is_stdout: bool) -> anyhow::Result<()> {
-    if is_stdout && (args.staged.is_some() || args.restore) {
-        return Err(Exit::usage("--staged and --restore require an output file; pass a path instead of -"));
+    if is_stdout && (args.staged_service.is_some() || args.restore_stable) {
+        return Err(ExitError::usage(
+            "--staged and --restore require an output file; pass a path instead of -",
+        ));
     }
-    if is_stdout && (args.check.is_some() || !args.exec.is_empty()) {
-        return Err(Exit::usage("--check and --exec require an output file; pass a path instead of -"));
+    if is_stdout && (args.check_command.is_some() || !args.exec.is_empty()) {
+        return Err(ExitError::usage("--check and --exec require an output file; pass a path instead of -"));
     }
     if args.template.canonicalize().is_ok_and(|path| args.out.canonicalize().is_ok_and(|out| out == path)) {
-        return Err(Exit::usage("the output would overwrite the template; choose a different output file"));
+        return Err(ExitError::usage(
+            "the output would overwrite the template; choose a different output file",
+        ));
     }
     Ok(())
 }

@@ -3,9 +3,9 @@
 //! Dependencies are discovered during rendering: each read is recorded, and a watch is started for data that
 //! is not loaded yet. The output is used only if all data that the template read was loaded.
 
-use crate::args::Target;
-use crate::automation::staged::Interest;
-use crate::automation::subscription::{self, Mirror};
+use crate::args::TargetNode;
+use crate::automation::staged::UsedKeys;
+use crate::automation::subscription::{self, KeyMirror};
 use rumormill_api::Catalog;
 use rumormill_api::exact::EntryView;
 use std::collections::{BTreeMap, BTreeSet};
@@ -20,57 +20,57 @@ const WATCHES_MAX: usize = 16;
 /// State that the watch tasks write and the template reads. Everything runs on one thread, so the state
 /// cannot change during a render.
 #[derive(Clone, Default)]
-pub(super) struct SharedData {
-    data: Arc<Mutex<Data>>,
+pub(super) struct SharedTemplateData {
+    data: Arc<Mutex<TemplateData>>,
     changed: Arc<Notify>,
 }
 
 #[derive(Default)]
-pub(super) struct Data {
+pub(super) struct TemplateData {
     /// The loaded keys, indexed by watched prefix.
-    mirrors: BTreeMap<String, Mirror>,
+    mirrors_by_prefix: BTreeMap<String, KeyMirror>,
     /// The value of a rollout, which takes precedence over the mirrors.
-    pub(super) staged: Option<EntryView>,
+    pub(super) staged_entry: Option<EntryView>,
     cluster: Option<Catalog>,
-    reads: Reads,
+    reads: TemplateReads,
 }
 
 #[derive(Default)]
-struct Reads {
-    interest: Interest,
-    has_cluster: bool,
-    is_incomplete: bool,
+struct TemplateReads {
+    used_keys: UsedKeys,
+    has_read_cluster: bool,
+    has_read_unloaded_data: bool,
 }
 
-impl SharedData {
-    pub(super) fn lock(&self) -> MutexGuard<'_, Data> {
+impl SharedTemplateData {
+    pub(super) fn lock(&self) -> MutexGuard<'_, TemplateData> {
         self.data.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn change(&self, change: impl FnOnce(&mut Data)) {
+    fn modify_and_notify(&self, change: impl FnOnce(&mut TemplateData)) {
         change(&mut self.lock());
         self.changed.notify_one();
     }
 }
 
-impl Data {
+impl TemplateData {
     /// Records a read of `key`, and returns its entry if it exists and is loaded.
     pub(super) fn entry(&mut self, key: &str) -> Option<&EntryView> {
-        self.reads.interest.keys.insert(key.to_owned());
-        self.reads.is_incomplete |= self.mirror(key).is_none();
-        match &self.staged {
+        self.reads.used_keys.keys.insert(key.to_owned());
+        self.reads.has_read_unloaded_data |= self.mirror_covering(key).is_none();
+        match &self.staged_entry {
             Some(staged) if staged.key == key => Some(staged),
-            _ => self.mirror(key)?.entry(key),
+            _ => self.mirror_covering(key)?.entry(key),
         }
     }
 
     /// Records a read of `prefix`, and returns its loaded entries in key order.
     pub(super) fn entries(&mut self, prefix: &str) -> Vec<&EntryView> {
-        self.reads.interest.prefixes.insert(prefix.to_owned());
-        self.reads.is_incomplete |= self.mirror(prefix).is_none();
-        let Some(mirror) = self.mirror(prefix) else { return Vec::new() };
+        self.reads.used_keys.prefixes.insert(prefix.to_owned());
+        self.reads.has_read_unloaded_data |= self.mirror_covering(prefix).is_none();
+        let Some(mirror) = self.mirror_covering(prefix) else { return Vec::new() };
         let mut entries: Vec<_> = mirror.entries(prefix).collect();
-        if let Some(staged) = &self.staged
+        if let Some(staged) = &self.staged_entry
             && staged.key.starts_with(prefix)
         {
             match entries.binary_search_by_key(&&staged.key, |entry| &entry.key) {
@@ -81,15 +81,15 @@ impl Data {
         entries
     }
 
-    fn mirror(&self, prefix: &str) -> Option<&Mirror> {
-        let (_, mirror) = self.mirrors.iter().find(|(watched, _)| prefix.starts_with(*watched))?;
+    fn mirror_covering(&self, prefix: &str) -> Option<&KeyMirror> {
+        let (_, mirror) = self.mirrors_by_prefix.iter().find(|(watched, _)| prefix.starts_with(*watched))?;
         Some(mirror)
     }
 
     /// Records a read of the members and services and returns them, or `None` if they are not loaded yet.
     pub(super) fn cluster(&mut self) -> Option<&Catalog> {
-        self.reads.has_cluster = true;
-        self.reads.is_incomplete |= self.cluster.is_none();
+        self.reads.has_read_cluster = true;
+        self.reads.has_read_unloaded_data |= self.cluster.is_none();
         self.cluster.as_ref()
     }
 }
@@ -98,29 +98,29 @@ impl Data {
 pub(super) struct Rendered {
     /// The output, or an error in the template.
     pub(super) text: anyhow::Result<String>,
-    pub(super) interest: Interest,
+    pub(super) used_keys: UsedKeys,
 }
 
-pub(super) struct Sources {
-    target: Target,
-    data: SharedData,
+pub(super) struct TemplateSources {
+    target: TargetNode,
+    data: SharedTemplateData,
     watch_tasks: JoinSet<anyhow::Error>,
-    watches: BTreeMap<String, AbortHandle>,
+    watches_by_prefix: BTreeMap<String, AbortHandle>,
     watches_cluster: bool,
 }
 
-impl Sources {
-    pub(super) fn new(target: &Target) -> Self {
+impl TemplateSources {
+    pub(super) fn new(target: &TargetNode) -> Self {
         Self {
             target: target.clone(),
-            data: SharedData::default(),
+            data: SharedTemplateData::default(),
             watch_tasks: JoinSet::new(),
-            watches: BTreeMap::new(),
+            watches_by_prefix: BTreeMap::new(),
             watches_cluster: false,
         }
     }
 
-    pub(super) fn data(&self) -> &SharedData {
+    pub(super) fn data(&self) -> &SharedTemplateData {
         &self.data
     }
 
@@ -131,22 +131,26 @@ impl Sources {
     ) -> anyhow::Result<Rendered> {
         loop {
             let text = render();
-            let Reads { interest, has_cluster, is_incomplete } = std::mem::take(&mut self.data.lock().reads);
+            let TemplateReads {
+                used_keys: interest,
+                has_read_cluster: has_cluster,
+                has_read_unloaded_data: is_incomplete,
+            } = std::mem::take(&mut self.data.lock().reads);
             let mut prefixes = &interest.keys | &interest.prefixes;
-            let watched = self.watches.keys().cloned();
+            let watched = self.watches_by_prefix.keys().cloned();
             if !is_incomplete {
                 self.watch_prefixes(
                     watched.filter(|prefix| prefixes.iter().any(|read| read.starts_with(prefix))).collect(),
                 );
-                return Ok(Rendered { text, interest });
+                return Ok(Rendered { text, used_keys: interest });
             }
             prefixes.extend(watched);
             self.watch_prefixes(covering_prefixes(&prefixes, WATCHES_MAX));
             if has_cluster && !std::mem::replace(&mut self.watches_cluster, true) {
                 let target = self.target.clone();
                 let data = self.data.clone();
-                let store = move |cluster| data.change(|data| data.cluster = Some(cluster));
-                self.watch_tasks.spawn(async move { subscription::cluster(&target, store).await });
+                let store = move |cluster| data.modify_and_notify(|data| data.cluster = Some(cluster));
+                self.watch_tasks.spawn(async move { subscription::watch_cluster(&target, store).await });
             }
             self.changed().await?;
         }
@@ -172,19 +176,21 @@ impl Sources {
 
     /// Starts and stops watches so that exactly `prefixes` are watched.
     fn watch_prefixes(&mut self, prefixes: Vec<String>) {
-        for (prefix, watch) in self.watches.extract_if(.., |prefix, _| !prefixes.contains(prefix)) {
+        for (prefix, watch) in self.watches_by_prefix.extract_if(.., |prefix, _| !prefixes.contains(prefix)) {
             watch.abort();
-            self.data.lock().mirrors.remove(&prefix);
+            self.data.lock().mirrors_by_prefix.remove(&prefix);
         }
         for prefix in prefixes {
             let target = self.target.clone();
             let data = self.data.clone();
-            self.watches.entry(prefix.clone()).or_insert_with(|| {
+            self.watches_by_prefix.entry(prefix.clone()).or_insert_with(|| {
                 self.watch_tasks.spawn(async move {
                     let store = |update| {
-                        data.change(|data| data.mirrors.entry(prefix.clone()).or_default().apply(update))
+                        data.modify_and_notify(|data| {
+                            data.mirrors_by_prefix.entry(prefix.clone()).or_default().apply(update)
+                        })
                     };
-                    subscription::keys(&prefix, &target, store).await
+                    subscription::watch_keys(&prefix, &target, store).await
                 })
             });
         }

@@ -5,10 +5,10 @@
 //! reads either is rendered more than once, so template functions must give the same result in each pass.
 
 use super::filters;
-use super::missing::{self, Missing};
+use super::missing::{self, MissingKey};
 use super::number::{self, LongNumber};
-use super::sources::SharedData;
-use crate::support::exit::Exit;
+use super::sources::SharedTemplateData;
+use crate::support::exit::ExitError;
 use crate::support::input;
 use minijinja::syntax::SyntaxConfig;
 use minijinja::value::{Rest, Serde, from_args};
@@ -33,18 +33,18 @@ const WARNINGS_MAX: usize = 64;
 pub(super) struct Template {
     environment: Environment<'static>,
     name: String,
-    pass: SharedPass,
+    pass: SharedRenderPass,
     rounding_warning: Once,
 }
 
 /// How one rendering pass represents the values for which the engine has no suitable type. A template that reads no
 /// such value needs only the first pass.
 #[derive(Default)]
-enum Mode {
+enum ValueRepresentation {
     /// A missing key is undefined, and a long number is rounded to a float.
     #[default]
     Native,
-    /// A missing key is a [`Missing`] object.
+    /// A missing key is a [`MissingKey`] object.
     Missing(Arc<OnceLock<String>>),
     /// A long number is a [`LongNumber`] object that prints like a float. If the output is the same as in the first pass,
     /// then the template does not calculate with it or compare it, which objects do not support.
@@ -54,48 +54,48 @@ enum Mode {
 }
 
 #[derive(Default)]
-struct Pass {
-    mode: Mode,
+struct RenderPass {
+    representation: ValueRepresentation,
     has_missing_key: bool,
     has_long_number: bool,
 }
 
 #[derive(Clone, Default)]
-struct SharedPass(Arc<Mutex<Pass>>);
+struct SharedRenderPass(Arc<Mutex<RenderPass>>);
 
 /// The warnings that a template function has logged. They are not repeated when the template is rendered again.
 #[derive(Default)]
 struct Warnings(Mutex<BTreeSet<String>>);
 
 impl Template {
-    pub(super) fn read(path: &Path, data: &SharedData) -> anyhow::Result<Self> {
+    pub(super) fn read(path: &Path, data: &SharedTemplateData) -> anyhow::Result<Self> {
         let name = path.display().to_string();
-        let source = input::read_verbatim(path).map_err(|why| Exit::usage(format!("{name}: {why}")))?;
+        let source = input::read_verbatim(path).map_err(|why| ExitError::usage(format!("{name}: {why}")))?;
         let mut environment = Environment::new();
         environment.set_syntax(SyntaxConfig::builder().keep_trailing_newline(true).build()?);
         // Printing a missing key must fail, instead of leaving a gap in a configuration file.
         environment.set_undefined_behavior(UndefinedBehavior::SemiStrict);
         environment.set_auto_escape_callback(|_| AutoEscape::None);
         environment.set_debug(true);
-        filters::install(&mut environment);
-        missing::install(&mut environment);
-        let pass = SharedPass::default();
+        filters::add_to_environment(&mut environment);
+        missing::override_undefined_tests(&mut environment);
+        let pass = SharedRenderPass::default();
         add_functions(&mut environment, data, &pass);
         environment.add_template_owned(name.clone(), source).map_err(template_error)?;
         Ok(Self { environment, name, pass, rounding_warning: Once::new() })
     }
 
     pub(super) fn render(&self) -> anyhow::Result<String> {
-        let text = self.render_as(Mode::Native).map_err(template_error)?;
-        let Pass { has_missing_key, has_long_number, .. } = *self.pass.lock();
+        let text = self.render_as(ValueRepresentation::Native).map_err(template_error)?;
+        let RenderPass { has_missing_key, has_long_number, .. } = *self.pass.lock();
         if has_missing_key {
             self.check_missing_keys(&text)?;
         }
         if !has_long_number {
             return Ok(text);
         }
-        if self.render_as(Mode::Rounded).is_ok_and(|rounded| rounded == text) {
-            return self.render_as(Mode::Exact).map_err(template_error);
+        if self.render_as(ValueRepresentation::Rounded).is_ok_and(|rounded| rounded == text) {
+            return self.render_as(ValueRepresentation::Exact).map_err(template_error);
         }
         self.rounding_warning.call_once(|| {
             warn!(
@@ -108,23 +108,23 @@ impl Template {
         Ok(text)
     }
 
-    fn render_as(&self, mode: Mode) -> Result<String, Error> {
-        *self.pass.lock() = Pass { mode, ..Pass::default() };
+    fn render_as(&self, mode: ValueRepresentation) -> Result<String, Error> {
+        *self.pass.lock() = RenderPass { representation: mode, ..RenderPass::default() };
         self.environment.get_template(&self.name)?.render(())
     }
 
     /// Fails if a missing key has contributed to `text`, the output of the first pass.
     fn check_missing_keys(&self, text: &str) -> anyhow::Result<()> {
         let printed = Arc::new(OnceLock::new());
-        match (self.render_as(Mode::Missing(printed.clone())), printed.get()) {
-            (Err(error), _) if missing::is_sliced(&error) => {
+        match (self.render_as(ValueRepresentation::Missing(printed.clone())), printed.get()) {
+            (Err(error), _) if missing::is_missing_key_slice_error(&error) => {
                 let line = error.line().unwrap_or_default();
                 Err(error_with_source_line(
                     &format!("undefined value: cannot slice a missing key (in {}:{line})", self.name),
                     &error,
                 ))
             }
-            (Ok(again), Some(key)) if again == text => Err(Exit::usage(format!(
+            (Ok(again), Some(key)) if again == text => Err(ExitError::usage(format!(
                 "undefined value: the missing key '{key}' would become text (in {})",
                 self.name
             ))),
@@ -134,8 +134,8 @@ impl Template {
     }
 }
 
-impl SharedPass {
-    fn lock(&self) -> MutexGuard<'_, Pass> {
+impl SharedRenderPass {
+    fn lock(&self) -> MutexGuard<'_, RenderPass> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -149,30 +149,34 @@ impl Warnings {
     }
 }
 
-impl Pass {
-    fn value(&mut self, entry: &EntryView) -> Value {
-        number::parse(&entry.value.0, &mut |long| {
+impl RenderPass {
+    fn entry_to_value(&mut self, entry: &EntryView) -> Value {
+        number::json_to_template_value(&entry.value.0, &mut |long| {
             self.has_long_number = true;
-            match self.mode {
-                Mode::Native | Mode::Missing(_) => long.float.into(),
-                Mode::Rounded => Value::from_object(LongNumber { text: None, ..long }),
-                Mode::Exact => Value::from_object(long),
+            match self.representation {
+                ValueRepresentation::Native | ValueRepresentation::Missing(_) => long.nearest_float.into(),
+                ValueRepresentation::Rounded => Value::from_object(LongNumber { exact_text: None, ..long }),
+                ValueRepresentation::Exact => Value::from_object(long),
             }
         })
     }
 
-    fn missing(&mut self, key: &str) -> Value {
+    fn missing_key_value(&mut self, key: &str) -> Value {
         self.has_missing_key = true;
-        match &self.mode {
-            Mode::Missing(printed) => {
-                Value::from_object(Missing { key: key.to_owned(), printed: printed.clone() })
+        match &self.representation {
+            ValueRepresentation::Missing(printed) => {
+                Value::from_object(MissingKey { key: key.to_owned(), first_printed_key: printed.clone() })
             }
             _ => Value::UNDEFINED,
         }
     }
 }
 
-fn add_functions(environment: &mut Environment<'_>, shared: &SharedData, shared_pass: &SharedPass) {
+fn add_functions(
+    environment: &mut Environment<'_>,
+    shared: &SharedTemplateData,
+    shared_pass: &SharedRenderPass,
+) {
     let data = shared.clone();
     let pass = shared_pass.clone();
     let warnings = Warnings::default();
@@ -181,8 +185,8 @@ fn add_functions(environment: &mut Environment<'_>, shared: &SharedData, shared_
             warnings.log_once(&format!("the key '{}' cannot exist: {error}", key.escape_debug()));
         }
         match data.lock().entry(key) {
-            Some(entry) => pass.lock().value(entry),
-            None => pass.lock().missing(key),
+            Some(entry) => pass.lock().entry_to_value(entry),
+            None => pass.lock().missing_key_value(key),
         }
     });
     let data = shared.clone();
@@ -195,23 +199,25 @@ fn add_functions(environment: &mut Environment<'_>, shared: &SharedData, shared_
         let mut data = data.lock();
         let mut pass = pass.lock();
         let entries = data.entries(prefix).into_iter();
-        Value::from_pairs(entries.map(|entry| (&entry.key[prefix.len()..], pass.value(entry))))
+        Value::from_pairs(entries.map(|entry| (&entry.key[prefix.len()..], pass.entry_to_value(entry))))
     });
     let data = shared.clone();
     environment.add_function("service", move |name: &str| {
-        cluster(&data, |catalog| select(name, catalog).iter().map(instance).collect())
+        read_catalog(&data, |catalog| select(name, catalog).iter().map(instance_to_json).collect())
     });
     let data = shared.clone();
     environment.add_function("services", move || {
-        cluster(&data, |catalog| catalog.instances.iter().map(instance).collect())
+        read_catalog(&data, |catalog| catalog.instances.iter().map(instance_to_json).collect())
     });
     let data = shared.clone();
     environment.add_function("members", move || {
-        cluster(&data, |catalog| catalog.members.iter().map(member).collect())
+        read_catalog(&data, |catalog| catalog.members.iter().map(member_to_json).collect())
     });
     let data = shared.clone();
     environment.add_function("node", move || {
-        cluster(&data, |catalog| catalog.members.iter().find(|member| member.is_self).map(member).into())
+        read_catalog(&data, |catalog| {
+            catalog.members.iter().find(|member| member.is_self).map(member_to_json).into()
+        })
     });
     environment.add_function("range", |state: &mut State, arguments: Rest<Value>| {
         arguments.iter().try_for_each(|argument| filters::require_defined(state, argument))?;
@@ -221,16 +227,18 @@ fn add_functions(environment: &mut Environment<'_>, shared: &SharedData, shared_
     environment.add_function("owners", move |state: &State, arguments: Rest<Value>| {
         arguments.iter().try_for_each(|argument| filters::require_defined(state, argument))?;
         let (key, count): (&str, Option<usize>) = from_args(&arguments)?;
-        Ok::<_, Error>(cluster(&data, |catalog| json!(owners(key, count.unwrap_or(1), &catalog.members))))
+        Ok::<_, Error>(read_catalog(&data, |catalog| {
+            json!(owners(key, count.unwrap_or(1), &catalog.members))
+        }))
     });
 }
 
-fn cluster(data: &SharedData, read: impl FnOnce(&Catalog) -> serde_json::Value) -> Value {
+fn read_catalog(data: &SharedTemplateData, read: impl FnOnce(&Catalog) -> serde_json::Value) -> Value {
     data.lock().cluster().map_or(Value::UNDEFINED, |cluster| Serde(read(cluster)).into())
 }
 
 /// Returns the instance fields that templates can read. Each is always present, so that none is undefined.
-fn instance(instance: &InstanceView) -> serde_json::Value {
+fn instance_to_json(instance: &InstanceView) -> serde_json::Value {
     json!({
         "node": instance.node,
         "id": instance.id,
@@ -247,7 +255,7 @@ fn instance(instance: &InstanceView) -> serde_json::Value {
 
 /// Returns the member fields that templates can read. These are limited to fields whose changes trigger a
 /// watch event.
-fn member(member: &MemberView) -> serde_json::Value {
+fn member_to_json(member: &MemberView) -> serde_json::Value {
     let address = member.address.as_deref().and_then(|url| Address::new(url).ok());
     json!({ "id": member.id, "status": member.status, "host": address.as_ref().map(Address::host), "tags": member.tags })
 }
@@ -261,7 +269,7 @@ fn template_error(error: Error) -> anyhow::Error {
 fn error_with_source_line(message: &impl std::fmt::Display, error: &Error) -> anyhow::Error {
     let place = error.template_source().zip(error.line());
     match place.and_then(|(source, line)| source.lines().nth(line.saturating_sub(1))) {
-        Some(line) => Exit::usage(format!("{message}: {}", line.trim())),
-        None => Exit::usage(message),
+        Some(line) => ExitError::usage(format!("{message}: {}", line.trim())),
+        None => ExitError::usage(message),
     }
 }

@@ -1,7 +1,7 @@
 //! The task that exchanges a consumer's state with its node. It keeps running while the worker runs a command.
 
-use super::state::State;
-use crate::args::Target;
+use super::state::ConsumerState;
+use crate::args::TargetNode;
 use crate::automation::subscription::{RECONNECT_PAUSE, log_outage, log_recovery};
 use crate::commands::connect::{client, explain_rollout_error};
 use crate::support::runner::sleep_until_some;
@@ -26,32 +26,32 @@ const INTEREST_BYTES_MAX: usize = 64 * 1_024;
 
 /// The keys that a consumer uses.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Interest {
+pub(crate) struct UsedKeys {
     pub(crate) keys: BTreeSet<String>,
     pub(crate) prefixes: BTreeSet<String>,
 }
 
 /// The data that the worker and the polling task share.
 #[derive(Default)]
-pub(super) struct Shared {
-    pub(super) state: State,
+pub(super) struct SharedConsumerState {
+    pub(super) state: ConsumerState,
     /// `None` until the worker has loaded its data.
-    pub(super) interest: Option<Interest>,
+    pub(super) used_keys: Option<UsedKeys>,
     /// An error that retrying cannot fix.
     pub(super) fatal_error: Option<anyhow::Error>,
 }
 
 #[derive(Clone)]
-pub(super) struct Poller {
+pub(super) struct RolloutPoller {
     pub(super) consumer_id: String,
     pub(super) service: String,
-    pub(super) target: Target,
-    pub(super) shared: watch::Sender<Shared>,
+    pub(super) target: TargetNode,
+    pub(super) shared: watch::Sender<SharedConsumerState>,
 }
 
-impl Poller {
+impl RolloutPoller {
     pub(super) async fn run(self) {
-        let _ = self.shared.subscribe().wait_for(|shared| shared.interest.is_some()).await;
+        let _ = self.shared.subscribe().wait_for(|shared| shared.used_keys.is_some()).await;
         let Err(error) = self.poll_and_reconnect().await.context("failed to receive staged values");
         self.shared.send_modify(|shared| shared.fatal_error = Some(error));
     }
@@ -75,8 +75,9 @@ impl Poller {
                 Err(error) => error,
             };
             log_outage(&error.to_string());
-            self.shared
-                .send_modify(|shared| shared.state.abandon(format!("the consumer lost its node: {error}")));
+            self.shared.send_modify(|shared| {
+                shared.state.abandon_offer(format!("the consumer lost its node: {error}"))
+            });
             sleep(RECONNECT_PAUSE).await;
         }
     }
@@ -92,7 +93,7 @@ impl Poller {
     async fn poll(&self, client: &Client) -> Result<(), ClientError> {
         let body = self.request_body();
         let mut request = pin!(timeout(RESPONSE_TIMEOUT, client.poll_consumer(&self.consumer_id, &body)));
-        let deadline = self.shared.borrow().state.deadline();
+        let deadline = self.shared.borrow().state.offer_deadline();
         let result = tokio::select! {
             result = &mut request => result,
             () = sleep_until_some(deadline) => {
@@ -111,9 +112,9 @@ impl Poller {
 
     fn request_body(&self) -> ConsumerBody {
         let shared = self.shared.borrow();
-        let mut body = shared.state.report();
+        let mut body = shared.state.to_request_body();
         body.service = self.service.clone();
-        let Interest { keys, prefixes } = shared.interest.clone().unwrap_or_default();
+        let UsedKeys { keys, prefixes } = shared.used_keys.clone().unwrap_or_default();
         let bytes: usize = keys.iter().chain(&prefixes).map(|text| text.len().max(1)).sum();
         if bytes > INTEREST_BYTES_MAX {
             body.prefixes.push(String::new());

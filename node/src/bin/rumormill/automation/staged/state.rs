@@ -10,7 +10,7 @@ use tokio::time::Instant;
 
 /// What the worker must do with the staged value that it has taken.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Ending {
+pub(crate) enum OfferOutcome {
     /// Keep the value, which is now the stable one.
     Commit,
     /// Return to the stable value.
@@ -19,13 +19,13 @@ pub(crate) enum Ending {
 
 /// The value that the node currently stages.
 #[derive(Debug)]
-struct Offer {
+struct StagedOffer {
     value: StagedValue,
     deadline: Instant,
 }
 
 #[derive(Debug, Default, PartialEq, Eq)]
-enum Worker {
+enum WorkerPhase {
     #[default]
     Stable,
     /// The worker has taken the current offer.
@@ -33,34 +33,34 @@ enum Worker {
     /// The worker has confirmed the current offer.
     Applied,
     /// The offer that the worker took has ended. The current offer, if there is one, belongs to another rollout.
-    Outdated(Ending),
+    Outdated(OfferOutcome),
 }
 
 #[derive(Debug)]
 struct Rejection {
-    rollout: String,
+    rollout_id: String,
     reason: String,
 }
 
 #[derive(Debug, Default)]
-pub(super) struct State {
+pub(super) struct ConsumerState {
     /// The rollout in the latest response.
-    received: Option<String>,
-    offer: Option<Offer>,
-    worker: Worker,
+    received_rollout_id: Option<String>,
+    offer: Option<StagedOffer>,
+    worker_phase: WorkerPhase,
     rejection: Option<Rejection>,
 }
 
-impl State {
+impl ConsumerState {
     /// Returns the fields of the next request that describe rollouts.
-    pub(super) fn report(&self) -> ConsumerBody {
+    pub(super) fn to_request_body(&self) -> ConsumerBody {
         let mut body = ConsumerBody::default();
-        body.received = self.received.clone();
-        if self.worker == Worker::Applied {
-            body.applied = self.received.clone();
+        body.received = self.received_rollout_id.clone();
+        if self.worker_phase == WorkerPhase::Applied {
+            body.applied = self.received_rollout_id.clone();
         }
         if let Some(rejection) = &self.rejection {
-            body.failed = Some(rejection.rollout.clone());
+            body.failed = Some(rejection.rollout_id.clone());
             body.output = rejection.reason.clone();
         }
         body
@@ -69,88 +69,88 @@ impl State {
     pub(super) fn handle_response(&mut self, response: ConsumerView, now: Instant) {
         let rollout = response.staged.as_ref().map(|value| value.rollout.clone());
         // The node repeats a value until it has processed the rejection. That is not a new offer.
-        if rollout == self.received {
+        if rollout == self.received_rollout_id {
             return;
         }
-        self.received = rollout;
-        if response.committed && self.worker == Worker::Applied {
-            self.end_offer(Ending::Commit);
+        self.received_rollout_id = rollout;
+        if response.committed && self.worker_phase == WorkerPhase::Applied {
+            self.end_offer(OfferOutcome::Commit);
         } else {
-            self.end_offer(Ending::Restore { reason: "the node withdrew the staged value".to_owned() });
+            self.end_offer(OfferOutcome::Restore { reason: "the node withdrew the staged value".to_owned() });
         }
         if let Some(value) = response.staged {
             let remaining = Duration::from_millis(value.remaining_ms.min(DEADLINE_MAX.as_millis()));
-            self.offer = Some(Offer { value, deadline: now + remaining });
+            self.offer = Some(StagedOffer { value, deadline: now + remaining });
         }
     }
 
-    pub(super) fn deadline(&self) -> Option<Instant> {
+    pub(super) fn offer_deadline(&self) -> Option<Instant> {
         self.offer.as_ref().map(|offer| offer.deadline)
     }
 
     pub(super) fn handle_timeout(&mut self, now: Instant) {
-        if self.deadline().is_some_and(|deadline| deadline <= now) {
-            self.abandon("the deadline expired".to_owned());
+        if self.offer_deadline().is_some_and(|deadline| deadline <= now) {
+            self.abandon_offer("the deadline expired".to_owned());
         }
     }
 
     /// Fails the current offer, whether or not the worker has taken it.
-    pub(super) fn abandon(&mut self, reason: String) {
+    pub(super) fn abandon_offer(&mut self, reason: String) {
         let Some(offer) = &self.offer else { return };
-        self.rejection = Some(Rejection { rollout: offer.value.rollout.clone(), reason: reason.clone() });
-        self.end_offer(Ending::Restore { reason });
+        self.rejection = Some(Rejection { rollout_id: offer.value.rollout.clone(), reason: reason.clone() });
+        self.end_offer(OfferOutcome::Restore { reason });
     }
 
     /// Returns the offer that the worker can take.
     pub(super) fn available_offer(&self) -> Option<&StagedValue> {
-        match (&self.worker, &self.offer) {
-            (Worker::Stable, Some(offer)) => Some(&offer.value),
+        match (&self.worker_phase, &self.offer) {
+            (WorkerPhase::Stable, Some(offer)) => Some(&offer.value),
             _ => None,
         }
     }
 
     pub(super) fn take_offer(&mut self) -> Option<StagedValue> {
         let value = self.available_offer()?.clone();
-        self.worker = Worker::Applying;
+        self.worker_phase = WorkerPhase::Applying;
         Some(value)
     }
 
     /// Confirms the offer that the worker has taken, unless it has ended.
-    pub(super) fn confirm(&mut self) {
+    pub(super) fn confirm_offer(&mut self) {
         if self.is_trying_offer() {
-            self.worker = Worker::Applied;
+            self.worker_phase = WorkerPhase::Applied;
         }
     }
 
     /// Fails the offer that the worker has taken, unless it has ended.
-    pub(super) fn reject(&mut self, reason: String) {
+    pub(super) fn reject_offer(&mut self, reason: String) {
         if self.is_trying_offer() {
-            self.abandon(reason);
+            self.abandon_offer(reason);
         }
     }
 
-    pub(super) fn ending(&self) -> Option<&Ending> {
-        match &self.worker {
-            Worker::Outdated(ending) => Some(ending),
+    pub(super) fn offer_outcome(&self) -> Option<&OfferOutcome> {
+        match &self.worker_phase {
+            WorkerPhase::Outdated(ending) => Some(ending),
             _ => None,
         }
     }
 
-    pub(super) fn take_ending(&mut self) -> Option<Ending> {
-        let ending = self.ending()?.clone();
-        self.worker = Worker::Stable;
+    pub(super) fn take_offer_outcome(&mut self) -> Option<OfferOutcome> {
+        let ending = self.offer_outcome()?.clone();
+        self.worker_phase = WorkerPhase::Stable;
         Some(ending)
     }
 
     /// Returns `true` if the worker has taken the current offer.
     pub(super) fn is_trying_offer(&self) -> bool {
-        matches!(self.worker, Worker::Applying | Worker::Applied)
+        matches!(self.worker_phase, WorkerPhase::Applying | WorkerPhase::Applied)
     }
 
-    fn end_offer(&mut self, ending: Ending) {
+    fn end_offer(&mut self, ending: OfferOutcome) {
         self.offer = None;
         if self.is_trying_offer() {
-            self.worker = Worker::Outdated(ending);
+            self.worker_phase = WorkerPhase::Outdated(ending);
         }
     }
 }

@@ -1,6 +1,6 @@
 //! Runs random interleavings of a node, a clock and a worker against a model that records facts about each rollout.
 
-use super::state::{Ending, State};
+use super::state::{ConsumerState, OfferOutcome};
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 use rumormill_api::rollouts::{ConsumerView, StagedValue};
@@ -44,8 +44,8 @@ impl Model {
         view
     }
 
-    fn check(&self, state: &State, seed: u64) {
-        let report = state.report();
+    fn check(&self, state: &ConsumerState, seed: u64) {
+        let report = state.to_request_body();
         assert_eq!(report.received, self.on_node, "seed {seed}");
         assert_eq!(report.applied, self.applied(), "seed {seed}");
         if let Some(rollout) = &self.on_node {
@@ -54,19 +54,23 @@ impl Model {
         let offer = state.available_offer().map(|value| &value.rollout);
         let Some(rollout) = &self.in_worker else {
             assert_eq!(offer, self.on_node.as_ref().filter(|rollout| self.is_live(rollout)), "seed {seed}");
-            assert_eq!(state.ending(), None, "seed {seed}");
+            assert_eq!(state.offer_outcome(), None, "seed {seed}");
             return;
         };
         assert_eq!(offer, None, "seed {seed}");
-        assert_eq!(state.ending().is_none(), self.is_live(rollout), "seed {seed}");
-        assert_eq!(state.ending() == Some(&Ending::Commit), self.committed.contains(rollout), "seed {seed}");
+        assert_eq!(state.offer_outcome().is_none(), self.is_live(rollout), "seed {seed}");
+        assert_eq!(
+            state.offer_outcome() == Some(&OfferOutcome::Commit),
+            self.committed.contains(rollout),
+            "seed {seed}"
+        );
     }
 }
 
 /// Runs one schedule, and returns its number of commits.
 fn run(seed: u64) -> usize {
     let mut rng = StdRng::seed_from_u64(seed);
-    let mut state = State::default();
+    let mut state = ConsumerState::default();
     let mut model = Model::default();
     let mut now = Instant::now();
     for step in 0..200 {
@@ -91,20 +95,20 @@ fn run(seed: u64) -> usize {
             }
             6 => {
                 model.failed.extend(model.on_node.clone());
-                state.abandon("the node is unreachable".to_owned());
+                state.abandon_offer("the node is unreachable".to_owned());
             }
             7 => {
                 model.failed.extend(model.in_worker.clone());
-                state.reject("the command failed".to_owned());
+                state.reject_offer("the command failed".to_owned());
             }
             8..11 => {
                 model.confirmed.extend(model.in_worker.clone());
-                state.confirm();
+                state.confirm_offer();
             }
             _ => {
                 if let Some(value) = state.take_offer() {
                     model.in_worker = Some(value.rollout);
-                } else if state.take_ending().is_some() {
+                } else if state.take_offer_outcome().is_some() {
                     model.in_worker = None;
                 }
             }

@@ -2,8 +2,8 @@
 //!
 //! An export is one JSON array of keys, each with its flags and its value in Base64.
 
-use super::file::Line;
-use crate::commands::connect::count;
+use super::file::BackupLine;
+use crate::commands::connect::count_with_noun;
 use data_encoding::BASE64;
 use rumormill_api::exact::Json;
 use rumormill_core::Kind;
@@ -16,21 +16,22 @@ use tracing::warn;
 
 /// The converted content of an export.
 #[derive(Debug, Default)]
-pub(super) struct Export {
-    pub(super) lines: Vec<Line>,
+pub(super) struct ConsulExport {
+    pub(super) lines: Vec<BackupLine>,
     /// The name of each key that cannot be stored, with the reason.
-    pub(super) unsupported: Vec<String>,
+    pub(super) unsupported_keys: Vec<String>,
     /// The keys in `lines` whose flags are not 0.
-    flagged: Vec<String>,
+    keys_with_flags: Vec<String>,
 }
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Entry {
+struct ConsulEntry {
     key: String,
     #[serde(default)]
     flags: u64,
-    value: String,
+    #[serde(rename = "value")]
+    value_base64: String,
     /// Only Consul Enterprise exports a namespace and a partition.
     #[serde(default)]
     namespace: String,
@@ -41,48 +42,48 @@ struct Entry {
 /// Returns `true` if `text` is an array with an entry that has `flags` and, unlike a backup entry, no `kind`.
 pub(super) fn is_export(text: &str) -> bool {
     #[derive(Deserialize)]
-    struct Fields {
+    struct FormatMarkers {
         flags: Option<IgnoredAny>,
         kind: Option<IgnoredAny>,
     }
-    let Ok(entries) = serde_json::from_str::<Vec<Fields>>(text) else { return false };
+    let Ok(entries) = serde_json::from_str::<Vec<FormatMarkers>>(text) else { return false };
     entries.iter().any(|entry| entry.flags.is_some() && entry.kind.is_none())
 }
 
 /// Converts an export, and logs a warning for each key that is skipped or loses its flags.
 ///
 /// Fails if the export is malformed. Without `skip_unsupported`, also fails if a key cannot be stored.
-pub(super) fn read(text: &str, skip_unsupported: bool) -> Result<Export, String> {
+pub(super) fn read_export(text: &str, skip_unsupported: bool) -> Result<ConsulExport, String> {
     let export = parse(text).map_err(|reason| format!("invalid Consul export: {reason}"))?;
-    if !export.unsupported.is_empty() && !skip_unsupported {
+    if !export.unsupported_keys.is_empty() && !skip_unsupported {
         return Err(format!(
             "{} of the Consul export cannot be stored:\n  {}\nchange the export, or pass --skip-unsupported to \
              restore only the other keys",
-            count(export.unsupported.len() as u64, "key"),
-            export.unsupported.join("\n  ")
+            count_with_noun(export.unsupported_keys.len() as u64, "key"),
+            export.unsupported_keys.join("\n  ")
         ));
     }
-    for unsupported in &export.unsupported {
+    for unsupported in &export.unsupported_keys {
         warn!(target: "rumormill::backup", "skipping {unsupported}");
     }
-    for key in &export.flagged {
+    for key in &export.keys_with_flags {
         warn!(target: "rumormill::backup", "dropping the flags of {key:?}; Consul clients will read them as 0");
     }
     Ok(export)
 }
 
-fn parse(text: &str) -> Result<Export, String> {
-    let entries: Vec<Entry> = serde_json::from_str(text).map_err(|error| error.to_string())?;
-    let mut export = Export::default();
+fn parse(text: &str) -> Result<ConsulExport, String> {
+    let entries: Vec<ConsulEntry> = serde_json::from_str(text).map_err(|error| error.to_string())?;
+    let mut export = ConsulExport::default();
     let mut converted_keys = BTreeSet::new();
     for entry in &entries {
         let key = &entry.key;
-        let bytes = BASE64.decode(entry.value.as_bytes());
+        let bytes = BASE64.decode(entry.value_base64.as_bytes());
         let bytes = bytes.map_err(|error| format!("the value of {key:?} is not Base64 ({error})"))?;
-        let line = match convert(entry, &bytes) {
+        let line = match to_backup_line(entry, &bytes) {
             Ok(line) => line,
             Err(reason) => {
-                export.unsupported.push(format!("{key:?}: {reason}"));
+                export.unsupported_keys.push(format!("{key:?}: {reason}"));
                 continue;
             }
         };
@@ -90,7 +91,7 @@ fn parse(text: &str) -> Result<Export, String> {
             return Err(format!("the key {key:?} occurs more than once"));
         }
         if entry.flags != 0 {
-            export.flagged.push(key.clone());
+            export.keys_with_flags.push(key.clone());
         }
         export.lines.push(line);
     }
@@ -98,7 +99,7 @@ fn parse(text: &str) -> Result<Export, String> {
 }
 
 /// Returns the register that a write through the Consul API would create, or the reason that there is none.
-fn convert(entry: &Entry, bytes: &[u8]) -> Result<Line, String> {
+fn to_backup_line(entry: &ConsulEntry, bytes: &[u8]) -> Result<BackupLine, String> {
     for (field, name) in [("namespace", &entry.namespace), ("partition", &entry.partition)] {
         if !matches!(name.as_str(), "" | "default") {
             return Err(format!("it is in the {field} {name:?}, and only the default one is supported"));
@@ -113,7 +114,7 @@ fn convert(entry: &Entry, bytes: &[u8]) -> Result<Line, String> {
         // Text that is too long with JSON's escapes may still fit as bytes.
         _ => Value::bytes(bytes).map_err(|error| format!("{error}, and this one has {}", bytes.len()))?,
     };
-    Ok(Line {
+    Ok(BackupLine {
         key: entry.key.clone(),
         kind: Kind::Register,
         value: Json(value.to_raw()),

@@ -13,7 +13,7 @@ const ERRORS_MAX: usize = 10;
 /// One entry of a backup.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(super) struct Line {
+pub(super) struct BackupLine {
     pub(super) key: String,
     pub(super) kind: Kind,
     pub(super) value: Json,
@@ -25,7 +25,7 @@ pub(super) struct Line {
     pub(super) binary: bool,
 }
 
-impl Line {
+impl BackupLine {
     /// Returns the token that this line revokes, if it is a revocation.
     pub(super) fn revoked_token(&self) -> Option<TokenId> {
         self.key.strip_prefix(REVOKED_PREFIX)?.parse().ok()
@@ -33,7 +33,7 @@ impl Line {
 }
 
 /// Parses a backup. Accepts JSON Lines, pretty-printed objects, or a single array.
-pub(super) fn parse_backup(text: &str) -> Result<Vec<Line>, String> {
+pub(super) fn parse_backup(text: &str) -> Result<Vec<BackupLine>, String> {
     let mut lines = Vec::new();
     let mut errors = Vec::new();
     let mut values = serde_json::Deserializer::from_str(text).into_iter::<Json>();
@@ -45,14 +45,14 @@ pub(super) fn parse_backup(text: &str) -> Result<Vec<Line>, String> {
         counted = begun;
         let keys = match values.next() {
             None => break,
-            Some(Ok(value)) => elements(&value).unwrap_or_else(|| vec![value]),
+            Some(Ok(value)) => array_elements(&value).unwrap_or_else(|| vec![value]),
             Some(Err(error)) => {
                 errors.push(format!("the entry at line {number} is not valid JSON ({error})"));
                 break;
             }
         };
         for key in keys {
-            match serde_json::from_str::<Line>(key.0.get())
+            match serde_json::from_str::<BackupLine>(key.0.get())
                 // serde reports the position within the entry, not within the file.
                 .map_err(|error| error.to_string().split(" at line").next().unwrap_or_default().to_owned())
                 .and_then(validate_line)
@@ -72,16 +72,16 @@ pub(super) fn parse_backup(text: &str) -> Result<Vec<Line>, String> {
 }
 
 /// Returns the elements of a JSON array, or `None` for any other value.
-pub(super) fn elements(value: &Json) -> Option<Vec<Json>> {
+pub(super) fn array_elements(value: &Json) -> Option<Vec<Json>> {
     serde_json::from_str(value.0.get()).ok()
 }
 
-pub(super) fn sum(value: &Json) -> Option<i64> {
+pub(super) fn counter_value(value: &Json) -> Option<i64> {
     serde_json::from_str(value.0.get()).ok()
 }
 
 /// Validates an entry and normalises its value, so that it compares equal to the node's encoding.
-fn validate_line(mut line: Line) -> Result<Line, String> {
+fn validate_line(mut line: BackupLine) -> Result<BackupLine, String> {
     Key::new(&line.key).map_err(|error| error.to_string())?;
     if line.key.starts_with(OWN_PREFIX) && line.revoked_token().is_none() {
         return Err(format!("'{}' is a reserved key", line.key));
@@ -94,9 +94,9 @@ fn validate_line(mut line: Line) -> Result<Line, String> {
     let value = value.map_err(|error| format!("'{}': {error}", line.key))?;
     line.value = Json(value.to_raw());
     let expected = match (line.kind, &line.value) {
-        (Kind::Counter, value) if sum(value).is_none() => "a whole number",
-        (Kind::Set, value) if elements(value).is_none() => "a list",
-        (Kind::MultiValue, value) if elements(value).is_none_or(|values| values.is_empty()) => {
+        (Kind::Counter, value) if counter_value(value).is_none() => "a whole number",
+        (Kind::Set, value) if array_elements(value).is_none() => "a list",
+        (Kind::MultiValue, value) if array_elements(value).is_none_or(|values| values.is_empty()) => {
             "a list of at least one value"
         }
         _ => return Ok(line),
@@ -111,7 +111,7 @@ mod tests {
     #[test]
     fn backup_is_parsed_in_any_json_layout() {
         let value: Json = serde_json::from_str("1").expect("JSON");
-        let line = |key: &str| Line {
+        let line = |key: &str| BackupLine {
             key: key.into(),
             kind: Kind::Register,
             value: value.clone(),

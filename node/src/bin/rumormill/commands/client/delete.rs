@@ -1,8 +1,9 @@
 //! `rumormill del`. A prefix is deleted key by key, which needs no route of its own and works with all releases.
 
-use crate::args::Target;
+use crate::args::TargetNode;
 use crate::commands::connect::{
-    CONCURRENCY, Method, client, count, explain, list, narrowing_scope, print_json, wait_for_sync,
+    CONCURRENCY, Method, client, count_with_noun, explain_client_error, for_each_entry_page, print_json,
+    scope_hiding_part_of_prefix, wait_for_sync,
 };
 use crate::support::output::print;
 use crate::support::terminal::{Progress, confirm};
@@ -18,12 +19,12 @@ use tracing::warn;
 /// Maximum number of keys that are listed before the confirmation prompt.
 const SHOWN_MAX: usize = 10;
 
-async fn delete(client: &Client, key: &str) -> Result<DeleteView, ClientError> {
+async fn send_delete(client: &Client, key: &str) -> Result<DeleteView, ClientError> {
     client.send(Method::DELETE, &format!("keys/{}", key_path(key)), None::<&()>).await
 }
 
-pub(super) async fn one(key: &str, target: &Target) -> anyhow::Result<()> {
-    let gone = delete(&client(target)?, key).await.map_err(explain)?;
+pub(super) async fn delete_key(key: &str, target: &TargetNode) -> anyhow::Result<()> {
+    let gone = send_delete(&client(target)?, key).await.map_err(explain_client_error)?;
     if target.json {
         print_json(&gone)
     } else if gone.deleted {
@@ -33,7 +34,12 @@ pub(super) async fn one(key: &str, target: &Target) -> anyhow::Result<()> {
     }
 }
 
-pub(super) async fn all(prefix: &str, yes: bool, force: bool, target: &Target) -> anyhow::Result<()> {
+pub(super) async fn delete_prefix(
+    prefix: &str,
+    yes: bool,
+    force: bool,
+    target: &TargetNode,
+) -> anyhow::Result<()> {
     let client = client(target)?;
     let keys = list_keys(&client, prefix, force).await?;
     if !keys.is_empty() && !yes {
@@ -41,11 +47,11 @@ pub(super) async fn all(prefix: &str, yes: bool, force: bool, target: &Target) -
         if keys.len() > SHOWN_MAX {
             eprintln!("  and {} more", keys.len() - SHOWN_MAX);
         }
-        confirm(&format!("delete {} with the prefix '{prefix}'", count(keys.len() as u64, "key")))?;
+        confirm(&format!("delete {} with the prefix '{prefix}'", count_with_noun(keys.len() as u64, "key")))?;
     }
     let client = client.reusing_connections();
-    let progress = Progress::start("deleting", Some(keys.len()));
-    let mut results = stream::iter(&keys).map(|key| delete(&client, key)).buffer_unordered(CONCURRENCY);
+    let progress = Progress::start_counter("deleting", Some(keys.len()));
+    let mut results = stream::iter(&keys).map(|key| send_delete(&client, key)).buffer_unordered(CONCURRENCY);
     let mut deleted = 0;
     while let Some(result) = results.next().await {
         match result {
@@ -53,8 +59,8 @@ pub(super) async fn all(prefix: &str, yes: bool, force: bool, target: &Target) -
             // The other requests in progress may still take effect.
             Err(error) => bail!(
                 "{}; stopped after deleting {deleted} of {}; run the command again to resume",
-                explain(error),
-                count(keys.len() as u64, "key")
+                explain_client_error(error),
+                count_with_noun(keys.len() as u64, "key")
             ),
         }
         progress.advance(1);
@@ -63,21 +69,23 @@ pub(super) async fn all(prefix: &str, yes: bool, force: bool, target: &Target) -
     if target.json {
         return print_json(&json!({ "prefix": prefix, "deleted": deleted }));
     }
-    print(&format!("{} deleted\n", count(deleted as u64, "key")))
+    print(&format!("{} deleted\n", count_with_noun(deleted as u64, "key")))
 }
 
 /// Returns the keys with the prefix, except the reserved ones.
 async fn list_keys(client: &Client, prefix: &str, force: bool) -> anyhow::Result<Vec<String>> {
     #[derive(Deserialize)]
-    struct Named {
+    struct ListedKey {
         key: String,
     }
-    if let Some(scope) = narrowing_scope(&wait_for_sync(client, "delete a prefix", force).await?, prefix) {
+    if let Some(scope) =
+        scope_hiding_part_of_prefix(&wait_for_sync(client, "delete a prefix", force).await?, prefix)
+    {
         warn!(target: "rumormill::del", ?scope, "keys outside the token's scope will not be deleted");
     }
-    let progress = Progress::start("listing", None);
+    let progress = Progress::start_counter("listing", None);
     let mut keys = Vec::new();
-    list(client, prefix, |entries: Vec<Named>| {
+    for_each_entry_page(client, prefix, |entries: Vec<ListedKey>| {
         progress.advance(entries.len());
         keys.extend(entries.into_iter().map(|entry| entry.key).filter(|key| !key.starts_with(OWN_PREFIX)));
         Ok(())

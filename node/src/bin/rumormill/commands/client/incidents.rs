@@ -16,8 +16,8 @@ const TIME_LIMIT: Duration = Duration::from_secs(3);
 
 /// Returns one line for each open incident. A failed request is reported in a line, because `status` must also work
 /// on a node that is not ready.
-pub(super) async fn summary(client: &Client, status: &StatusView) -> Vec<String> {
-    let mut lines = match timeout(TIME_LIMIT, open_incidents(client, status)).await {
+pub(super) async fn incident_lines(client: &Client, status: &StatusView) -> Vec<String> {
+    let mut lines = match timeout(TIME_LIMIT, describe_open_incidents(client, status)).await {
         Ok(Ok(lines)) if lines.is_empty() => return vec!["none".to_owned()],
         Ok(Ok(lines)) => lines,
         Ok(Err(error)) => return vec![format!("unknown: {error}")],
@@ -31,8 +31,9 @@ pub(super) async fn summary(client: &Client, status: &StatusView) -> Vec<String>
     lines.iter().map(|line| line.replace(char::is_control, " ")).collect()
 }
 
-async fn open_incidents(client: &Client, status: &StatusView) -> Result<Vec<String>, ClientError> {
-    let mut lines: Vec<String> = open_groups(client, status).await?.iter().map(describe).collect();
+async fn describe_open_incidents(client: &Client, status: &StatusView) -> Result<Vec<String>, ClientError> {
+    let mut lines: Vec<String> =
+        fetch_open_incident_groups(client, status).await?.iter().map(describe_incident_group).collect();
     // A node that is not ready would delay the request for its rollouts.
     if client.readiness().await?.is_err() {
         lines.push("unknown: a node that is not ready does not list its rollouts".to_owned());
@@ -55,7 +56,7 @@ fn describe_rollout(rollout: &RolloutView) -> String {
     format!("[warning] the rollout of {key} failed; {cause}; see `rumormill rollout status {key}`")
 }
 
-async fn open_groups(client: &Client, status: &StatusView) -> Result<Vec<Group>, ClientError> {
+async fn fetch_open_incident_groups(client: &Client, status: &StatusView) -> Result<Vec<Group>, ClientError> {
     let members: MemberList = client.get("members").await?;
     let members: Vec<_> = members.members.iter().collect();
     let instances = client.instances().await?;
@@ -78,7 +79,7 @@ async fn open_groups(client: &Client, status: &StatusView) -> Result<Vec<Group>,
     Ok(groups)
 }
 
-fn describe(group: &Group) -> String {
+fn describe_incident_group(group: &Group) -> String {
     let mut line = format!("[{}] {}", group.severity.as_str(), group.title);
     if let Some(since_us) = group.since_us {
         line += &format!("; since {}", format_time(since_us));

@@ -1,8 +1,8 @@
 //! `rumormill status`: the open incidents, followed by one row for each part of the node.
 
 use super::incidents;
-use crate::args::Target;
-use crate::commands::connect::{client, explain, print_json};
+use crate::args::TargetNode;
+use crate::commands::connect::{client, explain_client_error, print_json};
 use crate::support::output::print;
 use rumormill_api::{
     CapacityLevel, CapacityView, DiskView, DnsView, ExtendedStatus, Protection, StatusView, StoreView,
@@ -13,7 +13,7 @@ use rumormill_node::trust::RENEW_BEFORE;
 use serde::Serialize;
 use std::time::Duration;
 
-pub(super) async fn run(target: &Target) -> anyhow::Result<()> {
+pub(super) async fn print_status(target: &TargetNode) -> anyhow::Result<()> {
     #[derive(Serialize)]
     struct StatusWithDns {
         #[serde(flatten)]
@@ -22,7 +22,7 @@ pub(super) async fn run(target: &Target) -> anyhow::Result<()> {
         dns: Option<DnsView>,
     }
     let client = client(target)?;
-    let status: ExtendedStatus = client.get("status").await.map_err(explain)?;
+    let status: ExtendedStatus = client.get("status").await.map_err(explain_client_error)?;
     // Older nodes and nodes without a DNS server do not have this route.
     let dns: Option<DnsView> = client.get("dns").await.ok();
     if target.json {
@@ -65,7 +65,7 @@ pub(super) async fn run(target: &Target) -> anyhow::Result<()> {
         ("process", format!("{}, rumormill {}", status.pid, status.version)),
     ];
     let rows = rows.into_iter().chain(dns.map(|dns| ("dns", describe_dns(dns))));
-    let incidents = incidents::summary(&client, &status).await;
+    let incidents = incidents::incident_lines(&client, &status).await;
     let rows = incidents.into_iter().map(|line| ("incident", line)).chain(rows);
     print(&rows.map(|(name, value)| format!("{name:9} {value}\n")).collect::<String>())
 }

@@ -1,38 +1,38 @@
 //! Formats rollouts for a terminal.
 
-use crate::commands::connect::preview;
+use crate::commands::connect::preview_value;
 use crate::support::output::table;
 use rumormill_api::rollouts::{ParticipantState, RolloutState, RolloutView};
 use rumormill_node::history::format_time;
 
 /// Returns the settings and the waves of a rollout that has not started.
-pub(super) fn plan(rollout: &RolloutView) -> String {
-    let mut text = settings(rollout);
+pub(super) fn format_plan(rollout: &RolloutView) -> String {
+    let mut text = format_settings(rollout);
     for (wave, number) in rollout.waves.iter().zip(1..) {
         let nodes: Vec<_> = wave.iter().map(|participant| participant.node.as_str()).collect();
-        text += &field(&format!("wave {number}"), &nodes.join(", "));
+        text += &format_field(&format!("wave {number}"), &nodes.join(", "));
     }
     text
 }
 
-pub(super) fn status(rollout: &RolloutView) -> String {
-    let mut text = field("key", &rollout.key);
-    text += &field("status", rollout.state.as_str());
+pub(super) fn format_status(rollout: &RolloutView) -> String {
+    let mut text = format_field("key", &rollout.key);
+    text += &format_field("status", rollout.state.as_str());
     if rollout.failure.is_some() {
         let name = if rollout.state == RolloutState::Committed { "although" } else { "cause" };
-        text += &field(name, &failure(rollout));
+        text += &format_field(name, &format_failure(rollout));
     }
     if let Some(value) = &rollout.value {
-        text += &field("value", &preview(value, rollout.binary));
+        text += &format_field("value", &preview_value(value, rollout.binary));
     }
-    text += &settings(rollout);
-    text += &field("id", &rollout.id);
+    text += &format_settings(rollout);
+    text += &format_field("id", &rollout.id);
     if !rollout.token.is_empty() {
-        text += &field("token", &rollout.token);
+        text += &format_field("token", &rollout.token);
     }
-    text += &field("started", &format_time(rollout.started_us));
+    text += &format_field("started", &format_time(rollout.started_us));
     if let Some(ended_us) = rollout.ended_us {
-        text += &field("ended", &format_time(ended_us));
+        text += &format_field("ended", &format_time(ended_us));
     }
     let mut rows = Vec::new();
     for (wave, number) in rollout.waves.iter().zip(1..) {
@@ -44,13 +44,13 @@ pub(super) fn status(rollout: &RolloutView) -> String {
     format!("{text}\n{}", table(["WAVE", "NODE", "STATUS"], &rows))
 }
 
-pub(super) fn list(rollouts: &[RolloutView]) -> String {
+pub(super) fn format_list(rollouts: &[RolloutView]) -> String {
     let rows: Vec<_> = rollouts.iter().map(list_row).collect();
     table(["KEY", "SERVICE", "STATUS", "PASSED", "STARTED", "CAUSE"], &rows)
 }
 
 /// Returns the cause of a failure, followed by the output of the check or command.
-pub(super) fn failure(rollout: &RolloutView) -> String {
+pub(super) fn format_failure(rollout: &RolloutView) -> String {
     match &rollout.failure {
         None => format!("the rollout's status is {}", rollout.state.as_str()),
         Some(failure) if failure.output.is_empty() => failure.detail.clone(),
@@ -89,17 +89,17 @@ fn list_row(rollout: &RolloutView) -> [String; 6] {
     ]
 }
 
-fn settings(rollout: &RolloutView) -> String {
-    let mut text = field("service", &rollout.service);
+fn format_settings(rollout: &RolloutView) -> String {
+    let mut text = format_field("service", &rollout.service);
     if rollout.unchecked {
-        text += &field("checks", "not required");
+        text += &format_field("checks", "not required");
     }
-    text += &field("soak", &format_duration(rollout.soak_ms));
-    text += &field("deadline", &format_duration(rollout.deadline_ms));
+    text += &format_field("soak", &format_duration(rollout.soak_ms));
+    text += &format_field("deadline", &format_duration(rollout.deadline_ms));
     text
 }
 
-fn field(name: &str, value: &str) -> String {
+fn format_field(name: &str, value: &str) -> String {
     format!("{name:9} {value}\n")
 }
 

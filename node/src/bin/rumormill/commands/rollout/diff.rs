@@ -1,6 +1,6 @@
 //! Shows how a rollout changes a value.
 
-use crate::commands::connect::{plain_text, preview};
+use crate::commands::connect::{plain_text, preview_value};
 use rumormill_api::diff::{Edit, lines};
 use rumormill_api::exact::Json;
 use std::collections::BTreeMap;
@@ -13,18 +13,18 @@ const CONTEXT_LINES: usize = 3;
 pub(super) fn comparable_text(value: &Json, is_binary: bool) -> String {
     let json = value.0.get();
     if is_binary {
-        return format!("{} with hash {:016x}", preview(value, true), xxh3_64(json.as_bytes()));
+        return format!("{} with hash {:016x}", preview_value(value, true), xxh3_64(json.as_bytes()));
     }
     if json.starts_with('"') {
         return plain_text(value);
     }
     let mut lines = Vec::new();
-    list_fields(value, "", &mut lines);
+    append_field_lines(value, "", &mut lines);
     lines.join("\n")
 }
 
 /// Appends lines such as `.limits.max = 5`. Values stay raw JSON, so numbers keep every digit.
-fn list_fields(value: &Json, path: &str, lines: &mut Vec<String>) {
+fn append_field_lines(value: &Json, path: &str, lines: &mut Vec<String>) {
     let json = value.0.get();
     let fields: BTreeMap<String, Json> = serde_json::from_str(json).unwrap_or_default();
     let elements: Vec<Json> = serde_json::from_str(json).unwrap_or_default();
@@ -35,15 +35,15 @@ fn list_fields(value: &Json, path: &str, lines: &mut Vec<String>) {
     for (name, field) in &fields {
         let is_word = name.chars().all(|c| c.is_alphanumeric() || c == '_' || c == '-');
         let path = if is_word { format!("{path}.{name}") } else { format!("{path}.{name:?}") };
-        list_fields(field, &path, lines);
+        append_field_lines(field, &path, lines);
     }
     for (index, element) in elements.iter().enumerate() {
-        list_fields(element, &format!("{path}[{index}]"), lines);
+        append_field_lines(element, &format!("{path}[{index}]"), lines);
     }
 }
 
 /// Returns the changed lines with their context.
-pub(super) fn format(old: Option<&str>, new: &str) -> String {
+pub(super) fn format_changed_lines(old: Option<&str>, new: &str) -> String {
     if old == Some(new) {
         return "(no difference)".to_owned();
     }
@@ -75,7 +75,7 @@ mod tests {
     #[test]
     fn distant_unchanged_lines_are_omitted() {
         assert_eq!(
-            format(Some("1\n2\n3\n4\n5\nold"), "1\n2\n3\n4\n5\nnew"),
+            format_changed_lines(Some("1\n2\n3\n4\n5\nold"), "1\n2\n3\n4\n5\nnew"),
             "...\n  3\n  4\n  5\n- old\n+ new\n"
         );
     }

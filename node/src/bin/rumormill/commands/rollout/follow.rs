@@ -1,7 +1,7 @@
 //! Prints the progress of a rollout to stderr, and turns its outcome into an exit status.
 
 use super::describe;
-use crate::args::Target;
+use crate::args::TargetNode;
 use crate::automation::subscription::{log_outage, log_recovery};
 use crate::commands::connect::{client, print_json};
 use crate::support::output::print;
@@ -17,7 +17,10 @@ const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// How long the node may be unavailable. It is enough for a restart.
 const OUTAGE_MAX: Duration = Duration::from_secs(60);
 
-pub(super) async fn run(mut rollout: RolloutView, target: &Target) -> anyhow::Result<()> {
+pub(super) async fn print_progress_until_end(
+    mut rollout: RolloutView,
+    target: &TargetNode,
+) -> anyhow::Result<()> {
     let client = client(target)?.reusing_connections();
     let key = rollout.key.clone();
     let mut printed_states = BTreeMap::new();
@@ -38,10 +41,10 @@ pub(super) async fn run(mut rollout: RolloutView, target: &Target) -> anyhow::Re
     ensure!(
         rollout.state == RolloutState::Committed,
         "{key} was not committed: {}",
-        describe::failure(&rollout)
+        describe::format_failure(&rollout)
     );
     if rollout.failure.is_some() {
-        eprintln!("warning: concurrently with the commit, {}", describe::failure(&rollout));
+        eprintln!("warning: concurrently with the commit, {}", describe::format_failure(&rollout));
     }
     if target.json { Ok(()) } else { print(&format!("committed {key}\n")) }
 }

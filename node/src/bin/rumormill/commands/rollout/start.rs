@@ -1,9 +1,11 @@
 //! `rumormill rollout start`: previews a rollout, and then starts exactly that one.
 
 use super::{describe, diff, follow};
-use crate::args::{StartArgs, parse};
-use crate::commands::connect::{client, count, decode_entry, explain, explain_rollout_error, print_json};
-use crate::support::exit::Exit;
+use crate::args::{RolloutStartArgs, parse};
+use crate::commands::connect::{
+    client, count_with_noun, decode_entry, explain_client_error, explain_rollout_error, print_json,
+};
+use crate::support::exit::ExitError;
 use crate::support::input;
 use crate::support::output::print;
 use crate::support::terminal::{Progress, confirm};
@@ -21,11 +23,11 @@ enum Encoding {
     Bytes,
 }
 
-pub(super) async fn run(args: &StartArgs) -> anyhow::Result<()> {
+pub(super) async fn run(args: &RolloutStartArgs) -> anyhow::Result<()> {
     let client = client(&args.target)?;
     let key = &args.key;
     let mut request = dry_run_request(&client, args).await?;
-    let preview = send(&client, key, &request).await?;
+    let preview = send_start_request(&client, key, &request).await?;
     show_preview(&preview, &request, args)?;
     if !preview.obstacles.is_empty() {
         let details: Vec<_> = preview.obstacles.iter().map(|obstacle| obstacle.detail.as_str()).collect();
@@ -36,11 +38,11 @@ pub(super) async fn run(args: &StartArgs) -> anyhow::Result<()> {
     }
     if !args.yes {
         let nodes = preview.rollout.waves.iter().flatten().count();
-        confirm(&format!("roll out {key} to {}", count(nodes as u64, "node")))?;
+        confirm(&format!("roll out {key} to {}", count_with_noun(nodes as u64, "node")))?;
     }
     request.plan = Some(preview.plan);
     request.dry_run = false;
-    let rollout = send(&client, key, &request).await?.rollout;
+    let rollout = send_start_request(&client, key, &request).await?.rollout;
     let id = &rollout.id;
     if args.detach && args.target.json {
         return print_json(&rollout);
@@ -53,40 +55,40 @@ pub(super) async fn run(args: &StartArgs) -> anyhow::Result<()> {
             "started rollout {id}; Ctrl-C leaves it running, and `rumormill rollout abort {key}` stops it"
         );
     }
-    follow::run(rollout, &args.target).await
+    follow::print_progress_until_end(rollout, &args.target).await
 }
 
-async fn dry_run_request(client: &Client, args: &StartArgs) -> anyhow::Result<RolloutRequest> {
+async fn dry_run_request(client: &Client, args: &RolloutStartArgs) -> anyhow::Result<RolloutRequest> {
     let encoding = choose_encoding(client, args).await?;
-    let value = read_value(&args.value, encoding).map_err(Exit::usage)?;
+    let value = read_value(&args.value, encoding).map_err(ExitError::usage)?;
     let mut request = RolloutRequest::new(&args.service, value);
     request.binary = encoding == Encoding::Bytes;
     request.waves = args.waves.clone();
     request.soak_ms = args.soak_ms;
     request.deadline_ms = args.deadline_ms;
-    request.without = args.without.clone();
-    request.unchecked = args.unchecked;
+    request.without = args.excluded_nodes.clone();
+    request.unchecked = args.allow_missing_checks;
     request.dry_run = true;
     Ok(request)
 }
 
 /// Returns the encoding that a flag selects, or else that of the current value, which the consumers expect.
-async fn choose_encoding(client: &Client, args: &StartArgs) -> anyhow::Result<Encoding> {
+async fn choose_encoding(client: &Client, args: &RolloutStartArgs) -> anyhow::Result<Encoding> {
     let key = &args.key;
     let (current, is_binary) = match client.get(&format!("keys/{}", key_path(key))).await {
         Ok(entry) => decode_entry(&entry)?,
         Err(ClientError::Refused(problem)) if problem.status == 404 => {
-            return Err(Exit::missing(format!(
+            return Err(ExitError::not_found(format!(
                 "'{key}' has no value that a rollout could revert to; create it with `rumormill set`"
             )));
         }
-        Err(error) => return Err(explain(error)),
+        Err(error) => return Err(explain_client_error(error)),
     };
-    let encoding = if args.string {
+    let encoding = if args.as_string {
         Encoding::String
     } else if args.value_json {
         Encoding::Json
-    } else if args.bytes || is_binary {
+    } else if args.as_bytes || is_binary {
         Encoding::Bytes
     } else if current.value.0.get().starts_with('"') {
         Encoding::String
@@ -98,19 +100,19 @@ async fn choose_encoding(client: &Client, args: &StartArgs) -> anyhow::Result<En
 
 fn read_value(argument: &str, encoding: Encoding) -> Result<Json, String> {
     let path = match argument.strip_prefix('@') {
-        Some(path) => Some(parse::path(path.as_ref())?),
+        Some(path) => Some(parse::path_with_home_expanded(path.as_ref())?),
         None if argument == "-" => Some(PathBuf::from("-")),
         None => None,
     };
     if encoding == Encoding::Bytes {
         let bytes = match path {
-            Some(path) => input::binary_value(&path)?,
+            Some(path) => input::read_binary_value(&path)?,
             None => argument.into(),
         };
         return Ok(json!(bytes).into());
     }
     let text = match path {
-        Some(path) => input::value(&path)?,
+        Some(path) => input::read_value(&path)?,
         None => argument.to_owned(),
     };
     if encoding == Encoding::String {
@@ -120,18 +122,26 @@ fn read_value(argument: &str, encoding: Encoding) -> Result<Json, String> {
         .map_err(|error| format!("the new value is not JSON ({error}); to store a string, use --string"))
 }
 
-async fn send(client: &Client, key: &str, request: &RolloutRequest) -> anyhow::Result<RolloutStart> {
-    let _progress = Progress::waiting("checking the participants");
+async fn send_start_request(
+    client: &Client,
+    key: &str,
+    request: &RolloutRequest,
+) -> anyhow::Result<RolloutStart> {
+    let _progress = Progress::start_timer("checking the participants");
     client.start_rollout(key, request).await.map_err(|error| match &error {
-        ClientError::Refused(problem) if problem.status == 400 => Exit::usage(error),
+        ClientError::Refused(problem) if problem.status == 400 => ExitError::usage(error),
         ClientError::Refused(problem) if problem.status != 504 => explain_rollout_error(error),
-        _ if request.dry_run => explain(error),
+        _ if request.dry_run => explain_client_error(error),
         _ => anyhow!("{error}; the rollout may have started, so check `rumormill rollout status {key}`"),
     })
 }
 
 /// Prints the change and the waves. They are the result of a dry run, and otherwise go to stderr with the prompt.
-fn show_preview(preview: &RolloutStart, request: &RolloutRequest, args: &StartArgs) -> anyhow::Result<()> {
+fn show_preview(
+    preview: &RolloutStart,
+    request: &RolloutRequest,
+    args: &RolloutStartArgs,
+) -> anyhow::Result<()> {
     if args.target.json && args.dry_run {
         return print_json(preview);
     }
@@ -140,8 +150,8 @@ fn show_preview(preview: &RolloutStart, request: &RolloutRequest, args: &StartAr
     }
     let old = preview.stable.as_ref().map(|value| diff::comparable_text(value, preview.stable_binary));
     let new = diff::comparable_text(&request.value, request.binary);
-    let change = describe::indent(&diff::format(old.as_deref(), &new));
-    let text = format!("{}\n{change}\n\n{}", args.key, describe::plan(&preview.rollout));
+    let change = describe::indent(&diff::format_changed_lines(old.as_deref(), &new));
+    let text = format!("{}\n{change}\n\n{}", args.key, describe::format_plan(&preview.rollout));
     if args.dry_run {
         return print(&text);
     }
