@@ -63,18 +63,20 @@ impl Attempt {
         now: Instant,
     ) -> Option<AttemptStep> {
         let plan = &status.plan;
-        let service = machine.service(&plan.service, &plan.key);
+        let service = machine.service_state(&plan.service, &plan.key);
         let is_ready = service.health.is_ok() && !service.consumers.is_empty();
         match self {
             // A node without a data directory has no marks, but can receive its own report from a peer.
-            Self::NotStarted if machine.mark(plan.id) == Mark::Saved || status.reports.contains_key(node) => {
+            Self::NotStarted
+                if machine.start_mark(plan.id) == Mark::Saved || status.reports.contains_key(node) =>
+            {
                 Some(AttemptStep::fail(Cause::Restart, ""))
             }
             Self::NotStarted if is_ready && is_service_free && status.is_in_current_wave(node) => {
                 *self = Self::SavingMark;
                 Some(AttemptStep::SaveMark)
             }
-            Self::SavingMark => match machine.mark(plan.id) {
+            Self::SavingMark => match machine.start_mark(plan.id) {
                 Mark::Saved if is_ready => {
                     let consumers = service.consumers.iter().map(|consumer| consumer.number).collect();
                     *self = Self::Staging(StagedValueTrial {

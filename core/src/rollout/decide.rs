@@ -22,7 +22,7 @@ const BYSTANDER_SPREAD: Duration = Duration::from_secs(10);
 /// An action that the driver must perform.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Action {
-    /// Save a start mark. [`Machine::mark`] reports the result.
+    /// Save a start mark. [`Machine::start_mark`] reports the result.
     SaveMark(RolloutId),
     /// Write a reserved register.
     Write(Write),

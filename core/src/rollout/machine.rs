@@ -9,10 +9,10 @@ use alloc::vec::Vec;
 /// The machine on which a node runs. All times are on the engine's monotonic clock.
 pub trait Machine {
     /// Returns the state of this node's instances of `service`, with the consumers that use `key` for it.
-    fn service(&self, service: &str, key: &Key) -> ServiceState;
+    fn service_state(&self, service: &str, key: &Key) -> ServiceState;
 
     /// Returns the state of a start mark. Marks survive a restart if the node has a data directory.
-    fn mark(&self, id: RolloutId) -> Mark;
+    fn start_mark(&self, id: RolloutId) -> Mark;
 }
 
 /// The local state of a service.

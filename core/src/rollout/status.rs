@@ -64,9 +64,14 @@ impl Status {
         Self { plan, value, reports, current, committed_at: outcome.committed_at, failure: outcome.failure }
     }
 
+    /// Returns `true` if the key's current version on this node is the one that the commit writes.
+    pub fn key_has_target(&self) -> bool {
+        self.current == Some(self.plan.target)
+    }
+
     /// Returns whether the rollout is running, or how it ended.
     pub fn stage(&self) -> Stage {
-        if self.committed_at.is_some() || self.current == Some(self.plan.target) {
+        if self.committed_at.is_some() || self.key_has_target() {
             return Stage::Committed;
         }
         if let Some(failure) = &self.failure {

@@ -73,5 +73,5 @@ impl LatencyHistograms {
 }
 
 fn is_rollout_commit(key: &Key, store: &Store) -> bool {
-    rollout::Status::read(store, key).is_some_and(|status| status.current == Some(status.plan.target))
+    rollout::Status::read(store, key).is_some_and(|status| status.key_has_target())
 }

@@ -100,7 +100,7 @@ impl LocalRollouts {
             && let Some(key) = self.consumers.delivered_key(number, received)
             && let Some(status) = Status::read(store, key)
         {
-            view.committed = status.plan.id == received && status.current == Some(status.plan.target);
+            view.committed = status.plan.id == received && status.key_has_target();
         }
         if let Some(staged) = self.protocol.staged().find(|staged| staged.consumers.contains(&number)) {
             self.consumers.record_delivery(number, staged.plan.id, &staged.plan.key);
@@ -199,7 +199,7 @@ impl LocalRollouts {
         let node = engine.id();
         for StagedRollout { id, key } in previous.iter().filter(|rollout| !current.contains(rollout)) {
             let status = Status::read(engine.state(), key);
-            if status.is_none_or(|status| status.current != Some(status.plan.target)) {
+            if status.is_none_or(|status| !status.key_has_target()) {
                 warn!(%node, %key, rollout = %id, "withdrew a staged value; see `rumormill rollout status`");
             }
         }
@@ -224,7 +224,7 @@ struct LocalMachine<'a> {
 }
 
 impl Machine for LocalMachine<'_> {
-    fn service(&self, service: &str, key: &Key) -> ServiceState {
+    fn service_state(&self, service: &str, key: &Key) -> ServiceState {
         ServiceState {
             health: evidence::require_healthy(self.registry, service),
             checks: evidence::summarize_checks(self.registry, service, self.now),
@@ -232,7 +232,7 @@ impl Machine for LocalMachine<'_> {
         }
     }
 
-    fn mark(&self, id: RolloutId) -> Mark {
+    fn start_mark(&self, id: RolloutId) -> Mark {
         self.start_marks.get(id)
     }
 }

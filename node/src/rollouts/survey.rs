@@ -43,7 +43,7 @@ impl ReadinessSurvey {
         if !engine.own_instances().any(|instance| instance.service.name == survey.service) {
             return None;
         }
-        let service = machine.service(&survey.service, &survey.key);
+        let service = machine.service_state(&survey.service, &survey.key);
         let response = SurveyResponse {
             has_consumer: !service.consumers.is_empty(),
             has_checks: service.checks.covers_all_instances,

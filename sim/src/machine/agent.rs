@@ -86,7 +86,7 @@ pub(crate) struct LocalFacts<'a> {
 }
 
 impl rollout::Machine for LocalFacts<'_> {
-    fn service(&self, _service: &str, key: &Key) -> ServiceState {
+    fn service_state(&self, _service: &str, key: &Key) -> ServiceState {
         let passed_check = self.agent.last_check.filter(|check| check.has_passed);
         let mut state = ServiceState {
             health: if self.agent.is_healthy() { Ok(()) } else { Err("the health check failed".into()) },
@@ -108,7 +108,7 @@ impl rollout::Machine for LocalFacts<'_> {
         state
     }
 
-    fn mark(&self, id: RolloutId) -> Mark {
+    fn start_mark(&self, id: RolloutId) -> Mark {
         if self.saved_start_marks.contains(&id) {
             Mark::Saved
         } else if self.fails_to_save_start_marks && self.agent.unsaved_start_marks.contains(&id) {

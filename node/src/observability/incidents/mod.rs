@@ -178,7 +178,7 @@ impl Incidents {
                     }
                     if let Some(index) = self.open_incident_index(IncidentSubject::service(node, name)) {
                         self.unclassified_change_at = Some(now);
-                        // A later reason may belong to a new incident, which `classify` decides.
+                        // A later reason may belong to a new incident, as `classify_service_incidents` decides.
                         if self.retained[index].extension.service_name.is_none() {
                             self.set_reason(IncidentSubject::service(node, name), reason);
                         }
