@@ -194,7 +194,7 @@ impl<S: State> Engine<S> {
             Message::Graft { writes } => self.on_graft(from, &writes, now),
             Message::Prune => self.broadcast.on_prune(from),
             Message::Report(report) => {
-                self.on_status_response(from);
+                self.mark_handoff_target_responsive(from);
                 if report.store == self.state.version().hash {
                     self.on_handoff_complete(from, now);
                 }

@@ -240,7 +240,7 @@ impl<S: State> Engine<S> {
     }
 
     /// Records that a peer has answered a status request.
-    pub(super) fn on_status_response(&mut self, by: &NodeId) {
+    pub(super) fn mark_handoff_target_responsive(&mut self, by: &NodeId) {
         if let Lifecycle::HandingOff(handoff) = &mut self.lifecycle
             && handoff.targets.contains(by)
         {

@@ -77,7 +77,7 @@ impl<S: State> Engine<S> {
     }
 
     /// Returns this node's connected hubs.
-    pub(super) fn hubs(&self) -> &[NodeId] {
+    pub(super) fn connected_hubs(&self) -> &[NodeId] {
         self.uplinks.as_ref().map_or(&[], |uplinks| &uplinks.connected_hubs)
     }
 
@@ -88,7 +88,7 @@ impl<S: State> Engine<S> {
         }
         tags.insert(OUTBOUND_ONLY_TAG.into(), "x".repeat(HUBS * (NODE_ID_BYTES_MAX + 1)));
         Metadata { tags: tags.clone().into(), ..Metadata::default() }.check()?;
-        let names: Vec<&str> = self.hubs().iter().map(NodeId::as_str).collect();
+        let names: Vec<&str> = self.connected_hubs().iter().map(NodeId::as_str).collect();
         tags.insert(OUTBOUND_ONLY_TAG.into(), names.join(","));
         Ok(())
     }
@@ -187,7 +187,7 @@ impl<S: State> Engine<S> {
                     .queue_summary(PendingSummary { includes_state_hash: false, cause: Cause::Silence });
             }
         }
-        if self.hubs().len() < HUBS {
+        if self.connected_hubs().len() < HUBS {
             self.dial_hubs(now);
         }
         if isolation >= Some(tuning.probe_us * u64::from(tuning.suspicion_mult)) {

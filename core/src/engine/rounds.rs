@@ -122,7 +122,7 @@ impl<S: State> Engine<S> {
     /// own exchanges. An outbound-only node uses only its hubs.
     pub(super) fn linked_gossip_partners(&self) -> Vec<NodeId> {
         if self.is_outbound_only() {
-            return self.hubs().to_vec();
+            return self.connected_hubs().to_vec();
         }
         let mut peers = self.router().active_peers();
         peers.retain(|peer| !self.links.is_outbound_only(peer));

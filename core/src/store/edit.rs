@@ -337,7 +337,7 @@ impl Store {
         self.recording.next_change_source = ChangeSource::Local;
         edit.outcome.changes.extend(self.change_entry(place, &replaced, Vec::from([write])));
         self.record_own_write(place, &rumor.writes[0]);
-        self.mark_removed_as_seen();
+        self.mark_removed_unconfirmed_as_seen();
         edit.rumors.push(rumor);
     }
 

@@ -77,7 +77,7 @@ impl Store {
         let ends = self.tombstone_purge_time(&content);
         let change = self.change_entry_with_cause(&place, &[dot], Vec::new(), ChangeCause::Expiry, None);
         self.change_entry(&place, &[], Vec::from([Write { expires_at: ends, content, ..write }]));
-        self.mark_removed_as_seen();
+        self.mark_removed_unconfirmed_as_seen();
         change
     }
 

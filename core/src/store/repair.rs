@@ -412,7 +412,7 @@ impl Store {
         }
         drop(known);
         if only.is_none() {
-            self.mark_removed_as_seen();
+            self.mark_removed_unconfirmed_as_seen();
         }
         let delivered: Map<u32, SequenceSet> = group_by_writer(delivered).into_iter().collect();
         for (id, (seen, purged)) in context.iter().filter(|(id, _)| is_taken(**id)) {

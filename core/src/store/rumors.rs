@@ -324,7 +324,7 @@ impl Store {
         self.report_rumor_receipts(&rumor);
         merged.changes.extend(self.change_entry(&place, &rumor.superseded_dots(), writes));
         rumor.dots().for_each(|dot| self.mark_seen(dot));
-        self.mark_removed_as_seen();
+        self.mark_removed_unconfirmed_as_seen();
         true
     }
 

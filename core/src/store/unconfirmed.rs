@@ -81,7 +81,7 @@ pub(super) struct UnconfirmedWrites {
     /// disk. `None` if the store is not waiting.
     expiry_confirmation_deadline: Option<Instant>,
     /// IDs of writes that were removed from the store while their expiry time was unconfirmed. They are still
-    /// excluded from the causal context, until `mark_removed_as_seen` adds them back.
+    /// excluded from the causal context, until `mark_removed_unconfirmed_as_seen` adds them back.
     removed_while_unconfirmed: Vec<Dot>,
     /// The number of writes seen, including unconfirmed writes. It is reported as `Version::writes`, which
     /// must not decrease when writes are temporarily removed from the causal context.
@@ -545,7 +545,7 @@ impl Store {
 
     /// Marks writes as seen again if they were removed from the store while their expiry time was
     /// unconfirmed. They no longer need confirmation.
-    pub(super) fn mark_removed_as_seen(&mut self) {
+    pub(super) fn mark_removed_unconfirmed_as_seen(&mut self) {
         if !self.unconfirmed.removed_while_unconfirmed.is_empty() {
             for (id, runs) in
                 group_by_writer(core::mem::take(&mut self.unconfirmed.removed_while_unconfirmed))

@@ -122,7 +122,7 @@ impl AccessRules {
     /// Returns `true` if the request is addressed to a loopback host or to a name in the `hosts` setting. It
     /// then comes from this machine, a tunnel or a proxy. A client gains no permissions by forging the
     /// header.
-    pub(super) fn is_for_local_host(&self, request: &Parts) -> bool {
+    pub(super) fn is_for_loopback_or_configured_host(&self, request: &Parts) -> bool {
         match self.validated_host(request) {
             Ok(Some((host, _))) => host.is_loopback() || self.configured_hosts.contains(&host),
             Ok(None) | Err(_) => false,

@@ -175,7 +175,9 @@ impl Authenticator {
         if let Some(guest) = authenticate_by_key_proof(proofs, request) {
             return guest;
         }
-        if request.extensions.get::<ChannelBinding>().is_none() && !access.is_for_local_host(request) {
+        if request.extensions.get::<ChannelBinding>().is_none()
+            && !access.is_for_loopback_or_configured_host(request)
+        {
             return Err(Refusal::Plain);
         }
         // Browsers never attach a token automatically, so the origin need not be checked.

@@ -49,9 +49,9 @@ pub struct Limit {
     peak_messages_per_window: u64,
     paused_nodes: BTreeSet<NodeId>,
     /// The processing delay of each slow node. When a delay changes, inputs that are already queued keep the
-    /// old delay, and `inputs_delayed_until` is the time by which all of those have been handled.
+    /// old delay, and `queued_inputs_handled_by` is the time by which all of those have been handled.
     input_delay_by_node: BTreeMap<NodeId, Duration>,
-    inputs_delayed_until: Instant,
+    queued_inputs_handled_by: Instant,
     /// Whether any node's clock has been given an offset or a drift.
     has_clock_skew: bool,
     /// The outbound-only nodes. One token pays for a message to each of them.
@@ -68,7 +68,7 @@ impl Limit {
             peak_messages_per_window: 0,
             paused_nodes: BTreeSet::new(),
             input_delay_by_node: BTreeMap::new(),
-            inputs_delayed_until: Instant::ZERO,
+            queued_inputs_handled_by: Instant::ZERO,
             has_clock_skew: false,
             outbound_only_nodes: BTreeSet::new(),
         }
@@ -82,7 +82,9 @@ impl Limit {
                     limit.outbound_only_nodes.insert(scenario.base.node_id(node));
                 }
                 // The delay of a settings change on a shared processor has no bound.
-                Condition::SharedCpu { .. } => limit.inputs_delayed_until = Instant::from_micros(u64::MAX),
+                Condition::SharedCpu { .. } => {
+                    limit.queued_inputs_handled_by = Instant::from_micros(u64::MAX)
+                }
                 _ => {}
             }
         }
@@ -157,7 +159,7 @@ impl Limit {
             }
             (Some(node), TraceEvent::Slowed { delay_us }) => {
                 let before = self.input_delay_by_node.insert(node.clone(), *delay_us).unwrap_or_default();
-                self.inputs_delayed_until = self.inputs_delayed_until.max(record.at + before);
+                self.queued_inputs_handled_by = self.queued_inputs_handled_by.max(record.at + before);
                 Ok(())
             }
             _ => Ok(()),
@@ -168,7 +170,7 @@ impl Limit {
     /// `now`.
     fn has_paused_or_slow_node(&self, now: Instant) -> bool {
         let is_slow = self.input_delay_by_node.values().any(|delay| *delay > Duration::ZERO);
-        !self.paused_nodes.is_empty() || is_slow || now < self.inputs_delayed_until
+        !self.paused_nodes.is_empty() || is_slow || now < self.queued_inputs_handled_by
     }
 
     fn charge_sent_message(&mut self, node: &NodeId, at: Instant) -> Result<(), String> {

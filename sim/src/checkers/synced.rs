@@ -32,7 +32,7 @@ pub(super) struct FirstSyncChecker {
     restart_in_progress: Option<Restart>,
     /// Whether any node has crashed, or has left while another node was not synced. The rolling restart
     /// guarantee then no longer applies.
-    has_unsafe_restart: bool,
+    has_crash_or_premature_leave: bool,
 }
 
 /// Returns `true` if the node has completed its first sync, so that a rolling restart may stop the next node.
@@ -84,7 +84,7 @@ impl Checker for FirstSyncChecker {
                 .engine
                 .map(|engine| Restart { node: *node, old_generation: engine.config().generation });
         } else {
-            self.has_unsafe_restart = true;
+            self.has_crash_or_premature_leave = true;
         }
     }
 
@@ -110,7 +110,7 @@ impl Checker for FirstSyncChecker {
                     }
                 }
             }
-            TraceEvent::Crashed => self.has_unsafe_restart = true,
+            TraceEvent::Crashed => self.has_crash_or_premature_leave = true,
             _ => {}
         }
         Ok(())
@@ -151,7 +151,7 @@ impl Checker for FirstSyncChecker {
     }
 
     fn on_periodic_check(&mut self, context: &CheckContext<'_>) -> Result<(), String> {
-        if self.has_unsafe_restart {
+        if self.has_crash_or_premature_leave {
             return Ok(());
         }
         let mut remaining = BitSet::default();
