@@ -10,7 +10,7 @@ use super::config;
 use super::keys;
 use super::policy::{AllowedClients, RoutePolicy, ScopeRule};
 use super::problem::{Body, Failure, PathParams, problem};
-use super::routes::Routes;
+use super::routes::{Routes, endpoint};
 use super::{cluster, peers};
 use crate::handle::NodeHandle;
 use crate::read::ScopedReader;
@@ -25,7 +25,6 @@ use rumormill_api::{
 };
 use rumormill_core::NodeId;
 use std::time::Duration;
-use utoipa_axum::routes;
 
 pub(super) fn routes() -> Routes {
     // A token must not be able to issue a login code, because the resulting session could outlive the token.
@@ -36,16 +35,19 @@ pub(super) fn routes() -> Routes {
     };
     Routes::new()
         .api_route(
-            routes!(status),
+            endpoint!(status),
             RoutePolicy::new(Role::Read, ScopeRule::Filtered, SyncRequirement::Nothing),
         )
         .api_route(
-            routes!(members),
+            endpoint!(members),
             RoutePolicy::new(Role::Read, ScopeRule::Filtered, SyncRequirement::Revocations),
         )
-        .api_route(routes!(forget), RoutePolicy::new(Role::Admin, ScopeRule::Refused, SyncRequirement::Seed))
         .api_route(
-            routes!(leave_member),
+            endpoint!(forget),
+            RoutePolicy::new(Role::Admin, ScopeRule::Refused, SyncRequirement::Seed),
+        )
+        .api_route(
+            endpoint!(leave_member),
             RoutePolicy::new(Role::Admin, ScopeRule::Refused, SyncRequirement::Revocations),
         )
         .merge(super::services::routes())
@@ -57,28 +59,28 @@ pub(super) fn routes() -> Routes {
         .merge(cluster::routes())
         .merge(config::routes())
         .api_route(
-            routes!(join),
+            endpoint!(join),
             RoutePolicy::new(Role::Admin, ScopeRule::Refused, SyncRequirement::Revocations),
         )
         .api_route(
-            routes!(leave),
+            endpoint!(leave),
             RoutePolicy::new(Role::Admin, ScopeRule::Refused, SyncRequirement::Revocations),
         )
-        .api_route(
-            routes!(super::readiness::accept_loss),
-            RoutePolicy::new(Role::Admin, ScopeRule::Refused, SyncRequirement::Revocations),
-        )
+        .merge(super::readiness::routes())
         .merge(super::trace::routes())
         .api_route(
-            routes!(minutes),
+            endpoint!(minutes),
             RoutePolicy::new(Role::Read, ScopeRule::Filtered, SyncRequirement::Revocations),
         )
         .api_route(
-            routes!(incidents),
+            endpoint!(incidents),
             RoutePolicy::new(Role::Read, ScopeRule::Filtered, SyncRequirement::Revocations),
         )
-        .api_route(routes!(make_code), key_holders)
-        .api_route(routes!(revoke), RoutePolicy::new(Role::Admin, ScopeRule::Refused, SyncRequirement::Seed))
+        .api_route(endpoint!(make_code), key_holders)
+        .api_route(
+            endpoint!(revoke),
+            RoutePolicy::new(Role::Admin, ScopeRule::Refused, SyncRequirement::Seed),
+        )
 }
 
 pub(crate) async fn healthz(State(node): State<NodeHandle>) -> Result<&'static str, Failure> {

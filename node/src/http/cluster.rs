@@ -6,7 +6,7 @@ use super::admission::Admission;
 use super::authorization::Permissions;
 use super::policy::{RoutePolicy, ScopeRule};
 use super::problem::{Failure, PathParams, QueryString};
-use super::routes::Routes;
+use super::routes::{Routes, endpoint};
 use super::sse;
 use crate::handle::NodeHandle;
 use crate::read::json;
@@ -22,24 +22,23 @@ use serde::{Deserialize, Serialize};
 use std::num::NonZeroUsize;
 use std::sync::Arc;
 use utoipa::IntoParams;
-use utoipa_axum::routes;
 
 pub(super) fn routes() -> Routes {
     let routes = Routes::new();
     #[cfg(feature = "dns")]
-    let routes = routes.api_route(
-        routes!(super::dns::dns),
-        RoutePolicy::new(Role::Read, ScopeRule::Filtered, SyncRequirement::Revocations),
-    );
+    let routes = routes.merge(super::dns::routes());
     // The owners of a key depend only on the member list, so the key need not be in the scope.
     routes
-        .api_route(routes!(owners), RoutePolicy::new(Role::Read, ScopeRule::Filtered, SyncRequirement::Ready))
         .api_route(
-            routes!(watch_owners),
+            endpoint!(owners),
             RoutePolicy::new(Role::Read, ScopeRule::Filtered, SyncRequirement::Ready),
         )
         .api_route(
-            routes!(watch_cluster),
+            endpoint!(watch_owners),
+            RoutePolicy::new(Role::Read, ScopeRule::Filtered, SyncRequirement::Ready),
+        )
+        .api_route(
+            endpoint!(watch_cluster),
             RoutePolicy::new(Role::Read, ScopeRule::Filtered, SyncRequirement::Ready),
         )
 }

@@ -4,7 +4,7 @@
 
 use super::policy::{RoutePolicy, ScopeRule};
 use super::problem::{Body, Failure, problem};
-use super::routes::Routes;
+use super::routes::{Routes, endpoint};
 use crate::handle::NodeHandle;
 use crate::runtime::gate::SyncRequirement;
 use crate::tools::suggest::suggest;
@@ -19,7 +19,6 @@ use std::str::FromStr;
 use utoipa::openapi::RefOr;
 use utoipa::openapi::schema::{Object, Schema};
 use utoipa::{PartialSchema, ToSchema};
-use utoipa_axum::routes;
 
 /// The name of the setting that contains the log filter.
 const LOG: &str = "log";
@@ -27,11 +26,11 @@ const LOG: &str = "log";
 pub(super) fn routes() -> Routes {
     Routes::new()
         .api_route(
-            routes!(config),
+            endpoint!(config),
             RoutePolicy::new(Role::Read, ScopeRule::Filtered, SyncRequirement::Revocations),
         )
         .api_route(
-            routes!(patch_config),
+            endpoint!(patch_config),
             RoutePolicy::new(Role::Admin, ScopeRule::Refused, SyncRequirement::Revocations),
         )
 }

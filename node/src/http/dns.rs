@@ -2,19 +2,27 @@
 
 #![allow(unused_qualifications, reason = "the utoipa macro generates qualified paths")]
 
+use super::policy::{RoutePolicy, ScopeRule};
 use super::problem::{Failure, problem};
+use super::routes::{Routes, endpoint};
 use crate::handle::NodeHandle;
+use crate::runtime::gate::SyncRequirement;
 use axum::Json;
 use axum::extract::State;
 use axum::http::StatusCode;
-use rumormill_api::DnsView;
+use rumormill_api::{DnsView, Role};
+
+pub(super) fn routes() -> Routes {
+    let policy = RoutePolicy::new(Role::Read, ScopeRule::Filtered, SyncRequirement::Revocations);
+    Routes::new().api_route(endpoint!(dns), policy)
+}
 
 /// Returns the address of the node's DNS server and the names that it cannot serve.
 #[utoipa::path(get, path = "/dns", tag = "cluster", responses(
     (status = 200, description = "The status of the DNS server", body = DnsView),
     (status = 404, description = "The DNS server is not enabled"),
 ))]
-pub(super) async fn dns(State(node): State<NodeHandle>) -> Result<Json<DnsView>, Failure> {
+async fn dns(State(node): State<NodeHandle>) -> Result<Json<DnsView>, Failure> {
     let none = || {
         problem(
             StatusCode::NOT_FOUND,

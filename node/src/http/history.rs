@@ -5,7 +5,7 @@
 use super::authorization::AttributedHandle;
 use super::policy::{RoutePolicy, ScopeRule};
 use super::problem::{Body, Failure, PathParams, QueryString, problem};
-use super::routes::Routes;
+use super::routes::{Routes, endpoint};
 use crate::handle::NodeHandle;
 use crate::history::HistoryError;
 use crate::runtime::gate::SyncRequirement;
@@ -18,7 +18,6 @@ use rumormill_api::history::{
 };
 use serde::Deserialize;
 use utoipa::IntoParams;
-use utoipa_axum::routes;
 
 /// Maximum value of the `limit` parameter.
 const LIMIT_MAX: u32 = 1_000;
@@ -30,12 +29,12 @@ pub(super) fn routes() -> Routes {
     // Even reads require the admin role, because the history contains deleted values.
     let policy = RoutePolicy::new(Role::Admin, ScopeRule::Refused, SyncRequirement::Ready);
     Routes::new()
-        .api_route(routes!(key_history), policy)
-        .api_route(routes!(purge_history), policy)
-        .api_route(routes!(recent_changes), policy)
-        .api_route(routes!(purge_prefix), policy)
-        .api_route(routes!(rollback_key), policy)
-        .api_route(routes!(rollback_prefix), policy)
+        .api_route(endpoint!(key_history), policy)
+        .api_route(endpoint!(purge_history), policy)
+        .api_route(endpoint!(recent_changes), policy)
+        .api_route(endpoint!(purge_prefix), policy)
+        .api_route(endpoint!(rollback_key), policy)
+        .api_route(endpoint!(rollback_prefix), policy)
 }
 
 #[derive(Debug, Deserialize, IntoParams)]

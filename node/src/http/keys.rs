@@ -7,7 +7,7 @@ use super::authorization::{AttributedHandle, select_keys_in_scope};
 use super::condition::{ReadPreconditions, WritePrecondition, with_etag};
 use super::policy::{RoutePolicy, ScopeRule};
 use super::problem::{self, Failure, PathParams, QueryString, no_such_key, problem};
-use super::routes::Routes;
+use super::routes::{Routes, endpoint};
 use super::{listing, peers};
 use crate::handle::NodeHandle;
 use crate::read::{KeyScan, ScopedReader};
@@ -28,7 +28,6 @@ use rumormill_core::{Generation, Kind, NodeId};
 use serde::Deserialize;
 use std::time::Duration;
 use utoipa::IntoParams;
-use utoipa_axum::routes;
 
 /// Maximum value of the `limit` parameter when listing keys.
 pub const PAGE_MAX: u32 = 10_000;
@@ -38,25 +37,31 @@ const ACKS_MAX: u32 = 16;
 
 pub(super) fn routes() -> Routes {
     Routes::new()
-        .api_route(routes!(keys), RoutePolicy::new(Role::Read, ScopeRule::Filtered, SyncRequirement::Seed))
-        .api_route(routes!(key), RoutePolicy::new(Role::Read, ScopeRule::PathKey, SyncRequirement::Seed))
-        .api_route(routes!(set_key), RoutePolicy::new(Role::Write, ScopeRule::PathKey, SyncRequirement::Seed))
+        .api_route(endpoint!(keys), RoutePolicy::new(Role::Read, ScopeRule::Filtered, SyncRequirement::Seed))
+        .api_route(endpoint!(key), RoutePolicy::new(Role::Read, ScopeRule::PathKey, SyncRequirement::Seed))
         .api_route(
-            routes!(delete_key),
+            endpoint!(set_key),
+            RoutePolicy::new(Role::Write, ScopeRule::PathKey, SyncRequirement::Seed),
+        )
+        .api_route(
+            endpoint!(delete_key),
             RoutePolicy::new(Role::Write, ScopeRule::PathKey, SyncRequirement::Ready),
         )
-        .api_route(routes!(counter), RoutePolicy::new(Role::Read, ScopeRule::PathKey, SyncRequirement::Seed))
         .api_route(
-            routes!(increment),
-            RoutePolicy::new(Role::Write, ScopeRule::PathKey, SyncRequirement::Seed),
-        )
-        .api_route(routes!(set), RoutePolicy::new(Role::Read, ScopeRule::PathKey, SyncRequirement::Seed))
-        .api_route(
-            routes!(change_set),
-            RoutePolicy::new(Role::Write, ScopeRule::PathKey, SyncRequirement::Seed),
+            endpoint!(counter),
+            RoutePolicy::new(Role::Read, ScopeRule::PathKey, SyncRequirement::Seed),
         )
         .api_route(
-            routes!(seen),
+            endpoint!(increment),
+            RoutePolicy::new(Role::Write, ScopeRule::PathKey, SyncRequirement::Seed),
+        )
+        .api_route(endpoint!(set), RoutePolicy::new(Role::Read, ScopeRule::PathKey, SyncRequirement::Seed))
+        .api_route(
+            endpoint!(change_set),
+            RoutePolicy::new(Role::Write, ScopeRule::PathKey, SyncRequirement::Seed),
+        )
+        .api_route(
+            endpoint!(seen),
             RoutePolicy::new(Role::Read, ScopeRule::Filtered, SyncRequirement::Revocations),
         )
 }

@@ -5,7 +5,7 @@
 use super::listing;
 use super::policy::{RoutePolicy, ScopeRule};
 use super::problem::{Failure, QueryString};
-use super::routes::Routes;
+use super::routes::{Routes, endpoint};
 use crate::cluster::usable_instance;
 use crate::handle::NodeHandle;
 use crate::read::json;
@@ -17,11 +17,10 @@ use rumormill_core::Status;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use utoipa::{IntoParams, ToSchema};
-use utoipa_axum::routes;
 
 pub(super) fn routes() -> Routes {
     Routes::new().api_route(
-        routes!(prometheus_targets),
+        endpoint!(prometheus_targets),
         RoutePolicy::new(Role::Read, ScopeRule::Filtered, SyncRequirement::Ready),
     )
 }

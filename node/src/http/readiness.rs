@@ -3,15 +3,23 @@
 #![allow(unused_qualifications, reason = "the macro that reads the annotations repeats the types' paths")]
 
 use super::authorization::Permissions;
+use super::policy::{RoutePolicy, ScopeRule};
 use super::problem::{Failure, not_ready, problem};
+use super::routes::{Routes, endpoint};
 use crate::handle::NodeHandle;
 use crate::read::hide_entry_counts;
+use crate::runtime::gate::SyncRequirement;
 use crate::runtime::store_driver::sync_view;
 use axum::extract::State;
 use axum::http::{StatusCode, Uri};
 use axum::{Extension, Json};
-use rumormill_api::SyncView;
+use rumormill_api::{Role, SyncView};
 use rumormill_core::engine::SyncState;
+
+pub(super) fn routes() -> Routes {
+    let policy = RoutePolicy::new(Role::Admin, ScopeRule::Refused, SyncRequirement::Revocations);
+    Routes::new().api_route(endpoint!(accept_loss), policy)
+}
 
 /// Responds with 200 if the node should receive traffic. With `?complete`, the node must also be synced.
 pub(super) async fn readyz(
@@ -43,7 +51,7 @@ pub(super) async fn readyz(
     (status = 200, description = "The node is synced", body = SyncView),
     (status = 409, description = "The node is still starting or syncing"),
 ))]
-pub(super) async fn accept_loss(State(node): State<NodeHandle>) -> Result<Json<SyncView>, Failure> {
+async fn accept_loss(State(node): State<NodeHandle>) -> Result<Json<SyncView>, Failure> {
     if node.has_been_ready() {
         node.accept_data_loss().await?;
     }

@@ -5,7 +5,7 @@
 use super::authorization::{AttributedHandle, Permissions};
 use super::policy::{RoutePolicy, ScopeRule};
 use super::problem::{Body, Failure, PathParams, QueryString, problem};
-use super::routes::Routes;
+use super::routes::{Routes, endpoint};
 use crate::handle::NodeHandle;
 use crate::read::{ReadInterrupted, ScopedReader};
 use crate::rollouts::RolloutError;
@@ -21,22 +21,21 @@ use rumormill_api::rollouts::{
 };
 use serde::Deserialize;
 use utoipa::IntoParams;
-use utoipa_axum::routes;
 
 pub(super) fn routes() -> Routes {
     let filtered = RoutePolicy::new(Role::Read, ScopeRule::Filtered, SyncRequirement::Ready);
     // A client that may start or abort a rollout could overwrite its key anyway.
     let write = RoutePolicy::new(Role::Write, ScopeRule::PathKey, SyncRequirement::Ready);
     Routes::new()
-        .api_route(routes!(list_rollouts), filtered)
+        .api_route(endpoint!(list_rollouts), filtered)
         .api_route(
-            routes!(read_rollout),
+            endpoint!(read_rollout),
             RoutePolicy::new(Role::Read, ScopeRule::PathKey, SyncRequirement::Ready),
         )
-        .api_route(routes!(start_rollout), write)
-        .api_route(routes!(abort_rollout), write)
-        .api_route(routes!(poll_consumer), filtered)
-        .api_route(routes!(remove_consumer), filtered)
+        .api_route(endpoint!(start_rollout), write)
+        .api_route(endpoint!(abort_rollout), write)
+        .api_route(endpoint!(poll_consumer), filtered)
+        .api_route(endpoint!(remove_consumer), filtered)
 }
 
 #[derive(Debug, Deserialize, IntoParams)]

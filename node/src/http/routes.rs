@@ -11,18 +11,53 @@ use axum::extract::MatchedPath;
 use axum::handler::Handler;
 use axum::http::Method;
 use axum::http::request::Parts;
-use axum::routing::get;
+use axum::routing::{MethodFilter, MethodRouter, get, on};
 use rumormill_api::Role;
-use utoipa::openapi::{OpenApi, PathItem, Paths};
-use utoipa_axum::router::{OpenApiRouter, UtoipaMethodRouter};
+use utoipa::openapi::{HttpMethod, OpenApi};
 
 /// The base path of the API.
 pub(super) const API_BASE: &str = "/api/v1";
 
+/// Returns the [`Endpoint`] of a handler that has a `#[utoipa::path]` annotation.
+macro_rules! endpoint {
+    ($handler:ident) => {{
+        #[derive(utoipa::OpenApi)]
+        #[openapi(paths($handler))]
+        struct Description;
+        // utoipa generates a type with this name for each annotation.
+    type Annotation = pastey::paste!([<__path_ $handler>]);
+        let describe = <Description as utoipa::OpenApi>::openapi;
+        $crate::http::routes::Endpoint::new::<Annotation, _>($handler, describe)
+    }};
+}
+pub(super) use endpoint;
+
+/// A handler of the API, with the method and the path from its annotation.
+pub(super) struct Endpoint<S> {
+    method: Method,
+    pattern: String,
+    handler: MethodRouter<S>,
+    /// Builds the handler's part of the OpenAPI document. Building it at startup would add to the memory of every node.
+    describe: fn() -> OpenApi,
+}
+
+impl<S: Clone + Send + Sync + 'static> Endpoint<S> {
+    pub(super) fn new<Annotation: utoipa::Path, T: 'static>(
+        handler: impl Handler<T, S>,
+        describe: fn() -> OpenApi,
+    ) -> Self {
+        let method = method_of(&Annotation::methods());
+        let filter = MethodFilter::try_from(method.clone()).expect("axum supports the API's methods");
+        let pattern = format!("{API_BASE}{}", Annotation::path());
+        Self { method, pattern, handler: on(filter, handler), describe }
+    }
+}
+
 /// A set of routes with their handlers and policies.
 pub(super) struct Routes<S = NodeHandle> {
-    router: OpenApiRouter<S>,
+    router: Router<S>,
     declared: Vec<Route>,
+    descriptions: Vec<fn() -> OpenApi>,
 }
 
 #[derive(Debug)]
@@ -35,19 +70,15 @@ struct Route {
 
 impl<S: Clone + Send + Sync + 'static> Routes<S> {
     pub(super) fn new() -> Self {
-        Self { router: OpenApiRouter::new(), declared: Vec::new() }
+        Self { router: Router::new(), declared: Vec::new(), descriptions: Vec::new() }
     }
 
-    /// Adds a route under [`API_BASE`]. Its method and path come from the handler's OpenAPI annotation.
-    pub(super) fn api_route(mut self, annotated: UtoipaMethodRouter<S>, policy: RoutePolicy) -> Self {
-        let (schemas, relative, handler) = annotated;
-        let mut absolute = Paths::new();
-        for (path, item) in relative.paths {
-            let pattern = format!("{API_BASE}{path}");
-            self.declared.push(Route { method: method_of(&item), pattern: pattern.clone(), policy });
-            absolute.paths.insert(pattern, item);
-        }
-        self.router = self.router.routes((schemas, absolute, handler));
+    /// Adds a route under [`API_BASE`].
+    pub(super) fn api_route(mut self, endpoint: Endpoint<S>, policy: RoutePolicy) -> Self {
+        let Endpoint { method, pattern, handler, describe } = endpoint;
+        self.router = self.router.route(&pattern, handler);
+        self.declared.push(Route { method, pattern, policy });
+        self.descriptions.push(describe);
         self
     }
 
@@ -65,17 +96,22 @@ impl<S: Clone + Send + Sync + 'static> Routes<S> {
 
     pub(super) fn merge(mut self, other: Self) -> Self {
         self.declared.extend(other.declared);
+        self.descriptions.extend(other.descriptions);
         self.router = self.router.merge(other.router);
         self
     }
 
     pub(super) fn into_openapi(self) -> OpenApi {
-        self.router.into_openapi()
+        let mut relative = OpenApi::default();
+        for describe in self.descriptions {
+            relative.merge(describe());
+        }
+        OpenApi::default().nest(API_BASE, relative)
     }
 
     /// Returns the handlers, and the policies for the middleware to enforce.
     pub(super) fn into_parts(self) -> (Router<S>, RouteTable) {
-        (self.router.into(), RouteTable(self.declared))
+        (self.router, RouteTable(self.declared))
     }
 }
 
@@ -152,16 +188,13 @@ fn matches_segments(pattern: &str, path: &str) -> bool {
 }
 
 /// Returns the method of an annotated handler.
-fn method_of(item: &PathItem) -> Method {
-    let operations = [
-        (Method::GET, &item.get),
-        (Method::PUT, &item.put),
-        (Method::POST, &item.post),
-        (Method::PATCH, &item.patch),
-        (Method::DELETE, &item.delete),
-    ];
-    let mut declared = operations.into_iter().filter(|(_, operation)| operation.is_some());
-    let (method, _) = declared.next().expect("the API uses only these methods");
-    assert!(declared.next().is_none(), "each method is declared with its own policy");
-    method
+fn method_of(declared: &[HttpMethod]) -> Method {
+    match declared {
+        [HttpMethod::Get] => Method::GET,
+        [HttpMethod::Put] => Method::PUT,
+        [HttpMethod::Post] => Method::POST,
+        [HttpMethod::Patch] => Method::PATCH,
+        [HttpMethod::Delete] => Method::DELETE,
+        _ => unreachable!("each handler has exactly one of the API's methods"),
+    }
 }

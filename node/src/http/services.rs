@@ -5,7 +5,7 @@
 use super::policy::{RoutePolicy, ScopeRule};
 use super::problem::{Body, Failure, PathParams, QueryString, no_such_service, problem};
 use super::requests::RemoteAddr;
-use super::routes::Routes;
+use super::routes::{Routes, endpoint};
 use super::service_query::ServiceQuery;
 use crate::checks::policy::CheckRequester;
 use crate::handle::NodeHandle;
@@ -21,7 +21,6 @@ use axum::response::Response;
 use rumormill_api::{HeartbeatBody, InstanceBody, InstanceList, Problem, Role};
 use rumormill_core::Instance;
 use std::sync::Arc;
-use utoipa_axum::routes;
 
 /// Maximum number of instance IDs that an error message suggests.
 const SUGGESTED_MAX: usize = 8;
@@ -29,19 +28,19 @@ const SUGGESTED_MAX: usize = 8;
 pub(super) fn routes() -> Routes {
     Routes::new()
         .api_route(
-            routes!(services),
+            endpoint!(services),
             RoutePolicy::new(Role::Read, ScopeRule::Filtered, SyncRequirement::Seed),
         )
         .api_route(
-            routes!(publish),
+            endpoint!(publish),
             RoutePolicy::new(Role::Write, ScopeRule::Refused, SyncRequirement::Revocations),
         )
         .api_route(
-            routes!(heartbeat),
+            endpoint!(heartbeat),
             RoutePolicy::new(Role::Write, ScopeRule::Refused, SyncRequirement::Revocations),
         )
         .api_route(
-            routes!(withdraw),
+            endpoint!(withdraw),
             RoutePolicy::new(Role::Write, ScopeRule::Refused, SyncRequirement::Revocations),
         )
 }

@@ -4,7 +4,7 @@
 
 use super::policy::{RoutePolicy, ScopeRule};
 use super::problem::{Failure, QueryString};
-use super::routes::Routes;
+use super::routes::{Routes, endpoint};
 use crate::client::query_value;
 use crate::read::{ReadInterrupted, ScopedReader};
 use crate::runtime::gate::SyncRequirement;
@@ -14,16 +14,15 @@ use rumormill_core::store::{Fact, FactRecord};
 use rumormill_core::{Instant, Store, TraceRecord};
 use serde::Deserialize;
 use utoipa::IntoParams;
-use utoipa_axum::routes;
 
 pub(super) fn routes() -> Routes {
     Routes::new()
         .api_route(
-            routes!(trace),
+            endpoint!(trace),
             RoutePolicy::new(Role::Read, ScopeRule::Filtered, SyncRequirement::Revocations),
         )
         .api_route(
-            routes!(facts),
+            endpoint!(facts),
             RoutePolicy::new(Role::Read, ScopeRule::Filtered, SyncRequirement::Revocations),
         )
 }

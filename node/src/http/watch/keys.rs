@@ -8,7 +8,7 @@ use crate::http::admission::Admission;
 use crate::http::authorization::{Permissions, select_keys_in_scope};
 use crate::http::policy::{RoutePolicy, ScopeRule};
 use crate::http::problem::{Failure, QueryString};
-use crate::http::routes::Routes;
+use crate::http::routes::{Routes, endpoint};
 use crate::http::{sse, upgrade};
 use crate::observability::events::WatchFrom;
 use crate::read::{Preamble, ScopedReader, WatchFeed};
@@ -25,11 +25,10 @@ use serde_json::json;
 use std::convert::Infallible;
 use tokio_tungstenite::tungstenite::Message;
 use utoipa::IntoParams;
-use utoipa_axum::routes;
 
 pub(super) fn routes() -> Routes {
     Routes::new().api_route(
-        routes!(watch),
+        endpoint!(watch),
         RoutePolicy::new(Role::Read, ScopeRule::Filtered, SyncRequirement::Revocations),
     )
 }

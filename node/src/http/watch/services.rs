@@ -7,7 +7,7 @@ use crate::cluster::Updates;
 use crate::http::admission::Admission;
 use crate::http::policy::{RoutePolicy, ScopeRule};
 use crate::http::problem::{Failure, QueryString, problem};
-use crate::http::routes::Routes;
+use crate::http::routes::{Routes, endpoint};
 use crate::http::service_query::ServiceQuery;
 use crate::read::{ReadInterrupted, ScopedReader, json};
 use crate::runtime::convert;
@@ -20,12 +20,11 @@ use rumormill_api::{Catalog, InstanceView, Role};
 use std::convert::Infallible;
 use std::sync::Arc;
 use tokio::task::yield_now;
-use utoipa_axum::routes;
 use xxhash_rust::xxh3::Xxh3Default;
 
 pub(super) fn routes() -> Routes {
     Routes::new().api_route(
-        routes!(watch_services),
+        endpoint!(watch_services),
         RoutePolicy::new(Role::Read, ScopeRule::Filtered, SyncRequirement::Ready),
     )
 }
