@@ -25,7 +25,7 @@ mod suspicion;
 pub(crate) use absent::{DIAL_INTERVAL, DIAL_PERIOD};
 pub use check::CheckResult;
 pub(crate) use death_reports::DeathReportVerdict;
-pub(crate) use inactive::InactiveAction;
+pub(crate) use inactive::{InactiveAction, LEAVING_MAX};
 pub use instance::{Instance, TaggedAddress, TtlCheck, Weights};
 pub use list::{MemberMap, Members};
 pub use member::{Member, OUTBOUND_ONLY_TAG, Status};

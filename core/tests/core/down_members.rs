@@ -1,7 +1,7 @@
 //! Nodes agree about the members that are down, and about their instances.
 
 use crate::net::{Net, config, id};
-use rumormill_core::{Duration, Instance, MessageKind, Service, Status, Tuning};
+use rumormill_core::{Duration, Engine, Event, Input, Instance, MessageKind, Service, Status, Store, Tuning};
 
 /// Registers an instance that does not fit in a member record, kills its node, and waits for the detection.
 fn register_and_kill(net: &mut Net, name: &str) {
@@ -89,4 +89,53 @@ fn down_records_are_not_repeated_to_equal_or_released_peers() {
     let before = received(&net);
     net.run(Duration::from_secs(60));
     assert_eq!(received(&net), before);
+}
+
+/// Returns a cluster of a hub, an outbound-only node and a released node.
+fn cluster_with_a_site() -> Net {
+    let mut net = Net::joined(&["hub"], Tuning::default());
+    net.released.insert(id("old"));
+    net.start(config("old", &["hub"], Tuning::default()), 1);
+    let config = config("site", &["hub"], Tuning::default());
+    let store = Store::new(id("site"), config.generation);
+    let site = Engine::outbound_only(config, store, 3, net.now).expect("a valid configuration");
+    net.engines.insert(id("site"), site);
+    net.hand("site", Input::Timeout);
+    net.run(Duration::from_secs(15));
+    assert_eq!(status_of_site(&net, "old"), Some(Status::Alive));
+    net
+}
+
+fn status_of_site(net: &Net, at: &str) -> Option<Status> {
+    net.engine(at).members().status(&id("site"))
+}
+
+#[test]
+fn dead_outbound_only_member_stays_down_although_a_released_node_marks_it_as_left() {
+    let mut net = cluster_with_a_site();
+    register_and_kill(&mut net, "site");
+    net.run(Duration::from_secs(10));
+    // A real released node broadcasts such a record automatically.
+    net.command("old", |engine, now| engine.forget(&id("site"), now)).expect("the member is down");
+    net.start(config("new", &["old"], Tuning::default()), 1);
+    net.run(Duration::from_secs(20));
+    assert_eq!(status_of_site(&net, "old"), Some(Status::Left));
+    assert_eq!(status_of_site(&net, "hub"), Some(Status::Down));
+    assert_eq!(status_of_site(&net, "new"), Some(Status::Down));
+
+    net.command("hub", |engine, now| engine.forget(&id("site"), now)).expect("the member is down");
+    net.run_until("the removal", |net| status_of_site(net, "new") == Some(Status::Left));
+}
+
+#[test]
+fn graceful_leave_of_an_outbound_only_member_is_no_failure_in_a_cluster_with_a_released_node() {
+    let mut net = cluster_with_a_site();
+    net.command("site", |engine, now| engine.leave(now)).expect("the node is running");
+    net.run(Duration::from_secs(20));
+    net.start(config("new", &["old"], Tuning::default()), 1);
+    net.run(Duration::from_secs(20));
+    assert_eq!(status_of_site(&net, "hub"), Some(Status::Left));
+    for emitted in &net.events {
+        assert!(!matches!(emitted.event, Event::Member { status: Status::Down, .. }), "{emitted:?}");
+    }
 }

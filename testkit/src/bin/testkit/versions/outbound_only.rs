@@ -38,15 +38,27 @@ pub(crate) fn released_node_receives_updates(released: &Binary, current: &Binary
 
     drop(first_hub);
     sleep(RECOVERY_TIME);
-    for _ in 0..30 {
-        let member = edge_member_on(&old)?;
-        ensure!(member["status"] == "alive", "the released node lists {member}");
-        sleep(Duration::from_millis(100));
-    }
+    ensure_lasting_status(&old, "alive")?;
     let nodes = [old, second_hub, edge];
     nodes.iter().try_for_each(|node| node.write("nat", 10))?;
     wait_for_same_keys(&nodes, 31)?;
-    Ok("alive after the loss of its relay, with the same keys".to_owned())
+
+    let [old, hub, edge] = nodes;
+    drop(edge);
+    wait_for("the detection of the crash", || Ok(edge_member_on(&hub)?["status"] == "down"))?;
+    wait_for("the released node to assume a leave", || Ok(edge_member_on(&old)?["status"] == "left"))?;
+    ensure_lasting_status(&hub, "down")?;
+    Ok("alive after the loss of its relay, with the same keys, and down after a crash".to_owned())
+}
+
+/// Checks that `node` lists the outbound-only node with this status for several gossip rounds.
+fn ensure_lasting_status(node: &Node, status: &str) -> anyhow::Result<()> {
+    for _ in 0..30 {
+        let member = edge_member_on(node)?;
+        ensure!(member["status"] == status, "the member should be {status}: {member}");
+        sleep(Duration::from_millis(100));
+    }
+    Ok(())
 }
 
 fn edge_member_on(node: &Node) -> anyhow::Result<Value> {
