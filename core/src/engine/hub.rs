@@ -3,7 +3,7 @@
 //! A hub probes such a peer if its link is silent or has closed. The peer's other hub performs the indirect probe, so
 //! the loss of one link causes no suspicion.
 
-use super::Engine;
+use super::{Engine, Notice};
 use crate::id::{LinkId, NodeId};
 use crate::membership::{Member, Status};
 use crate::state::State;
@@ -56,6 +56,9 @@ impl<S: State> Engine<S> {
         self.repairs.on_peer_lost(peer);
         if self.links.outbound_only_link_count() < self.hub.outbound_only_peers_max {
             return Ok(());
+        }
+        if self.hub.outbound_only_peers_max > 0 {
+            self.queue_notice(Notice::OutboundPeerRejected { peer: peer.clone() });
         }
         self.send_member_sample(link, peer);
         let reason = alloc::format!(

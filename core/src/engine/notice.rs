@@ -59,6 +59,13 @@ pub enum Notice {
         /// The address that the member advertises.
         address: Address,
     },
+    /// This hub has reached its [limit](Engine::set_outbound_peers_max), and has rejected an outbound-only node. A node
+    /// whose limit is 0 does not report this.
+    #[non_exhaustive]
+    OutboundPeerRejected {
+        /// The outbound-only node.
+        peer: NodeId,
+    },
 }
 
 impl Notice {

@@ -82,6 +82,14 @@ pub(crate) fn engine_notice(node: &NodeId, notice: &Notice) {
                 %node, %hub, reason, "a member has no room for this node; raise outbound_peers_max there, or add a hub"
             )
         }
+        Notice::OutboundPeerRejected { peer, .. }
+            if is_warning_due("rejected peer", node, Duration::ZERO) =>
+        {
+            warn!(
+                target: TARGET,
+                %node, %peer, "rejected an outbound-only node because this hub is full; raise outbound_peers_max, or add a hub"
+            )
+        }
         Notice::Undiallable { member, address, .. }
             if is_warning_due("undiallable", node, Duration::ZERO) =>
         {
