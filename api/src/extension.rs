@@ -45,6 +45,9 @@ pub struct StatusExtension {
     /// `store.bytes` are 0, and `capacity` is absent.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub scope: Option<Vec<String>>,
+    /// The number of keys whose latest write no other node is known to have. Only the response to a leave has this field.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub unreplicated_keys: Option<u64>,
 }
 
 /// The limits on the size of a node's store, and how much of them is used.

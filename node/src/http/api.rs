@@ -15,6 +15,7 @@ use super::{cluster, peers};
 use crate::handle::NodeHandle;
 use crate::read::ScopedReader;
 use crate::runtime::gate::SyncRequirement;
+use crate::runtime::store_driver::extended_status;
 use crate::trust::{Claims, InvalidTokenId, TokenId};
 use axum::extract::State;
 use axum::http::StatusCode;
@@ -240,5 +241,11 @@ async fn join(
 ))]
 async fn leave(State(node): State<NodeHandle>) -> Result<Json<ExtendedStatus>, Failure> {
     node.leave().await?;
-    Ok(Json(node.extended_status().await?))
+    // The node may stop at any time now, so one call reads both values.
+    let status = node.call_driver(|driver| {
+        let mut status = extended_status(driver);
+        status.extension.unreplicated_keys = Some(driver.engine.left_behind());
+        status
+    });
+    Ok(Json(status.await?))
 }

@@ -19,8 +19,8 @@ use futures_util::{StreamExt, stream};
 use rumormill_api::exact::{EntryView, Json, SetBody, WatchEvent};
 use rumormill_api::http::KeyPage;
 use rumormill_api::{
-    CounterBody, CounterView, EntryExtension, Extended, JoinBody, JoiningView, MemberList, MemberView,
-    RevokeBody, SetKind, StatusView, SyncView,
+    CounterBody, CounterView, EntryExtension, Extended, ExtendedStatus, JoinBody, JoiningView, MemberList,
+    MemberView, RevokeBody, SetKind, StatusView, SyncView,
 };
 use rumormill_core::membership::OUTBOUND_ONLY_TAG;
 use rumormill_core::{Generation, Kind};
@@ -30,7 +30,7 @@ use serde::Deserialize;
 use serde_json::value::to_raw_value;
 use serde_json::{Value, json};
 use status::format_seconds;
-use std::io::{IsTerminal, stderr};
+use std::io::{IsTerminal, Write, stderr};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use tokio::time::sleep;
 use tracing::warn;
@@ -334,13 +334,14 @@ async fn fetch_diagnostics(node: &Client) -> Result<Value, ClientError> {
 
 async fn leave(target: &TargetNode) -> anyhow::Result<()> {
     let client = client(target)?;
-    let status: StatusView =
+    let status: ExtendedStatus =
         client.send(Method::POST, "leave", None::<&()>).await.map_err(explain_client_error)?;
-    if target.json {
-        print_json(&status)
-    } else {
-        print(&format!("{} has left '{}'\n", status.node, status.cluster))
+    let StatusView { node, cluster, disk, .. } = &status.base;
+    if let Some(keys @ 1..) = status.extension.unreplicated_keys {
+        let advice = if disk.is_some() { "; keep its data directory" } else { ", which may be lost" };
+        let _ = writeln!(stderr(), "warning: {node} could not hand off {keys} of its keys{advice}");
     }
+    if target.json { print_json(&status) } else { print(&format!("{node} has left '{cluster}'\n")) }
 }
 
 async fn join(other: String, target: &TargetNode) -> anyhow::Result<()> {
