@@ -29,7 +29,7 @@ pub(crate) enum Command {
         #[arg(long, value_name = "URL", default_value = "http://127.0.0.1:7700")]
         node: String,
     },
-    /// Run the simulations and write docs/simulations.md (a few minutes)
+    /// Run the simulations and write docs/simulations.md (up to an hour)
     Tables {
         /// Print only these tables, and do not write the file
         #[arg(value_name = "NAME")]
