@@ -67,7 +67,7 @@ pub struct NodeBuilder {
     pub(super) listen: Option<String>,
     pub(super) advertise: Option<String>,
     pub(super) join: Vec<String>,
-    pub(super) require_seed: bool,
+    pub(super) require_seed: Option<bool>,
     pub(super) outbound_only: bool,
     pub(super) outbound_peers_max: Option<u32>,
     pub(super) tags: Tags,
@@ -188,11 +188,16 @@ impl NodeBuilder {
     /// Sets whether a node without data stays unready until it has reached a [seed](Self::join). A node that has no seed
     /// other than itself waits for any peer. Writes fail until the node is ready.
     ///
-    /// By default, a node that finds no peer within 10 s assumes that it is the first of its cluster.
+    /// By default, only an [outbound-only](Self::outbound_only) node waits. Any other node that finds no peer within 10 s
+    /// assumes that it is the first of its cluster.
     #[must_use]
     pub fn require_seed(mut self, is_required: bool) -> Self {
-        self.require_seed = is_required;
+        self.require_seed = Some(is_required);
         self
+    }
+
+    pub(super) fn is_seed_required(&self) -> bool {
+        self.require_seed.unwrap_or(self.outbound_only)
     }
 
     /// Sets whether the node is outbound-only, so that it needs no open port and can run behind NAT.

@@ -195,7 +195,7 @@ impl NodeBuilder {
         engine.set_zone_tag(self.zone_tag_name());
         engine.set_crash_detection(self.crash_detection);
         engine.set_ack_limit(self.ack_limit);
-        engine.set_require_seed(self.require_seed);
+        engine.set_require_seed(self.is_seed_required());
         engine.rejoin(contacts, clock.now());
         if let Some(timeout) = self.sync_timeout {
             engine.set_sync_timeout(crate::write::to_engine_duration(timeout));
@@ -231,7 +231,7 @@ impl NodeBuilder {
             advertised_address: endpoint.advertised_address.clone(),
             local_addr: endpoint.local_addr,
             zone_tag: self.zone_tag_name().to_owned(),
-            requires_seed: self.require_seed,
+            requires_seed: self.is_seed_required(),
             caller,
             large_page_budget: MemoryBudget::new(budget_bytes),
             unsent_responses: UnsentResponses::new(budget_bytes),

@@ -91,6 +91,19 @@ fn full_hub_refers_the_node_to_another_member() {
     let edge = outbound_only("edge", &full, &[]);
     shows_hubs(&full, "edge", &["other"]);
     until("the warning", || edge.logged("raise outbound_peers_max"));
+    until("the first sync", || (edge.request(&["status"])["sync"]["state"] == "synced").then_some(()));
+    assert_eq!(full.times_logged("outbound_peers_max"), 0, "a limit of 0 is deliberate");
+}
+
+#[test]
+fn full_hub_logs_the_node_that_it_rejects() {
+    let mut command = rumormill(&[]);
+    command.env("RUMORMILL_OUTBOUND_PEERS_MAX", "1");
+    let hub = Process::start_by(command, "hub", "127.0.0.1:0", &[]);
+    let _first = outbound_only("first", &hub, &[]);
+    shows_hubs(&hub, "first", &["hub"]);
+    let _second = outbound_only("second", &hub, &[]);
+    until("the warning", || hub.logged("rejected an outbound-only node"));
 }
 
 #[test]
@@ -118,4 +131,44 @@ fn contradictory_settings_are_usage_errors() {
     let run = ["run", "--outbound-only", "--listen", "127.0.0.1:0"];
     fails(&run, 2, &["needs the address of a hub", "--join"]);
     fails(&[&run[..], &["--advertise", "http://127.0.0.1:1"]].concat(), 2, &["remove --advertise"]);
+}
+
+#[test]
+fn node_without_data_serves_no_keys_until_it_has_reached_a_hub() {
+    let hub_address = free_ports(1);
+    let arguments = ["--outbound-only", "--join", &format!("http://{hub_address}")];
+    let edge = Process::start("edge", "127.0.0.1:0", &arguments);
+    let status = succeeds(&["status", "--url", &edge.url]);
+    assert!(status.starts_with("incident  unknown: the node has not reached another member"), "{status}");
+    // The command waits for longer than an ordinary node takes to conclude that it is alone.
+    fails(&["backup", "--url", &edge.url], 1, &["starting"]);
+
+    let hub = Process::start("hub", &hub_address, &[]);
+    hub.request(&["set", "colour", "blue"]);
+    shows_hubs(&hub, "edge", &["hub"]);
+    until("the key", || succeeds(&["backup", "--url", &edge.url]).contains("blue").then_some(()));
+}
+
+#[test]
+fn node_that_requires_no_seed_accepts_writes_and_reports_them_when_it_leaves() {
+    let mut command = rumormill(&[]);
+    command.env("RUMORMILL_REQUIRE_SEED", "false");
+    let arguments = ["--outbound-only", "--join", &format!("http://{}", free_ports(1))];
+    let edge = Process::start_by(command, "edge", "127.0.0.1:0", &arguments);
+    edge.request(&["set", "colour", "blue"]);
+
+    let output = rumormill(&["leave", "--json", "--url", &edge.url]).output().expect("run the command");
+    assert!(output.status.success(), "{output:?}");
+    let status: Value = serde_json::from_slice(&output.stdout).expect("JSON");
+    assert_eq!(status["unreplicated_keys"], 1);
+    let warning = String::from_utf8_lossy(&output.stderr);
+    assert!(warning.contains("1 of its keys, which may be lost"), "{warning}");
+}
+
+#[test]
+fn node_reports_no_unreplicated_keys_after_a_handoff() {
+    let hub = Process::start("hub", "127.0.0.1:0", &[]);
+    let edge = outbound_only("edge", &hub, &[]);
+    edge.request(&["set", "colour", "blue"]);
+    assert_eq!(edge.request(&["leave"])["unreplicated_keys"], 0);
 }

@@ -94,7 +94,7 @@ pub(crate) fn all_keys() -> Vec<ConfigKey> {
             AllowedValues::Number { min: 0, max: u32::MAX.into() },
             Some(OUTBOUND_PEERS_MAX.into()),
         ),
-        node("require_seed", AllowedValues::Bool, Some(false.into())),
+        node("require_seed", AllowedValues::Bool, None),
         node("tags", AllowedValues::List("tags, such as zone=eu-1"), Some(json!([]))),
         node("zone_tag", AllowedValues::Text, Some(DEFAULT_ZONE_TAG.into())),
         node("services", AllowedValues::Services, Some(json!([]))),

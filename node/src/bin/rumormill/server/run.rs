@@ -78,7 +78,10 @@ pub(crate) async fn run(args: RunArgs, mut settings: Settings, log: Arc<LogHandl
         builder = builder.zone_tag(zone_tag);
     }
     builder = builder.crash_detection(settings.crash_detection).ack_limit(settings.ack_limit);
-    builder = builder.require_seed(settings.require_seed).outbound_only(settings.outbound_only);
+    builder = builder.outbound_only(settings.outbound_only);
+    if let Some(is_required) = settings.require_seed {
+        builder = builder.require_seed(is_required);
+    }
     if let Some(peers) = settings.outbound_peers_max {
         builder = builder.outbound_peers_max(peers);
     }

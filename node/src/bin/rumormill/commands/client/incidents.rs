@@ -3,6 +3,7 @@
 use rumormill_api::causes::{self, Group, Input, Record};
 use rumormill_api::rollouts::RolloutView;
 use rumormill_api::{ExtendedIncidentList, MemberList, StatusView};
+use rumormill_core::Status;
 use rumormill_node::client::{Client, ClientError};
 use rumormill_node::history::format_time;
 use std::time::Duration;
@@ -18,11 +19,19 @@ const TIME_LIMIT: Duration = Duration::from_secs(3);
 /// on a node that is not ready.
 pub(super) async fn incident_lines(client: &Client, status: &StatusView) -> Vec<String> {
     let mut lines = match timeout(TIME_LIMIT, describe_open_incidents(client, status)).await {
-        Ok(Ok(lines)) if lines.is_empty() => return vec!["none".to_owned()],
         Ok(Ok(lines)) => lines,
-        Ok(Err(error)) => return vec![format!("unknown: {error}")],
-        Err(_) => return vec!["unknown: the node did not list its instances in time".to_owned()],
+        Ok(Err(error)) => vec![format!("unknown: {error}")],
+        Err(_) => vec!["unknown: the node did not list its instances in time".to_owned()],
     };
+    if status.status == Status::Joining {
+        lines.insert(
+            0,
+            "unknown: the node has not reached another member; its log shows the cause".to_owned(),
+        );
+    }
+    if lines.is_empty() {
+        return vec!["none".to_owned()];
+    }
     if lines.len() > LINES_MAX {
         let omitted = lines.split_off(LINES_MAX);
         lines.push(format!("and {} more; see `rumormill dashboard`", omitted.len()));
