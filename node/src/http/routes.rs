@@ -25,7 +25,7 @@ macro_rules! endpoint {
         #[openapi(paths($handler))]
         struct Description;
         // utoipa generates a type with this name for each annotation.
-    type Annotation = pastey::paste!([<__path_ $handler>]);
+        pastey::paste! { type Annotation = [<__path_ $handler>]; }
         let describe = <Description as utoipa::OpenApi>::openapi;
         $crate::http::routes::Endpoint::new::<Annotation, _>($handler, describe)
     }};

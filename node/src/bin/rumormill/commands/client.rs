@@ -30,7 +30,7 @@ use serde::Deserialize;
 use serde_json::value::to_raw_value;
 use serde_json::{Value, json};
 use status::format_seconds;
-use std::io::{IsTerminal, Write, stderr};
+use std::io::{IsTerminal, stderr};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use tokio::time::sleep;
 use tracing::warn;
@@ -339,7 +339,7 @@ async fn leave(target: &TargetNode) -> anyhow::Result<()> {
     let StatusView { node, cluster, disk, .. } = &status.base;
     if let Some(keys @ 1..) = status.extension.unreplicated_keys {
         let advice = if disk.is_some() { "; keep its data directory" } else { ", which may be lost" };
-        let _ = writeln!(stderr(), "warning: {node} could not hand off {keys} of its keys{advice}");
+        eprintln!("warning: {node} could not hand off {keys} of its keys{advice}");
     }
     if target.json { print_json(&status) } else { print(&format!("{node} has left '{cluster}'\n")) }
 }

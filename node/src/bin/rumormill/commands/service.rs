@@ -6,7 +6,6 @@ use crate::support::output::{print, table};
 use rumormill_api::{InstanceBody, InstanceList, InstanceView, StatusView};
 use rumormill_core::Service;
 use rumormill_node::client::{Client, query_value};
-use std::io::{self, Write};
 
 const NO_ADDRESS: &str = "this node is outbound-only, so the instance has no address, and DNS and templates omit it; \
                           add it again with --address";
@@ -69,7 +68,7 @@ pub(crate) async fn run(command: ServiceCommand) -> anyhow::Result<()> {
     let mut list: InstanceList = response.map_err(explain_client_error)?;
     list.instances.retain(|instance| name.as_ref().is_none_or(|name| *name == instance.name));
     for warning in &list.warnings {
-        let _ = writeln!(io::stderr(), "warning: {warning}");
+        eprintln!("warning: {warning}");
     }
     if target.json {
         return print_json(&list);
