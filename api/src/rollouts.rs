@@ -6,6 +6,7 @@ use crate::exact::Json;
 use crate::history::deserialize_present;
 use rumormill_core::NodeId;
 use serde::{Deserialize, Serialize};
+use std::ops::Not;
 
 /// Body of `POST rollouts/{key}`.
 #[non_exhaustive]
@@ -27,6 +28,16 @@ pub struct RolloutRequest {
     pub soak_ms: Option<u64>,
     /// Time limit of the whole rollout, in milliseconds. Defaults to 15 minutes.
     pub deadline_ms: Option<u64>,
+    /// How long a participant tolerates failed checks after it has staged the value, in milliseconds. By default, it
+    /// does so while the consumers' commands run, for up to 10 seconds.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub warm_up_ms: Option<u64>,
+    /// Whether to accept unhealthy participants. The value must make them healthy.
+    #[serde(default, skip_serializing_if = "Not::not")]
+    pub repair: bool,
+    /// Whether to start although this node is cut off, because the other nodes no longer exist.
+    #[serde(default, skip_serializing_if = "Not::not")]
+    pub alone: bool,
     /// Nodes that do not participate. They receive the value at the commit.
     #[serde(default)]
     #[cfg_attr(feature = "openapi", schema(value_type = Vec<String>))]
@@ -51,6 +62,9 @@ impl RolloutRequest {
             waves: None,
             soak_ms: None,
             deadline_ms: None,
+            warm_up_ms: None,
+            repair: false,
+            alone: false,
             without: Vec::new(),
             unchecked: false,
             dry_run: false,
@@ -77,6 +91,21 @@ pub struct RolloutStart {
     pub plan: String,
     /// The participants that would prevent the start.
     pub obstacles: Vec<Obstacle>,
+    /// The nodes that the rollout does not fully protect. Absent if the responding node runs 0.3.0.
+    pub warnings: Option<Vec<RolloutWarning>>,
+}
+
+/// Nodes that a rollout omits, or that weaken its guarantees.
+#[non_exhaustive]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct RolloutWarning {
+    /// Names of the nodes.
+    pub nodes: Vec<String>,
+    /// One of `excluded`, `left`, `forgotten` and `outdated`.
+    pub cause: String,
+    /// A sentence that names the nodes and the consequence.
+    pub detail: String,
 }
 
 /// A participant that prevents the start of a rollout.
@@ -86,7 +115,7 @@ pub struct RolloutStart {
 pub struct Obstacle {
     /// Name of the node.
     pub node: String,
-    /// One of `down`, `unresponsive`, `no-consumer`, `unhealthy` and `no-check`.
+    /// One of `down`, `unresponsive`, `no-consumer`, `unhealthy`, `no-check` and `outdated`.
     pub cause: String,
     /// A sentence that names the node, the cause and the remedy.
     pub detail: String,
@@ -133,13 +162,22 @@ pub struct RolloutView {
     pub deadline_ms: u64,
     /// Whether a participant without a health check can pass.
     pub unchecked: bool,
+    /// The warm-up in milliseconds. Null for the default.
+    pub warm_up_ms: Option<u64>,
+    /// Whether unhealthy participants start.
+    #[serde(default)]
+    pub repair: bool,
     /// The participants of each wave.
     pub waves: Vec<Vec<ParticipantView>>,
     /// Why the rollout failed, was aborted or was cancelled. A committed rollout has this if a failure or an abort was
     /// concurrent with the commit.
     pub failure: Option<FailureView>,
-    /// Whether the rollout failed in the last hour, and the key has not been written since.
+    /// Whether the rollout recently failed or was committed despite a failure, and the key has not been written since.
     pub is_incident: bool,
+    /// In the response to an abort, whether another node has confirmed it or the cluster has no other node. An
+    /// unconfirmed abort may not stop the rollout.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub abort_confirmed: Option<bool>,
 }
 
 /// The state of a rollout.
@@ -187,6 +225,9 @@ pub struct ParticipantView {
     pub node: String,
     /// The node's latest report. Unless the rollout is running, no participant stages its value.
     pub state: ParticipantState,
+    /// Whether a running rollout waits because this node is down, has left, is unknown or has restarted.
+    #[serde(default)]
+    pub is_down: bool,
 }
 
 /// The latest report of a participant.
@@ -227,7 +268,7 @@ impl ParticipantState {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct FailureView {
-    /// The participant that failed, or the first one that had not passed at the deadline.
+    /// The participant that failed, or the one for which the rollout was waiting at the deadline.
     pub node: Option<String>,
     /// One of `check`, `command`, `consumer`, `restart`, `disk`, `deadline`, `abort` and `write`.
     pub cause: String,

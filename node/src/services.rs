@@ -250,8 +250,8 @@ impl NodeHandle {
     #[doc(hidden)]
     pub async fn add_monitor(&self, instance_id: &str, monitor: &Monitor) -> Result<(), Stopped> {
         let owner = MonitorOwner::Instance(instance_id.to_owned());
-        let last_pass = monitor.last_pass();
-        self.call_driver(|driver| driver.registry.add_monitor(owner, last_pass)).await
+        let recent_runs = monitor.recent_runs();
+        self.call_driver(|driver| driver.registry.add_monitor(owner, recent_runs)).await
     }
 
     /// Checks that a request may change the instance with this ID. The other methods do not check this.

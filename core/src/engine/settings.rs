@@ -29,6 +29,11 @@ impl<S: State> Engine<S> {
         self.seeds.last_responder_at(address, &self.config.id)
     }
 
+    /// Returns `true` if no node has responded yet at one of the seeds.
+    pub(crate) fn has_unanswered_seed(&self) -> bool {
+        self.seeds.unanswered().next().is_some()
+    }
+
     /// Removes a seed.
     pub fn forget_seed(&mut self, address: &Address) {
         self.seeds.remove(address);

@@ -19,6 +19,10 @@ impl<S: State> Engine<S> {
         self.links.peers()
     }
 
+    pub(crate) fn is_linked_to(&self, peer: &NodeId) -> bool {
+        !self.links.established_to(peer).is_empty()
+    }
+
     /// Returns the number of links, including those that are not yet established.
     pub fn link_count(&self) -> u32 {
         self.links.len()

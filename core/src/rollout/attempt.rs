@@ -4,9 +4,12 @@ use super::machine::{Machine, Mark, ServiceState};
 use super::plan::{Cause, Plan};
 use super::status::Status;
 use crate::id::NodeId;
-use crate::time::Instant;
+use crate::time::{Duration, Instant};
 use alloc::string::String;
 use alloc::vec::Vec;
+
+/// Maximum duration of the default warm-up. It bounds the outage that a command causes by waiting for a broken service.
+pub const DEFAULT_WARM_UP_MAX: Duration = Duration::from_secs(10);
 
 #[derive(Debug, Clone)]
 pub(super) enum Attempt {
@@ -21,12 +24,17 @@ pub(super) enum Attempt {
 pub(super) struct StagedValueTrial {
     /// The numbers of the consumers at the start.
     initial_consumer_ids: Vec<u64>,
+    /// Checks that start before this time may fail.
+    warm_up_ends_at: Instant,
+    was_unhealthy_at_start: bool,
     phase: TrialPhase,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum TrialPhase {
     Applying,
+    /// The consumers have confirmed the value, and the warm-up has not ended.
+    WarmingUp,
     Soaking {
         until: Instant,
     },
@@ -53,18 +61,19 @@ impl AttemptStep {
 }
 
 impl Attempt {
-    /// Advances the attempt of `node`. `is_service_free` is `false` while the service runs another rollout.
+    /// Advances the attempt of `node`. `may_start` returns `false` while the node must not stage the value.
     pub(super) fn advance(
         &mut self,
         node: &NodeId,
         status: &Status,
-        is_service_free: bool,
+        may_start: impl Fn() -> bool,
         machine: &dyn Machine,
         now: Instant,
     ) -> Option<AttemptStep> {
         let plan = &status.plan;
         let service = machine.service_state(&plan.service, &plan.key);
-        let is_ready = service.health.is_ok() && !service.consumers.is_empty();
+        let is_health_acceptable = service.health.is_ok() || plan.options.repairs;
+        let is_ready = is_health_acceptable && !service.consumers.is_empty();
         match self {
             // A node without a data directory has no marks, but can receive its own report from a peer.
             Self::NotStarted
@@ -72,15 +81,17 @@ impl Attempt {
             {
                 Some(AttemptStep::fail(Cause::Restart, ""))
             }
-            Self::NotStarted if is_ready && is_service_free && status.is_in_current_wave(node) => {
+            Self::NotStarted if is_ready && status.is_in_current_wave(node) && may_start() => {
                 *self = Self::SavingMark;
                 Some(AttemptStep::SaveMark)
             }
             Self::SavingMark => match machine.start_mark(plan.id) {
-                Mark::Saved if is_ready => {
+                Mark::Saved if is_ready && may_start() => {
                     let consumers = service.consumers.iter().map(|consumer| consumer.number).collect();
                     *self = Self::Staging(StagedValueTrial {
                         initial_consumer_ids: consumers,
+                        warm_up_ends_at: now + plan.options.warm_up.unwrap_or(DEFAULT_WARM_UP_MAX),
+                        was_unhealthy_at_start: service.health.is_err(),
                         phase: TrialPhase::Applying,
                     });
                     Some(AttemptStep::Start)
@@ -115,8 +126,15 @@ impl StagedValueTrial {
         if let Some(rejection) = rejections.find(|rejection| rejection.id == plan.id) {
             return Some(AttemptStep::fail(Cause::Command, &rejection.output));
         }
-        if let Err(output) = &service.health {
-            return Some(AttemptStep::fail(Cause::Check, output));
+        if let Some(failed) = &service.checks.failed
+            && failed.since >= self.warm_up_ends_at
+        {
+            let mut output = failed.output.clone();
+            if self.phase == TrialPhase::Applying {
+                output +=
+                    "\nthe command was still running after the warm-up; if it needs longer, use --warm-up";
+            }
+            return Some(AttemptStep::fail(Cause::Check, &output));
         }
         let have_changed =
             service.consumers.iter().map(|consumer| &consumer.number).ne(&self.initial_consumer_ids);
@@ -129,15 +147,27 @@ impl StagedValueTrial {
 
     fn advance(&mut self, plan: &Plan, service: &ServiceState, now: Instant) -> Option<AttemptStep> {
         let has_checks = service.checks.covers_all_instances || plan.allows_unchecked;
+        if self.phase == TrialPhase::Applying && have_all_consumers_applied(plan, service) {
+            self.phase = TrialPhase::WarmingUp;
+        }
+        let is_healthy = service.health.is_ok();
         match self.phase {
-            TrialPhase::Applying if have_all_consumers_applied(plan, service) => {
-                self.phase = TrialPhase::Soaking { until: now + plan.soak };
+            TrialPhase::WarmingUp => {
+                let awaits_repair = self.was_unhealthy_at_start && !is_healthy;
+                if plan.options.warm_up.is_none() && !awaits_repair {
+                    self.warm_up_ends_at = self.warm_up_ends_at.min(now);
+                }
+                if now >= self.warm_up_ends_at {
+                    self.phase = TrialPhase::Soaking { until: now + plan.soak };
+                }
             }
-            TrialPhase::Soaking { until } if has_checks && service.checks.passed_since >= Some(until) => {
+            TrialPhase::Soaking { until }
+                if is_healthy && has_checks && service.checks.passed_since >= Some(until) =>
+            {
                 self.phase = TrialPhase::Reconfirming { since: now };
             }
             TrialPhase::Reconfirming { since }
-                if service.consumers.iter().all(|consumer| consumer.polled_at > since) =>
+                if is_healthy && service.consumers.iter().all(|consumer| consumer.polled_at > since) =>
             {
                 self.phase = TrialPhase::Passed;
                 return Some(AttemptStep::Pass);

@@ -1,19 +1,24 @@
 //! The operator's commands: start, abort and purge.
 
-use super::plan::{Cause, Failure, OUTPUT_BYTES_MAX, Outcome, Plan, Report, RolloutId, ValueVersion};
+use super::plan::{
+    Cause, Circumstance, Failure, OUTPUT_BYTES_MAX, Options, Outcome, Plan, Report, RolloutId, ValueVersion,
+};
 use super::registers::{PLANNED_KEY_BYTES_MAX, PlanRecord, Write, closing_write, planned_keys, write_report};
 use super::status::Status;
+use super::timer::write_timer;
+use crate::base::record;
 use crate::hash::part;
 use crate::id::NodeId;
 use crate::store::{Key, RESERVED_PREFIX, Reading, Store, VALUE_BYTES_MAX, Value};
 use crate::time::{Duration, Instant};
+use alloc::boxed::Box;
 use alloc::string::String;
 use alloc::vec::Vec;
 
 /// Maximum deadline of a rollout.
 pub const DEADLINE_MAX: Duration = Duration::from_secs(7 * 24 * 3_600);
 
-/// Maximum size of an encoded plan with its value. The rest of the register is reserved for the outcome.
+/// Maximum size of an encoded plan with its value. The rest of the register is reserved for the outcome and the options.
 const PLAN_BYTES_MAX: usize = VALUE_BYTES_MAX - 2 * OUTPUT_BYTES_MAX;
 
 /// A rollout that an operator wants to start. [`Plan`] has the same fields.
@@ -35,6 +40,8 @@ pub struct Proposal {
     pub allows_unchecked: bool,
     /// The name of the operator's access token. May be empty.
     pub token: String,
+    /// The further parameters.
+    pub options: Options,
 }
 
 /// The reason that a rollout cannot start.
@@ -55,34 +62,37 @@ pub enum StartError {
     /// The waves are empty.
     #[error("no node would participate; check the name of the service and the excluded nodes")]
     NoParticipants,
-    /// The deadline is out of range. The field is the total soak time.
-    #[error("the deadline must exceed the soak time of all waves ({0}), and can be at most 7 days")]
+    /// The deadline is out of range. The field is the total soak and warm-up time.
+    #[error(
+        "the deadline must exceed the soak and warm-up time of all waves ({0}), and can be at most 7 days"
+    )]
     Deadline(Duration),
-    /// A rollout of the same key or service is running. The field is its key.
-    #[error("a rollout of '{0}' is running; wait until it ends, or abort it")]
-    Running(Key),
+    /// A rollout of the same key or service is running. The field is its plan.
+    #[error("a rollout of '{}' is running; wait until it ends, or abort it", .0.key)]
+    Running(Box<Plan>),
     /// The commit would be older than the value that it replaces.
     #[error("the key's timestamp is in the future; check the clocks of all nodes, and set the key again")]
     FutureTimestamp,
 }
 
-/// Returns the plan for a proposal, and the write that starts it.
-pub fn start(proposal: Proposal, store: &Store, now: Instant) -> Result<(Plan, Write), StartError> {
-    let Proposal { key, value, service, waves, soak, deadline, allows_unchecked, token } = proposal;
+/// Returns the plan for a proposal, and the writes that start it.
+pub fn start(proposal: Proposal, store: &Store, now: Instant) -> Result<(Plan, [Write; 2]), StartError> {
+    let Proposal { key, value, service, waves, soak, deadline, allows_unchecked, token, options } = proposal;
     let base = stable_version(store, &key)?;
     if waves.iter().all(Vec::is_empty) {
         return Err(StartError::NoParticipants);
     }
-    let total_soak = soak * waves.len() as u64;
-    if deadline <= total_soak || deadline > DEADLINE_MAX {
-        return Err(StartError::Deadline(total_soak));
+    let wave_duration = soak + options.warm_up.unwrap_or_default();
+    let total_duration = wave_duration * waves.len() as u64;
+    if deadline <= total_duration || deadline > DEADLINE_MAX {
+        return Err(StartError::Deadline(total_duration));
     }
     for other in planned_keys(store, "").iter().filter_map(|key| Status::read(store, key)) {
         if other.is_running() && (other.plan.key == key || other.plan.service == service) {
-            return Err(StartError::Running(other.plan.key));
+            return Err(StartError::Running(Box::new(other.plan)));
         }
     }
-    // The plan's own write gets this timestamp too, so a node that has the plan makes only later writes.
+    // The plan's own write gets at least this timestamp, so a node that has the plan makes only later writes.
     let stamp = store.next_stamp(now);
     if stamp <= base.stamp {
         return Err(StartError::FutureTimestamp);
@@ -91,12 +101,14 @@ pub fn start(proposal: Proposal, store: &Store, now: Instant) -> Result<(Plan, W
     let origin = part(writer.node.as_str(), &[writer.generation.0, store.sequence().into()]) as u32;
     let id = RolloutId { stamp, origin };
     let target = ValueVersion::new(&value, stamp);
-    let plan = Plan { id, key, base, target, service, waves, soak, deadline, allows_unchecked, token };
+    let plan =
+        Plan { id, key, base, target, service, waves, soak, deadline, allows_unchecked, token, options };
     let record = PlanRecord { plan, staged_value: Some(value), outcome: Outcome::default() };
-    match record.to_write() {
-        Some(write) if write.value.len() <= PLAN_BYTES_MAX => Ok((record.plan, write)),
-        _ => Err(StartError::TooLarge),
+    if record::encode(&record).len() > PLAN_BYTES_MAX {
+        return Err(StartError::TooLarge);
     }
+    let writes = [write_timer(&record.plan), record.to_write().ok_or(StartError::TooLarge)?];
+    Ok((record.plan, writes))
 }
 
 fn stable_version(store: &Store, key: &Key) -> Result<ValueVersion, StartError> {
@@ -111,6 +123,12 @@ fn stable_version(store: &Store, key: &Key) -> Result<ValueVersion, StartError> 
         Some(_) => Err(StartError::Ineligible),
         None => Err(StartError::Absent),
     }
+}
+
+/// Returns the write that aborts a running rollout whose access token has been revoked.
+pub fn abort_for_revocation(plan: &Plan, store: &Store, now: Instant) -> Option<Write> {
+    let failure = Failure::from_circumstance(Circumstance::TokenRevoked, None, store.unix(now));
+    closing_write(plan, Outcome { committed_at: None, failure: Some(failure) })
 }
 
 /// Returns the write that aborts the rollout of `key`, or `None` if none is running.

@@ -2,12 +2,14 @@
 
 use super::attempt::{Attempt, AttemptStep};
 use super::machine::Machine;
-use super::plan::{Cause, Failure, Plan, Report, RolloutId};
+use super::plan::{Cause, Circumstance, Failure, Plan, Report, RolloutId, Starter};
 use super::registers::{PlanRecord, Write, closing_write, plan_revisions, write_report};
 use super::status::{Stage, Status};
+use super::timer::{is_timer_missing, time_left};
 use crate::hash::part;
 use crate::id::NodeId;
 use crate::ordered::Map;
+use crate::sort::sort_by;
 use crate::store::{Key, Store, Value};
 use crate::time::{Duration, Instant};
 use alloc::string::String;
@@ -57,6 +59,17 @@ pub struct Rollouts {
     plan_register_hashes: Map<Key, u64>,
     /// The plans that can still require an action.
     active: Vec<ActiveRollout>,
+    has_decided: bool,
+}
+
+/// Whether other rollouts need the local service. A check could not tell which of two values had broken it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum ServiceAvailability {
+    Free,
+    Occupied,
+    /// An earlier rollout has yet to try its value here. It has precedence, so that two rollouts never wait for each
+    /// other's machines.
+    Reserved,
 }
 
 #[derive(Debug, Clone)]
@@ -84,14 +97,19 @@ impl Rollouts {
     /// - after a key under [`PREFIX`](super::PREFIX) has changed;
     /// - in each round, because a concurrent plan can arrive without an event;
     /// - at the [deadline](Self::deadline);
-    /// - unless the node [is idle](Self::is_idle), after a change of a planned key, a health, a mark or a consumer.
+    /// - unless the node [is idle](Self::is_idle), after a change of a planned key, a health, a mark, a consumer
+    ///   or the revocations.
     pub fn decide(&mut self, store: &Store, machine: &dyn Machine, now: Instant) -> Vec<Action> {
         self.read_plans(store, now);
+        sort_by(&mut self.active, |a, b| a.record.plan.id.cmp(&b.record.plan.id));
         let mut actions = Vec::new();
         for index in 0..self.active.len() {
-            let is_service_free = self.is_service_free(&self.active[index].record.plan.service);
-            self.active[index].decide(is_service_free, &mut actions, store, machine, now);
+            let availability = self.service_availability(&self.active[index].record.plan);
+            let active = &mut self.active[index];
+            active.update_deadline(!self.has_decided, store, now);
+            active.decide(availability, &mut actions, store, machine, now);
         }
+        self.has_decided = true;
         self.active.retain(|active| {
             active.needs_closing || active.commit_or_close_at.is_some() || active.attempt.occupies_service()
         });
@@ -125,10 +143,22 @@ impl Rollouts {
         self.active.iter().map(ActiveRollout::deadline).min()
     }
 
-    /// Returns `true` if no attempt uses the service. A check could not tell which of two values had broken it.
-    fn is_service_free(&self, service: &str) -> bool {
-        let mut attempts = self.active.iter().filter(|active| active.attempt.occupies_service());
-        attempts.all(|active| active.record.plan.service != service)
+    fn service_availability(&self, plan: &Plan) -> ServiceAvailability {
+        let mut availability = ServiceAvailability::Free;
+        for other in &self.active {
+            let other_plan = &other.record.plan;
+            if other_plan.id == plan.id || other_plan.service != plan.service {
+                continue;
+            }
+            let is_waiting = other.has_reached_live_stage && matches!(other.attempt, Attempt::NotStarted);
+            if is_waiting && other_plan.id < plan.id {
+                return ServiceAvailability::Reserved;
+            }
+            if other.attempt.occupies_service() {
+                availability = ServiceAvailability::Occupied;
+            }
+        }
+        availability
     }
 
     fn read_plans(&mut self, store: &Store, now: Instant) {
@@ -170,9 +200,20 @@ impl ActiveRollout {
         }
     }
 
+    fn update_deadline(&mut self, predates_process: bool, store: &Store, now: Instant) {
+        let plan = &self.record.plan;
+        let remaining = match time_left(store, plan, now) {
+            Some(remaining) => remaining,
+            // Without a timer, only the wall clock shows how much time passed before a restart.
+            None if predates_process => plan.deadline_at().since(store.unix(now)),
+            None => return,
+        };
+        self.expires_at = self.expires_at.min(now + remaining);
+    }
+
     fn decide(
         &mut self,
-        is_service_free: bool,
+        availability: ServiceAvailability,
         actions: &mut Vec<Action>,
         store: &Store,
         machine: &dyn Machine,
@@ -180,11 +221,13 @@ impl ActiveRollout {
     ) {
         let node = &store.writer().node;
         let unix = store.unix(now);
-        let status = self.local_status(store, now);
+        let status = self.local_status(availability, store, machine, now);
         let plan = &status.plan;
         match status.stage() {
             Stage::Live => {
-                if let Some(step) = self.attempt.advance(node, &status, is_service_free, machine, now) {
+                let may_start =
+                    || availability == ServiceAvailability::Free && may_proceed(&status, store, machine);
+                if let Some(step) = self.attempt.advance(node, &status, may_start, machine, now) {
                     actions.push(self.action_for(step, node, unix));
                     return;
                 }
@@ -194,7 +237,7 @@ impl ActiveRollout {
             Stage::Committed | Stage::Stopped(_) => self.attempt = Attempt::Ended,
         }
 
-        let can_commit = self.can_commit(&status);
+        let can_commit = self.can_commit(&status, store, machine);
         let can_close = self.needs_closing && !status.is_running();
         if !can_commit && !can_close {
             self.commit_or_close_at = None;
@@ -217,12 +260,12 @@ impl ActiveRollout {
         self.commit_or_close_at = None;
     }
 
-    fn can_commit(&self, status: &Status) -> bool {
+    fn can_commit(&self, status: &Status, store: &Store, machine: &dyn Machine) -> bool {
         if self.has_committed || self.staged_value.is_none() {
             return false;
         }
         match status.stage() {
-            Stage::Live => status.first_pending().is_none(),
+            Stage::Live => status.first_pending().is_none() && may_proceed(status, store, machine),
             // The closed plan has arrived without the commit, which may have been lost together with its writer.
             Stage::Committed => status.current == Some(status.plan.base),
             Stage::AwaitingBase | Stage::Stopped(_) => false,
@@ -230,7 +273,13 @@ impl ActiveRollout {
     }
 
     /// Returns the status in the replica, together with the failures that depend on this node's memory and clock.
-    fn local_status(&mut self, store: &Store, now: Instant) -> Status {
+    fn local_status(
+        &mut self,
+        availability: ServiceAvailability,
+        store: &Store,
+        machine: &dyn Machine,
+        now: Instant,
+    ) -> Status {
         let mut status = Status::new(store, self.record.clone());
         let unix = store.unix(now);
         let failure = match status.stage() {
@@ -239,8 +288,14 @@ impl ActiveRollout {
             Stage::AwaitingBase if self.has_reached_live_stage => {
                 Some(Failure::new(Cause::Write, None, "", unix))
             }
-            _ if now >= self.expires_at => {
-                Some(Failure::new(Cause::Deadline, status.first_pending(), "", unix))
+            _ if now >= self.expires_at => Some(deadline_failure(&status, store, machine, unix)),
+            _ if is_starter_revoked(&status.plan, machine) => {
+                Some(Failure::from_circumstance(Circumstance::TokenRevoked, None, unix))
+            }
+            _ if availability == ServiceAvailability::Reserved && self.attempt.occupies_service() => {
+                // No other node may know of the conflict, so this node does not wait for its turn.
+                self.commit_or_close_at = Some(now);
+                Some(Failure::from_circumstance(Circumstance::ConcurrentRollout, None, unix))
             }
             _ => None,
         };
@@ -274,6 +329,33 @@ impl ActiveRollout {
             None => self.expires_at,
         }
     }
+}
+
+/// Returns `true` if the value may reach more machines: the deadline is known, and all machines that have the value
+/// still run.
+///
+/// A lost participant does not fail the rollout, because this node may be the one that is cut off.
+fn may_proceed(status: &Status, store: &Store, machine: &dyn Machine) -> bool {
+    !is_timer_missing(store, &status.plan) && first_lost_participant(status, store, machine).is_none()
+}
+
+fn first_lost_participant<'a>(
+    status: &'a Status,
+    store: &Store,
+    machine: &dyn Machine,
+) -> Option<&'a NodeId> {
+    status.plan.participants().find(|node| status.has_lost(node, machine.running_generation(node), store))
+}
+
+fn deadline_failure(status: &Status, store: &Store, machine: &dyn Machine, unix: Instant) -> Failure {
+    match first_lost_participant(status, store, machine) {
+        Some(node) => Failure::from_circumstance(Circumstance::ParticipantLost, Some(node), unix),
+        None => Failure::new(Cause::Deadline, status.first_pending(), "", unix),
+    }
+}
+
+fn is_starter_revoked(plan: &Plan, machine: &dyn Machine) -> bool {
+    matches!(&plan.options.starter, Starter::Token(id) if machine.is_revoked(id))
 }
 
 /// Returns how long a node waits before it commits or closes a plan.

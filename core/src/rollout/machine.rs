@@ -1,6 +1,7 @@
-//! The local facts that a driver supplies: the health of a service, its consumers, and the start marks.
+//! The local facts that a driver supplies: the health of a service, its consumers, the start marks and the members.
 
 use super::plan::RolloutId;
+use crate::id::{Generation, NodeId};
 use crate::store::Key;
 use crate::time::Instant;
 use alloc::string::String;
@@ -13,6 +14,12 @@ pub trait Machine {
 
     /// Returns the state of a start mark. Marks survive a restart if the node has a data directory.
     fn start_mark(&self, id: RolloutId) -> Mark;
+
+    /// Returns the result of [`running_generation`](super::running_generation).
+    fn running_generation(&self, node: &NodeId) -> Option<Generation>;
+
+    /// Returns `true` if the access token with this ID has been revoked.
+    fn is_revoked(&self, token_id: &str) -> bool;
 }
 
 /// The local state of a service.
@@ -27,13 +34,24 @@ pub struct ServiceState {
 }
 
 /// The latest runs of a service's health checks.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Checks {
     /// Whether every instance has a check.
     pub covers_all_instances: bool,
     /// Every check has passed in a run that started at or after this time. `None` if a check has never passed. If
     /// there are no checks, this is the current time.
     pub passed_since: Option<Instant>,
+    /// The most recent failures that reach the threshold of one check.
+    pub failed: Option<FailedChecks>,
+}
+
+/// Enough failed runs of a check to fail a participant. They need not be consecutive.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct FailedChecks {
+    /// All of these runs started at or after this time.
+    pub since: Instant,
+    /// The explanation.
+    pub output: String,
 }
 
 /// The latest request of a program that configures a service.

@@ -2,32 +2,43 @@
 //!
 //! A rollout is a write that is timestamped when it starts, and takes effect only after every participant has run it
 //! successfully. The key keeps its stable value until then, so reverting needs no write to it. Nodes coordinate through
-//! reserved registers: one *plan* for each key, and one *report* for each participant.
+//! reserved registers: one *plan* for each key, with a *timer* for its deadline, and one *report* for each participant.
 //!
 //! 1. A plan is live while the key has the value that the plan replaces, and no participant has reported a failure.
-//! 2. A healthy participant starts when all earlier waves have passed. It saves a *start mark* on its disk, and then
-//!    stages the value for its *consumers*, the programs that configure the service.
-//! 3. The soak begins when all consumers have confirmed the value. The participant passes on health checks that started
-//!    after the soak, once the consumers have confirmed again.
-//! 4. A failed check or command, a change of consumers, a restart, the deadline or an abort ends the rollout.
-//! 5. A node that sees a live plan and all passes writes the value to the key, with the plan's timestamp.
+//! 2. A healthy participant starts when all earlier waves have passed and still run. It saves a *start mark* on its disk,
+//!    and then stages the value for its *consumers*, the programs that configure the service.
+//! 3. The soak begins when all consumers have confirmed the value and the *warm-up* has ended. The participant passes on
+//!    health checks that started after the soak, once the consumers have confirmed again.
+//! 4. Failed checks after the warm-up, a failed command, a change of consumers, a restart, the deadline, an abort or the
+//!    revocation of its token end the rollout.
+//! 5. A node that sees a live plan whose participants have all passed and still run writes the value to the key, with the
+//!    plan's timestamp.
 //! 6. A node that sees an ended plan *closes* it: it replaces the value in the plan with the outcome.
 //!
 //! Nothing here modifies the store or performs I/O. The functions return [`Write`]s, which the driver applies.
 
 mod plan;
 mod registers;
+mod timer;
 mod waves;
 mod status;
 mod commands;
 mod machine;
+mod check_log;
+mod peers;
 mod attempt;
 mod decide;
 
-pub use commands::{DEADLINE_MAX, Proposal, StartError, abort, purge, start};
+pub use attempt::DEFAULT_WARM_UP_MAX;
+pub use check_log::CheckLog;
+pub use commands::{DEADLINE_MAX, Proposal, StartError, abort, abort_for_revocation, purge, start};
 pub use decide::{Action, Rollouts, Staged};
-pub use machine::{Checks, Consumer, Machine, Mark, Rejection, ServiceState};
-pub use plan::{Cause, Failure, OUTPUT_BYTES_MAX, Outcome, Plan, Report, RolloutId, ValueVersion};
+pub use machine::{Checks, Consumer, FailedChecks, Machine, Mark, Rejection, ServiceState};
+pub use peers::{Connectivity, lists_peers, running_generation};
+pub use plan::{
+    Cause, Circumstance, Failure, OUTPUT_BYTES_MAX, Options, Outcome, Plan, Report, RolloutId, Starter,
+    ValueVersion,
+};
 pub use registers::{PREFIX, REPORT_RETENTION, Write, planned_keys};
 pub use status::{Stage, Status};
 pub use waves::{InvalidWaves, Waves};

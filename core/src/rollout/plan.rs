@@ -82,15 +82,53 @@ pub struct Plan {
     pub waves: Vec<Vec<NodeId>>,
     /// How long each participant must run the value.
     pub soak: Duration,
-    /// The time limit, which each node counts from when it first sees the plan.
+    /// The time limit, counted from the start.
     pub deadline: Duration,
     /// Whether a participant without a health check can pass.
     pub allows_unchecked: bool,
     /// The name of the access token that started the rollout. May be empty.
     pub token: String,
+    /// The parameters that 0.3.0 does not know. They are stored at the end of the plan's record.
+    #[serde(skip)]
+    pub options: Options,
+}
+
+/// Further parameters of a [`Plan`]. A plan that 0.3.0 has written or closed has the defaults.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Options {
+    /// The credential that started the rollout.
+    pub starter: Starter,
+    /// How long a participant tolerates failed checks after it has staged the value. `None` selects the default.
+    pub warm_up: Option<Duration>,
+    /// Whether a participant starts although its service is unhealthy.
+    pub repairs: bool,
+}
+
+impl Options {
+    /// Returns `true` if a participant that runs 0.3.0 would not do what the operator has requested.
+    pub fn needs_upgraded_participants(&self) -> bool {
+        self.warm_up.is_some() || self.repairs
+    }
+}
+
+/// The credential that started a rollout.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Starter {
+    /// The plan was written by 0.3.0, which does not record the credential.
+    #[default]
+    Unknown,
+    /// The client used no access token.
+    NoToken,
+    /// The client used the access token with this ID.
+    Token(String),
 }
 
 impl Plan {
+    /// Returns the deadline on the wall clock of the node that started the rollout.
+    pub fn deadline_at(&self) -> Instant {
+        Instant::from_micros(self.id.stamp.0) + self.deadline
+    }
+
     /// Returns the participants in the order of their waves.
     pub fn participants(&self) -> impl Iterator<Item = &NodeId> {
         self.waves.iter().flatten()
@@ -113,18 +151,29 @@ pub enum Report {
 pub struct Failure {
     /// The kind of failure.
     pub cause: Cause,
-    /// The participant that failed, or the first one that had not passed at the deadline.
+    /// The participant that failed, or the one for which the rollout was waiting at the deadline.
     pub node: Option<NodeId>,
     /// The output of the check or command. For an abort, the name of the token.
     pub output: String,
     /// The wall-clock time on the node that noticed the failure.
     pub at: Instant,
+    /// Refines the cause. It is stored at the end of the plan's record, and not in a report.
+    #[serde(skip)]
+    pub circumstance: Option<Circumstance>,
 }
 
 impl Failure {
     pub(super) fn new(cause: Cause, node: Option<&NodeId>, output: &str, at: Instant) -> Self {
         let output = &output[..output.floor_char_boundary(OUTPUT_BYTES_MAX)];
-        Self { cause, node: node.cloned(), output: output.into(), at }
+        Self { cause, node: node.cloned(), output: output.into(), at, circumstance: None }
+    }
+
+    pub(super) fn from_circumstance(circumstance: Circumstance, node: Option<&NodeId>, at: Instant) -> Self {
+        let cause = match circumstance {
+            Circumstance::ParticipantLost => Cause::Deadline,
+            Circumstance::TokenRevoked | Circumstance::ConcurrentRollout => Cause::Abort,
+        };
+        Self { circumstance: Some(circumstance), ..Self::new(cause, node, "", at) }
     }
 }
 
@@ -147,6 +196,17 @@ pub enum Cause {
     Abort,
     /// A client wrote or deleted the key.
     Write,
+}
+
+/// A special case of a [`Cause`]. That enum cannot grow, because 0.3.0 must be able to decode it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Circumstance {
+    /// At the deadline, a participant that had received the value was down.
+    ParticipantLost,
+    /// The access token that started the rollout was revoked.
+    TokenRevoked,
+    /// An earlier rollout of another key needed the same service.
+    ConcurrentRollout,
 }
 
 /// How a rollout ended. It has both a commit and a failure if they were concurrent.

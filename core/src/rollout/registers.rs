@@ -3,10 +3,10 @@
 //! A plan has no TTL, because the expiry of a plan would revive a concurrent one that had lost against it. A report can
 //! expire, because a missing report only prevents progress.
 
-use super::plan::{Outcome, Plan, Report};
+use super::plan::{Circumstance, Options, Outcome, Plan, Report};
 use crate::base::record;
 use crate::hash::chain;
-use crate::id::NodeId;
+use crate::id::{Generation, NodeId};
 use crate::ordered::Map;
 use crate::state::hlc::Hlc;
 use crate::store::{KEY_BYTES_MAX, Key, Merged, Reading, Store, Value, WriteError};
@@ -52,7 +52,7 @@ impl Write {
     }
 }
 
-/// The content of a plan's register. It is an extensible record, so new fields go at the end.
+/// The content of a plan's register. Its encoding is followed by a [`PlanTrailer`].
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(super) struct PlanRecord {
     pub(super) plan: Plan,
@@ -62,14 +62,30 @@ pub(super) struct PlanRecord {
     pub(super) outcome: Outcome,
 }
 
+/// The fields that 0.3.0 skips. The register contains an extensible record, so new fields go at the end.
+#[derive(Serialize, Deserialize)]
+struct PlanTrailer {
+    options: Options,
+    circumstance: Option<Circumstance>,
+}
+
 impl PlanRecord {
+    fn decode(value: &Value) -> Option<Self> {
+        let (mut record, trailer): (Self, PlanTrailer) = decode(value)?;
+        record.plan.options = trailer.options;
+        if let Some(failure) = &mut record.outcome.failure {
+            failure.circumstance = trailer.circumstance;
+        }
+        Some(record)
+    }
+
     /// Returns all concurrent records of `key`, or none if one of them has an unknown format.
     pub(super) fn read_all(store: &Store, key: &Key) -> Vec<Self> {
         let Some(register) = plan_key(key) else { return Vec::new() };
         let (writes, _) = store.register_writes(&register);
         let values = writes.iter().filter_map(|write| write.value);
         let is_valid = |record: &Self| record.plan.key == *key && record.plan.participants().next().is_some();
-        let records: Option<Vec<Self>> = values.map(|value| decode(value).filter(is_valid)).collect();
+        let records: Option<Vec<Self>> = values.map(|value| Self::decode(value).filter(is_valid)).collect();
         records.unwrap_or_default()
     }
 
@@ -87,7 +103,9 @@ impl PlanRecord {
 
     /// Returns the write that stores this record, or `None` if the key or the record is too long.
     pub(super) fn to_write(&self) -> Option<Write> {
-        let value = Value::bytes(&record::encode(self)).ok()?;
+        let circumstance = self.outcome.failure.as_ref().and_then(|failure| failure.circumstance);
+        let trailer = PlanTrailer { options: self.plan.options.clone(), circumstance };
+        let value = Value::bytes(&record::encode(&(self, trailer))).ok()?;
         Some(Write { key: plan_key(&self.plan.key)?, value, ttl: None, stamp: None })
     }
 }
@@ -150,6 +168,15 @@ pub(super) fn read_reports(store: &Store, plan: &Plan) -> Map<NodeId, Report> {
         }
     }
     reports
+}
+
+/// Returns the generation of the writer of a participant's report.
+pub(super) fn report_generation(store: &Store, plan: &Plan, node: &NodeId) -> Option<Generation> {
+    let key = Key::new(&format!("{}{node}", report_key_prefix(plan))).ok()?;
+    match store.get(&key).next()? {
+        Reading::Register { author, .. } => Some(author.generation),
+        _ => None,
+    }
 }
 
 pub(super) fn last_report_stamp(store: &Store, plan: &Plan) -> Option<Hlc> {

@@ -1,8 +1,8 @@
 //! The state of a rollout, as far as one replica shows it.
 
 use super::plan::{Cause, Failure, Outcome, Plan, Report, ValueVersion};
-use super::registers::{PlanRecord, last_report_stamp, read_reports};
-use crate::id::NodeId;
+use super::registers::{PlanRecord, last_report_stamp, read_reports, report_generation};
+use crate::id::{Generation, NodeId};
 use crate::ordered::Map;
 use crate::store::{Key, Store, Value};
 use crate::time::Instant;
@@ -101,6 +101,15 @@ impl Status {
     /// Returns the first participant that has not passed.
     pub fn first_pending(&self) -> Option<&NodeId> {
         self.plan.participants().find(|node| self.reports.get(*node) != Some(&Report::Passed))
+    }
+
+    /// Returns `true` if `node` has received the value, and has since gone down or restarted. `running` is its
+    /// [current generation](super::running_generation).
+    pub fn has_lost(&self, node: &NodeId, running: Option<Generation>, store: &Store) -> bool {
+        let Some(reporter) = report_generation(store, &self.plan, node) else { return false };
+        // A node that has restarted is a member again before it can report its failure. The generation of a writer
+        // can be greater than that of its process, but not less.
+        running.is_none_or(|running| running > reporter)
     }
 
     /// Returns `true` if `node` is in the first wave that has not passed completely.

@@ -1,6 +1,8 @@
 //! The stored format of plans and reports. Later versions must read these bytes.
 
-use rumormill_core::rollout::{Cause, Failure, Plan, Report, RolloutId, Status, ValueVersion};
+use rumormill_core::rollout::{
+    Cause, Circumstance, Failure, Options, Plan, Report, RolloutId, Starter, Status, ValueVersion,
+};
 use rumormill_core::store::{Key, Store, Value};
 use rumormill_core::{Duration, Generation, Hlc, Instant, NodeId};
 
@@ -35,6 +37,7 @@ fn open_plan_is_read() {
         deadline: Duration::from_micros(20),
         allows_unchecked: true,
         token: "t".to_owned(),
+        options: Options::default(),
     };
     assert_eq!(status.plan, expected);
     assert_eq!(status.value, Value::text("v").ok());
@@ -47,8 +50,13 @@ fn closed_plan_is_read_with_each_cause() {
     for (code, cause) in (0..).zip([Check, Command, Consumer, Restart, Disk, Deadline, Abort, Write]) {
         let failure: &[u8] = &[code, 1, 1, b'a', 1, b'x', 29];
         let status = read(&[&[0, 1, 30, 1], failure].concat(), &[&[2], failure].concat()).unwrap();
-        let expected =
-            Failure { cause, node: Some(node()), output: "x".to_owned(), at: Instant::from_micros(29) };
+        let expected = Failure {
+            cause,
+            node: Some(node()),
+            output: "x".to_owned(),
+            at: Instant::from_micros(29),
+            circumstance: None,
+        };
         assert_eq!(status.committed_at, Some(Instant::from_micros(30)));
         assert_eq!(status.failure.as_ref(), Some(&expected));
         assert_eq!(status.reports.get(&node()), Some(&Report::Failed(expected)));
@@ -59,4 +67,21 @@ fn closed_plan_is_read_with_each_cause() {
 fn unknown_report_is_not_a_pass_and_unknown_plan_does_not_run() {
     assert_eq!(read(b"\x01\x00\x011", b"\x63").unwrap().first_pending(), Some(&node()));
     assert!(read(b"\x01\x63", b"\x01").is_none());
+}
+
+#[test]
+fn options_and_circumstance_follow_the_outcome() {
+    use Circumstance::{ConcurrentRollout, ParticipantLost, TokenRevoked};
+    let outcome: &[u8] = &[0, 0, 1, 6, 0, 0, 29];
+    let options: &[u8] = b"\x02\x02id\x01\x07\x01";
+    let expected = Options {
+        starter: Starter::Token("id".to_owned()),
+        warm_up: Some(Duration::from_micros(7)),
+        repairs: true,
+    };
+    for (code, circumstance) in (0..).zip([ParticipantLost, TokenRevoked, ConcurrentRollout]) {
+        let status = read(&[outcome, options, &[1, code]].concat(), b"\x01").unwrap();
+        assert_eq!(status.plan.options, expected);
+        assert_eq!(status.failure.unwrap().circumstance, Some(circumstance));
+    }
 }

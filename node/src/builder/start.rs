@@ -313,7 +313,13 @@ fn maintain_after_engine_outputs(driver: &mut StoreDriver) {
     }
     if driver.rollouts.needs_decision() {
         let now = driver.now();
-        driver.rollouts.decide(&mut driver.engine, &driver.registry, driver.history.as_deref(), now);
+        driver.rollouts.decide(
+            &mut driver.engine,
+            &driver.registry,
+            driver.history.as_deref(),
+            driver.proofs.as_deref(),
+            now,
+        );
         driver.handle_outputs();
     }
 }

@@ -1,12 +1,12 @@
 //! Repeats a check, and reports only the changes of its result, so that a stable service causes no gossip.
 
 use crate::runtime::clock::since_boot;
-use rumormill_core::Health;
 use rumormill_core::membership::metadata::TEXT_BYTES_MAX;
+use rumormill_core::rollout::{CheckLog, FailedChecks};
+use rumormill_core::{Health, Instant as EngineInstant};
 use serde::{Deserialize, Serialize};
 use std::ops::RangeInclusive;
-use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Weak};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
@@ -104,8 +104,12 @@ impl Outcome {
     /// Formats a valid health reason: a single line without control characters, cut to the size limit.
     fn format_health_reason(&self, now: OffsetDateTime) -> String {
         let time = now.truncate_to_second().format(&Rfc3339).unwrap_or_default();
+        self.format_line(&format!("since {time}: "))
+    }
+
+    fn format_line(&self, prefix: &str) -> String {
         let colon = if self.output.trim().is_empty() { "" } else { ":" };
-        let text = format!("since {time}: {}{colon} {}", self.cause, self.output);
+        let text = format!("{prefix}{}{colon} {}", self.cause, self.output);
         let mut line = text.replace(char::is_control, " ").split_whitespace().collect::<Vec<_>>().join(" ");
         line.truncate(line.floor_char_boundary(TEXT_BYTES_MAX));
         line
@@ -122,26 +126,39 @@ pub struct Report {
     pub reason: String,
 }
 
-/// The start of a check's latest run, if that run has passed. A monitor reports only changes, and a rollout needs this too.
+/// The recent runs of a check. A monitor reports only changes, but a rollout judges every run.
+///
+/// The log counts time from the boot. The methods convert it to the clock that now shows `now`.
 #[derive(Debug, Default)]
-pub(crate) struct LastPassingRun {
-    /// Microseconds since boot, or 0 for none.
-    started_since_boot_us: AtomicU64,
-}
+pub(crate) struct RecentRuns(Mutex<CheckLog>);
 
-impl LastPassingRun {
-    /// Returns the start on the clock that now shows `now`.
-    pub(crate) fn started_at(&self, now: rumormill_core::Instant) -> Option<rumormill_core::Instant> {
-        let started_us = self.started_since_boot_us.load(Ordering::Relaxed);
-        if started_us == 0 {
-            return None;
+impl RecentRuns {
+    pub(crate) fn passed_since(&self, now: EngineInstant) -> Option<EngineInstant> {
+        let started_at = self.lock().passed_since()?;
+        Some(now - boot_clock().since(started_at))
+    }
+
+    pub(crate) fn failed(&self, now: EngineInstant) -> Option<FailedChecks> {
+        let mut failed = self.lock().failed()?.clone();
+        failed.since = now - boot_clock().since(failed.since);
+        Some(failed)
+    }
+
+    fn record(&self, outcome: &Outcome, schedule: &Schedule, started_at: EngineInstant) {
+        if outcome.health == Health::Up {
+            return self.lock().record_pass(started_at);
         }
-        Some(now - rumormill_core::Duration::from_micros(since_boot_us().saturating_sub(started_us)))
+        let threshold = schedule.failures_until_degraded.min(schedule.failures_until_down);
+        self.lock().record_failure(&outcome.format_line(""), threshold, started_at);
+    }
+
+    fn lock(&self) -> MutexGuard<'_, CheckLog> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-fn since_boot_us() -> u64 {
-    since_boot().as_micros() as u64
+fn boot_clock() -> EngineInstant {
+    EngineInstant::from_micros(since_boot().as_micros() as u64)
 }
 
 /// Runs one check on its schedule. Runs never overlap.
@@ -154,7 +171,7 @@ pub struct Monitor {
     last_reported: Option<Outcome>,
     consecutive_successes: u32,
     consecutive_failures: u32,
-    last_pass: Arc<LastPassingRun>,
+    recent_runs: Arc<RecentRuns>,
 }
 
 impl Monitor {
@@ -169,12 +186,12 @@ impl Monitor {
             last_reported: None,
             consecutive_successes: 0,
             consecutive_failures: 0,
-            last_pass: Arc::default(),
+            recent_runs: Arc::default(),
         }
     }
 
-    pub(crate) fn last_pass(&self) -> Weak<LastPassingRun> {
-        Arc::downgrade(&self.last_pass)
+    pub(crate) fn recent_runs(&self) -> Weak<RecentRuns> {
+        Arc::downgrade(&self.recent_runs)
     }
 
     /// Repeats `run` until the result changes.
@@ -184,10 +201,9 @@ impl Monitor {
                 self.ticks.tick().await;
             }
             self.has_run = true;
-            let started_us = since_boot_us();
+            let started_at = boot_clock();
             let outcome = run().await;
-            let passed_us = if outcome.health == Health::Up { started_us } else { 0 };
-            self.last_pass.started_since_boot_us.store(passed_us, Ordering::Relaxed);
+            self.recent_runs.record(&outcome, &self.schedule, started_at);
             if let Some(outcome) = self.apply_thresholds(outcome) {
                 return Report {
                     health: outcome.health,

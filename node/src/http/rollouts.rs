@@ -110,21 +110,23 @@ async fn read_rollout(
     ("key" = String, Path, description = "The key, percent-encoded"),
 ), responses(
     (status = 200, description = "The rollout has started, or the request was a dry run", body = RolloutStart),
-    (status = 409, description = "The key is not eligible, a rollout is running, a participant is not ready, or `plan` is outdated"),
+    (status = 409, description = "The key is not eligible, a rollout is running, a participant is not ready, the node is cut off, or `plan` is outdated"),
     (status = 507, description = "The store is full"),
 ))]
 async fn start_rollout(
     reader: ScopedReader,
     AttributedHandle(node): AttributedHandle,
+    Extension(permissions): Extension<Permissions>,
     PathParams(key): PathParams,
     Body(request): Body<RolloutRequest>,
 ) -> Result<Json<RolloutStart>, Failure> {
-    respond_if_still_authorized(&reader, node.start_rollout(&key, request).await?)
+    let start = node.start_rollout_with_token(&key, request, permissions.token_id()).await?;
+    respond_if_still_authorized(&reader, start)
 }
 
 /// Aborts the running rollout of a key.
 ///
-/// A commit that is concurrent with the abort still takes effect.
+/// The node waits up to two seconds for another node to confirm the abort. A concurrent commit still takes effect.
 #[utoipa::path(delete, path = "/rollouts/{*key}", tag = "store", params(
     ("key" = String, Path, description = "The key, percent-encoded"),
     AbortQuery,

@@ -2,12 +2,12 @@
 
 use super::error::RolloutError;
 use super::{local, view};
-use crate::handle::NodeHandle;
+use crate::handle::{NodeHandle, Stopped};
 use crate::runtime::store_driver::StoreDriver;
 use crate::trust::Scope;
 use crate::write::{ChangeError, is_active_member};
 use rumormill_api::rollouts::{RolloutList, RolloutView};
-use rumormill_core::rollout::{self, Status, planned_keys};
+use rumormill_core::rollout::{self, Connectivity, Status, planned_keys};
 use rumormill_core::store::Key;
 use std::cmp::Reverse;
 use tracing::info;
@@ -42,6 +42,7 @@ impl NodeHandle {
     /// Aborts the running rollout of a key. With an `id`, no other rollout is aborted.
     ///
     /// Each participant restores the stable value when the abort reaches it. A concurrent commit still takes effect.
+    /// The call waits up to two seconds for another node, and reports the result in [`RolloutView::abort_confirmed`].
     ///
     /// # Errors
     /// Fails if there is no such rollout, if it has ended, or if the node does not accept writes.
@@ -50,7 +51,7 @@ impl NodeHandle {
         let id = id.map(str::to_owned);
         let token = self.author_token_name().unwrap_or_default();
         self.require_ready().await?;
-        self.call_driver(move |driver| {
+        let abort = self.call_driver(move |driver| {
             if !is_active_member(&driver.engine) {
                 return Err(ChangeError::Left.into());
             }
@@ -63,15 +64,26 @@ impl NodeHandle {
             local::apply_write(write.ok_or(RolloutError::Ended(current.state))?, &mut driver.engine, now);
             info!(node = %driver.engine.id(), %key, rollout = %current.id, "aborted a rollout");
             read_rollout(driver, &key)
-        })
-        .await?
+        });
+        let mut rollout = abort.await??;
+        rollout.abort_confirmed = Some(self.confirm_abort().await?);
+        Ok(rollout)
+    }
+
+    /// Returns `true` if another node acknowledges this node's writes within two seconds, or if there is no other node.
+    pub(crate) async fn confirm_abort(&self) -> Result<bool, Stopped> {
+        let connectivity = self.call_driver(|driver| driver.rollouts.connectivity(&driver.engine)).await?;
+        if connectivity == Connectivity::Alone {
+            return Ok(true);
+        }
+        Ok(self.wait_for_acks(1).await? > 0)
     }
 }
 
 fn read_rollout(driver: &StoreDriver, key: &Key) -> Result<RolloutView, RolloutError> {
     let store = driver.engine.state();
     let status = Status::read(store, key).ok_or(RolloutError::NotFound)?;
-    Ok(view::rollout(&status, store.unix(driver.now())))
+    Ok(view::rollout(&status, &driver.engine, driver.now()))
 }
 
 fn list_rollouts(driver: &StoreDriver, scope: &Scope) -> RolloutList {
@@ -83,7 +95,7 @@ fn list_rollouts(driver: &StoreDriver, scope: &Scope) -> RolloutList {
     let mut list = RolloutList::default();
     list.omitted = statuses.len().saturating_sub(LISTED_MAX) as u64;
     for status in statuses.iter().take(LISTED_MAX) {
-        let mut rollout = view::rollout(status, store.unix(driver.now()));
+        let mut rollout = view::rollout(status, &driver.engine, driver.now());
         rollout.value = None;
         list.rollouts.push(rollout);
     }

@@ -3,18 +3,20 @@
 //! The decisions follow each relevant input immediately, so they cannot miss a brief failure.
 
 use super::consumers::{ConsumerDeclaration, ConsumerId, Consumers, TooManyConsumers};
-use super::marks::RolloutStartMarks;
+use super::marks::{MarkUpdate, RolloutStartMarks};
 use super::survey::{self, ReadinessSurvey};
 use super::view;
 use crate::history::recorder::History;
 use crate::services::evidence;
 use crate::services::registry::ServiceRegistry;
+use crate::trust::{KeyProofs, REVOKED_PREFIX};
 use rumormill_api::rollouts::ConsumerView;
 use rumormill_core::rollout::{
-    Action, Machine, Mark, PREFIX, RolloutId, Rollouts, ServiceState, Status, Write,
+    Action, Connectivity, Machine, Mark, PREFIX, RolloutId, Rollouts, ServiceState, Status, Write,
+    lists_peers, running_generation,
 };
 use rumormill_core::store::Key;
-use rumormill_core::{Engine, Event, Instant, Store};
+use rumormill_core::{Engine, Event, Generation, Instant, NodeId, Store};
 use std::mem;
 use tokio::sync::{mpsc, watch};
 use tracing::{error, info, warn};
@@ -25,7 +27,9 @@ pub(crate) struct LocalRollouts {
     consumers: Consumers,
     start_marks: RolloutStartMarks,
     /// The marks to save. Each service has at most one pending.
-    mark_save_requests: Option<mpsc::UnboundedSender<RolloutId>>,
+    mark_save_requests: Option<mpsc::UnboundedSender<MarkUpdate>>,
+    /// Whether the cluster had other nodes when this node last knew any.
+    had_peers: Option<bool>,
     /// The keys of the surveys that await a response.
     unanswered_survey_keys: Vec<Key>,
     needs_decision: bool,
@@ -42,15 +46,20 @@ pub(super) struct StagedRollout {
 
 impl LocalRollouts {
     /// Returns the requests to save a mark.
-    pub(super) fn subscribe_to_mark_saves(&mut self) -> mpsc::UnboundedReceiver<RolloutId> {
+    pub(super) fn subscribe_to_mark_saves(&mut self) -> mpsc::UnboundedReceiver<MarkUpdate> {
         let (sender, receiver) = mpsc::unbounded_channel();
         self.mark_save_requests = Some(sender);
         receiver
     }
 
     pub(super) fn set_start_marks(&mut self, marks: RolloutStartMarks) {
+        self.had_peers = self.had_peers.or(marks.has_peers());
         self.start_marks = marks;
         self.needs_decision = true;
+    }
+
+    pub(super) fn connectivity(&self, engine: &Engine<Store>) -> Connectivity {
+        Connectivity::of(engine, self.had_peers)
     }
 
     pub(super) fn renew_consumer(
@@ -115,10 +124,12 @@ impl LocalRollouts {
                 self.unanswered_survey_keys.push(key.clone());
                 true
             }
+            Event::Changed { key, .. } if key.as_str().starts_with(REVOKED_PREFIX) => true,
             Event::Changed { key, .. } => {
                 key.as_str().starts_with(PREFIX) || self.protocol.active_plans().any(|plan| plan.key == *key)
             }
             Event::Service { .. } | Event::Stopped => !self.protocol.is_idle(),
+            Event::Member { status, .. } => self.had_peers != Some(true) || status.is_gone(),
             Event::Round { .. } => true,
             _ => false,
         };
@@ -142,14 +153,22 @@ impl LocalRollouts {
         engine: &mut Engine<Store>,
         registry: &ServiceRegistry,
         history: Option<&History>,
+        proofs: Option<&KeyProofs>,
         now: Instant,
     ) {
         self.needs_decision = false;
         self.consumers.expire(now);
+        self.record_peers(engine);
         let surveys = mem::take(&mut self.unanswered_survey_keys);
         if engine.sync_status().is_ready && !engine.is_stopped() {
-            let machine =
-                LocalMachine { registry, consumers: &self.consumers, start_marks: &self.start_marks, now };
+            let machine = LocalMachine {
+                engine,
+                proofs,
+                registry,
+                consumers: &self.consumers,
+                start_marks: &self.start_marks,
+                now,
+            };
             let mut actions = self.protocol.decide(engine.state(), &machine, now);
             let responses = surveys.iter().filter_map(|key| ReadinessSurvey::respond(key, engine, &machine));
             actions.extend(responses.map(Action::Write));
@@ -163,6 +182,21 @@ impl LocalRollouts {
         self.publish_staged(engine);
     }
 
+    fn record_peers(&mut self, engine: &Engine<Store>) {
+        let Some(has_peers) = lists_peers(engine) else { return };
+        if self.had_peers != Some(has_peers) {
+            self.had_peers = Some(has_peers);
+            self.save(MarkUpdate::HasPeers(has_peers));
+        }
+    }
+
+    fn save(&self, update: MarkUpdate) {
+        if let Some(requests) = &self.mark_save_requests {
+            // The send fails only while the node stops.
+            let _ = requests.send(update);
+        }
+    }
+
     fn perform_action(
         &self,
         action: Action,
@@ -171,12 +205,7 @@ impl LocalRollouts {
         now: Instant,
     ) {
         match action {
-            Action::SaveMark(id) => {
-                if let Some(requests) = &self.mark_save_requests {
-                    // The send fails only while the node stops.
-                    let _ = requests.send(id);
-                }
-            }
+            Action::SaveMark(id) => self.save(MarkUpdate::Started(id)),
             Action::Write(write) => apply_write(write, engine, now),
             Action::Commit { id, write, token } => {
                 info!(node = %engine.id(), key = %write.key, rollout = %id, "committing a rollout");
@@ -217,6 +246,8 @@ pub(crate) fn apply_write(write: Write, engine: &mut Engine<Store>, now: Instant
 }
 
 struct LocalMachine<'a> {
+    engine: &'a Engine<Store>,
+    proofs: Option<&'a KeyProofs>,
     registry: &'a ServiceRegistry,
     consumers: &'a Consumers,
     start_marks: &'a RolloutStartMarks,
@@ -230,6 +261,15 @@ impl Machine for LocalMachine<'_> {
             checks: evidence::summarize_checks(self.registry, service, self.now),
             consumers: self.consumers.using_key(service, key),
         }
+    }
+
+    fn running_generation(&self, node: &NodeId) -> Option<Generation> {
+        running_generation(self.engine, node)
+    }
+
+    fn is_revoked(&self, token_id: &str) -> bool {
+        let Some(proofs) = self.proofs else { return false };
+        token_id.parse().is_ok_and(|id| proofs.is_revoked(&id))
     }
 
     fn start_mark(&self, id: RolloutId) -> Mark {

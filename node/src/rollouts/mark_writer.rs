@@ -15,8 +15,8 @@ pub(crate) fn load_and_persist_start_marks(
     driver.rollouts.set_start_marks(marks.clone());
     let mut requests = driver.rollouts.subscribe_to_mark_saves();
     tokio::spawn(async move {
-        while let Some(id) = requests.recv().await {
-            let Ok(updated) = spawn_blocking(move || marks.with_saved_mark(id)).await else { return };
+        while let Some(update) = requests.recv().await {
+            let Ok(updated) = spawn_blocking(move || marks.updated(update)).await else { return };
             marks = updated.clone();
             caller.call(|driver| driver.rollouts.set_start_marks(updated)).await;
         }

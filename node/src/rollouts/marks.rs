@@ -2,12 +2,16 @@
 //!
 //! A mark is on disk before a consumer receives the value, so a value that crashes the machine is not tried again. The
 //! file is separate from the store, so no peer can change it.
+//!
+//! The file also records whether the node has peers. A node that restarts while it is cut off could otherwise take itself
+//! for a cluster of one.
 
 use crate::os::atomic_file::{Draft, PRIVATE};
 use rumormill_core::rollout::{Mark, RolloutId};
 use serde::{Deserialize, Serialize};
 use std::path::{Path, PathBuf};
 use std::{fs, io};
+use tracing::warn;
 
 const FILE: &str = "rollouts.json";
 
@@ -18,6 +22,16 @@ const MARKS_MAX: usize = 256;
 struct MarkFile {
     /// The marks, oldest first.
     started: Vec<RolloutId>,
+    /// Whether the cluster has other nodes. Absent until the node has met one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    has_peers: Option<bool>,
+}
+
+/// A change of the file.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum MarkUpdate {
+    Started(RolloutId),
+    HasPeers(bool),
 }
 
 #[derive(Debug, Clone, Default)]
@@ -61,8 +75,25 @@ impl RolloutStartMarks {
         }
     }
 
-    /// Returns the marks after an attempt to add one. Blocks until the file is on disk.
-    pub(super) fn with_saved_mark(mut self, id: RolloutId) -> Self {
+    pub(super) fn has_peers(&self) -> Option<bool> {
+        self.contents.has_peers
+    }
+
+    /// Returns the marks after an attempt to change them. Blocks until the file is on disk.
+    pub(super) fn updated(mut self, update: MarkUpdate) -> Self {
+        match update {
+            MarkUpdate::Started(id) => self.with_saved_mark(id),
+            MarkUpdate::HasPeers(has_peers) => {
+                self.contents.has_peers = Some(has_peers);
+                if let Err(reason) = self.write(&self.contents) {
+                    warn!(%reason, "failed to record whether this node has peers");
+                }
+                self
+            }
+        }
+    }
+
+    fn with_saved_mark(mut self, id: RolloutId) -> Self {
         let mut contents = self.contents.clone();
         contents.started.push(id);
         if contents.started.len() > MARKS_MAX {

@@ -15,9 +15,10 @@ pub(crate) mod poll;
 mod start;
 mod survey;
 pub(crate) mod view;
+mod warnings;
 
 pub use error::RolloutError;
 pub use rumormill_api::rollouts::{
     FailureView, Obstacle, ParticipantState, ParticipantView, RolloutList, RolloutRequest, RolloutStart,
-    RolloutState, RolloutView,
+    RolloutState, RolloutView, RolloutWarning,
 };

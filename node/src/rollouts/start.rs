@@ -2,16 +2,21 @@
 
 use super::error::RolloutError;
 use super::survey::ReadinessSurvey;
+use super::warnings::warnings;
 use super::{local, view};
 use crate::handle::NodeHandle;
+use crate::history::format_time;
 use crate::runtime::capacity::{ExceededLimit, Growth};
 use crate::runtime::convert;
 use crate::runtime::store_driver::StoreDriver;
+use crate::trust::TokenId;
 use crate::write::{ChangeError, is_active_member, parse_byte_list, parse_client_key, to_store_value};
 use rumormill_api::exact::Json;
 use rumormill_api::rollouts::{Obstacle, RolloutRequest, RolloutStart};
 use rumormill_core::engine::SyncState;
-use rumormill_core::rollout::{self, InvalidWaves, Plan, Proposal, StartError, Waves, Write};
+use rumormill_core::rollout::{
+    self, Connectivity, InvalidWaves, Options, Plan, Proposal, StartError, Starter, Waves, Write,
+};
 use rumormill_core::store::Value;
 use rumormill_core::{Duration, Engine, Instant, NodeId, Service, Status, Store, record};
 use std::hash::{BuildHasher, RandomState};
@@ -29,6 +34,9 @@ const DEFAULT_DEADLINE_MS: u64 = 15 * 60_000;
 /// How long the node waits for the participants' responses. It allows for a few rounds of repair.
 const SURVEY_TIMEOUT: time::Duration = time::Duration::from_secs(5);
 
+/// How long a preview waits for the nodes that do not participate. Those that run 0.3.0 never respond.
+const BYSTANDER_TIMEOUT: time::Duration = time::Duration::from_secs(2);
+
 const SURVEY_POLL_INTERVAL: time::Duration = time::Duration::from_millis(25);
 
 /// A validated request.
@@ -37,6 +45,12 @@ struct StartRequest {
     proposal: Proposal,
     waves: Waves,
     excluded_nodes: Vec<NodeId>,
+    allows_cut_off: bool,
+}
+
+struct SurveyResult {
+    obstacles: Vec<Obstacle>,
+    outdated_nodes: Vec<NodeId>,
 }
 
 impl NodeHandle {
@@ -58,8 +72,19 @@ impl NodeHandle {
     /// # Errors
     /// Fails unless the key is a register without a TTL, and every participant is ready. See [`RolloutError`].
     pub async fn start_rollout(&self, key: &str, body: RolloutRequest) -> Result<RolloutStart, RolloutError> {
-        let request =
-            Arc::new(StartRequest::parse(key, &body, &self.author_token_name().unwrap_or_default())?);
+        self.start_rollout_with_token(key, body, None).await
+    }
+
+    /// Starts a rollout that the revocation of `token` aborts.
+    pub(crate) async fn start_rollout_with_token(
+        &self,
+        key: &str,
+        body: RolloutRequest,
+        token: Option<&TokenId>,
+    ) -> Result<RolloutStart, RolloutError> {
+        let starter = token.map_or(Starter::NoToken, |id| Starter::Token(id.to_string()));
+        let token_name = self.author_token_name().unwrap_or_default();
+        let request = Arc::new(StartRequest::parse(key, &body, &token_name, starter)?);
         self.require_ready().await?;
         let shared = request.clone();
         let (surveyed, _) = self.call_driver(move |driver| shared.plan(driver, driver.now())).await??;
@@ -67,23 +92,27 @@ impl NodeHandle {
         if body.plan.is_some_and(|expected| expected != hash) {
             return Err(RolloutError::PlanChanged);
         }
-        let obstacles = self.survey_participants(surveyed).await?;
+        let SurveyResult { obstacles, outdated_nodes } = self.survey_nodes(surveyed, body.dry_run).await?;
         if !body.dry_run && !obstacles.is_empty() {
             return Err(RolloutError::Obstacles(obstacles));
         }
         self.call_driver(move |driver| {
             let now = driver.now();
-            let (plan, write) = request.plan(driver, now)?;
+            let (plan, writes) = request.plan(driver, now)?;
             if plan_hash(&plan) != hash {
                 return Err(RolloutError::PlanChanged);
             }
-            let mut response = request.build_response(plan, driver.engine.state(), now);
+            let warnings = warnings(&plan, &outdated_nodes, &driver.engine);
+            let mut response = request.build_response(plan, &driver.engine, now);
+            response.warnings = Some(warnings);
             response.obstacles = obstacles;
             if body.dry_run {
                 response.rollout.id.clear();
                 return Ok(response);
             }
-            local::apply_write(write, &mut driver.engine, now);
+            for write in writes {
+                local::apply_write(write, &mut driver.engine, now);
+            }
             let key = &request.proposal.key;
             info!(node = %driver.engine.id(), %key, rollout = %response.rollout.id, "started a rollout");
             response.started = true;
@@ -92,36 +121,47 @@ impl NodeHandle {
         .await?
     }
 
-    async fn survey_participants(&self, plan: Plan) -> Result<Vec<Obstacle>, RolloutError> {
+    async fn survey_nodes(
+        &self,
+        plan: Plan,
+        includes_bystanders: bool,
+    ) -> Result<SurveyResult, RolloutError> {
         let id = RandomState::new().hash_one(plan.id.stamp);
-        let survey = ReadinessSurvey { id, service: plan.service.clone(), key: plan.key.clone() };
+        let survey =
+            ReadinessSurvey { id, service: plan.service.clone(), key: plan.key.clone(), includes_bystanders };
         let write = survey.request_write();
         self.call_driver(|driver| local::apply_write(write, &mut driver.engine, driver.clock.now())).await?;
 
         let plan = Arc::new(plan);
-        let ends_at = time::Instant::now() + SURVEY_TIMEOUT;
+        let started_at = time::Instant::now();
         loop {
             sleep(SURVEY_POLL_INTERVAL).await;
-            let has_time = time::Instant::now() < ends_at;
+            let elapsed = started_at.elapsed();
             let survey = survey.clone();
             let plan = plan.clone();
             let result = self.call_driver(move |driver| {
                 let engine = &driver.engine;
-                if has_time && plan.participants().any(|node| survey.awaits_response_from(node, engine)) {
+                let is_awaited = |node: &NodeId| survey.awaits_response_from(node, engine);
+                if elapsed < SURVEY_TIMEOUT && plan.participants().any(is_awaited) {
                     return None;
                 }
-                let nodes = plan.participants();
-                Some(nodes.flat_map(|node| survey.obstacles(node, plan.allows_unchecked, engine)).collect())
+                if elapsed < BYSTANDER_TIMEOUT && survey.surveyed_nodes(&plan, engine).iter().any(is_awaited)
+                {
+                    return None;
+                }
+                let obstacles =
+                    plan.participants().flat_map(|node| survey.obstacles(node, &plan, engine)).collect();
+                Some(SurveyResult { obstacles, outdated_nodes: survey.outdated_nodes(&plan, engine) })
             });
-            if let Some(obstacles) = result.await? {
-                return Ok(obstacles);
+            if let Some(result) = result.await? {
+                return Ok(result);
             }
         }
     }
 }
 
 impl StartRequest {
-    fn parse(key: &str, body: &RolloutRequest, token: &str) -> Result<Self, RolloutError> {
+    fn parse(key: &str, body: &RolloutRequest, token: &str, starter: Starter) -> Result<Self, RolloutError> {
         let key = parse_client_key(key)?;
         Service::new(&body.service).check().map_err(invalid_request)?;
         let proposal = Proposal {
@@ -133,13 +173,23 @@ impl StartRequest {
             deadline: Duration::from_millis(body.deadline_ms.unwrap_or(DEFAULT_DEADLINE_MS)),
             allows_unchecked: body.unchecked,
             token: token.to_owned(),
+            options: Options {
+                starter,
+                warm_up: body.warm_up_ms.map(Duration::from_millis),
+                repairs: body.repair,
+            },
         };
         let waves: Result<Waves, InvalidWaves> = body.waves.as_deref().unwrap_or(DEFAULT_WAVES).parse();
-        Ok(Self { proposal, waves: waves.map_err(invalid_request)?, excluded_nodes: body.without.clone() })
+        Ok(Self {
+            proposal,
+            waves: waves.map_err(invalid_request)?,
+            excluded_nodes: body.without.clone(),
+            allows_cut_off: body.alone,
+        })
     }
 
-    /// Returns the plan for the current members and the current value, and the write that would start it.
-    fn plan(&self, driver: &mut StoreDriver, now: Instant) -> Result<(Plan, Write), RolloutError> {
+    /// Returns the plan for the current members and the current value, and the writes that would start it.
+    fn plan(&self, driver: &mut StoreDriver, now: Instant) -> Result<(Plan, [Write; 2]), RolloutError> {
         let engine = &driver.engine;
         if !is_active_member(engine) {
             return Err(ChangeError::Left.into());
@@ -147,6 +197,12 @@ impl StartRequest {
         if engine.sync_status().state != SyncState::Synced {
             return Err(RolloutError::Refused(
                 "this node is missing data; use a node that is synced".to_owned(),
+            ));
+        }
+        if driver.rollouts.connectivity(engine) == Connectivity::CutOff && !self.allows_cut_off {
+            return Err(RolloutError::Refused(
+                "this node is cut off from its cluster, whose machines would all receive the value without trying \
+                 it; use a connected node, or pass --alone if the other nodes no longer exist".to_owned(),
             ));
         }
         driver.capacity.admit_write(engine.state(), || Growth::Data).map_err(ExceededLimit::into_error)?;
@@ -183,12 +239,7 @@ impl StartRequest {
 
     fn explain_start_error(&self, error: &StartError) -> RolloutError {
         match error {
-            // The other key may be outside the client's scope.
-            StartError::Running(key) if *key != self.proposal.key => RolloutError::Refused(format!(
-                "a rollout of another key is running for '{}'; find it with `rumormill rollout list`, and \
-                 wait until it ends or abort it",
-                self.proposal.service
-            )),
+            StartError::Running(other) => RolloutError::Refused(self.describe_blocking_rollout(other)),
             StartError::NoParticipants => RolloutError::Refused(format!(
                 "every node that offers '{}' is excluded; exclude fewer nodes",
                 self.proposal.service
@@ -198,14 +249,38 @@ impl StartRequest {
         }
     }
 
-    fn build_response(&self, plan: Plan, store: &Store, now: Instant) -> RolloutStart {
+    fn describe_blocking_rollout(&self, other: &Plan) -> String {
+        let starter = match (other.token.as_str(), &other.options.starter) {
+            ("", Starter::Token(id)) => format!("the token with the ID {id}"),
+            ("", _) => "a client without a named token".to_owned(),
+            (name, Starter::Token(id)) => format!("the token '{name}' (ID {id})"),
+            (name, _) => format!("the token '{name}'"),
+        };
+        let deadline = format_time(other.deadline_at().as_micros());
+        let origin = format!("started by {starter}, with its deadline at {deadline}");
+        if other.key == self.proposal.key {
+            return format!(
+                "a rollout of '{}' is running, {origin}; wait until it ends, or abort it",
+                other.key
+            );
+        }
+        // The other key may be outside the client's scope.
+        format!(
+            "a rollout of another key is running for '{}', {origin}; wait until it ends, or have a client with \
+             access to that key find it with `rumormill rollout list` and abort it",
+            other.service
+        )
+    }
+
+    fn build_response(&self, plan: Plan, engine: &Engine<Store>, now: Instant) -> RolloutStart {
+        let store = engine.state();
         let stable = store.register(&plan.key);
         let mut response = RolloutStart::default();
         response.plan = plan_hash(&plan);
         response.stable = stable.map(|value| Json(value.to_raw()));
         response.stable_binary = matches!(stable, Some(Value::Bytes(_)));
         let status = rollout::Status::initial(store, plan, self.proposal.value.clone());
-        response.rollout = view::rollout(&status, store.unix(now));
+        response.rollout = view::rollout(&status, engine, now);
         response
     }
 }

@@ -4,7 +4,7 @@
 //! advertise their consumers while there is no rollout.
 
 use rumormill_api::rollouts::Obstacle;
-use rumormill_core::rollout::{Machine, PREFIX, Write};
+use rumormill_core::rollout::{Machine, PREFIX, Plan, Write};
 use rumormill_core::store::{Key, Value};
 use rumormill_core::{Duration, Engine, NodeId, Status, Store};
 use serde::de::DeserializeOwned;
@@ -21,6 +21,9 @@ pub(super) struct ReadinessSurvey {
     pub(super) id: u64,
     pub(super) service: String,
     pub(super) key: Key,
+    /// Whether nodes without the service respond too, which shows that they are upgraded.
+    #[serde(default)]
+    pub(super) includes_bystanders: bool,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -29,6 +32,11 @@ struct SurveyResponse {
     has_checks: bool,
     /// The reason that the service is not healthy.
     health_problem: Option<String>,
+    #[serde(default)]
+    is_in_maintenance: bool,
+    /// Whether the node knows the options of a plan, and waits for lost participants. 0.3.0 does not.
+    #[serde(default)]
+    is_upgraded: bool,
 }
 
 impl ReadinessSurvey {
@@ -37,10 +45,12 @@ impl ReadinessSurvey {
         json_write_with_ttl(key, self)
     }
 
-    /// Returns this node's response to the request that is stored at `key`, if the node offers the service.
+    /// Returns this node's response to the request that is stored at `key`, if the request concerns it.
     pub(super) fn respond(key: &Key, engine: &Engine<Store>, machine: &dyn Machine) -> Option<Write> {
         let survey: Self = read_json(engine.state(), key)?;
-        if !engine.own_instances().any(|instance| instance.service.name == survey.service) {
+        let instances: Vec<_> =
+            engine.own_instances().filter(|instance| instance.service.name == survey.service).collect();
+        if instances.is_empty() && !survey.includes_bystanders {
             return None;
         }
         let service = machine.service_state(&survey.service, &survey.key);
@@ -48,6 +58,8 @@ impl ReadinessSurvey {
             has_consumer: !service.consumers.is_empty(),
             has_checks: service.checks.covers_all_instances,
             health_problem: service.health.err(),
+            is_in_maintenance: instances.iter().any(|instance| instance.maintenance.is_some()),
+            is_upgraded: true,
         };
         Some(json_write_with_ttl(survey.response_key(engine.id()), &response))
     }
@@ -58,12 +70,7 @@ impl ReadinessSurvey {
     }
 
     /// Returns the reasons that `node` cannot participate.
-    pub(super) fn obstacles(
-        &self,
-        node: &NodeId,
-        allows_unchecked: bool,
-        engine: &Engine<Store>,
-    ) -> Vec<Obstacle> {
+    pub(super) fn obstacles(&self, node: &NodeId, plan: &Plan, engine: &Engine<Store>) -> Vec<Obstacle> {
         let Self { service, key, .. } = self;
         let Some(response) = read_json::<SurveyResponse>(engine.state(), &self.response_key(node)) else {
             if !is_up(node, engine) {
@@ -79,15 +86,45 @@ impl ReadinessSurvey {
             );
             obstacles.push(obstacle(node, "no-consumer", &problem));
         }
-        if let Some(reason) = response.health_problem {
-            let problem = format!("is already unhealthy ({reason}); repair '{service}' there");
+        if !response.is_upgraded && plan.options.needs_upgraded_participants() {
+            let problem = "runs 0.3.0, which supports neither --warm-up nor --repair; upgrade it";
+            obstacles.push(obstacle(node, "outdated", problem));
+        }
+        if response.is_in_maintenance {
+            let problem = format!("has '{service}' in maintenance; end the maintenance");
+            obstacles.push(obstacle(node, "unhealthy", &problem));
+        } else if let Some(reason) = response.health_problem
+            && !plan.options.repairs
+        {
+            let problem =
+                format!("is already unhealthy ({reason}); pass --repair if the new value is the fix");
             obstacles.push(obstacle(node, "unhealthy", &problem));
         }
-        if !response.has_checks && !allows_unchecked {
+        if !response.has_checks && !plan.allows_unchecked {
             let problem = format!("has no health check for '{service}'; add one, pass --unchecked");
             obstacles.push(obstacle(node, "no-check", &problem));
         }
         obstacles
+    }
+
+    /// Returns the surveyed nodes that are up, but have not shown that they are upgraded. Any of them can commit.
+    pub(super) fn outdated_nodes(&self, plan: &Plan, engine: &Engine<Store>) -> Vec<NodeId> {
+        let mut nodes = self.surveyed_nodes(plan, engine);
+        nodes.retain(|node| {
+            let response = read_json::<SurveyResponse>(engine.state(), &self.response_key(node));
+            is_up(node, engine) && response.is_none_or(|response| !response.is_upgraded)
+        });
+        nodes
+    }
+
+    /// Returns the nodes that should respond.
+    pub(super) fn surveyed_nodes(&self, plan: &Plan, engine: &Engine<Store>) -> Vec<NodeId> {
+        if !self.includes_bystanders {
+            return plan.participants().cloned().collect();
+        }
+        let members =
+            engine.members().iter().filter(|member| !member.is_client() || member.is_outbound_only());
+        members.map(|member| member.id.clone()).collect()
     }
 
     fn response_key(&self, node: &NodeId) -> Key {

@@ -5,10 +5,11 @@ use rumormill_api::rollouts::{
     FailureView, ParticipantState, ParticipantView, RolloutState, RolloutView, StagedValue,
 };
 use rumormill_core::rollout::{
-    Cause, Failure, REPORT_RETENTION, Report, Stage, Staged, Status, planned_keys,
+    Cause, Circumstance, Failure, REPORT_RETENTION, Report, Stage, Staged, Status, planned_keys,
+    running_generation,
 };
 use rumormill_core::store::Value;
-use rumormill_core::{Duration, Instant, NodeId, Store};
+use rumormill_core::{Duration, Engine, Instant, NodeId, Store};
 
 /// How long a failed rollout counts as an incident.
 const INCIDENT_SPAN: Duration = Duration::from_secs(3_600);
@@ -37,8 +38,9 @@ pub(crate) fn counts(store: &Store, now: Instant) -> RolloutCounts {
     counts
 }
 
-/// Describes a rollout at the wall-clock time `unix`.
-pub(super) fn rollout(status: &Status, unix: Instant) -> RolloutView {
+/// Describes a rollout as this node sees it.
+pub(super) fn rollout(status: &Status, engine: &Engine<Store>, now: Instant) -> RolloutView {
+    let unix = engine.state().unix(now);
     let plan = &status.plan;
     let mut view = RolloutView::default();
     view.id = plan.id.to_string();
@@ -56,8 +58,10 @@ pub(super) fn rollout(status: &Status, unix: Instant) -> RolloutView {
     view.soak_ms = plan.soak.as_millis();
     view.deadline_ms = plan.deadline.as_millis();
     view.unchecked = plan.allows_unchecked;
+    view.warm_up_ms = plan.options.warm_up.map(Duration::as_millis);
+    view.repair = plan.options.repairs;
     for wave in &plan.waves {
-        view.waves.push(wave.iter().map(|node| participant(status, node, unix)).collect());
+        view.waves.push(wave.iter().map(|node| participant(status, node, engine, unix)).collect());
     }
     view.failure = status.outcome(unix).failure.as_ref().map(failure);
     view.is_incident = is_incident(status, unix);
@@ -85,13 +89,18 @@ pub(super) fn staged_value(staged: &Staged<'_>, now: Instant) -> StagedValue {
 
 fn is_incident(status: &Status, unix: Instant) -> bool {
     let Some(failure) = &status.failure else { return false };
-    let is_key_unchanged = status.current == Some(status.plan.base);
-    state(status) == RolloutState::Failed && is_key_unchanged && unix < failure.at + INCIDENT_SPAN
+    match state(status) {
+        RolloutState::Failed => status.current == Some(status.plan.base) && unix < failure.at + INCIDENT_SPAN,
+        RolloutState::Committed => {
+            let ended_at = status.committed_at.unwrap_or_default().max(failure.at);
+            status.key_has_target() && unix < ended_at + INCIDENT_SPAN
+        }
+        _ => false,
+    }
 }
 
-fn participant(status: &Status, node: &NodeId, unix: Instant) -> ParticipantView {
-    let reports_expire_at =
-        Instant::from_micros(status.plan.id.stamp.0) + status.plan.deadline + REPORT_RETENTION;
+fn participant(status: &Status, node: &NodeId, engine: &Engine<Store>, unix: Instant) -> ParticipantView {
+    let reports_expire_at = status.plan.deadline_at() + REPORT_RETENTION;
     let own_failure = status.failure.as_ref().filter(|failure| failure.node.as_ref() == Some(node));
     let mut view = ParticipantView::default();
     view.node = node.to_string();
@@ -104,6 +113,10 @@ fn participant(status: &Status, node: &NodeId, unix: Instant) -> ParticipantView
         None if unix < reports_expire_at => ParticipantState::Waiting,
         None => ParticipantState::Unknown,
     };
+    if status.is_running() {
+        let running = running_generation(engine, node);
+        view.is_down = running.is_none() || status.has_lost(node, running, engine.state());
+    }
     view
 }
 
@@ -128,7 +141,17 @@ fn failure(failure: &Failure) -> FailureView {
     let mut view = FailureView::default();
     view.node = failure.node.as_ref().map(NodeId::to_string);
     view.cause = cause.to_owned();
-    view.detail = detail;
+    view.detail = match failure.circumstance {
+        Some(Circumstance::ParticipantLost) => {
+            format!("{node} had received the value, and was down or unreachable when the deadline expired")
+        }
+        Some(Circumstance::TokenRevoked) => "the token that started the rollout was revoked".to_owned(),
+        Some(Circumstance::ConcurrentRollout) => {
+            "a rollout of another key started for the service at the same time; start this one again"
+                .to_owned()
+        }
+        None => detail,
+    };
     if failure.cause != Cause::Abort {
         view.output.clone_from(&failure.output);
     }

@@ -7,7 +7,7 @@ use super::check::{Check, CheckDefinition, OutputVersion, RegistrationApi};
 use super::entry::InstanceEntry;
 use super::limits;
 use super::table::{InstanceTable, NodeChecks};
-use crate::checks::monitor::LastPassingRun;
+use crate::checks::monitor::RecentRuns;
 use rumormill_api::NOT_CHECKED;
 use rumormill_core::{CheckResult, Engine, Health, Instance, Instant, InvalidMetadata, Store};
 use std::collections::BTreeMap;
@@ -44,7 +44,7 @@ pub(crate) struct ServiceRegistry {
     pub(crate) network_checks_max: usize,
     /// The revision that the engine has.
     published_revision: u64,
-    last_passing_runs: BTreeMap<MonitorOwner, Weak<LastPassingRun>>,
+    recent_runs: BTreeMap<MonitorOwner, Weak<RecentRuns>>,
 }
 
 impl Default for ServiceRegistry {
@@ -53,7 +53,7 @@ impl Default for ServiceRegistry {
             table: InstanceTable::default(),
             network_checks_max: limits::NETWORK_CHECKS_MAX,
             published_revision: 0,
-            last_passing_runs: BTreeMap::new(),
+            recent_runs: BTreeMap::new(),
         }
     }
 }
@@ -194,14 +194,14 @@ impl ServiceRegistry {
         }
     }
 
-    pub(super) fn add_monitor(&mut self, owner: MonitorOwner, last_pass: Weak<LastPassingRun>) {
-        self.last_passing_runs.retain(|_, last_pass| last_pass.strong_count() > 0);
-        self.last_passing_runs.insert(owner, last_pass);
+    pub(super) fn add_monitor(&mut self, owner: MonitorOwner, recent_runs: Weak<RecentRuns>) {
+        self.recent_runs.retain(|_, recent_runs| recent_runs.strong_count() > 0);
+        self.recent_runs.insert(owner, recent_runs);
     }
 
-    /// Returns the latest pass of a monitor that is still running.
-    pub(super) fn last_passing_run(&self, owner: &MonitorOwner) -> Option<Arc<LastPassingRun>> {
-        self.last_passing_runs.get(owner)?.upgrade()
+    /// Returns the runs of a monitor that is still running.
+    pub(super) fn recent_runs(&self, owner: &MonitorOwner) -> Option<Arc<RecentRuns>> {
+        self.recent_runs.get(owner)?.upgrade()
     }
 
     fn find_check(&self, check_id: &str) -> Option<&Check> {

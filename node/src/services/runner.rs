@@ -125,9 +125,9 @@ async fn run_check_job(
         )
     };
     let mut monitor = Monitor::new(check.schedule, check.schedule.interval());
-    let last_pass = monitor.last_pass();
+    let recent_runs = monitor.recent_runs();
     if node
-        .call_driver(move |driver| driver.registry.add_monitor(MonitorOwner::Job(number), last_pass))
+        .call_driver(move |driver| driver.registry.add_monitor(MonitorOwner::Job(number), recent_runs))
         .await
         .is_err()
     {

@@ -279,7 +279,7 @@ impl KeyProofs {
         self.keys.borrow().iter().map(|key| BASE64URL_NOPAD.encode(&key.id)).collect()
     }
 
-    pub(super) fn is_revoked(&self, token: &TokenId) -> bool {
+    pub(crate) fn is_revoked(&self, token: &TokenId) -> bool {
         self.revoked_tokens.borrow().contains(token)
     }
 

@@ -4,9 +4,9 @@
 
 use crate::scenario::RolloutRule;
 use rumormill_core::ordered::Map;
-use rumormill_core::rollout::{self, Checks, Mark, RolloutId, Rollouts, ServiceState};
+use rumormill_core::rollout::{self, CheckLog, Checks, Mark, RolloutId, Rollouts, ServiceState};
 use rumormill_core::store::Key;
-use rumormill_core::{Duration, Instant};
+use rumormill_core::{Duration, Engine, Generation, Instant, NodeId, Store};
 
 /// A node drops a consumer after this time without a request.
 const CONSUMER_TIMEOUT: Duration = Duration::from_secs(10);
@@ -22,7 +22,9 @@ pub(crate) struct RolloutAgent {
     /// The connected consumers by their numbers.
     consumer_sessions: Map<u64, ConsumerSession>,
     running_check: Option<HealthCheckRun>,
-    last_check: Option<HealthCheckRun>,
+    check_log: CheckLog,
+    consecutive_failures: u32,
+    is_healthy: bool,
 }
 
 #[derive(Debug, Clone)]
@@ -61,14 +63,24 @@ impl RolloutAgent {
         self.running_check.get_or_insert(HealthCheckRun { started_at, has_passed }).has_passed &= has_passed;
     }
 
-    pub(crate) fn finish_health_check(&mut self) {
-        if let Some(check) = self.running_check.take() {
-            self.last_check = Some(check);
+    /// Records the running check. The service is unhealthy after `threshold` consecutive failures.
+    pub(crate) fn finish_health_check(&mut self, threshold: u32) {
+        let Some(check) = self.running_check.take() else { return };
+        if check.has_passed {
+            self.check_log.record_pass(check.started_at);
+            self.consecutive_failures = 0;
+            self.is_healthy = true;
+            return;
+        }
+        self.check_log.record_failure("the service did not respond", threshold, check.started_at);
+        self.consecutive_failures += 1;
+        if self.consecutive_failures >= threshold {
+            self.is_healthy = false;
         }
     }
 
     pub(crate) fn is_healthy(&self) -> bool {
-        self.last_check.is_some_and(|check| check.has_passed)
+        self.is_healthy
     }
 
     fn sessions_of(&self, key: &Key) -> impl Iterator<Item = &ConsumerSession> {
@@ -78,6 +90,7 @@ impl RolloutAgent {
 
 /// The input of one decision.
 pub(crate) struct LocalFacts<'a> {
+    pub(crate) engine: &'a Engine<Store>,
     pub(crate) agent: &'a RolloutAgent,
     pub(crate) saved_start_marks: &'a [RolloutId],
     pub(crate) fails_to_save_start_marks: bool,
@@ -87,12 +100,12 @@ pub(crate) struct LocalFacts<'a> {
 
 impl rollout::Machine for LocalFacts<'_> {
     fn service_state(&self, _service: &str, key: &Key) -> ServiceState {
-        let passed_check = self.agent.last_check.filter(|check| check.has_passed);
         let mut state = ServiceState {
             health: if self.agent.is_healthy() { Ok(()) } else { Err("the health check failed".into()) },
             checks: Checks {
                 covers_all_instances: true,
-                passed_since: passed_check.map(|check| check.started_at),
+                passed_since: self.agent.check_log.passed_since(),
+                failed: self.agent.check_log.failed().cloned(),
             },
             consumers: self.agent.sessions_of(key).map(|session| session.last_request.clone()).collect(),
         };
@@ -106,6 +119,15 @@ impl rollout::Machine for LocalFacts<'_> {
             }
         }
         state
+    }
+
+    fn running_generation(&self, node: &NodeId) -> Option<Generation> {
+        rollout::running_generation(self.engine, node)
+    }
+
+    fn is_revoked(&self, _token_id: &str) -> bool {
+        // Simulated operators use no tokens.
+        false
     }
 
     fn start_mark(&self, id: RolloutId) -> Mark {

@@ -116,7 +116,7 @@ impl Sim {
             Timer::CheckEnd => {
                 if is_node_running {
                     let was_healthy = machine.agent.is_healthy();
-                    machine.agent.finish_health_check();
+                    machine.agent.finish_health_check(1);
                     if machine.agent.is_healthy() != was_healthy {
                         self.decide_rollouts_unless_idle(node);
                     }

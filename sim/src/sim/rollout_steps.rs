@@ -4,7 +4,7 @@ use super::Sim;
 use super::rollouts::latest_rollout_id;
 use crate::machine::{Consumer, MachineEvent, Timer};
 use crate::scenario::{RolloutStep, ScenarioError};
-use rumormill_core::rollout::{self, Proposal, StartError, Waves};
+use rumormill_core::rollout::{self, Options, Proposal, StartError, Starter, Waves};
 use rumormill_core::store::{Key, Value};
 use rumormill_core::{Duration, NodeId, Store, hash};
 
@@ -43,6 +43,7 @@ impl Sim {
                     deadline: deadline_us,
                     allows_unchecked: false,
                     token: String::new(),
+                    options: Options { starter: Starter::NoToken, ..Options::default() },
                 };
                 self.start_rollout(node, proposal)?;
             }
@@ -159,10 +160,12 @@ impl Sim {
         let store = self.store_for_rollout_command(node)?;
         let known = latest_rollout_id(store, &proposal.key);
         let value = proposal.value.clone();
-        let (plan, write) =
+        let (plan, writes) =
             rollout::start(proposal, store, self.node(node).clock).map_err(describe_refusal)?;
         self.record_machine_event(node, MachineEvent::Planned { plan: Box::new(plan), value, known });
-        self.apply_rollout_write(node, write);
+        for write in writes {
+            self.apply_rollout_write(node, write);
+        }
         Ok(())
     }
 }

@@ -117,17 +117,18 @@ impl Sim {
 
     fn next_rollout_actions(&mut self, node: u32) -> Vec<Action> {
         let host = &mut self.hosts[node];
-        let store = host.engine.as_ref().expect("the node is ready").state();
+        let engine = host.engine.as_ref().expect("the node is ready");
         let machine = host.rollout_machine.as_mut().expect("the run has machines");
         let mut rollouts = std::mem::take(&mut machine.agent.rollouts);
         let facts = LocalFacts {
+            engine,
             agent: &machine.agent,
             saved_start_marks: &machine.saved_start_marks,
             fails_to_save_start_marks: machine.fails_to_save_start_marks,
             omitted_rules: &self.environment.omitted_rules,
             now: host.clock.process_time_at(self.now),
         };
-        let actions = rollouts.decide(store, &facts, facts.now);
+        let actions = rollouts.decide(engine.state(), &facts, facts.now);
         machine.agent.rollouts = rollouts;
         actions
     }

@@ -66,6 +66,16 @@ pub(crate) struct RolloutStartArgs {
     /// Time limit of the whole rollout, after which it is reverted [default: 15m]
     #[arg(long = "deadline", value_name = "TIME", value_parser = parse::duration_ms)]
     pub(crate) deadline_ms: Option<u64>,
+    /// Tolerate failed checks for this long after a participant has received the value. The soak follows [default: while the
+    /// consumer's command runs, for up to 10s]
+    #[arg(long = "warm-up", value_name = "TIME", value_parser = parse::duration_ms)]
+    pub(crate) warm_up_ms: Option<u64>,
+    /// Accept unhealthy participants, and require the value to make them healthy
+    #[arg(long)]
+    pub(crate) repair: bool,
+    /// Start although the node is cut off from its cluster, because the other nodes no longer exist
+    #[arg(long)]
+    pub(crate) alone: bool,
     /// Exclude this node, which then receives the value at the commit; can be repeated
     #[arg(id = "without", long = "without", value_name = "NODE", value_delimiter = ',')]
     #[arg(value_parser = |name: &str| NodeId::new(name))]

@@ -1,7 +1,7 @@
 //! The open incidents that `rumormill status` prints, grouped as in the dashboard.
 
 use rumormill_api::causes::{self, Group, Input, Record};
-use rumormill_api::rollouts::RolloutView;
+use rumormill_api::rollouts::{RolloutState, RolloutView};
 use rumormill_api::{ExtendedIncidentList, MemberList, StatusView};
 use rumormill_core::Status;
 use rumormill_node::client::{Client, ClientError};
@@ -62,7 +62,9 @@ async fn describe_open_incidents(client: &Client, status: &StatusView) -> Result
 fn describe_rollout(rollout: &RolloutView) -> String {
     let key = &rollout.key;
     let cause = rollout.failure.as_ref().map_or("the cause is unknown", |failure| &failure.detail);
-    format!("[warning] the rollout of {key} failed; {cause}; see `rumormill rollout status {key}`")
+    let outcome =
+        if rollout.state == RolloutState::Committed { "was committed despite a failure" } else { "failed" };
+    format!("[warning] the rollout of {key} {outcome}; {cause}; see `rumormill rollout status {key}`")
 }
 
 async fn fetch_open_incident_groups(client: &Client, status: &StatusView) -> Result<Vec<Group>, ClientError> {

@@ -37,8 +37,11 @@ pub(super) fn format_status(rollout: &RolloutView) -> String {
     let mut rows = Vec::new();
     for (wave, number) in rollout.waves.iter().zip(1..) {
         for participant in wave {
-            let label = participant_label(participant.state, rollout.state);
-            rows.push([number.to_string(), participant.node.clone(), label.to_owned()]);
+            let mut label = participant_label(participant.state, rollout.state).to_owned();
+            if participant.is_down {
+                label += ", but down";
+            }
+            rows.push([number.to_string(), participant.node.clone(), label]);
         }
     }
     format!("{text}\n{}", table(["WAVE", "NODE", "STATUS"], &rows))
@@ -93,6 +96,12 @@ fn format_settings(rollout: &RolloutView) -> String {
     let mut text = format_field("service", &rollout.service);
     if rollout.unchecked {
         text += &format_field("checks", "not required");
+    }
+    if rollout.repair {
+        text += &format_field("repair", "unhealthy participants must become healthy");
+    }
+    if let Some(warm_up_ms) = rollout.warm_up_ms {
+        text += &format_field("warm-up", &format_duration(warm_up_ms));
     }
     text += &format_field("soak", &format_duration(rollout.soak_ms));
     text += &format_field("deadline", &format_duration(rollout.deadline_ms));

@@ -6,9 +6,9 @@ use crate::automation::subscription::{log_outage, log_recovery};
 use crate::commands::connect::{client, print_json};
 use crate::support::output::print;
 use anyhow::{Context, bail, ensure};
-use rumormill_api::rollouts::{ParticipantState, RolloutState, RolloutView};
+use rumormill_api::rollouts::{ParticipantState, ParticipantView, RolloutState, RolloutView};
 use rumormill_node::client::{Client, ClientError};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 use tokio::time::sleep;
 
@@ -24,6 +24,7 @@ pub(super) async fn print_progress_until_end(
     let client = client(target)?.reusing_connections();
     let key = rollout.key.clone();
     let mut printed_states = BTreeMap::new();
+    let mut down_nodes = BTreeSet::new();
     loop {
         if !target.json {
             print_progress(&rollout, &mut printed_states);
@@ -31,6 +32,7 @@ pub(super) async fn print_progress_until_end(
         if rollout.state != RolloutState::Running {
             break;
         }
+        print_outages(&rollout, &mut down_nodes);
         rollout = refresh(&rollout, &client).await.with_context(|| {
             format!("the outcome is unknown (see `rumormill rollout status {key}` on any node)")
         })?;
@@ -82,6 +84,22 @@ fn print_progress(rollout: &RolloutView, printed_states: &mut BTreeMap<String, P
                 let state = participant.state.as_str();
                 eprintln!("wave {number} of {}: {} {state}", rollout.waves.len(), participant.node);
             }
+        }
+    }
+}
+
+/// Prints the participants that have gone down or have returned since the previous call.
+fn print_outages(rollout: &RolloutView, down_nodes: &mut BTreeSet<String>) {
+    for ParticipantView { node, is_down, .. } in rollout.waves.iter().flatten() {
+        if *is_down && down_nodes.insert(node.clone()) {
+            eprintln!(
+                "warning: {node} is down, so the rollout waits for it and reverts at the deadline; \
+                 to revert now, run `rumormill rollout abort {}`",
+                rollout.key
+            );
+        }
+        if !is_down && down_nodes.remove(node) {
+            eprintln!("{node} is reachable again");
         }
     }
 }

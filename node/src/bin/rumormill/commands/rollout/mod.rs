@@ -39,8 +39,18 @@ async fn print_rollouts(target: &TargetNode) -> anyhow::Result<()> {
 
 async fn abort_rollout(key: &str, id: Option<&str>, target: &TargetNode) -> anyhow::Result<()> {
     let rollout = client(target)?.abort_rollout(key, id).await.map_err(explain_rollout_error)?;
+    let is_confirmed = rollout.abort_confirmed == Some(true);
+    if !is_confirmed {
+        eprintln!(
+            "warning: no other node has confirmed the abort, so the rollout may continue and commit; \
+             run `rumormill rollout abort {key}` on another node"
+        );
+    }
     if target.json {
         return print_json(&rollout);
+    }
+    if !is_confirmed {
+        return print(&format!("aborted the rollout of {key} on this node\n"));
     }
     print(&format!("aborted the rollout of {key}; its participants restore the stable value\n"))
 }

@@ -29,6 +29,7 @@ pub(super) async fn run(args: &RolloutStartArgs) -> anyhow::Result<()> {
     let mut request = dry_run_request(&client, args).await?;
     let preview = send_start_request(&client, key, &request).await?;
     show_preview(&preview, &request, args)?;
+    print_warnings(&preview);
     if !preview.obstacles.is_empty() {
         let details: Vec<_> = preview.obstacles.iter().map(|obstacle| obstacle.detail.as_str()).collect();
         bail!("cannot start the rollout:\n{}", describe::indent(&details.join("\n")));
@@ -66,6 +67,9 @@ async fn dry_run_request(client: &Client, args: &RolloutStartArgs) -> anyhow::Re
     request.waves = args.waves.clone();
     request.soak_ms = args.soak_ms;
     request.deadline_ms = args.deadline_ms;
+    request.warm_up_ms = args.warm_up_ms;
+    request.repair = args.repair;
+    request.alone = args.alone;
     request.without = args.excluded_nodes.clone();
     request.unchecked = args.allow_missing_checks;
     request.dry_run = true;
@@ -157,4 +161,16 @@ fn show_preview(
     }
     eprintln!("{text}");
     Ok(())
+}
+
+fn print_warnings(preview: &RolloutStart) {
+    let Some(warnings) = &preview.warnings else {
+        eprintln!(
+            "warning: the node runs 0.3.0, so a crash loop or a dead machine may not stop the rollout; upgrade all nodes"
+        );
+        return;
+    };
+    for warning in warnings {
+        eprintln!("warning: {}", warning.detail);
+    }
 }
