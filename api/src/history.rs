@@ -3,6 +3,7 @@
 //! Values are raw JSON text, so numbers lose no precision. A binary value is a list of bytes.
 
 use crate::exact::Json;
+use crate::rollouts::AbortedRollouts;
 use rumormill_core::NodeId;
 use serde::{Deserialize, Deserializer, Serialize};
 
@@ -124,7 +125,8 @@ pub struct PrefixPurgeView {
 #[serde(default, deny_unknown_fields)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct KeyRollback {
-    /// ID of the version to restore. Defaults to the latest version that differs from the current one.
+    /// ID of the version to restore. Defaults to the latest version that differs from the current one. Without
+    /// it, the rollback of a key with a running rollout only aborts the rollout.
     pub version: Option<String>,
     /// Only report the change.
     pub dry_run: bool,
@@ -158,12 +160,15 @@ pub struct PrefixRollback {
 pub struct RollbackView {
     /// `false` after a dry run.
     pub applied: bool,
-    /// Hash of the changes and of the versions that they replace.
+    /// Hash of the changes, of the versions that they replace, and of the aborted rollouts.
     pub plan: String,
     /// The changes, sorted by key. Keys that already have the requested value are omitted.
     pub changes: Vec<RollbackChange>,
     /// The keys that a rollback cannot restore and leaves unchanged, sorted by key.
     pub skipped: Vec<SkippedKey>,
+    /// The rollouts that the rollback aborts. Absent if the node runs a release before 0.4.0, which aborts none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub aborted: Option<AbortedRollouts>,
 }
 
 /// A write that a rollback makes.

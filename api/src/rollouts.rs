@@ -132,6 +132,17 @@ pub struct RolloutList {
     pub omitted: u64,
 }
 
+/// The rollouts that another operation, such as a rollback, aborts.
+#[non_exhaustive]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct AbortedRollouts {
+    /// The rollouts without their values, sorted by key. After a dry run, they are still running.
+    pub rollouts: Vec<RolloutView>,
+    /// Whether the cluster has other nodes and none of them has confirmed the abort. The rollouts may then still commit.
+    pub unconfirmed: bool,
+}
+
 /// A rollout, as the responding node sees it.
 #[non_exhaustive]
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]

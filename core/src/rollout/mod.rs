@@ -23,6 +23,7 @@ mod timer;
 mod waves;
 mod status;
 mod commands;
+mod undo;
 mod machine;
 mod check_log;
 mod peers;
@@ -41,4 +42,5 @@ pub use plan::{
 };
 pub use registers::{PREFIX, REPORT_RETENTION, Write, planned_keys};
 pub use status::{Stage, Status};
+pub use undo::{INCIDENT_SPAN, LatestChange, running};
 pub use waves::{InvalidWaves, Waves};

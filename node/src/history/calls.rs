@@ -1,20 +1,15 @@
-//! The methods of [`NodeHandle`] for history, rollback and purge.
+//! The methods of [`NodeHandle`] that read and purge the history.
 
 use super::error::HistoryError;
-use super::plan::{RollbackPlan, RollbackStep};
-use super::prefix_plan::PrefixRollbackPlanner;
 use super::purge_plan::{PurgeCounts, PurgePlanner};
 use super::state::HistoryState;
 use super::timeline;
-use crate::handle::{ENTRIES_PER_CALL, NodeHandle, Stopped};
+use crate::handle::{NodeHandle, Stopped};
 use crate::prefix::Prefix;
 use crate::runtime::disk::FlushError;
-use crate::write::{self, ChangeError, OWN_PREFIX, ValidatedChange};
-use rumormill_api::history::{
-    ChangeList, KeyHistory, KeyRollback, PrefixPurgeView, PrefixRollback, PurgeView, RollbackView,
-};
+use crate::write::{self, ChangeError, OWN_PREFIX};
+use rumormill_api::history::{ChangeList, KeyHistory, PrefixPurgeView, PurgeView};
 use rumormill_core::Store;
-use rumormill_core::engine::SyncState;
 use rumormill_core::store::Key;
 use std::time::Duration;
 use tokio::time::timeout;
@@ -58,36 +53,6 @@ impl NodeHandle {
             timeline::recent_changes(state, store, &prefix, before_us, limit.max(1))
         });
         Ok(read.await?.unwrap_or_default())
-    }
-
-    /// Writes an earlier version of a register as a new write. Restoring a delete deletes the key.
-    ///
-    /// # Errors
-    /// Fails if this node does not have the version, or if the write fails. See [`HistoryError`].
-    pub async fn rollback(&self, key: &str, request: KeyRollback) -> Result<RollbackView, HistoryError> {
-        let key = write::parse_client_key(key)?;
-        let version = request.version;
-        self.require_ready().await?;
-        let plan = self
-            .read_history(move |state, store| RollbackPlan::for_key(state, store, &key, version.as_deref()));
-        self.execute_rollback(plan.await?.ok_or(HistoryError::Disabled)??, request.dry_run).await
-    }
-
-    /// Restores the registers under a prefix to the values that this node returned at an earlier time. Deleted keys
-    /// return, and keys that were created since are deleted. The writes are not atomic.
-    ///
-    /// # Errors
-    /// Fails if this node cannot know the state at that time, or if a write fails. See [`HistoryError`].
-    pub async fn rollback_prefix(&self, request: PrefixRollback) -> Result<RollbackView, HistoryError> {
-        self.require_ready().await?;
-        if self.call_driver(|driver| driver.engine.sync_status().state).await? != SyncState::Synced {
-            return Err(HistoryError::NotSynced);
-        }
-        let plan = self.plan_prefix_rollback(request.clone()).await?;
-        if request.plan.is_some_and(|expected| expected != plan.hash()) {
-            return Err(HistoryError::PlanChanged);
-        }
-        self.execute_rollback(plan, request.dry_run).await
     }
 
     /// Removes the earlier versions of a key from the memory and the history file of every node, including nodes
@@ -159,20 +124,8 @@ impl NodeHandle {
         }
     }
 
-    async fn plan_prefix_rollback(&self, request: PrefixRollback) -> Result<RollbackPlan, HistoryError> {
-        let planner = self.read_history(move |state, _| PrefixRollbackPlanner::new(&request, state));
-        let mut planner = planner.await?.ok_or(HistoryError::Disabled)?;
-        let mut has_more = true;
-        while has_more {
-            let slice =
-                self.read_history(move |state, store| (planner.examine_next_keys(state, store), planner));
-            (has_more, planner) = slice.await?.ok_or(HistoryError::Disabled)?;
-        }
-        self.read_history(move |state, _| planner.finish(state)).await?.ok_or(HistoryError::Disabled)?
-    }
-
     /// Runs `read` on the driver's task. Returns `None` if the history is disabled.
-    async fn read_history<T: Send + 'static>(
+    pub(super) async fn read_history<T: Send + 'static>(
         &self,
         read: impl FnOnce(&HistoryState, &Store) -> T + Send + 'static,
     ) -> Result<Option<T>, Stopped> {
@@ -180,52 +133,6 @@ impl NodeHandle {
             driver.history.as_ref().map(|history| read(&history.lock_and_advance(), driver.engine.state()))
         })
         .await
-    }
-
-    async fn execute_rollback(
-        &self,
-        plan: RollbackPlan,
-        is_dry_run: bool,
-    ) -> Result<RollbackView, HistoryError> {
-        if is_dry_run {
-            return Ok(plan.view(false));
-        }
-        let node = self.clone();
-        // A separate task finishes the rollback even if the caller is cancelled.
-        let task = tokio::spawn(async move {
-            let total = plan.steps.len();
-            let mut written = 0;
-            for steps in plan.steps.chunks(ENTRIES_PER_CALL) {
-                let (count, outcome) = node.apply_rollback_steps(steps.to_vec()).await;
-                written += count;
-                outcome.map_err(|source| match written {
-                    0 => HistoryError::Change(source),
-                    _ => HistoryError::Interrupted { written, total, source },
-                })?;
-            }
-            Ok(plan.view(true))
-        });
-        task.await.map_err(|_| Stopped)?
-    }
-
-    /// Makes the writes until one fails. Returns the number that succeeded, and the error.
-    async fn apply_rollback_steps(&self, steps: Vec<RollbackStep>) -> (usize, Result<(), ChangeError>) {
-        let token = self.author_token_name();
-        let written = self.call_driver(move |driver| {
-            let mut count = 0;
-            for RollbackStep { key, value, .. } in steps {
-                let change = match value {
-                    Some(value) => ValidatedChange::Set(value, None),
-                    None => ValidatedChange::Delete,
-                };
-                if let Err(error) = write::apply_change(driver, &key, change, token.clone()) {
-                    return (count, Err(error));
-                }
-                count += 1;
-            }
-            (count, Ok(()))
-        });
-        written.await.unwrap_or_else(|stopped| (0, Err(stopped.into())))
     }
 }
 

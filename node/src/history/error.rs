@@ -136,9 +136,23 @@ pub enum HistoryError {
         /// The error of the next write.
         source: ChangeError,
     },
-    /// The key is invalid, a write was rejected, or the node is not running.
+    /// The key is invalid, a write was rejected, or the node is not running. A rollback aborts rollouts before its
+    /// first write, so they stay aborted.
     #[error(transparent)]
     Change(#[from] ChangeError),
+    /// The rollback has no target, and the key's latest change is a rollout that failed or was aborted in the last hour.
+    #[error(
+        "nothing was changed: the latest rollout of '{key}' failed or was aborted, so the key still has its stable \
+         value; {}",
+        describe_older_version(.key, .older_version.as_deref())
+    )]
+    #[non_exhaustive]
+    RolloutStopped {
+        /// The key.
+        key: String,
+        /// ID of the version before the stable value, if this node knows it.
+        older_version: Option<String>,
+    },
 }
 
 impl HistoryError {
@@ -203,6 +217,18 @@ fn describe_missing_version(key: &str, version: Option<&str>) -> String {
     }
 }
 
+fn describe_older_version(key: &str, version: Option<&str>) -> String {
+    let Some(version) = version else { return "this node does not know the value before that".to_owned() };
+    let is_plain = key.chars().all(|c| c.is_ascii_alphanumeric() || "/-_.:".contains(c));
+    let word = if is_plain { key.to_owned() } else { format!("'{}'", key.replace('\'', r"'\''")) };
+    let arguments = if key.starts_with('-') {
+        format!("--to {version} -- {word}")
+    } else {
+        format!("{word} --to {version}")
+    };
+    format!("to restore the value before that, run `rumormill rollback {arguments}`")
+}
+
 impl From<Stopped> for HistoryError {
     fn from(error: Stopped) -> Self {
         Self::Change(error.into())
@@ -212,5 +238,20 @@ impl From<Stopped> for HistoryError {
 impl From<InvalidKey> for HistoryError {
     fn from(error: InvalidKey) -> Self {
         Self::Change(error.into())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn suggested_command_passes_the_key_as_one_argument() {
+        for (key, arguments) in
+            [("a/b", "a/b --to 1"), ("it's $x", r"'it'\''s $x' --to 1"), ("--all", "--to 1 -- --all")]
+        {
+            let text = describe_older_version(key, Some("1"));
+            assert!(text.ends_with(&format!("`rumormill rollback {arguments}`")), "{text}");
+        }
     }
 }

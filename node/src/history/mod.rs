@@ -52,6 +52,7 @@ mod obstacles;
 mod prefix_plan;
 mod purge_plan;
 mod calls;
+mod rollback;
 #[cfg(test)]
 mod tests;
 

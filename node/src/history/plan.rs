@@ -7,9 +7,11 @@ use super::timeline::KeyTimeline;
 use super::version::{PriorRead, Version, VersionKind, format_id};
 use rumormill_api::exact::Json;
 use rumormill_api::history::{RollbackChange, RollbackView, SkippedKey};
-use rumormill_core::Store;
+use rumormill_api::rollouts::{AbortedRollouts, RolloutView};
 use rumormill_core::hash::{chain, part};
+use rumormill_core::rollout::LatestChange;
 use rumormill_core::store::{Key, Kind, Value};
+use rumormill_core::{Instant, Store};
 use std::collections::HashSet;
 
 /// One write of a rollback.
@@ -28,9 +30,35 @@ pub(super) struct RollbackStep {
 pub(super) struct RollbackPlan {
     pub(super) steps: Vec<RollbackStep>,
     skipped: Vec<SkippedKey>,
+    /// The rollouts that the rollback aborts.
+    pub(super) rollouts: Vec<RolloutView>,
 }
 
 impl RollbackPlan {
+    /// Plans the writes that undo the latest change of a key, which may be a rollout. `state` is `None` if the history
+    /// is disabled.
+    pub(super) fn for_latest_change(
+        state: Option<&HistoryState>,
+        store: &Store,
+        key: &Key,
+        now: Instant,
+    ) -> Result<Self, HistoryError> {
+        let to_previous_version = || Self::for_key(state.ok_or(HistoryError::Disabled)?, store, key, None);
+        match LatestChange::of(key, store, now) {
+            LatestChange::Write => to_previous_version(),
+            LatestChange::RunningRollout => Ok(Self::default()),
+            LatestChange::MissingCommit => Err(HistoryError::PreviousUnknown { key: key.to_string() }),
+            LatestChange::StoppedRollout => {
+                let older =
+                    to_previous_version().ok().and_then(|plan| plan.steps.first()?.restored_version_id);
+                Err(HistoryError::RolloutStopped {
+                    key: key.to_string(),
+                    older_version: older.map(format_id),
+                })
+            }
+        }
+    }
+
     /// Plans the rollback of one key to `version`, or else to the latest version with another value.
     pub(super) fn for_key(
         state: &HistoryState,
@@ -96,7 +124,8 @@ impl RollbackPlan {
                 &[step.restored_version_id, step.replaced_version_id].map(Option::unwrap_or_default),
             )
         };
-        format_id(self.steps.iter().map(step).fold(0, chain))
+        let rollouts = self.rollouts.iter().map(|rollout| part(&rollout.id, &[]));
+        format_id(self.steps.iter().map(step).chain(rollouts).fold(0, chain))
     }
 
     pub(super) fn view(&self, applied: bool) -> RollbackView {
@@ -116,6 +145,9 @@ impl RollbackPlan {
         view.plan = self.hash();
         view.changes = self.steps.iter().map(change).collect();
         view.skipped.clone_from(&self.skipped);
+        let mut aborted = AbortedRollouts::default();
+        aborted.rollouts.clone_from(&self.rollouts);
+        view.aborted = Some(aborted);
         view
     }
 }

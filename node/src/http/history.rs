@@ -94,6 +94,9 @@ fn history_failure(error: HistoryError) -> Failure {
         HistoryError::Disabled => (StatusCode::CONFLICT, "history-disabled", "History is disabled"),
         HistoryError::NoSuchVersion { .. } => (StatusCode::NOT_FOUND, "no-such-version", "No such version"),
         HistoryError::PlanChanged => (StatusCode::CONFLICT, "plan-changed", "Keys have changed"),
+        HistoryError::RolloutStopped { .. } => {
+            (StatusCode::CONFLICT, "rollout-ended", "The rollout has ended")
+        }
         HistoryError::Interrupted { .. } => {
             (StatusCode::CONFLICT, "rollback-interrupted", "Rollback interrupted")
         }
@@ -173,12 +176,14 @@ async fn recent_changes(
 }
 
 /// Writes an earlier version of a register as a new write.
+///
+/// A running rollout of the key is aborted. Without a `version`, the key then keeps its stable value.
 #[utoipa::path(post, path = "/rollback/keys/{*key}", tag = "store", request_body = KeyRollback, params(
     ("key" = String, Path, description = "The key, percent-encoded"),
 ), responses(
     (status = 200, description = "The change, unless the key already has that value", body = RollbackView),
     (status = 404, description = "This node does not have the version"),
-    (status = 409, description = "The history is disabled or has a gap, the previous value had a TTL, or the key has another kind"),
+    (status = 409, description = "The history is disabled or has a gap, the previous value had a TTL, the key has another kind, or its latest change is a failed or aborted rollout"),
     (status = 507, description = "The store is full"),
 ))]
 async fn rollback_key(
@@ -191,7 +196,8 @@ async fn rollback_key(
 
 /// Restores the registers under a prefix to the values that this node returned at an earlier time.
 ///
-/// Deleted keys return, and keys that were created since are deleted. The writes are not atomic.
+/// Deleted keys return, and keys that were created since are deleted. The writes are not atomic. Running rollouts under
+/// the prefix are aborted.
 #[utoipa::path(post, path = "/rollback", tag = "store", request_body = PrefixRollback, responses(
     (status = 200, description = "The changes, and the keys that cannot be restored", body = RollbackView),
     (status = 409, description = "The history is disabled or incomplete, the node was behind, `plan` is outdated, or a later write failed"),

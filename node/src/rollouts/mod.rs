@@ -5,6 +5,7 @@
 //! nor this node. Reads return the stable value until the commit. Only *consumers*, such as
 //! `rumormill render --staged`, receive the new value earlier.
 
+pub(crate) mod aborts;
 mod calls;
 pub(crate) mod consumers;
 mod error;
@@ -19,6 +20,6 @@ mod warnings;
 
 pub use error::RolloutError;
 pub use rumormill_api::rollouts::{
-    FailureView, Obstacle, ParticipantState, ParticipantView, RolloutList, RolloutRequest, RolloutStart,
-    RolloutState, RolloutView, RolloutWarning,
+    AbortedRollouts, FailureView, Obstacle, ParticipantState, ParticipantView, RolloutList, RolloutRequest,
+    RolloutStart, RolloutState, RolloutView, RolloutWarning,
 };

@@ -5,14 +5,11 @@ use rumormill_api::rollouts::{
     FailureView, ParticipantState, ParticipantView, RolloutState, RolloutView, StagedValue,
 };
 use rumormill_core::rollout::{
-    Cause, Circumstance, Failure, REPORT_RETENTION, Report, Stage, Staged, Status, planned_keys,
-    running_generation,
+    Cause, Circumstance, Failure, INCIDENT_SPAN, REPORT_RETENTION, Report, Stage, Staged, Status,
+    planned_keys, running_generation,
 };
 use rumormill_core::store::Value;
 use rumormill_core::{Duration, Engine, Instant, NodeId, Store};
-
-/// How long a failed rollout counts as an incident.
-const INCIDENT_SPAN: Duration = Duration::from_secs(3_600);
 
 /// The time beyond the soak after which a rollout without a new report counts as stalled.
 const STALL_MARGIN: Duration = Duration::from_secs(120);

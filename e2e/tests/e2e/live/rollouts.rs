@@ -36,6 +36,7 @@ async fn rollout_is_previewed_and_then_fails_is_aborted_or_commits() {
         wait_for_all_nodes(&cluster, ROUTE, "value", json!("stable")).await;
         good_value_commits(&browser).await;
         wait_for_all_nodes(&cluster, ROUTE, "value", json!("good")).await;
+        rollback_announces_its_abort(&browser).await;
 
         preview(&browser, "stalls").await;
         start(&browser, "running").await;
@@ -81,6 +82,16 @@ async fn good_value_commits(browser: &Browser) {
     start(browser, "committed").await;
     wait_for_text(browser, "live-rollout", &["n1 passed", "n2 passed", "n3 passed"]).await;
     wait_for_count(browser, &by_testid("live-discard"), 0).await;
+}
+
+async fn rollback_announces_its_abort(browser: &Browser) {
+    preview(browser, "stalls").await;
+    start(browser, "running").await;
+    click(browser, "live-rollback-1").await;
+    wait_for_text(browser, "live-confirm", &["aborts the running rollout", "+ stable"]).await;
+    click(browser, "live-confirm-yes").await;
+    wait_for_count(browser, &by_testid("live-confirm"), 0).await;
+    wait_for_element(browser, "[data-testid=live-rollout][data-state=aborted]").await;
 }
 
 /// Previews a rollout of `value`. The node refuses the first preview, because the service has no health check.

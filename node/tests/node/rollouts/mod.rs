@@ -3,6 +3,7 @@
 mod access;
 mod outcomes;
 mod refusals;
+mod rollback;
 
 use crate::support::{all_read, request, until};
 use rumormill_node::rollouts::{ParticipantState, RolloutRequest, RolloutState, RolloutView};

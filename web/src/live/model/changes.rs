@@ -1,6 +1,6 @@
 //! Filters the key changes in the history, groups them into bursts, and determines how to undo them.
 
-use rumormill_api::history::{VersionState, VersionView};
+use rumormill_api::history::{RollbackView, VersionState, VersionView};
 use rumormill_core::ordered::Map;
 use rumormill_core::sort::sort_by;
 
@@ -47,6 +47,20 @@ impl Undo {
         (!prefix.is_empty())
             .then(|| Self::Prefix { prefix: prefix.to_owned(), to_us: first_us.saturating_sub(1) })
     }
+}
+
+/// Returns the keys whose rollouts a rollback aborts.
+pub fn aborted_keys(rollback: &RollbackView) -> Vec<&str> {
+    let rollouts = rollback.aborted.iter().flat_map(|aborted| &aborted.rollouts);
+    rollouts.map(|rollout| rollout.key.as_str()).collect()
+}
+
+/// Returns a warning if the response to a rollback reports an abort that no other node has confirmed.
+pub fn abort_warning(response: &str) -> Option<&'static str> {
+    let rollback: RollbackView = serde_json::from_str(response).ok()?;
+    rollback.aborted?.unconfirmed.then_some(
+        "No other node has confirmed the abort, so the rollout may continue and commit. Abort it on another node too.",
+    )
 }
 
 /// Groups the changes that one token made in quick succession under one top-level prefix. Every other change forms
@@ -138,6 +152,18 @@ mod tests {
         assert_eq!(Undo::of_prefix("", &bursts[0]), None);
         assert_eq!(likely_cause(&changes.each_ref(), &["auth".to_owned()]), Some(vec![&changes[3]]));
         assert_eq!(likely_cause(&changes.each_ref(), &[]), Some(vec![&changes[1]]));
+    }
+
+    #[test]
+    fn only_an_unconfirmed_abort_causes_a_warning() {
+        let warns =
+            |rollback: &RollbackView| abort_warning(&serde_json::to_string(rollback).unwrap()).is_some();
+        let mut rollback = RollbackView::default();
+        assert!(!warns(&rollback));
+        for is_unconfirmed in [false, true] {
+            rollback.aborted.get_or_insert_default().unconfirmed = is_unconfirmed;
+            assert_eq!(warns(&rollback), is_unconfirmed);
+        }
     }
 
     #[test]

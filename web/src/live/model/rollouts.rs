@@ -59,6 +59,13 @@ impl Rollouts {
         self.list.as_ref().map_or(&[], |list| &list.rollouts)
     }
 
+    /// Returns `true` if a key that starts with `prefix` has a running rollout.
+    pub fn is_running_under(&self, prefix: &str) -> bool {
+        self.all()
+            .iter()
+            .any(|rollout| rollout.key.starts_with(prefix) && rollout.state == RolloutState::Running)
+    }
+
     /// Returns the failed rollouts that are open incidents.
     pub fn incidents(&self) -> impl Iterator<Item = &RolloutView> {
         self.all().iter().filter(|rollout| rollout.is_incident)

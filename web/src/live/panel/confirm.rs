@@ -25,6 +25,9 @@ pub(in crate::live) struct ConfirmProps {
     /// Whether the action is impossible, or its consequences are not known yet.
     #[prop_or_default]
     pub is_blocked: bool,
+    /// Finds a warning in the response of a successful action. The dialog stays open to show it.
+    #[prop_or_default]
+    pub find_warning: Option<Callback<String, Option<&'static str>>>,
     /// Called when a [`ConfirmDialog`] is cancelled, or its action has succeeded.
     #[prop_or_default]
     pub onclose: Callback<()>,
@@ -50,6 +53,7 @@ pub(in crate::live) fn Confirm(props: &ConfirmProps) -> Html {
 pub(in crate::live) fn ConfirmDialog(props: &ConfirmProps) -> Html {
     let is_running = use_state(|| false);
     let failure = use_state(|| None::<String>);
+    let warning = use_state(|| None::<&str>);
     let first_guard = use_mut_ref(|| None);
     let is_outdated = !props.is_blocked
         && !*is_running
@@ -57,15 +61,28 @@ pub(in crate::live) fn ConfirmDialog(props: &ConfirmProps) -> Html {
     let done: Done = {
         let is_running = is_running.setter();
         let failure = failure.setter();
+        let warning = warning.setter();
+        let find_warning = props.find_warning.clone();
         let onclose = props.onclose.clone();
         Callback::from(move |result| match result {
-            Ok(_) => onclose.emit(()),
+            Ok(response) => match find_warning.as_ref().and_then(|find| find.emit(response)) {
+                Some(text) => warning.set(Some(text)),
+                None => onclose.emit(()),
+            },
             Err(error) => {
                 is_running.set(false);
                 failure.set(Some(format!("Failed: {error}")));
             }
         })
     };
+    if let Some(warning) = *warning {
+        return html! {
+            <Dialog title={props.question.clone()} testid={props.testid.clone()} onclose={props.onclose.clone()}>
+                <p class="field-error" role="alert" data-testid="live-confirm-warning">{ warning }</p>
+                <div class="buttons"><Button label="Close" testid="live-confirm-no" onclick={props.onclose.clone()} /></div>
+            </Dialog>
+        };
+    }
     let set_running = is_running.setter();
     let onclick = props.action.reform(move |()| {
         set_running.set(true);

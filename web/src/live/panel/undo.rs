@@ -2,7 +2,7 @@
 
 use crate::format::{counted, when};
 use crate::live::api::{Api, parse, segment, use_get};
-use crate::live::model::changes::{Undo, replaced};
+use crate::live::model::changes::{Undo, abort_warning, aborted_keys, replaced};
 use crate::live::model::values::shown_key;
 use crate::live::msg::Msg;
 use crate::live::panel::cells::{note, some_of};
@@ -72,16 +72,39 @@ fn UndoChange(VersionProps { screen, name, id }: &VersionProps) -> Html {
     if current.value.as_ref() == target.and_then(|target| target.value.as_ref())
         && target.is_none_or(|target| target.binary == current.binary)
     {
-        return dialog(screen, question, note("The change has already been undone."), None, "");
+        let text = if screen.view().queries.rollouts.is_running(name) {
+            "The change has already been undone, but a rollout of the key is running. Abort it on the Overview tab."
+        } else {
+            "The change has already been undone."
+        };
+        return dialog(screen, question, note(text), None, "");
     }
     let preview = html! {
         <>
             <p>{ effect }</p>
             if current.id != *id { <p><b>{ "The key has changed again since. Those changes are undone too." }</b></p> }
+            { running_rollout_notice(screen, name) }
             { diff::between(Some(current), target) }
         </>
     };
     dialog(screen, question, preview, action, &current.id)
+}
+
+/// Explains what the rollback of `key` to a version does to its running rollout, if it has one.
+pub(in crate::live) fn running_rollout_notice(screen: &Screen, key: &str) -> Html {
+    html! {
+        if screen.view().queries.rollouts.is_running(key) {
+            <p>
+                <b>{ "This also aborts the running rollout of the key." }</b>
+                { " To keep the stable value, cancel this and only abort the rollout." }
+            </p>
+        }
+    }
+}
+
+/// Returns the `find_warning` of a dialog that rolls back.
+pub(in crate::live) fn find_abort_warning() -> Callback<String, Option<&'static str>> {
+    Callback::from(|response: String| abort_warning(&response))
 }
 
 #[derive(Clone, Debug, PartialEq, Properties)]
@@ -108,9 +131,13 @@ fn UndoPrefix(PrefixProps { screen, prefix, to_us }: &PrefixProps) -> Html {
         Ok(plan) => plan,
         Err(why) => return dialog(screen, question, note(why), None, ""),
     };
+    if plan.aborted.is_none() && screen.view().queries.rollouts.is_running_under(prefix) {
+        let why = "A rollout under the prefix is running, and a rollback on a node of 0.3.0 does not abort it. Abort it first.";
+        return dialog(screen, question, note(why), None, "");
+    }
     // The node rejects the request if it would no longer make the changes in the preview.
     let body = json!({ "prefix": prefix, "to_us": to_us, "plan": plan.plan });
-    let action = if plan.changes.is_empty() {
+    let action = if plan.changes.is_empty() && aborted_keys(plan).is_empty() {
         None
     } else {
         request(screen, "POST", "rollback".to_owned(), Some(body))
@@ -130,10 +157,14 @@ fn preview(screen: &Screen, plan: &RollbackView) -> Html {
         html! { <li><p class="mono">{ shown_key(&change.key) }</p><Diff {old} new={change.value.clone()} /></li> }
     };
     let others = plan.changes.iter().skip(DIFFS_MAX).map(|change| shown_key(&change.key).into());
+    let aborted = aborted_keys(plan);
     let skipped = plan.skipped.iter().map(|key| format!("{} ({})", shown_key(&key.key), key.reason).into());
     html! {
         <>
             <p>{ effect }</p>
+            if !aborted.is_empty() {
+                <p><b>{ "It aborts the running rollouts of " }{ some_of(aborted.iter().map(|key| shown_key(key).into()), NAMED_MAX) }</b></p>
+            }
             if !plan.skipped.is_empty() { <p>{ "These keys cannot be restored: " }{ some_of(skipped, DIFFS_MAX) }</p> }
             <ul class="live-list live-plan">
                 { for plan.changes.iter().take(DIFFS_MAX).map(item) }
@@ -163,7 +194,7 @@ fn dialog(
 ) -> Html {
     let is_blocked = action.is_none();
     html! {
-        <ConfirmDialog label="Roll back" {question} testid="live-confirm" guard={guard.to_owned()} {is_blocked}
+        <ConfirmDialog label="Roll back" {question} testid="live-confirm" guard={guard.to_owned()} {is_blocked} find_warning={find_abort_warning()}
             action={action.unwrap_or_default()} onclose={screen.send(|| Msg::Modal(None))}>{ body }</ConfirmDialog>
     }
 }

@@ -182,7 +182,7 @@ pub(crate) struct RestoreArgs {
     /// Backup file, or the output of `consul kv export` [default: stdin]
     #[arg(value_parser = parse::path_value_parser())]
     pub(crate) file: Option<PathBuf>,
-    /// Also overwrite existing keys with the values in the backup
+    /// Also overwrite existing keys with the values in the backup, and abort their running rollouts
     #[arg(long)]
     pub(crate) overwrite: bool,
     /// Report what would be written without writing anything

@@ -46,7 +46,8 @@ pub(crate) struct HistoryArgs {
 
 #[derive(Debug, Clone, Args)]
 #[command(group = ArgGroup::new("subject").required(true), after_help = "\
-A rollback makes new writes, so it can be rolled back too. Requires the cluster key or the admin role.
+A rollback makes new writes, so it can be rolled back too. It aborts the running rollouts of its keys. Without \
+--to, such a key keeps its stable value. Requires the cluster key or the admin role.
 
 Examples:
   rumormill rollback app/pool

@@ -3,7 +3,9 @@
 
 mod consul;
 mod file;
+mod rollouts;
 
+use super::aborts;
 use super::connect::{
     CONCURRENCY, Method, client, count_with_noun, explain_client_error, for_each_entry_page, print_json,
     scope_hiding_part_of_prefix, wait_for_sync,
@@ -18,6 +20,7 @@ use file::{BackupLine, array_elements, counter_value, parse_backup};
 use futures_util::{StreamExt, stream};
 use hyper::{StatusCode, header};
 use rumormill_api::exact::{Json, SetBody, SetChange};
+use rumormill_api::rollouts::AbortedRollouts;
 use rumormill_api::{CounterBody, EntryExtension, Extended, RevokeBody, SetKind, StatusView};
 use rumormill_core::Kind;
 use rumormill_node::client::{Client, ClientError, key_path};
@@ -132,8 +135,14 @@ pub(crate) async fn restore(args: &RestoreArgs) -> anyhow::Result<()> {
     drop(text);
     let client = client(target)?;
     let all = lines.len();
-    let progress = Progress::start_counter("restoring", Some(all));
     wait_for_sync(&client, "restore", *force).await?;
+    let aborted = if *overwrite {
+        rollouts::abort(&client, &lines, *dry_run).await?
+    } else {
+        AbortedRollouts::default()
+    };
+    aborts::report(&aborted, target.json)?;
+    let progress = Progress::start_counter("restoring", Some(all));
     let existing = if all < LISTED_MIN { None } else { Some(existing_entries(&client).await?) };
     let client = client.reusing_connections();
     let restorer = &Restorer { client, existing_entries: existing, overwrite: *overwrite, dry_run: *dry_run };
@@ -191,6 +200,9 @@ pub(crate) async fn restore(args: &RestoreArgs) -> anyhow::Result<()> {
         }
         if *skip_unsupported {
             counts["skipped"] = skipped.into();
+        }
+        if !aborted.rollouts.is_empty() {
+            counts["aborted"] = json!(aborted);
         }
         print_json(&counts)?;
     } else {

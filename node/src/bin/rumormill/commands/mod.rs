@@ -2,6 +2,7 @@
 
 pub(crate) mod client;
 pub(crate) mod connect;
+mod aborts;
 mod backup;
 pub(crate) mod dashboard;
 pub(crate) mod history;

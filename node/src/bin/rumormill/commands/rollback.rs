@@ -1,5 +1,8 @@
 //! `rumormill rollback`.
 
+mod old_node;
+
+use super::aborts;
 use super::connect::{Method, client, count_with_noun, explain_client_error, preview_value, print_json};
 use super::history::{explain_history_error, has_problem_type, looks_like_prefix, to_unix_us};
 use crate::args::{RollbackArgs, Time};
@@ -24,12 +27,23 @@ pub(crate) async fn rollback(args: RollbackArgs) -> anyhow::Result<()> {
         0 => String::new(),
         skipped => format!("; cannot restore {}", count_with_noun(skipped, "key")),
     };
+    if let Some(aborted) = &done.aborted {
+        aborts::report(aborted, args.target.json)?;
+    }
     match (args.target.json, done.changes.is_empty(), done.applied) {
         (true, ..) => print_json(&done),
+        (false, true, _) if aborted_count(&done) > 0 => match &args.key {
+            Some(key) => print(&format!("{key} keeps its stable value\n")),
+            None => print(&format!("the keys keep their stable values{skipped}\n")),
+        },
         (false, true, _) => print(&format!("nothing to roll back{skipped}\n")),
         (false, false, true) => print(&format!("rolled back {keys}{skipped}\n")),
         (false, false, false) => print(&format!("would roll back {keys}{skipped}\n")),
     }
+}
+
+fn aborted_count(rollback: &RollbackView) -> u64 {
+    rollback.aborted.as_ref().map_or(0, |aborted| aborted.rollouts.len() as u64)
 }
 
 async fn rollback_key(client: &Client, key: &str, args: &RollbackArgs) -> anyhow::Result<RollbackView> {
@@ -40,20 +54,34 @@ async fn rollback_key(client: &Client, key: &str, args: &RollbackArgs) -> anyhow
     }
     let mut request = KeyRollback::default();
     request.version = args.to_version_or_time.clone();
-    request.dry_run = args.dry_run;
-    let path = format!("rollback/keys/{}", key_path(key));
-    let done = match client.send(Method::POST, &path, Some(&request)).await {
-        Ok(done) => done,
-        Err(error) if has_problem_type(&error, "no-such-version") && looks_like_prefix(client, key).await => {
-            return Err(ExitError::not_found(format!(
-                "this node has no versions of '{key}'; to roll back the keys that start with it, use --prefix {key} \
-                 --to TIME"
-            )));
-        }
-        Err(error) => return Err(explain_history_error(error)),
-    };
+    request.dry_run = true;
+    let mut done = send_key_rollback(client, key, &request).await?;
+    if done.aborted.is_none() {
+        old_node::check_key_rollback(client, key, request.version.is_some(), &done).await?;
+    }
+    if !args.dry_run {
+        request.dry_run = false;
+        done = send_key_rollback(client, key, &request).await?;
+    }
     print_plan(&done, args)?;
     Ok(done)
+}
+
+async fn send_key_rollback(
+    client: &Client,
+    key: &str,
+    request: &KeyRollback,
+) -> anyhow::Result<RollbackView> {
+    let path = format!("rollback/keys/{}", key_path(key));
+    match client.send(Method::POST, &path, Some(request)).await {
+        Err(error) if has_problem_type(&error, "no-such-version") && looks_like_prefix(client, key).await => {
+            Err(ExitError::not_found(format!(
+                "this node has no versions of '{key}'; to roll back the keys that start with it, use --prefix {key} \
+                 --to TIME"
+            )))
+        }
+        result => result.map_err(explain_history_error),
+    }
 }
 
 /// Shows the changes, and then makes exactly those.
@@ -77,30 +105,40 @@ async fn rollback_prefix(client: &Client, args: &RollbackArgs) -> anyhow::Result
         )));
     }
     let planned = send_prefix_rollback(client, &request).await?;
+    if planned.aborted.is_none() {
+        old_node::check_prefix_rollback(client, &request.prefix, &planned).await?;
+    }
     print_plan(&planned, args)?;
     if let Some(reason) = isolation_warning(&status, request.to_us) {
         eprintln!(
             "warning: {reason}, so the rollback may be based on outdated values; prefer a connected node"
         );
     }
-    if args.dry_run || planned.changes.is_empty() {
+    if args.dry_run || (planned.changes.is_empty() && aborted_count(&planned) == 0) {
         return Ok(planned);
     }
     if !args.yes {
-        let skipped = match planned.skipped.len() as u64 {
-            0 => String::new(),
-            skipped => format!(" (skipping {})", count_with_noun(skipped, "key")),
-        };
-        confirm(&format!(
-            "roll back {} to {}{skipped}",
-            count_with_noun(planned.changes.len() as u64, "key"),
-            format_time(request.to_us)
-        ))?;
+        confirm_prefix_rollback(&planned, request.to_us, args.target.json)?;
     }
     // Without a confirmation there is no plan to hold to, and a key that changes constantly must not block it.
     request.plan = (!args.yes).then_some(planned.plan);
     request.dry_run = false;
     send_prefix_rollback(client, &request).await
+}
+
+fn confirm_prefix_rollback(planned: &RollbackView, to_us: u64, is_json: bool) -> anyhow::Result<()> {
+    let keys = count_with_noun(planned.changes.len() as u64, "key");
+    let mut action = format!("roll back {keys} to {}", format_time(to_us));
+    if !planned.skipped.is_empty() {
+        action += &format!(" (skipping {})", count_with_noun(planned.skipped.len() as u64, "key"));
+    }
+    if let Some(aborted) = &planned.aborted
+        && !aborted.rollouts.is_empty()
+    {
+        aborts::report(aborted, is_json)?;
+        action += &format!(" and abort {}", count_with_noun(aborted.rollouts.len() as u64, "rollout"));
+    }
+    confirm(&action)
 }
 
 /// Returns the reason that the node may be missing writes from before `to_us` without knowing it.

@@ -2,6 +2,8 @@
 mod commands;
 /// `render --staged` and `watch --exec --staged`.
 mod consumers;
+/// `rollback`, `restore`, a purge and `revoke` during a rollout.
+mod emergency;
 /// Consumers of a node that overlooks the deadline, or whose watches lag behind a commit.
 mod mock_node;
 

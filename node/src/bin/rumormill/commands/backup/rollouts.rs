@@ -1,0 +1,61 @@
+//! Aborts the rollouts of the keys in a backup. A write would cancel them too, but a restore does not write a key that
+//! already has the value.
+
+use super::file::BackupLine;
+use crate::commands::aborts::{if_found, is_running};
+use crate::commands::connect::explain_client_error;
+use crate::commands::history::has_problem_type;
+use anyhow::bail;
+use rumormill_api::rollouts::{AbortedRollouts, RolloutView};
+use rumormill_node::client::Client;
+
+/// Aborts the running rollouts of the keys in `lines`. A dry run only lists them.
+pub(super) async fn abort(
+    client: &Client,
+    lines: &[BackupLine],
+    is_dry_run: bool,
+) -> anyhow::Result<AbortedRollouts> {
+    let mut running = find_running(client, lines).await?;
+    running.sort_by(|a, b| a.key.cmp(&b.key));
+    let mut aborted = AbortedRollouts::default();
+    if is_dry_run {
+        aborted.rollouts = running;
+        return Ok(aborted);
+    }
+    for RolloutView { key, .. } in running {
+        match client.abort_rollout(&key, None).await {
+            Ok(rollout) => {
+                aborted.unconfirmed |= rollout.abort_confirmed != Some(true);
+                aborted.rollouts.push(rollout);
+            }
+            // The restore reads the key afterwards, so it overwrites a commit.
+            Err(error) if has_problem_type(&error, "rollout-ended") => {}
+            Err(error) => {
+                bail!(
+                    "failed to abort the rollout of '{key}': {}; no key was written",
+                    explain_client_error(error)
+                )
+            }
+        }
+    }
+    Ok(aborted)
+}
+
+async fn find_running(client: &Client, lines: &[BackupLine]) -> anyhow::Result<Vec<RolloutView>> {
+    let mut list = if_found(client.rollouts().await)?.unwrap_or_default();
+    // The list is bounded, and begins with the running rollouts.
+    let may_omit_running = list.omitted > 0 && list.rollouts.iter().all(is_running);
+    if !may_omit_running {
+        list.rollouts
+            .retain(|rollout| is_running(rollout) && lines.iter().any(|line| line.key == rollout.key));
+        return Ok(list.rollouts);
+    }
+    let mut running = Vec::new();
+    for line in lines {
+        if let Some(mut rollout) = if_found(client.rollout(&line.key).await)?.filter(is_running) {
+            rollout.value = None;
+            running.push(rollout);
+        }
+    }
+    Ok(running)
+}
