@@ -104,6 +104,8 @@ pub struct PurgeView {
     pub purged: u64,
     /// Whether the key has a current value, which a purge does not remove.
     pub has_value: bool,
+    /// Whether the key has a running rollout, whose value a purge does not remove. Null before version 0.4.0.
+    pub has_staged_value: Option<bool>,
 }
 
 /// Response to `DELETE history/changes`.
@@ -117,6 +119,9 @@ pub struct PrefixPurgeView {
     pub purged: u64,
     /// Number of keys under the prefix that have a current value, which a purge does not remove.
     pub values: u64,
+    /// The keys under the prefix that have a running rollout, whose value a purge does not remove. Null before version
+    /// 0.4.0.
+    pub staged_keys: Option<Vec<String>>,
 }
 
 /// Request body of `POST rollback/keys/{key}`.

@@ -1,9 +1,9 @@
-//! The operator's commands: start, abort and purge.
+//! The operator's commands: start and abort.
 
 use super::plan::{
-    Cause, Circumstance, Failure, OUTPUT_BYTES_MAX, Options, Outcome, Plan, Report, RolloutId, ValueVersion,
+    Cause, Circumstance, Failure, OUTPUT_BYTES_MAX, Options, Outcome, Plan, RolloutId, ValueVersion,
 };
-use super::registers::{PLANNED_KEY_BYTES_MAX, PlanRecord, Write, closing_write, planned_keys, write_report};
+use super::registers::{PLANNED_KEY_BYTES_MAX, PlanRecord, Write, closing_write, planned_keys};
 use super::status::Status;
 use super::timer::write_timer;
 use crate::base::record;
@@ -136,22 +136,4 @@ pub fn abort(key: &Key, token: &str, store: &Store, now: Instant) -> Option<Writ
     let status = Status::read(store, key).filter(Status::is_running)?;
     let failure = Failure::new(Cause::Abort, None, token, store.unix(now));
     closing_write(&status.plan, Outcome { committed_at: None, failure: Some(failure) })
-}
-
-/// Returns the writes that remove the value of an ended rollout, and the outputs that may quote it.
-pub fn purge(key: &Key, store: &Store, now: Instant) -> Vec<Write> {
-    let Some(status) = Status::read(store, key) else { return Vec::new() };
-    if status.is_running() {
-        return Vec::new();
-    }
-    let without_output = |failure: &Failure| Failure { output: String::new(), ..failure.clone() };
-    let mut outcome = status.outcome(store.unix(now));
-    outcome.failure = outcome.failure.as_ref().map(without_output);
-    let mut writes = Vec::from_iter(closing_write(&status.plan, outcome));
-    for (node, report) in status.reports.iter() {
-        if let Report::Failed(failure) = report {
-            writes.push(write_report(&status.plan, node, &Report::Failed(without_output(failure))));
-        }
-    }
-    writes
 }

@@ -1,16 +1,16 @@
 //! Decides a node's next actions for all plans in its replica.
 
 use super::attempt::{Attempt, AttemptStep};
+use super::index::changed_plans;
 use super::machine::Machine;
 use super::plan::{Cause, Circumstance, Failure, Plan, Report, RolloutId, Starter};
-use super::registers::{PlanRecord, Write, closing_write, plan_revisions, write_report};
+use super::registers::{PlanRecord, Write, closing_write, write_report};
 use super::status::{Stage, Status};
 use super::timer::{is_timer_missing, time_left};
 use crate::hash::part;
 use crate::id::NodeId;
-use crate::ordered::Map;
 use crate::sort::sort_by;
-use crate::store::{Key, Store, Value};
+use crate::store::{ChangeCursor, Store, Value};
 use crate::time::{Duration, Instant};
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -55,8 +55,7 @@ pub struct Staged<'a> {
 /// One node's part in all rollouts. It does not survive a restart.
 #[derive(Debug, Clone, Default)]
 pub struct Rollouts {
-    /// The hash of each plan's register when it was last read.
-    plan_register_hashes: Map<Key, u64>,
+    plan_changes: ChangeCursor,
     /// The plans that can still require an action.
     active: Vec<ActiveRollout>,
     has_decided: bool,
@@ -161,16 +160,11 @@ impl Rollouts {
         availability
     }
 
-    fn read_plans(&mut self, store: &Store, now: Instant) {
-        for revision in plan_revisions(store, "") {
-            if self.plan_register_hashes.insert(revision.key.clone(), revision.register_hash)
-                == Some(revision.register_hash)
-            {
-                continue;
-            }
-            let position = self.active.iter().position(|active| active.record.plan.key == revision.key);
+    pub(super) fn read_plans(&mut self, store: &Store, now: Instant) {
+        for key in changed_plans(&mut self.plan_changes, store).iter() {
+            let position = self.active.iter().position(|active| active.record.plan.key == *key);
             let previous = position.map(|position| self.active.remove(position));
-            let records = PlanRecord::read_all(store, &revision.key);
+            let records = PlanRecord::read_all(store, key);
             let needs_closing = records.iter().any(|record| record.staged_value.is_some());
             let Some(record) = PlanRecord::winning_record(records) else { continue };
             match previous {

@@ -28,18 +28,26 @@ mod machine;
 mod check_log;
 mod peers;
 mod attempt;
+mod index;
 mod decide;
+mod purge;
+mod eraser;
+#[cfg(test)]
+mod tests;
 
 pub use attempt::DEFAULT_WARM_UP_MAX;
 pub use check_log::CheckLog;
-pub use commands::{DEADLINE_MAX, Proposal, StartError, abort, abort_for_revocation, purge, start};
+pub use commands::{DEADLINE_MAX, Proposal, StartError, abort, abort_for_revocation, start};
 pub use decide::{Action, Rollouts, Staged};
+pub use eraser::{Eraser, Retention};
+pub use index::{Changes, PlanIndex};
 pub use machine::{Checks, Consumer, FailedChecks, Machine, Mark, Rejection, ServiceState};
 pub use peers::{Connectivity, lists_peers, running_generation};
 pub use plan::{
     Cause, Circumstance, Failure, OUTPUT_BYTES_MAX, Options, Outcome, Plan, Report, RolloutId, Starter,
     ValueVersion,
 };
+pub use purge::{covering_purge_us, purge};
 pub use registers::{PREFIX, REPORT_RETENTION, Write, planned_keys};
 pub use status::{Stage, Status};
 pub use undo::{INCIDENT_SPAN, LatestChange, running};

@@ -102,6 +102,8 @@ pub struct Options {
     pub warm_up: Option<Duration>,
     /// Whether a participant starts although its service is unhealthy.
     pub repairs: bool,
+    /// The latest purge of the key that the starting node knew, or 0 if it knew none. Any later purge covers the rollout.
+    pub known_purge_us: Option<u64>,
 }
 
 impl Options {

@@ -5,7 +5,6 @@
 
 use super::plan::{Circumstance, Options, Outcome, Plan, Report};
 use crate::base::record;
-use crate::hash::chain;
 use crate::id::{Generation, NodeId};
 use crate::ordered::Map;
 use crate::state::hlc::Hlc;
@@ -21,6 +20,8 @@ use serde::{Deserialize, Serialize};
 pub const PREFIX: &str = "rumormill:rollout:";
 
 const PLAN_PREFIX: &str = "rumormill:rollout:plan:";
+
+pub(super) const REPORT_PREFIX: &str = "rumormill:rollout:report:";
 
 /// Maximum length of a key that can be rolled out, in bytes.
 pub(super) const PLANNED_KEY_BYTES_MAX: usize = KEY_BYTES_MAX - PLAN_PREFIX.len();
@@ -81,6 +82,8 @@ impl PlanRecord {
 
     /// Returns all concurrent records of `key`, or none if one of them has an unknown format.
     pub(super) fn read_all(store: &Store, key: &Key) -> Vec<Self> {
+        #[cfg(test)]
+        super::tests::count_plan_read();
         let Some(register) = plan_key(key) else { return Vec::new() };
         let (writes, _) = store.register_writes(&register);
         let values = writes.iter().filter_map(|write| write.value);
@@ -121,32 +124,24 @@ fn plan_key(key: &Key) -> Option<Key> {
 
 /// Returns the keys that start with `prefix` and have a plan, in ascending order.
 pub fn planned_keys(store: &Store, prefix: &str) -> Vec<Key> {
-    plan_revisions(store, prefix).into_iter().map(|revision| revision.key).collect()
+    keys_under(store, &format!("{PLAN_PREFIX}{prefix}"))
+        .iter()
+        .filter_map(|key| planned_key(key.as_str()))
+        .collect()
 }
 
-/// A key that has a plan, with a hash that changes with every write to the plan's register.
-pub(super) struct PlanRevision {
-    pub(super) key: Key,
-    pub(super) register_hash: u64,
+/// Returns the key whose plan is stored in `register`.
+pub(super) fn planned_key(register: &str) -> Option<Key> {
+    Key::new(register.strip_prefix(PLAN_PREFIX)?).ok()
 }
 
-pub(super) fn plan_revisions(store: &Store, prefix: &str) -> Vec<PlanRevision> {
-    let start = format!("{PLAN_PREFIX}{prefix}");
-    let mut revisions = Vec::new();
-    for (register, _) in store.scan_from(&start) {
-        if !register.as_str().starts_with(&start) {
-            break;
-        }
-        let Ok(key) = Key::new(&register.as_str()[PLAN_PREFIX.len()..]) else { continue };
-        let (writes, _) = store.register_writes(&register);
-        let hash = writes.iter().map(|write| write.id).fold(0, chain);
-        revisions.push(PlanRevision { key, register_hash: hash });
-    }
-    revisions
+/// Returns the keys that start with `prefix`, including those that have only tombstones.
+pub(super) fn keys_under(store: &Store, prefix: &str) -> Vec<Key> {
+    store.scan_from(prefix).map(|(key, _)| key).take_while(|key| key.as_str().starts_with(prefix)).collect()
 }
 
 fn report_key_prefix(plan: &Plan) -> String {
-    format!("{PREFIX}report:{}:", plan.id)
+    format!("{REPORT_PREFIX}{}:", plan.id)
 }
 
 pub(super) fn write_report(plan: &Plan, node: &NodeId, report: &Report) -> Write {
@@ -185,7 +180,7 @@ pub(super) fn last_report_stamp(store: &Store, plan: &Plan) -> Option<Hlc> {
     reports.map(|(_, write)| Hlc(write.stamp_us)).max()
 }
 
-fn decode<T: DeserializeOwned>(value: &Value) -> Option<T> {
+pub(super) fn decode<T: DeserializeOwned>(value: &Value) -> Option<T> {
     let Value::Bytes(bytes) = value else { return None };
     record::decode(bytes).ok()
 }

@@ -52,6 +52,7 @@ mod limits;
 mod memory;
 mod read;
 mod recorder;
+mod reserved_changes;
 mod save;
 #[cfg(test)]
 mod tests;
@@ -66,6 +67,7 @@ pub use limits::Limits;
 pub use read::{Entry, Reading};
 #[cfg_attr(not(semver_checks), doc(hidden))]
 pub use recorder::{ChangeSource, KeyRange, Receipt, Recorder, RegisterChange, RegisterWrite, SentDelta};
+pub(crate) use reserved_changes::ChangeCursor;
 #[cfg_attr(not(semver_checks), doc(hidden))]
 pub use runs::SEQUENCE_MAX;
 pub use save::Saved;
@@ -95,6 +97,7 @@ use facts::FactLog;
 use memory::MemoryUsage;
 use recorder::Recording;
 use repair::Repair;
+use reserved_changes::ReservedChanges;
 use rumors::Rumors;
 use save::UnsavedChanges;
 use sync_request::SentSyncRequests;
@@ -168,6 +171,7 @@ pub struct Store {
     permanent_values_hash: StateHash,
     rumors: Rumors,
     recording: Recording,
+    reserved_changes: Shared<ReservedChanges>,
     sent_requests: SentSyncRequests,
     repair: Repair,
     first_sync_deficit: SyncDeficit,
@@ -244,6 +248,7 @@ impl Store {
             permanent_values_hash: StateHash::default(),
             rumors: Rumors::default(),
             recording: Recording::default(),
+            reserved_changes: Shared::default(),
             sent_requests: SentSyncRequests::default(),
             repair: Repair::default(),
             first_sync_deficit: SyncDeficit::default(),
@@ -324,6 +329,7 @@ impl Store {
         causing_write: Option<Dot>,
     ) -> Option<Change> {
         self.unsaved.note_entry_changed(place);
+        self.log_change_if_reserved(place);
         more.iter().for_each(|write| self.track_added_write(place, write));
         let kind = place.kind();
         let recorded = self.recording.capture_change(place, &more);

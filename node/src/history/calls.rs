@@ -6,6 +6,7 @@ use super::state::HistoryState;
 use super::timeline;
 use crate::handle::{NodeHandle, Stopped};
 use crate::prefix::Prefix;
+use crate::rollouts::erase;
 use crate::runtime::disk::FlushError;
 use crate::write::{self, ChangeError, OWN_PREFIX};
 use rumormill_api::history::{ChangeList, KeyHistory, PrefixPurgeView, PurgeView};
@@ -16,6 +17,12 @@ use tokio::time::timeout;
 
 /// Maximum time for which a purge waits for the history file. No rewrite starts while the store's commits fail.
 const REWRITE_TIMEOUT: Duration = Duration::from_secs(20);
+
+struct Purged {
+    counts: PurgeCounts,
+    /// The keys whose running rollouts keep their values.
+    staged_keys: Vec<String>,
+}
 
 impl NodeHandle {
     /// Returns up to `limit` versions of a register that this node has seen, newest first.
@@ -59,14 +66,19 @@ impl NodeHandle {
     /// that return later. That includes values that lost a conflict. The current value stays in the store, and is not
     /// kept when it is replaced. The purge is on this node's disk when the call returns.
     ///
+    /// The purge also erases the failure output of the key's [rollouts](crate::rollouts). A running rollout keeps its
+    /// value, which the result reports.
+    ///
     /// # Errors
     /// Fails if the key is invalid, the disk write fails, or the node has left or stopped.
     pub async fn purge_history(&self, key: &str) -> Result<PurgeView, HistoryError> {
-        let purged = self.purge(PurgePlanner::for_key(&write::parse_client_key(key)?)).await?;
+        let Purged { counts, staged_keys } =
+            self.purge(PurgePlanner::for_key(&write::parse_client_key(key)?)).await?;
         let mut view = PurgeView::default();
         view.key = key.to_owned();
-        view.purged = purged.removed_versions;
-        view.has_value = purged.keys_with_value > 0;
+        view.purged = counts.removed_versions;
+        view.has_value = counts.keys_with_value > 0;
+        view.has_staged_value = Some(!staged_keys.is_empty());
         Ok(view)
     }
 
@@ -77,15 +89,16 @@ impl NodeHandle {
     /// Also fails if the prefix is empty, or if no key can start with it.
     pub async fn purge_history_prefix(&self, prefix: &str) -> Result<PrefixPurgeView, HistoryError> {
         check_purged_prefix(prefix)?;
-        let purged = self.purge(PurgePlanner::for_prefix(prefix)).await?;
+        let Purged { counts, staged_keys } = self.purge(PurgePlanner::for_prefix(prefix)).await?;
         let mut view = PrefixPurgeView::default();
         view.prefix = prefix.to_owned();
-        view.purged = purged.removed_versions;
-        view.values = purged.keys_with_value;
+        view.purged = counts.removed_versions;
+        view.values = counts.keys_with_value;
+        view.staged_keys = Some(staged_keys);
         Ok(view)
     }
 
-    async fn purge(&self, mut planner: PurgePlanner) -> Result<PurgeCounts, HistoryError> {
+    async fn purge(&self, mut planner: PurgePlanner) -> Result<Purged, HistoryError> {
         self.require_ready().await?;
         let mut has_more = true;
         while has_more {
@@ -98,10 +111,12 @@ impl NodeHandle {
                 return Err(ChangeError::Left);
             }
             let now = driver.now();
-            Ok(planner.apply(&mut driver.engine, driver.history.as_deref(), now)?)
+            let counts = planner.apply(&mut driver.engine, driver.history.as_deref(), now)?;
+            let staged_keys = erase::purge(&planner.key_or_prefix, |key| planner.includes(key), driver);
+            Ok(Purged { counts, staged_keys })
         });
         let purged = purged.await??;
-        self.wait_for_purge_on_disk(purged.removal_count_to_save).await?;
+        self.wait_for_purge_on_disk(purged.counts.removal_count_to_save).await?;
         Ok(purged)
     }
 

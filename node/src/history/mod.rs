@@ -42,6 +42,7 @@ mod changes;
 mod receipts;
 mod annotate;
 pub(crate) mod recorder;
+pub(crate) mod retention;
 mod file;
 pub(crate) mod load;
 pub(crate) mod saver;

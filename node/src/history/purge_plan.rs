@@ -32,7 +32,7 @@ pub(super) struct PurgeCounts {
 #[derive(Debug)]
 pub(super) struct PurgePlanner {
     /// The key or the prefix.
-    key_or_prefix: String,
+    pub(super) key_or_prefix: String,
     is_prefix: bool,
     /// The last key that has been examined.
     last_examined_key: Option<Key>,
@@ -61,7 +61,7 @@ impl PurgePlanner {
         }
     }
 
-    fn includes(&self, key: &Key) -> bool {
+    pub(super) fn includes(&self, key: &Key) -> bool {
         if self.is_prefix {
             key.as_str().starts_with(&self.key_or_prefix)
         } else {
@@ -91,9 +91,9 @@ impl PurgePlanner {
         self.last_examined_key.is_some()
     }
 
-    /// Writes the mark, deletes the values that have lost a conflict, and clears the records of ended rollouts.
+    /// Writes the mark, and deletes the values that have lost a conflict.
     pub(super) fn apply(
-        self,
+        &self,
         engine: &mut Engine<Store>,
         history: Option<&History>,
         now: Instant,
@@ -107,13 +107,6 @@ impl PurgePlanner {
         for losers in &self.conflict_losers {
             delete_conflict_losers(engine, &losers.key, &losers.write_ids, now);
         }
-        for key in
-            rollout::planned_keys(engine.state(), &self.key_or_prefix).iter().filter(|key| self.includes(key))
-        {
-            for write in rollout::purge(key, engine.state(), now) {
-                engine.write(now, |store| write.apply(store, now))?;
-            }
-        }
         let removals = history.map_or(0, |history| history.lock().journal.removal_count);
         Ok(PurgeCounts {
             removed_versions: purged_versions() - purged_before,
@@ -125,6 +118,11 @@ impl PurgePlanner {
     /// Returns the key and the value of the mark. `state` is `None` if the history is disabled.
     fn encode_purge_mark(&self, state: Option<&HistoryState>, store: &Store, now_us: u64) -> (Key, Value) {
         let mut until_us = now_us.max(self.latest_write_us);
+        for key in rollout::planned_keys(store, &self.key_or_prefix).iter().filter(|key| self.includes(key)) {
+            if let Some(status) = rollout::Status::read(store, key) {
+                until_us = until_us.max(rollout::covering_purge_us(&status.plan));
+            }
+        }
         let earlier_us = match state {
             Some(state) => {
                 let keys = state.table.keys_under(&self.key_or_prefix).take_while(|key| self.includes(key));

@@ -35,11 +35,12 @@ pub(crate) async fn metrics(
 }
 
 fn render_metrics(
-    driver: &StoreDriver,
+    driver: &mut StoreDriver,
     requests: &RequestMetrics,
     log_lines_dropped: Option<u64>,
 ) -> prometheus::Result<String> {
     let page = ScrapeRegistry(Registry::new());
+    page.add_rollout_metrics(driver)?;
     let engine = &driver.engine;
     let stats = driver.stats();
     let directions = |tally: fn(Tally) -> u64| {
@@ -139,7 +140,6 @@ fn render_metrics(
     page.add_gauge("store_keys", "Entries in the store.", engine.state().len() as u64)?;
     page.add_gauge("store_bytes", "Total size of all keys and values.", engine.state().bytes() as u64)?;
     page.add_capacity_metrics(driver)?;
-    page.add_rollout_metrics(driver)?;
     page.add_counter(
         "store_mended_total",
         "Values rewritten because a peer had lost them. A value above 0 indicates a bug or faulty memory.",
@@ -248,8 +248,8 @@ impl ScrapeRegistry {
         )
     }
 
-    fn add_rollout_metrics(&self, driver: &StoreDriver) -> prometheus::Result<()> {
-        let counts = crate::rollouts::view::counts(driver.engine.state(), driver.now());
+    fn add_rollout_metrics(&self, driver: &mut StoreDriver) -> prometheus::Result<()> {
+        let counts = driver.rollouts.counter.count(driver.engine.state(), driver.clock.now());
         let states =
             [(["running"], counts.running), (["stalled"], counts.stalled), (["failed"], counts.failed)];
         let help =

@@ -143,6 +143,13 @@ impl Consumers {
         self.entries.retain(|entry| now < entry.polled_at + LEASE);
     }
 
+    /// Drops the rejections of other rollouts than the active ones, because their output can quote a value.
+    pub(super) fn retain_rejections(&mut self, is_active: impl Fn(RolloutId) -> bool) {
+        for entry in &mut self.entries {
+            entry.declaration.rejection.take_if(|rejection| !is_active(rejection.id));
+        }
+    }
+
     /// Returns when the next lease expires.
     pub(super) fn next_lease_expiry(&self) -> Option<Instant> {
         self.entries.iter().map(|entry| entry.polled_at + LEASE).min()

@@ -3,17 +3,19 @@
 //! The decisions follow each relevant input immediately, so they cannot miss a brief failure.
 
 use super::consumers::{ConsumerDeclaration, ConsumerId, Consumers, TooManyConsumers};
+use super::counts::RolloutCounter;
 use super::marks::{MarkUpdate, RolloutStartMarks};
 use super::survey::{self, ReadinessSurvey};
 use super::view;
 use crate::history::recorder::History;
+use crate::history::retention::HistoryLimits;
 use crate::services::evidence;
 use crate::services::registry::ServiceRegistry;
 use crate::trust::{KeyProofs, REVOKED_PREFIX};
 use rumormill_api::rollouts::ConsumerView;
 use rumormill_core::rollout::{
-    Action, Connectivity, Machine, Mark, PREFIX, RolloutId, Rollouts, ServiceState, Status, Write,
-    lists_peers, running_generation,
+    Action, Connectivity, Eraser, Machine, Mark, PREFIX, Retention, RolloutId, Rollouts, ServiceState,
+    Status, Write, lists_peers, running_generation,
 };
 use rumormill_core::store::Key;
 use rumormill_core::{Engine, Event, Generation, Instant, NodeId, Store};
@@ -24,6 +26,8 @@ use tracing::{error, info, warn};
 #[derive(Debug, Default)]
 pub(crate) struct LocalRollouts {
     protocol: Rollouts,
+    eraser: Eraser,
+    pub(crate) counter: RolloutCounter,
     consumers: Consumers,
     start_marks: RolloutStartMarks,
     /// The marks to save. Each service has at most one pending.
@@ -68,7 +72,9 @@ impl LocalRollouts {
         now: Instant,
     ) -> Result<u64, TooManyConsumers> {
         self.needs_decision |= !self.protocol.is_idle();
-        self.consumers.renew(declaration, now)
+        let number = self.consumers.renew(declaration, now)?;
+        self.forget_ended_rejections();
+        Ok(number)
     }
 
     pub(super) fn remove_consumer(&mut self, id: &ConsumerId) {
@@ -175,9 +181,11 @@ impl LocalRollouts {
             for action in actions {
                 self.perform_action(action, engine, history, now);
             }
+            self.erase_output(engine, history, now);
         } else {
             self.protocol = Rollouts::default();
         }
+        self.forget_ended_rejections();
         self.deadline = self.protocol.deadline().into_iter().chain(self.consumers.next_lease_expiry()).min();
         self.publish_staged(engine);
     }
@@ -195,6 +203,31 @@ impl LocalRollouts {
             // The send fails only while the node stops.
             let _ = requests.send(update);
         }
+    }
+
+    /// Erases all failure output that is due, including the output that other nodes would erase first.
+    pub(super) fn erase_output_now(
+        &mut self,
+        engine: &mut Engine<Store>,
+        history: Option<&History>,
+        now: Instant,
+    ) {
+        self.erase_output(engine, history, now);
+        self.eraser.take_turn(now);
+        self.erase_output(engine, history, now);
+    }
+
+    fn erase_output(&mut self, engine: &mut Engine<Store>, history: Option<&History>, now: Instant) {
+        let limits = HistoryLimits::new(history, engine.state());
+        let retention =
+            Retention { history: limits.retention(), purged_until_us: &|key| limits.purged_until_us(key) };
+        for write in self.eraser.decide(&retention, engine.state(), now) {
+            apply_write(write, engine, now);
+        }
+    }
+
+    fn forget_ended_rejections(&mut self) {
+        self.consumers.retain_rejections(|id| self.protocol.active_plans().any(|plan| plan.id == id));
     }
 
     fn perform_action(

@@ -8,6 +8,8 @@
 pub(crate) mod aborts;
 mod calls;
 pub(crate) mod consumers;
+mod counts;
+pub(crate) mod erase;
 mod error;
 pub(crate) mod local;
 pub(crate) mod mark_writer;
@@ -15,7 +17,7 @@ mod marks;
 pub(crate) mod poll;
 mod start;
 mod survey;
-pub(crate) mod view;
+mod view;
 mod warnings;
 
 pub use error::RolloutError;

@@ -6,6 +6,7 @@ use super::warnings::warnings;
 use super::{local, view};
 use crate::handle::NodeHandle;
 use crate::history::format_time;
+use crate::history::retention::HistoryLimits;
 use crate::runtime::capacity::{ExceededLimit, Growth};
 use crate::runtime::convert;
 use crate::runtime::store_driver::StoreDriver;
@@ -177,6 +178,7 @@ impl StartRequest {
                 starter,
                 warm_up: body.warm_up_ms.map(Duration::from_millis),
                 repairs: body.repair,
+                known_purge_us: None,
             },
         };
         let waves: Result<Waves, InvalidWaves> = body.waves.as_deref().unwrap_or(DEFAULT_WAVES).parse();
@@ -207,7 +209,9 @@ impl StartRequest {
         }
         driver.capacity.admit_write(engine.state(), || Growth::Data).map_err(ExceededLimit::into_error)?;
         let waves = self.waves.assign(&self.participants(engine)?);
-        let proposal = Proposal { waves, ..self.proposal.clone() };
+        let mut proposal = Proposal { waves, ..self.proposal.clone() };
+        let limits = HistoryLimits::new(driver.history.as_deref(), engine.state());
+        proposal.options.known_purge_us = Some(limits.purged_until_us(&proposal.key));
         rollout::start(proposal, engine.state(), now).map_err(|error| self.explain_start_error(&error))
     }
 

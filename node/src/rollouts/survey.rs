@@ -4,13 +4,15 @@
 //! advertise their consumers while there is no rollout.
 
 use rumormill_api::rollouts::Obstacle;
-use rumormill_core::rollout::{Machine, PREFIX, Plan, Write};
+use rumormill_core::rollout::{Machine, Plan, Write};
 use rumormill_core::store::{Key, Value};
 use rumormill_core::{Duration, Engine, NodeId, Status, Store};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 pub(super) const REQUEST_PREFIX: &str = "rumormill:rollout:survey:";
+
+const RESPONSE_PREFIX: &str = "rumormill:rollout:response:";
 
 /// It exceeds the time for which the requester waits.
 const TTL: Duration = Duration::from_secs(10);
@@ -128,8 +130,23 @@ impl ReadinessSurvey {
     }
 
     fn response_key(&self, node: &NodeId) -> Key {
-        Key::new(&format!("{PREFIX}response:{:x}:{node}", self.id)).expect("a node name is valid in a key")
+        Key::new(&format!("{RESPONSE_PREFIX}{:x}:{node}", self.id)).expect("a node name is valid in a key")
     }
+}
+
+/// Returns the keys of the responses that may concern a selected key. They contain the output of health checks.
+pub(super) fn responses_about(is_selected: impl Fn(&Key) -> bool, store: &Store) -> Vec<Key> {
+    let mut responses = Vec::new();
+    for entry in store.iter_from(RESPONSE_PREFIX) {
+        let Some(suffix) = entry.key.as_str().strip_prefix(RESPONSE_PREFIX) else { break };
+        let id = suffix.split(':').next().unwrap_or_default();
+        let Ok(request) = Key::new(&format!("{REQUEST_PREFIX}{id}")) else { continue };
+        // A request expires before its responses.
+        if read_json::<ReadinessSurvey>(store, &request).is_none_or(|survey| is_selected(&survey.key)) {
+            responses.push(entry.key);
+        }
+    }
+    responses
 }
 
 fn obstacle(node: &NodeId, cause: &str, problem: &str) -> Obstacle {

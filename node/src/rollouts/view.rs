@@ -1,4 +1,4 @@
-//! Converts the state of rollouts to the types of the API, and to metrics.
+//! Converts the state of rollouts to the types of the API.
 
 use rumormill_api::exact::Json;
 use rumormill_api::rollouts::{
@@ -6,34 +6,10 @@ use rumormill_api::rollouts::{
 };
 use rumormill_core::rollout::{
     Cause, Circumstance, Failure, INCIDENT_SPAN, REPORT_RETENTION, Report, Stage, Staged, Status,
-    planned_keys, running_generation,
+    running_generation,
 };
 use rumormill_core::store::Value;
 use rumormill_core::{Duration, Engine, Instant, NodeId, Store};
-
-/// The time beyond the soak after which a rollout without a new report counts as stalled.
-const STALL_MARGIN: Duration = Duration::from_secs(120);
-
-/// The numbers of rollouts for the metrics.
-#[derive(Debug, Default)]
-pub(crate) struct RolloutCounts {
-    pub(crate) running: u64,
-    pub(crate) stalled: u64,
-    pub(crate) failed: u64,
-}
-
-pub(crate) fn counts(store: &Store, now: Instant) -> RolloutCounts {
-    let unix = store.unix(now);
-    let mut counts = RolloutCounts::default();
-    for status in planned_keys(store, "").iter().filter_map(|key| Status::read(store, key)) {
-        counts.failed += u64::from(is_incident(&status, unix));
-        if status.is_running() {
-            counts.running += 1;
-            counts.stalled += u64::from(unix > status.last_progress(store) + status.plan.soak + STALL_MARGIN);
-        }
-    }
-    counts
-}
 
 /// Describes a rollout as this node sees it.
 pub(super) fn rollout(status: &Status, engine: &Engine<Store>, now: Instant) -> RolloutView {
@@ -84,7 +60,7 @@ pub(super) fn staged_value(staged: &Staged<'_>, now: Instant) -> StagedValue {
     view
 }
 
-fn is_incident(status: &Status, unix: Instant) -> bool {
+pub(super) fn is_incident(status: &Status, unix: Instant) -> bool {
     let Some(failure) = &status.failure else { return false };
     match state(status) {
         RolloutState::Failed => status.current == Some(status.plan.base) && unix < failure.at + INCIDENT_SPAN,

@@ -2,6 +2,7 @@
 
 mod access;
 mod outcomes;
+mod purge;
 mod refusals;
 mod rollback;
 

@@ -12,6 +12,9 @@ use rumormill_node::client::{Client, ClientError, key_path, query_value};
 use rumormill_node::history::{HistoryError, format_time};
 use rumormill_node::prefix::Prefix;
 
+const UNREPORTED_ROLLOUTS: &str = "note: this node runs a release before 0.4.0, so a rollout may keep a staged value or \
+                                   failure output; repeat the purge on an upgraded node";
+
 pub(crate) async fn history(args: HistoryArgs) -> anyhow::Result<()> {
     let client = client(&args.target)?;
     match (&args.key, args.purge) {
@@ -83,6 +86,11 @@ async fn purge_key(client: &Client, key: &str, args: &HistoryArgs) -> anyhow::Re
     let path = format!("history/keys/{}", key_path(key));
     let purge: PurgeView =
         client.send(Method::DELETE, &path, None::<&()>).await.map_err(explain_history_error)?;
+    match purge.has_staged_value {
+        Some(true) => warn_of_staged_value(key),
+        Some(false) => {}
+        None => eprintln!("{UNREPORTED_ROLLOUTS}"),
+    }
     if purge.has_value {
         eprintln!(
             "note: a purge keeps the current value of '{key}'; if it is the secret, delete or replace it"
@@ -114,6 +122,10 @@ async fn purge_prefix(client: &Client, args: &HistoryArgs) -> anyhow::Result<()>
         }
         result => result.map_err(explain_history_error)?,
     };
+    match &purge.staged_keys {
+        Some(keys) => keys.iter().for_each(|key| warn_of_staged_value(key)),
+        None => eprintln!("{UNREPORTED_ROLLOUTS}"),
+    }
     if purge.values > 0 {
         let values = count_with_noun(purge.values, "current value");
         eprintln!("note: the purge keeps {values} under '{prefix}'; delete or replace any that is a secret");
@@ -128,6 +140,13 @@ async fn purge_prefix(client: &Client, args: &HistoryArgs) -> anyhow::Result<()>
         "purged {versions} under '{prefix}'; the other nodes purge theirs when they receive this request, except \
          while they run 0.2.0\n"
     ))
+}
+
+fn warn_of_staged_value(key: &str) {
+    eprintln!(
+        "warning: a running rollout keeps the staged value of '{key}', and may commit it; if it is the secret, remove it \
+         with `rumormill rollout abort`"
+    );
 }
 
 /// Returns `true` if the node lists a change under `prefix`. It only selects a hint, so errors are ignored.

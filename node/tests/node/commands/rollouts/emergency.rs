@@ -82,3 +82,16 @@ fn commands_warn_if_no_other_node_confirms_the_abort() {
         assert_prints(&fixture, &format!("rumormill {command}"), "no other node has confirmed");
     }
 }
+
+#[test]
+fn purge_reports_the_staged_value() {
+    let (fixture, _consumer) = during_rollout("purge");
+    for subject in ["app/mode", "--prefix app/"] {
+        assert_prints(
+            &fixture,
+            &format!("rumormill history {subject} --purge --yes"),
+            "staged value of 'app/mode'",
+        );
+    }
+    assert_eq!(state(&fixture), "running");
+}

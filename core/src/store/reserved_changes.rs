@@ -1,0 +1,49 @@
+//! A short log of the reserved keys whose writes have changed.
+//!
+//! Events report only the changes that reads can see. This log also lists a write that loses a conflict, so that code
+//! that reads concurrent writes need not scan the keys.
+
+use super::Store;
+use super::delta::RESERVED_PREFIX;
+use super::entry_key::Place;
+use alloc::collections::VecDeque;
+
+/// Maximum number of changes in the log.
+const CHANGES_MAX: usize = 256;
+
+#[derive(Debug, Clone, Default)]
+pub(super) struct ReservedChanges {
+    latest: VecDeque<Place>,
+    /// Number of changes that have been dropped from the log.
+    dropped: u64,
+}
+
+/// A reader's position in the log of one store.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct ChangeCursor(Option<u64>);
+
+impl Store {
+    /// Returns the reserved keys that have changed since the last call with `cursor`. Returns `None` in the first call
+    /// and after too many changes, in which case any key may have changed.
+    pub(crate) fn changed_reserved_keys(
+        &self,
+        cursor: &mut ChangeCursor,
+    ) -> Option<impl Iterator<Item = &str> + use<'_>> {
+        let log = &*self.reserved_changes;
+        let position = cursor.0.replace(log.dropped + log.latest.len() as u64)?;
+        let already_read = position.checked_sub(log.dropped)?;
+        Some(log.latest.iter().skip(already_read as usize).map(Place::key))
+    }
+
+    pub(super) fn log_change_if_reserved(&mut self, place: &Place) {
+        if !place.as_bytes().starts_with(RESERVED_PREFIX.as_bytes()) {
+            return;
+        }
+        let log = &mut *self.reserved_changes;
+        if log.latest.len() == CHANGES_MAX {
+            log.latest.pop_front();
+            log.dropped += 1;
+        }
+        log.latest.push_back(place.clone());
+    }
+}
