@@ -143,6 +143,27 @@ pub struct AbortedRollouts {
     pub unconfirmed: bool,
 }
 
+/// The effect of a token's revocation on the rollouts that the responding node knows.
+#[non_exhaustive]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct RevokedRollouts {
+    /// The rollouts that the token had started.
+    pub aborted: AbortedRollouts,
+    /// The running rollouts that have no token ID, because a node of 0.3.0 started them. They continue.
+    pub unattributed: Vec<RolloutView>,
+}
+
+/// The fields of the response to `POST revocations` that [`RevokeBody`](crate::RevokeBody) does not contain.
+#[non_exhaustive]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct RevocationExtension {
+    /// The effect on rollouts. Present only in the response to a request with `?rollouts=true`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rollouts: Option<RevokedRollouts>,
+}
+
 /// A rollout, as the responding node sees it.
 #[non_exhaustive]
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -295,30 +295,7 @@ impl NodeHandle {
         if key.starts_with(OWN_PREFIX) {
             return Err(ChangeError::Own);
         }
-        self.change_any_key(key, change, condition).await
-    }
-
-    /// Waits briefly for the gate. Fails with [`ChangeError::NotReady`] or [`ChangeError::Stopped`].
-    pub(crate) async fn require_ready(&self) -> Result<(), ChangeError> {
-        match timeout(gate::WAIT_MAX, self.wait_until_ready()).await {
-            Ok(opened) => Ok(opened?),
-            Err(_) => {
-                Err(NotReady { sync: Box::new(self.call_driver(|driver| sync_view(driver)).await?) }.into())
-            }
-        }
-    }
-
-    /// Applies a change to any key, including reserved ones.
-    pub(crate) async fn change_any_key(
-        &self,
-        key: &str,
-        change: ValidatedChange,
-        condition: Condition,
-    ) -> Result<(bool, Option<Entry>), ChangeError> {
-        if self.0.requires_seed {
-            // After a restart, an earlier write would count as data of the node's own, and end the wait for a seed.
-            self.require_ready().await?;
-        }
+        self.require_seed_contact().await?;
         let key = Key::new(key)?;
         if depends_on_stored_data(&change, &condition) {
             self.require_ready().await?;
@@ -343,6 +320,25 @@ impl NodeHandle {
             Ok((changed, entry))
         })
         .await?
+    }
+
+    /// Waits briefly for the gate. Fails with [`ChangeError::NotReady`] or [`ChangeError::Stopped`].
+    pub(crate) async fn require_ready(&self) -> Result<(), ChangeError> {
+        match timeout(gate::WAIT_MAX, self.wait_until_ready()).await {
+            Ok(opened) => Ok(opened?),
+            Err(_) => {
+                Err(NotReady { sync: Box::new(self.call_driver(|driver| sync_view(driver)).await?) }.into())
+            }
+        }
+    }
+
+    /// Waits until a node that requires a seed is ready. After a restart, an earlier write would count as data of the
+    /// node's own, and end the wait for a seed.
+    pub(crate) async fn require_seed_contact(&self) -> Result<(), ChangeError> {
+        if self.0.requires_seed {
+            self.require_ready().await?;
+        }
+        Ok(())
     }
 }
 

@@ -9,7 +9,7 @@ use super::codes::CODE_LIFETIME;
 use super::config;
 use super::keys;
 use super::policy::{AllowedClients, RoutePolicy, ScopeRule};
-use super::problem::{Body, Failure, PathParams, problem};
+use super::problem::{Body, Failure, PathParams, QueryString, problem};
 use super::routes::{Routes, endpoint};
 use super::{cluster, peers};
 use crate::handle::NodeHandle;
@@ -20,12 +20,15 @@ use crate::trust::{Claims, InvalidTokenId, TokenId};
 use axum::extract::State;
 use axum::http::StatusCode;
 use axum::{Extension, Json};
+use rumormill_api::rollouts::RevocationExtension;
 use rumormill_api::{
-    CodeView, ExtendedIncidentList, ExtendedStatus, JoinBody, JoiningView, MemberList, MinuteList,
+    CodeView, Extended, ExtendedIncidentList, ExtendedStatus, JoinBody, JoiningView, MemberList, MinuteList,
     NamedCodeBody, Problem, RevokeBody, Role, StatusView,
 };
 use rumormill_core::NodeId;
+use serde::Deserialize;
 use std::time::Duration;
+use utoipa::IntoParams;
 
 pub(super) fn routes() -> Routes {
     // A token must not be able to issue a login code, because the resulting session could outlive the token.
@@ -190,15 +193,27 @@ async fn make_code(
     Ok(Json(CodeView { code: authenticator.issue_login_code(claims, lifetime) }))
 }
 
+#[derive(Debug, Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+struct RevokeQuery {
+    /// Report the effect on rollouts. Clients before 0.4.0 reject a response with this report.
+    #[serde(default)]
+    #[param(required = false)]
+    rollouts: bool,
+}
+
 /// Revokes a token. The revocation takes effect on this node immediately, and on other nodes as it is
 /// replicated.
-#[utoipa::path(post, path = "/revocations", tag = "access", request_body = RevokeBody, responses(
+///
+/// The running rollouts that the token has started are aborted.
+#[utoipa::path(post, path = "/revocations", tag = "access", request_body = RevokeBody, params(RevokeQuery), responses(
     (status = 200, description = "The ID of the revoked token", body = RevokeBody),
 ))]
 async fn revoke(
     AttributedHandle(node): AttributedHandle,
+    QueryString(query): QueryString<RevokeQuery>,
     Body(body): Body<RevokeBody>,
-) -> Result<Json<RevokeBody>, Failure> {
+) -> Result<Json<Extended<RevokeBody, RevocationExtension>>, Failure> {
     let token: TokenId = body.token.parse().map_err(|why: InvalidTokenId| {
         // The input may be a secret, so the error does not include it.
         problem(
@@ -208,12 +223,17 @@ async fn revoke(
             format!("the value {why}"),
         )
     })?;
-    node.revoke(&token).await?;
+    let mut extension = RevocationExtension::default();
+    if query.rollouts {
+        extension.rollouts = Some(node.revoke_and_report(&token).await?);
+    } else {
+        node.revoke(&token).await?;
+    }
     // Without a flush, the token could become valid again after a power failure.
     if node.disk().is_ok() {
         node.flush().await?;
     }
-    Ok(Json(RevokeBody { token: token.to_string() }))
+    Ok(Json(Extended::new(RevokeBody { token: token.to_string() }, extension)))
 }
 
 /// Joins the cluster of another node.

@@ -18,9 +18,10 @@ use super::config::{self, Configuration};
 use super::policy::RoutePolicy;
 use super::routes::{API_BASE, Routes};
 use axum::Json;
+use rumormill_api::rollouts::RevocationExtension;
 use rumormill_api::{
-    EntryExtension, EntryView, IncidentExtension, IncidentView, Problem, ProblemExtension, SetBody,
-    StatusExtension, StatusView,
+    EntryExtension, EntryView, IncidentExtension, IncidentView, Problem, ProblemExtension, RevokeBody,
+    SetBody, StatusExtension, StatusView,
 };
 use serde_json::{Map, Value, json};
 use std::borrow::Cow;
@@ -38,7 +39,7 @@ use utoipa::{OpenApi, ToSchema};
         (name = "cluster", description = "Node status, membership, services and run-time settings"),
         (name = "access", description = "Login codes and token revocation, for clusters with a key"),
     ),
-    components(schemas(EntryExtension, IncidentExtension, Problem, ProblemExtension, StatusExtension)),
+    components(schemas(EntryExtension, IncidentExtension, Problem, ProblemExtension, RevocationExtension, StatusExtension)),
 )]
 struct Document;
 
@@ -58,6 +59,7 @@ pub(super) fn with_openapi_route(routes: fn() -> Routes) -> Routes {
 fn complete_document(document: &mut Value) {
     let schemas = &mut document["components"]["schemas"];
     merge_extension_schema::<ProblemExtension>(schemas, &[Problem::name()]);
+    merge_extension_schema::<RevocationExtension>(schemas, &[RevokeBody::name()]);
     merge_extension_schema::<StatusExtension>(schemas, &[StatusView::name()]);
     merge_extension_schema::<IncidentExtension>(schemas, &[IncidentView::name()]);
     merge_extension_schema::<EntryExtension>(schemas, &[EntryView::name(), SetBody::name()]);

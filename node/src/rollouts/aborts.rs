@@ -5,7 +5,8 @@ use crate::handle::{NodeHandle, Stopped};
 use crate::runtime::store_driver::StoreDriver;
 use crate::write::{ChangeError, is_active_member};
 use rumormill_api::rollouts::{AbortedRollouts, RolloutView};
-use rumormill_core::rollout::{self, Status};
+use rumormill_core::rollout::{self, Plan, Status, Write};
+use rumormill_core::{Instant, Store};
 use tracing::info;
 
 /// Describes rollouts without their values.
@@ -26,13 +27,29 @@ pub(crate) fn abort_all(
     token: &str,
     driver: &mut StoreDriver,
 ) -> Result<Vec<RolloutView>, ChangeError> {
+    abort_with(|plan, store, now| rollout::abort(&plan.key, token, store, now), running, driver)
+}
+
+/// Like [`abort_all`], for rollouts whose token has been revoked.
+pub(crate) fn abort_revoked(
+    running: &[Status],
+    driver: &mut StoreDriver,
+) -> Result<Vec<RolloutView>, ChangeError> {
+    abort_with(rollout::abort_for_revocation, running, driver)
+}
+
+fn abort_with(
+    abort: impl Fn(&Plan, &Store, Instant) -> Option<Write>,
+    running: &[Status],
+    driver: &mut StoreDriver,
+) -> Result<Vec<RolloutView>, ChangeError> {
     let now = driver.now();
     let mut aborted = Vec::new();
     for Status { plan, .. } in running {
         if !is_active_member(&driver.engine) {
             return Err(ChangeError::Left);
         }
-        let Some(write) = rollout::abort(&plan.key, token, driver.engine.state(), now) else { continue };
+        let Some(write) = abort(plan, driver.engine.state(), now) else { continue };
         local::apply_write(write, &mut driver.engine, now);
         info!(node = %driver.engine.id(), key = %plan.key, rollout = %plan.id, "aborted a rollout");
         aborted.extend(Status::read(driver.engine.state(), &plan.key));

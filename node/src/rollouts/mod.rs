@@ -22,6 +22,6 @@ mod warnings;
 
 pub use error::RolloutError;
 pub use rumormill_api::rollouts::{
-    AbortedRollouts, FailureView, Obstacle, ParticipantState, ParticipantView, RolloutList, RolloutRequest,
-    RolloutStart, RolloutState, RolloutView, RolloutWarning,
+    AbortedRollouts, FailureView, Obstacle, ParticipantState, ParticipantView, RevokedRollouts, RolloutList,
+    RolloutRequest, RolloutStart, RolloutState, RolloutView, RolloutWarning,
 };

@@ -4,6 +4,7 @@ mod access;
 mod outcomes;
 mod purge;
 mod refusals;
+mod revocation;
 mod rollback;
 
 use crate::support::{all_read, request, until};

@@ -112,7 +112,7 @@ pub(crate) enum ClientCommand {
     Owners(OwnersArgs),
     /// Show which cluster keys are in use, to check whether an old key can be removed
     Keyring(TargetNode),
-    /// Permanently revoke a token on all nodes
+    /// Permanently revoke a token on all nodes, and abort its rollouts
     Revoke {
         /// Token to revoke, or its ID (the sixth dot-separated field)
         #[arg(value_name = "TOKEN", allow_hyphen_values = true)]

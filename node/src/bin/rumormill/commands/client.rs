@@ -8,7 +8,7 @@ mod status;
 use super::connect::{
     Method, client, decode_entry, explain_client_error, plain_text, preview_value, print_json,
 };
-use super::{backup, keyring, owners, service};
+use super::{backup, keyring, owners, revoke, service};
 use crate::args::{ClientCommand, TargetNode, WatchArgs};
 use crate::automation::{exec, render, subscription};
 use crate::support::exit::ExitError;
@@ -20,7 +20,7 @@ use rumormill_api::exact::{EntryView, Json, SetBody, WatchEvent};
 use rumormill_api::http::KeyPage;
 use rumormill_api::{
     CounterBody, CounterView, EntryExtension, Extended, ExtendedStatus, JoinBody, JoiningView, MemberList,
-    MemberView, RevokeBody, SetKind, StatusView, SyncView,
+    MemberView, SetKind, StatusView, SyncView,
 };
 use rumormill_core::membership::OUTBOUND_ONLY_TAG;
 use rumormill_core::{Generation, Kind};
@@ -85,7 +85,7 @@ pub(crate) async fn run(command: ClientCommand) -> anyhow::Result<()> {
         ClientCommand::Render(args) => render::run(&args).await,
         ClientCommand::Service(command) => service::run(command).await,
         ClientCommand::Owners(args) => owners::run(&args).await,
-        ClientCommand::Revoke { revoked, target } => revoke(revoked, &target).await,
+        ClientCommand::Revoke { revoked, target } => revoke::run(revoked, &target).await,
         ClientCommand::Backup(args) => backup::backup(&args).await,
         ClientCommand::AcceptLoss(target) => accept_data_loss(&target).await,
         ClientCommand::Restore(args) => backup::restore(&args).await,
@@ -363,16 +363,6 @@ async fn join(other: String, target: &TargetNode) -> anyhow::Result<()> {
             target.url
         )),
     }
-}
-
-async fn revoke(token: String, target: &TargetNode) -> anyhow::Result<()> {
-    let body = RevokeBody { token };
-    let revoked: RevokeBody =
-        client(target)?.send(Method::POST, "revocations", Some(&body)).await.map_err(explain_client_error)?;
-    if target.json {
-        return print_json(&revoked);
-    }
-    print(&format!("the token {} is revoked\n", revoked.token))
 }
 
 /// Formats the time since a node started. The generation of a native node is its start time in milliseconds.

@@ -12,5 +12,6 @@ pub(crate) mod keygen;
 mod keyring;
 mod owners;
 pub(crate) mod reference;
+mod revoke;
 mod service;
 pub(crate) mod token;

@@ -95,3 +95,15 @@ fn purge_reports_the_staged_value() {
     }
     assert_eq!(state(&fixture), "running");
 }
+
+#[test]
+fn revoke_and_rollback_end_with_the_stable_value() {
+    let fixture = machine("revoke");
+    fixture.run("rumormill set app/mode stable; rumormill token --role write --name bot > token");
+    let _consumer = spawn_consumer(&fixture, RENDER);
+    fixture.run(&when_ready(&fixture, "unwanted --soak 10m --detach --token $(cat token)"));
+    fixture.holds("file", "unwanted\n");
+    assert_prints(&fixture, "rumormill revoke $(cat token)", "aborted the rollout of app/mode");
+    fixture.fails("rumormill rollback app/mode", 1, "still has its stable value");
+    fixture.holds("file", "stable\n");
+}

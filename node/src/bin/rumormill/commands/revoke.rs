@@ -1,0 +1,63 @@
+//! `rumormill revoke`.
+
+use super::aborts::{self, if_found, is_running};
+use super::connect::{Method, client, explain_client_error, print_json};
+use crate::args::TargetNode;
+use crate::support::output::print;
+use rumormill_api::RevokeBody;
+use rumormill_api::rollouts::{RevokedRollouts, RolloutView};
+use rumormill_node::client::Client;
+use serde::{Deserialize, Serialize};
+
+#[derive(Serialize, Deserialize)]
+struct Revocation {
+    token: String,
+    /// `None` if the node runs a release before 0.4.0.
+    rollouts: Option<RevokedRollouts>,
+}
+
+pub(super) async fn run(token: String, target: &TargetNode) -> anyhow::Result<()> {
+    let client = client(target)?;
+    let body = RevokeBody { token };
+    let revocation: Revocation = client
+        .send(Method::POST, "revocations?rollouts=true", Some(&body))
+        .await
+        .map_err(explain_client_error)?;
+    if target.json {
+        print_json(&revocation)?;
+    } else {
+        print(&format!("the token {} is revoked\n", revocation.token))?;
+    }
+    match revocation.rollouts {
+        Some(rollouts) => {
+            aborts::report(&rollouts.aborted, target.json)?;
+            rollouts.unattributed.iter().for_each(warn_of_unattributed);
+        }
+        None => warn_of_all_running(&client).await,
+    }
+    Ok(())
+}
+
+/// Lists the rollouts of a node that cannot attribute any. The revocation has succeeded, so an error is only a warning.
+async fn warn_of_all_running(client: &Client) {
+    match if_found(client.rollouts().await) {
+        Ok(list) => list
+            .unwrap_or_default()
+            .rollouts
+            .iter()
+            .filter(|rollout| is_running(rollout))
+            .for_each(warn_of_unattributed),
+        Err(error) => {
+            eprintln!("warning: failed to list the rollouts: {error}; check `rumormill rollout list`")
+        }
+    }
+}
+
+fn warn_of_unattributed(rollout: &RolloutView) {
+    let RolloutView { key, token, .. } = rollout;
+    let name = if token.is_empty() { "no token name".to_owned() } else { format!("token name '{token}'") };
+    eprintln!(
+        "warning: the rollout of {key} ({name}) may continue, because 0.3.0 knows no token IDs; if the revoked token \
+         started it, run `rumormill rollout abort`"
+    );
+}
