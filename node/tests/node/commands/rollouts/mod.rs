@@ -6,6 +6,8 @@ mod consumers;
 mod emergency;
 /// Consumers of a node that overlooks the deadline, or whose watches lag behind a commit.
 mod mock_node;
+/// Commands against a node of 0.3.0 that has more running rollouts than it can list.
+mod old_node;
 
 use super::fixture::{Fixture, Group};
 use super::until;
