@@ -23,6 +23,7 @@ mod commands;
 mod machine;
 mod attempt;
 mod decide;
+pub mod consumer;
 
 pub use commands::{DEADLINE_MAX, Proposal, StartError, abort, purge, start};
 pub use decide::{Action, Rollouts, Staged};

@@ -1,24 +1,17 @@
-//! A model of `render --staged`, which polls its node and loads one key into the service with a command.
+//! The driver of a simulated `render --staged`, which polls its node and loads one key into the service with a command.
+//!
+//! [`ConsumerState`] makes the decisions, as it does in the binary. Only the files and the command are modelled.
 
 use super::environment::{MachineContext, Timer};
 use super::records::MachineEvent;
 use crate::scenario::{RolloutRule, Symptom};
-use rumormill_core::rollout::{self, Rejection, RolloutId};
+use rumormill_core::rollout::consumer::{ConsumerState, Reconnect, Response, Step};
+use rumormill_core::rollout::{self, RolloutId};
 use rumormill_core::store::{Key, Value};
 use rumormill_core::{Duration, Instant};
 
 const IDLE_POLL_INTERVAL: Duration = Duration::from_secs(1);
 const STAGED_POLL_INTERVAL: Duration = Duration::from_millis(250);
-const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
-
-/// An uncommitted value that a consumer has received.
-#[derive(Debug, Clone)]
-pub(crate) struct StagedValue {
-    pub(crate) id: RolloutId,
-    pub(crate) value: Value,
-    /// The node's deadline, in simulated time.
-    pub(crate) expires_at: Instant,
-}
 
 /// The file that a consumer writes.
 #[derive(Debug, Clone, Default, PartialEq)]
@@ -43,15 +36,12 @@ pub(crate) struct Consumer {
 }
 
 /// The memory of a running consumer.
-#[derive(Debug, Clone, Default)]
+#[derive(Debug, Clone)]
 struct ConsumerProcess {
-    last_poll_response_at: Instant,
+    state: ConsumerState<Value>,
     stable_value: Option<Value>,
-    staged_value: Option<StagedValue>,
     /// The output that the running command loads.
     output_being_loaded: Option<ConsumerOutput>,
-    /// The rollout that this process never applies again.
-    failed_rollout: Option<RolloutId>,
     rejected_stable_value: Option<Value>,
 }
 
@@ -81,6 +71,10 @@ impl Consumer {
         self.loaded_output.staged_by
     }
 
+    pub(crate) fn received_rollout(&self) -> Option<RolloutId> {
+        self.process.as_ref()?.state.request().received
+    }
+
     pub(crate) fn has_rejected(&self, value: &Value) -> bool {
         self.process.as_ref().is_some_and(|process| process.rejected_stable_value.as_ref() == Some(value))
     }
@@ -88,10 +82,15 @@ impl Consumer {
     /// Starts a new process, which first restores the stable output.
     pub(crate) fn start(&mut self, context: &mut MachineContext<'_>) {
         self.start_count += 1;
-        self.process = Some(ConsumerProcess::default());
+        self.process = Some(ConsumerProcess {
+            state: ConsumerState::new(self.loaded_rollout().is_some(), context.now),
+            stable_value: None,
+            output_being_loaded: None,
+            rejected_stable_value: None,
+        });
         context
             .record(MachineEvent::ConsumerStarted { consumer: self.index, rollout: self.loaded_rollout() });
-        self.reload_if_output_changed(context);
+        self.advance(context);
         self.poll_after(Duration::ZERO, context);
     }
 
@@ -120,88 +119,115 @@ impl Consumer {
 
     /// Returns the content of the next request, or `None` if the consumer is not running.
     pub(crate) fn next_poll_request(&self, polled_at: Instant) -> Option<rollout::Consumer> {
-        let process = self.process.as_ref()?;
+        let request = self.process.as_ref()?.state.request();
         Some(rollout::Consumer {
             number: u64::from(self.index) << 32 | u64::from(self.start_count),
             polled_at,
-            applied: if process.output_being_loaded.is_none() { self.loaded_rollout() } else { None },
-            rejection: process
-                .failed_rollout
-                .map(|id| Rejection { id, output: "the value was not applied".into() }),
+            applied: request.applied,
+            rejection: request.rejection,
         })
     }
 
     pub(crate) fn on_poll_response(
         &mut self,
         stable: Option<Value>,
-        staged: Option<StagedValue>,
+        response: Response<Value>,
         context: &mut MachineContext<'_>,
     ) {
         let Some(process) = &mut self.process else { return };
-        let interval = if staged.is_some() { STAGED_POLL_INTERVAL } else { IDLE_POLL_INTERVAL };
-        process.last_poll_response_at = context.now;
-        process.stable_value = stable;
-        process.staged_value = staged;
-        self.reload_if_output_changed(context);
+        let interval = if response.offer.is_some() { STAGED_POLL_INTERVAL } else { IDLE_POLL_INTERVAL };
+        if process.stable_value != stable {
+            process.stable_value = stable;
+            process.state.skip_backoff(context.now);
+        }
+        process.state.handle_response(response, context.now);
+        self.advance(context);
         self.poll_after(interval, context);
     }
 
-    /// Keeps waiting for a paused node, until the request times out or the staged value expires.
-    pub(crate) fn on_poll_unanswered(&mut self, context: &mut MachineContext<'_>) {
-        let Some(process) = &self.process else { return };
-        let mut gives_up_at = process.last_poll_response_at + REQUEST_TIMEOUT;
-        if let Some(staged) = &process.staged_value {
-            gives_up_at = gives_up_at.min(staged.expires_at);
-        }
-        if context.now >= gives_up_at {
-            self.on_poll_failed(context);
-        } else {
-            self.poll_after(STAGED_POLL_INTERVAL.min(gives_up_at.since(context.now)), context);
-        }
+    /// Keeps waiting for a paused node.
+    pub(crate) fn on_poll_unanswered(&self, context: &mut MachineContext<'_>) {
+        self.poll_after(STAGED_POLL_INTERVAL, context);
     }
 
     pub(crate) fn on_poll_failed(&mut self, context: &mut MachineContext<'_>) {
         let Some(process) = &mut self.process else { return };
-        if let Some(staged) = process.staged_value.take() {
-            process.failed_rollout = Some(staged.id);
-        }
-        self.reload_if_output_changed(context);
-        self.poll_after(IDLE_POLL_INTERVAL, context);
+        let pause = match process.state.handle_request_failure("the node is unavailable", context.now) {
+            Reconnect::Immediately => Duration::ZERO,
+            Reconnect::AfterPause => IDLE_POLL_INTERVAL,
+        };
+        self.advance(context);
+        self.poll_after(pause, context);
     }
 
     pub(crate) fn finish_reload(&mut self, context: &mut MachineContext<'_>) {
         let Some(process) = &mut self.process else { return };
         let Some(output) = process.output_being_loaded.take() else { return };
-        let defect = output.value.as_ref().and_then(|value| context.defect_of(value));
-        let is_restore = output.value == self.saved_stable_value;
-        if is_restore || defect.is_none_or(|defect| defect.symptom != Symptom::Rejected) {
+        let is_saved = output.value == self.saved_stable_value;
+        if !is_saved && output.value.as_ref().is_some_and(|value| is_rejected(value, context)) {
+            process.state.handle_failure("the value was not applied", context.now);
+            if output.staged_by.is_none() {
+                process.rejected_stable_value = output.value;
+            }
+        } else {
+            process.state.handle_success();
             if output.staged_by.is_none() {
                 self.saved_stable_value.clone_from(&output.value);
             }
             self.load_into_service(output, context);
-        } else if output.staged_by.is_some() {
-            process.failed_rollout = output.staged_by;
-        } else {
-            process.rejected_stable_value = output.value;
         }
-        self.reload_if_output_changed(context);
+        self.advance(context);
     }
 
-    /// Runs the command if the service must load another output.
-    fn reload_if_output_changed(&mut self, context: &mut MachineContext<'_>) {
+    /// Performs the work that is due, and sets the timer for the next.
+    pub(crate) fn advance(&mut self, context: &mut MachineContext<'_>) {
         let Some(process) = &mut self.process else { return };
-        if process.output_being_loaded.is_some() {
-            return;
+        process.state.handle_timeout(context.now);
+        let is_overdue = process.state.kill_command_at().is_some_and(|at| at <= context.now);
+        if is_overdue && process.output_being_loaded.is_some() {
+            process.output_being_loaded = None;
+            process.state.handle_failure("the command was killed", context.now);
         }
-        let output = process.desired_output(self.saved_stable_value.as_ref());
-        if output == self.loaded_output {
-            return;
-        }
-        if output.value == self.saved_stable_value
-            && context.environment.omitted_rules.contains(&RolloutRule::Restore)
+        if process.output_being_loaded.is_none()
+            && let Some(output) = self.next_output(context)
         {
-            return;
+            self.start_reload(output, context);
         }
+        let timer = Timer::ConsumerDeadline { consumer: self.index };
+        match self.process.as_ref().and_then(ConsumerProcess::deadline) {
+            Some(at) => context.set_timer(timer, at.since(context.now)),
+            None => context.cancel_timer(timer),
+        }
+    }
+
+    /// Takes the next step, and returns the output that the service must load.
+    fn next_output(&mut self, context: &MachineContext<'_>) -> Option<ConsumerOutput> {
+        let process = self.process.as_mut()?;
+        let value = match process.state.next_step(context.now) {
+            Some(Step::Stage(offer)) => {
+                return Some(ConsumerOutput { value: Some(offer.value), staged_by: Some(offer.id) });
+            }
+            Some(Step::Commit) => self.loaded_output.value.clone(),
+            Some(Step::Restore { .. })
+                if context.environment.omitted_rules.contains(&RolloutRule::Restore) =>
+            {
+                process.state.handle_success();
+                return None;
+            }
+            Some(Step::Restore { .. }) => match &process.stable_value {
+                Some(value) if !is_rejected(value, context) => Some(value.clone()),
+                _ => self.saved_stable_value.clone(),
+            },
+            None if process.has_new_stable_value(self.saved_stable_value.as_ref()) => {
+                process.stable_value.clone()
+            }
+            None => return None,
+        };
+        Some(ConsumerOutput { value, staged_by: None })
+    }
+
+    fn start_reload(&mut self, output: ConsumerOutput, context: &mut MachineContext<'_>) {
+        let Some(process) = &mut self.process else { return };
         // A commit leaves the file unchanged, and needs no command.
         let duration =
             if output.value == self.loaded_output.value { Duration::ZERO } else { self.reload_duration };
@@ -230,15 +256,23 @@ impl Consumer {
 }
 
 impl ConsumerProcess {
-    fn desired_output(&self, saved_value: Option<&Value>) -> ConsumerOutput {
-        if let Some(staged) = &self.staged_value
-            && self.failed_rollout != Some(staged.id)
-        {
-            return ConsumerOutput { value: Some(staged.value.clone()), staged_by: Some(staged.id) };
+    /// Returns `true` if an ordinary change of the key is waiting to be loaded.
+    fn has_new_stable_value(&self, saved_value: Option<&Value>) -> bool {
+        if self.state.is_staged() || self.state.needs_restore() || self.stable_value.is_none() {
+            return false;
         }
-        if self.stable_value.is_none() || self.stable_value == self.rejected_stable_value {
-            return ConsumerOutput { value: saved_value.cloned(), staged_by: None };
-        }
-        ConsumerOutput { value: self.stable_value.clone(), staged_by: None }
+        self.stable_value.as_ref() != saved_value && self.stable_value != self.rejected_stable_value
     }
+
+    fn deadline(&self) -> Option<Instant> {
+        let worker_deadline = match self.output_being_loaded {
+            Some(_) => self.state.kill_command_at(),
+            None => self.state.next_step_at(),
+        };
+        worker_deadline.into_iter().chain(self.state.deadline()).min()
+    }
+}
+
+fn is_rejected(value: &Value, context: &MachineContext<'_>) -> bool {
+    context.defect_of(value).is_some_and(|defect| defect.symptom == Symptom::Rejected)
 }

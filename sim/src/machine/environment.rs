@@ -23,6 +23,10 @@ pub(crate) enum Timer {
     CommandEnd {
         consumer: u32,
     },
+    /// A time limit or a backoff of the consumer's state machine ends.
+    ConsumerDeadline {
+        consumer: u32,
+    },
     Symptom {
         consumer: u32,
     },

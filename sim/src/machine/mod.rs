@@ -8,7 +8,7 @@ mod consumer;
 mod agent;
 
 pub(crate) use agent::{LocalFacts, RolloutAgent};
-pub(crate) use consumer::{Consumer, StagedValue};
+pub(crate) use consumer::Consumer;
 pub(crate) use environment::{MachineContext, MachineEnvironment, Timer};
 pub(crate) use records::{MachineEvent, MachineRecord};
 

@@ -2,11 +2,13 @@
 
 use super::Sim;
 use crate::machine::{
-    Machine, MachineContext, MachineEvent, MachineRecord, MachineView, RolloutAgent, StagedValue, Timer,
+    Machine, MachineContext, MachineEvent, MachineRecord, MachineView, RolloutAgent, Timer,
 };
 use crate::scenario::{RolloutRule, Symptom};
 use rumormill_core::Duration;
-use rumormill_core::rollout::ValueVersion;
+use rumormill_core::rollout::consumer::{Offer, Response};
+use rumormill_core::rollout::{Status, ValueVersion};
+use rumormill_core::store::Value;
 
 const CHECK_DURATION: Duration = Duration::from_millis(20);
 
@@ -132,6 +134,9 @@ impl Sim {
             Timer::CommandEnd { consumer } => {
                 machine.consumers[consumer as usize].finish_reload(&mut context)
             }
+            Timer::ConsumerDeadline { consumer } => {
+                machine.consumers[consumer as usize].advance(&mut context)
+            }
             Timer::Symptom { consumer } => self.trigger_defect_symptom(node, consumer),
             Timer::Restart => {
                 self.restart(node, true, false).expect("a start of the node cancels this timer")
@@ -153,25 +158,33 @@ impl Sim {
         }
         let key = consumer.key.clone();
         let number = request.number;
+        let received = consumer.received_rollout();
         machine.agent.on_consumer_poll(index, key.clone(), request);
         self.decide_rollouts_unless_idle(node);
 
         let store = self.store_if_ready(node).expect("a decision does not stop the node");
         let stable = store.register(&key).cloned();
-        let staged = self.staged_value(node, number);
-        if let Some(staged) = &staged {
+        let is_committed = received.is_some_and(|id| {
+            Status::read(store, &key).is_some_and(|status| status.plan.id == id && status.key_has_target())
+        });
+        let offer = self.offer(node, number);
+        if let Some(offer) = &offer {
             let current = ValueVersion::current(store, &key);
-            self.record_machine_event(node, MachineEvent::Served { id: staged.id, current });
+            self.record_machine_event(node, MachineEvent::Served { id: offer.id, current });
         }
         let (machine, mut context) = self.machine_mut(node);
-        machine.consumers[index as usize].on_poll_response(stable, staged, &mut context);
+        machine.consumers[index as usize].on_poll_response(
+            stable,
+            Response { offer, is_committed },
+            &mut context,
+        );
     }
 
-    fn staged_value(&self, node: u32, consumer_number: u64) -> Option<StagedValue> {
+    fn offer(&self, node: u32, consumer_number: u64) -> Option<Offer<Value>> {
         let rollouts = &self.rollout_machine(node)?.agent.rollouts;
         let staged = rollouts.staged().find(|staged| staged.consumers.contains(&consumer_number))?;
         let expires_at = self.hosts[node].clock.simulated_time_of(staged.expires_at);
-        Some(StagedValue { id: staged.plan.id, value: staged.value.clone(), expires_at })
+        Some(Offer { id: staged.plan.id, value: staged.value.clone(), expires_at, is_repair: false })
     }
 
     fn trigger_defect_symptom(&mut self, node: u32, index: u32) {
