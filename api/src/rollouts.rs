@@ -288,11 +288,14 @@ pub struct StagedValue {
     pub binary: bool,
     /// Time until the deadline, in milliseconds. The consumer must then restore the stable value.
     pub remaining_ms: u64,
+    /// Whether the rollout replaces a broken value. The consumer should then not wait for a command that applies that value.
+    #[serde(default)]
+    pub repair: bool,
 }
 
 impl StagedValue {
     /// Creates a staged JSON value.
     pub fn new(rollout: String, key: String, value: Json, remaining_ms: u64) -> Self {
-        Self { rollout, key, value, binary: false, remaining_ms }
+        Self { rollout, key, value, binary: false, remaining_ms, repair: false }
     }
 }

@@ -3,6 +3,7 @@
 //! A test whose requirement is not met is reported as ignored, with the reason. The standard harness cannot decide
 //! that at run time, so the tests are listed here.
 
+mod consumers;
 mod full_disk;
 mod names;
 mod nat;
@@ -64,6 +65,7 @@ macro_rules! trials {
 
 fn main() -> ExitCode {
     let trials = trials![
+        MOUNTS: consumers::restore_works_on_a_disk_without_free_inodes,
         MOUNTS: full_disk::node_with_a_full_disk_keeps_serving_and_reports_it,
         MOUNTS: full_disk::deleting_keys_frees_a_disk_that_the_state_file_filled,
         MOUNTS: full_disk::failed_first_start_on_a_full_disk_leaves_no_damaged_file,

@@ -11,6 +11,7 @@ pub(crate) mod locked_file;
 pub(crate) mod file_limit;
 mod transcript;
 pub(crate) mod process;
+mod command_lock;
 pub(crate) mod runner;
 pub(crate) mod terminal;
 pub(crate) mod threads;

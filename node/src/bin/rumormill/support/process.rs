@@ -16,7 +16,7 @@ use tokio::process::{Child, Command};
 use tokio::time::{sleep, timeout};
 
 /// Time between SIGTERM and SIGKILL. It lets wrappers such as `sudo` and `timeout` forward the signal.
-const KILL_GRACE: Duration = Duration::from_secs(1);
+pub(super) const KILL_GRACE: Duration = Duration::from_secs(1);
 
 /// How long to keep reading after a program has exited. A process that left the group can keep the pipes open.
 const OUTPUT_GRACE: Duration = Duration::from_millis(100);
@@ -35,7 +35,8 @@ pub(crate) enum ProgramRole<'a> {
     Probe { output_bytes_max: usize },
     /// A command that reads `input` and shares this process's output. It may leave a daemon running.
     /// With `keeps_output`, the output passes through this process, and its end is captured.
-    Action { input: &'a str, keeps_output: bool },
+    /// `on_start` receives its process ID.
+    Action { input: &'a str, keeps_output: bool, on_start: &'a (dyn Fn(u32) + Sync) },
 }
 
 pub(crate) enum ExitCause {
@@ -67,6 +68,11 @@ impl Program {
         cancel: impl Future<Output = ()>,
     ) -> anyhow::Result<FinishedProgram> {
         let (mut child, group) = self.spawn(role)?;
+        if let ProgramRole::Action { on_start, .. } = role
+            && let Some(process_id) = child.id()
+        {
+            on_start(process_id);
+        }
         let (input, bytes_max) = match role {
             ProgramRole::Probe { output_bytes_max } => ("", output_bytes_max),
             ProgramRole::Action { input, .. } => (input, 0),

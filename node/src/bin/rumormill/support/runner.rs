@@ -3,34 +3,43 @@
 //! The runner also handles termination signals, so that a graceful shutdown cannot happen between running a
 //! command and recording its result.
 
-use super::locked_file::{LockedFile, try_lock};
+use super::command_lock::CommandLock;
+use super::locked_file::LockedFile;
 use super::process::{ExitCause, FinishedProgram, Program, ProgramRole};
 use super::signals::StopSignals;
 use anyhow::{Context, bail};
-use std::fs::{self, File};
-use std::path::{Path, PathBuf};
-use std::pin::pin;
+use rumormill_core::rollout::consumer::{RETRY_DELAY_MAX, RETRY_DELAY_MIN};
+use std::path::PathBuf;
 use std::time::Duration;
-use tokio::time::{Instant, sleep, sleep_until};
+use tokio::time::{Instant, sleep_until};
 use tracing::warn;
 
-/// Delay after the first failure. It doubles with each further failure. The value is the same as in
-/// consul-template.
-const BACKOFF_MIN: Duration = Duration::from_millis(250);
+const BACKOFF_MIN: Duration = Duration::from_micros(RETRY_DELAY_MIN.as_micros());
+const BACKOFF_MAX: Duration = Duration::from_micros(RETRY_DELAY_MAX.as_micros());
 
-/// Maximum retry delay, the same as in consul-template.
-const BACKOFF_MAX: Duration = Duration::from_secs(60);
+/// Decides when more urgent work overrides the runner's rules.
+pub(crate) trait Supervisor {
+    /// Returns `true` if the error of a failed command must contain the end of its output.
+    fn needs_output(&self) -> bool;
 
-/// Polling interval while waiting for a command that a killed predecessor left running.
-const LOCK_PAUSE: Duration = Duration::from_millis(50);
+    /// Returns `true` if the command must run even if its lock cannot be created.
+    fn allows_running_unlocked(&self) -> bool;
+
+    /// Completes when the runner must stop waiting for an earlier command.
+    async fn lock_overdue(&self);
+
+    /// Completes when the runner must kill the command.
+    async fn command_overdue(&self);
+
+    /// Handles a termination signal that arrives while a command runs.
+    fn on_stop_signal(&self);
+}
 
 pub(crate) struct CommandRunner {
     stop_signals: StopSignals,
     is_stopping: bool,
     has_killed_command: bool,
     time_limit: Option<Duration>,
-    /// A file that is locked while a command runs. The command inherits the lock, so the lock is held even if
-    /// this process is killed.
     lock_path: Option<PathBuf>,
 }
 
@@ -77,23 +86,24 @@ impl CommandRunner {
         self.is_stopping = false;
     }
 
-    /// Runs `program` with `input` on its stdin, and kills it if `cancel` completes. Returns an error unless it exits
-    /// with status 0. With `keeps_output`, the error contains the end of its output.
+    /// Runs `program` with `input` on its stdin. Returns an error unless it exits with status 0. `time_limit` applies in
+    /// addition to the runner's own limit.
     pub(crate) async fn run(
         &mut self,
         program: Program,
         input: &str,
-        keeps_output: bool,
-        cancel: impl Future<Output = ()>,
+        time_limit: Option<Duration>,
+        supervisor: &impl Supervisor,
     ) -> anyhow::Result<()> {
-        let mut cancel = pin!(cancel);
-        let _lock = tokio::select! {
-            lock = self.acquire_command_lock() => lock?,
-            () = &mut cancel => bail!("'{}' was cancelled", program.name),
+        let lock = tokio::select! {
+            biased;
+            () = supervisor.command_overdue() => bail!("'{}' was cancelled", program.name),
+            lock = self.acquire_command_lock(supervisor) => lock?,
         };
         let name = program.name.clone();
         let forced_stop = async {
             self.stop_signals.next().await;
+            supervisor.on_stop_signal();
             if !std::mem::replace(&mut self.is_stopping, true) {
                 warn!(target: "rumormill::runner", "waiting for '{name}' to exit before stopping; send a second signal to kill it");
                 self.stop_signals.next().await;
@@ -102,16 +112,22 @@ impl CommandRunner {
         let kill = async {
             tokio::select! {
                 () = forced_stop => self.has_killed_command = true,
-                () = cancel => {}
+                () = supervisor.command_overdue() => {}
             }
         };
-        let finished = program.run(ProgramRole::Action { input, keeps_output }, self.time_limit, kill).await;
-        // A daemon started by the command would hold the inherited lock indefinitely, so the next command locks
-        // a new file. After a kill the file stays, and the next command waits for any surviving process.
-        if let Some(path) = &self.lock_path
+        let on_start = &|process_id| {
+            if let Some(lock) = &lock {
+                lock.record_command(process_id);
+            }
+        };
+        let role = ProgramRole::Action { input, keeps_output: supervisor.needs_output(), on_start };
+        let time_limit = time_limit.into_iter().chain(self.time_limit).min();
+        let finished = program.run(role, time_limit, kill).await;
+        // After a kill, the next command waits for any surviving process.
+        if let Some(lock) = lock
             && matches!(finished, Ok(FinishedProgram { exit_cause: ExitCause::Exited(_), .. }) | Err(_))
         {
-            let _ = fs::remove_file(path);
+            lock.release();
         }
         let FinishedProgram { exit_cause: end, output } = finished?;
         let failure = match end {
@@ -128,13 +144,20 @@ impl CommandRunner {
         bail!("{failure}: {output}")
     }
 
-    /// Waits for the lock, if there is one, and lets the next child process inherit it.
-    async fn acquire_command_lock(&mut self) -> anyhow::Result<Option<File>> {
+    async fn acquire_command_lock(
+        &mut self,
+        supervisor: &impl Supervisor,
+    ) -> anyhow::Result<Option<CommandLock>> {
         let Some(path) = self.lock_path.clone() else { return Ok(None) };
-        let file = self.unless_stopped(lock_file(&path)).await.context("interrupted by a signal")??;
-        #[cfg(unix)]
-        rustix::io::fcntl_setfd(&file, rustix::io::FdFlags::empty())?;
-        Ok(Some(file))
+        let acquire = CommandLock::acquire(&path, supervisor.lock_overdue());
+        match self.unless_stopped(acquire).await.context("interrupted by a signal")? {
+            Ok(lock) => Ok(Some(lock)),
+            Err(error) if supervisor.allows_running_unlocked() => {
+                warn!(target: "rumormill::runner", "{error:#}; running the command without the lock");
+                Ok(None)
+            }
+            Err(error) => Err(error),
+        }
     }
 }
 
@@ -148,22 +171,5 @@ pub(crate) async fn sleep_until_some(at: Option<Instant>) {
     match at {
         Some(at) => sleep_until(at).await,
         None => std::future::pending().await,
-    }
-}
-
-async fn lock_file(path: &Path) -> anyhow::Result<File> {
-    let mut has_warned = false;
-    loop {
-        if let Some(lock) = try_lock(path).with_context(|| format!("failed to lock {}", path.display()))? {
-            return Ok(lock);
-        }
-        if !std::mem::replace(&mut has_warned, true) {
-            warn!(
-                target: "rumormill::runner",
-                "waiting for a command started before the restart or the last timeout; remove {} to continue now",
-                path.display()
-            );
-        }
-        sleep(LOCK_PAUSE).await;
     }
 }

@@ -1,18 +1,8 @@
-use super::{Fixture, Group, RENDER, WATCH, machine, spawn_consumer, stage, when_ready};
-use crate::commands::signal;
+use super::{RENDER, SERVICE, WATCH, machine, spawn_consumer, stage, until, when_ready, with_each_consumer};
+use crate::commands::{home, signal};
 use rustix::process::Signal;
 
 const FOLLOW: &str = "rumormill rollout status app/mode --follow";
-
-/// Runs `test` for each kind of consumer, after that has applied the stable value.
-fn with_each_consumer(name: &str, test: fn(Fixture, Group, &str)) {
-    for (kind, command) in [("render", RENDER), ("watch", WATCH)] {
-        let fixture = machine(&format!("{name}-{kind}"));
-        let consumer = spawn_consumer(&fixture, command);
-        fixture.holds("runs", "old\n");
-        test(fixture, consumer, command);
-    }
-}
 
 #[test]
 fn committed_value_is_applied_once_and_becomes_the_stable_one() {
@@ -143,4 +133,32 @@ fn read_token_needs_the_claim_for_the_service() {
     let _consumer =
         spawn_consumer(&fixture, &format!("{RENDER} --token $(rumormill token --prefix app/ --staged shop)"));
     fixture.run(&when_ready(&fixture, "new --soak 1ms"));
+}
+
+#[test]
+fn staged_value_survives_the_removal_of_the_old_cluster_key() {
+    let mut fixture = machine("rotation");
+    // The consumer's connection uses the old key, and the other commands use the new one.
+    fixture.run("rumormill keygen --key-file consumer.key");
+    let new_key = std::fs::read_to_string(home().join("rumormill/key")).expect("the key file exists");
+    fixture.run("cp consumer.key node.key");
+    fixture.write("node.key", &(fixture.read("consumer.key") + &new_key));
+    fixture.write("node.yaml", &format!("{SERVICE}\nkey_file: node.key"));
+    fixture.restart_node();
+    fixture.run("rumormill set app/mode old");
+    fixture
+        .write("apply", "cat file >> runs; while grep -q new file && [ ! -e rotated ]; do sleep 0.1; done");
+    let _consumer = spawn_consumer(&fixture, &format!("{RENDER} --key-file consumer.key"));
+    fixture.run(&when_ready(&fixture, "new --soak 1s --detach"));
+    fixture.holds("runs", "old\nnew\n");
+
+    fixture.run("cp consumer.key old.key");
+    fixture.write("consumer.key", &new_key);
+    fixture.write("node.key", &new_key);
+    signal(Signal::HUP, fixture.node.running.id());
+    let request = "rumormill get app/mode --key-file old.key || true";
+    until("the old key to be rejected", || fixture.run(request).is_empty().then_some(()));
+    fixture.write("rotated", "");
+    fixture.run(FOLLOW);
+    assert_eq!(fixture.read("runs"), "old\nnew\n");
 }

@@ -15,6 +15,7 @@ use tokio::runtime::Runtime;
 struct Script {
     /// The value in the snapshot of a new watch. Open watches receive no changes.
     stable: &'static str,
+    is_repair: bool,
     response: Value,
     last_request: Value,
 }
@@ -42,10 +43,11 @@ impl MockNode {
         self.0.lock().expect("no thread panics with the lock")
     }
 
-    /// Stages a value, which is also the ID of its rollout, and reports the previous rollout as committed.
-    fn stage(&self, value: &str, remaining_ms: u64) {
-        let mut staged = json!({ "rollout": value, "key": "app/mode", "value": value, "binary": false });
+    /// Stages a value, and reports the previous rollout as committed.
+    fn stage(&self, rollout: &str, value: &str, remaining_ms: u64) {
+        let mut staged = json!({ "rollout": rollout, "key": "app/mode", "value": value, "binary": false });
         staged["remaining_ms"] = remaining_ms.into();
+        staged["repair"] = self.script().is_repair.into();
         self.script().response = json!({ "staged": staged, "committed": true });
     }
 
@@ -78,15 +80,34 @@ fn consumer_enforces_the_deadline_and_ignores_a_watch_that_missed_the_commit() {
         let node = MockNode::default();
         let _consumer = spawn_consumer(&fixture, &format!("{command} {}", node.serve(&runtime)));
         fixture.holds("runs", "old\n");
-        node.stage("new", 600_000);
-        node.wait_for_report("applied", "new");
+        node.stage("1-00000000", "new", 600_000);
+        node.wait_for_report("applied", "1-00000000");
 
         node.script().stable = "new";
-        node.stage("overdue", 1_000);
+        node.stage("2-00000000", "overdue", 1_000);
         node.wait_for_report("output", "the deadline expired");
         fixture.holds("file", "new\n");
-        node.stage("last", 600_000);
-        node.wait_for_report("applied", "last");
+        node.stage("3-00000000", "last", 600_000);
+        node.wait_for_report("applied", "3-00000000");
         assert_eq!(fixture.read("runs").matches("old").count(), 1);
+    }
+}
+
+#[test]
+fn consumer_registers_and_takes_a_repair_while_its_restore_hangs() {
+    let runtime = Runtime::new().expect("a runtime");
+    for (name, command) in [("repair-render", RENDER), ("repair-watch", WATCH)] {
+        let fixture = machine(name);
+        fixture.write(".file.stable", "hang\n");
+        fixture.write(".state.stable", r#"{"key":"app/mode","kind":"register","value":"hang"}"#);
+        let node = MockNode::default();
+        let flags = node.serve(&runtime);
+        node.script().stable = "hang";
+        node.script().is_repair = true;
+        let _consumer = spawn_consumer(&fixture, &format!("{command} {flags}"));
+        fixture.holds("runs", "hang\n");
+        node.stage("1-00000000", "fix", 600_000);
+        node.wait_for_report("applied", "1-00000000");
+        assert_eq!(fixture.read("runs"), "hang\nfix\n");
     }
 }

@@ -4,6 +4,10 @@ mod commands;
 mod consumers;
 /// Consumers of a node that overlooks the deadline, or whose watches lag behind a commit.
 mod mock_node;
+/// Restores despite daemons, leftover commands and changes of other keys.
+mod restores;
+/// The systemd units for consumers in `deploy/`.
+mod units;
 
 use super::fixture::{Fixture, Group};
 use super::until;
@@ -40,6 +44,16 @@ fn machine(name: &str) -> Fixture {
 
 fn spawn_consumer(fixture: &Fixture, consumer: &str) -> Group {
     fixture.spawn(&format!("exec {consumer} --exec sh apply"))
+}
+
+/// Runs `test` for each kind of consumer, after that has applied the stable value.
+fn with_each_consumer(name: &str, test: fn(Fixture, Group, &str)) {
+    for (kind, command) in [("render", RENDER), ("watch", WATCH)] {
+        let fixture = machine(&format!("{name}-{kind}"));
+        let consumer = spawn_consumer(&fixture, command);
+        fixture.holds("runs", "old\n");
+        test(fixture, consumer, command);
+    }
 }
 
 fn start_command(arguments: &str) -> String {

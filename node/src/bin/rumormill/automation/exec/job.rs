@@ -22,11 +22,30 @@ pub(super) struct ExecJob {
     pub(super) kind: Kind,
     /// The current entry, or `None` if the key was deleted or has expired.
     pub(super) entry: Option<EntryView>,
+    pub(super) purpose: JobPurpose,
     /// Backoff delay that preceded this attempt. It is zero for a first attempt.
     pub(super) retry_delay: Duration,
 }
 
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum JobPurpose {
+    /// Applies an ordinary change.
+    Update,
+    Stage,
+    Restore,
+}
+
 impl ExecJob {
+    pub(super) fn for_rollout(entry: EntryView, purpose: JobPurpose) -> Self {
+        Self {
+            key: entry.key.clone(),
+            kind: entry.kind,
+            entry: Some(entry),
+            purpose,
+            retry_delay: Duration::ZERO,
+        }
+    }
+
     pub(super) fn to_program(&self, words: &[OsString]) -> Program {
         let [event, key, kind, value] = VARIABLES;
         let mut program = Program::new(words);

@@ -19,15 +19,17 @@ use job::ExecJob;
 use journal::RunJournal;
 use std::cell::RefCell;
 use tokio::sync::Notify;
-use watcher::ExecWatcher;
+use watcher::{ExecWatcher, read_stable_entry};
 
 pub(crate) async fn run(args: &WatchArgs) -> anyhow::Result<()> {
     let file = args.state_file.as_deref().map(LockedFile::acquire).transpose()?;
     let mut runner = CommandRunner::new(file.as_ref(), args.command_timeout_ms)?;
     let journal = RunJournal::open(&args.prefix, file)?;
-    let consumer = RolloutConsumer::start(args.staged_service.as_deref(), &args.target);
+    let saved_entry = read_stable_entry(&journal)?;
+    let consumer =
+        RolloutConsumer::start(args.staged_service.as_deref(), saved_entry.is_some(), &args.target);
     let resubscribe = Notify::new();
-    let mut watcher = ExecWatcher::new(journal, args, &consumer, &resubscribe)?;
+    let mut watcher = ExecWatcher::new(journal, saved_entry, args, &consumer, &resubscribe);
     if args.restore_stable {
         return run_with_stable_value(&mut watcher, args, &consumer, &mut runner).await;
     }
@@ -52,7 +54,7 @@ pub(crate) async fn run(args: &WatchArgs) -> anyhow::Result<()> {
     let work = async {
         while let Some(job) = runner.unless_stopped(next_job(&watcher, &consumer, &changed)).await {
             let job = job?;
-            match consumer.run_command(job.to_program(&args.exec), &job.stdin_text(), &mut runner).await {
+            match runner.run(job.to_program(&args.exec), &job.stdin_text(), None, &consumer).await {
                 Err(failure) if runner.is_stopping() => return runner.exit_result_after(failure),
                 outcome => watcher.borrow_mut().finish_job(job, outcome)?,
             }
@@ -79,12 +81,10 @@ async fn next_job(
             return Ok(job);
         }
         let deadline = watcher.borrow().next_job_at();
-        let can_stage = watcher.borrow().can_take_staged_value();
         tokio::select! {
             () = changed.notified() => {}
             () = sleep_until_some(deadline) => {}
-            () = consumer.wait_for_offer(), if can_stage => {}
-            ending = consumer.wait_for_offer_outcome() => ending?,
+            due = consumer.wait_for_step() => due?,
         }
     }
 }
@@ -99,7 +99,7 @@ async fn run_with_stable_value(
     let Some(job) = watcher.job_to_restore_stable()? else { return Ok(()) };
     // A full disk must not prevent the restore.
     let recorded = watcher.record_start(&job);
-    consumer.run_command(job.to_program(&args.exec), &job.stdin_text(), runner).await?;
+    runner.run(job.to_program(&args.exec), &job.stdin_text(), None, consumer).await?;
     recorded?;
     watcher.finish_job(job, Ok(()))
 }

@@ -1,15 +1,16 @@
 //! Decides for which key and value the command runs next.
 
-use super::job::ExecJob;
+use super::job::{ExecJob, JobPurpose};
 use super::journal::{RunJournal, RunRecord};
 use super::queue::KeyRunQueue;
 use crate::args::WatchArgs;
-use crate::automation::staged::{OfferOutcome, RolloutConsumer, UsedKeys, stable_copy};
+use crate::automation::staged::{RolloutConsumer, UsedKeys, stable_copy};
 use crate::automation::subscription::{KeyMirror, KeyUpdate};
 use crate::support::locked_file::LockedFile;
 use crate::support::runner::next_retry_delay;
 use anyhow::{Context, ensure};
 use rumormill_api::exact::EntryView;
+use rumormill_core::rollout::consumer::Step;
 use std::time::Duration;
 use tokio::sync::Notify;
 use tokio::time::Instant;
@@ -24,9 +25,8 @@ pub(super) struct ExecWatcher<'a> {
     mirror: Option<KeyMirror>,
     journal: RunJournal,
     queue: KeyRunQueue,
-    /// A key that precedes the queue, because its staged value must be applied or removed.
-    key_to_run_first: Option<String>,
-    staged_entry: Option<EntryView>,
+    /// A staged value that cannot be applied until a snapshot supplies its stable value.
+    waiting_staged_entry: Option<EntryView>,
     /// The content of the stable copy. It remains until a commit, or until the command succeeds with a stable value.
     saved_stable_entry: Option<EntryView>,
     /// Whether to mark the next snapshot as processed without running the command (`--only-new`).
@@ -38,15 +38,12 @@ pub(super) struct ExecWatcher<'a> {
 impl<'a> ExecWatcher<'a> {
     pub(super) fn new(
         journal: RunJournal,
+        saved_stable_entry: Option<EntryView>,
         args: &'a WatchArgs,
         consumer: &'a RolloutConsumer,
         resubscribe: &'a Notify,
-    ) -> anyhow::Result<Self> {
-        let saved_stable = match journal.file() {
-            Some(file) => read_stable_entry(file)?,
-            None => None,
-        };
-        Ok(Self {
+    ) -> Self {
+        Self {
             prefix: &args.prefix,
             rollout_consumer: consumer,
             resubscribe,
@@ -54,11 +51,10 @@ impl<'a> ExecWatcher<'a> {
             skips_existing_values: args.only_new && journal.is_new(),
             journal,
             queue: KeyRunQueue::default(),
-            key_to_run_first: saved_stable.as_ref().map(|entry| entry.key.clone()),
-            staged_entry: None,
-            saved_stable_entry: saved_stable,
+            waiting_staged_entry: None,
+            saved_stable_entry,
             fatal_error: None,
-        })
+        }
     }
 
     pub(super) fn on_update(&mut self, update: KeyUpdate) {
@@ -92,36 +88,22 @@ impl<'a> ExecWatcher<'a> {
         self.queue.next_due_at()
     }
 
-    pub(super) fn can_take_staged_value(&self) -> bool {
-        self.mirror.is_some() && self.key_to_run_first.is_none()
-    }
-
     /// Returns the next job that is due, after recording its start in the journal.
     pub(super) fn begin_next_job(&mut self) -> anyhow::Result<Option<ExecJob>> {
         if let Some(failure) = self.fatal_error.take() {
             return Err(failure);
         }
-        self.end_staging()?;
-        if self.can_take_staged_value()
-            && let Some(entry) = self.rollout_consumer.take_offer()
-            && let Err(error) = self.apply_staged_entry(entry)
-        {
-            self.rollout_consumer.reject_offer(&error);
+        let job = self.next_rollout_job()?.or_else(|| self.next_queued_job());
+        if let Some(job) = &job {
+            self.record_start(job)?;
         }
-        while let Some((key, pause)) = self.next_key() {
-            if let Some(job) = self.job_for(key, pause) {
-                self.record_start(&job)?;
-                return Ok(Some(job));
-            }
-        }
-        Ok(None)
+        Ok(job)
     }
 
     /// Returns the job that removes a staged value, if one may be in use. The consumer must have stopped.
     pub(super) fn job_to_restore_stable(&mut self) -> anyhow::Result<Option<ExecJob>> {
-        self.end_staging()?;
-        let Some(stable) = &self.saved_stable_entry else { return Ok(None) };
-        Ok(self.job_for(stable.key.clone(), Duration::ZERO))
+        // An error may have interrupted a restore whose step was already taken.
+        Ok(self.next_rollout_job()?.or_else(|| self.restore_job()))
     }
 
     pub(super) fn record_start(&mut self, job: &ExecJob) -> anyhow::Result<()> {
@@ -129,87 +111,106 @@ impl<'a> ExecWatcher<'a> {
     }
 
     pub(super) fn finish_job(&mut self, job: ExecJob, outcome: anyhow::Result<()>) -> anyhow::Result<()> {
-        let is_staged = entry_if_key_matches(&job.key, &self.staged_entry).is_some();
-        match outcome {
-            Ok(()) => {
-                self.journal.set_record(&job.key, job.entry.as_ref().map(RunRecord::completed))?;
-                if is_staged {
-                    self.rollout_consumer.confirm_offer();
-                } else if entry_if_key_matches(&job.key, &self.saved_stable_entry).is_some() {
-                    self.remove_stable_copy()?;
-                    // The key may have been deleted.
-                    self.queue.push(&job.key, Duration::ZERO, Instant::now());
-                }
-            }
-            Err(error) if is_staged => self.rollout_consumer.reject_offer(&error),
-            Err(error) => {
+        let is_rollout_job = job.purpose != JobPurpose::Update;
+        // During a rollout, the results for other keys are not results of its steps.
+        let must_report = is_rollout_job || self.saved_stable_entry.is_none();
+        if let Err(error) = outcome {
+            let mut retry_delay =
+                if must_report { self.rollout_consumer.report_failure(&error) } else { None };
+            if !is_rollout_job {
                 let pause = next_retry_delay(job.retry_delay);
-                warn!(target: "rumormill::exec", key = job.key, "{error:#}; retrying in {pause:?}");
                 self.queue.push(&job.key, pause, Instant::now());
+                retry_delay = Some(pause);
             }
+            if let Some(pause) = retry_delay {
+                warn!(target: "rumormill::exec", key = job.key, "{error:#}; retrying in {pause:?}");
+            }
+            return Ok(());
+        }
+        self.journal.set_record(&job.key, job.entry.as_ref().map(RunRecord::completed))?;
+        if must_report {
+            self.rollout_consumer.report_success();
+        }
+        if job.purpose == JobPurpose::Restore {
+            self.remove_stable_copy()?;
+            // The key may have been deleted.
+            self.queue.push(&job.key, Duration::ZERO, Instant::now());
         }
         Ok(())
     }
 
-    fn next_key(&mut self) -> Option<(String, Duration)> {
-        match self.key_to_run_first.take() {
-            Some(key) => Some((key, Duration::ZERO)),
-            None => self.queue.pop_due(Instant::now()),
+    /// Takes the steps that are due, until one needs the command.
+    fn next_rollout_job(&mut self) -> anyhow::Result<Option<ExecJob>> {
+        while let Some(step) = self.rollout_consumer.next_step() {
+            self.waiting_staged_entry = None;
+            match step {
+                Step::Stage(offer) => self.waiting_staged_entry = Some(offer.value),
+                Step::Commit => {
+                    // The subscription may not have delivered the commit yet, and would bring back the old value.
+                    self.mirror = None;
+                    self.resubscribe.notify_one();
+                    self.remove_stable_copy()?;
+                }
+                Step::Restore { .. } => match self.restore_job() {
+                    Some(job) => return Ok(Some(job)),
+                    None => self.rollout_consumer.report_success(),
+                },
+            }
         }
+        if self.mirror.is_some()
+            && let Some(entry) = self.waiting_staged_entry.take()
+        {
+            if let Err(error) = self.save_stable_entry(&entry.key) {
+                self.rollout_consumer.report_failure(&error);
+                return self.next_rollout_job();
+            }
+            return Ok(Some(ExecJob::for_rollout(entry, JobPurpose::Stage)));
+        }
+        Ok(None)
+    }
+
+    fn restore_job(&self) -> Option<ExecJob> {
+        let saved = self.saved_stable_entry.as_ref()?;
+        // A command may ignore deletions, so it receives the saved value before it learns of one.
+        let entry = self.stable_entry(&saved.key).unwrap_or(saved);
+        Some(ExecJob::for_rollout(entry.clone(), JobPurpose::Restore))
+    }
+
+    fn next_queued_job(&mut self) -> Option<ExecJob> {
+        while let Some((key, pause)) = self.queue.pop_due(Instant::now()) {
+            if self.saved_stable_entry.as_ref().is_some_and(|saved| saved.key == key) {
+                // Only steps run the command for the key of a rollout.
+                self.rollout_consumer.skip_backoff();
+            } else if let Some(job) = self.job_for(key, pause) {
+                return Some(job);
+            }
+        }
+        None
     }
 
     /// Returns the job that brings `key` up to date, or `None` if it is up to date or its value is unknown.
     fn job_for(&self, key: String, pause: Duration) -> Option<ExecJob> {
-        let staged = entry_if_key_matches(&key, &self.staged_entry);
-        if staged.is_none()
-            && let Some(saved) = entry_if_key_matches(&key, &self.saved_stable_entry)
-        {
-            // A command may ignore deletions, so it receives the saved value before it learns of one.
-            let entry = self.stable_entry(&key).unwrap_or(saved);
-            return Some(ExecJob { key, kind: entry.kind, entry: Some(entry.clone()), retry_delay: pause });
-        }
-        let entry = staged.or(self.mirror.as_ref()?.entry(&key));
+        let entry = self.mirror.as_ref()?.entry(&key);
         let wanted = entry.map(RunRecord::completed);
         let last = self.journal.record(&key).cloned();
         if wanted == last {
             return None;
         }
         let kind = wanted.or(last).expect("records that differ cannot both be `None`").kind;
-        Some(ExecJob { key, kind, entry: entry.cloned(), retry_delay: pause })
+        Some(ExecJob { key, kind, entry: entry.cloned(), purpose: JobPurpose::Update, retry_delay: pause })
     }
 
     fn stable_entry(&self, key: &str) -> Option<&EntryView> {
         self.mirror.as_ref()?.entry(key)
     }
 
-    fn apply_staged_entry(&mut self, entry: EntryView) -> anyhow::Result<()> {
+    fn save_stable_entry(&mut self, key: &str) -> anyhow::Result<()> {
         if let Some(saved) = &self.saved_stable_entry {
-            ensure!(saved.key == entry.key, "the command has not yet restored the key of an earlier rollout");
+            ensure!(saved.key == key, "the command has not yet restored the key of an earlier rollout");
         }
-        let stable = self.stable_entry(&entry.key).context("the key has no stable value to restore")?.clone();
+        let stable = self.stable_entry(key).context("the key has no stable value to restore")?.clone();
         stable_copy::save_stable_copy(&serde_json::to_string(&stable)?, None, self.state_file())?;
         self.saved_stable_entry = Some(stable);
-        // The command must run even if the staged value equals the stable one.
-        self.journal.set_record(&entry.key, Some(RunRecord::in_progress(entry.kind)))?;
-        self.key_to_run_first = Some(entry.key.clone());
-        self.staged_entry = Some(entry);
-        Ok(())
-    }
-
-    fn end_staging(&mut self) -> anyhow::Result<()> {
-        let Some(ending) = self.rollout_consumer.take_offer_outcome() else { return Ok(()) };
-        self.staged_entry = None;
-        match ending {
-            OfferOutcome::Commit => {
-                // The subscription may not have delivered the commit yet, and would bring back the old value.
-                self.mirror = None;
-                self.resubscribe.notify_one();
-                self.remove_stable_copy()?;
-            }
-            OfferOutcome::Restore { .. } => {
-                self.key_to_run_first = self.saved_stable_entry.as_ref().map(|entry| entry.key.clone())
-            }
-        }
         Ok(())
     }
 
@@ -223,11 +224,9 @@ impl<'a> ExecWatcher<'a> {
     }
 }
 
-fn entry_if_key_matches<'a>(key: &str, entry: &'a Option<EntryView>) -> Option<&'a EntryView> {
-    entry.as_ref().filter(|entry| entry.key == key)
-}
-
-fn read_stable_entry(file: &LockedFile) -> anyhow::Result<Option<EntryView>> {
+/// Returns the stable entry that an earlier process saved next to the state file.
+pub(super) fn read_stable_entry(journal: &RunJournal) -> anyhow::Result<Option<EntryView>> {
+    let Some(file) = journal.file() else { return Ok(None) };
     let Some(bytes) = stable_copy::read_stable_copy(file)? else { return Ok(None) };
     let entry = serde_json::from_slice(&bytes).with_context(|| {
         format!(

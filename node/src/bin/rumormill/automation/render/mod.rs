@@ -11,7 +11,6 @@ mod renderer;
 mod sources;
 mod template;
 
-use super::staged::RolloutConsumer;
 use crate::args::RenderArgs;
 use crate::commands::connect::{client, explain_client_error};
 use crate::support::exit::ExitError;
@@ -29,15 +28,14 @@ const STDOUT: [&str; 4] = ["-", "/dev/stdout", "/dev/fd/1", "/proc/self/fd/1"];
 pub(crate) async fn run(args: &RenderArgs) -> anyhow::Result<()> {
     let is_stdout = STDOUT.iter().any(|path| args.out == Path::new(path));
     check_output_path(args, is_stdout)?;
-    let consumer = RolloutConsumer::start(args.staged_service.as_deref(), &args.target);
     if args.restore_stable {
-        return OutputFile::open(args, &consumer)?.restore_and_run_command().await;
+        return OutputFile::open(args)?.restore_after_crash().await;
     }
     let mut sources = TemplateSources::new(&args.target);
     let template = Template::read(&args.template, sources.data());
     if template.is_err() && args.staged_service.is_some() {
         // A broken template must not leave an uncommitted value in place.
-        OutputFile::open(args, &consumer)?.restore_and_run_command().await?;
+        OutputFile::open(args)?.restore_after_crash().await?;
     }
     let template = template?;
     if args.once || is_stdout {
@@ -48,7 +46,7 @@ pub(crate) async fn run(args: &RenderArgs) -> anyhow::Result<()> {
     if is_stdout {
         return print(&sources.load_and_render(|| template.render()).await?.text?);
     }
-    Renderer::new(template, sources, args, &consumer)?.run().await
+    Renderer::new(template, sources, args)?.run().await
 }
 
 fn check_output_path(args: &RenderArgs, is_stdout: bool) -> anyhow::Result<()> {

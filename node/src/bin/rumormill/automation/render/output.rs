@@ -1,7 +1,8 @@
 //! Installs rendered output: validates it, replaces the file and runs the `--exec` command.
 //!
 //! A marker file is created before the replacement and removed after the command succeeds. If the process is
-//! killed in between, the next process finds the marker and runs the command.
+//! killed in between, the next process finds the marker and runs the command. The marker also remains while there
+//! is a stable copy, so that a restore creates no file.
 
 use crate::args::RenderArgs;
 use crate::automation::staged::{RolloutConsumer, stable_copy};
@@ -9,9 +10,12 @@ use crate::support::locked_file::LockedFile;
 use crate::support::process::Program;
 use crate::support::runner::CommandRunner;
 use anyhow::Context;
+use rumormill_node::draft::Draft;
 use std::fs;
 use std::io::ErrorKind;
 use std::path::Path;
+use std::rc::Rc;
+use std::time::Duration;
 use tracing::{info, warn};
 
 /// Permissions of a new file before the umask is applied, the same as for a shell redirection.
@@ -22,88 +26,101 @@ const PENDING: &str = "pending";
 /// The output file and its commands.
 pub(super) struct OutputFile<'a> {
     args: &'a RenderArgs,
-    consumer: &'a RolloutConsumer,
+    pub(super) consumer: Rc<RolloutConsumer>,
     file: LockedFile,
     pub(super) runner: CommandRunner,
-    /// Whether a restore may be incomplete. At startup, an earlier process may have left one.
-    pub(super) needs_restore: bool,
+    /// Whether the file has changed since the `--exec` command last succeeded.
+    is_command_pending: bool,
+    /// The latest output for which the `--check` command failed.
+    rejected_text: Option<String>,
 }
 
 impl<'a> OutputFile<'a> {
-    pub(super) fn open(args: &'a RenderArgs, consumer: &'a RolloutConsumer) -> anyhow::Result<Self> {
+    pub(super) fn open(args: &'a RenderArgs) -> anyhow::Result<Self> {
         let file = LockedFile::acquire(&args.out)?;
         let runner = CommandRunner::new(Some(&file), args.command_timeout_ms)?;
-        let needs_restore = args.staged_service.is_some()
-            || args.restore_stable
-            || stable_copy::stable_copy_path(&file).exists();
-        Ok(Self { args, consumer, file, runner, needs_restore })
+        let is_command_pending = file.hidden_sibling(PENDING).exists();
+        // A consumer's pending command may be the second half of a restore.
+        let is_consumer = args.staged_service.is_some() || args.restore_stable;
+        let needs_restore =
+            stable_copy::stable_copy_path(&file).exists() || (is_consumer && is_command_pending);
+        let consumer =
+            Rc::new(RolloutConsumer::start(args.staged_service.as_deref(), needs_restore, &args.target));
+        Ok(Self { args, consumer, file, runner, is_command_pending, rejected_text: None })
+    }
+
+    /// Completes the restore that an earlier process left outstanding. This needs neither the node nor the template.
+    pub(super) async fn restore_after_crash(mut self) -> anyhow::Result<()> {
+        if self.consumer.next_step().is_none() {
+            return Ok(());
+        }
+        self.restore_stable_file()?;
+        self.run_pending_command().await
+    }
+
+    pub(super) fn has_stable_copy(&self) -> bool {
+        stable_copy::stable_copy_path(&self.file).exists()
     }
 
     /// Saves the current output before a staged value replaces it.
-    pub(super) fn save_stable_copy(&mut self) -> anyhow::Result<()> {
+    pub(super) fn save_stable_copy(&self) -> anyhow::Result<()> {
+        // If the previous restore could not replace the file, the current output is not stable.
+        if self.has_stable_copy() {
+            return Ok(());
+        }
         let text = fs::read_to_string(self.file.path())
             .with_context(|| format!("failed to save the stable output {}", self.args.out.display()))?;
-        self.needs_restore = false;
         stable_copy::save_stable_copy(&text, Some(self.file.path()), &self.file)
+    }
+
+    /// Replaces the stable copy, if there is one, with the first of `outputs` that passes the `--check` command.
+    pub(super) async fn refresh_stable_copy(
+        &mut self,
+        outputs: &[String],
+        check_time_limit: Option<Duration>,
+    ) {
+        for text in outputs {
+            if self.rejected_text.as_ref() == Some(text) {
+                continue;
+            }
+            let Err(error) = self.replace_stable_copy(text, check_time_limit).await else { return };
+            warn!(target: "rumormill::render::output", "failed to refresh the stable output: {error:#}; a restore will use older values");
+        }
     }
 
     /// Makes the current output the stable one.
     pub(super) fn accept_as_stable(&self) -> anyhow::Result<()> {
-        stable_copy::remove_stable_copy(&self.file)
+        stable_copy::remove_stable_copy(&self.file)?;
+        self.remove_unneeded_marker()
     }
 
-    /// Puts the stable output back if that is due. The command is then pending.
-    pub(super) fn restore_stable_file(&self) -> anyhow::Result<()> {
-        if !self.needs_restore {
-            return Ok(());
-        }
+    /// Puts the stable output back if there is a copy. The command is then pending.
+    pub(super) fn restore_stable_file(&mut self) -> anyhow::Result<()> {
         let Some(stable) = stable_copy::read_stable_copy(&self.file)? else { return Ok(()) };
-        if fs::read(self.file.path()).is_ok_and(|current| current == stable) {
-            return stable_copy::remove_stable_copy(&self.file);
+        if self.contains(&stable) {
+            return self.accept_as_stable();
         }
-        // `--restore` without a command leaves the command to the next process.
-        if self.args.restore_stable || !self.args.exec.is_empty() {
-            let marker = self.file.hidden_sibling(PENDING);
-            fs::write(&marker, "").with_context(|| format!("failed to create {}", marker.display()))?;
-        }
+        let marked = self.create_marker();
+        self.is_command_pending = true;
         stable_copy::restore_stable_copy(&self.file)?;
         warn!(target: "rumormill::render::output", file = %self.args.out.display(), "restored the stable output");
-        Ok(())
-    }
-
-    /// Puts the stable output back and runs the command, if that is due. It needs neither the node nor the template.
-    pub(super) async fn restore_and_run_command(&mut self) -> anyhow::Result<()> {
-        if self.needs_restore {
-            self.restore_stable_file()?;
-            self.run_pending_command().await?;
-            self.needs_restore = false;
+        // On a full disk, the rename has freed an inode.
+        if let Err(error) = marked.or_else(|_| self.create_marker()) {
+            warn!(target: "rumormill::render::output", "{error:#}; the next process will not repeat the command");
         }
         Ok(())
     }
 
     /// Replaces the file with `text` if the content differs and passes the `--check` command.
     pub(super) async fn replace_if_changed(&mut self, text: &str) -> anyhow::Result<()> {
-        let Self { args, consumer, file, runner, .. } = self;
-        if fs::read(file.path()).is_ok_and(|old| old == text.as_bytes()) {
+        if self.contains(text.as_bytes()) {
             return Ok(());
         }
-        let out = args.out.display();
+        let out = self.args.out.display();
         let cannot_write = || format!("failed to write {out}");
-        // The check command may need the extension to detect the format. Without a check, omit it so that
-        // programs that scan the directory do not pick up the temporary file.
-        let extension = if args.check_command.is_some() { args.out.extension() } else { None };
-        let draft = file.write_temporary(text, extension, NEW_FILE).with_context(cannot_write)?;
-        if let Some(check) = &args.check_command {
-            let checked = consumer
-                .run_command(Program::new(&substitute_path_placeholder(check, draft.path())), text, runner)
-                .await;
-            checked.with_context(|| format!("the check failed, so {out} was not updated"))?;
-        }
-        let marker = file.hidden_sibling(PENDING);
-        let is_marked_here = !args.exec.is_empty() && !marker.exists();
-        if is_marked_here {
-            fs::write(&marker, "").with_context(cannot_write)?;
-        }
+        let draft = self.write_checked_draft(text, None).await?;
+        self.create_marker().with_context(cannot_write)?;
+        let file = &self.file;
         #[cfg(unix)]
         if fs::metadata(file.path()).is_ok_and(|old| std::os::unix::fs::MetadataExt::nlink(&old) > 1) {
             warn!(target: "rumormill::render::output", file = %out, "other hard links to the file keep the old content; use symbolic links instead");
@@ -111,9 +128,9 @@ impl<'a> OutputFile<'a> {
         let replaced = draft
             .replace(file.path())
             .inspect(|()| info!(target: "rumormill::render::output", file = %out, "written"));
-        if replaced.is_err() && is_marked_here {
-            fs::remove_file(marker).with_context(cannot_write)?;
-        }
+        // The rename may have succeeded although the directory could not be synced.
+        self.is_command_pending |= replaced.is_ok() || self.contains(text.as_bytes());
+        self.remove_unneeded_marker()?;
         match replaced {
             Err(error) if error.kind() == ErrorKind::ResourceBusy => {
                 anyhow::bail!(
@@ -127,12 +144,74 @@ impl<'a> OutputFile<'a> {
 
     /// Runs the `--exec` command unless it has already succeeded since the file was last replaced.
     pub(super) async fn run_pending_command(&mut self) -> anyhow::Result<()> {
-        let Self { args, consumer, file, runner, .. } = self;
-        let marker = file.hidden_sibling(PENDING);
-        if args.exec.is_empty() || !marker.exists() {
+        if self.args.exec.is_empty() || !self.is_command_pending {
             return Ok(());
         }
-        consumer.run_command(Program::new(&args.exec), "", runner).await?;
+        self.runner.run(Program::new(&self.args.exec), "", None, &*self.consumer).await?;
+        self.is_command_pending = false;
+        self.remove_unneeded_marker()
+    }
+
+    fn contains(&self, bytes: &[u8]) -> bool {
+        fs::read(self.file.path()).is_ok_and(|current| current == bytes)
+    }
+
+    async fn replace_stable_copy(
+        &mut self,
+        text: &str,
+        check_time_limit: Option<Duration>,
+    ) -> anyhow::Result<()> {
+        if stable_copy::read_stable_copy(&self.file)?.is_none_or(|saved| saved == text.as_bytes()) {
+            return Ok(());
+        }
+        // The current output has passed the check. It becomes stable when a watch delivers the commit.
+        if self.contains(text.as_bytes()) {
+            return stable_copy::save_stable_copy(text, Some(self.file.path()), &self.file);
+        }
+        let draft = self.write_checked_draft(text, check_time_limit).await?;
+        Ok(draft.replace(&stable_copy::stable_copy_path(&self.file))?)
+    }
+
+    /// Writes `text` to a temporary file, and runs the `--check` command on it.
+    async fn write_checked_draft(
+        &mut self,
+        text: &str,
+        time_limit: Option<Duration>,
+    ) -> anyhow::Result<Draft> {
+        let args = self.args;
+        let out = args.out.display();
+        // The check command may need the extension to detect the format. Without a check, omit it so that
+        // programs that scan the directory do not pick up the temporary file.
+        let extension = if args.check_command.is_some() { args.out.extension() } else { None };
+        let draft = self
+            .file
+            .write_temporary(text, extension, NEW_FILE)
+            .with_context(|| format!("failed to write {out}"))?;
+        let Some(check) = &args.check_command else { return Ok(draft) };
+        let program = Program::new(&substitute_path_placeholder(check, draft.path()));
+        if let Err(error) = self.runner.run(program, text, time_limit, &*self.consumer).await {
+            self.rejected_text = Some(text.to_owned());
+            return Err(error.context(format!("the check failed, so {out} was not updated")));
+        }
+        self.rejected_text.take_if(|rejected| rejected == text);
+        Ok(draft)
+    }
+
+    fn create_marker(&self) -> anyhow::Result<()> {
+        let marker = self.file.hidden_sibling(PENDING);
+        // `--restore` without a command leaves the command to the next process.
+        let has_command = self.args.restore_stable || !self.args.exec.is_empty();
+        if !has_command || marker.exists() {
+            return Ok(());
+        }
+        fs::write(&marker, "").with_context(|| format!("failed to create {}", marker.display()))
+    }
+
+    fn remove_unneeded_marker(&self) -> anyhow::Result<()> {
+        let marker = self.file.hidden_sibling(PENDING);
+        if self.is_command_pending || self.has_stable_copy() || !marker.exists() {
+            return Ok(());
+        }
         fs::remove_file(&marker).with_context(|| format!("failed to remove {}", marker.display()))
     }
 }

@@ -1,14 +1,17 @@
-//! The loop of `render`. Each pass ends or begins the use of a staged value, renders the template and installs the output.
+//! The loop of `render`. Each pass performs the consumer's next step, or renders the template and installs the output.
 
 use super::output::OutputFile;
 use super::sources::{Rendered, TemplateSources};
 use super::template::Template;
 use crate::args::RenderArgs;
-use crate::automation::staged::{OfferOutcome, RolloutConsumer};
-use crate::support::runner::{next_retry_delay, sleep_until_some};
+use crate::automation::staged::RolloutConsumer;
+use crate::support::runner::sleep_until_some;
 use crate::support::signals::Hangups;
 use anyhow::ensure;
+use rumormill_core::rollout::consumer::{GRACE, Step};
 use std::path::Path;
+use std::pin::pin;
+use std::rc::Rc;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 use tracing::{info, warn};
@@ -18,13 +21,11 @@ const INTERVAL_MIN: Duration = Duration::from_millis(100);
 
 pub(super) struct Renderer<'a> {
     args: &'a RenderArgs,
-    consumer: &'a RolloutConsumer,
+    consumer: Rc<RolloutConsumer>,
     template: Template,
     sources: TemplateSources,
     output: OutputFile<'a>,
     hangups: Hangups,
-    /// The delay after the latest failure, or zero after a success.
-    retry_delay: Duration,
 }
 
 /// The result of one pass.
@@ -41,21 +42,20 @@ impl<'a> Renderer<'a> {
         template: Template,
         sources: TemplateSources,
         args: &'a RenderArgs,
-        consumer: &'a RolloutConsumer,
     ) -> anyhow::Result<Self> {
-        let output = OutputFile::open(args, consumer)?;
+        let output = OutputFile::open(args)?;
+        let consumer = Rc::clone(&output.consumer);
         let hangups = Hangups::new()?;
-        Ok(Self { args, consumer, template, sources, output, hangups, retry_delay: Duration::ZERO })
+        Ok(Self { args, consumer, template, sources, output, hangups })
     }
 
     /// Runs until a signal or a permanent error, and then removes any staged value.
     pub(super) async fn run(mut self) -> anyhow::Result<()> {
         let result = self.keep_up_to_date().await;
         self.consumer.stop().await;
-        self.end_staging()?;
         self.output.runner.begin_cleanup();
-        let restored = self.output.restore_and_run_command().await;
-        result.and(restored)
+        let finished = self.perform_last_step().await;
+        result.and(finished)
     }
 
     async fn keep_up_to_date(&mut self) -> anyhow::Result<()> {
@@ -64,79 +64,132 @@ impl<'a> Renderer<'a> {
                 PassOutcome::Interrupted => continue,
                 PassOutcome::UpToDate if self.args.once => return Ok(()),
                 PassOutcome::UpToDate => {
-                    self.consumer.confirm_offer();
-                    self.retry_delay = Duration::ZERO;
+                    self.consumer.report_success();
                     None
                 }
                 PassOutcome::Failed(error) if self.args.once => return Err(error),
                 PassOutcome::Failed(error) if self.output.runner.is_stopping() => {
                     return self.output.runner.exit_result_after(error);
                 }
-                PassOutcome::Failed(error) if self.consumer.is_trying_offer() => {
-                    self.consumer.reject_offer(&error);
-                    continue;
+                PassOutcome::Failed(error) => {
+                    let Some(delay) = self.consumer.report_failure(&error) else { continue };
+                    warn!(target: "rumormill::render", "{error:#}; retrying in {delay:?} or on the next change");
+                    Some(Instant::now() + delay)
                 }
-                PassOutcome::Failed(error) => Some(self.schedule_retry(&error)),
             };
             self.wait_for_change(retry_at).await?;
+            self.consumer.skip_backoff();
         }
         ensure!(!self.args.once, "stopped before {} was written", self.args.out.display());
         Ok(())
     }
 
+    async fn perform_last_step(&mut self) -> anyhow::Result<()> {
+        if let Some(Step::Commit) = self.consumer.next_step() {
+            return self.output.accept_as_stable();
+        }
+        if self.consumer.needs_restore() {
+            self.restore_file().await?;
+            self.output.run_pending_command().await?;
+        }
+        Ok(())
+    }
+
     /// Runs one pass. An error is permanent.
     async fn run_pass(&mut self) -> anyhow::Result<PassOutcome> {
-        self.end_staging()?;
-        if let Err(error) = self.output.restore_stable_file() {
-            return Ok(PassOutcome::Failed(error));
-        }
-        // If the command fails with the restored output, the pass continues, because newer data may be the remedy.
-        let retry_at = match self.output.restore_and_run_command().await {
-            Ok(()) => None,
-            Err(error) => Some(self.schedule_retry(&error)),
-        };
-        if let Some(entry) = self.consumer.take_offer() {
-            if let Err(error) = self.output.save_stable_copy() {
-                return Ok(PassOutcome::Failed(error));
+        match self.consumer.next_step() {
+            Some(Step::Stage(offer)) => {
+                if let Err(error) = self.output.save_stable_copy() {
+                    return Ok(PassOutcome::Failed(error));
+                }
+                self.sources.set_staged_entry(Some(offer.value));
             }
-            self.sources.data().lock().staged_entry = Some(entry);
+            Some(Step::Commit) => {
+                self.sources.set_staged_entry(None);
+                // The watches may not have delivered the commit yet, and would bring back the old value.
+                self.sources.discard_keys();
+                self.output.accept_as_stable()?;
+            }
+            Some(Step::Restore { .. }) => return self.restore().await,
+            None => {}
         }
-        let Some(rendered) = self.render(retry_at).await? else { return Ok(PassOutcome::Interrupted) };
+        let Some(rendered) = self.render().await? else { return Ok(PassOutcome::Interrupted) };
         self.consumer.declare_used_keys(rendered.used_keys);
-        let written = match rendered.text {
-            Ok(text) => self.output.replace_if_changed(&text).await,
-            Err(error) => Err(error),
-        };
-        // The command may still be pending for earlier output, even if this render failed.
-        match written.and(self.output.run_pending_command().await) {
+        // After a crash, `--restore` has only this copy, so it must not be older than the output.
+        self.refresh_stable_copy(None).await;
+        let mut result = self.install(rendered.text).await;
+        // The command may still be pending for earlier output, but it must not delay the failure of a staged value.
+        if result.is_ok() || !self.consumer.is_staged() {
+            result = result.and(self.output.run_pending_command().await);
+        }
+        match result {
             Ok(()) => Ok(PassOutcome::UpToDate),
             Err(error) => Ok(PassOutcome::Failed(error)),
         }
     }
 
-    fn end_staging(&mut self) -> anyhow::Result<()> {
-        let Some(ending) = self.consumer.take_offer_outcome() else { return Ok(()) };
-        self.sources.data().lock().staged_entry = None;
-        match ending {
-            OfferOutcome::Commit => {
-                // The watches may not have delivered the commit yet, and would bring back the old value.
-                self.sources.discard_keys();
-                self.output.accept_as_stable()?;
-            }
-            OfferOutcome::Restore { .. } => self.output.needs_restore = true,
+    /// Makes one attempt to restore, without waiting for the node. An error is permanent.
+    async fn restore(&mut self) -> anyhow::Result<PassOutcome> {
+        let is_retry = !self.output.has_stable_copy();
+        if let Err(error) = self.restore_file().await {
+            return Ok(PassOutcome::Failed(error));
         }
-        Ok(())
+        // If the command has failed with the restored output, newer data may be the remedy.
+        if is_retry
+            && let Some(rendered) = self.sources.render_if_loaded(|| self.template.render())
+            && let Err(error) = self.install(rendered.text).await
+        {
+            warn!(target: "rumormill::render", "{error:#}; keeping the restored output");
+        }
+        let register = async {
+            let rendered = self.sources.load_and_render(|| self.template.render()).await?;
+            self.consumer.declare_used_keys(rendered.used_keys);
+            anyhow::Ok(())
+        };
+        // The command may hang until a rollout repairs the stable value, so the consumer registers meanwhile.
+        let mut command = pin!(self.output.run_pending_command());
+        let (result, registered) = tokio::select! {
+            result = &mut command => (result, Ok(())),
+            registered = register => (command.await, registered),
+        };
+        let outcome = match result {
+            Ok(()) => {
+                self.consumer.report_success();
+                PassOutcome::Interrupted
+            }
+            Err(error) if self.args.once => {
+                warn!(target: "rumormill::render", "{error:#}; retrying with the current values");
+                PassOutcome::Interrupted
+            }
+            Err(error) => PassOutcome::Failed(error),
+        };
+        registered.map(|()| outcome)
+    }
+
+    async fn restore_file(&mut self) -> anyhow::Result<()> {
+        // The data may have changed since the latest pass.
+        self.refresh_stable_copy(Some(Duration::from_micros(GRACE.as_micros()))).await;
+        self.sources.set_staged_entry(None);
+        self.output.restore_stable_file()
+    }
+
+    async fn refresh_stable_copy(&mut self, check_time_limit: Option<Duration>) {
+        let outputs = self.sources.render_stable_outputs(|| self.template.render());
+        self.output.refresh_stable_copy(&outputs, check_time_limit).await;
+    }
+
+    async fn install(&mut self, text: anyhow::Result<String>) -> anyhow::Result<()> {
+        self.output.replace_if_changed(&text?).await
     }
 
     /// Renders the template once its data has been loaded. Returns `None` if other work becomes due first.
-    async fn render(&mut self, retry_at: Option<Instant>) -> anyhow::Result<Option<Rendered>> {
+    async fn render(&mut self) -> anyhow::Result<Option<Rendered>> {
         let work = async {
             tokio::select! {
                 biased;
                 () = self.hangups.next() => reload_template(&mut self.template, self.args, &self.sources),
-                ending = self.consumer.wait_for_offer_outcome() => ending?,
+                due = self.consumer.wait_for_step() => due?,
                 rendered = self.sources.load_and_render(|| self.template.render()) => return rendered.map(Some),
-                () = sleep_until_some(retry_at) => {}
             }
             Ok(None)
         };
@@ -148,20 +201,13 @@ impl<'a> Renderer<'a> {
             sleep(INTERVAL_MIN).await;
             tokio::select! {
                 changed = self.sources.changed() => changed?,
-                ending = self.consumer.wait_for_offer_outcome() => ending?,
-                () = self.consumer.wait_for_offer() => {}
+                due = self.consumer.wait_for_step() => due?,
                 () = sleep_until_some(retry_at) => {}
                 () = self.hangups.next() => reload_template(&mut self.template, self.args, &self.sources),
             }
             Ok(())
         };
         self.output.runner.unless_stopped(wait).await.unwrap_or(Ok(()))
-    }
-
-    fn schedule_retry(&mut self, error: &anyhow::Error) -> Instant {
-        self.retry_delay = next_retry_delay(self.retry_delay);
-        warn!(target: "rumormill::render", "{error:#}; retrying in {:?} or on the next change", self.retry_delay);
-        Instant::now() + self.retry_delay
     }
 }
 

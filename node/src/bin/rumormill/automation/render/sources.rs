@@ -30,7 +30,7 @@ pub(super) struct TemplateData {
     /// The loaded keys, indexed by watched prefix.
     mirrors_by_prefix: BTreeMap<String, KeyMirror>,
     /// The value of a rollout, which takes precedence over the mirrors.
-    pub(super) staged_entry: Option<EntryView>,
+    staged_entry: Option<EntryView>,
     cluster: Option<Catalog>,
     reads: TemplateReads,
 }
@@ -107,6 +107,8 @@ pub(super) struct TemplateSources {
     watch_tasks: JoinSet<anyhow::Error>,
     watches_by_prefix: BTreeMap<String, AbortHandle>,
     watches_cluster: bool,
+    /// The entry that the staged value replaces. It remains available if the key is deleted or overwritten.
+    replaced_entry: Option<EntryView>,
 }
 
 impl TemplateSources {
@@ -117,6 +119,7 @@ impl TemplateSources {
             watch_tasks: JoinSet::new(),
             watches_by_prefix: BTreeMap::new(),
             watches_cluster: false,
+            replaced_entry: None,
         }
     }
 
@@ -130,30 +133,65 @@ impl TemplateSources {
         render: impl Fn() -> anyhow::Result<String>,
     ) -> anyhow::Result<Rendered> {
         loop {
-            let text = render();
-            let TemplateReads {
-                used_keys: interest,
-                has_read_cluster: has_cluster,
-                has_read_unloaded_data: is_incomplete,
-            } = std::mem::take(&mut self.data.lock().reads);
-            let mut prefixes = &interest.keys | &interest.prefixes;
-            let watched = self.watches_by_prefix.keys().cloned();
-            if !is_incomplete {
-                self.watch_prefixes(
-                    watched.filter(|prefix| prefixes.iter().any(|read| read.starts_with(prefix))).collect(),
-                );
-                return Ok(Rendered { text, used_keys: interest });
-            }
-            prefixes.extend(watched);
-            self.watch_prefixes(covering_prefixes(&prefixes, WATCHES_MAX));
-            if has_cluster && !std::mem::replace(&mut self.watches_cluster, true) {
-                let target = self.target.clone();
-                let data = self.data.clone();
-                let store = move |cluster| data.modify_and_notify(|data| data.cluster = Some(cluster));
-                self.watch_tasks.spawn(async move { subscription::watch_cluster(&target, store).await });
+            if let Some(rendered) = self.render_if_loaded(&render) {
+                self.stop_unused_watches(&rendered.used_keys);
+                return Ok(rendered);
             }
             self.changed().await?;
         }
+    }
+
+    /// Calls `render` once. If it reads data that is not loaded, starts to load that and returns `None`.
+    pub(super) fn render_if_loaded(
+        &mut self,
+        render: impl Fn() -> anyhow::Result<String>,
+    ) -> Option<Rendered> {
+        let text = render();
+        let TemplateReads { used_keys, has_read_cluster, has_read_unloaded_data } =
+            std::mem::take(&mut self.data.lock().reads);
+        if !has_read_unloaded_data {
+            return Some(Rendered { text, used_keys });
+        }
+        let mut prefixes = &used_keys.keys | &used_keys.prefixes;
+        prefixes.extend(self.watches_by_prefix.keys().cloned());
+        self.watch_prefixes(covering_prefixes(&prefixes, WATCHES_MAX));
+        if has_read_cluster && !std::mem::replace(&mut self.watches_cluster, true) {
+            let target = self.target.clone();
+            let data = self.data.clone();
+            let store = move |cluster| data.modify_and_notify(|data| data.cluster = Some(cluster));
+            self.watch_tasks.spawn(async move { subscription::watch_cluster(&target, store).await });
+        }
+        None
+    }
+
+    /// Makes the template read `entry` instead of the stable value of its key, or ends that.
+    pub(super) fn set_staged_entry(&mut self, entry: Option<EntryView>) {
+        self.data.lock().staged_entry = entry;
+        self.replaced_entry = None;
+    }
+
+    /// Returns the outputs that could replace the staged one, best first: with the key's current state, and with the value
+    /// that it had before the rollout. Both use the latest values of all other data, and neither waits for the node.
+    pub(super) fn render_stable_outputs(
+        &mut self,
+        render: impl Fn() -> anyhow::Result<String>,
+    ) -> Vec<String> {
+        let Some(staged) = self.data.lock().staged_entry.take() else { return Vec::new() };
+        if self.replaced_entry.is_none() {
+            let data = self.data.lock();
+            self.replaced_entry =
+                data.mirror_covering(&staged.key).and_then(|mirror| mirror.entry(&staged.key)).cloned();
+        }
+        let mut outputs = Vec::new();
+        for entry in [None, self.replaced_entry.clone()] {
+            self.data.lock().staged_entry = entry;
+            if let Some(Rendered { text: Ok(text), .. }) = self.render_if_loaded(&render) {
+                outputs.push(text);
+            }
+        }
+        self.data.lock().staged_entry = Some(staged);
+        outputs.dedup();
+        outputs
     }
 
     /// Discards the loaded keys, so that the next render sees every write that the node has applied by now.
@@ -172,6 +210,18 @@ impl TemplateSources {
                 },
             }
         }
+    }
+
+    fn stop_unused_watches(&mut self, used_keys: &UsedKeys) {
+        // With the stable value, the template may read other keys.
+        if self.data.lock().staged_entry.is_some() {
+            return;
+        }
+        let reads = &used_keys.keys | &used_keys.prefixes;
+        let watched = self.watches_by_prefix.keys().cloned();
+        self.watch_prefixes(
+            watched.filter(|prefix| reads.iter().any(|read| read.starts_with(prefix))).collect(),
+        );
     }
 
     /// Starts and stops watches so that exactly `prefixes` are watched.

@@ -1,22 +1,20 @@
 //! The task that exchanges a consumer's state with its node. It keeps running while the worker runs a command.
 
-use super::state::ConsumerState;
+use super::shared::SharedState;
 use crate::args::TargetNode;
 use crate::automation::subscription::{RECONNECT_PAUSE, log_outage, log_recovery};
 use crate::commands::connect::{client, explain_rollout_error};
-use crate::support::runner::sleep_until_some;
-use anyhow::Context;
-use rumormill_api::rollouts::ConsumerBody;
+use rumormill_api::exact::EntryView;
+use rumormill_api::rollouts::{ConsumerBody, StagedValue};
+use rumormill_core::Kind;
+use rumormill_core::rollout::consumer::{ConsumerState, Offer, RESPONSE_TIMEOUT, Reconnect, Response};
+use rumormill_core::rollout::{DEADLINE_MAX, RolloutId};
 use rumormill_node::client::{Client, ClientError};
 use std::collections::BTreeSet;
 use std::convert::Infallible;
-use std::pin::pin;
 use std::time::Duration;
-use tokio::sync::watch;
-use tokio::time::{Instant, sleep, timeout};
-
-/// Time after which the node counts as lost. It normally responds within a second.
-const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
+use tokio::sync::{mpsc, watch};
+use tokio::time::{sleep, timeout};
 
 /// Time limit for removing the consumer at exit. If that fails, the consumer's lease expires.
 const REMOVAL_TIMEOUT: Duration = Duration::from_secs(1);
@@ -31,34 +29,39 @@ pub(crate) struct UsedKeys {
     pub(crate) prefixes: BTreeSet<String>,
 }
 
-/// The data that the worker and the polling task share.
-#[derive(Default)]
-pub(super) struct SharedConsumerState {
-    pub(super) state: ConsumerState,
-    /// `None` until the worker has loaded its data.
-    pub(super) used_keys: Option<UsedKeys>,
-    /// An error that retrying cannot fix.
-    pub(super) fatal_error: Option<anyhow::Error>,
-}
-
 #[derive(Clone)]
 pub(super) struct RolloutPoller {
     pub(super) consumer_id: String,
     pub(super) service: String,
     pub(super) target: TargetNode,
-    pub(super) shared: watch::Sender<SharedConsumerState>,
+    pub(super) state: SharedState,
+    /// `None` until the worker has loaded its data.
+    pub(super) used_keys: watch::Sender<Option<UsedKeys>>,
 }
 
 impl RolloutPoller {
-    pub(super) async fn run(self) {
-        let _ = self.shared.subscribe().wait_for(|shared| shared.used_keys.is_some()).await;
-        let Err(error) = self.poll_and_reconnect().await.context("failed to receive staged values");
-        self.shared.send_modify(|shared| shared.fatal_error = Some(error));
+    /// Polls until an error occurs that retrying cannot fix, and sends that to `fatal_error`.
+    pub(super) async fn run(self, fatal_error: mpsc::Sender<anyhow::Error>) {
+        let _ = self.used_keys.subscribe().wait_for(Option::is_some).await;
+        let Err(error) = tokio::select! {
+            result = self.poll_and_reconnect() => result,
+            never = self.handle_timeouts() => Ok(never),
+        };
+        // The worker receives the error only between commands, and its command may hang.
+        self.state.modify(ConsumerState::handle_stop);
+        let _ = fatal_error.try_send(error.context("failed to receive staged values"));
     }
 
     pub(super) async fn remove_consumer(&self) {
         if let Ok(client) = client(&self.target) {
             let _ = timeout(REMOVAL_TIMEOUT, client.remove_consumer(&self.consumer_id)).await;
+        }
+    }
+
+    async fn handle_timeouts(&self) -> Infallible {
+        loop {
+            self.state.sleep_until(ConsumerState::deadline).await;
+            self.state.modify(ConsumerState::handle_timeout);
         }
     }
 
@@ -74,11 +77,12 @@ impl RolloutPoller {
                 Err(error) if is_permanent(&error) => return Err(explain_rollout_error(error)),
                 Err(error) => error,
             };
-            log_outage(&error.to_string());
-            self.shared.send_modify(|shared| {
-                shared.state.abandon_offer(format!("the consumer lost its node: {error}"))
-            });
-            sleep(RECONNECT_PAUSE).await;
+            let error = error.to_string();
+            let reconnect = self.state.modify(|state, now| state.handle_request_failure(&error, now));
+            if reconnect == Reconnect::AfterPause {
+                log_outage(&error);
+                sleep(RECONNECT_PAUSE).await;
+            }
         }
     }
 
@@ -92,29 +96,48 @@ impl RolloutPoller {
 
     async fn poll(&self, client: &Client) -> Result<(), ClientError> {
         let body = self.request_body();
-        let mut request = pin!(timeout(RESPONSE_TIMEOUT, client.poll_consumer(&self.consumer_id, &body)));
-        let deadline = self.shared.borrow().state.offer_deadline();
-        let result = tokio::select! {
-            result = &mut request => result,
-            () = sleep_until_some(deadline) => {
-                self.shared.send_modify(|shared| shared.state.handle_timeout(Instant::now()));
-                request.await
-            }
-        };
-        let Ok(response) = result else {
-            let why = format!("no response within {} s", RESPONSE_TIMEOUT.as_secs());
+        let time_limit = Duration::from_micros(RESPONSE_TIMEOUT.as_micros());
+        let Ok(result) = timeout(time_limit, client.poll_consumer(&self.consumer_id, &body)).await else {
+            let why = format!("no response within {} s", time_limit.as_secs());
             return Err(ClientError::Unreachable { url: client.url().to_owned(), why });
         };
-        let response = response?;
-        self.shared.send_modify(|shared| shared.state.handle_response(response, Instant::now()));
+        let view = result?;
+        let offer = view.staged.map(|staged| self.parse_offer(staged)).transpose()?;
+        let response = Response { offer, is_committed: view.committed };
+        self.state.modify(|state, now| state.handle_response(response, now));
         Ok(())
     }
 
+    fn parse_offer(&self, staged: StagedValue) -> Result<Offer<EntryView>, ClientError> {
+        let Some(id) = RolloutId::parse(&staged.rollout) else {
+            let why = "the ID of the rollout is invalid".to_owned();
+            return Err(ClientError::UnexpectedResponse { url: self.target.url.clone(), why });
+        };
+        let remaining_ms = staged.remaining_ms.min(DEADLINE_MAX.as_millis());
+        let expires_at = self.state.now() + rumormill_core::Duration::from_millis(remaining_ms);
+        let value = EntryView {
+            key: staged.key,
+            kind: Kind::Register,
+            value: staged.value,
+            author: None,
+            stamp_us: None,
+            expires_us: None,
+            version: String::new(),
+        };
+        Ok(Offer { id, value, expires_at, is_repair: staged.repair })
+    }
+
     fn request_body(&self) -> ConsumerBody {
-        let shared = self.shared.borrow();
-        let mut body = shared.state.to_request_body();
+        let request = self.state.read().request();
+        let mut body = ConsumerBody::default();
         body.service = self.service.clone();
-        let UsedKeys { keys, prefixes } = shared.used_keys.clone().unwrap_or_default();
+        body.received = request.received.map(|id| id.to_string());
+        body.applied = request.applied.map(|id| id.to_string());
+        if let Some(rejection) = request.rejection {
+            body.failed = Some(rejection.id.to_string());
+            body.output = rejection.output;
+        }
+        let UsedKeys { keys, prefixes } = self.used_keys.borrow().clone().unwrap_or_default();
         let bytes: usize = keys.iter().chain(&prefixes).map(|text| text.len().max(1)).sum();
         if bytes > INTEREST_BYTES_MAX {
             body.prefixes.push(String::new());

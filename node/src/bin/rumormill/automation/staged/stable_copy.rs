@@ -1,6 +1,6 @@
 //! The file `.NAME.stable`, which exists for as long as a service may be using an uncommitted value.
 //!
-//! For `render` it is a copy of the output file. For `watch` it is the stable entry, as JSON.
+//! For `render` it is the output without the staged value. For `watch` it is the stable entry, as JSON.
 
 use crate::support::locked_file::LockedFile;
 use anyhow::Context;
