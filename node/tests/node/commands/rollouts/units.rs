@@ -17,7 +17,7 @@ fn start_command(unit: &'static str) -> String {
         .replace("/etc/shop/shop.j2", "template")
         .replace("/etc/shop/shop.conf", "file")
         .replace("--key-file /etc/rumormill/key", "")
-        .replace("systemctl", "sh apply")
+        .replace("--exec \\", "--exec sh apply")
 }
 
 #[test]
