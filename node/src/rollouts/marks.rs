@@ -90,3 +90,16 @@ impl RolloutStartMarks {
 fn read_mark_file(path: &Path) -> io::Result<MarkFile> {
     Ok(serde_json::from_slice(&fs::read(path)?)?)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn released_marks_are_read() {
+        let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("../released/0.3.0/rollouts");
+        let marks = RolloutStartMarks::open(Some(&directory));
+        let ids: Vec<String> = marks.contents.started.iter().map(ToString::to_string).collect();
+        assert_eq!(ids, ["663bf6bc888da-d50fa107", "663bf6bec7be0-e1abf5fd", "663bf6bf8d161-49642910"]);
+    }
+}

@@ -190,10 +190,22 @@ mod tests {
     /// The token has long expired, so it is verified at the time of its creation.
     #[test]
     fn released_token_keeps_its_role_name_and_scope() {
-        let keys: Keys =
-            include_str!("../../../released/0.2.0/test-cluster-key").parse().expect("a key file");
-        let token = include_str!("../../../released/0.2.0/scoped-token").trim();
-        let created = UNIX_EPOCH + Duration::from_secs(1_798_428_720);
+        assert_released_token(
+            include_str!("../../../released/0.2.0/test-cluster-key"),
+            include_str!("../../../released/0.2.0/scoped-token"),
+            1_798_428_720,
+        );
+        assert_released_token(
+            include_str!("../../../released/0.3.0/test-cluster-key"),
+            include_str!("../../../released/0.3.0/scoped-token"),
+            1_798_523_648,
+        );
+    }
+
+    fn assert_released_token(key_file: &str, token: &str, created_s: u64) {
+        let keys: Keys = key_file.parse().expect("a key file");
+        let token = token.trim();
+        let created = UNIX_EPOCH + Duration::from_secs(created_s);
         let proofs = Arc::new(KeyProofs::new(&keys, "rumormill"));
         let verify = |at| proofs.verify_token(token, &node("a"), at).map(|(claims, _)| claims);
         let named = Claims::new(Role::Write).named("deploy-bot").expect("a valid name");

@@ -12,20 +12,24 @@ use std::path::PathBuf;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 /// Each release, with the numbers of live and expired keys in its backup.
-const RELEASES: [(&str, u64, u64); 3] = [("0.1.0", 8, 1), ("0.1.1", 11, 0), ("0.2.0", 15, 1)];
+const RELEASES: [(&str, u64, u64); 4] =
+    [("0.1.0", 8, 1), ("0.1.1", 11, 0), ("0.2.0", 15, 1), ("0.3.0", 15, 1)];
 
 /// The releases that have a configuration, a template and a state file of `watch`.
-const CONFIGURED: [&str; 2] = ["0.1.1", "0.2.0"];
+const CONFIGURED: [&str; 3] = ["0.1.1", "0.2.0", "0.3.0"];
+
+/// The releases that have a history and saved instances.
+const WITH_HISTORY: [&str; 2] = ["0.2.0", "0.3.0"];
 
 /// The data directories list a peer at this address. A node that advertises it does not dial it.
 const PEER: &str = "http://127.0.0.1:7791";
 
 /// Returns the path of a file in `released/`.
-fn fixture(path: &str) -> String {
+pub(super) fn fixture(path: &str) -> String {
     folder().join(path).display().to_string()
 }
 
-fn json_fixture(path: &str) -> Value {
+pub(super) fn json_fixture(path: &str) -> Value {
     let text = fs::read_to_string(fixture(path)).expect("the file exists");
     serde_json::from_str(&text).expect("the file is JSON")
 }
@@ -56,12 +60,12 @@ fn permanent<'a>(entries: impl IntoIterator<Item = &'a Value>) -> Vec<Value> {
 }
 
 /// Unpacks a release's data directory into a new directory that is named after `test`.
-fn data_directory(version: &str, test: &str) -> PathBuf {
+pub(super) fn data_directory(version: &str, test: &str) -> PathBuf {
     let path = empty_directory(&format!("{test}-{version}"));
     let packed = File::open(fixture(&format!("{version}/state.redb.gz"))).expect("the data file exists");
     let mut file = File::create(path.join("state.redb")).expect("failed to create the data file");
     std::io::copy(&mut GzDecoder::new(packed), &mut file).expect("failed to unpack the data file");
-    for name in ["history.log", "instances.json"] {
+    for name in ["history.log", "instances.json", "rollouts.json"] {
         let released = folder().join(version).join(name);
         if released.exists() {
             fs::copy(released, path.join(name)).expect("failed to copy the file");
@@ -98,26 +102,31 @@ async fn node_opens_released_data_directories() {
 async fn released_history_keeps_every_version() {
     // Unlike the binary, the library accepts a retention period that the fixture never outlives.
     let century = Duration::from_secs(100 * 365 * 24 * 3_600);
-    let released = json_fixture("0.2.0/history.json");
-    let data = data_directory("0.2.0", "history");
-    // The second start reads the file as the current version has left it.
-    for _ in 0..2 {
-        let builder = Node::builder().name("keeper").listen("127.0.0.1:0").advertise(PEER);
-        let node = builder.history_retention(century).data_dir(&data).start().await.expect("the node starts");
-        let response = request(&node, "GET", "/api/v1/history/changes?prefix=", &[], "").await;
-        assert_eq!(response.status, 200, "{}", response.body);
-        assert_has_released_fields(&response.json()["changes"], &released["changes"]);
-        node.shutdown().await;
+    for version in WITH_HISTORY {
+        let released = json_fixture(&format!("{version}/history.json"));
+        let data = data_directory(version, "history");
+        // The second start reads the file as the current version has left it.
+        for _ in 0..2 {
+            let builder = Node::builder().name("keeper").listen("127.0.0.1:0").advertise(PEER);
+            let node =
+                builder.history_retention(century).data_dir(&data).start().await.expect("the node starts");
+            let response = request(&node, "GET", "/api/v1/history/changes?prefix=", &[], "").await;
+            assert_eq!(response.status, 200, "{}", response.body);
+            assert_has_released_fields(&response.json()["changes"], &released["changes"]);
+            node.shutdown().await;
+        }
     }
 }
 
 #[test]
 fn released_instances_are_restored() {
-    let mut released = json_fixture("0.2.0/services.json")["services"].take();
-    released.as_array_mut().expect("a list").retain(|instance| instance["persist"] == true);
-    let data = data_directory("0.2.0", "instances");
-    let node = Process::start_with_data("keeper", "127.0.0.1:0", &data, &["--advertise", PEER]);
-    assert_has_released_fields(&node.request(&["service", "list"])["services"], &released);
+    for version in WITH_HISTORY {
+        let mut released = json_fixture(&format!("{version}/services.json"))["services"].take();
+        released.as_array_mut().expect("a list").retain(|instance| instance["persist"] == true);
+        let data = data_directory(version, "instances");
+        let node = Process::start_with_data("keeper", "127.0.0.1:0", &data, &["--advertise", PEER]);
+        assert_has_released_fields(&node.request(&["service", "list"])["services"], &released);
+    }
 }
 
 #[test]

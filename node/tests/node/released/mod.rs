@@ -6,6 +6,8 @@ mod api;
 mod commands;
 /// Stored files.
 mod data;
+/// The files of a machine that lost power during a rollout.
+mod rollouts;
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};

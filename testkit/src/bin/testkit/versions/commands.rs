@@ -1,6 +1,6 @@
 //! Compares the exit codes and JSON fields of client commands between versions.
 
-use super::nodes::{Node, is_before_0_2, is_first_release};
+use super::nodes::{Node, is_before_0_2, is_before_0_3, is_first_release};
 use anyhow::{Context, ensure};
 use rumormill_testkit::{Binary, Running, wait_for};
 use serde_json::Value;
@@ -55,6 +55,16 @@ const SINCE_0_2_0: [&str; 8] = [
     "del --prefix app/ --yes",
 ];
 
+/// Commands that were added in 0.3.0. They also run while the node is alone, and it has no consumer.
+const SINCE_0_3_0: [&str; 6] = [
+    "rollout list",
+    "rollout status lease",
+    "rollout abort lease",
+    "rollout start lease 2 --service shop --dry-run",
+    "history --prefix app/ --purge --yes",
+    "backup --revocations",
+];
+
 /// Fields whose values are deterministic.
 const DETERMINISTIC_FIELDS: [&str; 9] =
     ["deleted", "found", "key", "kept", "kind", "name", "status", "value", "written"];
@@ -85,6 +95,9 @@ pub(crate) fn run_all(released: &Binary, client: &Binary, nodes: &Binary) -> any
     }
     if !is_before_0_2(released)? {
         added.extend(SINCE_0_2_0);
+    }
+    if !is_before_0_3(released)? {
+        added.extend(SINCE_0_3_0);
     }
     for &command in added.iter().chain(&COMMANDS) {
         let words = command.replace("OTHER", other.url()).replace("TOKEN", token.trim());

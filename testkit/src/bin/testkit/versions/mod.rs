@@ -14,7 +14,7 @@ mod tokens;
 mod updates;
 
 use anyhow::Context;
-use nodes::{Node, is_before_0_2, wait_for_cluster, wait_for_same_keys};
+use nodes::{Node, is_before_0_2, is_before_0_3, wait_for_cluster, wait_for_same_keys};
 use rumormill_testkit::Binary;
 use std::path::PathBuf;
 use std::time::Instant;
@@ -59,7 +59,11 @@ fn check_all(released: &Binary, current: &Binary) -> anyhow::Result<()> {
         instances::released_nodes_show_combined_health(released, current)
     })?;
     check("an outbound-only node in a mixed cluster", || {
-        outbound_only::released_node_receives_updates(released, current)
+        if is_before_0_3(released)? {
+            outbound_only::released_node_receives_updates(released, current)
+        } else {
+            outbound_only::each_version_is_a_hub_of_the_other(released, current)
+        }
     })?;
     check("new tokens on a released node", || tokens::released_node_enforces_claims(released, current))?;
     check("current node with released data", || updates::open_stored_data(released, current))?;

@@ -18,6 +18,11 @@ pub(crate) fn is_before_0_2(binary: &Binary) -> anyhow::Result<bool> {
     Ok(binary.version()?.starts_with("0.1."))
 }
 
+/// Returns `true` for a version that has no rollouts, registered checks or outbound-only nodes.
+pub(crate) fn is_before_0_3(binary: &Binary) -> anyhow::Result<bool> {
+    Ok(is_before_0_2(binary)? || binary.version()?.starts_with("0.2."))
+}
+
 /// A running node and its binary.
 #[derive(Debug)]
 pub(crate) struct Node {

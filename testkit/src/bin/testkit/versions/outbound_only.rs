@@ -51,6 +51,27 @@ pub(crate) fn released_node_receives_updates(released: &Binary, current: &Binary
     Ok("alive after the loss of its relay, with the same keys, and down after a crash".to_owned())
 }
 
+/// Checks that a hub exchanges writes and instances with an outbound-only node of the other version, and detects its crash.
+pub(crate) fn each_version_is_a_hub_of_the_other(
+    released: &Binary,
+    current: &Binary,
+) -> anyhow::Result<String> {
+    for (hub, edge) in [(released, current), (current, released)] {
+        let hub = Node::start(hub, "nat-hub", &[])?;
+        let edge = Node::start(edge, "nat-edge", &["--outbound-only", "--join", hub.url()])?;
+        edge.run("service add shop --id shop-1 --address 192.0.2.1 --port 1")?;
+        wait_for("the instance", || Ok(ports(current, &hub)? == [("shop-1".to_owned(), 1)]))?;
+        let nodes = [hub, edge];
+        nodes.iter().try_for_each(|node| node.write("nat", 10))?;
+        wait_for_same_keys(&nodes, 21)?;
+
+        let [hub, edge] = nodes;
+        drop(edge);
+        wait_for("the detection of the crash", || Ok(edge_member_on(&hub)?["status"] == "down"))?;
+    }
+    Ok("the same keys and instances, and down after a crash".to_owned())
+}
+
 /// Checks that `node` lists the outbound-only node with this status for several gossip rounds.
 fn ensure_lasting_status(node: &Node, status: &str) -> anyhow::Result<()> {
     for _ in 0..30 {
