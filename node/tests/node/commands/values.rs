@@ -37,3 +37,34 @@ fn watch_shows_that_a_value_is_binary() {
         });
     }
 }
+
+#[test]
+fn set_reads_a_file() {
+    let fixture = Fixture::new("set-file", "");
+    fixture.write("new.json", "{\"max\": 5}\n");
+    for (flag, stored) in
+        [("", "{\"max\": 5}"), ("--value-json", "{\"max\":5}"), ("--bytes", "{\"max\": 5}\n")]
+    {
+        fixture.run(&format!("rumormill set cfg --file new.json {flag}"));
+        assert_eq!(fixture.run("rumormill get cfg --raw"), stored, "{flag}");
+    }
+    fixture.run("echo kept | rumormill set cfg --file -");
+    fixture.fails("rumormill set cfg --file missing", 2, "failed to read missing");
+    fixture.fails("rumormill set cfg --file .", 2, "failed to read .");
+    fixture.fails("rumormill set cfg value --file new.json", 2, "cannot be used with");
+    fixture.fails("rumormill set cfg", 2, "<VALUE>");
+    assert_eq!(fixture.run("rumormill get cfg"), "kept\n");
+}
+
+#[test]
+fn set_stores_an_at_sign_as_text_and_warns_if_the_file_exists() {
+    let fixture = Fixture::new("set-at", "");
+    fixture.write("new.json", "{}");
+    for (value, has_warning) in [("@new.json", true), ("@alice", false), ("@.", false), ("new.json", false)] {
+        for flag in ["", "--bytes"] {
+            let stderr = fixture.run(&format!("rumormill set cfg {value} {flag} 2>&1 >/dev/null"));
+            assert_eq!(stderr.contains("--file"), has_warning, "{value} {flag}: {stderr}");
+            assert_eq!(fixture.run("rumormill get cfg --raw"), value);
+        }
+    }
+}

@@ -44,15 +44,18 @@ pub(crate) enum ClientCommand {
     #[command(
         visible_alias = "put",
         after_help = "Alias: put\n\nExamples:\n  rumormill set app/mode dark\n  rumormill set app/limits '{\"max\": 5}' --value-json\n  \
-                      rumormill set motd - < motd.txt\n  rumormill set app/logo - --bytes < logo.png"
+                      rumormill set motd --file motd.txt\n  rumormill set app/logo - --bytes < logo.png"
     )]
     Set {
         /// Key to write
         #[arg(value_parser = parse_key)]
         key: String,
         /// New value, stored as a string unless --value-json or --bytes is given. Use `-` to read it from stdin
-        #[arg(allow_hyphen_values = true)]
-        value: String,
+        #[arg(allow_hyphen_values = true, required_unless_present = "file")]
+        value: Option<String>,
+        /// Read the value from this file. One trailing line ending is removed, unless --bytes is given
+        #[arg(long, conflicts_with = "value")]
+        file: Option<PathBuf>,
         /// Parse the value as JSON
         #[arg(long)]
         value_json: bool,

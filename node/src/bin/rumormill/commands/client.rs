@@ -31,6 +31,7 @@ use serde_json::value::to_raw_value;
 use serde_json::{Value, json};
 use status::format_seconds;
 use std::io::{IsTerminal, stderr};
+use std::path::PathBuf;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use tokio::time::sleep;
 use tracing::warn;
@@ -55,19 +56,17 @@ pub(crate) async fn run(command: ClientCommand) -> anyhow::Result<()> {
         ClientCommand::Get { key, no_newline, raw, target } => {
             print_value(&key, no_newline, raw, &target).await
         }
-        ClientCommand::Set { key, value, bytes: true, ttl_ms, target, .. } => {
-            let value = if value == "-" {
-                input::read_binary_value(value.as_ref()).map_err(ExitError::usage)?
-            } else {
-                value.into_bytes()
+        ClientCommand::Set { key, value, file, bytes: true, ttl_ms, target, .. } => {
+            let value = match ValueSource::new(value, file) {
+                ValueSource::File(path) => input::read_binary_value(&path).map_err(ExitError::usage)?,
+                ValueSource::Text(text) => text.into_bytes(),
             };
             set_bytes(&key, &value, ttl_ms, &target).await
         }
-        ClientCommand::Set { key, value, value_json, ttl_ms, target, bytes: false } => {
-            let value = if value == "-" {
-                input::read_value(value.as_ref()).map_err(ExitError::usage)?
-            } else {
-                value
+        ClientCommand::Set { key, value, file, value_json, ttl_ms, target, bytes: false } => {
+            let value = match ValueSource::new(value, file) {
+                ValueSource::File(path) => input::read_value(&path).map_err(ExitError::usage)?,
+                ValueSource::Text(text) => text,
             };
             set(&key, &value, value_json, ttl_ms, &target).await
         }
@@ -179,6 +178,31 @@ async fn print_value(key: &str, no_newline: bool, raw: bool, target: &TargetNode
         );
     }
     print(&format!("{}{}", plain_text(&entry.value), if no_newline || raw { "" } else { "\n" }))
+}
+
+/// The origin of the value of `set`.
+enum ValueSource {
+    Text(String),
+    /// A file, or stdin if the path is `-`.
+    File(PathBuf),
+}
+
+impl ValueSource {
+    /// Interprets the arguments, and warns about a value that `rollout start` would take for a file.
+    fn new(value: Option<String>, file: Option<PathBuf>) -> Self {
+        let Some(value) = value else { return Self::File(file.expect("clap requires a value or a file")) };
+        if value == "-" {
+            return Self::File(value.into());
+        }
+        if let Some(name) = value.strip_prefix('@')
+            && std::fs::metadata(name).is_ok_and(|metadata| !metadata.is_dir())
+        {
+            eprintln!(
+                "warning: the value is the text '{value}'; to store the content of that file, use --file"
+            );
+        }
+        Self::Text(value)
+    }
 }
 
 async fn set(
