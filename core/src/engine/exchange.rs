@@ -18,7 +18,8 @@ use crate::sync::lists::{self, MemberListSyncStep, RECORDS_MAX};
 use crate::sync::{PendingDelta, PendingSummary};
 use crate::time::Instant;
 use crate::wire::{
-    Cause, CloseCode, Compare, Extensions, Frame, MemberUpdate, Message, MessageKind, Refusal, SyncFlag,
+    Cause, CloseCode, Compare, ESTIMATES, Extensions, Frame, MemberUpdate, Message, MessageKind, Refusal,
+    SyncFlag,
 };
 use alloc::vec::Vec;
 
@@ -79,6 +80,12 @@ impl<S: State> Engine<S> {
         }
         let news = self.on_message(from, frame.message, &extensions, now)?;
         self.on_ack_extensions(from, &extensions, now);
+        if matches!(
+            kind,
+            MessageKind::Summary | MessageKind::InSync | MessageKind::Deferred | MessageKind::Delta
+        ) {
+            self.queue_expiry_query(from, now);
+        }
         if self.config.tracing {
             // Insert the event before the outputs that the message caused, so that the trace is in causal
             // order.
@@ -217,6 +224,18 @@ impl<S: State> Engine<S> {
         }
     }
 
+    /// Queries a peer for its expiry times if the state needs them. Equal hashes do not show that those times agree.
+    fn queue_expiry_query(&mut self, peer: &NodeId, now: Instant) {
+        if !self.state.is_expiry_query_due(peer, now) || self.lifecycle != Lifecycle::Running {
+            return;
+        }
+        let is_alive = self.membership.list().status(peer) == Some(Status::Alive);
+        // The peer keeps only one request of this node, so a query would replace that of a repair.
+        if is_alive && !self.links.is_browser_client(peer) && !self.repairs.awaits_response_from(peer, now) {
+            self.outbox(peer).is_expiry_query_pending = true;
+        }
+    }
+
     /// Records that a peer's state is equal to this node's.
     fn on_in_sync(&mut self, from: &NodeId, flag: SyncFlag) {
         self.state.on_compared(None);
@@ -296,6 +315,15 @@ impl<S: State> Engine<S> {
         extensions: &Extensions,
         now: Instant,
     ) -> Result<bool, Refusal> {
+        if let Some(delta) = &delta {
+            let reports_confidence = self.links.supports(from, ESTIMATES);
+            let response = self.state.on_expiry_response(from, delta, reports_confidence, now);
+            if let Some(changes) = response.map_err(invalid_delta_refusal)? {
+                let is_new = !changes.is_empty();
+                self.emit_changes(changes, Some(from));
+                return Ok(is_new);
+            }
+        }
         let is_page = delta.is_some();
         let is_outdated = delta.as_ref().is_some_and(|delta| self.state.is_outdated(delta));
         let merged = delta

@@ -42,6 +42,7 @@ impl<S: State> Engine<S> {
                 | wire::DEPENDENCIES
                 | wire::DOWN_RECORDS
                 | wire::HUB
+                | wire::ESTIMATES
                 | if self.is_outbound_only() { wire::OUTBOUND_ONLY } else { 0 }
                 | if self.instance_lists.is_empty() { 0 } else { wire::INSTANCES }
                 | if self.state.uses_notes() { wire::NOTES } else { 0 }

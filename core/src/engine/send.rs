@@ -195,8 +195,9 @@ impl<S: State> Engine<S> {
 
     /// Removes the next item from the outbox and builds its message.
     fn next_message(&mut self, id: &NodeId, purpose: Purpose, now: Instant) -> Option<OutgoingMessage<S>> {
+        let is_brief = self.links.supports(id, wire::LEAVES_OUT);
         let summary: fn(&mut S, Option<&S::Digest>) -> S::Digest =
-            if self.links.supports(id, wire::LEAVES_OUT) { S::brief_digest } else { S::digest };
+            if is_brief { S::brief_digest } else { S::digest };
         let has_notes = self.state.uses_notes()
             && self.links.supports(id, wire::NOTES)
             && !self.links.is_browser_client(id);
@@ -241,6 +242,13 @@ impl<S: State> Engine<S> {
             if let Some(mode) = outbox.pending_digest_mode.take() {
                 let digest = summary(&mut self.state, None);
                 return Some(OutgoingMessage::new(Message::Digest { digest, mode }, Cause::Answer));
+            }
+            if core::mem::take(&mut outbox.is_expiry_query_pending) {
+                let digest = self.state.expiry_query(id, is_brief, now)?;
+                return Some(OutgoingMessage::new(
+                    Message::Digest { digest, mode: Mode::Push },
+                    Cause::Missed,
+                ));
             }
         }
         if let Some(PendingDelta { peer_digest: theirs, push, pull }) = outbox.delta.take() {

@@ -294,6 +294,35 @@ pub trait State: Sized {
         let _ = theirs;
     }
 
+    /// Returns `true` if the state has estimated expiry times to compare with those of `peer`.
+    ///
+    /// This method and the next two are not covered by the compatibility promise.
+    #[doc(hidden)]
+    fn is_expiry_query_due(&self, peer: &NodeId, now: Instant) -> bool {
+        let _ = (peer, now);
+        false
+    }
+
+    /// Returns a digest to which `peer` responds with its expiry times, if a query is due.
+    #[doc(hidden)]
+    fn expiry_query(&mut self, peer: &NodeId, is_brief: bool, now: Instant) -> Option<Self::Digest> {
+        let _ = (peer, is_brief, now);
+        None
+    }
+
+    /// Applies the response to an expiry query. Returns `None` for any other delta, which the caller then merges.
+    #[doc(hidden)]
+    fn on_expiry_response(
+        &mut self,
+        peer: &NodeId,
+        delta: &Self::Delta,
+        reports_confidence: bool,
+        now: Instant,
+    ) -> Result<Option<Vec<Change>>, InvalidDelta> {
+        let _ = (peer, delta, reports_confidence, now);
+        Ok(None)
+    }
+
     /// Called after a merge with the peer that sent the delta, and after a local write or an expiry with `None`.
     fn on_changed(&mut self, from: Option<&NodeId>) {
         let _ = from;

@@ -141,7 +141,8 @@ impl Store {
 
     /// Removes an element from a set. Only the adds that this node has seen are removed.
     ///
-    /// If the element is absent, nothing is written and the returned flag is `false`.
+    /// If the element is absent, the returned flag is `false`. Nothing is written then, unless the element has expired
+    /// only by the wall clock.
     pub fn remove(&mut self, key: &Key, element: &Value, now: Instant) -> Result<(bool, Merged), WriteError> {
         self.check_kind(key, Kind::Set)?;
         let place = Place::of_element(key, element);
@@ -150,6 +151,7 @@ impl Store {
         if was_in {
             self.write_tombstone(&mut edit, &place);
         }
+        self.supersede_estimated_tombstones(&mut edit, self.dots_of_entry(&place));
         let tombstones = self.dots_of_entry(&place);
         self.removals.record(&tombstones);
         Ok((was_in, self.finish_edit(edit)))
@@ -197,15 +199,20 @@ impl Store {
 
     /// Deletes all values under a key. Only the writes that this node has seen are deleted.
     ///
-    /// If the key has no value, nothing is written and the returned flag is `false`.
+    /// If the key has no value, the returned flag is `false`. Nothing is written then, unless a value has expired
+    /// only by the wall clock.
     pub fn delete(&mut self, key: &Key, now: Instant) -> (bool, Merged) {
         let mut edit = self.begin_edit(now);
         for place in self.visible_entry_keys(key) {
             self.write_tombstone(&mut edit, &place);
         }
+        let had_value = !edit.rumors.is_empty();
+        if !self.estimates.tombstones.is_empty() {
+            self.supersede_estimated_tombstones(&mut edit, self.dots_of_key(key));
+        }
         let tombstones = self.dots_of_key(key);
         self.removals.record(&tombstones);
-        (!edit.rumors.is_empty(), self.finish_edit(edit))
+        (had_value, self.finish_edit(edit))
     }
 
     /// Deletes the values of the register `key` that have lost a conflict and whose IDs are in `ids`. Reads return the
@@ -290,6 +297,17 @@ impl Store {
         };
         let ends = self.tombstone_purge_time(&content);
         self.write(edit, place, content, ends, self.dots_of_entry(place));
+    }
+
+    /// Deletes the entries in which one of `dots` is an estimated tombstone, whose value could otherwise return.
+    fn supersede_estimated_tombstones(&mut self, edit: &mut Edit, dots: Vec<Dot>) {
+        for dot in dots {
+            if let Some(place) = self.entries.entry_key_of(dot).cloned()
+                && self.estimates.contains(&place, dot)
+            {
+                self.write_tombstone(edit, &place);
+            }
+        }
     }
 
     /// Acknowledges that peers have deleted this store's own counter subtotals, and returns the rumors to

@@ -14,7 +14,7 @@
 //! of time.
 
 use super::entry_key::Place;
-use super::write::{Content, Dot, Write};
+use super::write::{Confidence, Content, Dot, Write};
 use super::{ChangeCause, Store, counter};
 use crate::state::Change;
 use crate::time::Instant;
@@ -25,16 +25,21 @@ impl Store {
     /// Returns the next time at which a value expires, a tombstone can be purged, or the store stops waiting
     /// for a peer to confirm its writes or expiry times.
     pub(super) fn expiry_deadline(&self) -> Option<Instant> {
-        let next = [self.expiring_values.first(), self.tombstones.first(), self.counter_tombstones.first()];
+        let next = [
+            self.expiring_values.first(),
+            self.tombstones.first(),
+            self.counter_tombstones.first(),
+            self.estimates.tombstones.first(),
+        ];
         let next = next.into_iter().flatten().map(|(at, _)| *at).chain(self.unconfirmed.deadline());
         if self.tombstone_over_count_limit().is_some() { Some(self.now) } else { next.min() }
     }
 
     /// Returns the oldest tombstone if tombstones outnumber values by more than `Limits::deletes`.
     fn tombstone_over_count_limit(&self) -> Option<Dot> {
-        let values = self.entries.write_count() - self.tombstones.len() - self.counter_tombstones.len();
+        let values = self.entries.write_count() - self.deletes();
         if self.tombstones.len() <= values + self.limits.deletes as usize {
-            return None;
+            return self.estimates.excess_tombstone();
         }
         self.tombstones.first().map(|(_, dot)| *dot)
     }
@@ -57,6 +62,7 @@ impl Store {
                 changes.extend(self.expire_write(dot));
             } else if let Some(dot) = due(&self.tombstones)
                 .or_else(|| due(&self.counter_tombstones))
+                .or_else(|| due(&self.estimates.tombstones))
                 .or(self.tombstone_over_count_limit())
             {
                 self.purge_tombstone(dot);
@@ -73,10 +79,23 @@ impl Store {
     /// increment has the same expiry time as the total that it continues, so it expires too.
     pub(super) fn expire_write(&mut self, dot: Dot) -> Option<Change> {
         let (place, write) = self.find_write(dot)?;
+        let confidence = self.estimates.confidence(&place, dot);
+        self.replace_with_tombstone(&place, write, confidence)
+    }
+
+    /// Like `expire_write`, but gives the tombstone the specified confidence.
+    pub(super) fn replace_with_tombstone(
+        &mut self,
+        place: &Place,
+        write: Write,
+        confidence: Confidence,
+    ) -> Option<Change> {
         let content = Content::Deleted;
         let ends = self.tombstone_purge_time(&content);
-        let change = self.change_entry_with_cause(&place, &[dot], Vec::new(), ChangeCause::Expiry, None);
-        self.change_entry(&place, &[], Vec::from([Write { expires_at: ends, content, ..write }]));
+        let change = self.change_entry_with_cause(place, &[write.dot], Vec::new(), ChangeCause::Expiry, None);
+        let mut tombstone = Write { expires_at: ends, content, ..write };
+        self.apply_confidence(place, &mut tombstone, confidence);
+        self.change_entry(place, &[], Vec::from([tombstone]));
         self.mark_removed_unconfirmed_as_seen();
         change
     }

@@ -55,6 +55,9 @@ pub struct Limits {
     ///
     /// This must exceed the longest network partition. An increment that arrives after the tombstone is
     /// purged can bring back the deleted amount, and nodes can then disagree about the counter's value.
+    ///
+    /// The same period applies to the tombstone of a value that expired by the wall clock after a restart, for as
+    /// long as no peer confirms the expiry.
     pub counters_us: Duration,
     /// Maximum number of values expired or tombstones collected in one step. A step with the default of 250
     /// takes one or two milliseconds.

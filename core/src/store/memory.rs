@@ -99,7 +99,9 @@ impl Store {
 
     /// Returns the estimated heap memory of the tombstones that can be collected early, in bytes.
     pub fn tombstone_memory(&self) -> usize {
-        self.memory.tombstone_bytes + self.tombstones.len() * EXPIRY_BYTES
+        // An estimated tombstone is in two indexes, and the items of the second contain an entry key.
+        let estimated_bytes = self.estimates.tombstones.len() * 3 * EXPIRY_BYTES;
+        self.memory.tombstone_bytes + self.tombstones.len() * EXPIRY_BYTES + estimated_bytes
     }
 
     /// Makes the store collect its oldest tombstones early when they do not fit into `bytes` together with
@@ -129,7 +131,7 @@ impl Store {
         if self.tombstone_memory() <= allowed {
             return None;
         }
-        self.tombstones.first().map(|(_, dot)| *dot)
+        self.tombstones.first().or(self.estimates.tombstones.first()).map(|(_, dot)| *dot)
     }
 
     /// Purges the oldest tombstones while tombstones use more memory than allowed, up to

@@ -13,15 +13,16 @@
 //! modules in this order: `runs` and `context` (the causal context), `entry_key` and `write` (entry keys and
 //! their writes), `entries` (the table that stores them), `delta` (the transfer format), `rumors` (broadcast
 //! of single writes), `repair` and `sync_request` (anti-entropy in batches), `edit` (local writes), `counter`,
-//! `expiry` (expiry and tombstone collection), `memory` (the memory estimate), `unconfirmed`, `read`,
-//! `dependencies`, `save` and `facts`.
+//! `expiry` (expiry and tombstone collection), `memory` (the memory estimate), `unconfirmed`, `estimates`,
+//! `expiry_queries`, `read`, `dependencies`, `save` and `facts`.
 //!
 //! The tests check these invariants after every step:
 //!
 //! 1. A write is stored under exactly one entry key, once.
 //! 2. The index by write ID maps exactly the live writes to their entry keys, and entry keys are in order.
 //! 3. `expiring_values` contains exactly the values with a TTL, `tombstones` the tombstones, and
-//!    `counter_tombstones` the counter tombstones, each with its expiry time.
+//!    `counter_tombstones` the counter tombstones, each with its expiry time. Estimated tombstones are in
+//!    `estimates` instead, which lists only stored writes.
 //! 4. Every live write is in the causal context or is unconfirmed.
 //! 5. `set_and_counter_totals`, `visible_value_count`, `key_and_value_bytes` and `permanent_values_hash`
 //!    match the entries, and no entry is empty.
@@ -48,6 +49,8 @@ mod counter;
 mod expiry;
 mod facts;
 mod unconfirmed;
+mod estimates;
+mod expiry_queries;
 mod limits;
 mod memory;
 mod read;
@@ -91,6 +94,8 @@ use context::CausalContext;
 use deficit::SyncDeficit;
 use dependencies::RemovalDependencies;
 use entries::Entries;
+use estimates::Estimates;
+use expiry_queries::ExpiryQueries;
 use facts::FactLog;
 use memory::MemoryUsage;
 use recorder::Recording;
@@ -99,7 +104,7 @@ use rumors::Rumors;
 use save::UnsavedChanges;
 use sync_request::SentSyncRequests;
 use unconfirmed::UnconfirmedWrites;
-use write::{Dot, NEVER, Write};
+use write::{Confidence, Dot, NEVER, Write};
 
 /// If the system clock jumps by at least this much, expiry times are saved to disk again. They are stored as
 /// system time, so a jump makes the saved times wrong.
@@ -174,6 +179,8 @@ pub struct Store {
     removals: RemovalDependencies,
     unsaved: UnsavedChanges,
     unconfirmed: UnconfirmedWrites,
+    estimates: Estimates,
+    expiry_queries: ExpiryQueries,
     /// The recent facts, if they are recorded.
     fact_log: Option<Box<FactLog>>,
 }
@@ -250,6 +257,8 @@ impl Store {
             removals: RemovalDependencies::default(),
             unsaved: UnsavedChanges::default(),
             unconfirmed,
+            estimates: Estimates::default(),
+            expiry_queries: ExpiryQueries::default(),
             fact_log: None,
         }
     }
@@ -270,7 +279,7 @@ impl Store {
 
     /// Returns the number of tombstones.
     pub fn deletes(&self) -> usize {
-        self.tombstones.len() + self.counter_tombstones.len()
+        self.tombstones.len() + self.counter_tombstones.len() + self.estimates.tombstones.len()
     }
 
     /// Converts a monotonic instant to Unix time, using the current offset of the system clock.
@@ -388,6 +397,8 @@ impl Store {
         self.memory.add(place, write);
         if let Content::Taken(_) = write.content {
             self.counter_tombstones.insert((write.expires_at, write.dot));
+        } else if write.content.is_delete() && self.estimates.contains(place, write.dot) {
+            self.estimates.tombstones.insert((write.expires_at, write.dot));
         } else if write.content.is_delete() {
             self.tombstones.insert((write.expires_at, write.dot));
         } else if write.expires_at != NEVER {
@@ -409,10 +420,12 @@ impl Store {
             self.counter_tombstones.remove(&(write.expires_at, write.dot));
         } else if write.content.is_delete() {
             self.tombstones.remove(&(write.expires_at, write.dot));
+            self.estimates.tombstones.remove(&(write.expires_at, write.dot));
         } else if write.expires_at != NEVER {
             self.expiring_values.remove(&(write.expires_at, write.dot));
             self.unconfirmed.on_write_removed(write.dot);
         }
+        self.estimates.set(place, write.dot, Confidence::Measured);
         self.toggle_in_values_hash(place, write);
     }
 
@@ -539,6 +552,24 @@ impl State for Store {
 
     fn on_compared(&mut self, theirs: Option<&Question>) {
         self.confirm_own_writes_if_not_reused(theirs);
+    }
+
+    fn is_expiry_query_due(&self, peer: &NodeId, now: Instant) -> bool {
+        self.is_query_due(peer, now)
+    }
+
+    fn expiry_query(&mut self, peer: &NodeId, is_brief: bool, now: Instant) -> Option<Question> {
+        self.create_query(peer, is_brief, now)
+    }
+
+    fn on_expiry_response(
+        &mut self,
+        peer: &NodeId,
+        delta: &Delta,
+        reports_confidence: bool,
+        now: Instant,
+    ) -> Result<Option<Vec<Change>>, InvalidDelta> {
+        self.apply_query_response(peer, delta, reports_confidence, now)
     }
 
     fn on_changed(&mut self, from: Option<&NodeId>) {

@@ -46,7 +46,7 @@ use super::entry_key::Place;
 use super::recorder::{ChangeSource, KeyRange};
 use super::repair_items::{BatchEntry, BatchWrite, SeenFromWriter, StoredDots, WriterContext};
 use super::runs::SequenceSet;
-use super::write::{Dot, NEVER, WireWrite, Write, sorted_unique};
+use super::write::{Confidence, Dot, NEVER, WireWrite, Write, sorted_unique};
 use super::{Merged, Store};
 use crate::ordered::{Map, Set};
 use crate::sort::sort;
@@ -75,6 +75,15 @@ type SequencesByWriter = Map<u32, SequenceSet>;
 
 fn contains_dot(lacking: &SequencesByWriter, dot: Dot) -> bool {
     lacking.get(&dot.writer).is_some_and(|runs| runs.contains(dot.sequence))
+}
+
+/// Returns `true` for an estimated tombstone or an implausible TTL.
+fn is_doubtful(sent: &WireWrite) -> bool {
+    match sent.confidence {
+        Confidence::Measured => false,
+        Confidence::Estimated => sent.content.is_delete(),
+        Confidence::Implausible => true,
+    }
 }
 
 /// Groups `dots` by writer.
@@ -132,6 +141,9 @@ impl Store {
             has_unconfirmed_expiries: self.unconfirmed.awaits_expiry_confirmation(),
         };
         self.fill_repair_batch(&mut page, start, &lacking, 32 * differing.len(), now);
+        // Without this flag, a peer that has just started would replace its own copy with such a write.
+        page.has_unconfirmed_expiries |=
+            page.entries.iter().flat_map(BatchEntry::missed_writes).any(|(_, sent)| is_doubtful(sent));
         // The first batch carries the causal context for all keys, not only for its own key range. A starting
         // node uses it to learn which writes its first sync must deliver.
         let end = if start.is_empty() { None } else { page.end_key.clone() };
@@ -200,7 +212,10 @@ impl Store {
             writes += more;
             if is_missed {
                 let item = entry.iter().map(|write| match contains_dot(lacking, write.dot) {
-                    true => BatchWrite::Missed(write.to_wire(now)),
+                    true => {
+                        let confidence = self.estimates.confidence(place, write.dot);
+                        BatchWrite::Missed(WireWrite { confidence, ..write.to_wire(now) })
+                    }
                     false => BatchWrite::Known(write.dot),
                 });
                 page.entries.push(BatchEntry { entry_key: place.clone(), writes: item.collect() });
@@ -401,7 +416,18 @@ impl Store {
                 }
                 self.rumors.record_repaired_write(sent.dot, &self.limits, self.now);
                 merged.repaired.push(self.write_id(sent.dot));
-                writes.push(self.receive_write(&place, sent, merged));
+                let confidence = match sent.confidence {
+                    // A browser client has no disk.
+                    _ if only.is_some() => Confidence::Measured,
+                    // Releases before 0.4.0 mark only the whole batch.
+                    Confidence::Measured if page.has_unconfirmed_expiries && sent.remaining_ttl.is_some() => {
+                        Confidence::Estimated
+                    }
+                    confidence => confidence,
+                };
+                let mut write = self.receive_write(&place, sent, merged);
+                self.apply_confidence(&place, &mut write, confidence);
+                writes.push(write);
             }
             self.recording.next_change_source = ChangeSource::Repair;
             merged.changes.extend(self.change_entry(&place, &gone, writes));

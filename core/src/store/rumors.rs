@@ -330,7 +330,7 @@ impl Store {
 
     /// Converts a received write to its stored form, and advances the hybrid logical clock.
     pub(super) fn receive_write(&mut self, place: &Place, sent: WireWrite, merged: &mut Merged) -> Write {
-        let WireWrite { dot, stamp, remaining_ttl: left, content } = sent;
+        let WireWrite { dot, stamp, remaining_ttl: left, content, .. } = sent;
         if !self.clock.observe(stamp, self.unix(self.now)) {
             merged.ahead += 1;
         }

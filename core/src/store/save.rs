@@ -8,7 +8,7 @@ use super::Store;
 use super::context::{CausalContext, SeenSequences};
 use super::entry_key::Place;
 use super::limits::Limits;
-use super::write::{NEVER, Write};
+use super::write::{Confidence, Content, Dot, NEVER, Write};
 use crate::base::shared::Shared;
 use crate::id::Writer;
 use crate::ordered::Set;
@@ -199,7 +199,12 @@ impl Store {
         } else {
             entry.iter().map(|write| Write { expires_at: by_clock(write), ..write.clone() }).collect()
         };
-        encode_record(PLACE, place.as_str().as_bytes(), (!entry.is_empty()).then_some(&entry))
+        let estimated = self.estimated_tombstones(place, &entry);
+        if estimated.is_empty() {
+            return encode_record(PLACE, place.as_bytes(), (!entry.is_empty()).then_some(&entry));
+        }
+        // Releases before 0.4.0 ignore these trailing bytes.
+        encode_record(PLACE, place.as_bytes(), Some(&(entry, estimated)))
     }
 
     fn load_record(&mut self, kind: u8, key: &[u8], value: &[u8]) -> Result<(), DecodeError> {
@@ -221,7 +226,10 @@ impl Store {
             PLACE => {
                 let place = core::str::from_utf8(key).ok().and_then(|text| Place::parse(text).ok());
                 let place = place.ok_or(DecodeError)?;
-                let mut writes: Vec<Write> = decode(value)?;
+                let (mut writes, rest): (Vec<Write>, _) =
+                    postcard::take_from_bytes(value).map_err(|_| DecodeError)?;
+                let estimated: Vec<(Dot, Confidence)> =
+                    if rest.is_empty() { Vec::new() } else { decode(rest)? };
                 let is_known = |write: &Write| write.dot.writer < self.context.writer_count();
                 if !self.entry(&place).is_empty() || !writes.iter().all(is_known) {
                     return Err(DecodeError);
@@ -231,6 +239,12 @@ impl Store {
                     writes.iter().filter(|write| write.expires_at != NEVER && !write.content.is_delete())
                 {
                     self.unconfirmed.record_wall_clock_expiry(write.dot, write.expires_at);
+                    self.estimates.set(&place, write.dot, Confidence::Estimated);
+                }
+                for (dot, confidence) in estimated {
+                    if writes.iter().any(|write| write.dot == dot && write.content == Content::Deleted) {
+                        self.estimates.set(&place, dot, confidence);
+                    }
                 }
                 self.change_entry(&place, &[], writes);
             }

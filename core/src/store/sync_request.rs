@@ -30,7 +30,7 @@ pub(super) const FIRST: &str = "\u{1}";
 
 /// How long sync requests list a writer explicitly after a new write from it was seen. After this time, its
 /// writes should have reached all connected replicas, so a hash is enough.
-const NAMED_FOR: Duration = Duration::from_secs(60);
+pub(super) const NAMED_FOR: Duration = Duration::from_secs(60);
 
 /// The outstanding sync requests, oldest first.
 #[derive(Debug, Clone, Default)]
@@ -53,6 +53,12 @@ pub(super) struct SentSyncRequest {
 impl SentSyncRequests {
     pub(super) fn find(&self, number: u32) -> Option<Arc<SentSyncRequest>> {
         self.requests.iter().find(|request| request.number == number).cloned()
+    }
+
+    /// Returns an unused request number.
+    pub(super) fn reserve_number(&mut self) -> u32 {
+        self.last_number = self.last_number.wrapping_add(1);
+        self.last_number
     }
 
     /// Returns `true` if a request that was made after `number` is outstanding.
@@ -249,9 +255,8 @@ impl Store {
         let earlier_request =
             questions.requests.iter().position(is_same).and_then(|at| questions.requests.remove(at));
         let request = earlier_request.unwrap_or_else(|| {
-            questions.last_number = questions.last_number.wrapping_add(1);
             Arc::new(SentSyncRequest {
-                number: questions.last_number,
+                number: questions.reserve_number(),
                 start_key: start.clone(),
                 listed_writers: named,
                 known_writer_count: writers,

@@ -13,7 +13,7 @@
 //!
 //! In both cases the store waits for at most [`DOUBTED_MAX`], and then falls back to its own data. Only the
 //! store's sync requests and its hash exclude unconfirmed writes. Reads, saved records and responses to peers
-//! include them.
+//! include them. An expiry time that no peer has confirmed remains an estimate; see `estimates`.
 //!
 //! # Example
 //!
@@ -37,7 +37,7 @@ use super::entry_key::Place;
 use super::repair::group_by_writer;
 use super::runs::SequenceSet;
 use super::sync_request::FIRST;
-use super::write::{Content, Dot, WireWrite, Write};
+use super::write::{Confidence, Content, Dot, WireWrite, Write};
 use crate::hash::chain;
 use crate::state::Change;
 use crate::time::{Duration, Instant};
@@ -198,12 +198,11 @@ impl Store {
     #[doc(alias = "defer expiry")]
     pub fn doubt_ends(&mut self, now: Instant) {
         self.advance_time(now);
-        if self.unconfirmed.wall_clock_expiries.is_empty() {
-            return;
+        if !self.unconfirmed.wall_clock_expiries.is_empty() {
+            self.restart_repair_for_confirmation();
+            self.unconfirmed.expiry_confirmation_deadline = Some(self.now + DOUBTED_MAX);
+            self.mark_unconfirmed_expiries_unseen();
         }
-        self.restart_repair_for_confirmation();
-        self.unconfirmed.expiry_confirmation_deadline = Some(self.now + DOUBTED_MAX);
-        self.mark_unconfirmed_expiries_unseen();
         self.recompute_expiries();
     }
 
@@ -347,22 +346,29 @@ impl Store {
                 continue;
             }
             match sent.remaining_ttl {
+                // A release before 0.4.0 may have lost the value to its wall clock.
+                _ if sent.content.is_delete() && self.estimates.protected_ttl(place).is_some() => {}
                 _ if sent.content.is_delete() => {
                     // The value has already expired on the peer. Remove the local copy, so that the peer's
                     // tombstone, which has the same write ID, can be stored.
                     changes.extend(self.change_entry(place, &[sent.dot], Vec::new()));
                 }
-                Some(left) => {
-                    self.unconfirmed.wall_clock_expiries.remove(&sent.dot);
-                    self.set_expiry(sent.dot, self.now + left);
-                    // The expiry time is confirmed, so add the write back to the causal context now. Do not
-                    // wait for the other writes of the same writer.
-                    self.mark_seen(sent.dot);
-                    self.unsaved.note_entry_changed(place);
-                }
+                Some(left) => self.correct_expiry(place, sent.dot, left, sent.confidence),
                 None => {}
             }
         }
+    }
+
+    /// Makes a value expire after `ttl`, regardless of the local wall clock.
+    pub(super) fn correct_expiry(&mut self, place: &Place, dot: Dot, ttl: Duration, confidence: Confidence) {
+        let was_loaded = self.unconfirmed.wall_clock_expiries.remove(&dot).is_some();
+        if was_loaded && self.unconfirmed.awaits_expiry_confirmation() {
+            // Add the write back to the causal context now. Do not wait for the other writes of the same writer.
+            self.mark_seen(dot);
+        }
+        self.set_expiry(dot, self.now + ttl);
+        self.estimates.set(place, dot, confidence);
+        self.unsaved.note_entry_changed(place);
     }
 
     /// Compares received writes with the unconfirmed local writes that have the same write IDs.
@@ -565,7 +571,9 @@ impl Store {
         for (dot, unix) in ends {
             let end = unix.as_micros().saturating_add_signed(self.wall_clock_offset_us.saturating_neg());
             self.set_expiry(dot, Instant::from_micros(end).max(earliest));
+            self.assess_saved_expiry(dot, unix);
         }
+        self.retain_overdue_estimates();
     }
 
     /// Changes the expiry time of a value.

@@ -121,6 +121,34 @@ pub(super) struct WireWrite {
     /// The remaining TTL, if the value has one.
     #[serde(rename = "left")]
     pub(super) remaining_ttl: Option<Duration>,
+    /// The reliability of the remaining TTL, or of the expiry that produced this tombstone. The field can be skipped
+    /// only because it is the last one of a record.
+    #[serde(default, skip_serializing_if = "Confidence::is_measured")]
+    pub(super) confidence: Confidence,
+}
+
+/// The reliability of an expiry time, from highest to lowest.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Confidence {
+    /// Monotonic clocks have counted the TTL since the write.
+    #[default]
+    Measured,
+    /// The time depends on a wall clock.
+    Estimated,
+    /// The time depends on a wall clock that contradicts the timestamp of the write.
+    Implausible,
+}
+
+impl Confidence {
+    pub(super) fn is_measured(&self) -> bool {
+        *self == Self::Measured
+    }
+
+    /// Returns `true` if this is more reliable than `other`.
+    pub(super) fn exceeds(self, other: Self) -> bool {
+        (self as u8) < (other as u8)
+    }
 }
 
 impl Write {
@@ -129,7 +157,13 @@ impl Write {
     pub(super) fn to_wire(&self, now: Instant) -> WireWrite {
         let expiring = self.expires_at != NEVER && !self.content.is_delete();
         let left = expiring.then(|| self.expires_at.since(now));
-        WireWrite { dot: self.dot, stamp: self.stamp, content: self.content.clone(), remaining_ttl: left }
+        WireWrite {
+            dot: self.dot,
+            stamp: self.stamp,
+            content: self.content.clone(),
+            remaining_ttl: left,
+            confidence: Confidence::Measured,
+        }
     }
 
     /// Returns the size of the entry key and the value in bytes, or 0 for a tombstone.

@@ -59,6 +59,7 @@ pub(crate) struct Outbox<S: State> {
     /// Whether the pending summary also serves as a probe.
     summary_counts_as_probe: bool,
     pub(crate) pending_digest_mode: Option<Mode>,
+    pub(crate) is_expiry_query_pending: bool,
     pub(crate) delta: Option<PendingDelta<S>>,
     pub(crate) member_records: BTreeMap<NodeId, Cause>,
     /// The next step of the member list comparison.
@@ -86,6 +87,7 @@ impl<S: State> Default for Outbox<S> {
             summary: None,
             summary_counts_as_probe: false,
             pending_digest_mode: None,
+            is_expiry_query_pending: false,
             delta: None,
             member_records: BTreeMap::new(),
             member_list_step: None,
@@ -260,6 +262,7 @@ impl<S: State> Outbox<S> {
         self.summary.is_some()
             || !self.writes_to_request.is_empty()
             || self.pending_digest_mode.is_some()
+            || self.is_expiry_query_pending
             || (self.delta.is_some() && !self.has_repair_batch())
             || self.member_list_step.is_some()
             || self.instances.has_request_or_response()

@@ -65,6 +65,9 @@ pub(crate) const HUB: u64 = 2_048;
 /// Feature bit in a [`Hello`]: the sender is an outbound-only node.
 pub(crate) const OUTBOUND_ONLY: u64 = 4_096;
 
+/// Feature bit in a [`Hello`]: the sender marks the writes whose expiry times it has only estimated.
+pub(crate) const ESTIMATES: u64 = 8_192;
+
 /// Maximum number of writers in a [`DependencyRequest`]. It exceeds the fifty thousand node starts for which
 /// [`FRAME_BYTES_MAX`] leaves room.
 const DEPENDENCIES_MAX: usize = 1 << 16;

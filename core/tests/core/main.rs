@@ -1,6 +1,7 @@
 //! Integration tests of the core crate, using only its public API.
 
 mod snapshots;
+mod clock_corrections;
 mod deaths;
 mod down_members;
 mod leave;

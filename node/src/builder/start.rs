@@ -25,7 +25,7 @@ use crate::runtime::disk::CommitTask;
 use crate::runtime::driver::{Acceptor, Driver};
 use crate::runtime::store_driver::{StoreCaller, StoreDriver};
 use crate::services::{self, limits};
-use crate::trust::{Certificate, CertificateError, KeyProofs, apply_stored_revocations};
+use crate::trust::{Certificate, CertificateError, KeyProofs, apply_stored_revocations, protect_revocations};
 use prometheus::Registry;
 use rumormill_api::Protection;
 use rumormill_core::engine::OUTBOUND_PEERS_MAX;
@@ -91,6 +91,7 @@ impl NodeBuilder {
         };
         let writer = Writer { node, generation: initial_writer_number(&clock) };
         let mut storage = self.open_storage(self.cluster_name(), writer, clock).await?;
+        protect_revocations(&mut storage.store, clock.now());
         let has_seeds = !seeds.is_empty() || !seed_names.is_empty();
         let has_contacts =
             storage.rejoin_addresses.iter().any(|contact| *contact != endpoint.advertised_address);

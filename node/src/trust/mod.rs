@@ -34,7 +34,7 @@ pub use key::{InvalidKey, InvalidKeys, KEY_PREFIX, KEYS_MAX, Key, Keys};
 pub use proof::ExchangeError;
 pub(crate) use proof::{Credential, Invalidated, KEY, KeyProofs, ROLE, invalidated, while_valid};
 pub use revoked::REVOKED_PREFIX;
-pub(crate) use revoked::{apply_stored_revocations, revoked_token_id};
+pub(crate) use revoked::{apply_stored_revocations, protect_revocations, revoked_token_id};
 pub use scope::InvalidScope;
 pub(crate) use scope::Scope;
 pub(crate) use token::BadToken;

@@ -16,7 +16,13 @@ use alloc::{format, vec};
 use proptest::prelude::*;
 
 fn forged(place: Place, dot: Dot, content: Content) -> Delta {
-    let sent = WireWrite { dot, stamp: Hlc::default(), remaining_ttl: None, content };
+    let sent = WireWrite {
+        dot,
+        stamp: Hlc::default(),
+        remaining_ttl: None,
+        content,
+        confidence: Default::default(),
+    };
     let rumor = Rumor {
         entry_key: place,
         writes: vec![sent],
@@ -101,8 +107,13 @@ fn duplicate_dot_keeps_store_consistent() {
 fn short(name: &str, seconds: u64) -> (Place, WireWrite) {
     let stamp = Hlc::default();
     let left = Some(Duration::from_secs(seconds));
-    let sent =
-        WireWrite { dot: Dot { writer: 0, sequence: 1 }, stamp, remaining_ttl: left, content: value(1) };
+    let sent = WireWrite {
+        dot: Dot { writer: 0, sequence: 1 },
+        stamp,
+        remaining_ttl: left,
+        content: value(1),
+        confidence: Default::default(),
+    };
     (Place::new(&key(name), Kind::Register, ""), sent)
 }
 

@@ -2,6 +2,7 @@
 //!
 //! - `model`: randomised tests that check every replica against a reference model.
 //! - `unconfirmed`: unconfirmed writes and expiry times.
+//! - `estimates`: expiry times that depend on a wall clock, also in random histories.
 //! - `expiry`: TTLs.
 //! - `forged`: malformed and malicious deltas.
 //! - `kinds`: the merge semantics of each kind of value.
@@ -9,6 +10,7 @@
 
 mod model;
 mod unconfirmed;
+mod estimates;
 mod expiry;
 mod forged;
 mod kinds;
@@ -115,7 +117,15 @@ fn assert_sound(store: &Store) {
         ending(|write| !write.content.is_delete() && write.expires_at != NEVER),
         "3: expiry index"
     );
-    assert_eq!(*store.tombstones, ending(|write| write.content == Content::Deleted), "3: tombstone index");
+    let estimated: BTreeSet<Dot> = store.estimates.after(None).map(|(_, dot)| *dot).collect();
+    for (place, dot) in store.estimates.after(None) {
+        assert_eq!(store.entries.entry_key_of(*dot), Some(place), "3: each estimate is stored");
+    }
+    let (estimated, certain): (BTreeSet<_>, BTreeSet<_>) = ending(|write| write.content == Content::Deleted)
+        .into_iter()
+        .partition(|(_, dot)| estimated.contains(dot));
+    assert_eq!(*store.tombstones, certain, "3: tombstone index");
+    assert_eq!(store.estimates.tombstones, estimated, "3: estimated tombstone index");
     assert_eq!(*store.counter_tombstones, ending(is_taken), "3: counter tombstone index");
     let is_seen = |(place, write): (&Place, &Write)| {
         store.context.contains(write.dot, place) || store.unconfirmed.contains(write.dot)

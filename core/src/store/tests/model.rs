@@ -319,6 +319,14 @@ impl Attack {
             60..80 => {
                 let question = self.stores[node].create_sync_request_with(None, self.leaves_out);
                 self.in_flight.push(Envelope { from: node, to: other, message: Message::Question(question) });
+                let peer = self.stores[other].writer().node.clone();
+                if let Some(query) = self.stores[node].expiry_query(&peer, self.leaves_out, self.now) {
+                    self.in_flight.push(Envelope {
+                        from: node,
+                        to: other,
+                        message: Message::Question(query),
+                    });
+                }
             }
             80..84 => {
                 let expiring: Vec<&ModelWrite> = self.written.iter().filter(|wrote| wrote.has_ttl).collect();
@@ -396,7 +404,12 @@ impl Attack {
                 }
             }
             Message::Page(delta) => {
-                self.stores[to].merge(round_trip(&delta), None, self.now).expect("a valid delta");
+                let delta = round_trip(&delta);
+                let peer = self.stores[from].writer().node.clone();
+                let response = self.stores[to].on_expiry_response(&peer, &delta, true, self.now);
+                if response.expect("a valid delta").is_none() {
+                    self.stores[to].merge(delta, None, self.now).expect("a valid delta");
+                }
             }
         }
     }

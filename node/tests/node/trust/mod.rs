@@ -7,6 +7,8 @@ mod tls;
 mod roles;
 /// Open connections whose token is revoked or expires.
 mod invalidation;
+/// Revocations that were saved with a wrong clock.
+mod clocks;
 /// Tokens that are limited to key prefixes.
 pub(crate) mod scopes;
 /// Authentication of browser clients.
