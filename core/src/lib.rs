@@ -82,6 +82,8 @@ pub mod engine;
 
 pub use base::config::{self, ConfigError, EngineConfig, FirstRound, LimiterConfig, Mode, Strategy, Tuning};
 pub use base::id::{self, Address, Generation, Incarnation, LinkId, NodeId, Writer};
+#[doc(hidden)]
+pub use base::service_name;
 pub use base::time::{self, Duration, Instant};
 pub use base::{hash, ordered};
 #[cfg_attr(not(semver_checks), doc(hidden))]

@@ -9,6 +9,7 @@ pub mod id;
 pub mod ordered;
 pub mod record;
 pub mod rng;
+pub mod service_name;
 pub(crate) mod shared;
 pub mod sort;
 pub mod time;
