@@ -23,7 +23,7 @@ pub(super) struct Rows {
     /// The IDs of the rows that are not in their initial state.
     toggled: UseStateHandle<Set<String>>,
     /// Whether the rows have buttons that roll them back.
-    pub offers_undo: bool,
+    offers_undo: bool,
 }
 
 #[hook]
@@ -32,6 +32,10 @@ pub(super) fn use_rows(screen: &Rc<Screen>) -> Rows {
 }
 
 impl Rows {
+    pub(super) fn without_undo(self) -> Self {
+        Self { offers_undo: false, ..self }
+    }
+
     /// Renders a single change or a burst. `shows_diff` expands a single change initially.
     pub(super) fn row(&self, changes: &[&VersionView], shows_diff: bool) -> Html {
         if let [change] = changes {

@@ -3,7 +3,7 @@
 use super::change_row::{Rows, use_rows};
 use crate::format::{age, counted, when};
 use crate::live::api::use_get;
-use crate::live::model::changes::{Filter, bursts, likely_cause};
+use crate::live::model::changes::{Filter, bursts, most_related};
 use crate::live::model::link::Link;
 use crate::live::panel::cells::{more, note};
 use crate::live::screen::{Screen, ScreenProps};
@@ -106,25 +106,25 @@ pub(super) struct PrecedingProps {
     pub services: Vec<String>,
 }
 
-/// Shows the change that most likely caused an incident.
+/// Shows one change that preceded an incident. Nothing proves that it is the cause, so it has no rollback button.
 #[component]
 pub(super) fn PrecedingChanges(PrecedingProps { screen, since_us, services }: &PrecedingProps) -> Html {
     let list = use_changes(screen, "", Some(*since_us));
-    let mut rows = use_rows(screen);
+    let rows = use_rows(screen).without_undo();
     let Some(Ok(ChangeList { enabled: true, changes, .. })) = list.as_deref() else { return Html::default() };
     let recent: Vec<_> = changes.iter().filter(|change| change.at_us + PRECEDING_US >= *since_us).collect();
-    let Some(cause) = likely_cause(&recent, services) else {
+    let Some(shown) = most_related(&recent, services) else {
         return note("No key change is recorded in the 15 minutes before.");
     };
-    let mut title = format!("Changed {} before", age(since_us.saturating_sub(cause[0].at_us) / 1_000));
-    if recent.len() > cause.len() {
+    let mut title = format!("Changed {} before", age(since_us.saturating_sub(shown[0].at_us) / 1_000));
+    if recent.len() > shown.len() {
         title += &format!(", among {}", counted(recent.len(), "recent change", "recent changes"));
     }
-    if cause.iter().all(|change| change.state == VersionState::Replaced) {
+    if shown.iter().all(|change| change.state == VersionState::Replaced) {
         title += ", and no longer in effect";
-        rows.offers_undo = false;
     }
-    related(title, rows.row(&cause, true))
+    title += ". It may be unrelated.";
+    related(title, rows.row(&shown, true))
 }
 
 #[derive(Clone, Debug, PartialEq, Properties)]
