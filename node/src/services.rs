@@ -19,7 +19,7 @@ use crate::cluster::address_warning;
 use crate::handle::{NodeHandle, Stopped};
 use crate::runtime::disk::FlushError;
 use registry::{MonitorOwner, Registration, ServiceRegistry};
-use rumormill_core::{Health, Instance, Instant, InvalidMetadata, Service, Tags};
+use rumormill_core::{Health, Instance, Instant, InvalidMetadata, Service, Tags, service_name};
 
 /// An error from publishing a service or tags. Nothing was changed.
 #[non_exhaustive]
@@ -73,7 +73,7 @@ impl Registered {
     fn new(Instance { id, service, persist, .. }: &Instance, replaced: Option<Instance>) -> Self {
         let mut warnings = Vec::new();
         if let Some(old) = &replaced {
-            if old.service.name != service.name {
+            if !service_name::is_same(&old.service.name, &service.name) {
                 let name = &old.service.name;
                 warnings.push(format!(
                     "replaced the instance '{id}' of the service '{name}'; to keep both, use another --id"

@@ -4,6 +4,7 @@ use super::model::{Cause, Group, Severity, State, Symptom, distinct};
 use crate::InstanceView;
 use rumormill_core::Health;
 use rumormill_core::ordered::Map;
+use rumormill_core::service_name;
 use rumormill_core::sort::sort_by;
 
 /// Instances that fail within this many microseconds of each other form one wave. Three default check intervals.
@@ -12,20 +13,20 @@ const WAVE_US: u64 = 30_000_000;
 /// Maximum number of services that a title names.
 const NAMED_MAX: usize = 3;
 
-/// The current instances of each service.
-pub(super) struct Services<'a>(Map<&'a str, Vec<&'a InstanceView>>);
+/// The current instances of each service, by its normalized name.
+pub(super) struct Services<'a>(Map<String, Vec<&'a InstanceView>>);
 
 impl<'a> Services<'a> {
     pub(super) fn new(instances: &'a [InstanceView]) -> Self {
-        let mut services: Map<&str, Vec<&InstanceView>> = Map::new();
+        let mut services: Map<String, Vec<&InstanceView>> = Map::new();
         for instance in instances {
-            services.or_default(&instance.name).push(instance);
+            services.or_default(service_name::normalize(&instance.name)).push(instance);
         }
         Self(services)
     }
 
-    fn instances(&'a self, name: &'a str) -> &'a [&'a InstanceView] {
-        self.0.get(&name).map_or(&[], Vec::as_slice)
+    fn instances(&'a self, name: &str) -> &'a [&'a InstanceView] {
+        self.0.get(&service_name::normalize(name)).map_or(&[], Vec::as_slice)
     }
 
     /// Returns `true` if a service has no usable instance, unless all of them are in maintenance.

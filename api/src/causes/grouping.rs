@@ -6,6 +6,7 @@ use super::partition::{self, Partition};
 use super::symptoms;
 use rumormill_core::NodeId;
 use rumormill_core::ordered::{Map, Set};
+use rumormill_core::service_name;
 use rumormill_core::sort::sort_by;
 
 /// Maximum time between the failures of two nodes with a common cause, in microseconds. The failure detector
@@ -80,15 +81,15 @@ fn belongs_to(symptom: &Symptom, episode: &[Symptom], cause: &Cause) -> bool {
 
 /// Returns the nodes to which [`Cause::Host`] applies.
 fn failing_hosts(symptoms: &[Symptom], input: &Input<'_>) -> Vec<NodeId> {
-    let mut failing_nodes: Map<&str, Set<&NodeId>> = Map::new();
+    let mut failing_nodes: Map<String, Set<&NodeId>> = Map::new();
     for symptom in symptoms {
         if symptom.until_us.is_none() && symptom.instance.is_some() && symptom.state != State::Maintenance {
-            failing_nodes.or_default(&symptom.services[0]).insert(&symptom.node);
+            failing_nodes.or_default(service_name::normalize(&symptom.services[0])).insert(&symptom.node);
         }
     }
-    let mut services: Map<&NodeId, Set<&str>> = Map::new();
+    let mut services: Map<&NodeId, Set<String>> = Map::new();
     for instance in input.instances {
-        services.or_default(&instance.node).insert(&instance.name);
+        services.or_default(&instance.node).insert(service_name::normalize(&instance.name));
     }
     services.retain(|node, names| {
         let fails_only_here = |name| failing_nodes.get(name).is_some_and(|nodes| nodes.iter().eq([node]));

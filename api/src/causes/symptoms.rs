@@ -4,7 +4,7 @@ use super::model::{Input, NODE_LOST, Record, State, Symptom, is_browser_tab, unt
 use crate::InstanceView;
 use rumormill_core::ordered::{Map, Set};
 use rumormill_core::sort::sort;
-use rumormill_core::{Health, NodeId, Status};
+use rumormill_core::{Health, NodeId, Status, service_name};
 
 /// Maximum time between a node's return and the registration of its instances, in microseconds.
 const REGISTRATION_US: u64 = 30_000_000;
@@ -34,8 +34,25 @@ pub(super) fn collect(input: &Input<'_>) -> Vec<Symptom> {
             symptoms.push(record);
         }
     }
+    unify_spellings(&mut symptoms, input);
     sort(&mut symptoms);
     symptoms
+}
+
+/// Replaces each service name with its spelling that sorts first.
+fn unify_spellings(symptoms: &mut [Symptom], input: &Input<'_>) {
+    let mut spellings: Map<String, String> = Map::new();
+    let affected = symptoms.iter().flat_map(|symptom| &symptom.services);
+    for name in input.instances.iter().map(|instance| &instance.name).chain(affected) {
+        let first = spellings.or_insert_with(service_name::normalize(name), || name.clone());
+        if *name < *first {
+            first.clone_from(name);
+        }
+    }
+    for name in symptoms.iter_mut().flat_map(|symptom| &mut symptom.services) {
+        let first = spellings.get(&service_name::normalize(name)).expect("every name has a spelling");
+        name.clone_from(first);
+    }
 }
 
 /// Returns the open symptoms without their times. The symptom of an inactive node covers its instances.

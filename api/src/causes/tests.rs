@@ -343,3 +343,16 @@ fn random_faults_are_grouped_completely_and_independently_of_order() {
         assert_eq!(cluster.groups(), groups, "seed {seed}");
     }
 }
+
+#[test]
+fn spellings_of_a_name_are_one_service() {
+    check(&["warning 10.. Shop is failing: 1 of 2 instances"], |cluster| {
+        cluster.instance(1, "shop").name = "Shop".to_owned();
+        cluster.fail(2, "shop", 10);
+    });
+    check(&["critical 10.. Shop is down: 2 of 2 instances"], |cluster| {
+        cluster.instance(1, "shop").name = "Shop".to_owned();
+        cluster.fail(1, "shop", 10);
+        cluster.fail(2, "shop", 11);
+    });
+}

@@ -3,6 +3,7 @@
 use super::host::host;
 use rumormill_api::{Catalog, InstanceView};
 use rumormill_core::Health;
+use rumormill_core::service_name;
 use std::borrow::Cow;
 
 /// Returns the instances of a service that should receive requests. The name is case-insensitive.
@@ -11,7 +12,7 @@ use std::borrow::Cow;
 /// The function returns those with the best health, so a faulty check that fails everywhere does not
 /// remove the whole service. Port 0 is treated as no port.
 pub fn select(name: &str, catalog: &Catalog) -> Vec<InstanceView> {
-    let named = catalog.instances.iter().filter(|instance| instance.name.eq_ignore_ascii_case(name));
+    let named = catalog.instances.iter().filter(|instance| service_name::is_same(&instance.name, name));
     let mut selected: Vec<_> = named.filter(|instance| is_eligible_for_traffic(instance, catalog)).collect();
     retain_healthiest(&mut selected, |instance| instance.health);
     selected.into_iter().filter_map(usable_instance).collect()

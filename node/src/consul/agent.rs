@@ -13,7 +13,7 @@ use axum::Json;
 use axum::http::{HeaderMap, StatusCode, Uri, header};
 use axum::response::{IntoResponse, Response};
 use rumormill_api::{Catalog, InstanceView};
-use rumormill_core::{Address, CheckResult, Status};
+use rumormill_core::{Address, CheckResult, Status, service_name};
 use serde_json::{Value, json};
 use std::sync::Arc;
 
@@ -79,9 +79,10 @@ async fn local_catalog(context: &ConsulContext, view: AgentView) -> Result<Arc<C
             AgentView::Node | AgentView::Members => Vec::new(),
             AgentView::Services | AgentView::Checks => registry.instances().collect(),
             AgentView::Service(id) | AgentView::HealthById(id) => registry.instance(id).into_iter().collect(),
-            AgentView::HealthByName(name) => {
-                registry.instances().filter(|instance| instance.service.name == *name).collect()
-            }
+            AgentView::HealthByName(name) => registry
+                .instances()
+                .filter(|instance| service_name::is_same(&instance.service.name, name))
+                .collect(),
         };
         let own = driver.engine.members().member(driver.engine.id())?;
         let views = instances.iter().map(|instance| InstanceView::new(own, instance));

@@ -9,7 +9,7 @@ use super::params::Params;
 use super::results;
 use crate::cluster;
 use rumormill_api::{Catalog, InstanceView, MemberView};
-use rumormill_core::{Address, CheckResult, Health, Status};
+use rumormill_core::{Address, CheckResult, Health, Status, service_name};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use xxhash_rust::xxh3::xxh3_128;
@@ -96,7 +96,7 @@ impl<'a> FilteredCatalog<'a> {
 
     /// Returns the instances of a service that have all requested tags. Names and tags are case-insensitive.
     pub(super) fn service_instances(&self, name: &str) -> Vec<Instance<'a>> {
-        let mut instances = self.instances(|view| view.name.eq_ignore_ascii_case(name));
+        let mut instances = self.instances(|view| service_name::is_same(&view.name, name));
         if !self.filter.tags.is_empty() {
             instances.retain(|instance| {
                 let tags = instance.tags().iter().map(|tag| tag.to_lowercase()).collect();

@@ -6,7 +6,7 @@ use data_encoding::HEXLOWER;
 use hickory_proto::rr::rdata::{CNAME, SRV};
 use hickory_proto::rr::{Name, RData};
 use rumormill_api::{Catalog, InstanceView, MemberView};
-use rumormill_core::{Address, Health, NodeId, Status};
+use rumormill_core::{Address, Health, NodeId, Status, service_name};
 use std::borrow::Cow;
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::net::IpAddr;
@@ -156,7 +156,7 @@ impl Zone {
         };
         let endpoint =
             if is_eligible_for_traffic(instance, catalog) { self.instance_records(&usable) } else { None };
-        self.services.entry(instance.name.to_ascii_lowercase()).or_default().extend(endpoint);
+        self.services.entry(service_name::normalize(&instance.name)).or_default().extend(endpoint);
     }
 
     fn instance_records(&mut self, instance: &InstanceView) -> Option<InstanceRecords> {

@@ -11,6 +11,7 @@ use axum::http::StatusCode;
 use axum::http::request::Parts;
 use rumormill_api::exact::Command;
 use rumormill_api::{PeerQuery, Role};
+use rumormill_core::service_name;
 use std::convert::Infallible;
 use std::fmt;
 use std::sync::Arc;
@@ -106,7 +107,9 @@ impl Permissions {
 
     /// Checks that the client may confirm and reject staged values for `service`.
     pub(super) fn check_rollout_consumer(&self, service: &str) -> Result<(), Failure> {
-        if self.role >= Some(Role::Write) || self.staged_service.as_deref() == Some(service) {
+        let is_claimed =
+            self.staged_service.as_deref().is_some_and(|claimed| service_name::is_same(claimed, service));
+        if self.role >= Some(Role::Write) || is_claimed {
             return Ok(());
         }
         let detail = "the token may not stage values for this service; create one with `rumormill token --staged SERVICE`";

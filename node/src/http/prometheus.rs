@@ -14,6 +14,7 @@ use axum::extract::State;
 use axum::response::Response;
 use rumormill_api::{Catalog, InstanceView, Role};
 use rumormill_core::Status;
+use rumormill_core::service_name;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use utoipa::{IntoParams, ToSchema};
@@ -57,7 +58,7 @@ async fn prometheus_targets(
     let catalog = node.catalog().await?;
     let groups = (0..catalog.instances.len()).filter_map(move |position| {
         let instance = &catalog.instances[position];
-        let is_selected = service.as_ref().is_none_or(|name| instance.name.eq_ignore_ascii_case(name));
+        let is_selected = service.as_ref().is_none_or(|name| service_name::is_same(&instance.name, name));
         if is_selected { target_group(instance, &catalog) } else { None }
     });
     Ok(listing::respond_in_chunks(json::array_chunks("", groups, String::new())))

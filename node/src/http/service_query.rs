@@ -7,6 +7,7 @@ use crate::read::json;
 use axum::http::StatusCode;
 use axum::response::Response;
 use rumormill_api::{Catalog, InstanceView};
+use rumormill_core::service_name;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -64,7 +65,7 @@ impl ServiceQuery {
         for position in matching {
             let instance = &instances[position];
             if is_eligible_for_traffic(instance, catalog) {
-                services.entry(instance.name.to_ascii_lowercase()).or_default().push(position);
+                services.entry(service_name::normalize(&instance.name)).or_default().push(position);
             }
         }
         let mut selected = Vec::new();
@@ -88,7 +89,7 @@ impl ServiceQuery {
     }
 
     fn matches(&self, instance: &InstanceView) -> bool {
-        if self.name.as_ref().is_some_and(|name| !instance.name.eq_ignore_ascii_case(name)) {
+        if self.name.as_ref().is_some_and(|name| !service_name::is_same(&instance.name, name)) {
             return false;
         }
         let labels = cluster::labels(instance);

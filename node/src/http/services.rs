@@ -20,6 +20,7 @@ use axum::http::{HeaderMap, HeaderValue, StatusCode};
 use axum::response::Response;
 use rumormill_api::{HeartbeatBody, InstanceBody, InstanceList, Problem, Role};
 use rumormill_core::Instance;
+use rumormill_core::service_name;
 use std::sync::Arc;
 
 /// Maximum number of instance IDs that an error message suggests.
@@ -117,7 +118,8 @@ async fn withdraw(
     if node.deregister(&id).await? {
         return respond_to_change(&node, &headers, &[]).await;
     }
-    let named = node.local_instances().await?.into_iter().filter(|instance| instance.service.name == id);
+    let instances = node.local_instances().await?;
+    let named = instances.into_iter().filter(|instance| service_name::is_same(&instance.service.name, &id));
     let ids: Vec<String> = named.map(|instance| instance.id).take(SUGGESTED_MAX).collect();
     if ids.is_empty() {
         return Err(no_such_service(&id));

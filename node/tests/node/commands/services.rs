@@ -1,5 +1,5 @@
 use super::fixture::Fixture;
-use super::{signal, until};
+use super::{Process, signal, until};
 use crate::support::{node, request};
 use rumormill_node::cluster::instances;
 use rustix::process::Signal;
@@ -162,4 +162,14 @@ fn host_name_as_a_declared_address_causes_a_warning() {
     becomes(&fixture, "shop", "up", "");
     until("the warning", || fixture.node.logged("pg.example"));
     assert_eq!(fixture.node.logged("10.0.0.9"), None);
+}
+
+#[test]
+fn service_list_ignores_the_case_of_names() {
+    let node = Process::start("spellings", "127.0.0.1:0", &[]);
+    for name in ["shop", "Shop", "other"] {
+        node.request(&["service", "add", name]);
+    }
+    let listed = node.request(&["service", "list", "SHOP"]);
+    assert_eq!(listed["services"].as_array().map(Vec::len), Some(2), "{listed}");
 }

@@ -1,9 +1,11 @@
 //! The options of a new rollout, and the request that they describe. The node validates the waves and the limits.
 
+use super::services::grouped;
 use rumormill_api::InstanceView;
 use rumormill_api::exact::Json;
 use rumormill_api::rollouts::RolloutRequest;
 use rumormill_core::NodeId;
+use rumormill_core::service_name;
 
 /// The fields as the user typed them.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -21,13 +23,14 @@ impl RolloutForm {
     /// Creates a form with the defaults of `rollout start`. It selects a service whose name is a segment of the key,
     /// or else the only service.
     pub fn new(key: &str, instances: &[InstanceView]) -> Self {
-        let mut suggested =
-            instances.iter().find(|instance| key.split('/').any(|segment| segment == instance.name));
-        if instances.iter().all(|instance| instance.name == instances[0].name) {
-            suggested = instances.first();
+        let services = grouped(instances);
+        let is_in_key = |name| key.split('/').any(|segment| service_name::is_same(segment, name));
+        let mut suggested = services.iter().find(|service| is_in_key(service.name));
+        if services.len() == 1 {
+            suggested = services.first();
         }
         Self {
-            service: suggested.map(|instance| instance.name.clone()).unwrap_or_default(),
+            service: suggested.map(|service| service.name.to_owned()).unwrap_or_default(),
             waves: "1,10%,100%".to_owned(),
             soak_s: "30".to_owned(),
             deadline_minutes: "15".to_owned(),

@@ -4,6 +4,7 @@ use crate::format::natural_order;
 use crate::live::model::labels::Severity;
 use rumormill_api::InstanceView;
 use rumormill_core::Health;
+use rumormill_core::service_name;
 use rumormill_core::sort::sort_by;
 
 /// The number of instances in each state.
@@ -63,6 +64,7 @@ impl std::fmt::Display for Counts {
 /// The instances that share a service name.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Service<'a> {
+    /// Of several spellings, the one that sorts first.
     pub name: &'a str,
     pub counts: Counts,
     /// The instances, with the failing ones first.
@@ -73,17 +75,19 @@ pub struct Service<'a> {
 pub fn grouped<'a>(instances: impl IntoIterator<Item = &'a InstanceView>) -> Vec<Service<'a>> {
     let mut instances: Vec<&InstanceView> = instances.into_iter().collect();
     sort_by(&mut instances, |a, b| {
-        let by_health = a.name.cmp(&b.name).then((a.health == Health::Up).cmp(&(b.health == Health::Up)));
+        let by_health = service_name::compare(&a.name, &b.name)
+            .then((a.health == Health::Up).cmp(&(b.health == Health::Up)));
         by_health
             .then_with(|| natural_order(a.node.as_str(), b.node.as_str()))
             .then_with(|| natural_order(&a.id, &b.id))
     });
     let service = |group: &[&'a InstanceView]| Service {
-        name: &group[0].name,
+        name: group.iter().map(|instance| instance.name.as_str()).min().expect("a group has an instance"),
         counts: Counts::of(group.iter().copied()),
         instances: group.to_vec(),
     };
-    let mut services: Vec<Service<'_>> = instances.chunk_by(|a, b| a.name == b.name).map(service).collect();
+    let mut services: Vec<Service<'_>> =
+        instances.chunk_by(|a, b| service_name::is_same(&a.name, &b.name)).map(service).collect();
     sort_by(&mut services, |a, b| {
         let impact = |counts: Counts| [counts.down, counts.degraded, counts.maintenance];
         let by_severity = a.counts.severity().cmp(&b.counts.severity());
@@ -111,6 +115,13 @@ mod tests {
             services.iter().map(|service| format!("{}: {}", service.name, service.counts)).collect();
         assert_eq!(summary, ["zoo: 0 of 1 passing", "shop: 2 of 3 passing", "api: 1 of 1 passing"]);
         assert!(services[1].instances.iter().map(|instance| instance.node.as_str()).eq(["n3", "n2", "n10"]));
+    }
+
+    #[test]
+    fn spellings_of_a_name_form_one_service() {
+        let instances = ["Shop", "api", "shop"].map(|name| instance("n1", name, Health::Up));
+        let sizes: Vec<_> = grouped(&instances).iter().map(|service| service.instances.len()).collect();
+        assert_eq!(sizes, [2, 1]);
     }
 
     #[test]

@@ -9,7 +9,7 @@ use crate::live::screen::Screen;
 use crate::ui::{Button, ButtonKind, Panel, Tone};
 use rumormill_api::causes::{Cause, Group, NODE_LOST, State, Symptom};
 use rumormill_core::ordered::Set;
-use rumormill_core::{NodeId, sort::sort_by};
+use rumormill_core::{NodeId, service_name, sort::sort_by};
 use std::rc::Rc;
 use yew::prelude::*;
 
@@ -180,7 +180,8 @@ fn details(screen: &Screen, group: &Group) -> Html {
 }
 
 fn service(screen: &Screen, name: &str) -> Html {
-    let is_registered = screen.view().instances().iter().any(|instance| instance.name == name);
+    let is_registered =
+        screen.view().instances().iter().any(|instance| service_name::is_same(&instance.name, name));
     if is_registered { service_link(screen, name) } else { format!("{name} (no longer registered)").into() }
 }
 

@@ -15,6 +15,7 @@ use rumormill_api::causes::untimed;
 use rumormill_api::causes::{Group, Symptom};
 use rumormill_core::Health;
 use rumormill_core::ordered::Set;
+use rumormill_core::service_name;
 use yew::prelude::*;
 
 /// Maximum number of rows in a table. The search finds the others.
@@ -35,11 +36,9 @@ pub(in crate::live) fn ServicesTab(ScreenProps { screen }: &ScreenProps) -> Html
     let mut options = vec![("", "Any status")];
     options.extend(["down", "degraded", "maintenance", "passing"].map(|state| (state, state)));
     let field = |label| html! { <>{ search_field(label, &screen.link, &screen.on) }{ status_filter(screen, &options) }</> };
-    let mut services = services::grouped(
-        view.instances()
-            .iter()
-            .filter(|instance| screen.link.service.as_ref().is_none_or(|name| instance.name == *name)),
-    );
+    let mut services = services::grouped(view.instances().iter().filter(|instance| {
+        screen.link.service.as_ref().is_none_or(|name| service_name::is_same(&instance.name, name))
+    }));
     if let Some(name) = &screen.link.service {
         let instances: Vec<_> =
             services.iter().flat_map(|service| &service.instances).copied().filter(is_found).collect();

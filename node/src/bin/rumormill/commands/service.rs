@@ -5,6 +5,7 @@ use crate::args::ServiceCommand;
 use crate::support::output::{print, table};
 use rumormill_api::{InstanceBody, InstanceList, InstanceView, StatusView};
 use rumormill_core::Service;
+use rumormill_core::service_name;
 use rumormill_node::client::{Client, query_value};
 
 const NO_ADDRESS: &str = "this node is outbound-only, so the instance has no address, and DNS and templates omit it; \
@@ -66,7 +67,8 @@ pub(crate) async fn run(command: ServiceCommand) -> anyhow::Result<()> {
         }
     };
     let mut list: InstanceList = response.map_err(explain_client_error)?;
-    list.instances.retain(|instance| name.as_ref().is_none_or(|name| *name == instance.name));
+    list.instances
+        .retain(|instance| name.as_ref().is_none_or(|name| service_name::is_same(&instance.name, name)));
     for warning in &list.warnings {
         eprintln!("warning: {warning}");
     }
