@@ -60,7 +60,7 @@ pub(crate) fn each_version_is_a_hub_of_the_other(
         let hub = Node::start(hub, "nat-hub", &[])?;
         let edge = Node::start(edge, "nat-edge", &["--outbound-only", "--join", hub.url()])?;
         edge.run("service add shop --id shop-1 --address 192.0.2.1 --port 1")?;
-        wait_for("the instance", || Ok(ports(current, &hub)? == [("shop-1".to_owned(), 1)]))?;
+        wait_for("the instance", || Ok(ports(current, &hub)? == [("shop".to_owned(), 1)]))?;
         let nodes = [hub, edge];
         nodes.iter().try_for_each(|node| node.write("nat", 10))?;
         wait_for_same_keys(&nodes, 21)?;
