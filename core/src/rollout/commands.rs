@@ -5,6 +5,7 @@ use super::registers::{PLANNED_KEY_BYTES_MAX, PlanRecord, Write, closing_write, 
 use super::status::Status;
 use crate::hash::part;
 use crate::id::NodeId;
+use crate::service_name;
 use crate::store::{Key, RESERVED_PREFIX, Reading, Store, VALUE_BYTES_MAX, Value};
 use crate::time::{Duration, Instant};
 use alloc::string::String;
@@ -78,7 +79,9 @@ pub fn start(proposal: Proposal, store: &Store, now: Instant) -> Result<(Plan, W
         return Err(StartError::Deadline(total_soak));
     }
     for other in planned_keys(store, "").iter().filter_map(|key| Status::read(store, key)) {
-        if other.is_running() && (other.plan.key == key || other.plan.service == service) {
+        if other.is_running()
+            && (other.plan.key == key || service_name::is_same(&other.plan.service, &service))
+        {
             return Err(StartError::Running(other.plan.key));
         }
     }

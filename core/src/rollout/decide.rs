@@ -8,6 +8,7 @@ use super::status::{Stage, Status};
 use crate::hash::part;
 use crate::id::NodeId;
 use crate::ordered::Map;
+use crate::service_name;
 use crate::store::{Key, Store, Value};
 use crate::time::{Duration, Instant};
 use alloc::string::String;
@@ -128,7 +129,7 @@ impl Rollouts {
     /// Returns `true` if no attempt uses the service. A check could not tell which of two values had broken it.
     fn is_service_free(&self, service: &str) -> bool {
         let mut attempts = self.active.iter().filter(|active| active.attempt.occupies_service());
-        attempts.all(|active| active.record.plan.service != service)
+        attempts.all(|active| !service_name::is_same(&active.record.plan.service, service))
     }
 
     fn read_plans(&mut self, store: &Store, now: Instant) {

@@ -4,7 +4,7 @@ use crate::trust::{Scope, TokenId};
 use rumormill_api::rollouts::ConsumerBody;
 use rumormill_core::rollout::{Consumer, OUTPUT_BYTES_MAX, Rejection, RolloutId};
 use rumormill_core::store::Key;
-use rumormill_core::{Duration, Instant, Service};
+use rumormill_core::{Duration, Instant, Service, service_name};
 
 /// How long a consumer remains without a request. It is twice the time after which a consumer gives up on its node.
 const LEASE: Duration = Duration::from_secs(10);
@@ -71,7 +71,9 @@ impl ConsumerDeclaration {
         let key = key.as_str();
         let is_named = self.keys.iter().any(|named| named == key);
         let is_under_prefix = self.prefixes.iter().any(|prefix| key.starts_with(prefix));
-        self.service == service && self.scope.contains(key) && (is_named || is_under_prefix)
+        service_name::is_same(&self.service, service)
+            && self.scope.contains(key)
+            && (is_named || is_under_prefix)
     }
 }
 

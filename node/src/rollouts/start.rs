@@ -13,7 +13,7 @@ use rumormill_api::rollouts::{Obstacle, RolloutRequest, RolloutStart};
 use rumormill_core::engine::SyncState;
 use rumormill_core::rollout::{self, InvalidWaves, Plan, Proposal, StartError, Waves, Write};
 use rumormill_core::store::Value;
-use rumormill_core::{Duration, Engine, Instant, NodeId, Service, Status, Store, record};
+use rumormill_core::{Duration, Engine, Instant, NodeId, Service, Status, Store, record, service_name};
 use std::hash::{BuildHasher, RandomState};
 use std::sync::Arc;
 use tokio::time::{self, sleep};
@@ -167,7 +167,7 @@ impl StartRequest {
         let service = &self.proposal.service;
         let mut nodes = Vec::new();
         for (member, instance) in engine.instances() {
-            if member.status != Status::Left && instance.service.name == *service {
+            if member.status != Status::Left && service_name::is_same(&instance.service.name, service) {
                 nodes.push(member.id.clone());
             }
         }

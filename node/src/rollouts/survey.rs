@@ -6,7 +6,7 @@
 use rumormill_api::rollouts::Obstacle;
 use rumormill_core::rollout::{Machine, PREFIX, Write};
 use rumormill_core::store::{Key, Value};
-use rumormill_core::{Duration, Engine, NodeId, Status, Store};
+use rumormill_core::{Duration, Engine, NodeId, Status, Store, service_name};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
@@ -40,7 +40,10 @@ impl ReadinessSurvey {
     /// Returns this node's response to the request that is stored at `key`, if the node offers the service.
     pub(super) fn respond(key: &Key, engine: &Engine<Store>, machine: &dyn Machine) -> Option<Write> {
         let survey: Self = read_json(engine.state(), key)?;
-        if !engine.own_instances().any(|instance| instance.service.name == survey.service) {
+        if !engine
+            .own_instances()
+            .any(|instance| service_name::is_same(&instance.service.name, &survey.service))
+        {
             return None;
         }
         let service = machine.service_state(&survey.service, &survey.key);

@@ -3,12 +3,12 @@
 use super::check::{Check, CheckKind};
 use super::registry::{MonitorOwner, ServiceRegistry};
 use rumormill_core::rollout::Checks;
-use rumormill_core::{Health, Instant};
+use rumormill_core::{Health, Instant, service_name};
 
 /// Returns `Ok` if the node has instances of `service` and all of them are up, and otherwise the reason.
 pub(crate) fn require_healthy(registry: &ServiceRegistry, service: &str) -> Result<(), String> {
     let mut instances = registry.table.published_instances();
-    instances.retain(|instance| instance.service.name == service);
+    instances.retain(|instance| service_name::is_same(&instance.service.name, service));
     if instances.is_empty() {
         return Err(format!("the node has no instance of '{service}'"));
     }
@@ -33,7 +33,9 @@ pub(crate) fn require_healthy(registry: &ServiceRegistry, service: &str) -> Resu
 /// Summarises the checks of the instances of `service`. A check of the whole node is no evidence about a service.
 pub(crate) fn summarize_checks(registry: &ServiceRegistry, service: &str, now: Instant) -> Checks {
     let mut summary = Checks { covers_all_instances: true, passed_since: Some(now) };
-    for entry in registry.table.entries().filter(|entry| entry.instance.service.name == service) {
+    for entry in
+        registry.table.entries().filter(|entry| service_name::is_same(&entry.instance.service.name, service))
+    {
         let checks = entry.all_checks().filter(|check| check.definition.kind != CheckKind::Fixed);
         let mut passes: Vec<Option<Instant>> =
             checks.map(|check| last_pass_at(registry, check, now)).collect();
