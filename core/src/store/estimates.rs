@@ -80,10 +80,13 @@ impl Estimates {
         (self.tombstones.len() > TOMBSTONES_MAX).then_some(*oldest)
     }
 
-    /// Returns the full TTL of the value at `place`, if that value must not expire early.
-    pub(super) fn protected_ttl(&self, place: &Place) -> Option<Duration> {
-        let protected = self.protected?;
-        place.key().starts_with(protected.prefix).then_some(protected.ttl)
+    /// Returns `true` if the value at `place` must not expire early.
+    pub(super) fn is_protected(&self, place: &Place) -> bool {
+        self.protected.is_some_and(|protected| place.key().starts_with(protected.prefix))
+    }
+
+    fn protected_writes(&self) -> Vec<Position> {
+        self.writes.keys().filter(|(place, _)| self.is_protected(place)).cloned().collect()
     }
 }
 
@@ -96,7 +99,31 @@ impl Store {
     pub fn protect_from_early_expiry(&mut self, prefix: &'static str, ttl: Duration, now: Instant) {
         self.advance_time(now);
         self.estimates.protected = Some(ProtectedKeys { prefix, ttl });
+        let wall_clock = self.unix(self.now);
+        for (place, dot) in self.estimates.protected_writes() {
+            let Some(saved_expiry) = self.unconfirmed.wall_clock_expiry(dot) else { continue };
+            let Some((_, write)) = self.find_write(dot) else { continue };
+            let is_shortened = saved_expiry + AHEAD_MAX < Instant::from_micros(write.stamp.0) + ttl;
+            let remaining = saved_expiry.since(wall_clock);
+            // Either call keeps the write in the causal context. If it became unconfirmed, a node that is missing
+            // only this write would have the same hash, and would finish its first sync without it.
+            if is_shortened || remaining.is_zero() || remaining > ttl {
+                self.correct_expiry(&place, dot, ttl, Confidence::Measured);
+            } else {
+                self.correct_expiry(&place, dot, remaining, Confidence::Estimated);
+            }
+        }
         self.recompute_expiries();
+    }
+
+    /// Gives their full TTL to the protected values whose expiry was estimated with a clock that has proved wrong.
+    pub(super) fn renew_protected_estimates(&mut self) {
+        let Some(ProtectedKeys { ttl, .. }) = self.estimates.protected else { return };
+        for (place, dot) in self.estimates.protected_writes() {
+            if self.find_write(dot).is_some_and(|(_, write)| !write.content.is_delete()) {
+                self.correct_expiry(&place, dot, ttl, Confidence::Measured);
+            }
+        }
     }
 
     /// Rates the saved expiry time of a value, by comparing it and the wall clock with the value's timestamp.
@@ -104,11 +131,6 @@ impl Store {
         let Some((place, write)) = self.find_write(dot) else { return };
         let written_at = Instant::from_micros(write.stamp.0);
         let wall_clock = self.unix(self.now);
-        if let Some(ttl) = self.estimates.protected_ttl(&place)
-            && (saved_expiry <= wall_clock || saved_expiry + AHEAD_MAX < written_at + ttl)
-        {
-            return self.correct_expiry(&place, dot, ttl, Confidence::Measured);
-        }
         let precedes_write = saved_expiry.min(wall_clock) + AHEAD_MAX < written_at;
         let confidence = if precedes_write { Confidence::Implausible } else { Confidence::Estimated };
         self.estimates.set(&place, dot, confidence);

@@ -237,7 +237,7 @@ impl Store {
             return false;
         }
         if copy.content.is_delete() {
-            if self.estimates.protected_ttl(place).is_some() && !ours.content.is_delete() {
+            if self.estimates.is_protected(place) && !ours.content.is_delete() {
                 return false;
             }
             changes.extend(self.replace_with_tombstone(place, ours, copy.confidence));

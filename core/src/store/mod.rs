@@ -81,7 +81,7 @@ pub use write::{Content, Taken};
 use crate::base::shared::Shared;
 use crate::hash::{StateHash, chain, part};
 use crate::id::{Generation, NodeId, Writer};
-use crate::state::hlc::Hlc;
+use crate::state::hlc::{AHEAD_MAX, Hlc};
 use crate::state::{
     self, Batch, Change, Comparison, DecodeError, Dependency, InvalidDelta, Part, State, Version,
 };
@@ -297,6 +297,9 @@ impl Store {
         let by = core::mem::replace(&mut self.wall_clock_offset_us, ahead).abs_diff(ahead);
         self.report_clock_step();
         self.recompute_expiries();
+        if by > AHEAD_MAX.as_micros() {
+            self.renew_protected_estimates();
+        }
         if by >= CLOCK_STEP_MIN.as_micros() {
             // Expiry times are stored on disk as system time, so the clock jump has made them wrong. Mark
             // every value with a TTL to be saved again.

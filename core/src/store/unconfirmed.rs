@@ -346,8 +346,6 @@ impl Store {
                 continue;
             }
             match sent.remaining_ttl {
-                // A release before 0.4.0 may have lost the value to its wall clock.
-                _ if sent.content.is_delete() && self.estimates.protected_ttl(place).is_some() => {}
                 _ if sent.content.is_delete() => {
                     // The value has already expired on the peer. Remove the local copy, so that the peer's
                     // tombstone, which has the same write ID, can be stored.

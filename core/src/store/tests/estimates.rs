@@ -90,12 +90,14 @@ fn estimate_that_no_peer_knows_costs_few_queries_and_ends() {
 
 #[test]
 fn protected_value_survives_every_combination_of_clocks() {
-    let clocks = [Instant::ZERO, START, START + YEAR * 2];
+    let clocks = [Instant::ZERO, START, START + YEAR / 2, START + YEAR * 2];
     for (saved, started) in clocks.iter().flat_map(|saved| clocks.map(|started| (*saved, started))) {
         let mut board = store("board");
         board.set_wall_clock(saved, START);
         board.set(&key("revoked"), number(1), Some(YEAR), START).expect("unused key");
+        let version = board.version();
         restart(&mut board, started, START);
+        assert_eq!(board.version(), version, "the hash shows peers that they are missing the value");
         board.set_wall_clock(START, START);
         let mut joiner = store("joiner");
         repair(&mut joiner, &mut board, START);
