@@ -9,6 +9,7 @@ use super::timer::write_timer;
 use crate::base::record;
 use crate::hash::part;
 use crate::id::NodeId;
+use crate::service_name;
 use crate::store::{Key, RESERVED_PREFIX, Reading, Store, VALUE_BYTES_MAX, Value};
 use crate::time::{Duration, Instant};
 use alloc::boxed::Box;
@@ -88,7 +89,8 @@ pub fn start(proposal: Proposal, store: &Store, now: Instant) -> Result<(Plan, [
         return Err(StartError::Deadline(total_duration));
     }
     for other in planned_keys(store, "").iter().filter_map(|key| Status::read(store, key)) {
-        if other.is_running() && (other.plan.key == key || other.plan.service == service) {
+        let conflicts = other.plan.key == key || service_name::is_same(&other.plan.service, &service);
+        if conflicts && other.is_running() {
             return Err(StartError::Running(Box::new(other.plan)));
         }
     }

@@ -9,6 +9,7 @@ use super::status::{Stage, Status};
 use super::timer::{is_timer_missing, time_left};
 use crate::hash::part;
 use crate::id::NodeId;
+use crate::service_name;
 use crate::sort::sort_by;
 use crate::store::{ChangeCursor, Store, Value};
 use crate::time::{Duration, Instant};
@@ -146,7 +147,7 @@ impl Rollouts {
         let mut availability = ServiceAvailability::Free;
         for other in &self.active {
             let other_plan = &other.record.plan;
-            if other_plan.id == plan.id || other_plan.service != plan.service {
+            if other_plan.id == plan.id || !service_name::is_same(&other_plan.service, &plan.service) {
                 continue;
             }
             let is_waiting = other.has_reached_live_stage && matches!(other.attempt, Attempt::NotStarted);

@@ -32,6 +32,7 @@ mod index;
 mod decide;
 mod purge;
 mod eraser;
+pub mod consumer;
 #[cfg(test)]
 mod tests;
 

@@ -6,7 +6,7 @@
 use rumormill_api::rollouts::Obstacle;
 use rumormill_core::rollout::{Machine, Plan, Write};
 use rumormill_core::store::{Key, Value};
-use rumormill_core::{Duration, Engine, NodeId, Status, Store};
+use rumormill_core::{Duration, Engine, NodeId, Status, Store, service_name};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
@@ -50,8 +50,10 @@ impl ReadinessSurvey {
     /// Returns this node's response to the request that is stored at `key`, if the request concerns it.
     pub(super) fn respond(key: &Key, engine: &Engine<Store>, machine: &dyn Machine) -> Option<Write> {
         let survey: Self = read_json(engine.state(), key)?;
-        let instances: Vec<_> =
-            engine.own_instances().filter(|instance| instance.service.name == survey.service).collect();
+        let instances: Vec<_> = engine
+            .own_instances()
+            .filter(|instance| service_name::is_same(&instance.service.name, &survey.service))
+            .collect();
         if instances.is_empty() && !survey.includes_bystanders {
             return None;
         }

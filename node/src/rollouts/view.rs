@@ -57,6 +57,7 @@ pub(super) fn staged_value(staged: &Staged<'_>, now: Instant) -> StagedValue {
     let mut view =
         StagedValue::new(plan.id.to_string(), plan.key.to_string(), Json(value.to_raw()), remaining_ms);
     view.binary = matches!(value, Value::Bytes(_));
+    view.repair = plan.options.repairs;
     view
 }
 

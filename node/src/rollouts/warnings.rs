@@ -2,7 +2,7 @@
 
 use rumormill_api::rollouts::RolloutWarning;
 use rumormill_core::rollout::{self, Plan, planned_keys};
-use rumormill_core::{Engine, NodeId, Status, Store};
+use rumormill_core::{Engine, NodeId, Status, Store, service_name};
 use std::collections::BTreeSet;
 
 /// Maximum number of names in a sentence.
@@ -42,7 +42,7 @@ pub(super) fn warnings(plan: &Plan, outdated: &[NodeId], engine: &Engine<Store>)
 fn omitted_nodes(plan: &Plan, engine: &Engine<Store>) -> BTreeSet<NodeId> {
     let mut nodes = BTreeSet::new();
     for (member, instance) in engine.instances() {
-        if instance.service.name == plan.service {
+        if service_name::is_same(&instance.service.name, &plan.service) {
             nodes.insert(member.id.clone());
         }
     }
@@ -59,7 +59,7 @@ fn omitted_nodes(plan: &Plan, engine: &Engine<Store>) -> BTreeSet<NodeId> {
 fn previous_plan(service: &str, store: &Store) -> Option<Plan> {
     let keys = planned_keys(store, "");
     let plans = keys.iter().filter_map(|key| rollout::Status::read(store, key)).map(|status| status.plan);
-    plans.filter(|plan| plan.service == service).max_by_key(|plan| plan.id)
+    plans.filter(|plan| service_name::is_same(&plan.service, service)).max_by_key(|plan| plan.id)
 }
 
 fn warning(nodes: &[NodeId], cause: &str, consequence: &str) -> Option<RolloutWarning> {

@@ -4,12 +4,12 @@ use super::check::{Check, CheckKind};
 use super::registry::{MonitorOwner, ServiceRegistry};
 use crate::checks::monitor::RecentRuns;
 use rumormill_core::rollout::{Checks, FailedChecks};
-use rumormill_core::{Duration, Health, Instant};
+use rumormill_core::{Duration, Health, Instant, service_name};
 
 /// Returns `Ok` if the node has instances of `service` and all of them are up, and otherwise the reason.
 pub(crate) fn require_healthy(registry: &ServiceRegistry, service: &str) -> Result<(), String> {
     let mut instances = registry.table.published_instances();
-    instances.retain(|instance| instance.service.name == service);
+    instances.retain(|instance| service_name::is_same(&instance.service.name, service));
     if instances.is_empty() {
         return Err(format!("the node has no instance of '{service}'"));
     }
@@ -37,7 +37,10 @@ pub(crate) fn summarize_checks(registry: &ServiceRegistry, service: &str, now: I
     let mut failures = Vec::new();
     let mut has_instance = false;
     let node = registry.table.node_checks();
-    for entry in registry.table.entries().filter(|entry| entry.instance.service.name == service) {
+    for entry in registry.table.entries() {
+        if !service_name::is_same(&entry.instance.service.name, service) {
+            continue;
+        }
         has_instance = true;
         let id = &entry.instance.id;
         let mut checks: Vec<_> =

@@ -122,7 +122,9 @@ impl WriteLedger {
 
     /// Returns `true` if the key has ever had a value with a TTL.
     pub(crate) fn has_had_ttl(&self, key: &Key) -> bool {
-        self.keys_with_ttl.contains(key) || key.as_str().starts_with("rumormill:rollout:report:")
+        let expiring_prefixes = ["rumormill:rollout:report:", "rumormill:rollout:timer:"];
+        self.keys_with_ttl.contains(key)
+            || expiring_prefixes.iter().any(|prefix| key.as_str().starts_with(prefix))
     }
 
     /// Returns `true` if any write had a TTL.
