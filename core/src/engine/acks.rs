@@ -12,7 +12,7 @@ use crate::membership::{Member, Status};
 use crate::sort::sort;
 use crate::state::State;
 use crate::sync::PendingSummary;
-use crate::sync::acks::{ACKS_TIMEOUT, AckEvent, AckId, AckResponse, SLOW_AFTER};
+use crate::sync::acks::{ACKS_TIMEOUT, AckEvent, AckId, AckResponse, AckWait, Acknowledgers, SLOW_AFTER};
 use crate::time::{Duration, Instant};
 use crate::wire::{self, Cause, Extensions, WritePrefix};
 use alloc::vec::Vec;
@@ -52,10 +52,22 @@ impl<S: State> Engine<S> {
     /// A [`Notice::Ack`] reports the result, at the latest after [`ACKS_TIMEOUT`]. The wait ends
     /// earlier if all other members have acknowledged. Browser clients and leaving nodes do not count.
     pub fn request_acks(&mut self, count: u32, now: Instant) -> AckId {
+        self.begin_ack_wait(count, Acknowledgers::Diallable, now)
+    }
+
+    /// Like [`request_acks`](Self::request_acks) for one node, which may also be outbound-only.
+    ///
+    /// This method is internal, and is not covered by the compatibility promise.
+    #[doc(hidden)]
+    pub fn request_ack_from_any_node(&mut self, now: Instant) -> AckId {
+        self.begin_ack_wait(1, Acknowledgers::AllNodes, now)
+    }
+
+    fn begin_ack_wait(&mut self, count: u32, acknowledgers: Acknowledgers, now: Instant) -> AckId {
         self.advance_time(now);
         let prefix = self.own_write_prefix();
         let dependencies = self.state.take_dependencies();
-        let id = self.ack_waits.begin(prefix.unwrap_or_default(), dependencies, count, now);
+        let id = self.ack_waits.begin(prefix.unwrap_or_default(), dependencies, count, acknowledgers, now);
         if prefix.is_none() || self.lifecycle == Lifecycle::Stopped {
             self.finish_ack_waits(true, now);
         }
@@ -127,7 +139,7 @@ impl<S: State> Engine<S> {
             }
             let next = STAGES.partition_point(|stage| stage.starts_after <= now.since(wait.started_at));
             let stage = &STAGES[next - 1];
-            let peers = self.select_acknowledgers(wait.requested_acks as usize, stage, now);
+            let peers = self.select_acknowledgers(&wait, stage, now);
             if is_confirmed {
                 for peer in &peers {
                     if self.ack_waits.request_ack(peer, &wait, stage.extra_dials > 0, now) {
@@ -146,7 +158,9 @@ impl<S: State> Engine<S> {
 
     /// Ends and reports the waits that are complete, or all waits if `all` is set.
     pub(super) fn finish_ack_waits(&mut self, all: bool, now: Instant) {
-        for event in self.ack_waits.finish(all, now) {
+        let members = self.membership.list();
+        let is_outbound_only = |id: &NodeId| members.member(id).is_some_and(Member::is_outbound_only);
+        for event in self.ack_waits.finish(all, is_outbound_only, now) {
             self.queue_notice(Notice::Ack(event));
         }
     }
@@ -156,16 +170,27 @@ impl<S: State> Engine<S> {
         self.queue_notice(Notice::Ack(AckEvent::Query { peer: peer.clone(), writer, sequence }));
     }
 
-    /// Returns the members from which to request `count` acknowledgements.
-    fn select_acknowledgers(&self, count: usize, stage: &AckPeerSelectionStage, now: Instant) -> Vec<NodeId> {
+    /// Returns the members from which to request the acknowledgements of `wait`.
+    fn select_acknowledgers(
+        &self,
+        wait: &AckWait,
+        stage: &AckPeerSelectionStage,
+        now: Instant,
+    ) -> Vec<NodeId> {
         let own = &self.config.id;
         let members = self.membership.list();
+        let count = wait.requested_acks as usize;
+        let peers = self.links.peers();
+        let accepts_client = |member: &Member| {
+            wait.acknowledgers == Acknowledgers::AllNodes
+                && member.is_outbound_only()
+                && peers.contains(&member.id)
+        };
         let is_eligible = |member: &&Member| {
             matches!(member.status, Status::Alive | Status::Suspect)
-                && !member.is_client()
+                && (!member.is_client() || accepts_client(member))
                 && member.id != *own
         };
-        let peers = self.links.peers();
         let targets = self.router().write_targets(None, None);
         // `false` sorts first. The last two fields order the members along the ring, starting after this node,
         // so that different writers choose different peers.

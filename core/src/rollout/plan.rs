@@ -116,7 +116,7 @@ impl Options {
 /// The credential that started a rollout.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Starter {
-    /// The plan was written by 0.3.0, which does not record the credential.
+    /// Version 0.3.0 wrote the plan, and did not record the credential.
     #[default]
     Unknown,
     /// The client used no access token.

@@ -66,6 +66,7 @@ pub(super) struct PlanRecord {
 /// The fields that 0.3.0 skips. The register contains an extensible record, so new fields go at the end.
 #[derive(Serialize, Deserialize)]
 struct PlanTrailer {
+    #[serde(with = "record::one")]
     options: Options,
     circumstance: Option<Circumstance>,
 }

@@ -1,4 +1,4 @@
-//! What a rollback means for a key that has a rollout.
+//! The effect of a rollback on a key that has a rollout.
 //!
 //! A staged value is not in the key's history. A rollback that consulted only the history would therefore either miss
 //! the rollout, or go back to the value *before* the stable one.

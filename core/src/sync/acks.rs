@@ -54,6 +54,15 @@ pub enum AckEvent {
     },
 }
 
+/// The members whose acknowledgements count towards a wait.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Acknowledgers {
+    /// Members that accept links.
+    Diallable,
+    /// Also outbound-only members.
+    AllNodes,
+}
+
 /// A caller's wait for acknowledgements.
 #[derive(Debug, Clone)]
 pub(crate) struct AckWait {
@@ -67,6 +76,7 @@ pub(crate) struct AckWait {
     /// The number of acknowledgements that ends the wait. It is below `requested_acks` if there are too few
     /// members.
     pub(crate) acks_to_finish: u32,
+    pub(crate) acknowledgers: Acknowledgers,
     pub(crate) started_at: Instant,
     /// When peers must be selected again.
     pub(crate) reselect_peers_at: Instant,
@@ -140,6 +150,7 @@ impl AckWaits {
         prefix: WritePrefix,
         dependencies: Vec<Dependency>,
         count: u32,
+        acknowledgers: Acknowledgers,
         now: Instant,
     ) -> AckId {
         if prefix.generation != self.own_writer_generation {
@@ -156,6 +167,7 @@ impl AckWaits {
             dependency_revision: revision,
             requested_acks: count,
             acks_to_finish: count,
+            acknowledgers,
             started_at: now,
             reselect_peers_at: now,
         });
@@ -268,11 +280,18 @@ impl AckWaits {
     }
 
     /// Ends the waits that have reached their goal or have timed out, or all waits if `all` is set.
-    pub(crate) fn finish(&mut self, all: bool, now: Instant) -> Vec<AckEvent> {
+    pub(crate) fn finish(
+        &mut self,
+        all: bool,
+        is_outbound_only: impl Fn(&NodeId) -> bool,
+        now: Instant,
+    ) -> Vec<AckEvent> {
         let mut events = Vec::new();
         let Self { waits, peers, .. } = self;
         waits.retain(|wait| {
-            let acks = peers.values().filter(|peer| peer.has_acknowledged(wait)).count() as u32;
+            let counts = |id| wait.acknowledgers == Acknowledgers::AllNodes || !is_outbound_only(id);
+            let acks =
+                peers.iter().filter(|(id, peer)| peer.has_acknowledged(wait) && counts(id)).count() as u32;
             let is_done = all || acks >= wait.acks_to_finish || now >= wait.started_at + ACKS_TIMEOUT;
             if is_done {
                 events.push(AckEvent::Done { id: wait.id, acks: acks.min(wait.requested_acks) });

@@ -73,7 +73,7 @@ fn unknown_report_is_not_a_pass_and_unknown_plan_does_not_run() {
 fn options_and_circumstance_follow_the_outcome() {
     use Circumstance::{ConcurrentRollout, ParticipantLost, TokenRevoked};
     let outcome: &[u8] = &[0, 0, 1, 6, 0, 0, 29];
-    let options: &[u8] = b"\x02\x02id\x01\x07\x01\x01\x09";
+    let options: &[u8] = b"\x09\x02\x02id\x01\x07\x01\x01\x09";
     let expected = Options {
         starter: Starter::Token("id".to_owned()),
         warm_up: Some(Duration::from_micros(7)),

@@ -76,7 +76,12 @@ impl NodeHandle {
         if connectivity == Connectivity::Alone {
             return Ok(true);
         }
-        Ok(self.wait_for_acks(1).await? > 0)
+        let subscription = self.call_driver(|driver| {
+            let id = driver.engine.request_ack_from_any_node(driver.now());
+            driver.acks.subscribe(id)
+        });
+        let acks = subscription.await?.await.map_err(|_| Stopped)?;
+        Ok(acks > 0)
     }
 }
 
