@@ -5,6 +5,7 @@ on:
   schedule:
     - cron: "17 3 * * *"
   workflow_dispatch:
+  workflow_call:
 
 permissions:
   contents: read
@@ -21,6 +22,8 @@ jobs:
         group: [native, browser, hundred, wasm-core]
     steps:
       - uses: actions/checkout@v7
+        with:
+          persist-credentials: false
       - name: Rust
         run: |
           rustup toolchain install stable --profile minimal
@@ -31,3 +34,8 @@ jobs:
       # rust-cache keeps empty directories here, which would pass for installed tools.
       - run: rm -rf target/tools
       - run: cargo xtask test ${{ matrix.group }}
+
+  system:
+    uses: ./.github/workflows/system.yml
+    with:
+      nightly: true

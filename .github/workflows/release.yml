@@ -1,4 +1,5 @@
-# Publishes a release and deploys the dashboard to GitHub Pages when a version tag is pushed.
+# Publishes a release and deploys the dashboard to GitHub Pages when a version tag is pushed. A tag with a suffix, such as
+# `v0.4.0-rc.1`, publishes a prerelease and deploys nothing.
 #
 # Before the first release, change two repository settings. Otherwise the files are published, but the deployment fails.
 #
@@ -14,23 +15,50 @@ permissions:
   contents: read
 
 jobs:
+  ci:
+    uses: ./.github/workflows/ci.yml
+
+  nightly:
+    uses: ./.github/workflows/nightly.yml
+
+  released:
+    runs-on: ubuntu-latest
+    timeout-minutes: 120
+    steps:
+      - uses: actions/checkout@v7
+        with:
+          persist-credentials: false
+          # The earlier releases are built from the history.
+          fetch-depth: 0
+      - name: Rust
+        run: |
+          rustup toolchain install stable --profile minimal
+          rustup default stable
+      - run: cargo xtask released
+
   make:
+    needs: [ci, nightly, released]
     runs-on: ubuntu-latest
     timeout-minutes: 60
     permissions:
       contents: write
     steps:
       - uses: actions/checkout@v7
+        with:
+          persist-credentials: false
       - name: Check that the tag matches the version
         run: grep -q "^version = \"${GITHUB_REF_NAME#v}\"$" Cargo.toml
       - name: Extract the release notes
-        # Takes this version's section of the changelog and makes its relative links absolute.
+        # Takes this version's section of the changelog and makes its relative links absolute. A prerelease uses the section
+        # of the version that it precedes.
         run: |
           files="$GITHUB_SERVER_URL/$GITHUB_REPOSITORY/blob/$GITHUB_REF_NAME"
-          awk -v version="${GITHUB_REF_NAME#v}" '/^## / { keep = ($2 == version); next } keep' CHANGELOG.md |
+          version="${GITHUB_REF_NAME#v}"
+          version="${version%%-*}"
+          awk -v version="$version" '/^## / { keep = ($2 == version); next } keep' CHANGELOG.md |
             sed -E "s|\]\(([^):]+)\)|]($files/\1)|g" > "$RUNNER_TEMP/notes.md"
           if [ ! -s "$RUNNER_TEMP/notes.md" ]; then
-            echo "CHANGELOG.md has no section for ${GITHUB_REF_NAME#v}" >&2
+            echo "CHANGELOG.md has no section for $version" >&2
             exit 1
           fi
       - name: Rust
@@ -38,9 +66,10 @@ jobs:
           rustup toolchain install stable --profile minimal
           rustup default stable
       - run: cargo xtask dist
-      - run: gh release create "$GITHUB_REF_NAME" --verify-tag --notes-file "$RUNNER_TEMP/notes.md" target/dist/*
+      - run: gh release create "$GITHUB_REF_NAME" --verify-tag --prerelease="$PRERELEASE" --notes-file "$RUNNER_TEMP/notes.md" target/dist/*
         env:
           GH_TOKEN: ${{ github.token }}
+          PRERELEASE: ${{ contains(github.ref_name, '-') }}
       - run: mkdir target/page && tar xzf target/dist/rumormill-*-page.tar.gz -C target/page --strip-components 1
       - uses: actions/upload-pages-artifact@v5
         with:
@@ -48,6 +77,7 @@ jobs:
 
   page:
     needs: make
+    if: ${{ !contains(github.ref_name, '-') }}
     runs-on: ubuntu-latest
     permissions:
       pages: write
