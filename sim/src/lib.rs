@@ -62,7 +62,7 @@ pub use latency::Latency;
 pub use machine::MachineView;
 pub use scenario::{
     Act, Condition, Defect, ExtendedScenario, Network, RolloutRule, RolloutStep, Scenario, ScenarioError,
-    Start, Symptom, Timed, TimedCondition,
+    ServiceBehaviour, Start, StartOptions, Symptom, Timed, TimedCondition,
 };
 #[cfg_attr(not(semver_checks), doc(hidden))]
 pub use scenarios::trace_hash_of;

@@ -260,7 +260,12 @@ impl ActiveRollout {
             return false;
         }
         match status.stage() {
-            Stage::Live => status.first_pending().is_none() && may_proceed(status, store, machine),
+            Stage::Live => {
+                // A participant that was cut off during its soak has all passes, but none of the later failures.
+                // Leaving the decision to the first one costs no progress, because all of them must be running.
+                let is_first = status.plan.participants().next() == Some(&store.writer().node);
+                is_first && status.first_pending().is_none() && may_proceed(status, store, machine)
+            }
             // The closed plan has arrived without the commit, which may have been lost together with its writer.
             Stage::Committed => status.current == Some(status.plan.base),
             Stage::AwaitingBase | Stage::Stopped(_) => false,
@@ -353,7 +358,7 @@ fn is_starter_revoked(plan: &Plan, machine: &dyn Machine) -> bool {
     matches!(&plan.options.starter, Starter::Token(id) if machine.is_revoked(id))
 }
 
-/// Returns how long a node waits before it commits or closes a plan.
+/// Returns how long a node waits before it closes a plan or repeats a commit.
 ///
 /// Duplicates are safe, but every node would store and broadcast each of them. The first participant therefore acts
 /// immediately, and each later turn has twice as many participants as the previous one.

@@ -11,8 +11,8 @@
 //!    health checks that started after the soak, once the consumers have confirmed again.
 //! 4. Failed checks after the warm-up, a failed command, a change of consumers, a restart, the deadline, an abort or the
 //!    revocation of its token end the rollout.
-//! 5. A node that sees a live plan whose participants have all passed and still run writes the value to the key, with the
-//!    plan's timestamp.
+//! 5. When all participants of a live plan have passed and still run, the first of them writes the value to the key, with
+//!    the plan's timestamp. Any node repeats that write if it is lost.
 //! 6. A node that sees an ended plan *closes* it: it replaces the value in the plan with the outcome.
 //!
 //! Nothing here modifies the store or performs I/O. The functions return [`Write`]s, which the driver applies.

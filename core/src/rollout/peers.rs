@@ -36,12 +36,16 @@ pub fn lists_peers(engine: &Engine<Store>) -> Option<bool> {
     Some(peers.any(|member| member.status != Status::Left))
 }
 
-/// Returns the generation of `node`, unless it is down, has left or is unknown.
+/// Returns the generation of `node`, unless it is suspected, is down, has left or is unknown.
 pub fn running_generation(engine: &Engine<Store>, node: &NodeId) -> Option<Generation> {
     let member = engine.members().member(node)?;
     // A node that is cut off keeps outdated records of the members that it does not probe itself.
     let is_record_current = node == engine.id() || is_connected(engine);
-    if is_record_current && member.status.is_active() { Some(member.generation) } else { None }
+    if is_record_current && member.status != Status::Suspect && member.status.is_active() {
+        Some(member.generation)
+    } else {
+        None
+    }
 }
 
 fn is_connected(engine: &Engine<Store>) -> bool {

@@ -147,7 +147,7 @@ pub struct Violation {
 }
 
 impl Violation {
-    /// Returns the number of the violated guarantee of staged rollouts, from 1 to 7.
+    /// Returns the number of the violated guarantee of staged rollouts, from 1 to 8.
     pub fn rollout_guarantee(&self) -> Option<u8> {
         let (label, _) = self.what.split_once(':')?;
         label.strip_prefix('G')?.parse().ok()

@@ -2,6 +2,8 @@
 //!
 //! To omit a rule of the protocol, the agent supplies false facts. The state machine has no switches.
 
+use super::environment::MachineContext;
+use super::records::MachineEvent;
 use crate::scenario::RolloutRule;
 use rumormill_core::ordered::Map;
 use rumormill_core::rollout::{self, CheckLog, Checks, Mark, RolloutId, Rollouts, ServiceState};
@@ -63,8 +65,8 @@ impl RolloutAgent {
         self.running_check.get_or_insert(HealthCheckRun { started_at, has_passed }).has_passed &= has_passed;
     }
 
-    /// Records the running check. The service is unhealthy after `threshold` consecutive failures.
-    pub(crate) fn finish_health_check(&mut self, threshold: u32) {
+    /// Records the running check. Only consecutive failures make the service unhealthy.
+    pub(crate) fn finish_health_check(&mut self, context: &mut MachineContext<'_>) {
         let Some(check) = self.running_check.take() else { return };
         if check.has_passed {
             self.check_log.record_pass(check.started_at);
@@ -72,6 +74,8 @@ impl RolloutAgent {
             self.is_healthy = true;
             return;
         }
+        let threshold = context.environment.service.failures;
+        context.record(MachineEvent::CheckFailed { started_at: check.started_at, threshold });
         self.check_log.record_failure("the service did not respond", threshold, check.started_at);
         self.consecutive_failures += 1;
         if self.consecutive_failures >= threshold {
@@ -118,10 +122,22 @@ impl rollout::Machine for LocalFacts<'_> {
                 consumer.rejection = None;
             }
         }
+        if self.omitted_rules.contains(&RolloutRule::AccumulatedFailures) && self.agent.is_healthy() {
+            state.checks.failed = None;
+        }
+        if self.omitted_rules.contains(&RolloutRule::WarmUp)
+            && !self.agent.is_healthy()
+            && let Some(failed) = &mut state.checks.failed
+        {
+            failed.since = self.now + rollout::DEADLINE_MAX;
+        }
         state
     }
 
     fn running_generation(&self, node: &NodeId) -> Option<Generation> {
+        if self.omitted_rules.contains(&RolloutRule::LiveParticipants) {
+            return Some(Generation::default());
+        }
         rollout::running_generation(self.engine, node)
     }
 

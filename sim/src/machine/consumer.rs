@@ -27,6 +27,8 @@ pub(crate) struct Consumer {
     pub(crate) key: Key,
     /// Whether the loaded value has shown its symptom.
     pub(crate) has_broken_service: bool,
+    /// The end of the latest restart of the service.
+    pub(crate) restart_ends_at: Instant,
     reload_duration: Duration,
     loaded_output: ConsumerOutput,
     /// The last stable value that was loaded, which is saved on the disk.
@@ -51,6 +53,7 @@ impl Consumer {
             index,
             key,
             has_broken_service: false,
+            restart_ends_at: Instant::ZERO,
             reload_duration,
             loaded_output: ConsumerOutput::default(),
             saved_stable_value: None,
@@ -229,8 +232,12 @@ impl Consumer {
     fn start_reload(&mut self, output: ConsumerOutput, context: &mut MachineContext<'_>) {
         let Some(process) = &mut self.process else { return };
         // A commit leaves the file unchanged, and needs no command.
-        let duration =
-            if output.value == self.loaded_output.value { Duration::ZERO } else { self.reload_duration };
+        let needs_command = output.value != self.loaded_output.value;
+        let duration = if needs_command { self.reload_duration } else { Duration::ZERO };
+        let service = context.environment.service;
+        if needs_command && service.restarts && self.loaded_output.value.is_some() {
+            self.restart_ends_at = context.now + duration + service.startup_us;
+        }
         process.output_being_loaded = Some(output);
         context.set_timer(Timer::CommandEnd { consumer: self.index }, duration);
     }

@@ -2,7 +2,7 @@
 
 use super::records::{MachineEvent, MachineRecord};
 use crate::queue::{EventQueue, Scheduled};
-use crate::scenario::{Defect, RolloutRule};
+use crate::scenario::{Defect, RolloutRule, ServiceBehaviour, StartOptions};
 use rumormill_core::ordered::Map;
 use rumormill_core::store::Value;
 use rumormill_core::{Duration, Instant};
@@ -38,6 +38,8 @@ pub(crate) enum Timer {
 pub(crate) struct MachineEnvironment {
     pub(crate) value_defects: Vec<Defect>,
     pub(crate) omitted_rules: Vec<RolloutRule>,
+    pub(crate) service: ServiceBehaviour,
+    pub(crate) start_options: StartOptions,
     /// The log, if checkers read it.
     pub(crate) records: Option<Vec<MachineRecord>>,
     /// The pending timers of each machine. Any other timer in the queue has been cancelled or replaced.

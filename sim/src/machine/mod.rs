@@ -12,9 +12,9 @@ pub(crate) use consumer::Consumer;
 pub(crate) use environment::{MachineContext, MachineEnvironment, Timer};
 pub(crate) use records::{MachineEvent, MachineRecord};
 
-use rumormill_core::Duration;
 use rumormill_core::rollout::RolloutId;
 use rumormill_core::store::Value;
+use rumormill_core::{Duration, Instant};
 
 /// The state of a machine's modelled service.
 #[non_exhaustive]
@@ -57,6 +57,13 @@ impl Machine {
 
     pub(crate) fn is_service_broken(&self) -> bool {
         self.is_powered_off || self.consumers.iter().any(|consumer| consumer.has_broken_service)
+    }
+
+    /// Runs a health check, and returns `true` if it passes.
+    pub(crate) fn run_health_check(&mut self, now: Instant) -> bool {
+        let has_failed = std::mem::take(&mut self.has_failed_since_last_check);
+        let is_restarting = self.consumers.iter().any(|consumer| now < consumer.restart_ends_at);
+        !has_failed && !is_restarting && !self.is_service_broken()
     }
 
     pub(crate) fn power_off(&mut self, context: &mut MachineContext<'_>) {

@@ -2,7 +2,7 @@
 
 use rumormill_core::rollout::{Plan, RolloutId, ValueVersion};
 use rumormill_core::store::{Key, Value};
-use rumormill_core::{Generation, Hlc, Instant};
+use rumormill_core::{Generation, Hlc, Instant, NodeId};
 
 #[derive(Debug, Clone)]
 pub(crate) struct MachineRecord {
@@ -33,6 +33,8 @@ pub(crate) enum MachineEvent {
         consumers: Vec<u32>,
         generation: Generation,
         data_since: Generation,
+        /// The members that the node listed as neither down nor left.
+        running_members: Vec<NodeId>,
     },
     /// The node sent a staged value to a consumer while reads of the key returned `current`.
     Served {
@@ -46,6 +48,8 @@ pub(crate) enum MachineEvent {
         id: RolloutId,
         write_id: Option<u64>,
         superseded: Vec<Hlc>,
+        /// The members that the node listed as neither down nor left.
+        running_members: Vec<NodeId>,
     },
     /// The service now uses this value from a consumer. `rollout` is set if the value is staged.
     Loaded {
@@ -56,6 +60,11 @@ pub(crate) enum MachineEvent {
     /// The value from this consumer broke the service.
     Broke {
         consumer: u32,
+    },
+    /// A check has failed. Its start is on the node's clock, and `threshold` failures must fail a participant.
+    CheckFailed {
+        started_at: Instant,
+        threshold: u32,
     },
     ConsumerStopped {
         consumer: u32,

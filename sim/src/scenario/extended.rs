@@ -1,6 +1,6 @@
 //! Scenarios with the faults that were added after [`Scenario`] and [`Act`](super::Act) were frozen.
 
-use super::{ACTS_MAX, Defect, RolloutStep, SLOW_MAX, Scenario, ScenarioError, Symptom};
+use super::{ACTS_MAX, RolloutStep, SLOW_MAX, Scenario, ScenarioError};
 use rumormill_core::Duration;
 use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize};
@@ -102,9 +102,9 @@ impl ExtendedScenario {
     /// Returns `true` if an action or a harmful value can cut the power of a machine.
     pub(crate) fn has_power_cuts(&self) -> bool {
         self.base.has_power_cuts()
-            || self.rollout_steps().any(|step| {
-                matches!(step, RolloutStep::Defect(Defect { symptom: Symptom::KillsMachine, .. }))
-            })
+            || self
+                .rollout_steps()
+                .any(|step| matches!(step, RolloutStep::Defect(defect) if defect.symptom.cuts_power()))
     }
 }
 

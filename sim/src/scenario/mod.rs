@@ -9,7 +9,7 @@ mod rollout;
 pub use act::{Act, DRIFT_PPM_MAX, SKEW_MAX, SLOW_MAX, TURN_MIN};
 pub use error::ScenarioError;
 pub use extended::{Condition, ExtendedScenario, TimedCondition};
-pub use rollout::{Defect, RolloutRule, RolloutStep, Symptom};
+pub use rollout::{Defect, RolloutRule, RolloutStep, ServiceBehaviour, StartOptions, Symptom};
 
 use crate::latency::Latency;
 use rumormill_core::config::{FirstRound, Tuning};

@@ -86,6 +86,40 @@ pub enum RolloutStep {
     },
     /// Makes all nodes ignore a rule of the protocol, to show what the rule prevents.
     OmitRule(RolloutRule),
+    /// Sets how all services load a value, and how they are checked.
+    Service(ServiceBehaviour),
+    /// Sets the options of all later [`Start`](Self::Start) steps.
+    Options(StartOptions),
+}
+
+/// The behaviour of the modelled services. By default they reload without an outage, and one failed check counts.
+#[non_exhaustive]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct ServiceBehaviour {
+    /// Whether a service is down while a command replaces its value.
+    pub restarts: bool,
+    /// How long a restarting service stays down after the command has returned, in microseconds.
+    pub startup_us: Duration,
+    /// The number of failed checks that make a service unhealthy, or fail a participant.
+    pub failures: u32,
+}
+
+impl Default for ServiceBehaviour {
+    fn default() -> Self {
+        Self { restarts: false, startup_us: Duration::ZERO, failures: 1 }
+    }
+}
+
+/// Further options of a rollout.
+#[non_exhaustive]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct StartOptions {
+    /// The time for which failed checks are tolerated, in microseconds. By default, it is the duration of the command.
+    pub warm_up_us: Option<Duration>,
+    /// Whether unhealthy participants start.
+    pub repair: bool,
 }
 
 /// The harm that some values do.
@@ -118,6 +152,10 @@ pub enum Symptom {
     KillsNode,
     /// The machine loses power, and boots two seconds later.
     KillsMachine,
+    /// The service keeps crashing and restarting, so that every second check fails.
+    CrashLoop,
+    /// The machine loses power for 30 seconds, which is normally long enough for its peers to mark it as down.
+    HaltsMachine,
 }
 
 /// A rule of the rollout protocol.
@@ -139,6 +177,18 @@ pub enum RolloutRule {
     Commit,
     /// The commit has the plan's timestamp.
     PlanTimestamp,
+    /// Failed checks count even if they are not consecutive.
+    AccumulatedFailures,
+    /// Failed checks are tolerated during the warm-up.
+    WarmUp,
+    /// A node neither starts nor commits while an earlier participant is down or unknown.
+    LiveParticipants,
+}
+
+impl Symptom {
+    pub(crate) fn cuts_power(self) -> bool {
+        matches!(self, Self::KillsMachine | Self::HaltsMachine)
+    }
 }
 
 impl Defect {
@@ -184,6 +234,15 @@ impl RolloutStep {
             Self::Abort { key, .. } | Self::Purge { key, .. } => {
                 Key::new(key).map_err(ScenarioError::Key)?;
             }
+            Self::Service(service) if service.startup_us > SLOW_MAX => {
+                return Err(ScenarioError::Slow(service.startup_us));
+            }
+            Self::Service(service) if service.failures == 0 => {
+                return Err(ScenarioError::from_rollout_message("the number of failures must be at least 1"));
+            }
+            Self::Options(options) if options.warm_up_us > Some(DEADLINE_MAX) => {
+                return Err(ScenarioError::from_rollout_message("the warm-up must be at most 7 days"));
+            }
             _ => {}
         }
         Ok(())
@@ -200,7 +259,7 @@ impl RolloutStep {
             | Self::StartConsumer { node, .. }
             | Self::RelayOnly { node }
             | Self::FailMarks { node } => std::slice::from_ref(node),
-            Self::OmitRule(_) => &[],
+            Self::OmitRule(_) | Self::Service(_) | Self::Options(_) => &[],
         }
     }
 }

@@ -15,6 +15,9 @@ const CHECK_DURATION: Duration = Duration::from_millis(20);
 /// Time after which a node or machine that a value has killed starts again.
 const RESTART_DELAY: Duration = Duration::from_secs(2);
 
+/// Time after which a machine that a value has halted starts again.
+const HALT_DURATION: Duration = Duration::from_secs(30);
+
 /// After this many crashes of a machine, fatal values only fail its checks. A run can therefore settle even if such a
 /// value has become stable.
 const KILLS_MAX: u32 = 4;
@@ -109,16 +112,15 @@ impl Sim {
             Timer::CheckStart => {
                 context.set_timer(Timer::CheckStart, machine.health_check_interval);
                 if is_node_running {
-                    let has_failed = std::mem::take(&mut machine.has_failed_since_last_check)
-                        || machine.is_service_broken();
-                    machine.agent.start_health_check(!has_failed, context.node_time);
+                    let has_passed = machine.run_health_check(context.now);
+                    machine.agent.start_health_check(has_passed, context.node_time);
                     context.set_timer(Timer::CheckEnd, CHECK_DURATION);
                 }
             }
             Timer::CheckEnd => {
                 if is_node_running {
                     let was_healthy = machine.agent.is_healthy();
-                    machine.agent.finish_health_check(1);
+                    machine.agent.finish_health_check(&mut context);
                     if machine.agent.is_healthy() != was_healthy {
                         self.decide_rollouts_unless_idle(node);
                     }
@@ -198,15 +200,19 @@ impl Sim {
         let consumer = &mut machine.consumers[index as usize];
         let defect = consumer.loaded_value().and_then(|value| context.defect_of(value));
         let symptom = defect.expect("loading a harmless value cancels the symptom").symptom;
-        consumer.has_broken_service = true;
         machine.has_failed_since_last_check = true;
+        if symptom == Symptom::CrashLoop {
+            return context.set_timer(Timer::Symptom { consumer: index }, machine.health_check_interval * 2);
+        }
+        consumer.has_broken_service = true;
         context.record(MachineEvent::Broke { consumer: index });
         if symptom == Symptom::FailsChecks || !is_node_up || machine.crashes_caused_by_values >= KILLS_MAX {
             return;
         }
         machine.crashes_caused_by_values += 1;
-        context.set_timer(Timer::Restart, RESTART_DELAY);
-        if symptom == Symptom::KillsMachine {
+        let downtime = if symptom == Symptom::HaltsMachine { HALT_DURATION } else { RESTART_DELAY };
+        context.set_timer(Timer::Restart, downtime);
+        if symptom.cuts_power() {
             self.power_off_disk_and_service(node);
         }
         self.crash(node).expect("the node is running");

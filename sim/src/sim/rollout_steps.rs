@@ -43,7 +43,12 @@ impl Sim {
                     deadline: deadline_us,
                     allows_unchecked: false,
                     token: String::new(),
-                    options: Options { starter: Starter::NoToken, ..Options::default() },
+                    options: Options {
+                        starter: Starter::NoToken,
+                        warm_up: self.environment.start_options.warm_up_us,
+                        repairs: self.environment.start_options.repair,
+                        ..Options::default()
+                    },
                 };
                 self.start_rollout(node, proposal)?;
             }
@@ -90,6 +95,8 @@ impl Sim {
                 machine.fails_to_save_start_marks = true;
             }
             RolloutStep::OmitRule(rule) => self.environment.omitted_rules.push(rule),
+            RolloutStep::Service(service) => self.environment.service = service,
+            RolloutStep::Options(options) => self.environment.start_options = options,
         }
         Ok(())
     }
@@ -180,7 +187,7 @@ fn describe_refusal(error: StartError) -> ScenarioError {
         StartError::Ineligible => "only a register without a TTL can be rolled out",
         StartError::KeyTooLong | StartError::TooLarge => "the key or the plan is too large for a rollout",
         StartError::NoParticipants => "no machine has a consumer of the key; deploy one first",
-        StartError::Deadline(_) => "the deadline must exceed the soak time of all waves",
+        StartError::Deadline(_) => "the deadline must exceed the soak and warm-up time of all waves",
         StartError::Running(_) => "a rollout is running; wait until it ends, or abort it",
         StartError::FutureTimestamp => "the key's timestamp is in the future; correct the clocks",
     })

@@ -6,7 +6,7 @@ use crate::scenario::RolloutRule;
 use rumormill_core::engine::Readiness;
 use rumormill_core::rollout::{Action, PREFIX, Report, RolloutId, Status, ValueVersion, Write};
 use rumormill_core::store::{Key, Value};
-use rumormill_core::{Duration, Hlc, Store, record};
+use rumormill_core::{Duration, Hlc, NodeId, Store, record};
 
 /// Time until a task or a local client reacts to a change.
 const REACTION_TIME: Duration = Duration::from_millis(1);
@@ -150,10 +150,14 @@ impl Sim {
                     self.store_if_ready(node).expect("the node is ready").register_writes(&write.key);
                 let superseded = writes.iter().map(|write| Hlc(write.stamp_us)).collect();
                 let key = write.key.clone();
+                let running_members = self.running_members(node);
                 self.apply_rollout_write(node, write);
                 let (_, write_id) =
                     self.store_if_ready(node).expect("the node is ready").register_writes(&key);
-                self.record_machine_event(node, MachineEvent::Committed { id, write_id, superseded });
+                self.record_machine_event(
+                    node,
+                    MachineEvent::Committed { id, write_id, superseded, running_members },
+                );
             }
         }
     }
@@ -162,6 +166,7 @@ impl Sim {
     fn notify_consumers_of_staged_value(&mut self, node: u32) {
         let generation = self.hosts[node].generation;
         let data_since = self.hosts[node].data_kept_since;
+        let running_members = self.running_members(node);
         let (machine, mut context) = self.machine_mut(node);
         let staged = machine.agent.rollouts.staged().next();
         let staged_id = staged.map(|staged| staged.plan.id);
@@ -170,12 +175,24 @@ impl Sim {
         }
         if let Some(staged) = staged {
             let consumers = machine.agent.connected_consumers(&staged.plan.key);
-            context.record(MachineEvent::Staged { id: staged.plan.id, consumers, generation, data_since });
+            context.record(MachineEvent::Staged {
+                id: staged.plan.id,
+                consumers,
+                generation,
+                data_since,
+                running_members,
+            });
         }
         machine.agent.staged_id = staged_id;
         for consumer in &machine.consumers {
             consumer.poll_after(REACTION_TIME, &mut context);
         }
+    }
+
+    fn running_members(&self, node: u32) -> Vec<NodeId> {
+        let engine = self.hosts[node].engine.as_ref().expect("the node is ready");
+        let running = engine.members().iter().filter(|member| !member.status.is_gone());
+        running.map(|member| member.id.clone()).collect()
     }
 
     pub(super) fn schedule_rollout_timer(&mut self, node: u32) {

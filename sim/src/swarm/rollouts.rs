@@ -8,7 +8,8 @@ use super::picker::Picker;
 use super::{ScenarioDraft, conditions, end_faults_and_enable_repair, faults, races, setup};
 use crate::checkers::Bounds;
 use crate::scenario::{
-    Act, Condition, Defect, ExtendedScenario, RolloutStep, Scenario, Symptom, TimedCondition,
+    Act, Condition, Defect, ExtendedScenario, RolloutStep, Scenario, ServiceBehaviour, StartOptions, Symptom,
+    TimedCondition,
 };
 use rumormill_core::{Duration, Strategy};
 
@@ -26,6 +27,7 @@ struct RolloutScenarioGenerator {
     conditions: Vec<TimedCondition>,
     keys: &'static [&'static str],
     soak: Duration,
+    warm_up: Option<Duration>,
 }
 
 pub(super) fn generate_rollout_scenario(seed: u64) -> ExtendedScenario {
@@ -34,6 +36,7 @@ pub(super) fn generate_rollout_scenario(seed: u64) -> ExtendedScenario {
     let has_race = generator.picker.chance(if has_faults { 30 } else { 70 });
     let ample_deadline = generator.ample_deadline();
     generator.deploy_consumers();
+    generator.configure_services();
     generator.skew_clocks();
     if has_faults {
         generator.add_contested_rollouts();
@@ -87,7 +90,10 @@ impl RolloutScenarioGenerator {
             },
             conditions: Vec::new(),
             keys: if picker.chance(20) { &[MAIN_KEY, OTHER_KEY] } else { &[MAIN_KEY] },
-            soak: Duration::from_millis(picker.pick(&[0, 300, 1_000, 2_000])),
+            soak: Duration::from_millis(picker.pick(&[0, 300, 1_000, 2_000, 5_000])),
+            warm_up: picker
+                .pick_weighted(&[(6, None), (1, Some(500)), (2, Some(3_000))])
+                .map(Duration::from_millis),
             picker,
         }
     }
@@ -96,7 +102,7 @@ impl RolloutScenarioGenerator {
     fn ample_deadline(&self) -> Duration {
         let draft = &self.draft;
         let bounds = Bounds::of(&draft.tuning, &draft.network, draft.node_count, draft.faults_until);
-        (bounds.expect("the generated settings converge").equal + Duration::from_secs(15)) * 4
+        (bounds.expect("the generated settings converge").equal + Duration::from_secs(22)) * 4
     }
 
     fn deploy_consumers(&mut self) {
@@ -120,6 +126,17 @@ impl RolloutScenarioGenerator {
         }
     }
 
+    fn configure_services(&mut self) {
+        let service = ServiceBehaviour {
+            restarts: self.picker.chance(50),
+            startup_us: Duration::from_millis(self.picker.pick(&[0, 0, 1_000])),
+            failures: self.picker.pick(&[1, 1, 2, 2, 4]),
+        };
+        self.schedule(Duration::ZERO, RolloutStep::Service(service));
+        let options = StartOptions { warm_up_us: self.warm_up, repair: self.picker.chance(20) };
+        self.schedule(Duration::ZERO, RolloutStep::Options(options));
+    }
+
     /// Repeats the start command, which the nodes refuse until the previous rollout has ended.
     fn add_good_rollouts(&mut self, deadline: Duration) {
         let mut at = FIRST_START;
@@ -130,9 +147,15 @@ impl RolloutScenarioGenerator {
     }
 
     fn add_contested_rollouts(&mut self) {
+        if self.picker.chance(5) {
+            // Only a repair can replace this stable value.
+            let defect = Defect::new("first", Symptom::FailsChecks, Duration::ZERO);
+            self.schedule(Duration::ZERO, RolloutStep::Defect(defect));
+        }
         let mut at = FIRST_START;
         for _ in 0..self.picker.between(1, 6) {
-            let deadline = self.soak * 3 + Duration::from_secs(self.picker.pick(&[3, 10, 20]));
+            let wave_duration = self.soak + self.warm_up.unwrap_or_default();
+            let deadline = wave_duration * 3 + Duration::from_secs(self.picker.pick(&[3, 10, 20]));
             let value = self.add_rollout_start(at, deadline);
             if self.picker.chance(45) {
                 self.add_value_defect(value);
@@ -169,9 +192,16 @@ impl RolloutScenarioGenerator {
             (1, Symptom::Rejected),
             (1, Symptom::KillsNode),
             (1, Symptom::KillsMachine),
+            (2, Symptom::CrashLoop),
+            (2, Symptom::HaltsMachine),
         ]);
-        let after_soak = self.soak + Duration::from_millis(self.picker.between(0, 5_000));
-        let after_us = self.picker.pick(&[Duration::ZERO, self.soak / 2, self.soak * 99 / 100, after_soak]);
+        let after_soak = self.soak
+            + self.warm_up.unwrap_or_default()
+            + Duration::from_millis(self.picker.between(0, 5_000));
+        let after_us = match symptom {
+            Symptom::HaltsMachine => after_soak,
+            _ => self.picker.pick(&[Duration::ZERO, self.soak / 2, self.soak * 99 / 100, after_soak]),
+        };
         let nodes = self.random_nodes();
         self.schedule(Duration::ZERO, RolloutStep::Defect(Defect { prefix, symptom, after_us, nodes }));
     }

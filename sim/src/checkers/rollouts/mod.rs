@@ -7,11 +7,12 @@ mod single_attempt;
 mod overrides;
 mod settling;
 mod progress;
+mod live_participants;
 
 use super::Checker;
 use crate::scenario::ExtendedScenario;
 
-/// Returns the checkers of G1 to G7. Each of their messages starts with `G` and the number of the guarantee.
+/// Returns the checkers of G1 to G8. Each of their messages starts with `G` and the number of the guarantee.
 pub(super) fn rollout_checkers(scenario: &ExtendedScenario) -> Vec<Box<dyn Checker>> {
     if scenario.rollout_steps().next().is_none() {
         return Vec::new();
@@ -23,5 +24,6 @@ pub(super) fn rollout_checkers(scenario: &ExtendedScenario) -> Vec<Box<dyn Check
         Box::new(overrides::RolloutOverrideChecker::default()),
         Box::new(settling::RolloutSettlingChecker::new(scenario)),
         Box::new(progress::RolloutProgressChecker::new(scenario)),
+        Box::new(live_participants::LiveParticipantsChecker::default()),
     ]
 }

@@ -72,7 +72,7 @@ impl Checker for RolloutOverrideChecker {
             MachineEvent::ClientWrote { version: Some(version), known: Some(known), .. } => {
                 self.overriding_write_stamps.entry(*known).or_default().insert(version.stamp);
             }
-            MachineEvent::Committed { id, write_id, superseded } => {
+            MachineEvent::Committed { id, write_id, superseded, .. } => {
                 if let Some(write_id) = write_id {
                     self.rollout_by_commit_write_id.insert(*write_id, *id);
                 }

@@ -1,14 +1,18 @@
-//! G7: without faults, a good rollout commits, provided that its deadline allows for all waves.
+//! G7: without faults, a good rollout commits, provided that its deadline allows for all waves, and its warm-up
+//! for a restart of the service.
 
 use crate::checkers::Bounds;
 use crate::checkers::{CheckContext, Checker, Property};
 use crate::machine::{MachineEvent, MachineRecord};
-use crate::scenario::{Act, Condition, ExtendedScenario, RolloutStep};
-use rumormill_core::rollout::{Plan, ValueVersion};
+use crate::scenario::{Act, Condition, ExtendedScenario, RolloutStep, ServiceBehaviour};
+use rumormill_core::rollout::{DEFAULT_WARM_UP_MAX, Plan, ValueVersion};
 use rumormill_core::state::hlc::AHEAD_MAX;
 use rumormill_core::store::Key;
 use rumormill_core::{Duration, Instant};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// An upper bound on the time in which a consumer receives and confirms a value, apart from its command.
+const POLL_DELAY_MAX: Duration = Duration::from_secs(1);
 
 pub(super) struct RolloutProgressChecker {
     /// The time that a wave may take beyond its soak. It is absent after a fault or a conflicting write.
@@ -44,18 +48,38 @@ fn allowed_wave_overhead(scenario: &ExtendedScenario) -> Option<Duration> {
         }
     }
     let mut machine_delay = Duration::ZERO;
+    let mut service = ServiceBehaviour::default();
+    let mut warm_up = None;
+    let mut keys = BTreeSet::new();
     for timed in &scenario.conditions {
         match timed.condition {
             Condition::Rollout(RolloutStep::Start { .. }) => {}
             _ if !timed.at_us.is_zero() => return None,
             Condition::Rollout(RolloutStep::RelayOnly { .. } | RolloutStep::OmitRule(_)) => {}
-            Condition::Rollout(RolloutStep::Deploy { command_us, check_us, .. }) => {
+            Condition::Rollout(RolloutStep::Service(behaviour)) => service = behaviour,
+            Condition::Rollout(RolloutStep::Options(options)) => warm_up = options.warm_up_us,
+            Condition::Rollout(RolloutStep::Deploy { ref key, command_us, check_us, .. }) => {
+                keys.insert(key);
                 machine_delay = machine_delay.max((command_us + check_us) * 2);
             }
             _ => return None,
         }
     }
+    // A change of a second key can restart the service during a soak.
+    if service.restarts && (keys.len() > 1 || !is_restart_covered(warm_up, service.startup_us, scenario)) {
+        return None;
+    }
+    machine_delay = machine_delay + warm_up.unwrap_or_default() + service.startup_us;
     Some(machine_delay + Bounds::of(&base.tuning, &base.network, base.nodes, Duration::ZERO)?.equal)
+}
+
+fn is_restart_covered(warm_up: Option<Duration>, startup: Duration, scenario: &ExtendedScenario) -> bool {
+    // A consumer may have to finish one command before it runs the next.
+    let outage_max = scenario.consumer_command_duration_max() * 2 + startup + POLL_DELAY_MAX;
+    match warm_up {
+        Some(warm_up) => outage_max <= warm_up,
+        None => startup.is_zero() && outage_max <= DEFAULT_WARM_UP_MAX,
+    }
 }
 
 impl Checker for RolloutProgressChecker {

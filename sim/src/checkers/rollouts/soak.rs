@@ -1,5 +1,5 @@
 //! G1 and G2: a value reaches a wave only after all earlier waves have run it, healthy, for the whole soak. It is
-//! committed only after all waves have done so.
+//! committed only after all waves have done so. A healthy soak has fewer failed checks than the threshold.
 
 use crate::checkers::{CheckContext, Checker, Property};
 use crate::machine::{MachineEvent, MachineRecord};
@@ -35,6 +35,19 @@ struct SoakAttempt {
     consumers: Vec<u32>,
     /// The time on the node's clock since which the service has been healthy with the value from all consumers.
     healthy_since: Option<Instant>,
+    failed_check_starts: Vec<Instant>,
+}
+
+impl SoakAttempt {
+    /// Shortens the healthy period until it contains fewer than `threshold` failed checks.
+    fn on_failed_check(&mut self, threshold: u32, started_at: Instant) {
+        self.failed_check_starts.push(started_at);
+        if let Some(healthy_since) = &mut self.healthy_since
+            && let Some(failed_at) = self.failed_check_starts.iter().nth_back(threshold as usize - 1)
+        {
+            *healthy_since = (*healthy_since).max(*failed_at);
+        }
+    }
 }
 
 impl SoakChecker {
@@ -101,8 +114,12 @@ impl Checker for SoakChecker {
                 self.rollouts.insert(plan.id, rollout);
             }
             MachineEvent::Staged { id, consumers, .. } => {
-                service.latest_soak =
-                    Some(SoakAttempt { id: *id, consumers: consumers.clone(), healthy_since: None });
+                service.latest_soak = Some(SoakAttempt {
+                    id: *id,
+                    consumers: consumers.clone(),
+                    healthy_since: None,
+                    failed_check_starts: Vec::new(),
+                });
                 self.rollouts[id].check_earlier_waves_soaked(name)?;
             }
             MachineEvent::Served { id, .. } => self.rollouts[id].check_earlier_waves_soaked(name)?,
@@ -111,6 +128,11 @@ impl Checker for SoakChecker {
                 let previous = service.values_by_consumer.insert(*consumer, value.clone());
                 if previous.flatten() != *value {
                     service.consumers_with_harmful_value.remove(consumer);
+                }
+            }
+            MachineEvent::CheckFailed { started_at, threshold } => {
+                if let Some(soak) = &mut service.latest_soak {
+                    soak.on_failed_check(*threshold, *started_at);
                 }
             }
             MachineEvent::Broke { consumer } => {

@@ -1,3 +1,8 @@
+/// Participants that die, restart or are cut off, and rollouts that compete for them.
+mod participants;
+/// Services that restart, keep crashing or need a repair.
+mod services;
+
 use crate::support::{apply, at, engine, engines, impose, ms, run_for, set, start, within};
 use rumormill_core::rollout::{Cause, PREFIX, REPORT_RETENTION, Stage, Status};
 use rumormill_core::store::{Key, Limits, Value};
@@ -5,6 +10,7 @@ use rumormill_sim::{
     Act, Condition, Defect, ExtendedScenario, RolloutRule, RolloutStep, Scenario, Sim, Symptom,
     check_extended_until_settled, shrink,
 };
+use std::collections::BTreeSet;
 
 const KEY: &str = "config";
 const SOAK_MS: u64 = 2_000;
@@ -29,22 +35,32 @@ fn defect(symptom: Symptom, after_ms: u64) -> RolloutStep {
 }
 
 fn rollout(value: &str) -> RolloutStep {
+    timed_rollout(value, SOAK_MS, DEADLINE_MS)
+}
+
+fn timed_rollout(value: &str, soak_ms: u64, deadline_ms: u64) -> RolloutStep {
     RolloutStep::Start {
         node: 2,
         key: KEY.into(),
         value: value.into(),
         waves: "1,10%,100%".into(),
-        soak_us: ms(SOAK_MS),
-        deadline_us: ms(DEADLINE_MS),
+        soak_us: ms(soak_ms),
+        deadline_us: ms(deadline_ms),
         without_unavailable: false,
     }
 }
 
 /// Returns a cluster whose services all use the value "old".
 fn cluster(nodes: u32) -> Sim {
+    cluster_with(nodes, [deploy(1, CHECK_MS)])
+}
+
+fn cluster_with(nodes: u32, setup: impl IntoIterator<Item = RolloutStep>) -> Sim {
     let limits = Limits { deletes_us: ms(10_000), ..Limits::default() };
     let mut sim = start(Scenario { nodes, limits, until_us: ms(3_600_000), ..Scenario::default() });
-    step(&mut sim, deploy(1, CHECK_MS));
+    for setup_step in setup {
+        step(&mut sim, setup_step);
+    }
     set(&mut sim, 0, KEY, "old");
     run_for(&mut sim, 5_000);
     assert!(all_use(&sim, "old"));
@@ -60,6 +76,16 @@ fn users_of(sim: &Sim, value: &str) -> Vec<u32> {
 
 fn all_use(sim: &Sim, value: &str) -> bool {
     users_of(sim, value).len() == sim.nodes() as usize
+}
+
+/// Runs the simulation, and returns the machines that used `value` meanwhile.
+fn users_during(sim: &mut Sim, duration_ms: u64, value: &str) -> Vec<u32> {
+    let mut users = BTreeSet::new();
+    for _ in 0..duration_ms / 100 {
+        run_for(sim, 100);
+        users.extend(users_of(sim, value));
+    }
+    users.into_iter().collect()
 }
 
 fn stage(sim: &Sim, node: u32) -> Option<Stage> {
@@ -274,11 +300,7 @@ fn without_the_commit_the_outcome_is_false() {
 #[test]
 fn without_the_commit_a_good_rollout_with_an_ample_deadline_stalls() {
     let mut sim = cluster(3);
-    let mut start = rollout("new");
-    if let RolloutStep::Start { deadline_us, .. } = &mut start {
-        *deadline_us = ms(3_000_000);
-    }
-    step(&mut sim, start);
+    step(&mut sim, timed_rollout("new", SOAK_MS, 3_000_000));
     check_rule(&sim, RolloutRule::Commit, 7);
 }
 
