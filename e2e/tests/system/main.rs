@@ -47,10 +47,10 @@ const NAT: Requirement = Requirement {
             nft \"add table t; add chain t c { type nat hook postrouting priority 100; }; add rule t c masquerade\"'",
 };
 const NGINX_MACHINES: Requirement = Requirement {
-    description: "nginx, `ip`, `nsenter` and permission to create nested namespaces",
+    description: "nginx, curl, `ip`, `nsenter` and permission to create nested namespaces",
     probe: "PATH=$PATH:/usr/sbin unshare --map-root-user --mount --net sh -ec 'mount -t tmpfs none /run; \
             ip netns add a; ip link add lan type bridge; ip link add wire type veth; nsenter --version; \
-            ip netns exec a unshare --map-user=1 --map-group=1 nginx -v'",
+            curl --version; ip netns exec a unshare --map-user=1 --map-group=1 nginx -v'",
 };
 const PIDS: Requirement = Requirement {
     description: "permission to create a PID namespace",
@@ -58,8 +58,8 @@ const PIDS: Requirement = Requirement {
 };
 
 macro_rules! trials {
-    ($($requirement:ident: $module:ident::$test:ident,)*) => {
-        vec![$(trial(concat!(stringify!($module), "::", stringify!($test)), $requirement, $module::$test)),*]
+    ($($requirement:ident: $test:path,)*) => {
+        vec![$(trial(stringify!($test), $requirement, $test)),*]
     };
 }
 
@@ -80,6 +80,11 @@ fn main() -> ExitCode {
         NGINX: recipes::nginx_recipe_tracks_healthy_instances,
         OPENSSL: recipes::certificate_recipe_installs_only_valid_pairs,
         NGINX_MACHINES: rollouts::ten_nginx_machines_commit_good_values_and_revert_bad_ones,
+        NGINX_MACHINES: rollouts::restarts::reload_contains_bad_values_and_crash_loops,
+        NGINX_MACHINES: rollouts::restarts::waiting_restart_contains_bad_values_and_crash_loops,
+        NGINX_MACHINES: rollouts::restarts::background_restart_contains_bad_values_and_crash_loops,
+        NGINX_MACHINES: rollouts::restarts::restart_below_the_threshold_needs_no_warm_up,
+        NGINX_MACHINES: rollouts::deaths::machines_that_die_after_their_pass_stop_the_third_wave,
         PYTHON: tutorial::commands_print_the_documented_output,
     ];
     rumormill_e2e::run_trials(trials)

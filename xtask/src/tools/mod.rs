@@ -152,7 +152,13 @@ fn packages(project: &Project, progress: &Progress, path: &OsStr, needs: &[Need]
     if needs.contains(&Need::System) {
         // Daemons are in `/usr/sbin`, which is not on every `PATH`. The tests search that directory as well.
         let has_daemon = |name| process::find(name, Some(OsStr::new("/usr/sbin"))).is_some();
-        let programs = [("nginx", "nginx"), ("openssl", "openssl"), ("ip", "iproute2"), ("nft", "nftables")];
+        let programs = [
+            ("nginx", "nginx"),
+            ("curl", "curl"),
+            ("openssl", "openssl"),
+            ("ip", "iproute2"),
+            ("nft", "nftables"),
+        ];
         wanted.extend(
             programs
                 .into_iter()

@@ -2,7 +2,10 @@
 //!
 //! The test prints its recovery times, but does not assert them.
 
+pub(crate) mod deaths;
 mod network;
+pub(crate) mod restarts;
+mod shop;
 
 use crate::fixture::Group;
 use crate::{LIMIT, until, until_within};
@@ -12,8 +15,10 @@ use std::time::{Duration, SystemTime};
 const GUIDE: &str = include_str!("../../../../docs/rollouts.md");
 
 /// Wraps nginx. It appends each reloaded configuration to `reloads`, and then waits while the file `hold` is not empty.
+/// The validation of a configuration waits while the file `hold-check` is not empty.
 const NGINX: &str = r#"#!/bin/sh -e
 PATH=${PATH#*:}
+while [ -s hold-check ]; do sleep 0.1; done
 case "$*" in *reload) ;; *) exec nginx "$@";; esac
 nginx "$@"
 cat nginx.conf >> reloads
@@ -126,15 +131,13 @@ impl Fleet<'_> {
     fn start_and_kill_operator(&self, value: &str, operator_node: Group) -> String {
         self.wait_until_ready();
         let first = &self.servers[0];
-        // The consumer's commands wait for this lock, so nothing is applied before the kill.
-        let lock =
-            std::fs::File::create(first.directory.join(".nginx.conf.running")).expect("create the lock");
-        lock.lock().expect("take the lock");
+        // Nothing is applied before the kill.
+        first.write("hold-check", "yes");
         let command = self.operator.spawn(&format!("{START} '{value}' --deadline 2m"));
         first.wait_for(STATUS, value);
         drop(command);
         drop(operator_node);
-        drop(lock);
+        first.write("hold-check", "");
         first.run(&format!("{STATUS} --follow"))
     }
 
