@@ -257,7 +257,7 @@ pub struct ParticipantView {
     pub node: String,
     /// The node's latest report. Unless the rollout is running, no participant stages its value.
     pub state: ParticipantState,
-    /// Whether a running rollout waits because this node is down, has left, is unknown or has restarted.
+    /// Whether a running rollout waits because this node is suspected, is down, has left, is unknown or has restarted.
     #[serde(default)]
     pub is_down: bool,
 }

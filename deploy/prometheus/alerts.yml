@@ -120,4 +120,4 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "A rollout has failed"
-          description: "`rumormill rollout list` shows the cause. Check that the service has recovered with the stable value."
+          description: "`rumormill rollout list` shows the cause. Check that the service has recovered. If the value was committed despite the failure, roll it back."

@@ -142,5 +142,5 @@ tests:
           - exp_labels: { severity: warning, job: rumormill }
             exp_annotations:
               summary: "A rollout has failed"
-              description: "`rumormill rollout list` shows the cause. Check that the service has recovered with the stable value."
+              description: "`rumormill rollout list` shows the cause. Check that the service has recovered. If the value was committed despite the failure, roll it back."
       - { alertname: RumormillRolloutFailed, eval_time: 10m, exp_alerts: [] }

@@ -1,8 +1,7 @@
 //! Counts rollouts for the metrics, without reading the closed plans that can no longer count.
 
-use super::view::{is_incident, state};
-use rumormill_api::rollouts::RolloutState;
-use rumormill_core::rollout::{INCIDENT_SPAN, PlanIndex, RolloutId, Status};
+use super::view::{has_recent_failure, is_incident};
+use rumormill_core::rollout::{PlanIndex, RolloutId, Status};
 use rumormill_core::{Duration, Instant, Store};
 use std::collections::BTreeSet;
 
@@ -46,17 +45,10 @@ impl RolloutCounter {
     }
 }
 
-/// Returns `true` if only the version of its key decides whether the rollout is an incident.
-fn has_recent_failure(status: &Status, unix: Instant) -> bool {
-    let Some(failure) = &status.failure else { return false };
-    let ended_at = status.committed_at.unwrap_or_default().max(failure.at);
-    matches!(state(status), RolloutState::Failed | RolloutState::Committed) && unix < ended_at + INCIDENT_SPAN
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-    use rumormill_core::rollout::{self, Options, Proposal};
+    use rumormill_core::rollout::{self, INCIDENT_SPAN, Options, Proposal};
     use rumormill_core::store::{Key, Value};
     use rumormill_core::{Generation, NodeId};
 

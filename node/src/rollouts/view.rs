@@ -11,6 +11,9 @@ use rumormill_core::rollout::{
 use rumormill_core::store::Value;
 use rumormill_core::{Duration, Engine, Instant, NodeId, Store};
 
+/// How long a commit that won against a failure is an incident. The two meet only when their partition has healed.
+const CONTESTED_COMMIT_SPAN: Duration = Duration::from_secs(24 * 3_600);
+
 /// Describes a rollout as this node sees it.
 pub(super) fn rollout(status: &Status, engine: &Engine<Store>, now: Instant) -> RolloutView {
     let unix = engine.state().unix(now);
@@ -62,15 +65,22 @@ pub(super) fn staged_value(staged: &Staged<'_>, now: Instant) -> StagedValue {
 }
 
 pub(super) fn is_incident(status: &Status, unix: Instant) -> bool {
+    let is_committed = status.stage() == Stage::Committed;
+    let final_version = if is_committed { status.plan.target } else { status.plan.base };
+    status.current == Some(final_version) && has_recent_failure(status, unix)
+}
+
+/// Returns `true` if the rollout is an incident unless its key has been written since.
+pub(super) fn has_recent_failure(status: &Status, unix: Instant) -> bool {
     let Some(failure) = &status.failure else { return false };
-    match state(status) {
-        RolloutState::Failed => status.current == Some(status.plan.base) && unix < failure.at + INCIDENT_SPAN,
-        RolloutState::Committed => {
-            let ended_at = status.committed_at.unwrap_or_default().max(failure.at);
-            status.key_has_target() && unix < ended_at + INCIDENT_SPAN
-        }
-        _ => false,
-    }
+    let span = match state(status) {
+        // Every node that is cut off records a missed deadline, which is no evidence against the value.
+        RolloutState::Committed if failure.cause != Cause::Deadline => CONTESTED_COMMIT_SPAN,
+        RolloutState::Committed | RolloutState::Failed => INCIDENT_SPAN,
+        _ => return false,
+    };
+    let ended_at = status.committed_at.unwrap_or_default().max(failure.at);
+    unix < ended_at + span
 }
 
 fn participant(status: &Status, node: &NodeId, engine: &Engine<Store>, unix: Instant) -> ParticipantView {

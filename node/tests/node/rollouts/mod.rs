@@ -1,6 +1,7 @@
 //! Rollouts on nodes in this process, with consumers that use only the documented routes.
 
 mod access;
+mod members;
 mod names;
 mod outcomes;
 mod purge;

@@ -1,10 +1,10 @@
 //! The conditions under which a rollout does not start.
 
-use super::Behaviour::{NoHeartbeats, Unconfirmed};
+use super::Behaviour::{Healthy, NoHeartbeats, Unconfirmed};
 use super::{Consumer, KEY, SERVICE, new_request, prepare, start, wait_for_state};
 use crate::support::{check_problem, cluster, holds, request};
 use rumormill_node::rollouts::{RolloutError, RolloutState};
-use rumormill_node::{Service, Status};
+use rumormill_node::{Health, Service, Status};
 use serde_json::{Value, json};
 use std::time::Duration;
 
@@ -53,6 +53,7 @@ async fn invalid_requests_change_nothing() {
         ("waves", json!("1,0"), "such as"),
         ("deadline_ms", json!(30_000), "must exceed the soak"),
         ("soak_ms", json!(u64::MAX), "must exceed the soak"),
+        ("warm_up_ms", json!(u64::MAX), "must exceed the soak"),
         ("without", json!(["n1"]), "no member has that name"),
         ("binary", json!(true), "list of numbers"),
         ("value", json!("x".repeat(64_000)), "must fit in"),
@@ -81,4 +82,25 @@ async fn invalid_requests_change_nothing() {
     let same_service = post("other", "value", json!(2)).await;
     check_problem(&same_service, 409, "rollout-refused", "another key");
     check_problem(&same_service, 409, "rollout-refused", "`rumormill rollout list`");
+}
+
+#[tokio::test]
+async fn unhealthy_participant_starts_only_in_a_repair() {
+    let nodes = cluster(1, |builder| builder).await;
+    prepare(&nodes).await;
+    let node = &nodes[0];
+    node.set_health(SERVICE, Health::Down, "bad port").await.expect("heartbeat");
+    let consumer = Consumer::start(node, NoHeartbeats).await;
+    let refusal = node.start_rollout(KEY, new_request()).await.expect_err("the service is down");
+    assert!(refusal.to_string().contains("--repair"), "{refusal}");
+
+    let mut request = new_request();
+    request.repair = true;
+    node.start_rollout(KEY, request).await.expect("the rollout starts");
+    consumer.wait_for_staged(json!("new")).await;
+    consumer.wait_for_polls(3).await;
+    assert_eq!(consumer.responses.borrow().last().expect("a response")["staged"]["repair"], true);
+    assert_eq!(node.rollout(KEY).await.expect("read").state, RolloutState::Running);
+    consumer.behaviour.send_replace(Healthy);
+    wait_for_state(node, RolloutState::Committed).await;
 }

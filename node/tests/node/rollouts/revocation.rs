@@ -97,3 +97,20 @@ async fn revocation_aborts_a_rollout_that_its_node_did_not_know() {
     wait_for_state(&isolated, RolloutState::Aborted).await;
     fixture.consumers[0].wait_for_staged(Value::Null).await;
 }
+
+#[tokio::test]
+async fn refusal_names_the_blocking_token_by_an_id_that_can_be_revoked() {
+    let fixture = Fixture::start(1).await;
+    let node = &fixture.nodes[0];
+    node.set("other", 1).await.expect("set");
+    fixture.stage(0, &fixture.new_token()).await;
+    let name = node.rollout(KEY).await.expect("read").token;
+    let refusal =
+        node.start_rollout("other", new_request()).await.expect_err("the service is busy").to_string();
+    assert!(refusal.contains("with its deadline at 2"), "{refusal}");
+    assert!(!refusal.contains(KEY), "{refusal}");
+
+    let (_, rest) = refusal.split_once(&format!("the token '{name}' (ID ")).expect(&refusal);
+    let (id, _) = rest.split_once(')').expect(&refusal);
+    assert_eq!(revoke(node, id).await.aborted.rollouts[0].key, KEY);
+}

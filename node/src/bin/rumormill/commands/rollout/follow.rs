@@ -93,7 +93,7 @@ fn print_outages(rollout: &RolloutView, down_nodes: &mut BTreeSet<String>) {
     for ParticipantView { node, is_down, .. } in rollout.waves.iter().flatten() {
         if *is_down && down_nodes.insert(node.clone()) {
             eprintln!(
-                "warning: {node} is down, so the rollout waits for it and reverts at the deadline; \
+                "warning: {node} is down or unreachable, so the rollout waits for it and reverts at the deadline; \
                  to revert now, run `rumormill rollout abort {}`",
                 rollout.key
             );

@@ -133,6 +133,10 @@ async fn send_start_request(
 ) -> anyhow::Result<RolloutStart> {
     let _progress = Progress::start_timer("checking the participants");
     client.start_rollout(key, request).await.map_err(|error| match &error {
+        // A node of 0.3.0 has no problem type for a field that it does not know.
+        ClientError::Refused(problem) if problem.detail.contains("unknown field") => {
+            anyhow!("the node does not support --warm-up, --repair or --alone; upgrade it to 0.4.0 or later")
+        }
         ClientError::Refused(problem) if problem.status == 400 => ExitError::usage(error),
         ClientError::Refused(problem) if problem.status != 504 => explain_rollout_error(error),
         _ if request.dry_run => explain_client_error(error),
