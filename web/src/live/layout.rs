@@ -15,7 +15,7 @@ use super::panel::connect::{address_form, node_selector, welcome};
 use super::panel::help::help;
 use super::panel::sign_in::SignIn;
 use super::panel::status;
-use super::panel::undo::undo_dialog;
+use super::panel::undo::{abort_dialog, undo_dialog};
 use super::screen::Screen;
 use super::session::clock_ms;
 use super::tabs::{
@@ -208,6 +208,7 @@ impl Live {
         match &self.modal {
             None => Html::default(),
             Some(Modal::Undo(undo)) => undo_dialog(screen, undo),
+            Some(Modal::AbortRollout { key, id }) => abort_dialog(screen, key, id),
             Some(Modal::Help) => help(page::single_keys(), screen.on.reform(Msg::SingleKeys), onclose),
             Some(Modal::Configure) => {
                 html! { <Configure screen={Rc::clone(screen)} members={self.queryable()} {onclose} /> }

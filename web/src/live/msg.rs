@@ -16,6 +16,7 @@ pub enum Modal {
     Help,
     Configure,
     Undo(Undo),
+    AbortRollout { key: String, id: String },
 }
 
 /// A notice that the user can dismiss.

@@ -1,8 +1,8 @@
 //! Starts, follows and aborts rollouts on real nodes.
 
 use super::page::{
-    LIMIT, PATIENT, choose, confirm, count, fill, open_tab, put, register, select_key, wait_for_all_nodes,
-    wait_for_count, wait_for_element, wait_for_row, wait_for_text,
+    LIMIT, PATIENT, Stopped, choose, confirm, count, fill, kill, open_tab, pid, put, register, select_key,
+    wait_for_all_nodes, wait_for_count, wait_for_element, wait_for_row, wait_for_text,
 };
 use crate::lab::page::{by_testid, click};
 use crate::page_checks::{check, with_axe};
@@ -17,14 +17,7 @@ const ROUTE: &str = "keys/shop%2Fconfig";
 async fn rollout_is_previewed_and_then_fails_is_aborted_or_commits() {
     let browser = Browser::start().await;
     let cluster = Cluster::with_key(3, &PATIENT).await;
-    put(&cluster, 0, KEY, json!("stable")).await;
-    for node in 0..3 {
-        register(&cluster, node, "shop", "up").await;
-    }
-    until("all instances to reach n1", LIMIT, async || {
-        (cluster.get(0, "services").await?["services"].as_array()?.len() == 3).then_some(())
-    })
-    .await;
+    prepare(&cluster).await;
     let reader = shell(&format!("rumormill dashboard --role read --url {}", cluster.url(1)));
     let writer = shell(&format!("rumormill dashboard --role write --name alice --url {}", cluster.url(0)));
     let steps = async {
@@ -47,13 +40,60 @@ async fn rollout_is_previewed_and_then_fails_is_aborted_or_commits() {
         assert_eq!(count(&browser, "[data-testid=live-roll-out], [data-testid=live-rollout-abort]").await, 0);
         assert_eq!(count(&browser, &by_testid("live-entry")).await, 1, "reserved keys are not listed");
     };
-    tokio::select! {
-        () = steps => {}
-        () = consume(&cluster, 0) => {}
-        () = consume(&cluster, 1) => {}
-        () = consume(&cluster, 2) => {}
-    }
+    with_consumers(&cluster, steps).await;
     browser.assert_quiet_console().await;
+}
+
+#[tokio::test]
+async fn omitted_nodes_dead_participants_and_an_unconfirmed_abort_are_shown() {
+    let browser = Browser::start().await;
+    let cluster = Cluster::with_key(3, &["--processes"]).await;
+    prepare(&cluster).await;
+    browser.open(&shell(&format!("rumormill dashboard --role write --url {}", cluster.url(0)))).await;
+    let start_steps = async {
+        wait_for_text(&browser, "live-figure-instances", &["3 of 3"]).await;
+        with_axe(&browser).await;
+        preview(&browser, "stalls").await;
+        fill(&browser, &by_testid("live-rollout-without"), "n1").await;
+        fill(&browser, &by_testid("live-rollout-warm-up"), "7").await;
+        choose(&browser, &by_testid("live-rollout-repair")).await;
+        click(&browser, "live-rollout-preview").await;
+        wait_for_text(&browser, "live-rollout-warning", &["n1 (excluded)"]).await;
+        check(&browser, "live-rollout-warning").await;
+        start(&browser, "running").await;
+        wait_for_text(&browser, "live-rollout", &["warm-up 7", "repair", "n2 started"]).await;
+        // A running node would report the loss of its consumer as a failure.
+        Stopped::new(&pid(&cluster, 1).await)
+    };
+    let _frozen = with_consumers(&cluster, start_steps).await;
+    kill(&cluster, 2).await;
+    open_tab(&browser, "overview").await;
+    wait_for_text(&browser, "live-rollouts", &["n2 started, now down", "reverts at the deadline"]).await;
+    check(&browser, "live-rollout-stalled").await;
+
+    click(&browser, "live-rollout-abort").await;
+    click(&browser, "live-confirm-yes").await;
+    wait_for_count(&browser, &by_testid("live-rollout-abort"), 0).await;
+    wait_for_text(&browser, "live-confirm-warning", &["No other node has confirmed"]).await;
+}
+
+async fn prepare(cluster: &Cluster) {
+    put(cluster, 0, KEY, json!("stable")).await;
+    for node in 0..3 {
+        register(cluster, node, "shop", "up").await;
+    }
+    until("all instances to reach n1", LIMIT, async || {
+        (cluster.get(0, "services").await?["services"].as_array()?.len() == 3).then_some(())
+    })
+    .await;
+}
+
+async fn with_consumers<T>(cluster: &Cluster, steps: impl Future<Output = T>) -> T {
+    let consumers = async { tokio::join!(consume(cluster, 0), consume(cluster, 1), consume(cluster, 2)) };
+    tokio::select! {
+        output = steps => output,
+        _ = consumers => unreachable!("the consumers run forever"),
+    }
 }
 
 async fn bad_value_becomes_an_incident(browser: &Browser) {

@@ -1,5 +1,6 @@
 //! Filters the key changes in the history, groups them into bursts, and determines how to undo them.
 
+use super::rollouts::UNCONFIRMED_ABORT;
 use rumormill_api::history::{RollbackView, VersionState, VersionView};
 use rumormill_core::ordered::Map;
 use rumormill_core::service_name;
@@ -59,9 +60,7 @@ pub fn aborted_keys(rollback: &RollbackView) -> Vec<&str> {
 /// Returns a warning if the response to a rollback reports an abort that no other node has confirmed.
 pub fn abort_warning(response: &str) -> Option<&'static str> {
     let rollback: RollbackView = serde_json::from_str(response).ok()?;
-    rollback.aborted?.unconfirmed.then_some(
-        "No other node has confirmed the abort, so the rollout may continue and commit. Abort it on another node too.",
-    )
+    rollback.aborted?.unconfirmed.then_some(UNCONFIRMED_ABORT)
 }
 
 /// Groups the changes that one token made in quick succession under one top-level prefix. Every other change forms

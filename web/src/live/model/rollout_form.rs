@@ -13,10 +13,13 @@ pub struct RolloutForm {
     pub service: String,
     pub waves: String,
     pub soak_s: String,
+    /// Empty for the default.
+    pub warm_up_s: String,
     pub deadline_minutes: String,
     /// Node names, separated by commas or spaces.
     pub excluded_nodes: String,
     pub allows_unchecked: bool,
+    pub repairs: bool,
 }
 
 impl RolloutForm {
@@ -33,9 +36,11 @@ impl RolloutForm {
             service: suggested.map(|service| service.name.to_owned()).unwrap_or_default(),
             waves: "1,10%,100%".to_owned(),
             soak_s: "30".to_owned(),
+            warm_up_s: String::new(),
             deadline_minutes: "15".to_owned(),
             excluded_nodes: String::new(),
             allows_unchecked: false,
+            repairs: false,
         }
     }
 
@@ -61,6 +66,15 @@ impl RolloutForm {
         for name in self.excluded_nodes.split([',', ' ']).filter(|name| !name.is_empty()) {
             request.without.push(NodeId::new(name).map_err(|_| "“Without nodes” contains an invalid name.")?);
         }
+        if !self.warm_up_s.trim().is_empty() {
+            let warm_up_s: u32 = self
+                .warm_up_s
+                .trim()
+                .parse()
+                .map_err(|_| "The warm-up must be a whole number of seconds.")?;
+            request.warm_up_ms = Some(u64::from(warm_up_s) * 1_000);
+        }
+        request.repair = self.repairs;
         request.unchecked = self.allows_unchecked;
         request.dry_run = plan.is_none();
         request.plan = plan;
@@ -101,6 +115,7 @@ mod tests {
             assert_eq!(request.without, [id("a"), id("b")]);
             assert_eq!(request.soak_ms, Some(30_000));
             assert_eq!(request.deadline_ms, Some(900_000));
+            assert_eq!(request.warm_up_ms, None);
         }
     }
 
@@ -110,6 +125,7 @@ mod tests {
         for (form, expected) in [
             (form("config", &[]), "service"),
             (RolloutForm { soak_s: "5m".to_owned(), ..valid() }, "soak"),
+            (RolloutForm { warm_up_s: "-1".to_owned(), ..valid() }, "warm-up"),
             (RolloutForm { deadline_minutes: String::new(), ..valid() }, "deadline"),
             (RolloutForm { excluded_nodes: "ä".to_owned(), ..valid() }, "Without"),
         ] {

@@ -11,6 +11,8 @@ const REFRESH_MS: u64 = 15_000;
 /// Maximum average rate at which the list is polled, in bytes per millisecond.
 const BYTES_PER_MS: u64 = 100;
 
+pub(super) const UNCONFIRMED_ABORT: &str = "No other node has confirmed the abort, so the rollout may continue and commit. Abort it on another node too.";
+
 #[derive(Debug, Clone, Default)]
 pub struct Rollouts {
     /// The latest list, or `None` if the node has returned none.
@@ -31,7 +33,9 @@ impl Rollouts {
         if now_ms < self.next_ms {
             return false;
         }
-        let needs_refresh = !self.all().is_empty() && now_ms >= self.next_ms + REFRESH_MS;
+        let is_outdated = !self.all().is_empty() && now_ms >= self.next_ms + REFRESH_MS;
+        // A participant goes down without a write.
+        let needs_refresh = is_outdated || self.is_running_under("");
         let needs_retry = self.is_pending || self.error.is_some();
         if self.requested_writes == Some(writes) && !needs_refresh && !needs_retry {
             return false;
@@ -79,6 +83,14 @@ impl Rollouts {
         self.list = Some(serde_json::from_str(body).map_err(|error| error.to_string())?);
         self.next_ms = now_ms + INTERVAL_MIN_MS.max(body.len() as u64 / BYTES_PER_MS);
         Ok(())
+    }
+}
+
+/// Returns a warning unless the response to an abort reports that another node has confirmed it.
+pub fn unconfirmed_abort_warning(response: &str) -> Option<&'static str> {
+    match serde_json::from_str::<RolloutView>(response) {
+        Ok(rollout) if rollout.abort_confirmed == Some(true) => None,
+        _ => Some(UNCONFIRMED_ABORT),
     }
 }
 

@@ -7,6 +7,7 @@ use crate::live::model::services::Counts;
 use crate::live::model::state::View;
 use crate::live::model::values::shown_key;
 use rumormill_api::causes::{self, Cause, Group, Input};
+use rumormill_api::rollouts::{RolloutState, RolloutView};
 use rumormill_core::NodeId;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -58,7 +59,7 @@ impl Summary {
             .queries
             .rollouts
             .incidents()
-            .map(|rollout| Problem { severity: Severity::Warning, text: rollout_headline(&rollout.key) });
+            .map(|rollout| Problem { severity: Severity::Warning, text: rollout_headline(rollout) });
         // Only the affected node knows about these problems, so they have no incident.
         let warnings = [
             nodes(Severity::Warning, "with a storage problem", &|row| row.warning.is_some()),
@@ -133,10 +134,13 @@ impl Summary {
     }
 }
 
-fn rollout_headline(key: &str) -> String {
+fn rollout_headline(rollout: &RolloutView) -> String {
     /// The longest key that fits in the status line of a phone.
     const KEY_BYTES_MAX: usize = 24;
-    let key = shown_key(key);
+    if rollout.state == RolloutState::Committed {
+        return "A rollout committed despite a failure".to_owned();
+    }
+    let key = shown_key(&rollout.key);
     if key.len() > KEY_BYTES_MAX { "A rollout failed".to_owned() } else { format!("Rollout of {key} failed") }
 }
 

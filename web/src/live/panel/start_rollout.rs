@@ -94,10 +94,14 @@ fn fields(state: &Latest<State>, screen: &Screen) -> Html {
                 oninput={on_edit(state, |form| &mut form.soak_s)} />
             <TextField label="Deadline" id="live-rollout-deadline" unit="min" is_number=true value={form.deadline_minutes.clone()}
                 oninput={on_edit(state, |form| &mut form.deadline_minutes)} />
+            <TextField label="Warm-up (optional)" id="live-rollout-warm-up" unit="s" is_number=true value={form.warm_up_s.clone()}
+                oninput={on_edit(state, |form| &mut form.warm_up_s)} />
             <TextField label="Without nodes" id="live-rollout-without" value={form.excluded_nodes.clone()}
                 oninput={on_edit(state, |form| &mut form.excluded_nodes)} />
             <Check label="Allow unchecked nodes" id="live-rollout-unchecked" checked={form.allows_unchecked}
                 onchange={on_edit(state, |form| &mut form.allows_unchecked)} />
+            <Check label="Repair unhealthy nodes" id="live-rollout-repair" checked={form.repairs}
+                onchange={on_edit(state, |form| &mut form.repairs)} />
         </fieldset>
     }
 }
@@ -119,6 +123,7 @@ fn preview_details(preview: &RolloutStart, props: &StartRolloutProps) -> Html {
     html! {
         <>
             { for obstacles }
+            { warnings(preview) }
             if preview.stable_binary {
                 <b>{ "The current value is binary, and the new one is JSON." }</b>
             } else if preview.stable != props.original {
@@ -127,6 +132,15 @@ fn preview_details(preview: &RolloutStart, props: &StartRolloutProps) -> Html {
             <Diff old={preview.stable.clone()} new={Some(props.value.clone())} />
             { waves(&preview.rollout) }
         </>
+    }
+}
+
+fn warnings(preview: &RolloutStart) -> Html {
+    let paragraph =
+        |detail: &str| html! { <p data-testid="live-rollout-warning"><b>{ "Warning: " }</b>{ detail }</p> };
+    match &preview.warnings {
+        Some(warnings) => warnings.iter().map(|warning| paragraph(&warning.detail)).collect(),
+        None => paragraph("the node runs 0.3.0, so a crash loop or a dead machine may not stop the rollout"),
     }
 }
 

@@ -1,8 +1,9 @@
-//! The dialogs that preview and confirm the rollback of one change, or of a prefix.
+//! The dialogs that preview and confirm the rollback of one change, of a prefix, or of a running rollout.
 
 use crate::format::{counted, when};
 use crate::live::api::{Api, parse, segment, use_get};
 use crate::live::model::changes::{Undo, abort_warning, aborted_keys, replaced};
+use crate::live::model::rollouts::unconfirmed_abort_warning;
 use crate::live::model::values::shown_key;
 use crate::live::msg::Msg;
 use crate::live::panel::cells::{note, some_of};
@@ -23,6 +24,24 @@ pub(in crate::live) fn undo_dialog(screen: &Rc<Screen>, undo: &Undo) -> Html {
     match undo.clone() {
         Undo::Change { key, id } => html! { <UndoChange {screen} name={key} {id} /> },
         Undo::Prefix { prefix, to_us } => html! { <UndoPrefix {screen} {prefix} {to_us} /> },
+    }
+}
+
+/// Renders the dialog that aborts a rollout. It outlives the rollout's row, so that it can show a warning.
+pub(in crate::live) fn abort_dialog(screen: &Screen, key: &str, id: &str) -> Html {
+    // The ID prevents the abort of a later rollout, which the user has not seen.
+    let route = format!("rollouts/{}?id={}", segment(key), segment(id));
+    let api = screen.rollout_api().cloned();
+    let action = Callback::from(move |done: Done| match &api {
+        Some(api) => api.send("DELETE", &route, None, done),
+        None => done.emit(Err("an abort needs a connection".to_owned())),
+    });
+    let find_warning = Callback::from(|response: String| unconfirmed_abort_warning(&response));
+    html! {
+        <ConfirmDialog label="Abort" question={format!("Abort the rollout of {}?", shown_key(key))} testid="live-confirm"
+            {action} {find_warning} onclose={screen.send(|| Msg::Modal(None))}>
+            <p>{ "The nodes return to the stable value, unless the rollout commits first." }</p>
+        </ConfirmDialog>
     }
 }
 

@@ -23,11 +23,15 @@ fn participant(participant: &ParticipantView, rollout: &RolloutView) -> Html {
     if is_preview {
         return chip(Tone::Still, participant.node.clone());
     }
+    let label = format!("{} {}", participant.node, participant_label(participant.state, rollout.state));
+    if participant.is_down {
+        return chip(Tone::Bad, format!("{label}, now down"));
+    }
     let tone = match participant.state {
         ParticipantState::Started if rollout.state == RolloutState::Running => Tone::Busy,
         ParticipantState::Passed => Tone::Good,
         ParticipantState::Failed => Tone::Bad,
         _ => Tone::Still,
     };
-    chip(tone, format!("{} {}", participant.node, participant_label(participant.state, rollout.state)))
+    chip(tone, label)
 }

@@ -1,14 +1,13 @@
 //! Lists of rollouts, with their progress and the button that aborts them.
 
 use crate::format::age;
-use crate::live::api::segment;
 use crate::live::model::link::Tab;
-use crate::live::model::values::{escape_direction, shown_key};
+use crate::live::model::values::escape_direction;
+use crate::live::msg::{Modal, Msg};
 use crate::live::panel::cells::{self, key_link, note, service_link};
-use crate::live::panel::confirm::Confirm;
 use crate::live::panel::waves::waves;
 use crate::live::screen::Screen;
-use crate::ui::{Panel, Tone};
+use crate::ui::{Button, Panel, Tone};
 use rumormill_api::rollouts::{RolloutState, RolloutView};
 use yew::prelude::*;
 
@@ -48,6 +47,10 @@ fn row(screen: &Screen, rollout: &RolloutView) -> Html {
     } else {
         format!(" by {}", escape_direction(&rollout.token))
     };
+    let warm_up =
+        rollout.warm_up_ms.map(|warm_up_ms| format!(" · warm-up {}", age(warm_up_ms))).unwrap_or_default();
+    let repair = if rollout.repair { " · repair" } else { "" };
+    let is_stalled = rollout.waves.iter().flatten().any(|participant| participant.is_down);
     let checks = if rollout.unchecked { " · unchecked" } else { "" };
     html! {
         <li key={rollout.id.as_str()} class="live-rollout" data-testid="live-rollout" data-state={rollout.state.as_str()}>
@@ -58,11 +61,12 @@ fn row(screen: &Screen, rollout: &RolloutView) -> Html {
             <div class="live-rollout-facts">
                 <p class="muted">
                     { "Started " }{ cells::time(screen, rollout.started_us) }
-                    { format!("{author} · soak {} · deadline {}{checks}", age(rollout.soak_ms), age(rollout.deadline_ms)) }
+                    { format!("{author}{warm_up} · soak {} · deadline {}{checks}{repair}", age(rollout.soak_ms), age(rollout.deadline_ms)) }
                 </p>
                 if is_running { { abort_button(screen, rollout) } }
             </div>
             { failure(rollout) }
+            if is_stalled { <p>{ "A participant is down or unreachable. The rollout waits for it, and reverts at the deadline." }</p> }
             if is_running || rollout.is_incident || screen.link.tab == Tab::Keys { { waves(rollout) } }
         </li>
     }
@@ -81,13 +85,9 @@ fn failure(rollout: &RolloutView) -> Html {
 }
 
 fn abort_button(screen: &Screen, rollout: &RolloutView) -> Html {
-    let Some(api) = screen.rollout_api().cloned() else { return Html::default() };
-    // The ID prevents the abort of a later rollout, which the user has not seen.
-    let route = format!("rollouts/{}?id={}", segment(&rollout.key), segment(&rollout.id));
-    let action = Callback::from(move |done| api.send("DELETE", &route, None, done));
-    html! {
-        <Confirm label="Abort" question={format!("Abort the rollout of {}?", shown_key(&rollout.key))} testid="live-rollout-abort" {action}>
-            <p>{ "The nodes return to the stable value, unless the rollout commits first." }</p>
-        </Confirm>
+    if screen.rollout_api().is_none() {
+        return Html::default();
     }
+    let modal = Modal::AbortRollout { key: rollout.key.clone(), id: rollout.id.clone() };
+    html! { <Button label="Abort" testid="live-rollout-abort" onclick={screen.send(move || Msg::Modal(Some(modal.clone())))} /> }
 }
