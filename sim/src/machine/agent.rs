@@ -135,7 +135,9 @@ impl rollout::Machine for LocalFacts<'_> {
     }
 
     fn running_generation(&self, node: &NodeId) -> Option<Generation> {
-        if self.omitted_rules.contains(&RolloutRule::LiveParticipants) {
+        // A node that skips an unreachable participant does not wait for it either.
+        let waiting_rules = [RolloutRule::LiveParticipants, RolloutRule::NoSkipping];
+        if waiting_rules.iter().any(|rule| self.omitted_rules.contains(rule)) {
             return Some(Generation::default());
         }
         rollout::running_generation(self.engine, node)
