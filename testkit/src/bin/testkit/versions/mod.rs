@@ -9,6 +9,7 @@ mod commands;
 mod instances;
 mod nodes;
 mod outbound_only;
+mod rollout_upgrade;
 mod rollouts;
 mod tokens;
 mod updates;
@@ -46,7 +47,13 @@ fn check_all(released: &Binary, current: &Binary) -> anyhow::Result<()> {
     check("current client with released nodes", || {
         before.compare(&commands::run_all(released, current, released)?)
     })?;
-    check("a rollout in a mixed cluster", || rollouts::released_node_relays_a_rollout(released, current))?;
+    if is_before_0_3(released)? {
+        check("a rollout in a mixed cluster", || {
+            rollouts::released_node_relays_a_rollout(released, current)
+        })?;
+    } else {
+        check("rollouts during an upgrade", || rollout_upgrade::check_upgrade(released, current))?;
+    }
     check("acknowledgements between versions", || acks::versions_acknowledge_each_other(released, current))?;
     check("service instances in a mixed cluster", || {
         if is_before_0_2(released)? {

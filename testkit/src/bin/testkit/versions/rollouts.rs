@@ -1,4 +1,4 @@
-//! Staged rollouts in a cluster with both versions.
+//! Staged rollouts in a cluster with a version that predates them.
 
 use super::nodes::Node;
 use anyhow::{Context, Result, ensure};
