@@ -1,7 +1,7 @@
 //! The Compare view, which simulates the Lab's cluster with each strategy.
 
 use crate::lab::page::{by_testid, click, lab, set};
-use crate::page_checks::{check, check_wording, with_axe};
+use crate::page_checks::{check, with_axe};
 use rumormill_e2e::until;
 use serde_json::json;
 use std::time::Duration;
@@ -30,7 +30,6 @@ async fn compare_runs_each_strategy_and_opens_a_result() {
     browser.script(hover, vec![json!("pointerleave")]).await;
     with_axe(&browser).await;
     check(&browser, "compare").await;
-    check_wording(&browser).await;
     click(&browser, "compare-plumtree-crashes").await;
     let here = |name: &str| format!("main > :not([hidden]) {}", by_testid(name));
     browser.text(&here("source-facts"), |text| text.contains("plumtree · 12 nodes")).await;

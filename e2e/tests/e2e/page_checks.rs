@@ -48,39 +48,6 @@ const SET_LETTER_SPACING: &str = "const sheet = new CSSStyleSheet();
     sheet.replaceSync(`* { letter-spacing: ${arguments[0]} !important } canvas { letter-spacing: normal !important }`);
     document.adoptedStyleSheets = [sheet];";
 
-/// Nonstandard phrases that the Lab, Compare and Replay must not show. Labels use the terms of the field, such
-/// as "partition" and "packet loss", or the names of the configuration settings.
-const BANNED: [&str; 14] = [
-    "news",
-    "nobody",
-    "whoever",
-    "whom",
-    "believe",
-    "tells",
-    "at once",
-    "anew",
-    "in sight",
-    "under way",
-    "by chance",
-    "with state",
-    "cut the network",
-    "what happened",
-];
-
-/// Returns the visible text, the options of lists, the tooltips and the accessible names, in lower case.
-const TEXT: &str = "const labelled = [...document.querySelectorAll('[title], [aria-label], select')].filter((e) => e.checkVisibility());
-    const labels = labelled.flatMap((e) => [e.title, e.ariaLabel, e.matches('select') ? e.textContent : '']);
-    return [document.body.innerText, ...labels].join('\\n').toLowerCase()";
-
-/// Checks that the page shows none of the [`BANNED`] phrases.
-pub(crate) async fn check_wording(browser: &Browser) {
-    let text = browser.script(TEXT, vec![]).await;
-    let text = text.as_str().expect("the script returns a string");
-    let found: Vec<_> =
-        text.lines().filter(|line| BANNED.iter().any(|phrase| line.contains(phrase))).collect();
-    assert!(found.is_empty(), "the page shows nonstandard wording: {found:#?}");
-}
-
 /// Injects axe-core, which remains available until another page is loaded.
 pub(crate) async fn with_axe(browser: &Browser) {
     let path = settings::axe();

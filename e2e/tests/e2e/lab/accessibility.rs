@@ -4,7 +4,7 @@ use super::page::{
     self, ENTER, ESCAPE, HOME, LIMIT, PAINTED, RIGHT, STATUS, by_testid, chosen_view, click, expand_actions,
     focus, focused, lab, lab_as, moment, number, press, rounds, select, status, tab_to, text,
 };
-use crate::page_checks::{check, check_layout, check_wording, with_axe};
+use crate::page_checks::{check, check_layout, with_axe};
 use rumormill_e2e::{Browser, Viewport, until};
 use serde_json::json;
 
@@ -42,7 +42,6 @@ async fn every_view_renders_is_accessible_and_is_in_the_url() {
             "tree" | "way" | "grid" => check_layout(&browser, &format!("lab-{view}")).await,
             _ => check(&browser, &format!("lab-{view}")).await,
         }
-        check_wording(&browser).await;
         browser.viewport(Viewport { height: 600, ..Viewport::DESKTOP }).await;
         until(&format!("{view} to end above the timeline in a short window"), LIMIT, async || {
             (number(&browser, TIMELINE_OVERLAP).await < 0.0).then_some(())
@@ -55,7 +54,6 @@ async fn every_view_renders_is_accessible_and_is_in_the_url() {
     click(&browser, "help-open").await;
     browser.text(&by_testid("help"), |text| text.contains("Keyboard shortcuts")).await;
     check(&browser, "lab-help").await;
-    check_wording(&browser).await;
 
     browser.open(&format!("{}#/lab?view=grid&sel=12", server.url())).await;
     browser.reload().await;

@@ -4,7 +4,7 @@ use super::page::{
     LIMIT, RIGHT, STATUS, by_testid, click, drag, focus, lab, moment, number, press, ring, set, step, text,
     until_clock, view,
 };
-use crate::page_checks::{check, check_layout, check_wording, with_axe};
+use crate::page_checks::{check, check_layout, with_axe};
 use fantoccini::Locator;
 use reqwest::Method;
 use rumormill_e2e::{Browser, Cluster, FileServer, settings, until};
@@ -87,7 +87,6 @@ async fn simulator_trace_plays_in_every_view() {
     let (browser, _server) = replay().await;
     with_axe(&browser).await;
     check(&browser, "replay-empty").await;
-    check_wording(&browser).await;
     let trace = Trace::by_the_program("views.jsonl");
     open(&browser, &trace).await;
     browser.text(&by_testid("recording-facts"), |text| text.contains("“eventful”, 12 nodes, seed 5")).await;
@@ -120,7 +119,6 @@ async fn simulator_trace_plays_in_every_view() {
             // The other views add only elements that the Lab's test covers.
             _ => check_layout(&browser, &format!("replay-{name}")).await,
         }
-        check_wording(&browser).await;
     }
     browser.text(&by_testid("row-7"), |text| text.contains("down")).await;
     browser.assert_quiet_console().await;

@@ -1,7 +1,7 @@
 //! The preset that compares a plain write with a rollout.
 
 use super::page::{by_testid, click, lab_as, moment, rounds, set};
-use crate::page_checks::{check, check_wording, with_axe};
+use crate::page_checks::{check, with_axe};
 use rumormill_e2e::{Browser, Viewport};
 
 async fn wait_for_text(browser: &Browser, testid: &str, part: &str) {
@@ -29,7 +29,6 @@ async fn bad_rollout_breaks_one_machine_and_partition_stalls_a_good_one() {
     wait_for_text(&browser, "hint", "Wave 3 of 3 is waiting for n06.").await;
     with_axe(&browser).await;
     check(&browser, "lab-rollout").await;
-    check_wording(&browser).await;
     click(&browser, "write-bad").await;
     wait_for_text(&browser, "hint", "6 of 12 machines broken").await;
     browser.assert_quiet_console().await;

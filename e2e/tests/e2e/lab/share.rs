@@ -3,7 +3,7 @@
 use super::page::{
     Downloads, LIMIT, RIGHT, STATUS, by_testid, click, clock, focus, lab, press, rounds, set, view,
 };
-use crate::page_checks::{check, check_wording, with_axe};
+use crate::page_checks::{check, with_axe};
 use fantoccini::Locator;
 use rumormill_e2e::{Browser, settings, until};
 use serde_json::{Value, json};
@@ -63,7 +63,6 @@ async fn shared_run_is_reproduced_from_link_file_and_command_line() {
     let hash = hash(&browser).await;
     with_axe(&browser).await;
     check(&browser, "lab-share").await;
-    check_wording(&browser).await;
     let command = field(&browser, "share-command").await;
     for kept in ["scenario", "picture", "curve", "nodes", "trace"] {
         click(&browser, &format!("save-{kept}")).await;

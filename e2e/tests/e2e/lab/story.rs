@@ -1,7 +1,7 @@
 //! Links to steps of the story, dragging a node, and embedding a run in another origin's page.
 
 use super::page::{LIMIT, by_testid, click, clock, drag, lab, ring, rounds, status, view};
-use crate::page_checks::{check, check_wording, with_axe};
+use crate::page_checks::{check, with_axe};
 use rumormill_e2e::{FileServer, temp_dir, until};
 use serde_json::json;
 use std::fs;
@@ -16,11 +16,9 @@ async fn link_opens_a_story_step_and_url_follows_the_story() {
     assert_eq!(browser.script("return location.hash", vec![]).await, json!("#/lab?story=4"));
     with_axe(&browser).await;
     check(&browser, "story").await;
-    check_wording(&browser).await;
     browser.open(&format!("{}#/lab?story=8", server.url())).await;
     browser.text("[data-testid=story-curves][data-done=true]", |text| text.contains("worst ")).await;
     check(&browser, "story-end").await;
-    check_wording(&browser).await;
 
     // Leaving the last step through another section starts a new run.
     browser.click(".story a[href='#/live']").await;

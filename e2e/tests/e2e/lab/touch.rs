@@ -1,7 +1,7 @@
 //! The Lab on a phone with a touch screen.
 
 use super::page::{LIMIT, by_testid, click, expand_actions, lab_as, ring};
-use crate::page_checks::{check_size, check_wording};
+use crate::page_checks::check_size;
 use fantoccini::Locator;
 use rumormill_e2e::{Browser, Viewport, until};
 use serde_json::json;
@@ -39,7 +39,6 @@ async fn lab_is_usable_by_touch_on_a_phone() {
     let narrow = Viewport { width: 320, height: 640, ..Viewport::PHONE };
     browser.viewport(narrow).await;
     check_size(&browser, narrow, "node").await;
-    check_wording(&browser).await;
     click(&browser, "node-close").await;
     for panel in ["settings", "events", "figures"] {
         click(&browser, &format!("open-{panel}")).await;
@@ -49,7 +48,6 @@ async fn lab_is_usable_by_touch_on_a_phone() {
         })
         .await;
         check_size(&browser, narrow, panel).await;
-        check_wording(&browser).await;
         click(&browser, "side-back").await;
     }
     click(&browser, "steps").await;

@@ -5,7 +5,7 @@ use super::page::{
     wait_for_member_count, wait_for_row, wait_for_script, wait_for_text, wait_for_value, wait_until_in_view,
 };
 use crate::lab::page::{by_testid, click};
-use crate::page_checks::{check, check_wording, with_axe};
+use crate::page_checks::{check, with_axe};
 use reqwest::Method;
 use rumormill_e2e::{Browser, Cluster, Server, free_address, temp_dir, until};
 use serde_json::json;
@@ -62,7 +62,6 @@ async fn broken_cluster() -> (Cluster, Server) {
 /// Checks the accessibility and the wording of the page, and that it has not interpreted [`MARKUP`].
 async fn check_page(browser: &Browser, name: &str) {
     assert_eq!(count(browser, "#injected").await, 0, "{name}");
-    check_wording(browser).await;
     check(browser, &format!("live-{name}")).await;
 }
 

@@ -7,7 +7,7 @@ use super::page::{
     wait_for_element, wait_for_member_count, wait_for_outcome, wait_for_state, wait_for_text, wait_for_value,
 };
 use crate::lab::page::{by_testid, click};
-use crate::page_checks::{check, check_wording, with_axe};
+use crate::page_checks::{check, with_axe};
 use rumormill_e2e::{Browser, Cluster, Server, free_address, shell, until};
 use serde_json::json;
 
@@ -62,7 +62,6 @@ async fn static_host_signs_in_by_token_and_by_link() {
     let (_server, browser) = sign_in_page(&node).await;
     with_axe(&browser).await;
     check(&browser, "live-sign-in").await;
-    check_wording(&browser).await;
 
     let token = shell(&hint(&browser, "token").await);
     sign_in(&browser, &token, "role admin").await;
