@@ -72,9 +72,9 @@ fn recover_without_last_commit(journal: &Journal, writer: Writer, limits: Limits
     honest(&journal, writer, limits)
 }
 
-/// Returns 30 fixed seeds, or 100 fresh ones if `RUMORMILL_NIGHTLY` is set.
+/// Returns 30 fixed seeds, or 100 fresh ones if `RUMORMILL_NIGHTLY` is 1.
 fn power_seeds() -> std::ops::Range<u64> {
-    if std::env::var_os("RUMORMILL_NIGHTLY").is_none() {
+    if std::env::var_os("RUMORMILL_NIGHTLY").is_none_or(|value| value != "1") {
         return seeds(30);
     }
     let since_epoch = std::time::UNIX_EPOCH.elapsed().expect("the clock is after 1970");

@@ -6,15 +6,15 @@ use rumormill_sim::checkers::agreement::{first_difference, readings};
 use rumormill_sim::{Act, Condition, Scenario, Sim};
 
 fn is_nightly() -> bool {
-    std::env::var_os("RUMORMILL_NIGHTLY").is_some()
+    std::env::var_os("RUMORMILL_NIGHTLY").is_some_and(|value| value == "1")
 }
 
-/// Returns the first `per_commit` cases, or all of them if `RUMORMILL_NIGHTLY` is set.
+/// Returns the first `per_commit` cases, or all of them if `RUMORMILL_NIGHTLY` is 1.
 pub(crate) fn cases<T>(per_commit: usize, all: impl IntoIterator<Item = T>) -> impl Iterator<Item = T> {
     all.into_iter().take(if is_nightly() { usize::MAX } else { per_commit })
 }
 
-/// Returns the first `per_commit` seeds, or `nightly` fresh ones if `RUMORMILL_NIGHTLY` is set.
+/// Returns the first `per_commit` seeds, or `nightly` fresh ones if `RUMORMILL_NIGHTLY` is 1.
 pub(crate) fn swarm_seeds(per_commit: u64, nightly: u64) -> std::ops::Range<u64> {
     if !is_nightly() {
         return 0..per_commit;
