@@ -30,6 +30,9 @@
 //! | Authenticate nodes and clients | [`trust`] |
 //! | Call a node in another process | [`client::Client`] |
 //!
+//! [`Duration`] in this crate is the engine's type, which [`Tuning`] uses. Methods such as [`NodeHandle::set_for`] take a
+//! [`std::time::Duration`].
+//!
 //! Items that this documentation omits exist for the `rumormill` binary and its tests. They keep working in
 //! later versions, but new programs should not use them.
 

@@ -5,6 +5,7 @@
 //! interpretation of responses to the caller.
 
 mod error;
+mod keys;
 mod pool;
 mod requests;
 mod rollouts;

@@ -35,6 +35,7 @@ pub use proof::ExchangeError;
 pub(crate) use proof::{Credential, Invalidated, KEY, KeyProofs, ROLE, invalidated, while_valid};
 pub use revoked::REVOKED_PREFIX;
 pub(crate) use revoked::{apply_stored_revocations, protect_revocations, revoked_token_id};
+pub use rumormill_api::Role;
 pub use scope::InvalidScope;
 pub(crate) use scope::Scope;
 pub(crate) use token::BadToken;

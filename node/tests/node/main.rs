@@ -33,6 +33,8 @@ mod capacity;
 mod instances;
 /// Health checks that are registered through the native API.
 mod checks;
+/// The client's methods for keys.
+mod client_keys;
 /// Assignment of keys to owner nodes.
 mod owners;
 /// Invalid frames, and a hand-written gossip client.
