@@ -37,8 +37,8 @@ fn has_all(now: &Value, before: &Value) -> bool {
 #[test]
 fn released_link_restores_setup_actions_and_time() {
     let query = link::in_file(SCENARIO).expect("the file has no link");
-    let Some(Ok(Opened { shared, damage_note: lost })) = link::read(query) else { panic!("{query}") };
-    assert_eq!((lost.as_str(), shared.at_us), ("", 3_000_000));
+    let Some(Ok(Opened { shared, damage_note })) = link::read(query) else { panic!("{query}") };
+    assert_eq!((damage_note.as_str(), shared.at_us), ("", 3_000_000));
     let typed = json!({
         "Nodes": "5", "Fanout": "1", "Arity": "2", "Interval": "500", "Tokens": "256", "Refill": "128", "Loss": "0",
         "Latency": "20", "Seed": "11",

@@ -199,15 +199,15 @@ impl<S: State> Engine<S> {
     /// Active members are tried first. Then come members that are down or have left, the most recent first,
     /// because they may have restarted without knowing any peer.
     fn select_handoff_targets(&mut self, now: Instant) {
-        while let Lifecycle::HandingOff(Handoff { targets, requested_members: tried, .. }) = &self.lifecycle
+        while let Lifecycle::HandingOff(Handoff { targets, requested_members, .. }) = &self.lifecycle
             && targets.len() < CONCURRENT_TARGETS
-            && tried.len() < TARGETS_MAX
+            && requested_members.len() < TARGETS_MAX
         {
             let others = self.membership.list().iter().filter(|member| {
                 member.address.is_some()
                     && member.status != Status::Leaving
                     && member.id != self.config.id
-                    && !tried.contains(&member.id)
+                    && !requested_members.contains(&member.id)
                     && !self.links.is_address_reused(&member.id, &member.address)
             });
             let (here, gone): (Vec<&Member>, Vec<&Member>) =

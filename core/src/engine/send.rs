@@ -251,21 +251,21 @@ impl<S: State> Engine<S> {
                 ));
             }
         }
-        if let Some(PendingDelta { peer_digest: theirs, push, pull }) = outbox.delta.take() {
+        if let Some(PendingDelta { peer_digest, push, pull }) = outbox.delta.take() {
             if !push {
-                let digest = summary(&mut self.state, Some(&theirs));
+                let digest = summary(&mut self.state, Some(&peer_digest));
                 return Some(OutgoingMessage::new(
                     Message::Digest { digest, mode: Mode::PushPull },
                     Cause::Answer,
                 ));
             }
-            let part = self.state.delta(&theirs, now);
+            let part = self.state.delta(&peer_digest, now);
             let notes = match &part {
-                Some(part) if has_notes => Some(self.state.notes(&part.delta, Some(&theirs))),
+                Some(part) if has_notes => Some(self.state.notes(&part.delta, Some(&peer_digest))),
                 _ => None,
             };
             let digest = if pull || part.is_none() {
-                Some(Record(summary(&mut self.state, Some(&theirs))))
+                Some(Record(summary(&mut self.state, Some(&peer_digest))))
             } else {
                 None
             };

@@ -234,8 +234,8 @@ impl InstanceList {
         let since = if self.has_all_changes_since(since) { since } else { 0 };
         let removed = self.removals.iter().filter(|removal| since != 0 && removal.removed_in_version > since);
         let changed = self.entries.values().filter(|entry| entry.changed_in_version > since).map(|entry| {
-            let VersionedInstance { instance, definition_changed_in_version: defined, .. } = entry;
-            if *defined > since {
+            let VersionedInstance { instance, definition_changed_in_version, .. } = entry;
+            if *definition_changed_in_version > since {
                 InstanceChange::Put(Record(instance.clone()))
             } else {
                 InstanceChange::from_health_of(instance)

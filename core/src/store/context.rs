@@ -471,8 +471,8 @@ impl CausalContext {
     /// Records that the tombstones of writer `id` with sequence numbers up to `upto` may have been purged.
     /// `upto` is capped at the highest sequence number seen from that writer.
     pub(super) fn note_tombstones_purged_up_to(&mut self, id: u32, upto: u32) {
-        let WriterState { tombstones_purged_up_to: purged, seen, .. } = &mut self.writers[id as usize];
-        *purged = upto.min(seen.highest_sequence()).max(*purged);
+        let WriterState { tombstones_purged_up_to, seen, .. } = &mut self.writers[id as usize];
+        *tombstones_purged_up_to = upto.min(seen.highest_sequence()).max(*tombstones_purged_up_to);
     }
 
     /// Returns the total number of writes seen.

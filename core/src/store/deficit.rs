@@ -51,11 +51,11 @@ impl Store {
         {
             EncodedDeficit(target) =
                 record::decode(inherited).map_err(|_| InvalidDelta("malformed sync target"))?;
-            for WriterContext { writer_index: id, seen, .. } in &page.sender_context {
+            for WriterContext { writer_index, seen, .. } in &page.sender_context {
                 target.extend(
                     delta
                         .writers
-                        .get(*id as usize)
+                        .get(*writer_index as usize)
                         .map(|writer| SeenFromWriter { writer: writer.clone(), seen: seen.clone() }),
                 );
             }

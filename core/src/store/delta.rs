@@ -409,8 +409,8 @@ impl WriterTable {
     /// Returns the position of `writer` in the table, and appends `writer` if it is absent. `id` is the
     /// store's local index for `writer`.
     pub(super) fn intern_writer(&mut self, id: u32, writer: &Writer) -> u32 {
-        let Self { writers, position_by_local_index: numbers } = self;
-        *numbers.or_insert_with(id, || {
+        let Self { writers, position_by_local_index } = self;
+        *position_by_local_index.or_insert_with(id, || {
             writers.push(writer.clone());
             writers.len() as u32 - 1
         })

@@ -275,8 +275,8 @@ impl Store {
     }
 
     fn finish_edit(&mut self, edit: Edit) -> Merged {
-        let Edit { rumors, outcome: merged, .. } = edit;
-        Merged { news: self.pack_rumors(rumors), ..merged }
+        let Edit { rumors, outcome, .. } = edit;
+        Merged { news: self.pack_rumors(rumors), ..outcome }
     }
 
     fn expiry_time(&self, ttl: Option<Duration>) -> Instant {

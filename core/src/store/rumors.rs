@@ -330,7 +330,7 @@ impl Store {
 
     /// Converts a received write to its stored form, and advances the hybrid logical clock.
     pub(super) fn receive_write(&mut self, place: &Place, sent: WireWrite, merged: &mut Merged) -> Write {
-        let WireWrite { dot, stamp, remaining_ttl: left, content, .. } = sent;
+        let WireWrite { dot, stamp, remaining_ttl, content, .. } = sent;
         if !self.clock.observe(stamp, self.unix(self.now)) {
             merged.ahead += 1;
         }
@@ -339,9 +339,9 @@ impl Store {
         {
             self.own_subtotals_deleted_by_peers.push(place.clone());
         }
-        let ends = match left {
+        let ends = match remaining_ttl {
             _ if content.is_delete() => self.tombstone_purge_time(&content),
-            Some(left) => self.now + left,
+            Some(remaining_ttl) => self.now + remaining_ttl,
             None => NEVER,
         };
         Write { dot, stamp, expires_at: ends, content }

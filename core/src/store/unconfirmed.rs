@@ -409,20 +409,25 @@ impl Store {
     /// Confirms the local writes with sequence numbers up to and including `upto`, and adds them back to the
     /// causal context.
     fn confirm_own_writes_up_to(&mut self, upto: u32) {
-        let UnconfirmedWrites { own_writer_index: writer, first_own_sequence: first, .. } = self.unconfirmed;
+        let UnconfirmedWrites { own_writer_index, first_own_sequence, .. } = self.unconfirmed;
         self.unconfirmed.first_own_sequence = upto + 1;
-        self.update_seen(writer, |seen| seen.add(&SequenceSet::from_iter([(first, upto)])));
+        self.update_seen(own_writer_index, |seen| {
+            seen.add(&SequenceSet::from_iter([(first_own_sequence, upto)]))
+        });
     }
 
     /// Gives the stored local writes with sequence numbers `from` and higher new IDs, under a new writer ID.
     /// This is needed when another instance of this node, such as the one before a snapshot restore, has used
     /// the same sequence numbers.
     fn reissue_writes_under_new_writer(&mut self, from: u32, changes: &mut Vec<Change>) {
-        let UnconfirmedWrites { own_writer_index: writer, last_own_sequence: last, .. } = self.unconfirmed;
-        if self.own_writer_index == writer {
+        let UnconfirmedWrites { own_writer_index, last_own_sequence, .. } = self.unconfirmed;
+        if self.own_writer_index == own_writer_index {
             self.renew_writer();
         }
-        let dots = Dot { writer, sequence: from }..=Dot { writer, sequence: last };
+        let dots = Dot { writer: own_writer_index, sequence: from }..=Dot {
+            writer: own_writer_index,
+            sequence: last_own_sequence,
+        };
         let standing: Vec<Dot> = self.entries.entry_keys_of(dots).map(|(dot, _)| dot).collect();
         for old in standing {
             let Some((place, write)) = self.find_write(old) else { continue };

@@ -168,9 +168,9 @@ impl<S: State> Outbox<S> {
             };
         }
         self.member_records.extend(ids.iter().map(|id| (id.clone(), Cause::Tree)));
-        if let Some(AssignedRange { peer, range_end: until }) = range {
-            let waiting = self.member_forwarding_range_end.take().unwrap_or_else(|| until.clone());
-            self.member_forwarding_range_end = Some(ranges::farther_clockwise(peer, waiting, until));
+        if let Some(AssignedRange { peer, range_end }) = range {
+            let waiting = self.member_forwarding_range_end.take().unwrap_or_else(|| range_end.clone());
+            self.member_forwarding_range_end = Some(ranges::farther_clockwise(peer, waiting, range_end));
         }
     }
 

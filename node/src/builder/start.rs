@@ -138,7 +138,7 @@ impl NodeBuilder {
         proofs: Option<Arc<KeyProofs>>,
         clock: Clock,
     ) -> Result<PreparedDriver, StartError> {
-        let Storage { mut store, rejoin_addresses: contacts, registry, history, files } = storage;
+        let Storage { mut store, rejoin_addresses, registry, history, files } = storage;
         let generation = Generation(clock.start_unix_ms());
         let traces_always =
             tracing::enabled!(target: crate::observability::log::TARGET, tracing::Level::DEBUG);
@@ -154,7 +154,7 @@ impl NodeBuilder {
         };
         let bytes_max = self.store_bytes_max.unwrap_or(STORE_BYTES_MAX);
         let capacity = StoreCapacity::new(bytes_max, self.store_memory_max, &mut store);
-        let engine = self.create_engine(config, store, contacts, clock)?;
+        let engine = self.create_engine(config, store, rejoin_addresses, clock)?;
 
         let budget_bytes = budget::bytes_per_budget(capacity.memory_max);
         let mut events = EventHub::new(&engine, traces_always, budget_bytes, clock.now());
@@ -268,7 +268,7 @@ impl NodeBuilder {
         proofs: Option<Arc<KeyProofs>>,
         serving: watch::Sender<()>,
     ) -> HttpFrontend {
-        let BoundEndpoint { listener, protection, access, dashboard: page, .. } = endpoint;
+        let BoundEndpoint { listener, protection, access, dashboard, .. } = endpoint;
         let authenticator = Authenticator::new(Some(handle.id().clone()), proofs.clone(), protection);
         let key_source = match (proofs, &self.local_client_key_file) {
             (Some(proofs), _) => Some(KeySource::Cluster(proofs)),
@@ -285,8 +285,14 @@ impl NodeBuilder {
             _shutdown_guard: serving.clone(),
         };
         let acceptor = handle.0.acceptor.clone();
-        let router =
-            http::router(handle.clone(), acceptor, access, authenticator, page, frontend.metrics.clone());
+        let router = http::router(
+            handle.clone(),
+            acceptor,
+            access,
+            authenticator,
+            dashboard,
+            frontend.metrics.clone(),
+        );
         let stopped = shutdown_requested(handle.clone());
         tokio::spawn(async move {
             http::serve(listener, router, key_source, stopped).await;

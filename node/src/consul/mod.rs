@@ -134,7 +134,7 @@ impl ConsulServer {
 
     /// Serves requests in the background until the node stops.
     pub(crate) fn spawn(self, node: NodeHandle, cluster: String, frontend: HttpFrontend) {
-        let Self { listener, local_addr: local, datacenter, allows_cas, startup_pauses: pauses } = self;
+        let Self { listener, local_addr, datacenter, allows_cas, startup_pauses } = self;
         let metrics = Metrics::register(&frontend.metrics);
         let context = Arc::new(ConsulContext {
             catalog_build_lock: Arc::default(),
@@ -153,10 +153,10 @@ impl ConsulServer {
         let router = Router::new().fallback(async move |request| shared.handle(request).await);
         tokio::spawn(async move {
             tokio::select! {
-                () = pauses.closed() => {}
+                () = startup_pauses.closed() => {}
                 () = node.shutdown_requested() => return,
             }
-            info!(node = %node.id(), address = %local, blocked_max, "serving the Consul API");
+            info!(node = %node.id(), address = %local_addr, blocked_max, "serving the Consul API");
             handler.frontend.serve(&node, listener, router, connections).await;
         });
     }

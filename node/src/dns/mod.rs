@@ -155,8 +155,8 @@ struct ZoneCache {
 impl DnsResponder {
     async fn respond(&self, query: &[u8], transport: Transport) -> Option<Vec<u8>> {
         let is_ready = timeout_at(self.readiness_deadline, self.node.wait_until_ready()).await == Ok(Ok(()));
-        let ZoneCache { membership_changes: changes, zones } = &mut *self.cache.lock().await;
-        if changes.borrow_and_update().has_changed() {
+        let ZoneCache { membership_changes, zones } = &mut *self.cache.lock().await;
+        if membership_changes.borrow_and_update().has_changed() {
             *zones = None;
         }
         let zones = match zones {

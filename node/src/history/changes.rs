@@ -297,7 +297,7 @@ impl<'a> KeyRecorder<'a> {
     }
 
     fn noted_delete_version(&mut self, delete: CollectedDelete, has_gap: bool) -> Version {
-        let CollectedDelete { write_id: id, writer, sequence, at_us, note } = delete;
+        let CollectedDelete { write_id, writer, sequence, at_us, note } = delete;
         let author =
             self.state.table.intern_author(Author { writer: Some(writer), token_name: note.token_name });
         let version = Version {
@@ -305,7 +305,7 @@ impl<'a> KeyRecorder<'a> {
             previous: note.previous,
             retention_start: self.now,
             has_gap_before: has_gap,
-            ..Version::without_value(id, author, at_us, VersionKind::Delete)
+            ..Version::without_value(write_id, author, at_us, VersionKind::Delete)
         };
         self.with_arrival_times(version, at_us, note.known_purge_us)
     }

@@ -119,9 +119,9 @@ struct AckCounts {
 /// Builds the response to a write, with the acknowledgement count if the request asked for acknowledgements.
 fn response_with_acks(acks: Option<AckCounts>, answer: impl IntoResponse) -> Response {
     let mut response = answer.into_response();
-    if let Some(AckCounts { requested: wanted, received: reached }) = acks {
-        response.headers_mut().insert("rumormill-acks", reached.into());
-        if reached < wanted {
+    if let Some(AckCounts { requested, received }) = acks {
+        response.headers_mut().insert("rumormill-acks", received.into());
+        if received < requested {
             *response.status_mut() = StatusCode::ACCEPTED;
         }
     }

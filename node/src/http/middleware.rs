@@ -105,17 +105,17 @@ impl Middleware {
 
     /// Responds to a client that has been identified.
     async fn respond_to_caller(&self, decision: AccessDecision, request: Request, next: Next) -> Response {
-        let AccessDecision { client: caller, denial: obstacle } = decision;
-        let is_browser = matches!(caller.client_kind, ClientKind::Page(_));
+        let AccessDecision { client, denial } = decision;
+        let is_browser = matches!(client.client_kind, ClientKind::Page(_));
         let mut response = if is_browser && is_preflight(request.method(), request.headers()) {
             preflight_response(request.headers())
         } else {
-            self.serve(caller.permissions, obstacle, request, next).await
+            self.serve(client.permissions, denial, request, next).await
         };
-        if let Some(proof) = caller.server_key_proof {
+        if let Some(proof) = client.server_key_proof {
             response.headers_mut().insert(KEY, proof);
         }
-        if let ClientKind::Page(origin) = caller.client_kind {
+        if let ClientKind::Page(origin) = client.client_kind {
             allow_origin(&mut response, origin);
         }
         response

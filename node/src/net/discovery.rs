@@ -118,8 +118,8 @@ pub(crate) async fn refresh_seeds_periodically<L: Listener<Store>>(
             Some(_) => continue,
             None => return,
         }
-        for ResolvedSeed { host: name, current_seeds } in &mut names {
-            let found = resolve_seed_host(name, look_up).await;
+        for ResolvedSeed { host, current_seeds } in &mut names {
+            let found = resolve_seed_host(host, look_up).await;
             if found.is_empty() {
                 continue;
             }

@@ -31,7 +31,7 @@ pub(crate) enum Preamble {
     Nothing,
     /// The watcher's position, from which it can resume later.
     Place(String),
-    /// The full state follows and replaces the watcher's previous state. `place` is valid only once the
+    /// The full state follows and replaces the watcher's previous state. `latest_event_id` is valid only once the
     /// watcher has read all of it, or immediately if the state is empty.
     Everything { latest_event_id: String, is_empty: bool },
 }

@@ -13,7 +13,7 @@ pub(super) const PAGE_BYTES: usize = 64 * 1_024;
 /// Number of deleted keys after which a call returns to the driver.
 pub(super) const SKIPPED_MAX: usize = 2_000;
 
-/// A set of keys within a reader's scope, as sorted and disjoint prefixes. Only `Reader::select` creates one.
+/// A set of keys within a reader's scope, as sorted and disjoint prefixes. Only a `ScopedReader` creates one.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) struct KeySelection {
     pub(super) prefixes: Arc<[String]>,

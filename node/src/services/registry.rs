@@ -65,12 +65,12 @@ impl ServiceRegistry {
         registration: Registration,
         now: Instant,
     ) -> Result<(), InvalidMetadata> {
-        let Registration { instance, checks, keeps_omitted_checks: keeps_checks } = registration;
+        let Registration { instance, checks, keeps_omitted_checks } = registration;
         instance.check()?;
         limits::validate_checks_per_owner(checks.len())?;
         let previous = self.table.entry(&instance.id);
         let mut entry = InstanceEntry::new(instance, previous, now);
-        if keeps_checks && let Some(mut previous) = previous.cloned() {
+        if keeps_omitted_checks && let Some(mut previous) = previous.cloned() {
             previous.move_ttl_to_separate_check(now);
             entry.checks = previous.checks;
         }

@@ -88,8 +88,8 @@ fn apply_reports_and_timers(
 ) -> CheckWork {
     let now = driver.now();
     let registry = &mut driver.registry;
-    for CheckJobReport { job_number: number, check_id, health_report: report } in reports {
-        registry.handle_check_result(&check_id, number, report.health, &report.reason, now);
+    for CheckJobReport { job_number, check_id, health_report } in reports {
+        registry.handle_check_result(&check_id, job_number, health_report.health, &health_report.reason, now);
     }
     registry.table.handle_timeout(now);
     registry.publish(&mut driver.engine, now);

@@ -92,9 +92,13 @@ impl<'a> TokenFields<'a> {
 
     /// Returns the text that the cluster key with the ID `key` signs.
     fn encode(&self, key: &str) -> String {
-        let Self { claims, valid_from_s: from, valid_until_s: until, id, only_valid_at_node: node } = self;
-        let node = node.map(|node| format!(".{node}")).unwrap_or_default();
-        format!("{TOKEN_PREFIX}.{key}.{}.{from}.{until}.{id}{}{node}", claims.role, claims.encode())
+        let Self { claims, valid_from_s, valid_until_s, id, only_valid_at_node } = self;
+        let node_suffix = only_valid_at_node.map(|node| format!(".{node}")).unwrap_or_default();
+        format!(
+            "{TOKEN_PREFIX}.{key}.{}.{valid_from_s}.{valid_until_s}.{id}{}{node_suffix}",
+            claims.role,
+            claims.encode()
+        )
     }
 }
 

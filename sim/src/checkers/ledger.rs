@@ -150,12 +150,12 @@ impl WriteLedger {
         act: &Act,
         sim: &Sim,
     ) -> Result<(), String> {
-        let PendingWrite { node, key, sequence_before_write: last } = before;
+        let PendingWrite { node, key, sequence_before_write } = before;
         let Some(engine) = sim.node(node).engine else { return Ok(()) };
         let store = engine.state();
         // This range can be empty, because removing an absent element or deleting an absent key produces no
         // write.
-        for sequence in last + 1..=store.sequence() {
+        for sequence in sequence_before_write + 1..=store.sequence() {
             let dot = Dot { writer: store.writer().clone(), sequence };
             self.advance_writer_sequence(&dot)?;
             let Some(entry_key) = store.place(&dot.writer, sequence).cloned() else {

@@ -187,8 +187,8 @@ impl CheckedRun {
                     return Err(self.new_violation(Property::Bounded, what));
                 }
                 self.check_new_records()?;
-                if let Some(StuckTimer { node, kind: due }) = self.sim.first_stuck_timer() {
-                    let what = format!("{} is stuck in a timer loop: {due:?}", self.sim.node(node).id);
+                if let Some(StuckTimer { node, kind }) = self.sim.first_stuck_timer() {
+                    let what = format!("{} is stuck in a timer loop: {kind:?}", self.sim.node(node).id);
                     return Err(self.new_violation(Property::Bounded, what));
                 }
             }

@@ -273,7 +273,7 @@ impl Diagram {
         }
         let mut unknown = Vec::new();
         let mut why = Vec::new();
-        if let Some(UnknownPeriod { until_us, label: words }) = self.unknown_period {
+        if let Some(UnknownPeriod { until_us, label }) = self.unknown_period {
             let until = scale.x(until_us).min(scale.right());
             if until > left {
                 unknown.push((Point::new(left, self.top), Point::new(until, bottom)));
@@ -281,7 +281,7 @@ impl Diagram {
             if until - left > 70.0 {
                 why.push(Label::new(
                     Point::new((left + until) / 2.0, self.top + self.gap()),
-                    words.to_owned(),
+                    label.to_owned(),
                 ));
             }
         }

@@ -103,8 +103,8 @@ impl TimeBar {
             StepControl { button, is_enabled, onclick: self.on_step.reform(move |()| step) }
         });
         let steps = steps.chain(self.more_steps).map(|StepControl { button, is_enabled, onclick }| {
-            let StepButton { label, icon, shortcut, testid: name } = button;
-            html! { <Button {label} {icon} icon_only=true {shortcut} testid={id(name)} idle={!is_enabled} {onclick} /> }
+            let StepButton { label, icon, shortcut, testid } = button;
+            html! { <Button {label} {icon} icon_only=true {shortcut} testid={id(testid)} idle={!is_enabled} {onclick} /> }
         });
         let PlayButton { label, icon, kind } = self.play;
         html! {

@@ -185,9 +185,9 @@ impl Observer {
                     self.unanswered_ping_at = None;
                     self.handle_message(message).await?;
                 }
-                Some(QueryResult { encoded_reply: message, reply_slot: turn }) = self.queries.next() => {
-                    self.send(text_message(message)).await?;
-                    drop(turn);
+                Some(QueryResult { encoded_reply, reply_slot }) = self.queries.next() => {
+                    self.send(text_message(encoded_reply)).await?;
+                    drop(reply_slot);
                 }
                 () = &mut stopping => return Err(CloseReason::NodeStops),
             }

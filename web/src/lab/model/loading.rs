@@ -30,9 +30,12 @@ impl Simulation {
 
     /// Starts the simulation encoded in a shared URL, and seeks to the simulated time at which it was shared.
     pub(crate) fn open_link(&mut self, opened: Opened) -> Vec<Command> {
-        let Opened { shared, damage_note: lost } = opened;
-        self.link_note =
-            Some(if lost.is_empty() { LinkNote::Opened(shared.acts.len()) } else { LinkNote::Partly(lost) });
+        let Opened { shared, damage_note } = opened;
+        self.link_note = Some(if damage_note.is_empty() {
+            LinkNote::Opened(shared.acts.len())
+        } else {
+            LinkNote::Partly(damage_note)
+        });
         self.origin.preset = shared.recipe.known_preset();
         self.origin.own_name = OWN.to_owned();
         self.settings.changed =

@@ -241,10 +241,10 @@ impl Saved {
 }
 
 fn outcome_of(key: String, result: WriteResult) -> Reply {
-    let Some(CurrentValue { kind, json: text }) = result.current else {
+    let Some(CurrentValue { kind, json }) = result.current else {
         return Reply::Gone { changed: result.changed };
     };
-    let value = value_from(&text);
+    let value = value_from(&json);
     let author = None;
     let stamp_us = None;
     let expires_us = None;

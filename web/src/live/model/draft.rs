@@ -232,11 +232,11 @@ impl Draft {
         let expires = matches!(self.ttl_ms(view, 0), Ok(Some(_)));
         self.first_left_ms.take_if(|_| !expires);
         let value = self.value();
-        let Self { operation, content, known_values: known, .. } = self;
+        let Self { operation, content, known_values, .. } = self;
         match operation {
             Operation::Set => {
                 let now = KnownValue { key: key.clone(), reading: view.register(&key).map(reading) };
-                known.retain(|known| known.key == key);
+                known_values.retain(|known| known.key == key);
                 // Accept only the newest known value, unless the last write has not succeeded and an earlier
                 // value may still be current.
                 if view
@@ -245,10 +245,10 @@ impl Draft {
                     .find(|request| request.command.key() == key)
                     .is_none_or(WriteRequest::is_done)
                 {
-                    known.drain(..known.len().saturating_sub(1));
+                    known_values.drain(..known_values.len().saturating_sub(1));
                 }
-                if !known.contains(&now) {
-                    let expired = known.iter().any(|known| matches!(known.reading, Some((_, true))));
+                if !known_values.contains(&now) {
+                    let expired = known_values.iter().any(|known| matches!(known.reading, Some((_, true))));
                     let change = match &now.reading {
                         None => "It was deleted or has expired.".to_owned(),
                         Some((value, true)) => {
@@ -259,7 +259,7 @@ impl Draft {
                         }
                         Some((value, _)) => format!("It now has this value:\n{}", display_text(value)),
                     };
-                    *known = vec![now];
+                    *known_values = vec![now];
                     return Err(format!(
                         "The key has changed since you began editing. Save again to overwrite it. {change}"
                     ));
@@ -269,13 +269,13 @@ impl Draft {
                     return Err(text);
                 }
                 if is_multi_value {
-                    known.push(KnownValue {
+                    known_values.push(KnownValue {
                         key: now.key,
                         reading: Some((value_from(&format!("[{}]", value.0)), false)),
                     });
                     return Ok(Command::Put { key, value });
                 }
-                known.push(KnownValue { key: now.key, reading: Some((value.clone(), expires)) });
+                known_values.push(KnownValue { key: now.key, reading: Some((value.clone(), expires)) });
                 Ok(Command::Set { key, value })
             }
             Operation::Insert if content.trim().is_empty() => Err("Enter an element.".to_owned()),

@@ -62,8 +62,8 @@ pub(in crate::live) fn handoff(view: &View) -> Option<Handoff> {
     let setup = Setup { names, ..setup }.with(Field::Nodes, nodes.names.len().to_string());
     let ms = setup.text(Field::Latency);
     let travels = match latency_estimate {
-        Some(LatencyEstimate { samples: trips, .. }) => {
-            format!("The latency is {ms} ms, half the median of {trips} measured round trips.")
+        Some(LatencyEstimate { samples, .. }) => {
+            format!("The latency is {ms} ms, half the median of {samples} measured round trips.")
         }
         None => format!("No round trips have been measured yet, so the latency is the default of {ms} ms."),
     };

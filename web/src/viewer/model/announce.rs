@@ -13,20 +13,20 @@ use crate::ui::Tone;
 /// nodes that have the write, because recordings do not show whether the cluster has converged.
 pub fn status(view: &Viewer) -> (Tone, String) {
     let cluster_status = view.cluster_status();
-    let Spread { since_us, informed, up, is_partitioned: cut, paths_cut, .. } = view.latest.spread;
+    let Spread { since_us, informed, up, is_partitioned, paths_cut, .. } = view.latest.spread;
     if !view.is_recording() || up == 0 {
         return (cluster_status.tone(), cluster_status.label(&view.latest.spread));
     }
     let away = view.nodes().saturating_sub(up);
-    let parted = if cut { "Partitioned, " } else { "" };
+    let parted = if is_partitioned { "Partitioned, " } else { "" };
     let tone = match (since_us, informed == up) {
-        _ if cut || away > 0 => Tone::Warn,
+        _ if is_partitioned || away > 0 => Tone::Warn,
         (None, _) => Tone::Still,
         (_, true) => Tone::Good,
         _ => Tone::Busy,
     };
     let words = match since_us {
-        None if cut => "Partitioned".to_owned(),
+        None if is_partitioned => "Partitioned".to_owned(),
         None => no_write(true).to_owned(),
         Some(_) => {
             // Write "known to have" if the count is a lower bound, because nodes that were not recorded may
@@ -74,8 +74,8 @@ fn spoken_status(view: &Viewer, words: String) -> String {
         _ => words,
     };
     match &view.latest.suspect {
-        Some(Suspect { node, peers: by }) => {
-            format!("{stands}; {node} suspected by {}", group(u64::from(*by)))
+        Some(Suspect { node, peers }) => {
+            format!("{stands}; {node} suspected by {}", group(u64::from(*peers)))
         }
         None => stands,
     }

@@ -93,17 +93,12 @@ pub(crate) fn run_swarm(args: &SwarmArgs) -> anyhow::Result<()> {
 }
 
 fn report_results(summary: SeedResults, hash: Option<u64>, json: bool) -> anyhow::Result<()> {
-    let SeedResults { seed_count: seeds, settled_runs: settled, elapsed: took, failure } = summary;
+    let SeedResults { seed_count, settled_runs, elapsed, failure } = summary;
     let failure = failure.map(|failure| shrink_and_save(&failure)).transpose()?;
     let failed = failure.is_some();
     let trace_hash = hash.map(|hash| format!("{hash:016x}"));
-    let report = SimReport {
-        seed_count: seeds,
-        settled_runs: settled,
-        elapsed_seconds: took.as_secs_f64(),
-        trace_hash,
-        failure,
-    };
+    let report =
+        SimReport { seed_count, settled_runs, elapsed_seconds: elapsed.as_secs_f64(), trace_hash, failure };
     print(&if json { format!("{}\n", serde_json::to_string(&report)?) } else { format_report(&report) })?;
     if failed { Err(anyhow!("a property was violated")) } else { Ok(()) }
 }

@@ -129,8 +129,8 @@ impl CommandRunner {
         {
             lock.release();
         }
-        let FinishedProgram { exit_cause: end, output } = finished?;
-        let failure = match end {
+        let FinishedProgram { exit_cause, output } = finished?;
+        let failure = match exit_cause {
             ExitCause::Exited(status) if status.success() => return Ok(()),
             ExitCause::Exited(status) => format!("'{name}' failed ({status})"),
             ExitCause::TimedOut(limit) => {

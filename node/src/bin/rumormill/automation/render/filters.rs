@@ -164,7 +164,7 @@ fn mark_long_numbers(value: &Value) -> Result<Value, Error> {
         ValueKind::Undefined => Err(ErrorKind::UndefinedError.into()),
         ValueKind::Plain => match value.downcast_object_ref::<LongNumber>() {
             Some(LongNumber { exact_text: Some(text), .. }) => Ok(format!("{}{text}", *MARK).into()),
-            Some(LongNumber { nearest_float: float, .. }) => Ok((*float).into()),
+            Some(LongNumber { nearest_float, .. }) => Ok((*nearest_float).into()),
             None => Err(Error::new(
                 ErrorKind::InvalidOperation,
                 "cannot print a function; add parentheses to call it",
