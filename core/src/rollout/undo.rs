@@ -20,26 +20,37 @@ pub enum LatestChange {
     Write,
     /// A running rollout. The rollback aborts it, and does not write the key.
     RunningRollout,
-    /// A rollout that has failed or was aborted. Nothing remains to be undone.
+    /// A rollout that has failed, was aborted, or was cancelled by a write of the stable value. Nothing remains to be undone.
     StoppedRollout,
     /// A commit whose value has not reached this replica, so its history is one version behind.
     MissingCommit,
+    /// The commit of a repair. The previous version is known to be broken.
+    Repair,
 }
 
 impl LatestChange {
     /// Returns the latest change of `key`.
     pub fn of(key: &Key, store: &Store, now: Instant) -> Self {
         let Some(status) = Status::read(store, key) else { return Self::Write };
-        let (change, ended_at) = match status.stage() {
-            Stage::Live | Stage::AwaitingBase => return Self::RunningRollout,
-            Stage::Stopped(Cause::Write) => return Self::Write,
-            Stage::Stopped(_) => (Self::StoppedRollout, status.failure.as_ref().map(|failure| failure.at)),
-            Stage::Committed => (Self::MissingCommit, status.committed_at),
-        };
+        if status.is_running() {
+            return Self::RunningRollout;
+        }
+        let Some(current) = status.current else { return Self::Write };
+        let unix = store.unix(now);
+        let outcome = status.outcome(unix);
+        let ended_at = outcome.committed_at.or(outcome.failure.map(|failure| failure.at));
+        if ended_at.is_none_or(|ended_at| unix >= ended_at + INCIDENT_SPAN) {
+            return Self::Write;
+        }
         let base = status.plan.base;
-        let was_written = status.current.is_none_or(|current| current != base && current.stamp >= base.stamp);
-        let is_recent = ended_at.is_some_and(|at| store.unix(now) < at + INCIDENT_SPAN);
-        if is_recent && !was_written { change } else { Self::Write }
+        let was_written = current != base && current.stamp >= base.stamp;
+        match status.stage() {
+            Stage::Stopped(Cause::Write) if current.fingerprint == base.fingerprint => Self::StoppedRollout,
+            Stage::Committed if status.plan.options.repairs && status.key_has_target() => Self::Repair,
+            _ if was_written => Self::Write,
+            Stage::Committed => Self::MissingCommit,
+            _ => Self::StoppedRollout,
+        }
     }
 }
 

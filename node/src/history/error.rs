@@ -140,9 +140,21 @@ pub enum HistoryError {
     /// first write, so they stay aborted.
     #[error(transparent)]
     Change(#[from] ChangeError),
-    /// The rollback has no target, and the key's latest change is a rollout that failed or was aborted in the last hour.
+    /// The rollback has no target, and the key's latest change is a repair that was committed in the last hour.
     #[error(
-        "nothing was changed: the latest rollout of '{key}' failed or was aborted, so the key still has its stable \
+        "nothing was changed: the previous value of '{key}' was broken, and a rollout has repaired it; {}",
+        describe_older_version(.key, .older_version.as_deref())
+    )]
+    #[non_exhaustive]
+    Repaired {
+        /// The key.
+        key: String,
+        /// The ID of the version that the repair replaced, if this node has it.
+        older_version: Option<String>,
+    },
+    /// The rollback has no target, and the key's latest change is a rollout that ended without a commit in the last hour.
+    #[error(
+        "nothing was changed: the latest rollout of '{key}' ended without a commit, so the key still has its stable \
          value; {}",
         describe_older_version(.key, .older_version.as_deref())
     )]

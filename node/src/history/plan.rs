@@ -44,17 +44,16 @@ impl RollbackPlan {
         now: Instant,
     ) -> Result<Self, HistoryError> {
         let to_previous_version = || Self::for_key(state.ok_or(HistoryError::Disabled)?, store, key, None);
+        let older_version = || to_previous_version().ok()?.steps.first()?.restored_version_id.map(format_id);
         match LatestChange::of(key, store, now) {
             LatestChange::Write => to_previous_version(),
             LatestChange::RunningRollout => Ok(Self::default()),
             LatestChange::MissingCommit => Err(HistoryError::PreviousUnknown { key: key.to_string() }),
             LatestChange::StoppedRollout => {
-                let older =
-                    to_previous_version().ok().and_then(|plan| plan.steps.first()?.restored_version_id);
-                Err(HistoryError::RolloutStopped {
-                    key: key.to_string(),
-                    older_version: older.map(format_id),
-                })
+                Err(HistoryError::RolloutStopped { key: key.to_string(), older_version: older_version() })
+            }
+            LatestChange::Repair => {
+                Err(HistoryError::Repaired { key: key.to_string(), older_version: older_version() })
             }
         }
     }

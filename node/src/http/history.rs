@@ -94,7 +94,7 @@ fn history_failure(error: HistoryError) -> Failure {
         HistoryError::Disabled => (StatusCode::CONFLICT, "history-disabled", "History is disabled"),
         HistoryError::NoSuchVersion { .. } => (StatusCode::NOT_FOUND, "no-such-version", "No such version"),
         HistoryError::PlanChanged => (StatusCode::CONFLICT, "plan-changed", "Keys have changed"),
-        HistoryError::RolloutStopped { .. } => {
+        HistoryError::RolloutStopped { .. } | HistoryError::Repaired { .. } => {
             (StatusCode::CONFLICT, "rollout-ended", "The rollout has ended")
         }
         HistoryError::Interrupted { .. } => {

@@ -25,10 +25,12 @@ pub enum RolloutError {
     #[error("the key or the participants have changed; review the rollout and start it again")]
     PlanChanged,
     /// This node knows no such rollout.
-    #[error("this node knows no such rollout; it keeps only the latest one of each key")]
+    #[error(
+        "this node knows no such rollout; it keeps only the latest one of each key (see `rumormill rollout list`)"
+    )]
     NotFound,
     /// The rollout has already ended in this state.
-    #[error("the rollout has already ended ({})", .0.as_str())]
+    #[error("the rollout has already ended ({}){}", .0.as_str(), advice_after(*.0))]
     Ended(RolloutState),
     /// The key or the value is invalid, or the node does not accept the write.
     #[error(transparent)]
@@ -54,4 +56,12 @@ fn describe_obstacles(obstacles: &[Obstacle]) -> String {
         sentences.push(format!("A dry run lists all {} obstacles", obstacles.len()));
     }
     sentences.join(". ")
+}
+
+fn advice_after(state: RolloutState) -> &'static str {
+    match state {
+        RolloutState::Committed => "; to undo it, run `rumormill rollback KEY`",
+        RolloutState::Aborted => "; if no other node has confirmed that abort, repeat it on another node",
+        _ => "",
+    }
 }

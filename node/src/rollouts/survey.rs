@@ -80,7 +80,7 @@ impl ReadinessSurvey {
             if !is_up(node, engine) {
                 return vec![obstacle(node, "down", "is down or is leaving; wait for it")];
             }
-            let problem = "did not respond, so it runs a version before 0.3.0 or is unreachable; upgrade or reconnect it";
+            let problem = "did not respond, so it is unreachable or runs a version before 0.3.0; reconnect or upgrade it";
             return vec![obstacle(node, "unresponsive", problem)];
         };
         let mut obstacles = Vec::new();

@@ -31,7 +31,7 @@ pub(super) fn warnings(plan: &Plan, outdated: &[NodeId], engine: &Engine<Store>)
         warning(
             outdated,
             "outdated",
-            "did not report version 0.4.0 or later; until all nodes are upgraded, a restart of the service can fail \
+            "may be unreachable or run a version before 0.4.0; until all nodes are upgraded, a restart of the service can fail \
              the rollout, and a crash loop, a dead machine or a revocation may not stop it",
         ),
     ];

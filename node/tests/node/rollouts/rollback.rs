@@ -1,6 +1,6 @@
 //! Rollbacks of keys that have a rollout.
 
-use super::Behaviour::Unconfirmed;
+use super::Behaviour::{Healthy, Unconfirmed};
 use super::{Consumer, KEY, new_request, prepare, start, wait_for_state};
 use crate::support::{check_problem, cluster, request};
 use rumormill_node::history::{HistoryError, KeyRollback, PrefixRollback};
@@ -66,4 +66,38 @@ async fn node_without_a_history_aborts_the_rollout_of_another_node() {
     assert_eq!(response["aborted"]["rollouts"][0]["state"], "aborted");
     wait_for_state(&nodes[0], RolloutState::Aborted).await;
     check_problem(&request(&nodes[0], "POST", &path, &[], "{}").await, 409, "rollout-ended", "stable value");
+}
+
+#[tokio::test]
+async fn rollback_after_a_cancelling_write_goes_no_further_than_the_stable_value() {
+    let nodes = cluster(1, |builder| builder).await;
+    let node = &nodes[0];
+    node.set(KEY, "ancient").await.expect("set");
+    prepare(&nodes).await;
+    let _consumer = Consumer::start(node, Unconfirmed).await;
+    for (value, is_accepted) in [("old", false), ("emergency", true)] {
+        start(node).await;
+        node.set(KEY, value).await.expect("set");
+        assert_eq!(node.rollback(KEY, KeyRollback::default()).await.is_ok(), is_accepted, "{value}");
+        assert_eq!(node.get(KEY).await, Ok(Some(json!("old"))));
+    }
+}
+
+#[tokio::test]
+async fn rollback_of_a_repair_needs_a_target() {
+    let nodes = cluster(1, |builder| builder).await;
+    prepare(&nodes).await;
+    let node = &nodes[0];
+    let _consumer = Consumer::start(node, Healthy).await;
+    let mut repair = new_request();
+    repair.repair = true;
+    node.start_rollout(KEY, repair).await.expect("the rollout starts");
+    wait_for_state(node, RolloutState::Committed).await;
+
+    let mut rollback = KeyRollback::default();
+    let refusal = node.rollback(KEY, rollback.clone()).await;
+    let Err(HistoryError::Repaired { older_version, .. }) = refusal else { panic!("{refusal:?}") };
+    rollback.version = older_version;
+    node.rollback(KEY, rollback).await.expect("rollback");
+    assert_eq!(node.get(KEY).await, Ok(Some(json!("old"))));
 }

@@ -25,6 +25,7 @@ pub(crate) enum RolloutCommand {
     #[command(visible_alias = "ls")]
     List(TargetNode),
     /// Stop a running rollout, so that its participants restore the stable value
+    #[command(aliases = ["cancel", "stop"])]
     Abort {
         /// Key of the rollout
         #[arg(value_parser = parse_key)]

@@ -17,7 +17,7 @@ pub(super) fn report(aborted: &AbortedRollouts, is_json: bool) -> anyhow::Result
     if aborted.unconfirmed {
         eprintln!(
             "warning: no other node has confirmed the abort, so a rollout may continue and commit; \
-             run `rumormill rollout abort` on another node"
+             run `rumormill rollout abort KEY` on another node"
         );
     }
     Ok(())

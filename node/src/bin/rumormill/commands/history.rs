@@ -145,7 +145,7 @@ async fn purge_prefix(client: &Client, args: &HistoryArgs) -> anyhow::Result<()>
 fn warn_of_staged_value(key: &str) {
     eprintln!(
         "warning: a running rollout keeps the staged value of '{key}', and may commit it; if it is the secret, remove it \
-         with `rumormill rollout abort`"
+         with `rumormill rollout abort KEY`"
     );
 }
 

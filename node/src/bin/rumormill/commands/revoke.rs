@@ -58,6 +58,6 @@ fn warn_of_unattributed(rollout: &RolloutView) {
     let name = if token.is_empty() { "no token name".to_owned() } else { format!("token name '{token}'") };
     eprintln!(
         "warning: the rollout of {key} ({name}) may continue, because 0.3.0 knows no token IDs; if the revoked token \
-         started it, run `rumormill rollout abort`"
+         started it, run `rumormill rollout abort KEY`"
     );
 }

@@ -64,6 +64,12 @@ async fn rollback_key(client: &Client, key: &str, args: &RollbackArgs) -> anyhow
         done = send_key_rollback(client, key, &request).await?;
     }
     print_plan(&done, args)?;
+    // A failure of this request must not hide that the rollback has succeeded.
+    if !done.changes.is_empty()
+        && let Ok(status) = client.get::<StatusView>("status").await
+    {
+        warn_if_isolated(&status, status.at_us);
+    }
     Ok(done)
 }
 
@@ -109,11 +115,7 @@ async fn rollback_prefix(client: &Client, args: &RollbackArgs) -> anyhow::Result
         old_node::check_prefix_rollback(client, &request.prefix, &planned).await?;
     }
     print_plan(&planned, args)?;
-    if let Some(reason) = isolation_warning(&status, request.to_us) {
-        eprintln!(
-            "warning: {reason}, so the rollback may be based on outdated values; prefer a connected node"
-        );
-    }
+    warn_if_isolated(&status, request.to_us);
     if args.dry_run || (planned.changes.is_empty() && aborted_count(&planned) == 0) {
         return Ok(planned);
     }
@@ -139,6 +141,14 @@ fn confirm_prefix_rollback(planned: &RollbackView, to_us: u64, is_json: bool) ->
         action += &format!(" and abort {}", count_with_noun(aborted.rollouts.len() as u64, "rollout"));
     }
     confirm(&action)
+}
+
+fn warn_if_isolated(status: &StatusView, to_us: u64) {
+    if let Some(reason) = isolation_warning(status, to_us) {
+        eprintln!(
+            "warning: {reason}, so the rollback may be based on outdated values; prefer a connected node"
+        );
+    }
 }
 
 /// Returns the reason that the node may be missing writes from before `to_us` without knowing it.

@@ -68,6 +68,6 @@ async fn was_stopped_recently(client: &Client, rollout: &RolloutView) -> anyhow:
 fn running_error(key: &str) -> anyhow::Error {
     anyhow!(
         "nothing was changed: a rollout of '{key}' is running, and a rollback on a node of 0.3.0 does not abort it; \
-         return to the stable value with `rumormill rollout abort`"
+         return to the stable value with `rumormill rollout abort KEY`"
     )
 }

@@ -40,6 +40,11 @@ pub(super) async fn print_progress_until_end(
     if target.json {
         print_json(&rollout)?;
     }
+    if let Some(advice) = advice(&rollout)
+        && !target.json
+    {
+        eprintln!("note: {advice}");
+    }
     ensure!(
         rollout.state == RolloutState::Committed,
         "{key} was not committed: {}",
@@ -49,6 +54,19 @@ pub(super) async fn print_progress_until_end(
         eprintln!("warning: concurrently with the commit, {}", describe::format_failure(&rollout));
     }
     if target.json { Ok(()) } else { print(&format!("committed {key}\n")) }
+}
+
+fn advice(rollout: &RolloutView) -> Option<&'static str> {
+    match rollout.failure.as_ref()?.cause.as_str() {
+        "check" if rollout.warm_up_ms.is_none() => {
+            Some("if the service was only restarting, allow for that with --warm-up")
+        }
+        "consumer" => Some("a consumer that was killed leaves the staged value in use until it starts again"),
+        "deadline" => Some(
+            "a participant waits while it or its service is down, or it has no consumer; check with --dry-run",
+        ),
+        _ => None,
+    }
 }
 
 /// Returns a newer view of the same rollout.
