@@ -13,7 +13,12 @@ use serde::{Deserialize, Serialize};
 struct Revocation {
     token: String,
     /// `None` if the node runs a release before 0.4.0.
+    #[serde(skip_serializing_if = "names_no_rollout")]
     rollouts: Option<RevokedRollouts>,
+}
+
+fn names_no_rollout(rollouts: &Option<RevokedRollouts>) -> bool {
+    rollouts.as_ref().is_none_or(|rollouts| *rollouts == RevokedRollouts::default())
 }
 
 pub(super) async fn run(token: String, target: &TargetNode) -> anyhow::Result<()> {
