@@ -135,12 +135,15 @@ pub(crate) async fn restore(args: &RestoreArgs) -> anyhow::Result<()> {
     drop(text);
     let client = client(target)?;
     let all = lines.len();
+    let progress = Progress::start_counter("restoring", Some(all));
     wait_for_sync(&client, "restore", *force).await?;
     let aborted = if *overwrite {
         rollouts::abort(&client, &lines, *dry_run).await?
     } else {
         AbortedRollouts::default()
     };
+    // The report would otherwise share a line with the progress.
+    drop(progress);
     aborts::report(&aborted, target.json)?;
     let progress = Progress::start_counter("restoring", Some(all));
     let existing = if all < LISTED_MIN { None } else { Some(existing_entries(&client).await?) };
