@@ -29,6 +29,8 @@ async fn rollout_is_previewed_and_then_fails_is_aborted_or_commits() {
         wait_for_all_nodes(&cluster, ROUTE, "value", json!("stable")).await;
         good_value_commits(&browser).await;
         wait_for_all_nodes(&cluster, ROUTE, "value", json!("good")).await;
+        browser.open(&shell(&format!("rumormill dashboard --role admin --url {}", cluster.url(2)))).await;
+        wait_for_text(&browser, "live-figure-instances", &["3 of 3"]).await;
         rollback_announces_its_abort(&browser).await;
 
         preview(&browser, "stalls").await;
