@@ -60,6 +60,8 @@ fn complete_document(document: &mut Value) {
     let schemas = &mut document["components"]["schemas"];
     merge_extension_schema::<ProblemExtension>(schemas, &[Problem::name()]);
     merge_extension_schema::<RevocationExtension>(schemas, &[RevokeBody::name()]);
+    // The request and the response share this schema.
+    schemas[RevokeBody::name().as_ref()]["properties"]["rollouts"]["readOnly"] = true.into();
     merge_extension_schema::<StatusExtension>(schemas, &[StatusView::name()]);
     merge_extension_schema::<IncidentExtension>(schemas, &[IncidentView::name()]);
     merge_extension_schema::<EntryExtension>(schemas, &[EntryView::name(), SetBody::name()]);

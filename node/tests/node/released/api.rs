@@ -14,10 +14,12 @@ async fn released_routes_and_fields_still_exist() {
     let mut interface = BTreeSet::new();
     let mut taken = BTreeSet::new();
     let mut given = BTreeSet::new();
+    let mut request_description = description.clone();
+    remove_read_only_properties(&mut request_description);
     for (path, methods) in object(&description["paths"]) {
         for (method, route) in object(methods) {
             describe_route(&format!("{} {path}", method.to_uppercase()), route, &mut interface);
-            collect_reachable_types(&description, &route["requestBody"], &mut taken);
+            collect_reachable_types(&request_description, &route["requestBody"], &mut taken);
             collect_reachable_types(&description, &route["responses"], &mut given);
         }
     }
@@ -113,6 +115,13 @@ fn describe_type(
             record(format!("{field} always there"));
         }
     }
+}
+
+/// Removes the properties that occur only in responses.
+fn remove_read_only_properties(part: &mut Value) {
+    let Value::Object(fields) = part else { return };
+    fields.retain(|_, field| field["readOnly"] != true);
+    fields.values_mut().for_each(remove_read_only_properties);
 }
 
 /// Collects the names of all types that are reachable from a part of the description.
