@@ -1,6 +1,7 @@
 //! Makes changes to directories survive a power failure. Syncing a file does not sync its directory entry.
 
-use std::fs::{DirBuilder, File};
+use crate::os;
+use std::fs::File;
 use std::io::{self, ErrorKind};
 use std::path::{self, Path};
 
@@ -10,7 +11,7 @@ use std::path::{self, Path};
 /// Fails on an I/O error. It is not an error if the directory can never be synced, because the file system does not
 /// support that or the directory is not readable.
 pub fn sync_directory(path: &Path) -> io::Result<()> {
-    if !cfg!(unix) {
+    if !os::CAN_SYNC_DIRECTORIES {
         return Ok(());
     }
     let directory = match File::open(path) {
@@ -28,10 +29,7 @@ pub(crate) fn create_directory(path: &Path) -> io::Result<()> {
     // `absolute` rejects the empty path, which denotes the working directory.
     let path = path::absolute(Path::new(".").join(path))?;
     let missing_count = path.ancestors().take_while(|ancestor| !ancestor.exists()).count();
-    let mut builder = DirBuilder::new();
-    #[cfg(unix)]
-    std::os::unix::fs::DirBuilderExt::mode(&mut builder, 0o700);
-    builder.recursive(true).create(&path)?;
+    os::private_directory_builder().recursive(true).create(&path)?;
     path.ancestors().skip(1).take(missing_count).try_for_each(sync_directory)
 }
 

@@ -2,6 +2,7 @@
 //! them.
 
 use crate::durable::{create_directory, sync_directory};
+use crate::os::{file_id, open_private};
 use crate::{Medium, OpenError};
 use redb::backends::FileBackend;
 use rumormill_core::rng::Rng;
@@ -120,39 +121,11 @@ fn check_lock_result(answer: Result<(), TryLockError>) -> Result<(), OpenError> 
     }
 }
 
-#[cfg(unix)]
-fn file_id(file: &fs::Metadata) -> Option<(u64, u64)> {
-    use std::os::unix::fs::MetadataExt;
-    Some((file.dev(), file.ino()))
-}
-
-/// Returns `None`. On non-Unix systems an open file cannot be removed or replaced, so there is no need to
-/// identify it.
-#[cfg(not(unix))]
-fn file_id(_: &fs::Metadata) -> Option<(u64, u64)> {
-    None
-}
-
 /// Opens or creates a file, and makes it accessible only to the user that owns it.
 fn open(path: &Path) -> io::Result<File> {
     let mut options = OpenOptions::new();
     options.read(true).write(true).create(true).truncate(false);
-    #[cfg(unix)]
-    {
-        use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
-        let file = options.mode(0o600).open(path)?;
-        if file.metadata()?.permissions().mode() & 0o077 != 0 {
-            match file.set_permissions(fs::Permissions::from_mode(0o600)) {
-                // Only a file's owner can change its permissions. This file belongs to another user and is
-                // writable through its group, so use it as it is.
-                Err(error) if error.kind() == io::ErrorKind::PermissionDenied => {}
-                done => done?,
-            }
-        }
-        Ok(file)
-    }
-    #[cfg(not(unix))]
-    options.open(path)
+    open_private(&mut options, path)
 }
 
 #[cfg(all(test, target_os = "linux"))]

@@ -17,6 +17,7 @@ mod disk;
 mod durable;
 mod file;
 mod folder;
+mod os;
 
 pub use disk::{CommitError, Disk, OpenError, Opened, SetAside};
 #[doc(hidden)]

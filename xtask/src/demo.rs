@@ -6,7 +6,7 @@ use crate::{
     project::Project,
     tools::{self, Need, Tools},
 };
-use anyhow::{Context, Result};
+use anyhow::Result;
 use std::{path::PathBuf, process::Command};
 
 /// The environment variable that sets the directory from which the node serves the dashboard.
@@ -34,7 +34,7 @@ pub(crate) fn run(project: &Project, arguments: &[String]) -> Result<()> {
     if !["--scenario", "--manual", "--room"].into_iter().any(has) {
         command.args(["--scenario", "sample"]);
     }
-    exec(command.args(arguments))
+    process::exec(command.args(arguments))
 }
 
 /// Builds only the dashboard.
@@ -63,17 +63,4 @@ pub(crate) fn compile_node(project: &Project, progress: &Progress) -> Result<()>
 /// Returns the path of the debug build of `rumormill`.
 pub(crate) fn node_program(project: &Project) -> PathBuf {
     project.target().join("debug").join(format!("rumormill{}", std::env::consts::EXE_SUFFIX))
-}
-
-/// Replaces this process with the command, so that the command receives signals and controls the terminal.
-#[cfg(unix)]
-fn exec(command: &mut Command) -> Result<()> {
-    use std::os::unix::process::CommandExt;
-    let error = command.exec();
-    Err(error).with_context(|| format!("cannot start {}", command.get_program().display()))
-}
-
-#[cfg(not(unix))]
-fn exec(command: &mut Command) -> Result<()> {
-    process::run(command).with_context(|| "the demo failed")
 }

@@ -186,6 +186,19 @@ pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
+/// Replaces this process with the command, so that the command receives signals and controls the terminal.
+#[cfg(unix)]
+pub(crate) fn exec(command: &mut Command) -> Result<()> {
+    use std::os::unix::process::CommandExt;
+    let error = command.exec();
+    Err(error).with_context(|| format!("cannot start {}", command.get_program().display()))
+}
+
+#[cfg(not(unix))]
+pub(crate) fn exec(command: &mut Command) -> Result<()> {
+    run(command)
+}
+
 /// Sets the nice value of the current thread, which the threads and processes that it starts inherit. Only Linux
 /// has a value per thread, so this does nothing elsewhere.
 pub(crate) fn lower_priority(_nice: i32) {

@@ -11,9 +11,9 @@ use std::collections::HashSet;
 /// Maximum size of a UDP response with EDNS, in bytes. It fits in the minimum IPv6 MTU.
 const UDP_BYTES_MAX: u16 = 1_232;
 
-/// Maximum size of a UDP response to a client on this machine, in bytes. It fits in the MTU of Linux's loopback
-/// interface, or in the default datagram limit of other systems. Some clients, such as HAProxy, never retry over TCP.
-const LOOPBACK_BYTES_MAX: u16 = if cfg!(target_os = "linux") { 65_000 } else { 8_192 };
+/// Maximum size of a UDP response to a client on this machine, in bytes. Some clients, such as HAProxy,
+/// never retry over TCP.
+const LOOPBACK_BYTES_MAX: u16 = crate::os::sockets::LOOPBACK_DATAGRAM_BYTES_MAX;
 
 /// Maximum length of a CNAME chain within the zone.
 const ALIASES_MAX: usize = 8;

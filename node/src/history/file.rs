@@ -5,7 +5,9 @@
 //! frame is a snapshot. The others are appended without `fsync`.
 
 use super::frame::{Checkpoint, HEAD_BYTES, SavedFrame, encode_frame_header};
-use std::fs::{self, File, OpenOptions};
+use crate::os::atomic_file::PRIVATE;
+use crate::os::files::options_with_mode;
+use std::fs::{self, File};
 use std::io::{self, Seek, SeekFrom, Write};
 use std::path::Path;
 use xxhash_rust::xxh3::Xxh3Default;
@@ -77,9 +79,7 @@ impl HistoryFile {
         checkpoint: Checkpoint,
         parts: impl Iterator<Item = Vec<u8>>,
     ) -> io::Result<Self> {
-        let mut options = OpenOptions::new();
-        #[cfg(unix)]
-        std::os::unix::fs::OpenOptionsExt::mode(&mut options, crate::os::atomic_file::PRIVATE);
+        let mut options = options_with_mode(PRIVATE);
         let mut file = options.write(true).create(true).truncate(true).open(directory.join(TEMPORARY))?;
         file.write_all(&[FORMAT_2, &[0; HEAD_BYTES]].concat())?;
         let mut len = 0;

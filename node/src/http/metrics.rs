@@ -285,9 +285,7 @@ impl ScrapeRegistry {
 
     /// Adds the standard `process_*` metrics for CPU time, memory and open files.
     fn add_process_metrics(&self) -> prometheus::Result<()> {
-        #[cfg(target_os = "linux")]
-        self.0.register(Box::new(prometheus::process_collector::ProcessCollector::for_self()))?;
-        Ok(())
+        crate::os::metrics::register_process_metrics(&self.0)
     }
 
     fn add_gauge(&self, name: &str, help: &str, value: u64) -> prometheus::Result<()> {

@@ -12,6 +12,7 @@ use super::requests::RemoteAddr;
 use super::routes::RouteTable;
 use crate::observability::log::warn_once;
 use crate::os::rlimit;
+use crate::os::sockets::limit_send_queue;
 use axum::Router;
 use hyper::body::Incoming;
 use hyper::service::service_fn;
@@ -155,7 +156,6 @@ async fn serve_connection(
 ) {
     let opening = async {
         stream.set_nodelay(true)?;
-        #[cfg(target_os = "linux")]
         limit_send_queue(&stream);
         authentication::set_up_connection(stream, key_source.as_ref(), handshake_turns).await
     };
@@ -230,13 +230,4 @@ async fn serve_connection(
     if let Err(error) = outcome {
         debug!(remote = %remote.0, %error, "a connection failed");
     }
-}
-
-/// Limits the data that the kernel queues for a client that does not read. By default it queues several megabytes, which
-/// count towards a container's memory. Data in flight is not limited, so fast connections keep their throughput.
-#[cfg(target_os = "linux")]
-fn limit_send_queue(stream: &TcpStream) {
-    const QUEUED_BYTES_MAX: u32 = 64 * 1_024;
-    // Some sandboxes lack the option, and the connection works without it.
-    let _ = socket2::SockRef::from(stream).set_tcp_notsent_lowat(QUEUED_BYTES_MAX);
 }

@@ -1,7 +1,8 @@
 //! Atomic file replacement. The new content is written to a temporary file in the same directory, which is
 //! then renamed. Readers see either the old or the new file, even after a crash.
 
-use std::fs::{self, File, OpenOptions};
+use super::files::options_with_mode;
+use std::fs::{self, File};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
@@ -29,7 +30,8 @@ impl Draft {
             };
         // A killed process may have left a stale file.
         let _ = fs::remove_file(&path);
-        let mut file = create(&path, if original.is_some() { PRIVATE } else { mode })?;
+        let mode = if original.is_some() { PRIVATE } else { mode };
+        let mut file = options_with_mode(mode).write(true).create_new(true).open(&path)?;
         let draft = Self { path };
         file.write_all(text.as_bytes())?;
         if let Some((path, original)) = original {
@@ -74,14 +76,6 @@ impl Drop for Draft {
         // The file no longer exists if it was renamed.
         let _ = fs::remove_file(&self.path);
     }
-}
-
-#[cfg_attr(not(unix), allow(unused_variables, reason = "only Unix has modes"))]
-fn create(path: &Path, mode: u32) -> io::Result<File> {
-    let mut options = OpenOptions::new();
-    #[cfg(unix)]
-    std::os::unix::fs::OpenOptionsExt::mode(&mut options, mode);
-    options.write(true).create_new(true).open(path)
 }
 
 /// Copies the owner and group, so that programs that could read the old file can read the new one.

@@ -1,5 +1,9 @@
-//! Operating system facilities: file replacement and resource limits.
+//! Operating system facilities, including all code of the library that differs between systems.
 
 pub mod atomic_file;
 pub(crate) mod cgroup;
+pub(crate) mod clock;
+pub(crate) mod files;
+pub(crate) mod metrics;
 pub mod rlimit;
+pub(crate) mod sockets;

@@ -61,7 +61,7 @@ impl Clock {
     }
 }
 
-pub(crate) use system::since_boot;
+pub(crate) use crate::os::clock::since_boot;
 
 /// Maximum delay of an expired timer after the machine resumes from suspend.
 const POLL_INTERVAL: Duration = Duration::from_secs(30);
@@ -120,31 +120,6 @@ impl PeerClocks {
 
 fn micros(span: Duration) -> u64 {
     u64::try_from(span.as_micros()).unwrap_or(u64::MAX)
-}
-
-#[cfg(target_os = "linux")]
-mod system {
-    use rustix::time::{ClockId, clock_gettime};
-    use std::time::Duration;
-
-    /// Returns the time since boot, including time in suspend.
-    pub(crate) fn since_boot() -> Duration {
-        let read = clock_gettime(ClockId::Boottime);
-        Duration::new(read.tv_sec.unsigned_abs(), u32::try_from(read.tv_nsec).unwrap_or_default())
-    }
-}
-
-#[cfg(not(target_os = "linux"))]
-mod system {
-    use std::sync::LazyLock;
-    use std::time::{Duration, Instant};
-
-    static BEGINNING: LazyLock<Instant> = LazyLock::new(Instant::now);
-
-    /// Returns the time since the first call. On some systems this excludes time in suspend.
-    pub(crate) fn since_boot() -> Duration {
-        BEGINNING.elapsed()
-    }
 }
 
 /// Returns the node's initial writer number: its start time with random low bits. The start time alone is not

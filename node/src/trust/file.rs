@@ -3,6 +3,7 @@
 
 use super::key::{InvalidKeys, Key, Keys};
 use crate::os::atomic_file::{Draft, PRIVATE};
+use crate::os::files;
 use std::fs::{self, File};
 use std::io::{self, Read, Write};
 use std::path::{Path, PathBuf};
@@ -55,13 +56,7 @@ pub enum KeyFileError {
 /// Returns the default path of the key file: `rumormill/key` in the user's configuration directory. Returns
 /// `None` if the environment defines no such directory.
 pub fn default_path() -> Option<PathBuf> {
-    let named = |name| std::env::var_os(name).map(PathBuf::from).filter(|path| path.is_absolute());
-    let folder = if cfg!(windows) {
-        named("APPDATA")
-    } else {
-        named("XDG_CONFIG_HOME").or_else(|| named("HOME").map(|home| home.join(".config")))
-    };
-    Some(folder?.join("rumormill").join("key"))
+    Some(files::configuration_directory()?.join("rumormill").join("key"))
 }
 
 /// Reads a key file. Logs a warning if the file is world-readable.
@@ -196,19 +191,12 @@ enum OtherUsersAccess {
 }
 
 /// Group read access is not reported, because containers use it to read secrets that root owns.
-#[cfg(unix)]
 fn other_users_access(file: &File) -> io::Result<OtherUsersAccess> {
-    let mode = std::os::unix::fs::PermissionsExt::mode(&file.metadata()?.permissions());
-    Ok(match mode {
-        mode if mode & 0o022 != 0 => OtherUsersAccess::Write,
-        mode if mode & 0o004 != 0 => OtherUsersAccess::Read,
+    Ok(match files::mode(&file.metadata()?) {
+        Some(mode) if mode & 0o022 != 0 => OtherUsersAccess::Write,
+        Some(mode) if mode & 0o004 != 0 => OtherUsersAccess::Read,
         _ => OtherUsersAccess::Nothing,
     })
-}
-
-#[cfg(not(unix))]
-fn other_users_access(_: &File) -> io::Result<OtherUsersAccess> {
-    Ok(OtherUsersAccess::Nothing)
 }
 
 #[cfg(test)]

@@ -10,6 +10,7 @@ mod automation;
 mod commands;
 mod config;
 mod demo;
+mod os;
 mod server;
 mod sim;
 
@@ -17,12 +18,13 @@ use args::{
     Args, Bench, BenchArgs, ClientCommand, Command, LogArgs, LogFormat, MaelstromArgs, RunArgs, Sim, SimArgs,
 };
 use clap::{CommandFactory, FromArgMatches};
+use os::{file_limit, signals};
 use rumormill_core::Tuning;
 use rumormill_node::maelstrom;
 use std::io::{BufReader, Write};
 use std::process::ExitCode;
 use std::sync::Arc;
-use support::{exit, file_limit, logs, output, signals, threads};
+use support::{exit, logs, output, threads};
 
 /// mimalloc returns unused memory to the operating system in cases where the system allocator retains it.
 #[global_allocator]
@@ -32,8 +34,7 @@ fn main() -> ExitCode {
     if let Some(code) = file_limit::exec_if_requested() {
         return code;
     }
-    #[cfg(target_os = "linux")]
-    if let Some(code) = support::init::supervise_if_pid_1() {
+    if let Some(code) = os::supervise_if_pid_1() {
         return code;
     }
     let args = without_empty_variables(Args::command()).get_matches();

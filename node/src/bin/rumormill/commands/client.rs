@@ -11,9 +11,10 @@ use super::connect::{
 use super::{backup, keyring, owners, revoke, service};
 use crate::args::{ClientCommand, TargetNode, WatchArgs};
 use crate::automation::{exec, render, subscription};
+use crate::os::files::stdout_closed;
 use crate::support::exit::ExitError;
 use crate::support::input;
-use crate::support::output::{print, print_bytes, stdout_closed, table};
+use crate::support::output::{print, print_bytes, table};
 use anyhow::{Context, anyhow};
 use futures_util::{StreamExt, stream};
 use rumormill_api::exact::{EntryView, Json, SetBody, WatchEvent};

@@ -4,7 +4,7 @@
 use super::connect::{client, explain_client_error};
 use crate::args::OwnersArgs;
 use crate::automation::subscription;
-use crate::support::output::stdout_closed;
+use crate::os::files::stdout_closed;
 use rumormill_api::OwnerList;
 use rumormill_core::NodeId;
 use rumormill_node::client::key_path;

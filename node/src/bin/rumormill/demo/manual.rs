@@ -3,8 +3,9 @@
 
 use super::in_process::node_specs;
 use crate::args::DemoArgs;
+use crate::os::signals;
 use crate::server::start_error;
-use crate::support::{output, signals};
+use crate::support::output;
 use anyhow::Context;
 use rumormill_core::{Event, MessageKind, NodeId};
 use rumormill_node::manual::{Exchange, Heard, ManualCluster};

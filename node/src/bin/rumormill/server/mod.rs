@@ -3,4 +3,3 @@
 pub(crate) mod run;
 mod checks;
 pub(crate) mod start_error;
-mod systemd;

@@ -5,13 +5,14 @@
 //! requested leave. So does a node that is stopped while it cannot save its latest changes.
 
 use super::checks::DeclaredInstances;
-use super::{start_error, systemd};
+use super::start_error;
 use crate::args::RunArgs;
 use crate::config::{self, Settings, all_keys};
+use crate::os::signals::{self, Termination};
+use crate::os::systemd;
 use crate::support::key_file;
 use crate::support::key_file::KeyFileWatcher;
 use crate::support::logs::LogHandle;
-use crate::support::signals::{self, Termination};
 use anyhow::{Context, anyhow};
 use rumormill_api::{InstanceView, NOT_CHECKED};
 use rumormill_core::Address;

@@ -4,6 +4,8 @@
 //! to release it is to remove the file. The file contains the process ID of the command.
 
 use super::locked_file::try_lock;
+use super::process::KILL_GRACE;
+use crate::os;
 use anyhow::Context;
 use std::fs::{self, File};
 use std::io::Write;
@@ -30,8 +32,7 @@ impl CommandLock {
             () = overdue => {}
         }
         warn!(target: "rumormill::runner", lock = %path.display(), "no longer waiting for the processes of an earlier command");
-        #[cfg(target_os = "linux")]
-        leftover::kill(path).await;
+        os::kill_leftover_command(path, KILL_GRACE).await;
         let _ = fs::remove_file(path);
         Self::try_acquire(path)?.with_context(|| format!("failed to replace {}", path.display()))
     }
@@ -67,40 +68,7 @@ impl CommandLock {
     fn try_acquire(path: &Path) -> anyhow::Result<Option<Self>> {
         let locked = try_lock(path).with_context(|| format!("failed to lock {}", path.display()))?;
         let Some(file) = locked else { return Ok(None) };
-        #[cfg(unix)]
-        rustix::io::fcntl_setfd(&file, rustix::io::FdFlags::empty())?;
+        os::files::share_lock_with_children(&file)?;
         Ok(Some(Self { path: path.to_owned(), file }))
-    }
-}
-
-/// A command that has outlived the process that started it. It could otherwise undo the work of the next command.
-#[cfg(target_os = "linux")]
-mod leftover {
-    use super::{POLL_INTERVAL, Path, fs, sleep};
-    use crate::support::process::KILL_GRACE;
-    use rustix::process::{Pid, Signal, getpgid, kill_process, kill_process_group};
-    use std::os::unix::fs::MetadataExt;
-    use tokio::time::Instant;
-
-    /// Kills the command that is recorded in `lock`, with its process group if it has its own.
-    pub(super) async fn kill(lock: &Path) {
-        let Some(command) = running_command(lock) else { return };
-        let send = if getpgid(Some(command)) == Ok(command) { kill_process_group } else { kill_process };
-        let _ = send(command, Signal::TERM);
-        let kill_at = Instant::now() + KILL_GRACE;
-        while running_command(lock).is_some() && Instant::now() < kill_at {
-            sleep(POLL_INTERVAL).await;
-        }
-        let _ = send(command, Signal::KILL);
-    }
-
-    /// Returns the recorded process only if it has the lock open, because its ID may have been reused.
-    fn running_command(lock: &Path) -> Option<Pid> {
-        let process_id: i32 = fs::read_to_string(lock).ok()?.parse().ok()?;
-        let lock = fs::symlink_metadata(lock).ok()?;
-        let descriptors = fs::read_dir(format!("/proc/{process_id}/fd")).ok()?;
-        let mut open_files = descriptors.flatten().filter_map(|entry| fs::metadata(entry.path()).ok());
-        let has_lock = open_files.any(|file| file.dev() == lock.dev() && file.ino() == lock.ino());
-        if has_lock { Pid::from_raw(process_id) } else { None }
     }
 }

@@ -117,26 +117,6 @@ pub(crate) fn print_or_exit(text: &str) {
     }
 }
 
-/// Waits until the reader closes stdout. This lets `watch | head -1` exit without waiting for a second line
-/// of output.
-#[cfg(unix)]
-pub(crate) async fn stdout_closed() {
-    use rustix::event::{PollFd, PollFlags, poll};
-    let waits = tokio::task::spawn_blocking(|| {
-        let out = stdout();
-        let mut watched = [PollFd::new(&out, PollFlags::empty())];
-        // With no events requested, `poll` returns only for an error or a hangup.
-        while poll(&mut watched, None).is_err() {}
-    });
-    // The task cannot fail, and the runtime does not wait for it at shutdown.
-    let _ = waits.await;
-}
-
-#[cfg(not(unix))]
-pub(crate) async fn stdout_closed() {
-    std::future::pending().await
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;

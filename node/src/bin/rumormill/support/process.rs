@@ -3,8 +3,9 @@
 //! The program leads its own process group, so that a timeout or a forced stop also ends the processes that it
 //! started. It inherits the resource limits that this process was started with.
 
-use super::file_limit;
 use super::transcript::ChildOutput;
+use crate::os::file_limit;
+use crate::os::process_group::{self, ProcessGroupGuard};
 use anyhow::Context;
 use std::ffi::OsStr;
 use std::future::pending;
@@ -121,7 +122,7 @@ impl Program {
         Ok(FinishedProgram { exit_cause: end, output })
     }
 
-    fn spawn(self, role: ProgramRole<'_>) -> anyhow::Result<(Child, system::ProcessGroupGuard)> {
+    fn spawn(self, role: ProgramRole<'_>) -> anyhow::Result<(Child, ProcessGroupGuard)> {
         let Self { name, mut command } = self;
         let has_group = match role {
             ProgramRole::Probe { .. } => {
@@ -136,17 +137,17 @@ impl Program {
                     command.stdout(Stdio::piped()).stderr(Stdio::piped());
                 }
                 // Only the terminal's foreground group can prompt for a password. Ctrl-C reaches all its members.
-                !system::is_in_foreground()
+                !process_group::is_in_foreground()
             }
         };
         let hint = if name.contains(' ') { " (no shell is used; pass each argument separately)" } else { "" };
-        system::spawn(&mut command, has_group).with_context(|| format!("cannot start '{name}'{hint}"))
+        process_group::spawn(&mut command, has_group).with_context(|| format!("cannot start '{name}'{hint}"))
     }
 }
 
 async fn wait(
     mut child: Child,
-    group: system::ProcessGroupGuard,
+    group: ProcessGroupGuard,
     role: ProgramRole<'_>,
     limit: Option<Duration>,
     cancel: impl Future<Output = ()>,
@@ -183,80 +184,4 @@ async fn capture_output_start(
         io::copy(&mut pipe, &mut io::sink()).await?;
     }
     Ok(())
-}
-
-#[cfg(unix)]
-mod system {
-    use super::{Child, Command, io};
-    use rustix::process::{Pid, Signal, getpgrp, kill_process, kill_process_group};
-    use rustix::termios::tcgetpgrp;
-    use std::fs::File;
-
-    /// A guard that kills a program's process group, if it has its own, when dropped.
-    pub(super) struct ProcessGroupGuard(Option<Pid>);
-
-    pub(super) fn is_in_foreground() -> bool {
-        File::open("/dev/tty").is_ok_and(|terminal| tcgetpgrp(terminal) == Ok(getpgrp()))
-    }
-
-    pub(super) fn spawn(command: &mut Command, has_group: bool) -> io::Result<(Child, ProcessGroupGuard)> {
-        if has_group {
-            command.process_group(0);
-        }
-        let child = command.spawn()?;
-        let group = ProcessGroupGuard(if has_group { pid(&child) } else { None });
-        Ok((child, group))
-    }
-
-    fn pid(child: &Child) -> Option<Pid> {
-        Pid::from_raw(child.id()?.cast_signed())
-    }
-
-    impl ProcessGroupGuard {
-        /// Lets the remaining processes keep running.
-        pub(super) fn disarm(mut self) {
-            self.0 = None;
-        }
-
-        /// Sends SIGTERM to the group, or to `child` if it has none. Returns `true` on success.
-        pub(super) fn terminate(&self, child: &Child) -> bool {
-            match self.0 {
-                Some(group) => kill_process_group(group, Signal::TERM).is_ok(),
-                None => pid(child).is_some_and(|child| kill_process(child, Signal::TERM).is_ok()),
-            }
-        }
-    }
-
-    impl Drop for ProcessGroupGuard {
-        fn drop(&mut self) {
-            if let Some(group) = self.0 {
-                // This usually fails because all processes in the group have already exited.
-                let _ = kill_process_group(group, Signal::KILL);
-            }
-        }
-    }
-}
-
-#[cfg(not(unix))]
-mod system {
-    use super::{Child, Command, io};
-
-    /// A placeholder for platforms without process groups.
-    pub(super) struct ProcessGroupGuard;
-
-    pub(super) fn is_in_foreground() -> bool {
-        false
-    }
-
-    pub(super) fn spawn(command: &mut Command, _has_group: bool) -> io::Result<(Child, ProcessGroupGuard)> {
-        Ok((command.spawn()?, ProcessGroupGuard))
-    }
-
-    impl ProcessGroupGuard {
-        pub(super) fn disarm(self) {}
-
-        pub(super) fn terminate(&self, _child: &Child) -> bool {
-            false
-        }
-    }
 }

@@ -6,7 +6,7 @@
 use super::command_lock::CommandLock;
 use super::locked_file::LockedFile;
 use super::process::{ExitCause, FinishedProgram, Program, ProgramRole};
-use super::signals::StopSignals;
+use crate::os::signals::StopSignals;
 use anyhow::{Context, bail};
 use rumormill_core::rollout::consumer::{RETRY_DELAY_MAX, RETRY_DELAY_MIN};
 use std::path::PathBuf;

@@ -6,6 +6,7 @@
 
 use crate::args::RenderArgs;
 use crate::automation::staged::{RolloutConsumer, stable_copy};
+use crate::os::files::hard_link_count;
 use crate::support::locked_file::LockedFile;
 use crate::support::process::Program;
 use crate::support::runner::CommandRunner;
@@ -121,8 +122,7 @@ impl<'a> OutputFile<'a> {
         let draft = self.write_checked_draft(text, None).await?;
         self.create_marker().with_context(cannot_write)?;
         let file = &self.file;
-        #[cfg(unix)]
-        if fs::metadata(file.path()).is_ok_and(|old| std::os::unix::fs::MetadataExt::nlink(&old) > 1) {
+        if fs::metadata(file.path()).is_ok_and(|old| hard_link_count(&old) > Some(1)) {
             warn!(target: "rumormill::render::output", file = %out, "other hard links to the file keep the old content; use symbolic links instead");
         }
         let replaced = draft

@@ -1,0 +1,33 @@
+//! All code of the binary that differs between operating systems.
+
+pub(crate) mod file_limit;
+pub(crate) mod files;
+#[cfg(target_os = "linux")]
+mod init;
+#[cfg(target_os = "linux")]
+mod leftover;
+pub(crate) mod process_group;
+pub(crate) mod signals;
+pub(crate) mod systemd;
+
+#[cfg(target_os = "linux")]
+pub(crate) use {init::supervise_if_pid_1, leftover::kill_leftover_command};
+
+/// Returns `None`, because only a Linux container runs this binary as its first process.
+#[cfg(not(target_os = "linux"))]
+pub(crate) fn supervise_if_pid_1() -> Option<std::process::ExitCode> {
+    None
+}
+
+/// Does nothing. Without `/proc`, the command cannot be distinguished from a process that has reused its ID.
+#[cfg(not(target_os = "linux"))]
+pub(crate) async fn kill_leftover_command(_lock: &std::path::Path, _grace: std::time::Duration) {}
+
+/// Returns the program that opens a URL in the default browser, and the arguments that precede the URL.
+pub(crate) fn browser_launcher() -> (&'static str, &'static [&'static str]) {
+    match std::env::consts::OS {
+        "macos" => ("open", &[]),
+        "windows" => ("cmd", &["/C", "start"]),
+        _ => ("xdg-open", &[]),
+    }
+}
