@@ -67,8 +67,9 @@ impl LockedFile {
 
 /// Locks the file at `path`, creating it if necessary. Returns `None` if another process holds the lock.
 pub(crate) fn try_lock(path: &Path) -> io::Result<Option<File>> {
+    // Windows cannot lock a file that is open only for appending.
+    let created = File::options().read(true).append(true).create(true).open(path);
     // A lock file left by another user may not be writable, but it can still be locked when opened read-only.
-    let created = File::options().append(true).create(true).open(path);
     let file = created.or_else(|error| File::open(path).map_err(|_| error))?;
     match file.try_lock() {
         Ok(()) => Ok(Some(file)),
@@ -81,4 +82,18 @@ fn hidden_sibling(path: &Path, extension: &str) -> PathBuf {
     let mut name = OsString::from(".");
     name.push(path.file_name().unwrap_or_default());
     path.with_file_name(name).with_added_extension(extension)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn lock_is_exclusive_and_has_the_read_access_that_windows_requires() {
+        let path = std::env::temp_dir().join(format!("rumormill-readable-lock-{}", std::process::id()));
+        let lock = try_lock(&path).expect("the directory is writable").expect("the lock is free");
+        assert!(try_lock(&path).expect("the file exists").is_none());
+        io::read_to_string(lock).expect("the file is open for reading");
+        fs::remove_file(path).expect("the file exists");
+    }
 }
