@@ -3,6 +3,7 @@
 //! Compose files, `--env-file` and shells can leave whitespace and quotes around a value, and booleans have
 //! many spellings. These parsers accept all such forms.
 
+use crate::os::command_line;
 use clap::builder::{OsStringValueParser, TypedValueParser};
 use rumormill_core::Service;
 use rumormill_node::cluster;
@@ -74,7 +75,7 @@ pub(crate) fn validated_service_name(text: &str) -> Result<String, String> {
 /// Splits `text` into a program and its arguments, using shell quoting rules. Rejects pipes, redirections and
 /// command lists.
 pub(crate) fn split_command_line(text: &str) -> Result<Box<[String]>, &'static str> {
-    let words = shlex::split(text).ok_or("the command has an unterminated quote")?;
+    let words = command_line::split(text).ok_or("the command has an unterminated quote")?;
     if words.iter().any(|word| ["|", "||", "&&", ";", "<", ">"].contains(&word.as_str())) {
         return Err("the command runs without a shell; use sh -c '...' for pipes, redirections and lists");
     }

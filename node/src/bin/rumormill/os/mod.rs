@@ -1,5 +1,6 @@
 //! All code of the binary that differs between operating systems.
 
+pub(crate) mod command_line;
 pub(crate) mod file_limit;
 pub(crate) mod files;
 #[cfg(target_os = "linux")]
