@@ -57,24 +57,49 @@ mod system {
     }
 }
 
-#[cfg(not(unix))]
+#[cfg(windows)]
 mod system {
     use super::{Child, Command, io};
+    use tracing::debug;
+    use win32job::{ExtendedLimitInfo, Job};
 
-    /// A placeholder for platforms without process groups.
-    pub(crate) struct ProcessGroupGuard;
+    /// A job object. Windows kills its processes when it is dropped, or when this process exits.
+    pub(crate) struct ProcessGroupGuard(Job);
 
+    /// Returns `false`, because a job does not separate a program from the console.
     pub(crate) fn is_in_foreground() -> bool {
         false
     }
 
+    /// Starts a program and adds it to a job. Processes that it starts between these steps are not in the job.
     pub(crate) fn spawn(command: &mut Command, _has_group: bool) -> io::Result<(Child, ProcessGroupGuard)> {
-        Ok((command.spawn()?, ProcessGroupGuard))
+        let job = Job::create_with_limit_info(limits().limit_kill_on_job_close())?;
+        let child = command.spawn()?;
+        let handle = child.raw_handle().expect("the child has not been awaited");
+        // This fails if the program has exited already.
+        if let Err(error) = job.assign_process(handle as isize) {
+            debug!(%error, "failed to add a command to its job");
+        }
+        Ok((child, ProcessGroupGuard(job)))
+    }
+
+    /// Lets a process leave the job on request, as it can leave a process group on Unix.
+    fn limits() -> ExtendedLimitInfo {
+        let mut limits = ExtendedLimitInfo::new();
+        limits.limit_breakaway_ok();
+        limits
     }
 
     impl ProcessGroupGuard {
-        pub(crate) fn disarm(self) {}
+        /// Lets the remaining processes keep running.
+        pub(crate) fn disarm(self) {
+            if self.0.set_extended_limit_info(&limits()).is_err() {
+                // Closing the job would kill them.
+                std::mem::forget(self.0);
+            }
+        }
 
+        /// Returns `false`, because Windows has no equivalent of SIGTERM.
         pub(crate) fn terminate(&self, _child: &Child) -> bool {
             false
         }

@@ -118,27 +118,42 @@ mod system {
     }
 }
 
-#[cfg(not(unix))]
+#[cfg(windows)]
 mod system {
     use super::{Termination, io};
+    use tokio::signal::windows::{self, CtrlBreak, CtrlC, CtrlClose, CtrlShutdown};
 
     pub(crate) fn ignore_unused_signals() -> io::Result<()> {
         Ok(())
     }
 
-    /// A stream of termination signals: Ctrl-C only.
-    pub(crate) struct Terminations;
+    /// A stream of console events: Ctrl-C, Ctrl-Break, the closing of the console and system shutdown.
+    pub(crate) struct Terminations {
+        interrupts: CtrlC,
+        breaks: CtrlBreak,
+        closes: CtrlClose,
+        shutdowns: CtrlShutdown,
+    }
 
     impl Terminations {
         pub(crate) fn new() -> io::Result<Self> {
-            Ok(Self)
+            Ok(Self {
+                interrupts: windows::ctrl_c()?,
+                breaks: windows::ctrl_break()?,
+                closes: windows::ctrl_close()?,
+                shutdowns: windows::ctrl_shutdown()?,
+            })
         }
 
-        /// Waits for the next signal.
+        /// Waits for the next event.
         pub(crate) async fn next(&mut self) -> Termination {
-            if tokio::signal::ctrl_c().await.is_err() {
-                std::future::pending::<()>().await;
+            tokio::select! {
+                _ = self.interrupts.recv() => {}
+                _ = self.breaks.recv() => {}
+                _ = self.closes.recv() => {}
+                _ = self.shutdowns.recv() => {}
             }
+            // Windows kills the process a few seconds after the last two events, which leaves no time to drain.
             Termination::Interrupt
         }
     }
