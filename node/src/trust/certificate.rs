@@ -96,7 +96,7 @@ impl CertificateFiles {
 
     fn read(&self) -> Result<PemContents, CertificateError> {
         let read = |path: &PathBuf| {
-            fs::read(path).map_err(|error| {
+            fs::read(path).map(pem_as_utf8).map_err(|error| {
                 file_error(path, format!("{error}; specify a PEM file that the node can read"))
             })
         };
@@ -163,6 +163,11 @@ fn describe_error(error: &Error) -> String {
 
 fn file_error(path: &Path, why: String) -> CertificateError {
     CertificateError::File { path: path.to_owned(), why }
+}
+
+/// Converts a PEM file from UTF-16. Undecodable bytes are kept, because PEM allows any bytes between its sections.
+fn pem_as_utf8(bytes: Vec<u8>) -> Vec<u8> {
+    rumormill_api::decode_text(&bytes).map_or(bytes, String::into_bytes)
 }
 
 /// Parses the certificates in a PEM file. Fails if there are none.

@@ -4,6 +4,7 @@
 use super::key::{InvalidKeys, Key, Keys};
 use crate::os::atomic_file::{Draft, PRIVATE};
 use crate::os::files;
+use rumormill_api::decode_text;
 use std::fs::{self, File};
 use std::io::{self, Read, Write};
 use std::path::{Path, PathBuf};
@@ -95,11 +96,14 @@ fn read_text(path: &Path) -> Result<(String, OtherUsersAccess), KeyFileError> {
     if let OtherUsersAccess::Write = others {
         return Err(KeyFileError::Writable { path: path.to_owned() });
     }
-    let mut text = String::new();
-    let read = file.take(FILE_BYTES_MAX + 1).read_to_string(&mut text).map_err(failed)?;
+    let mut bytes = Vec::new();
+    let read = file.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes).map_err(failed)?;
     if read as u64 > FILE_BYTES_MAX {
         return Err(KeyFileError::TooLong(path.to_owned()));
     }
+    // Windows PowerShell writes redirected output as UTF-16.
+    let text =
+        decode_text(&bytes).map_err(|error| failed(io::Error::new(io::ErrorKind::InvalidData, error)))?;
     Ok((text, others))
 }
 

@@ -64,6 +64,21 @@ fn files_are_read_in_all_supported_encodings() {
     assert_eq!(node.request(&["get", "grün"])["value"], "日本");
 }
 
+#[test]
+fn key_file_is_read_in_all_supported_encodings() {
+    let node = Process::start("encoded-key", "127.0.0.1:0", &[]);
+    let original = super::home().join("rumormill").join("key");
+    let permissions = original.metadata().expect("the key file exists").permissions();
+    let key = std::fs::read_to_string(original).expect("the key file is text");
+    for (variant, bytes) in encoding_variants(&key) {
+        let path = save(&format!("key in {variant}"), &bytes).display().to_string();
+        std::fs::set_permissions(&path, permissions.clone()).expect("the test owns the file");
+        node.request(&["status", "--key-file", &path]);
+        succeeds(&["keygen", "--add", "--key-file", &path]);
+        node.request(&["status", "--key-file", &path]);
+    }
+}
+
 /// Runs a command with `bytes` on its stdin.
 fn run_with_stdin(arguments: &[&str], bytes: &[u8]) -> Output {
     let mut command = rumormill(arguments);
@@ -128,8 +143,9 @@ fn non_utf8_paths_are_preserved() {
 fn tilde_is_expanded_after_equals_sign() {
     let home = Path::new(env!("CARGO_TARGET_TMPDIR")).join("at-home");
     let _ = std::fs::remove_dir_all(&home);
+    let variable = if cfg!(windows) { "USERPROFILE" } else { "HOME" };
     let made =
-        rumormill(&["keygen", "--key-file=~/none/key"]).env("HOME", &home).output().expect("run rumormill");
+        rumormill(&["keygen", "--key-file=~/none/key"]).env(variable, &home).output().expect("run rumormill");
     assert!(made.status.success(), "{made:?}");
     assert!(home.join("none").join("key").is_file(), "{made:?}");
     fails(&["keygen", "--key-file", "$HOME/key"], 2, &["not expanded in '$HOME/key'"]);

@@ -117,6 +117,17 @@ async fn fails_to_link(node: &NodeHandle, why: &str) {
 }
 
 #[tokio::test]
+async fn pem_files_can_be_utf_16() {
+    let files = Authority::new("utf-16").sign("wide", in_days(90));
+    for path in [&files.cert, &files.key].into_iter().chain(&files.ca) {
+        let text = format!("\u{feff}{}", fs::read_to_string(path).expect("the file is UTF-8"));
+        let bytes: Vec<u8> = text.encode_utf16().flat_map(u16::to_le_bytes).collect();
+        fs::write(path, bytes).expect("a file for the test");
+    }
+    node_with_certificate("wide", &Key::random(), files).await;
+}
+
+#[tokio::test]
 async fn ca_requires_certificate_in_addition_to_key() {
     let ca = Authority::new("needed");
     let other_ca = Authority::new("other");
