@@ -27,7 +27,8 @@ COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/
 # A new volume inherits the owner and permissions of the directory at which it is mounted.
 RUN install -d -o 65532 -g 65532 -m 700 /etc/rumormill /var/lib/rumormill
 USER 65532:65532
-ENV RUMORMILL_LISTEN=0.0.0.0:7700 RUMORMILL_KEY_FILE=/etc/rumormill/key
+# `[::]` accepts both IPv4 and IPv6, and also works if the kernel has no IPv6.
+ENV RUMORMILL_LISTEN=[::]:7700 RUMORMILL_KEY_FILE=/etc/rumormill/key
 EXPOSE 7700
 STOPSIGNAL SIGTERM
 HEALTHCHECK --interval=10s --timeout=3s --start-period=5s CMD ["rumormill", "status", "--json"]

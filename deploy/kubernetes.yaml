@@ -66,8 +66,9 @@ spec:
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
             - name: RUMORMILL_CLUSTER
               value: rumormill
+            # Accepts both IPv4 and IPv6.
             - name: RUMORMILL_LISTEN
-              value: 0.0.0.0:7700
+              value: "[::]:7700"
             # The headless service gives each pod its own DNS name.
             - name: RUMORMILL_ADVERTISE
               value: http://$(RUMORMILL_NAME).rumormill:7700

@@ -9,6 +9,7 @@ use rumormill_api::Protection;
 use rumormill_core::Address;
 use std::net::SocketAddr;
 use tokio::net::TcpListener;
+use tracing::warn;
 
 /// The parsed settings for a node's port.
 pub(super) struct NetworkSettings {
@@ -80,6 +81,10 @@ impl NodeBuilder {
                 Address::new(&format!("ws://{local}{GOSSIP_PATH}")).expect("a socket address is a valid host")
             }
         };
+        // This is not an error, because a proxy can forward the connections.
+        if local.is_ipv4() && address.host().contains(':') {
+            warn!(listen = %local, advertise = address.as_str(), "the node advertises an IPv6 address but listens only on IPv4; listen on [::] instead");
+        }
         let mut listeners = [local].into_iter().chain(adapter);
         let exposure = listeners
             .find_map(|local| setting_that_exposes_node(local, &self.allowed_origins, &self.allowed_hosts));

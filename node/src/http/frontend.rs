@@ -22,8 +22,8 @@ use axum::response::{IntoResponse, Response};
 use prometheus::Registry;
 use rumormill_api::Role;
 use std::io;
-use std::net::SocketAddr;
-use tokio::net::{TcpListener, lookup_host};
+use std::net::{Ipv4Addr, SocketAddr};
+use tokio::net::{TcpListener, TcpSocket, lookup_host};
 use tokio::sync::watch;
 
 pub(crate) use super::authorization::{AffectedKeys, Permissions};
@@ -109,7 +109,18 @@ impl HttpFrontend {
 pub(crate) async fn bind(listen: &str) -> io::Result<TcpListener> {
     let mut places: Vec<SocketAddr> = lookup_host(listen).await?.collect();
     places.sort_by_key(SocketAddr::is_ipv6);
+    if TcpSocket::new_v6().is_err() {
+        places = places.into_iter().map(without_ipv6_wildcard).collect();
+    }
     TcpListener::bind(&places[..]).await
+}
+
+/// Replaces `[::]` with `0.0.0.0`, so that it also means all addresses on a system without IPv6.
+fn without_ipv6_wildcard(mut address: SocketAddr) -> SocketAddr {
+    if address.ip().is_unspecified() {
+        address.set_ip(Ipv4Addr::UNSPECIFIED.into());
+    }
+    address
 }
 
 /// Returns how many of `wanted` connections the open file limit allows on one port.
@@ -120,4 +131,19 @@ pub(crate) fn connection_limit(wanted: usize) -> usize {
 /// Returns the status with which the native API rejects a write.
 pub(crate) fn status_of(error: ChangeError) -> StatusCode {
     Failure::from(error).into_response().status()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_wildcard_falls_back_to_ipv4() {
+        for (given, expected) in
+            [("[::]:1", "0.0.0.0:1"), ("[::1]:1", "[::1]:1"), ("127.0.0.1:1", "127.0.0.1:1")]
+        {
+            let address = given.parse().expect("a socket address");
+            assert_eq!(without_ipv6_wildcard(address).to_string(), expected);
+        }
+    }
 }

@@ -117,7 +117,9 @@ pub(super) async fn serve_with_limits(
             () = &mut stop => break,
         };
         match accepted {
-            Ok((stream, remote)) => {
+            Ok((stream, mut remote)) => {
+                // A listener on `[::]` reports an IPv4 client as `::ffff:a.b.c.d`.
+                remote.set_ip(remote.ip().to_canonical());
                 let admission = pools.register_connection();
                 let app = app.clone();
                 let mut drain = drain.clone();

@@ -13,8 +13,10 @@ use std::time::Duration;
 const DOCKERFILE: &str = include_str!("../../../../deploy/Dockerfile");
 const COMPOSE: &str = include_str!("../../../../deploy/compose.yaml");
 const KUBERNETES: &str = include_str!("../../../../deploy/kubernetes.yaml");
+#[cfg(unix)]
 const UNIT: &str = include_str!("../../../../deploy/rumormill.service");
 const NODE: &str = include_str!("../../../../deploy/node.yaml");
+#[cfg(unix)]
 const NODE_PATH: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../deploy/node.yaml");
 
 /// Environment variables by name.
@@ -72,7 +74,7 @@ fn start(service: &str, containers: Vec<(String, Environment)>) -> Vec<Container
     let run = |(name, added): (String, Environment)| {
         let url = urls[&format!("http://{name}:7700")][0].clone();
         let here = |value: String| match value.as_str() {
-            "0.0.0.0:7700" => url.replace("http://", ""),
+            "[::]:7700" => url.replace("http://", ""),
             "/etc/rumormill/key" => key.clone(),
             list if list.starts_with("http://") => {
                 let found = |url| {
@@ -181,6 +183,16 @@ fn kubernetes_pods_form_a_ready_cluster() {
 }
 
 #[test]
+fn ipv6_address_that_the_node_does_not_listen_on_causes_a_warning() {
+    for (advertise, warns) in [("http://[::1]:7700", true), ("http://127.0.0.1:7700", false)] {
+        let run = output(&["run", "--listen", "127.0.0.1:0", "--advertise", advertise, "--until-stdin-ends"]);
+        assert!(run.status.success(), "{run:?}");
+        assert_eq!(text(&run.stderr).contains("listens only on IPv4"), warns, "{run:?}");
+    }
+}
+
+#[test]
+#[cfg(unix)]
 fn systemd_unit_starts_and_does_not_restart_after_a_usage_error() {
     let command = text_after("ExecStart=/usr/local/bin/rumormill ", UNIT)
         .replace("/etc/rumormill/node.yaml", NODE_PATH)
@@ -200,6 +212,7 @@ fn systemd_unit_starts_and_does_not_restart_after_a_usage_error() {
 }
 
 #[test]
+#[cfg(unix)]
 fn systemd_unit_delays_the_restart_after_an_error_but_not_after_a_crash() {
     let key_file = concat!(env!("CARGO_TARGET_TMPDIR"), "/invalid-unit-key");
     std::fs::write(key_file, "not a key").expect("the file is writable");
@@ -216,6 +229,7 @@ fn systemd_unit_delays_the_restart_after_an_error_but_not_after_a_crash() {
 
 /// A systemd older than 247 does not set `CREDENTIALS_DIRECTORY`, and replaces it with an empty string.
 #[test]
+#[cfg(unix)]
 fn systemd_unit_does_not_start_without_its_key() {
     let command = text_after("ExecStart=/usr/local/bin/rumormill ", UNIT)
         .replace("/etc/rumormill/node.yaml", NODE_PATH)
