@@ -1,5 +1,6 @@
 //! Runs a `rumormill` binary without the user's configuration, cluster key and environment.
 
+use crate::os::CONFIG_HOME;
 use anyhow::{Context, Result, ensure};
 use std::env;
 use std::path::{Path, PathBuf};
@@ -37,7 +38,7 @@ impl Binary {
     /// Sets the environment of a command that runs the binary indirectly, such as a shell.
     pub fn configure(&self, mut command: Command) -> Command {
         remove_inherited_settings(&mut command);
-        command.env("XDG_CONFIG_HOME", &self.home).stdin(Stdio::null());
+        command.env(CONFIG_HOME, &self.home).stdin(Stdio::null());
         command
     }
 

@@ -1,13 +1,14 @@
 //! A fixture for the `--exec`, template, health check and recipe tests: a directory with a node, in which
 //! shell scripts can run.
 
-use crate::testing::{Process, Running, free_ports, rumormill, shell_command, target_directory, text, until};
-use std::fs::{self, File};
-use std::os::unix::process::CommandExt;
+use crate::testing::{Process, free_ports, rumormill, target_directory, until};
+#[cfg(unix)]
+use crate::testing::{shell_command, text};
+use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 
-pub use crate::child::Group;
+#[cfg(unix)]
+pub use crate::os::Group;
 
 const RECIPES: &str = include_str!("../../docs/recipes.md");
 
@@ -53,7 +54,33 @@ impl Fixture {
         self.node = start(&self.name, self.node.listen(), &self.folder);
     }
 
-    fn shell(&self, script: &str) -> Command {
+    /// Writes a file in the directory.
+    pub fn write(&self, file: &str, text: &str) {
+        fs::write(self.folder.join(file), text).expect("written");
+    }
+
+    /// Returns the content of a file in the directory, or an empty string if it is missing.
+    pub fn read(&self, file: &str) -> String {
+        fs::read_to_string(self.folder.join(file)).unwrap_or_default()
+    }
+
+    /// Waits until the content of `file` equals `text`.
+    #[track_caller]
+    pub fn holds(&self, file: &str, text: &str) {
+        until(&format!("{}/{file} to be {text:?}", self.name), || (self.read(file) == text).then_some(()));
+    }
+
+    /// Waits until `file` contains `part`.
+    #[track_caller]
+    pub fn wait_for_text(&self, file: &str, part: &str) {
+        until(&format!("{part:?} in {}/{file}", self.name), || self.read(file).contains(part).then_some(()));
+    }
+}
+
+/// Scripts need a POSIX shell.
+#[cfg(unix)]
+impl Fixture {
+    fn shell(&self, script: &str) -> std::process::Command {
         let mut command = shell_command();
         command.args(["-ec", script]).current_dir(&self.folder);
         command.env("RUST_LOG", "info").env("RUMORMILL_URL", &self.node.url);
@@ -80,31 +107,10 @@ impl Fixture {
     /// Starts a script in the background. Its stdout is appended to the file `out`, and its stderr replaces
     /// the file `log`.
     pub fn spawn(&self, script: &str) -> Group {
-        let out = File::options().append(true).create(true).open(self.folder.join("out")).expect("a file");
-        let log = File::create(self.folder.join("log")).expect("a file");
-        Group(Running(self.shell(script).stdout(out).stderr(log).process_group(0).spawn().expect("a shell")))
-    }
-
-    /// Writes a file in the directory.
-    pub fn write(&self, file: &str, text: &str) {
-        fs::write(self.folder.join(file), text).expect("written");
-    }
-
-    /// Returns the content of a file in the directory, or an empty string if it is missing.
-    pub fn read(&self, file: &str) -> String {
-        fs::read_to_string(self.folder.join(file)).unwrap_or_default()
-    }
-
-    /// Waits until the content of `file` equals `text`.
-    #[track_caller]
-    pub fn holds(&self, file: &str, text: &str) {
-        until(&format!("{}/{file} to be {text:?}", self.name), || (self.read(file) == text).then_some(()));
-    }
-
-    /// Waits until `file` contains `part`.
-    #[track_caller]
-    pub fn wait_for_text(&self, file: &str, part: &str) {
-        until(&format!("{part:?} in {}/{file}", self.name), || self.read(file).contains(part).then_some(()));
+        let out =
+            fs::File::options().append(true).create(true).open(self.folder.join("out")).expect("a file");
+        let log = fs::File::create(self.folder.join("log")).expect("a file");
+        Group::spawn(self.shell(script).stdout(out).stderr(log)).expect("a shell")
     }
 }
 

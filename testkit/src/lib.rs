@@ -5,6 +5,7 @@
 
 mod binary;
 mod child;
+mod os;
 mod log;
 mod node;
 mod guard;
@@ -12,14 +13,17 @@ mod demo;
 mod ports;
 mod wait;
 pub mod http;
+#[cfg(unix)]
 pub mod usage;
 pub mod testing;
 pub mod fixture;
 
 pub use binary::{Binary, remove_inherited_settings, stdout_of};
-pub use child::{Group, Running};
+pub use child::Running;
 pub use demo::Demo;
 pub use guard::Guard;
 pub use node::Process;
+#[cfg(unix)]
+pub use os::Group;
 pub use ports::{consecutive_ports, loopback};
 pub use wait::wait_for;

@@ -1,20 +1,22 @@
 //! Runs the binary under test. These functions panic on failure, and start nodes with short intervals.
 
-use crate::binary::{Binary, remove_inherited_settings};
+use crate::binary::Binary;
 use crate::ports::{consecutive_ports, loopback};
 use crate::wait::wait_at_most;
-use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 use std::env;
 use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Output};
+use std::process::{Command, Output};
 use std::sync::LazyLock;
 use std::time::Duration;
 
 pub use crate::child::Running;
 pub use crate::node::Process;
+pub use crate::os::{CONFIG_HOME, kill};
+#[cfg(unix)]
+pub use crate::os::{signal, terminate};
 
 /// Time limit for a condition. It is generous because the machine may be compiling at the same time.
 pub const LIMIT: Duration = Duration::from_secs(30);
@@ -40,7 +42,7 @@ pub fn program() -> PathBuf {
             return path.into();
         }
     }
-    profile_directory().join("rumormill")
+    profile_directory().join("rumormill").with_extension(env::consts::EXE_EXTENSION)
 }
 
 /// Returns cargo's target directory.
@@ -67,6 +69,7 @@ pub fn home() -> &'static Path {
 }
 
 /// Returns a POSIX shell without arguments. It has the binary first on its `PATH`, and the cluster key in [`home`].
+#[cfg(unix)]
 pub fn shell_command() -> Command {
     let directory = BINARY.path().parent().expect("the binary is in a directory").display();
     let inherited = env::var("PATH").expect("PATH is set");
@@ -76,9 +79,10 @@ pub fn shell_command() -> Command {
 }
 
 /// Returns a command that runs the binary with this limit of open files.
+#[cfg(unix)]
 pub fn with_files(limit: u32) -> Command {
     let mut command = Command::new("sh");
-    remove_inherited_settings(&mut command);
+    crate::binary::remove_inherited_settings(&mut command);
     let script = format!("ulimit -n {limit} && exec \"$@\"");
     command.args(["-c", &script, "sh"]).arg(program());
     command
@@ -204,22 +208,6 @@ impl Process {
 /// Finds `count` consecutive free ports and returns the address of the first.
 pub fn free_ports(count: u16) -> String {
     loopback(consecutive_ports(count))
-}
-
-/// Sends SIGTERM.
-pub fn terminate(child: &Child) {
-    signal(Signal::TERM, child.id());
-}
-
-/// Sends SIGKILL.
-pub fn kill(process: u32) {
-    signal(Signal::KILL, process);
-}
-
-/// Sends a signal to the process with this ID.
-pub fn signal(signal: Signal, process: u32) {
-    let pid = Pid::from_raw(process.cast_signed()).expect("a process ID");
-    kill_process(pid, signal).expect("send the signal");
 }
 
 /// Returns a path for a data directory, removing any data from an earlier run.

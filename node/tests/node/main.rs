@@ -1,6 +1,8 @@
 //! Tests of nodes over real loopback sockets. Each test starts its own nodes on free ports, and waits for
 //! conditions rather than for fixed times.
 
+#![cfg_attr(not(target_os = "linux"), allow(unused_imports, reason = "only Linux compiles all tests"))]
+
 /// Joining, replication, failures and restarts.
 mod cluster;
 /// The command line, tested by running the binary.

@@ -10,16 +10,21 @@ use tokio::net::TcpListener;
 use tokio_tungstenite::accept_hdr_async;
 use tokio_tungstenite::tungstenite::handshake::server::{Request, Response};
 
+#[cfg(target_os = "linux")]
 const ALERTS: &str = include_str!("../../../deploy/prometheus/alerts.yml");
+#[cfg(target_os = "linux")]
 const DASHBOARD: &str = include_str!("../../../deploy/grafana/rumormill.json");
 
 /// Returns the metric names that occur in a text.
+#[cfg(target_os = "linux")]
 fn metric_names(text: &str) -> BTreeSet<&str> {
     let words = text.split(|c: char| !(c.is_ascii_alphanumeric() || c == '_'));
     words.filter(|word| word.starts_with("rumormill_") || word.starts_with("process_")).collect()
 }
 
+/// The `process_*` metrics exist only on Linux.
 #[tokio::test]
+#[cfg(target_os = "linux")]
 async fn dashboard_and_alerts_use_existing_metrics() {
     // The disk metrics exist only on a node with a data directory.
     let data = std::path::Path::new(env!("CARGO_TARGET_TMPDIR")).join("monitored");

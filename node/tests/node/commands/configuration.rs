@@ -1,4 +1,7 @@
-use super::{Process, fails, rumormill, signal, succeeds, text, until};
+#[cfg(unix)]
+use super::signal;
+use super::{Process, fails, rumormill, succeeds, text, until};
+#[cfg(unix)]
 use rustix::process::Signal;
 use serde_json::{Value, json};
 use std::io::{Read, Write};
@@ -71,6 +74,7 @@ fn print_config_shows_values_and_origins() {
 }
 
 #[test]
+#[cfg(unix)]
 fn sighup_reloads_the_configuration() {
     let file = File::new("reloaded.yaml", "fanout: 2\n");
     let node = Process::start("reloaded", "127.0.0.1:0", &["--config", file.path()]);
@@ -133,6 +137,7 @@ fn rejected_origin_is_logged_once_with_working_advice() {
 }
 
 /// Sends a request with an admin token and returns the JSON response.
+#[cfg(unix)]
 fn http_request(url: &str, method: &str, path: &str, body: &str) -> Value {
     let token = succeeds(&["token", "--role", "admin"]);
     http_request_with(url, method, path, &format!("authorization: Bearer {}\r\n", token.trim()), body)
@@ -152,6 +157,7 @@ fn http_request_with(url: &str, method: &str, path: &str, headers: &str, body: &
 }
 
 #[test]
+#[cfg(unix)]
 fn nested_settings_accept_the_spellings_of_top_level_ones() {
     let fixture = super::fixture::Fixture::new(
         "nested-spellings",

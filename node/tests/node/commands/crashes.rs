@@ -1,4 +1,6 @@
-use super::{Process, Running, free_ports, rumormill, terminate, until, value};
+#[cfg(unix)]
+use super::terminate;
+use super::{Process, Running, free_ports, rumormill, until, value};
 use std::net::TcpStream;
 use std::process::Stdio;
 use std::time::{Duration, Instant};
@@ -47,6 +49,7 @@ fn nodes_killed_together_are_marked_down_by_refused_connections() {
 }
 
 #[test]
+#[cfg(unix)]
 fn restarted_node_learns_of_a_dead_member_and_its_instances() {
     let a = Process::start("a", &free_ports(1), &[]);
     let join = ["--join", &a.url, "--drain-ms", "0"];

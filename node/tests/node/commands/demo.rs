@@ -1,4 +1,6 @@
-use super::{Running, free_ports, kill, output, rumormill, succeeds, terminate, text, until, value};
+#[cfg(unix)]
+use super::terminate;
+use super::{Running, free_ports, kill, output, rumormill, succeeds, text, until, value};
 use std::io::{BufRead, BufReader, Read, Write};
 use std::process::{ChildStdout, Output, Stdio};
 
@@ -92,6 +94,7 @@ fn health_scenario_shows_failure_and_recovery() {
 }
 
 #[test]
+#[cfg(unix)]
 fn demo_forms_cluster_and_stops_on_sigterm() {
     let listen = free_ports(5);
     let (mut demo, mut out, lines) = start_demo(&["--listen", &listen]);
@@ -123,7 +126,8 @@ fn process_demo_survives_node_crash_and_children_exit_with_it() {
     kill(*victim);
     let mut line = String::new();
     out.read_line(&mut line).expect("valid UTF-8");
-    assert!(line.starts_with(&format!("{name} (process {victim}) exited: signal")), "{line}");
+    let cause = if cfg!(windows) { "exit code" } else { "signal" };
+    assert!(line.starts_with(&format!("{name} (process {victim}) exited: {cause}")), "{line}");
     until("the dead node to be down", || {
         let status = value(&["status", "--json", "--url", &rows[0].1]);
         (status["members"]["down"] == 1).then_some(())

@@ -115,6 +115,7 @@ fn durable_writes_survive_killing_all_nodes() {
 }
 
 #[test]
+#[cfg(unix)]
 fn restarted_cluster_rejoins_and_keeps_revocations() {
     let directories = ["rejoin-a", "rejoin-b"].map(data_directory);
     let first: SocketAddr = free_ports(2).parse().expect("an address");
@@ -139,6 +140,7 @@ fn restarted_cluster_rejoins_and_keeps_revocations() {
 }
 
 #[test]
+#[cfg(unix)]
 fn data_directory_is_restricted_to_one_process_and_one_node() {
     let data = data_directory("one");
     let node = Process::start_with_data("a", "127.0.0.1:0", &data, &[]);

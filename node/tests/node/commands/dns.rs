@@ -20,6 +20,7 @@ fn answers(response: &[u8]) -> Vec<String> {
 }
 
 #[test]
+#[cfg(unix)]
 fn down_node_is_immediately_excluded_from_answers() {
     let dns = free_ports(1);
     let fixture =
@@ -137,6 +138,7 @@ fn all_256_instances_of_one_node_are_in_the_first_answer() {
 }
 
 #[test]
+#[cfg(unix)]
 fn advertised_host_name_causes_a_warning() {
     let fixture = Fixture::new("dns-alias", "");
     let run = "rumormill run --listen 127.0.0.1:0 --advertise http://localhost:1 --dns 127.0.0.1:0 --until-stdin-ends";

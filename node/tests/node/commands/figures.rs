@@ -19,7 +19,11 @@ fn bench_spread_reports_latency_and_cost() {
         let times: Vec<f64> =
             lines[..4].iter().map(|line| line["ms"].as_f64().expect("update reached all nodes")).collect();
         assert_eq!(summary["max_ms"].as_f64(), times.iter().copied().reduce(f64::max));
-        for figure in ["messages_per_update", "idle_bytes_per_second_per_node", "rss_bytes_per_node"] {
+        let mut figures = vec!["messages_per_update", "idle_bytes_per_second_per_node"];
+        if cfg!(target_os = "linux") {
+            figures.push("rss_bytes_per_node");
+        }
+        for figure in figures {
             assert!(summary[figure].as_f64().is_some_and(|figure| figure > 0.0), "{figure}: {summary}");
         }
     }

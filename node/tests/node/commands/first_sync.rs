@@ -1,7 +1,9 @@
 //! Nodes that are still syncing, or that cannot finish: readiness, the gate, backup and restore.
 
 use super::operations::code;
-use super::{Process, fails, home, output, rumormill, signal, succeeds, terminate, text, until};
+use super::{Process, fails, home, output, rumormill, succeeds, text, until};
+#[cfg(unix)]
+use super::{signal, terminate};
 use crate::support::{self, Response, check_problem, metric, request};
 use rumormill_api::Role;
 use rumormill_core::{LimiterConfig, Tuning};
@@ -9,6 +11,7 @@ use rumormill_node::builder::DEFAULT_CLUSTER;
 use rumormill_node::trust::{Claims, Keys, file};
 use rumormill_node::{ChangeError, Condition, Faults, Node, NodeBuilder, NodeHandle, SyncState};
 use rumormill_testkit::testing::is_nightly;
+#[cfg(unix)]
 use rustix::process::Signal;
 use serde_json::json;
 use std::path::PathBuf;
@@ -232,6 +235,7 @@ fn revocations_are_exported_on_request_and_restored_by_an_admin() {
 /// Follows the manual's update procedure on three nodes without data directories. Both peers are frozen during
 /// each sync; the first stall outlasts the ten seconds for which a starting node waits for a peer.
 #[test]
+#[cfg(unix)]
 fn rolling_update_with_stalled_syncs_loses_nothing() {
     let limiter = r#"{"bucket":{"capacity":8,"refill_per_s":30,"reserve":2}}"#;
     let start = |name: &str, peers: &[Process]| {

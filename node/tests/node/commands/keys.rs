@@ -1,5 +1,8 @@
-use super::{Process, begun, fails, output, rumormill, signal, succeeds, text, until, value, with_files};
+use super::{Process, begun, fails, output, rumormill, succeeds, text, until, value};
+#[cfg(unix)]
+use super::{signal, with_files};
 use rumormill_node::trust::{Keys, file};
+#[cfg(unix)]
 use rustix::process::Signal;
 use std::fs;
 use std::path::PathBuf;
@@ -17,7 +20,7 @@ fn keygen_writes_default_path_and_never_overwrites() {
     let home = folder("made");
     let keygen = |arguments: &[&str]| {
         let arguments = [&["keygen"], arguments].concat();
-        rumormill(&arguments).env("XDG_CONFIG_HOME", &home).output().expect("run rumormill")
+        rumormill(&arguments).env(super::CONFIG_HOME, &home).output().expect("run rumormill")
     };
     let path = home.join("rumormill").join("key");
     let made = keygen(&[]);
@@ -36,6 +39,7 @@ fn keygen_writes_default_path_and_never_overwrites() {
 }
 
 #[test]
+#[cfg(unix)]
 fn key_file_is_reloaded_on_change() {
     let path = folder("changed").join("key");
     let named = ["--key-file", path.to_str().expect("valid UTF-8")];
@@ -102,6 +106,7 @@ fn keyring_lists_nodes_that_depend_on_old_key() {
 }
 
 #[test]
+#[cfg(unix)]
 fn watchers_do_not_starve_other_token_clients() {
     let path = folder("watched").join("key");
     let named = ["--key-file", path.to_str().expect("valid UTF-8")];

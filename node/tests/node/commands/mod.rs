@@ -1,5 +1,5 @@
 //! Tests that run the `rumormill` binary. Those that need outside programs or privileges are in
-//! `e2e/tests/system`.
+//! `e2e/tests/system`. Those that send signals or run shell scripts need Unix.
 
 /// Output and shutdown of `rumormill demo`.
 mod demo;
@@ -16,10 +16,13 @@ mod disk;
 /// Backups of large values.
 mod backup;
 /// Restoring the output of `consul kv export`.
+#[cfg(unix)]
 mod consul_export;
 /// Values and arguments that look like something else.
+#[cfg(unix)]
 mod values;
 /// Signals, colours, resource limits and the order of tables.
+#[cfg(unix)]
 mod conventions;
 /// Starting, querying, killing and restarting nodes.
 mod nodes;
@@ -28,6 +31,7 @@ mod crashes;
 /// Nodes that accept no links.
 mod outbound_only;
 /// Acknowledgements while peers are unresponsive.
+#[cfg(unix)]
 mod acks;
 /// File encodings, paths and environment variable formats.
 mod files;
@@ -38,28 +42,37 @@ mod figures;
 /// Usage errors, help and exit codes.
 mod usage;
 /// Prefixes that no key can start with.
+#[cfg(unix)]
 mod prefixes;
 /// Running commands with `watch --exec`.
+#[cfg(unix)]
 mod exec;
 /// Rendering templates.
+#[cfg(unix)]
 mod render;
 /// Missing keys, numbers and quoting in templates.
+#[cfg(unix)]
 mod templates;
 /// Signals, time limits and resource limits of long-running commands and their child processes.
+#[cfg(unix)]
 mod children;
 /// HTTP and HTTPS health checks against mock servers.
+#[cfg(unix)]
 mod probes;
 /// Services and health checks.
 mod services;
 /// The DNS server, over UDP and TCP.
 mod dns;
 /// The `history` and `rollback` commands.
+#[cfg(unix)]
 mod history;
 /// Rollback after random kills under load.
 mod rollback_kills;
 /// Staged rollouts and their consumers.
+#[cfg(unix)]
 mod rollouts;
 /// The code blocks in `docs/recipes.md`.
+#[cfg(unix)]
 mod recipes;
 /// Nodes that are still syncing, or that cannot finish.
 mod first_sync;

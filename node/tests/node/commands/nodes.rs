@@ -1,4 +1,7 @@
-use super::{Process, Running, begun, fails, free_ports, rumormill, signal, succeeds, terminate, until};
+use super::{Process, Running, begun, fails, free_ports, rumormill, succeeds, until};
+#[cfg(unix)]
+use super::{signal, terminate};
+#[cfg(unix)]
 use rustix::process::Signal;
 use serde_json::json;
 use std::io::Read;
@@ -65,6 +68,7 @@ fn cli_drives_nodes_through_crash_restart_and_leave() {
 }
 
 #[test]
+#[cfg(unix)]
 fn sigterm_triggers_graceful_leave() {
     let first = Process::start("first", "127.0.0.1:0", &[]);
     let mut second = Process::start("second", "127.0.0.1:0", &[]);
@@ -97,6 +101,7 @@ fn newer_node_exits_with_1_on_name_conflict() {
 
 /// See hashicorp/consul #4879.
 #[test]
+#[cfg(unix)]
 fn replaced_node_exits_when_it_resumes() {
     let first = Process::start("first", "127.0.0.1:0", &[]);
     let join = ["--join", &first.url];
@@ -126,6 +131,7 @@ fn del_removes_key_and_is_idempotent() {
 }
 
 /// Waits until `/readyz` returns 200.
+#[cfg(unix)]
 fn wait_until_ready(node: &Process) {
     let answers = || begun(node, "GET /readyz HTTP/1.1\r\nhost: 127.0.0.1\r\n\r\n").0.ends_with("200");
     until("the node to be ready", || answers().then_some(()));
@@ -133,6 +139,7 @@ fn wait_until_ready(node: &Process) {
 
 /// No node has a data directory, and the first node has no seeds, so it restarts without any known peers.
 #[test]
+#[cfg(unix)]
 fn rolling_restart_loses_no_data() {
     let first: SocketAddr = free_ports(3).parse().expect("an address");
     let listen = |at: u16| SocketAddr::new(first.ip(), first.port() + at).to_string();

@@ -6,17 +6,19 @@
 /// Prefix deletes, binary values, aliases, progress and scoped tokens.
 mod everyday;
 
-use super::{
-    Process, Running, begun, client, fails, free_ports, output, rumormill, shell_command, signal, succeeds,
-    terminate, text, until, with_files,
-};
+use super::{Process, Running, begun, client, fails, free_ports, output, rumormill, succeeds, text, until};
+#[cfg(unix)]
+use super::{shell_command, signal, terminate, with_files};
 use axum::http::Method;
 use futures_util::{StreamExt, stream};
 use rumormill_node::client::Client;
 use rumormill_node::http::OBSERVERS_MAX;
 use rumormill_testkit::testing::{LIMIT, until_within};
+#[cfg(target_os = "linux")]
 use rumormill_testkit::usage::memory_bytes;
+#[cfg(unix)]
 use rustix::process::Signal;
+#[cfg(target_os = "linux")]
 use rustix::process::{Pid, Resource, Rlimit, prlimit};
 use serde_json::{Value, json};
 use std::fs::File;
@@ -50,6 +52,7 @@ pub(super) fn code(node: &str, method: &str, path: &str, body: &str) -> Option<u
 }
 
 /// Builds a raw WebSocket upgrade request.
+#[cfg(unix)]
 fn upgrade_request(path: &str, protocol: &str) -> String {
     format!(
         "GET {path} HTTP/1.1\r\nhost: localhost\r\nconnection: upgrade\r\nupgrade: websocket\r\n\
@@ -60,6 +63,7 @@ fn upgrade_request(path: &str, protocol: &str) -> String {
 
 /// See moby/moby #31540 and containerd/containerd #12462.
 #[test]
+#[cfg(unix)]
 fn blocked_log_pipe_does_not_block_node() {
     let mut command = rumormill(&["run", "--insecure", "--name", "unread", "--listen", "127.0.0.1:0"]);
     let mut running = Running(command.stderr(Stdio::piped()).spawn().expect("run rumormill"));
@@ -88,6 +92,7 @@ fn blocked_log_pipe_does_not_block_node() {
 }
 
 #[test]
+#[cfg(unix)]
 fn log_on_full_disk_does_not_block_node_and_resumes() {
     let log = Path::new(env!("CARGO_TARGET_TMPDIR")).join("full.log");
     let _ = std::fs::remove_file(&log);
@@ -132,6 +137,7 @@ fn join_fails_if_peer_is_unreachable() {
 
 /// See SUSE/rmt PR 220 and prometheus/alertmanager #2775.
 #[test]
+#[cfg(unix)]
 fn unreachable_seed_is_logged_once() {
     let first = Process::start("first", "127.0.0.1:0", &[]);
     let dead = "http://127.0.0.1:9";
@@ -151,6 +157,7 @@ fn unreachable_seed_is_logged_once() {
     assert_eq!(logged_join_failures(&second, "WARN"), 1);
 }
 
+#[cfg(unix)]
 fn logged_join_failures(node: &Process, level: &str) -> usize {
     let log = node.log();
     log.lines().filter(|line| line.contains(level) && line.contains("failed to join; retrying")).count()
@@ -168,6 +175,7 @@ fn node_with_unreachable_seeds_eventually_becomes_ready() {
 
 /// See data-fair/data-fair PR 473 and hashicorp/nomad #2441.
 #[test]
+#[cfg(unix)]
 fn stopping_node_fails_readiness_before_rejecting_requests() {
     let first = Process::start("first", "127.0.0.1:0", &["--insecure"]);
     let mut second = Process::start("second", "127.0.0.1:0", &["--insecure", "--join", &first.url]);
@@ -195,6 +203,7 @@ fn stopping_node_fails_readiness_before_rejecting_requests() {
 
 /// See PurpleI2P/i2pd #1822.
 #[test]
+#[cfg(unix)]
 fn watchers_cannot_exhaust_file_descriptors() {
     let node = Process::start_by(with_files(64), "short", "127.0.0.1:0", &["--insecure"]);
     let watch = "GET /api/v1/watch HTTP/1.1\r\nhost: localhost\r\n\r\n";
@@ -227,6 +236,7 @@ fn watchers_cannot_exhaust_file_descriptors() {
 
 /// An idle gossip connection occupies a file descriptor until its handshake times out.
 #[test]
+#[cfg(target_os = "linux")]
 fn descriptor_exhaustion_limits_warnings_and_recovers() {
     let node = Process::start("none", "127.0.0.1:0", &["--insecure", "--log", "debug"]);
     let pid = node.running.0.id();
@@ -295,6 +305,7 @@ fn watch_resumes_after_node_restart() {
 /// See silas/node-consul #51 and decred/dcrd #146. The server and client timeouts are tested together, so
 /// that the test waits for the keep-alive timeout only once.
 #[test]
+#[cfg(unix)]
 fn unresponsive_observers_and_watched_nodes_time_out() {
     let node = Process::start("awake", "127.0.0.1:0", &["--insecure"]);
     let observe = || begun(&node, &upgrade_request("/observe", "rumormill.observe.v1"));
@@ -386,6 +397,7 @@ fn empty_and_unrelated_environment_variables_are_ignored() {
 /// See hazelcast/hazelcast #2859. Messages that arrive while a process is suspended wait in its socket
 /// buffers.
 #[test]
+#[cfg(unix)]
 fn key_that_expired_during_suspension_is_not_served() {
     let first = Process::start("first", "127.0.0.1:0", &["--insecure"]);
     let second = Process::start("second", "127.0.0.1:0", &["--insecure", "--join", &first.url]);
@@ -443,6 +455,7 @@ fn report_covers_all_nodes_and_omits_secrets() {
 
 /// systemd waits for these notifications in a unit with `Type=notify`.
 #[test]
+#[cfg(unix)]
 fn node_notifies_systemd_of_readiness_and_shutdown() {
     let path = std::env::temp_dir().join(format!("rumormill-notify-{}", std::process::id()));
     let socket = std::os::unix::net::UnixDatagram::bind(&path).expect("create test fixture");
@@ -463,6 +476,7 @@ fn node_notifies_systemd_of_readiness_and_shutdown() {
 
 /// See lukaszlach/docker-tc PR 4. A script waits for the first change with `| head -1`.
 #[test]
+#[cfg(target_os = "linux")]
 fn watch_exits_when_stdout_is_closed() {
     let node = Process::start("watched", "127.0.0.1:0", &[]);
     let watch = rumormill(&["watch", "--url", &node.url]).stdout(Stdio::piped()).spawn();
@@ -505,7 +519,7 @@ fn cli_reaches_node_started_before_keygen() {
     let _ = std::fs::remove_dir_all(&home);
     let at_home = |arguments: &[&str]| {
         let mut command = rumormill(arguments);
-        command.env("XDG_CONFIG_HOME", &home);
+        command.env(super::CONFIG_HOME, &home);
         command
     };
     let all_output = |mut command: Command| {
@@ -541,11 +555,13 @@ fn commands_succeed_on_broken_pipe() {
 /// See redis/redis #3928. Memory freed by deleting keys must be returned to the operating system, except
 /// for the deleted values that the history keeps.
 #[tokio::test]
+#[cfg(target_os = "linux")]
 async fn deleting_keys_releases_memory() {
     check_released_memory(&["--history-bytes-max", "0"], 0).await;
     check_released_memory(&[], 16 * 1_024).await;
 }
 
+#[cfg(target_os = "linux")]
 async fn check_released_memory(arguments: &[&str], history_kb: u64) {
     let node = Process::start("forgetful", "127.0.0.1:0", arguments);
     let client = &client(&node.url);

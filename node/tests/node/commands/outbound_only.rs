@@ -1,4 +1,6 @@
-use super::{Process, data_directory, fails, free_ports, rumormill, succeeds, terminate, until};
+#[cfg(unix)]
+use super::terminate;
+use super::{Process, data_directory, fails, free_ports, rumormill, succeeds, until};
 use serde_json::Value;
 
 fn outbound_only(name: &str, hub: &Process, further: &[&str]) -> Process {
@@ -24,6 +26,7 @@ fn instances(node: &Process) -> Vec<Value> {
 }
 
 #[test]
+#[cfg(unix)]
 fn node_finds_a_second_hub_replaces_a_lost_one_and_rejoins_from_its_disk() {
     let mut first = Process::start("hub-a", &free_ports(1), &[]);
     let second = Process::start("hub-b", &free_ports(1), &["--join", &first.url]);

@@ -1,7 +1,10 @@
 use super::fixture::Fixture;
-use super::{Process, signal, until};
+#[cfg(unix)]
+use super::signal;
+use super::{Process, until};
 use crate::support::{node, request};
 use rumormill_node::cluster::instances;
+#[cfg(unix)]
 use rustix::process::Signal;
 use serde_json::{Value, json};
 
@@ -35,6 +38,7 @@ fn http_and_tcp_checks_track_server_health() {
 }
 
 #[test]
+#[cfg(unix)]
 fn command_check_honours_failure_threshold_and_timeout() {
     let fixture = Fixture::new(
         "check-command",
@@ -53,6 +57,7 @@ fn command_check_honours_failure_threshold_and_timeout() {
 }
 
 #[test]
+#[cfg(unix)]
 fn declared_services_change_only_through_configuration() {
     let fixture = Fixture::new("declared", "services: [{name: old}]");
     becomes(&fixture, "old", "up", "");
@@ -98,6 +103,7 @@ async fn api_accepts_any_address_but_discovery_skips_invalid_hosts() {
 }
 
 #[test]
+#[cfg(unix)]
 fn invalid_host_port_or_name_is_rejected() {
     let fixture = Fixture::new("no-host", "");
     let refused = |arguments: &str, service: Value, part: &str| {
@@ -117,6 +123,7 @@ fn invalid_host_port_or_name_is_rejected() {
 }
 
 #[test]
+#[cfg(unix)]
 fn owners_fails_while_node_is_joining() {
     let silent = std::net::TcpListener::bind("127.0.0.1:0").expect("a port");
     let fixture =
@@ -125,6 +132,7 @@ fn owners_fails_while_node_is_joining() {
 }
 
 #[test]
+#[cfg(unix)]
 fn declared_instances_have_their_own_checks_and_reload_separately() {
     let instance = |id: &str, port: u16| {
         let script = format!("echo >>runs-{id}; [ {id} != b ]");
@@ -148,6 +156,7 @@ fn declared_instances_have_their_own_checks_and_reload_separately() {
 }
 
 #[test]
+#[cfg(unix)]
 fn template_falls_back_to_all_unhealthy_instances_of_a_node() {
     let fixture = Fixture::new("unhealthy-instances", "");
     fixture.run("for id in a b; do rumormill service add shop --id $id --health down; done");

@@ -48,7 +48,7 @@ fn usage_errors_exit_with_2_and_list_valid_input() {
     );
     fails(&["run", "--listen", "0.0.0.0:0"], 2, &["--advertise"]);
     let open = ["run", "--listen", "0.0.0.0:0", "--advertise", "http://192.0.2.7:1"];
-    let output = rumormill(&open).env("XDG_CONFIG_HOME", "/nowhere").output().expect("run rumormill");
+    let output = rumormill(&open).env(super::CONFIG_HOME, "/nowhere").output().expect("run rumormill");
     let stderr_text = text(&output.stderr);
     assert!(output.status.code() == Some(2), "{stderr_text}");
     assert!(stderr_text.contains("rumormill keygen"), "{stderr_text}");

@@ -27,7 +27,9 @@ async fn released_routes_and_fields_still_exist() {
     check_interface("api.txt", &interface);
 }
 
+/// The `process_*` metrics exist only on Linux.
 #[test]
+#[cfg(target_os = "linux")]
 fn released_metrics_still_exist() {
     // Some metrics need a data directory, and some need the log, which only the binary has.
     let data = empty_directory("measured").display().to_string();

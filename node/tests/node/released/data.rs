@@ -16,6 +16,7 @@ const RELEASES: [(&str, u64, u64); 4] =
     [("0.1.0", 8, 1), ("0.1.1", 11, 0), ("0.2.0", 15, 1), ("0.3.0", 15, 1)];
 
 /// The releases that have a configuration, a template and a state file of `watch`.
+#[cfg(unix)]
 const CONFIGURED: [&str; 3] = ["0.1.1", "0.2.0", "0.3.0"];
 
 /// The releases that have a history and saved instances.
@@ -75,6 +76,7 @@ pub(super) fn data_directory(version: &str, test: &str) -> PathBuf {
 }
 
 /// Starts a node with the data directory and the configuration file of a release.
+#[cfg(unix)]
 fn configured_node(version: &str, test: &str) -> Process {
     let data = data_directory(version, test).display().to_string();
     let config = fixture(&format!("{version}/node.yaml"));
@@ -159,6 +161,7 @@ fn released_backups_are_restored() {
 }
 
 #[test]
+#[cfg(unix)]
 fn released_configuration_and_template_render_the_same_output() {
     for version in CONFIGURED {
         let node = configured_node(version, "render");
@@ -176,6 +179,7 @@ fn released_configuration_and_template_render_the_same_output() {
 }
 
 #[test]
+#[cfg(unix)]
 fn watch_resumes_from_released_state_file() {
     for version in CONFIGURED {
         let node = configured_node(version, "watched");

@@ -23,6 +23,7 @@ fn start_nodes(test: &str) -> (Process, Process) {
 }
 
 /// Runs a consumer with `--restore` on a copy of its files, and returns their directory.
+#[cfg(unix)]
 fn restore(consumer: &[&str], file: &str, script: &str) -> PathBuf {
     let directory = empty_directory(&format!("restore-{file}"));
     let stable = format!(".{file}.stable");
@@ -83,12 +84,14 @@ fn registered_checks_run_again() {
 }
 
 #[test]
+#[cfg(unix)]
 fn render_restores_its_stable_file() {
     let directory = restore(&["render", "app.j2", "app.conf"], "app.conf", "cat app.conf >>applied");
     assert_eq!(fs::read_to_string(directory.join("applied")).expect("the command ran"), "new old old\n");
 }
 
 #[test]
+#[cfg(unix)]
 fn watch_restores_its_stable_entry() {
     let directory = restore(&["watch", "app/", "--state", "watch-state"], "watch-state", "cat >>applied");
     let applied = fs::read_to_string(directory.join("applied")).expect("the command ran");

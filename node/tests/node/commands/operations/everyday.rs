@@ -1,5 +1,8 @@
+#[cfg(unix)]
+use super::signal;
+use crate::commands::fails;
 use crate::commands::fixture::Fixture;
-use crate::commands::{fails, signal};
+#[cfg(unix)]
 use rustix::process::Signal;
 use std::fs;
 use std::sync::Arc;
@@ -7,15 +10,18 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use tokio::net::{TcpListener, TcpStream};
 
 /// Returns a backup with `count` keys under `app/`.
+#[cfg(unix)]
 fn backup(count: usize) -> String {
     (0..count).map(|n| format!("{{\"key\":\"app/{n}\",\"kind\":\"register\",\"value\":{n}}}\n")).collect()
 }
 
+#[cfg(unix)]
 fn key_count(fixture: &Fixture, prefix: &str) -> usize {
     fixture.node.request(&["keys", prefix])["keys"].as_array().expect("a list").len()
 }
 
 #[test]
+#[cfg(unix)]
 fn prefix_delete_removes_all_kinds_and_nothing_else() {
     let fixture = Fixture::new("delete-prefix", "");
     fixture.write("backup", &backup(100));
@@ -39,6 +45,7 @@ fn prefix_delete_removes_all_kinds_and_nothing_else() {
 }
 
 #[test]
+#[cfg(unix)]
 fn restore_and_prefix_delete_reuse_connections() {
     let fixture = Fixture::new("reused-connections", "");
     fixture.write("backup", &backup(200));
@@ -138,6 +145,7 @@ fn slow_operations_show_progress_on_a_terminal() {
 }
 
 #[test]
+#[cfg(unix)]
 fn binary_values_round_trip_exactly() {
     let fixture = Fixture::new("binary-values", "");
     let largest: Vec<u8> = (0..=255).cycle().take(64 * 1_024).collect();
@@ -159,6 +167,7 @@ fn binary_values_round_trip_exactly() {
 }
 
 #[test]
+#[cfg(unix)]
 fn aliases_run_their_commands() {
     let fixture = Fixture::new("aliases", "");
     assert_eq!(fixture.run("rumormill put a 1; rumormill put b 2"), "a = 1\nb = 2\n");
@@ -169,6 +178,7 @@ fn aliases_run_their_commands() {
 }
 
 #[test]
+#[cfg(unix)]
 fn commands_work_with_a_scoped_token() {
     let fixture = Fixture::new("scoped-commands", "");
     fixture.run(
