@@ -3,6 +3,8 @@
 
 use super::key::{InvalidKeys, Key, Keys};
 use crate::os::atomic_file::{Draft, PRIVATE};
+use crate::os::files;
+use rumormill_api::decode_text;
 use std::fs::{self, File};
 use std::io::{self, Read, Write};
 use std::path::{Path, PathBuf};
@@ -55,13 +57,7 @@ pub enum KeyFileError {
 /// Returns the default path of the key file: `rumormill/key` in the user's configuration directory. Returns
 /// `None` if the environment defines no such directory.
 pub fn default_path() -> Option<PathBuf> {
-    let named = |name| std::env::var_os(name).map(PathBuf::from).filter(|path| path.is_absolute());
-    let folder = if cfg!(windows) {
-        named("APPDATA")
-    } else {
-        named("XDG_CONFIG_HOME").or_else(|| named("HOME").map(|home| home.join(".config")))
-    };
-    Some(folder?.join("rumormill").join("key"))
+    Some(files::configuration_directory()?.join("rumormill").join("key"))
 }
 
 /// Reads a key file. Logs a warning if the file is world-readable.
@@ -100,11 +96,14 @@ fn read_text(path: &Path) -> Result<(String, OtherUsersAccess), KeyFileError> {
     if let OtherUsersAccess::Write = others {
         return Err(KeyFileError::Writable { path: path.to_owned() });
     }
-    let mut text = String::new();
-    let read = file.take(FILE_BYTES_MAX + 1).read_to_string(&mut text).map_err(failed)?;
+    let mut bytes = Vec::new();
+    let read = file.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes).map_err(failed)?;
     if read as u64 > FILE_BYTES_MAX {
         return Err(KeyFileError::TooLong(path.to_owned()));
     }
+    // Windows PowerShell writes redirected output as UTF-16.
+    let text =
+        decode_text(&bytes).map_err(|error| failed(io::Error::new(io::ErrorKind::InvalidData, error)))?;
     Ok((text, others))
 }
 
@@ -196,19 +195,12 @@ enum OtherUsersAccess {
 }
 
 /// Group read access is not reported, because containers use it to read secrets that root owns.
-#[cfg(unix)]
 fn other_users_access(file: &File) -> io::Result<OtherUsersAccess> {
-    let mode = std::os::unix::fs::PermissionsExt::mode(&file.metadata()?.permissions());
-    Ok(match mode {
-        mode if mode & 0o022 != 0 => OtherUsersAccess::Write,
-        mode if mode & 0o004 != 0 => OtherUsersAccess::Read,
+    Ok(match files::mode(&file.metadata()?) {
+        Some(mode) if mode & 0o022 != 0 => OtherUsersAccess::Write,
+        Some(mode) if mode & 0o004 != 0 => OtherUsersAccess::Read,
         _ => OtherUsersAccess::Nothing,
     })
-}
-
-#[cfg(not(unix))]
-fn other_users_access(_: &File) -> io::Result<OtherUsersAccess> {
-    Ok(OtherUsersAccess::Nothing)
 }
 
 #[cfg(test)]
