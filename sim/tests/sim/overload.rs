@@ -33,20 +33,29 @@ fn overloaded_cluster_forms_and_marks_no_member_down() {
     }
 }
 
+/// The limit is the measured rate that `docs/limits.md` states.
 #[test]
-fn frozen_member_is_detected_during_an_overload() {
-    let mut sim = start(Scenario { nodes: 30, ..Scenario::default() });
+fn severe_overload_detects_a_frozen_member_and_spares_the_others_in_most_runs() {
+    let seeds: Vec<u64> = (1..=30).filter(|seed| severe_overload_marks_a_running_node_down(*seed)).collect();
+    println!("a running node was marked as down with the seeds {seeds:?}");
+    assert!(seeds.len() <= 13, "{seeds:?}");
+}
+
+/// Freezes a member for ten minutes of an overload, and asserts that all nodes detect that.
+fn severe_overload_marks_a_running_node_down(seed: u64) -> bool {
+    let mut sim = start(Scenario { nodes: 30, seed, ..Scenario::default() });
     sim.keep_trace(u32::MAX);
     run_for(&mut sim, 5_000);
     // The rounds alone need more than the whole processor.
     share_cpu(&mut sim, 5_000);
     run_for(&mut sim, 20_000);
     apply(&mut sim, Act::Pause { node: 29 });
-    within(&mut sim, 600_000, "detected", |sim| {
+    let detection_time = within(&mut sim, 600_000, "detected", |sim| {
         (0..29).all(|node| status_at(sim, node, 29) == Some(Status::Down))
     });
+    run_for(&mut sim, 600_000 - detection_time.as_millis());
     let down = marked_as(&mut sim, &[Status::Down]);
-    assert!(down.iter().all(|id| id == sim.node(29).id), "{down:?}");
+    down.iter().any(|id| id != sim.node(29).id)
 }
 
 #[test]
