@@ -368,14 +368,17 @@ fn accepted_rollbacks_restore_what_the_node_returned() {
 
 #[test]
 fn seeds_that_reach_rare_cases_pass() {
-    let seeds = [
-        // A purged value was visible between the previous and the current value.
-        292, 554, // The record of a purged write was lost, and a clock was wrong.
-        2_776, 7_165, // The first repair after a restart also confirmed a TTL.
-        8_251, // Two purges were concurrent, and the clock of the first was ahead.
-        14_097,
+    let purged_value_between_versions = [292, 554];
+    let lost_record_with_a_wrong_clock = [2_776, 7_165];
+    let ttl_confirmed_after_a_restart = [8_251];
+    let concurrent_purges_with_a_fast_clock = [14_097];
+    let cases = [
+        &purged_value_between_versions[..],
+        &lost_record_with_a_wrong_clock,
+        &ttl_confirmed_after_a_restart,
+        &concurrent_purges_with_a_fast_clock,
     ];
-    for seed in seeds {
+    for seed in cases.concat() {
         Run::new(seed, true).run();
     }
 }

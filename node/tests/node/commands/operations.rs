@@ -411,6 +411,14 @@ fn key_that_expired_during_suspension_is_not_served() {
     while woken.elapsed() < Duration::from_secs(2) {
         assert_eq!(code(&second.url, "GET", "/api/v1/keys/lock", ""), Some(404));
     }
+    // A node that never received the write would also pass the checks above.
+    let count_writes = |node: &Process| {
+        let output = rumormill(&["status", "--json", "--url", &node.url]).output().expect("run status");
+        let status: rumormill_api::StatusView = serde_json::from_slice(&output.stdout).expect("a status");
+        status.store.version
+    };
+    until("the write to arrive", || (count_writes(&second) == count_writes(&first)).then_some(()));
+    assert_eq!(code(&second.url, "GET", "/api/v1/keys/lock", ""), Some(404));
 }
 
 /// The client fetches all result pages of a listing, here over plain HTTP.
