@@ -64,7 +64,7 @@ impl std::fmt::Display for Counts {
 /// The instances that share a service name.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Service<'a> {
-    /// Of several spellings, the one that sorts first.
+    /// The name, in the spelling that sorts first.
     pub name: &'a str,
     pub counts: Counts,
     /// The instances, with the failing ones first.

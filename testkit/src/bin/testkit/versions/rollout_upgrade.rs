@@ -25,7 +25,7 @@ pub(crate) fn check_upgrade(released: &Binary, current: &Binary) -> Result<Strin
     let mut second = Machine::start(released, "upgrade-b", &second_listen, &first_listen)?;
     first.node.run("set pool stable")?;
 
-    // A participant whose wave has not started takes part after its upgrade.
+    // A participant whose wave has not started stages the value after its upgrade.
     first.start_rollout("continued --soak 10s")?;
     first.wait_for_output("continued")?;
     second.upgrade(current)?;
