@@ -97,6 +97,8 @@ pub struct ConsumerState<V> {
     is_connected: bool,
     /// The backoff after the latest run with stable values. It is zero unless that run failed.
     retry_delay: Duration,
+    /// Whether the latest staged value was a repair, and the stable values have not changed during its restore.
+    is_stable_value_broken: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -132,6 +134,7 @@ impl<V: Clone> ConsumerState<V> {
             last_response_at: now,
             is_connected: false,
             retry_delay: Duration::ZERO,
+            is_stable_value_broken: false,
         }
     }
 
@@ -211,6 +214,7 @@ impl<V: Clone> ConsumerState<V> {
         if self.can_stage() {
             self.phase = Phase::Applying;
             self.retry_delay = Duration::ZERO;
+            self.is_stable_value_broken = self.offer.as_ref().is_some_and(|offer| offer.is_repair);
             return self.offer.clone().map(Step::Stage);
         }
         match &mut self.phase {
@@ -261,6 +265,21 @@ impl<V: Clone> ConsumerState<V> {
     pub fn skip_backoff(&mut self, now: Instant) {
         if let Phase::RestoreDue { due_at, .. } = &mut self.phase {
             *due_at = now.min(*due_at);
+        }
+    }
+
+    /// Returns `true` if the worker is restoring the value that a repair had replaced. Its command may never finish.
+    pub fn is_restoring_broken_value(&self) -> bool {
+        self.is_stable_value_broken && matches!(self.phase, Phase::Restoring { .. })
+    }
+
+    /// Records that the stable values have changed while a command runs. The restore of a broken value then starts again.
+    ///
+    /// That happens only once, so that frequent changes cannot keep a slow command from finishing.
+    pub fn handle_stable_change(&mut self, now: Instant) {
+        if self.is_restoring_broken_value() {
+            self.is_stable_value_broken = false;
+            self.phase = Phase::RestoreDue { due_at: now, reason: None };
         }
     }
 

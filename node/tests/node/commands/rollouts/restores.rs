@@ -148,3 +148,17 @@ fn restore_uses_the_saved_output_if_the_latest_values_fail_the_template_or_the_c
     fixture.run(ABORT);
     fixture.holds("runs", "old-a\nnew-a\nnew-c\nold-a\n");
 }
+
+#[test]
+fn write_interrupts_a_restore_of_the_value_that_a_repair_replaced() {
+    with_each_consumer("repair-then-set", |fixture, _consumer, _| {
+        fixture.run("rumormill set app/mode hang");
+        fixture.holds("runs", "old\nhang\n");
+        fixture.run(&when_ready(&fixture, "fix --repair --soak 10m --detach"));
+        fixture.holds("runs", "old\nhang\nfix\n");
+        fixture.run(ABORT);
+        fixture.holds("runs", "old\nhang\nfix\nhang\n");
+        fixture.run("rumormill set app/mode good");
+        fixture.holds("runs", "old\nhang\nfix\nhang\ngood\n");
+    });
+}

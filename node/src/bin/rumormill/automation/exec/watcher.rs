@@ -67,6 +67,16 @@ impl<'a> ExecWatcher<'a> {
         mirror.apply(update);
         if mirror.entry(&key).map(RunRecord::completed) != before {
             self.queue.push(&key, Duration::ZERO, Instant::now());
+            self.report_stable_change();
+        }
+    }
+
+    /// Notifies the consumer if the key of a rollout no longer has its saved value.
+    fn report_stable_change(&self) {
+        if let Some(saved) = &self.saved_stable_entry
+            && self.stable_entry(&saved.key).is_some_and(|entry| entry.value != saved.value)
+        {
+            self.rollout_consumer.report_stable_change();
         }
     }
 
@@ -79,6 +89,7 @@ impl<'a> ExecWatcher<'a> {
             self.queue.push(key, Duration::ZERO, now);
         }
         self.mirror = Some(mirror);
+        self.report_stable_change();
         self.rollout_consumer
             .declare_used_keys(UsedKeys { prefixes: [self.prefix.to_owned()].into(), ..UsedKeys::default() });
         info!(target: "rumormill::exec", "watching");

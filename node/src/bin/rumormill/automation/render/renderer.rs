@@ -9,6 +9,7 @@ use crate::os::signals::Hangups;
 use crate::support::runner::sleep_until_some;
 use anyhow::ensure;
 use rumormill_core::rollout::consumer::{GRACE, Step};
+use std::fs;
 use std::path::Path;
 use std::pin::pin;
 use std::rc::Rc;
@@ -141,11 +142,8 @@ impl<'a> Renderer<'a> {
         {
             warn!(target: "rumormill::render", "{error:#}; keeping the restored output");
         }
-        let register = async {
-            let rendered = self.sources.load_and_render(|| self.template.render()).await?;
-            self.consumer.declare_used_keys(rendered.used_keys);
-            anyhow::Ok(())
-        };
+        let register =
+            follow_data_during_restore(&mut self.sources, &self.template, &self.consumer, &self.args.out);
         // The command may hang until a rollout repairs the stable value, so the consumer registers meanwhile.
         let mut command = pin!(self.output.run_pending_command());
         let (result, registered) = tokio::select! {
@@ -208,6 +206,30 @@ impl<'a> Renderer<'a> {
             Ok(())
         };
         self.output.runner.unless_stopped(wait).await.unwrap_or(Ok(()))
+    }
+}
+
+/// Registers the consumer. While it restores a broken value, also reports when the file `out` becomes outdated.
+async fn follow_data_during_restore(
+    sources: &mut TemplateSources,
+    template: &Template,
+    consumer: &RolloutConsumer,
+    out: &Path,
+) -> anyhow::Result<()> {
+    loop {
+        let rendered = sources.load_and_render(|| template.render()).await?;
+        consumer.declare_used_keys(rendered.used_keys);
+        if !consumer.is_restoring_broken_value() {
+            return Ok(());
+        }
+        if let Ok(text) = rendered.text
+            && fs::read_to_string(out).is_ok_and(|restored| restored != text)
+        {
+            consumer.report_stable_change();
+            return Ok(());
+        }
+        sleep(INTERVAL_MIN).await;
+        sources.changed().await?;
     }
 }
 

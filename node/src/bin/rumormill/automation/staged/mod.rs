@@ -93,6 +93,14 @@ impl RolloutConsumer {
         self.state.read().needs_restore()
     }
 
+    pub(super) fn is_restoring_broken_value(&self) -> bool {
+        self.state.read().is_restoring_broken_value()
+    }
+
+    pub(super) fn report_stable_change(&self) {
+        self.state.modify(ConsumerState::handle_stable_change);
+    }
+
     pub(super) fn report_success(&self) {
         self.state.modify(|state, _| state.handle_success());
     }
