@@ -230,7 +230,7 @@ fn describe_missing_version(key: &str, version: Option<&str>) -> String {
 }
 
 fn describe_older_version(key: &str, version: Option<&str>) -> String {
-    let Some(version) = version else { return "this node does not know the value before that".to_owned() };
+    let Some(version) = version else { return "this node does not know the previous value".to_owned() };
     let is_plain = key.chars().all(|c| c.is_ascii_alphanumeric() || "/-_.:".contains(c));
     let word = if is_plain { key.to_owned() } else { format!("'{}'", key.replace('\'', r"'\''")) };
     let arguments = if key.starts_with('-') {
@@ -238,7 +238,7 @@ fn describe_older_version(key: &str, version: Option<&str>) -> String {
     } else {
         format!("{word} --to {version}")
     };
-    format!("to restore the value before that, run `rumormill rollback {arguments}`")
+    format!("to restore the previous value anyway, run `rumormill rollback {arguments}`")
 }
 
 impl From<Stopped> for HistoryError {

@@ -57,12 +57,16 @@ pub(super) async fn print_progress_until_end(
 }
 
 fn advice(rollout: &RolloutView) -> Option<&'static str> {
-    match rollout.failure.as_ref()?.cause.as_str() {
+    let failure = rollout.failure.as_ref()?;
+    let is_awaited = |participant: &ParticipantView| {
+        participant.state == ParticipantState::Waiting && failure.node.as_ref() == Some(&participant.node)
+    };
+    match failure.cause.as_str() {
         "check" if rollout.warm_up_ms.is_none() => {
             Some("if the service was only restarting, allow for that with --warm-up")
         }
         "consumer" => Some("a consumer that was killed leaves the staged value in use until it starts again"),
-        "deadline" => Some(
+        "deadline" if rollout.waves.iter().flatten().any(is_awaited) => Some(
             "a participant waits while it or its service is down, or it has no consumer; check with --dry-run",
         ),
         _ => None,
