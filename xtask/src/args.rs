@@ -57,6 +57,10 @@ pub(crate) enum Command {
     /// Programs that are not on PATH are installed from conda-forge, which needs micromamba. VictoriaMetrics is
     /// included if it is on PATH. The last tests measure time, so keep the machine idle.
     Interop,
+    /// Type-check for macOS and Windows, and run nodes under Wine and on emulated ARM processors
+    ///
+    /// Needs Linux on x86-64. Missing cross-compilers and emulators are installed with apt, which needs root on Debian.
+    Platforms,
     /// Test the story, sign-in and the editor in Firefox ESR
     ///
     /// Unless they are on PATH, firefox-esr is installed with apt, which needs root on Debian, and geckodriver
@@ -123,6 +127,7 @@ mod tests {
         let node = || "http://10.0.0.1:80".to_owned();
         for (line, expected) in [
             ("released", Command::Released),
+            ("platforms", Command::Platforms),
             ("interop", Command::Interop),
             ("finish-page", Command::FinishPage),
             ("demo", Command::Demo { arguments: vec![] }),

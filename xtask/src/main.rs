@@ -19,6 +19,7 @@ mod interop;
 mod isolation;
 mod groups;
 mod page;
+mod platforms;
 mod process;
 mod project;
 mod released;
@@ -64,6 +65,7 @@ fn run(command: Command) -> anyhow::Result<()> {
         Command::Bench(options) => bench::run(&project()?, &options),
         Command::Soak { arguments } => soak::run(&project()?, &arguments),
         Command::Interop => interop::run(&project()?),
+        Command::Platforms => platforms::run(&project()?),
         Command::Firefox => firefox::run(&project()?),
         Command::Released => released::run(&project()?),
         Command::Tables { names } => tables::run(&project()?, &names),

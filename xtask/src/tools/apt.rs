@@ -2,8 +2,8 @@
 //! reports which program is missing.
 
 use crate::{process, progress::Progress};
-use anyhow::Result;
-use std::{ffi::OsStr, fs, process::Command};
+use anyhow::{Context, Result};
+use std::{ffi::OsStr, fs, path::Path, process::Command};
 
 /// Installs `packages` if the system is Debian and the user is root.
 pub(super) fn install(progress: &Progress, path: &OsStr, packages: &[&str]) -> Result<()> {
@@ -24,6 +24,35 @@ pub(super) fn install(progress: &Progress, path: &OsStr, packages: &[&str]) -> R
         let install = ["install", "--yes", "--no-install-recommends"];
         run(&[&install, packages].concat())
     })
+}
+
+/// Replaces `directory` with the files of `package`, and installs only the libraries that it depends on. Like
+/// [`install`], this needs root on Debian.
+pub(super) fn unpack(progress: &Progress, path: &OsStr, package: &str, directory: &Path) -> Result<()> {
+    if !is_debian() || !is_root() {
+        return Ok(());
+    }
+    if directory.exists() {
+        fs::remove_dir_all(directory)?;
+    }
+    fs::create_dir_all(directory)?;
+    progress.run(package, "downloading the package, a few seconds", |step| {
+        process::run_quietly(step, Command::new("apt-get").arg("update"))?;
+        process::run_quietly(step, Command::new("apt-get").args(["download", package]).current_dir(directory))
+    })?;
+    let archive = fs::read_dir(directory)?.next().context("apt-get downloaded no file")??.path();
+    process::run(Command::new("dpkg-deb").arg("--extract").arg(&archive).arg(directory))?;
+
+    let dependencies = process::stdout_of("dpkg-deb", &["--field", &archive.to_string_lossy(), "Depends"])
+        .with_context(|| format!("failed to read the dependencies of {package}"))?;
+    let names = dependencies.split(',').filter_map(|dependency| dependency.split_whitespace().next());
+    let libraries: Vec<&str> = names.filter(|name| name.starts_with("lib") && !is_installed(name)).collect();
+    install(progress, path, &libraries)
+}
+
+fn is_installed(package: &str) -> bool {
+    process::stdout_of("dpkg-query", &["--show", "--showformat=${db:Status-Status}", package])
+        .is_some_and(|status| status == "installed")
 }
 
 /// Returns `true` on Debian itself. Ubuntu is excluded because its `chromium` package only installs a snap.

@@ -7,6 +7,7 @@ mod apt;
 mod archives;
 mod browser;
 mod conda;
+pub(crate) mod cross;
 mod fonts;
 mod installed;
 mod npm;

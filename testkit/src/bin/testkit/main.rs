@@ -1,7 +1,8 @@
-//! The benchmark, soak and version programs. `cargo xtask` builds the binaries that they need, and runs them.
+//! The benchmark, platform, soak and version programs. `cargo xtask` builds the binaries that they need, and runs them.
 
 mod bench;
 mod connection;
+mod platforms;
 mod soak;
 mod versions;
 
@@ -13,6 +14,8 @@ use clap::Parser;
 enum Command {
     /// Run one benchmark, and print its table as JSON
     Bench(bench::Options),
+    /// Test a cluster of binaries for Linux, Windows and ARM
+    Platforms(platforms::Options),
     /// Run nodes under a write load while injecting faults
     Soak(soak::Options),
     /// Test a released binary together with the current one
@@ -22,6 +25,7 @@ enum Command {
 fn main() -> anyhow::Result<()> {
     match Command::parse() {
         Command::Bench(options) => bench::run(&options),
+        Command::Platforms(options) => platforms::run(&options),
         Command::Soak(options) => soak::run(&options),
         Command::Versions(options) => versions::run(&options),
     }

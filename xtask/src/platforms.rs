@@ -1,0 +1,127 @@
+//! `cargo xtask platforms`, which checks other operating systems and processors from x86-64 Linux.
+//!
+//! The steps of the mixed cluster are in `testkit`, and the supporting files are in `xtask/platforms`.
+
+use crate::{
+    checks::Checks,
+    demo,
+    isolation::{self, isolated},
+    process,
+    progress::Progress,
+    project::Project,
+    testkit,
+    tools::{self, targets},
+};
+use anyhow::{Context, Result, ensure};
+use std::{
+    path::{Path, PathBuf},
+    process::Command,
+};
+
+const MACOS: &str = "aarch64-apple-darwin";
+const WINDOWS: &str = "x86_64-pc-windows-gnu";
+const ARM64: &str = "aarch64-unknown-linux-gnu";
+const ARMV7: &str = "armv7-unknown-linux-gnueabihf";
+
+const PROFILE: &str = "platforms";
+
+pub(crate) fn run(project: &Project) -> Result<()> {
+    ensure!(cfg!(all(target_os = "linux", target_arch = "x86_64")), "this command needs Linux on x86-64");
+    let progress = Progress::new();
+    tools::cross::ensure(&progress)?;
+    let qemu = tools::cross::board_emulator(project, &progress)?;
+    isolation::check()?;
+    targets::add(&progress, &[MACOS, WINDOWS, ARM64, ARMV7, targets::BARE])?;
+    let (python_packages, _) = tools::maturin(project, &progress)?;
+    let zig = python_packages.join("ziglang").join("zig");
+
+    let checks = Checks::default();
+    checks.run("lints for macOS", || lint(project, MACOS, &zig));
+    checks.run("lints for Windows", || lint(project, WINDOWS, &zig));
+    checks.run("mixed cluster", || run_mixed_cluster(project));
+    checks.run("Cortex-M4", || run_firmware(project, &qemu));
+    checks.finish()
+}
+
+/// Runs Clippy on the code that `cargo test` and `cargo xtask demo` compile.
+fn lint(project: &Project, target: &str, zig: &Path) -> Result<()> {
+    for selection in ["--all-targets", "--package=xtask"] {
+        let mut command = cross_cargo(project, "clippy", target);
+        command.env("ZIG", zig).env("CC_aarch64_apple_darwin", supporting_file(project, "macos-cc"));
+        command.env("AR_aarch64_apple_darwin", "ar");
+        process::run(command.args([selection, "--keep-going", "--", "--deny", "warnings"]))?;
+    }
+    Ok(())
+}
+
+fn run_mixed_cluster(project: &Project) -> Result<()> {
+    let windows = build_binary(project, WINDOWS)?.with_extension("exe");
+    let mut compiler = Command::new("x86_64-w64-mingw32-gcc");
+    compiler.arg("-shared").arg(supporting_file(project, "bcryptprimitives.c"));
+    process::run(compiler.arg("-o").arg(windows.with_file_name("bcryptprimitives.dll")))?;
+    let arm64 = build_binary(project, ARM64)?;
+    let armv7 = build_binary(project, ARMV7)?;
+    // The example selects the same dependencies as in the build of `testkit`.
+    process::run(project.cargo().args([
+        "build",
+        "--locked",
+        "--workspace",
+        "--bin=rumormill",
+        "--example=tcp",
+    ]))?;
+
+    let mut command = testkit::debug_build(project)?;
+    command.arg("platforms").args([demo::node_program(project), windows, arm64, armv7]);
+    process::run(&mut isolated(&command))
+}
+
+/// Builds `rumormill` for `target`, and returns its path without an extension.
+fn build_binary(project: &Project, target: &str) -> Result<PathBuf> {
+    let mut command = cross_cargo(project, "build", target);
+    command.env("CARGO_TARGET_AARCH64_UNKNOWN_LINUX_GNU_LINKER", "aarch64-linux-gnu-gcc");
+    command.env("CARGO_TARGET_ARMV7_UNKNOWN_LINUX_GNUEABIHF_LINKER", "arm-linux-gnueabihf-gcc");
+    process::run(command.args(["--bin", "rumormill"]))?;
+    Ok(project.target().join(target).join(PROFILE).join("rumormill"))
+}
+
+fn run_firmware(project: &Project, qemu: &Path) -> Result<()> {
+    let directory = project.target().join("firmware");
+    let mut build = project.cargo();
+    build.args(["build", "--locked", "--target", targets::BARE, "--target-dir"]).arg(&directory);
+    process::run(build.current_dir(supporting_file(project, "firmware")))?;
+
+    let firmware = directory.join(targets::BARE).join("debug").join("firmware");
+    // After a processor fault, the firmware loops forever.
+    let mut board = Command::new("timeout");
+    board.arg("60s").arg(qemu).args([
+        "-machine",
+        "mps2-an386",
+        "-nodefaults",
+        "-display",
+        "none",
+        "-semihosting",
+    ]);
+    process::run(board.arg("-kernel").arg(&firmware))?;
+    let flash_bytes = flash_bytes(&firmware).context("failed to measure the size of the firmware")?;
+    println!("flash: {flash_bytes} bytes");
+    Ok(())
+}
+
+/// Returns the size of the code, the constants and the initial values of variables.
+fn flash_bytes(firmware: &Path) -> Option<u64> {
+    let table = process::stdout_of("arm-linux-gnueabihf-size", &[firmware.to_str()?])?;
+    let mut columns = table.lines().nth(1)?.split_whitespace();
+    let text: u64 = columns.next()?.parse().ok()?;
+    let data: u64 = columns.next()?.parse().ok()?;
+    Some(text + data)
+}
+
+fn cross_cargo(project: &Project, subcommand: &str, target: &str) -> Command {
+    let mut command = project.cargo();
+    command.args([subcommand, "--locked", "--profile", PROFILE, "--target", target]);
+    command
+}
+
+fn supporting_file(project: &Project, name: &str) -> PathBuf {
+    project.root().join("xtask").join("platforms").join(name)
+}
