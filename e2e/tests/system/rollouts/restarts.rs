@@ -15,7 +15,9 @@ pub(crate) fn reload_contains_bad_values_and_crash_loops() {
 }
 
 pub(crate) fn waiting_restart_contains_bad_values_and_crash_loops() {
-    check_command("nginx-waiting-restart", &format!("{RESTART}\nuntil {FETCH}; do sleep 0.2; done"), "");
+    let wait_for_health =
+        format!("for _ in $(seq 300); do if {FETCH}; then exit; fi; sleep 0.2; done; exit 1");
+    check_command("nginx-waiting-restart", &format!("{RESTART}\n{wait_for_health}"), "");
 }
 
 pub(crate) fn background_restart_contains_bad_values_and_crash_loops() {
