@@ -303,6 +303,7 @@ impl<S: State> Engine<S> {
 
     pub(super) fn give_up_name(&mut self, incarnation: Incarnation, address: Option<Address>) {
         self.emit(Event::NameTaken { incarnation, address, kept: false });
-        self.stop(CloseCode::NameTaken, "another node has this name");
+        // A peer would take `NameTaken` to refer to its own name.
+        self.stop(CloseCode::GoingAway, "the node is stopping, because another node has its name");
     }
 }

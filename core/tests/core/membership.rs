@@ -5,11 +5,12 @@ use crate::net::{LinkClose, Net, NodeEvent, address, config, id};
 use rumormill_core::config::LimiterConfig;
 use rumormill_core::state::State;
 use rumormill_core::store::Key;
+use rumormill_core::wire::{Codec, Refusal};
 use rumormill_core::{
     CloseCode, Duration, EngineConfig, Event, Incarnation, Input, Member, MessageKind, Status, Store,
     Strategy, Tuning, Value,
 };
-use rumormill_core::{ForgetError, Generation, Health, Service, Tags};
+use rumormill_core::{ForgetError, Generation, Health, LinkId, Service, Tags};
 
 const ABCDE: [&str; 5] = ["a", "b", "c", "d", "e"];
 
@@ -231,6 +232,19 @@ fn lone_node_that_joins_loses_a_name_conflict() {
         assert!(net.engine("twin").is_stopped(), "generation {generation}");
         assert!(!net.engine("b").is_stopped(), "generation {generation}");
     }
+}
+
+/// A peer that was recently isolated would conclude from `NameTaken` that its own name is taken, and would stop too.
+#[test]
+fn node_that_loses_its_name_does_not_stop_its_peers() {
+    let mut net = Net::joined(&["a", "b"], Tuning::default());
+    net.now = net.now + Duration::from_secs(60);
+    let link = LinkId::Accepted(1_000);
+    net.hand("b", Input::LinkUp { link, codec: Codec::Postcard });
+    net.hand("b", Input::LinkClosed { link, refusal: Refusal::new(CloseCode::NameTaken, "replaced") });
+    net.run(Duration::from_secs(1));
+    assert!(net.engine("b").is_stopped());
+    assert!(!net.engine("a").is_stopped());
 }
 
 #[test]
