@@ -18,7 +18,6 @@ async fn rollout_is_previewed_and_then_fails_is_aborted_or_commits() {
     let browser = Browser::start().await;
     let cluster = Cluster::with_key(3, &PATIENT).await;
     prepare(&cluster).await;
-    let reader = shell(&format!("rumormill dashboard --role read --url {}", cluster.url(1)));
     let writer = shell(&format!("rumormill dashboard --role write --name alice --url {}", cluster.url(0)));
     let steps = async {
         browser.open(&writer).await;
@@ -35,6 +34,8 @@ async fn rollout_is_previewed_and_then_fails_is_aborted_or_commits() {
 
         preview(&browser, "stalls").await;
         start(&browser, "running").await;
+        // A link expires after a minute.
+        let reader = shell(&format!("rumormill dashboard --role read --url {}", cluster.url(1)));
         browser.open(&reader).await;
         open_tab(&browser, "keys").await;
         select_key(&browser, KEY).await;
