@@ -12,11 +12,10 @@ mod config;
 mod demo;
 mod os;
 mod server;
+#[cfg(feature = "program")]
 mod sim;
 
-use args::{
-    Args, Bench, BenchArgs, ClientCommand, Command, LogArgs, LogFormat, MaelstromArgs, RunArgs, Sim, SimArgs,
-};
+use args::{Args, Bench, BenchArgs, ClientCommand, Command, LogArgs, LogFormat, MaelstromArgs, RunArgs};
 use clap::{CommandFactory, FromArgMatches};
 use os::{file_limit, signals};
 use rumormill_core::Tuning;
@@ -70,7 +69,12 @@ fn format_error(error: &anyhow::Error) -> String {
 }
 
 fn run(args: Args) -> anyhow::Result<()> {
-    let uses_all_cores = matches!(args.command, Command::Demo(_) | Command::Sim(_) | Command::Bench(_));
+    let uses_all_cores = match args.command {
+        Command::Demo(_) | Command::Bench(_) => true,
+        #[cfg(feature = "program")]
+        Command::Sim(_) => true,
+        _ => false,
+    };
     let prints_until_stopped = match &args.command {
         Command::ClientCommand(ClientCommand::Watch(watch)) => watch.exec.is_empty(),
         Command::ClientCommand(ClientCommand::Owners(owners)) => owners.watch,
@@ -100,9 +104,8 @@ fn run(args: Args) -> anyhow::Result<()> {
         }
         Command::Demo(demo) => block_on(Threads::Many, demo::in_process::run(demo)),
         Command::Run(_) => unreachable!("`run` is handled above"),
-        Command::Sim(SimArgs { command: Sim::Spread(args) }) => sim::spread::run(args),
-        Command::Sim(SimArgs { command: Sim::Run(args) }) => sim::run(&args),
-        Command::Sim(SimArgs { command: Sim::Swarm(args) }) => sim::run_swarm(&args),
+        #[cfg(feature = "program")]
+        Command::Sim(args) => sim::run(args.command),
         Command::Bench(BenchArgs { command: Bench::Spread(args) }) => {
             block_on(Threads::Many, demo::bench::measure_spread(args))
         }

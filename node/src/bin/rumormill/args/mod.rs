@@ -8,6 +8,8 @@ mod key;
 pub(crate) mod parse;
 mod rollout;
 mod service;
+#[cfg(feature = "program")]
+pub(crate) mod sim;
 mod target;
 mod token;
 
@@ -26,7 +28,6 @@ use rumormill_core::{Mode, Strategy};
 use rumormill_node::builder::DEFAULT_LISTEN;
 use rumormill_node::maelstrom::Workload;
 use std::net::SocketAddr;
-use std::ops::RangeInclusive;
 use std::path::PathBuf;
 use std::str::FromStr;
 
@@ -73,7 +74,8 @@ pub(crate) enum Command {
     /// Run one node in the foreground
     Run(Box<RunArgs>),
     /// Simulate a cluster without a real network
-    Sim(SimArgs),
+    #[cfg(feature = "program")]
+    Sim(sim::SimArgs),
     /// Benchmark real nodes on this machine
     Bench(BenchArgs),
     /// Run as a Maelstrom node on stdin and stdout
@@ -373,72 +375,6 @@ pub(crate) struct TuningArgs {
 }
 
 #[derive(Debug, ClapArgs)]
-pub(crate) struct SimArgs {
-    #[command(subcommand)]
-    pub(crate) command: Sim,
-}
-
-#[derive(Debug, Subcommand)]
-pub(crate) enum Sim {
-    /// Measure how a single write spreads through an idle cluster
-    Spread(SpreadArgs),
-    /// Run a scenario with all checkers, for one or more seeds
-    #[command(after_help = "Examples:\n  rumormill sim run split.yaml --seeds 0..1000")]
-    Run(crate::sim::SimRunArgs),
-    /// Run random scenarios with all checkers until one finds a violation
-    #[command(
-        after_help = "Examples:\n  rumormill sim swarm --minutes 10\n  rumormill sim swarm --seeds 0..1000"
-    )]
-    Swarm(crate::sim::SwarmArgs),
-}
-
-#[derive(Debug, Clone, ClapArgs)]
-pub(crate) struct SpreadArgs {
-    /// Number of nodes
-    #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u32).range(1..=i64::from(rumormill_sim::scenario::NODES_MAX)))]
-    pub(crate) nodes: u32,
-    /// Dissemination strategy: random, tree, hybrid or plumtree
-    #[arg(long, default_value_t = Strategy::default())]
-    pub(crate) strategy: Strategy,
-    /// Direction of an exchange with the random strategy: push, pull or push-pull
-    #[arg(id = "mode", long = "mode", value_name = "MODE", default_value_t = Mode::default())]
-    pub(crate) exchange_mode: Mode,
-    /// Number of members contacted per round
-    #[arg(long, default_value_t = 1)]
-    pub(crate) fanout: u32,
-    /// Number of children per node in the broadcast tree
-    #[arg(long, default_value_t = 2)]
-    pub(crate) arity: u32,
-    /// Fraction of messages that are lost, from 0 to 1
-    #[arg(long, default_value_t = 0.0, value_parser = parse_fraction)]
-    pub(crate) loss: f64,
-    /// One-way message latency, in milliseconds
-    #[arg(long, default_value_t = 10)]
-    pub(crate) latency_ms: u64,
-    /// Number of nodes in each zone except the last; 40,20 creates three zones
-    #[arg(id = "zones", long = "zones", value_name = "ZONES", value_delimiter = ',')]
-    pub(crate) zone_sizes: Vec<u32>,
-    /// One-way latency between zones, in milliseconds
-    #[arg(long, default_value_t = 80, requires = "zones")]
-    pub(crate) zone_latency_ms: u64,
-    /// Range from which the latency of each pair of nodes is drawn, in milliseconds, such as 10..150
-    #[arg(id = "distances_ms", long = "distances-ms", value_name = "DISTANCES_MS", value_parser = parse_number_range)]
-    pub(crate) pair_latency_range_ms: Option<RangeInclusive<u64>>,
-    /// Interval between gossip rounds, in milliseconds
-    #[arg(long, default_value_t = 1_000)]
-    pub(crate) interval_ms: u64,
-    /// Seed of the first run; later runs use the following seeds
-    #[arg(long, default_value_t = 1)]
-    pub(crate) seed: u64,
-    /// Number of runs
-    #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
-    pub(crate) runs: u32,
-    /// Print one line of JSON per run
-    #[arg(long)]
-    pub(crate) json: bool,
-}
-
-#[derive(Debug, ClapArgs)]
 pub(crate) struct BenchArgs {
     #[command(subcommand)]
     pub(crate) command: Bench,
@@ -493,18 +429,6 @@ pub(crate) struct BenchSpreadArgs {
 
 fn parse_whole_number<T: FromStr>(text: &str) -> Result<T, String> {
     parse::trim_and_unquote(text).parse().map_err(|_| "must be a whole number".to_owned())
-}
-
-fn parse_fraction(text: &str) -> Result<f64, String> {
-    match text.parse::<f64>() {
-        Ok(fraction) if (0.0..=1.0).contains(&fraction) => Ok(fraction),
-        _ => Err("must be a number from 0 to 1".to_owned()),
-    }
-}
-
-fn parse_number_range(text: &str) -> Result<RangeInclusive<u64>, String> {
-    let range = text.split_once("..").and_then(|(min, max)| Some(min.parse().ok()?..=max.parse().ok()?));
-    range.ok_or_else(|| "must be two numbers, like 10..150".to_owned())
 }
 
 #[cfg(test)]

@@ -3,14 +3,12 @@
 //!
 //! The simulator crate defines the properties. This module reads scenario files and reports the results.
 
-mod args;
 mod file;
 mod play;
-pub(crate) mod spread;
+mod spread;
 mod trace;
 
-pub(crate) use args::{SimRunArgs, SwarmArgs};
-
+use crate::args::sim::{SeedRange, Sim, SimRunArgs, SwarmArgs};
 use crate::support::exit::ExitError;
 use crate::support::output::print;
 use anyhow::anyhow;
@@ -19,6 +17,14 @@ use rumormill_sim::{ExtendedScenario, shrink, swarm};
 use serde::Serialize;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
+
+pub(crate) fn run(command: Sim) -> anyhow::Result<()> {
+    match command {
+        Sim::Spread(args) => spread::run(args),
+        Sim::Run(args) => run_scenario(&args),
+        Sim::Swarm(args) => run_swarm(&args),
+    }
+}
 
 /// The final summary: how many seeds ran, and the violation if one was found.
 #[derive(Debug, Serialize)]
@@ -54,10 +60,10 @@ struct SavedScenario {
     replay_command: String,
 }
 
-pub(crate) fn run(args: &SimRunArgs) -> anyhow::Result<()> {
+fn run_scenario(args: &SimRunArgs) -> anyhow::Result<()> {
     let scenario = file::read(&args.scenario).map_err(ExitError::usage)?;
     let end = scenario.base.seed.checked_add(1);
-    let own = end.map(|end| args::SeedRange { first: scenario.base.seed, end });
+    let own = end.map(|end| SeedRange { first: scenario.base.seed, end });
     let seeds = args.seeds.or(own).ok_or_else(|| {
         ExitError::usage(format!(
             "the scenario's seed {} is too large; use a smaller seed or pass --seeds",
@@ -77,11 +83,11 @@ fn with_seed(scenario: &ExtendedScenario, seed: u64) -> ExtendedScenario {
     scenario
 }
 
-pub(crate) fn run_swarm(args: &SwarmArgs) -> anyhow::Result<()> {
+fn run_swarm(args: &SwarmArgs) -> anyhow::Result<()> {
     // By default, derive the first seed from the clock. It advances by one every 256 ns, much faster than
     // seeds can run, so consecutive invocations use different seeds.
     let first = || std::time::UNIX_EPOCH.elapsed().map_or(0, |since| since.as_nanos() as u64 >> 8);
-    let seeds = args.seeds.unwrap_or_else(|| args::SeedRange { first: first(), end: u64::MAX });
+    let seeds = args.seeds.unwrap_or_else(|| SeedRange { first: first(), end: u64::MAX });
     let until = args.minutes.map(|minutes| Instant::now() + Duration::from_secs_f64(minutes * 60.0));
     let draw = |seed| match args {
         SwarmArgs { large_stores: true, .. } => swarm::large_scenario(seed).into(),

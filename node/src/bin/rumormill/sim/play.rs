@@ -1,6 +1,6 @@
 //! Runs a range of seeds in parallel on all cores, stopping at the first failure.
 
-use super::args::SeedRange;
+use crate::args::sim::SeedRange;
 use rumormill_sim::{Checked, ExtendedScenario, Violation, check_extended, check_extended_until_settled};
 use std::io::{IsTerminal, stderr};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};

@@ -1,7 +1,7 @@
 //! `rumormill sim spread`: runs the simulator's dissemination experiment once per seed on all cores, and
 //! prints the results in seed order.
 
-use crate::args::SpreadArgs;
+use crate::args::sim::SpreadArgs;
 use crate::support::exit::ExitError;
 use crate::support::output::print;
 use rumormill_core::Duration;

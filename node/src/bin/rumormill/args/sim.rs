@@ -1,0 +1,163 @@
+//! Argument definitions for `rumormill sim`.
+
+use super::parse;
+use clap::{Args, Subcommand};
+use rumormill_core::{Mode, Strategy};
+use std::ops::RangeInclusive;
+use std::path::PathBuf;
+use std::str::FromStr;
+
+#[derive(Debug, Args)]
+pub(crate) struct SimArgs {
+    #[command(subcommand)]
+    pub(crate) command: Sim,
+}
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum Sim {
+    /// Measure how a single write spreads through an idle cluster
+    Spread(SpreadArgs),
+    /// Run a scenario with all checkers, for one or more seeds
+    #[command(after_help = "Examples:\n  rumormill sim run split.yaml --seeds 0..1000")]
+    Run(SimRunArgs),
+    /// Run random scenarios with all checkers until one finds a violation
+    #[command(
+        after_help = "Examples:\n  rumormill sim swarm --minutes 10\n  rumormill sim swarm --seeds 0..1000"
+    )]
+    Swarm(SwarmArgs),
+}
+
+#[derive(Debug, Clone, Args)]
+pub(crate) struct SpreadArgs {
+    /// Number of nodes
+    #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u32).range(1..=i64::from(rumormill_sim::scenario::NODES_MAX)))]
+    pub(crate) nodes: u32,
+    /// Dissemination strategy: random, tree, hybrid or plumtree
+    #[arg(long, default_value_t = Strategy::default())]
+    pub(crate) strategy: Strategy,
+    /// Direction of an exchange with the random strategy: push, pull or push-pull
+    #[arg(id = "mode", long = "mode", value_name = "MODE", default_value_t = Mode::default())]
+    pub(crate) exchange_mode: Mode,
+    /// Number of members contacted per round
+    #[arg(long, default_value_t = 1)]
+    pub(crate) fanout: u32,
+    /// Number of children per node in the broadcast tree
+    #[arg(long, default_value_t = 2)]
+    pub(crate) arity: u32,
+    /// Fraction of messages that are lost, from 0 to 1
+    #[arg(long, default_value_t = 0.0, value_parser = parse_fraction)]
+    pub(crate) loss: f64,
+    /// One-way message latency, in milliseconds
+    #[arg(long, default_value_t = 10)]
+    pub(crate) latency_ms: u64,
+    /// Number of nodes in each zone except the last; 40,20 creates three zones
+    #[arg(id = "zones", long = "zones", value_name = "ZONES", value_delimiter = ',')]
+    pub(crate) zone_sizes: Vec<u32>,
+    /// One-way latency between zones, in milliseconds
+    #[arg(long, default_value_t = 80, requires = "zones")]
+    pub(crate) zone_latency_ms: u64,
+    /// Range from which the latency of each pair of nodes is drawn, in milliseconds, such as 10..150
+    #[arg(id = "distances_ms", long = "distances-ms", value_name = "DISTANCES_MS", value_parser = parse_number_range)]
+    pub(crate) pair_latency_range_ms: Option<RangeInclusive<u64>>,
+    /// Interval between gossip rounds, in milliseconds
+    #[arg(long, default_value_t = 1_000)]
+    pub(crate) interval_ms: u64,
+    /// Seed of the first run; later runs use the following seeds
+    #[arg(long, default_value_t = 1)]
+    pub(crate) seed: u64,
+    /// Number of runs
+    #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
+    pub(crate) runs: u32,
+    /// Print one line of JSON per run
+    #[arg(long)]
+    pub(crate) json: bool,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct SimRunArgs {
+    /// Scenario file, in YAML or JSON
+    #[arg(value_parser = parse::path_value_parser())]
+    pub(crate) scenario: PathBuf,
+    /// Range of seeds to run, from A (inclusive) to B (exclusive) [default: the scenario's seed]
+    #[arg(long, value_name = "A..B")]
+    pub(crate) seeds: Option<SeedRange>,
+    /// Write the complete trace to this file as JSON Lines. The dashboard's Replay view opens files of up to
+    /// 64 MB and reads the first 300,000 events
+    #[arg(long, value_name = "FILE", conflicts_with = "seeds", value_parser = parse::path_value_parser())]
+    pub(crate) trace: Option<PathBuf>,
+    /// Print the result as a single JSON value
+    #[arg(long)]
+    pub(crate) json: bool,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct SwarmArgs {
+    /// Time limit in minutes [default: until all seeds have run or a property is violated]
+    #[arg(long, value_parser = parse_minutes, required_unless_present = "seeds")]
+    pub(crate) minutes: Option<f64>,
+    /// Range of seeds to run, from A (inclusive) to B (exclusive) [default: new seeds on each run]
+    #[arg(long, value_name = "A..B")]
+    pub(crate) seeds: Option<SeedRange>,
+    /// Generate scenarios with thousands of keys; each seed takes about a second
+    #[arg(id = "large", long = "large")]
+    pub(crate) large_stores: bool,
+    /// Generate scenarios with power failures, including one that affects all nodes
+    #[arg(id = "power", long = "power", conflicts_with = "large")]
+    pub(crate) power_failures: bool,
+    /// Generate scenarios with staged rollouts, and check their guarantees
+    #[arg(long, conflicts_with_all = ["large", "power"])]
+    pub(crate) rollouts: bool,
+    /// Print the result as a single JSON value
+    #[arg(long)]
+    pub(crate) json: bool,
+}
+
+/// A half-open range of seeds, `first..end`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct SeedRange {
+    pub(crate) first: u64,
+    pub(crate) end: u64,
+}
+
+impl FromStr for SeedRange {
+    type Err = &'static str;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        let seeds = text
+            .split_once("..")
+            .and_then(|(first, end)| Some(Self { first: first.parse().ok()?, end: end.parse().ok()? }));
+        seeds.filter(|seeds| seeds.first < seeds.end).ok_or("must be a non-empty range such as 0..100")
+    }
+}
+
+fn parse_minutes(text: &str) -> Result<f64, String> {
+    match text.parse::<f64>() {
+        Ok(minutes) if minutes > 0.0 && minutes <= 100_000.0 => Ok(minutes),
+        _ => Err("must be greater than 0 and at most 100000 minutes".to_owned()),
+    }
+}
+
+fn parse_fraction(text: &str) -> Result<f64, String> {
+    match text.parse::<f64>() {
+        Ok(fraction) if (0.0..=1.0).contains(&fraction) => Ok(fraction),
+        _ => Err("must be a number from 0 to 1".to_owned()),
+    }
+}
+
+fn parse_number_range(text: &str) -> Result<RangeInclusive<u64>, String> {
+    let range = text.split_once("..").and_then(|(min, max)| Some(min.parse().ok()?..=max.parse().ok()?));
+    range.ok_or_else(|| "must be two numbers, like 10..150".to_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn seed_range_requires_two_ascending_numbers() {
+        assert_eq!("3..10".parse(), Ok(SeedRange { first: 3, end: 10 }));
+        for wrong in ["3", "10..3", "3..3", "a..b", "-1..2", ""] {
+            assert!(wrong.parse::<SeedRange>().is_err(), "{wrong}");
+        }
+    }
+}
