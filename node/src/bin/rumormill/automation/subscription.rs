@@ -4,7 +4,7 @@
 //! missing keys and members, which would otherwise look like deletions.
 
 use crate::args::TargetNode;
-use crate::commands::connect::{client, explain_client_error};
+use crate::support::connect::{client, explain_client_error};
 use rumormill_api::exact::{EntryView, WatchEvent};
 use rumormill_api::{Catalog, InstanceView, NOT_CHECKED};
 use rumormill_core::Kind;

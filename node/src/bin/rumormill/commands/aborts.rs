@@ -1,6 +1,6 @@
 //! Finds and reports the rollouts that `rollback`, `restore` and `revoke` abort.
 
-use super::connect::explain_client_error;
+use crate::support::connect::explain_client_error;
 use crate::support::output::print;
 use hyper::StatusCode;
 use rumormill_api::rollouts::{AbortedRollouts, RolloutState, RolloutView};

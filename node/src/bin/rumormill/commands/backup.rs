@@ -6,11 +6,11 @@ mod file;
 mod rollouts;
 
 use super::aborts;
-use super::connect::{
+use crate::args::{BackupArgs, RestoreArgs};
+use crate::support::connect::{
     CONCURRENCY, Method, client, count_with_noun, explain_client_error, for_each_entry_page, print_json,
     scope_hiding_part_of_prefix, wait_for_sync,
 };
-use crate::args::{BackupArgs, RestoreArgs};
 use crate::support::exit::ExitError;
 use crate::support::input;
 use crate::support::output::print;

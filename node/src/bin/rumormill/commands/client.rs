@@ -5,13 +5,13 @@ mod delete;
 mod incidents;
 mod status;
 
-use super::connect::{
-    Method, client, decode_entry, explain_client_error, plain_text, preview_value, print_json,
-};
 use super::{backup, keyring, owners, revoke, service};
 use crate::args::{ClientCommand, TargetNode, WatchArgs};
 use crate::automation::{exec, render, subscription};
 use crate::os::files::stdout_closed;
+use crate::support::connect::{
+    Method, client, decode_entry, explain_client_error, plain_text, preview_value, print_json,
+};
 use crate::support::exit::ExitError;
 use crate::support::input;
 use crate::support::output::{print, print_bytes, table};
@@ -159,7 +159,7 @@ async fn print_keys(prefix: &str, target: &TargetNode) -> anyhow::Result<()> {
     print(&table(["KEY", "KIND", "VALUE", "AUTHOR"], &rows))
 }
 
-/// Prints a response verbatim, including the fields that the released response types lack.
+/// Prints a response verbatim, including the fields that the response types of 0.1.0 lack.
 async fn print_response(path: &str, target: &TargetNode) -> anyhow::Result<()> {
     print_json(&client(target)?.get::<Json>(path).await.map_err(explain_client_error)?)
 }

@@ -2,8 +2,8 @@
 //!
 //! If the cluster has a key, the link contains a single-use login code issued by the node.
 
-use super::connect;
 use crate::args::DashboardArgs;
+use crate::support::connect;
 use crate::support::exit::ExitError;
 use crate::support::output::print;
 use anyhow::ensure;

@@ -1,7 +1,9 @@
 //! `rumormill history`, which lists and purges versions.
 
-use super::connect::{Method, client, count_with_noun, explain_client_error, preview_value, print_json};
 use crate::args::{HistoryArgs, Time, parse_prefix_to_purge};
+use crate::support::connect::{
+    Method, client, count_with_noun, explain_client_error, preview_value, print_json,
+};
 use crate::support::exit::ExitError;
 use crate::support::output::{print, table};
 use crate::support::terminal::confirm;

@@ -3,8 +3,8 @@
 //!
 //! Each member is queried directly at its advertised address.
 
-use super::connect::{client, explain_client_error, print_json};
 use crate::args::TargetNode;
+use crate::support::connect::{client, explain_client_error, print_json};
 use crate::support::output::{natural_sort_key, print, table};
 use rumormill_api::{MemberList, StatusView};
 use serde::Serialize;

@@ -1,7 +1,6 @@
 //! Short-lived commands: requests to a running node, credentials and reference output.
 
 pub(crate) mod client;
-pub(crate) mod connect;
 mod aborts;
 mod backup;
 pub(crate) mod dashboard;

@@ -1,10 +1,10 @@
 //! `rumormill owners`: prints the nodes that own a key on one line. With `--watch`, prints a new line on each
 //! change.
 
-use super::connect::{client, explain_client_error};
 use crate::args::OwnersArgs;
 use crate::automation::subscription;
 use crate::os::files::stdout_closed;
+use crate::support::connect::{client, explain_client_error};
 use rumormill_api::OwnerList;
 use rumormill_core::NodeId;
 use rumormill_node::client::key_path;

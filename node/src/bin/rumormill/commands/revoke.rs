@@ -1,8 +1,8 @@
 //! `rumormill revoke`.
 
 use super::aborts::{self, if_found, is_running};
-use super::connect::{Method, client, explain_client_error, print_json};
 use crate::args::TargetNode;
+use crate::support::connect::{Method, client, explain_client_error, print_json};
 use crate::support::output::print;
 use rumormill_api::RevokeBody;
 use rumormill_api::rollouts::{RevokedRollouts, RolloutView};

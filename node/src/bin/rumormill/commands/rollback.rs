@@ -3,9 +3,11 @@
 mod old_node;
 
 use super::aborts;
-use super::connect::{Method, client, count_with_noun, explain_client_error, preview_value, print_json};
 use super::history::{explain_history_error, has_problem_type, looks_like_prefix, to_unix_us};
 use crate::args::{RollbackArgs, Time};
+use crate::support::connect::{
+    Method, client, count_with_noun, explain_client_error, preview_value, print_json,
+};
 use crate::support::exit::ExitError;
 use crate::support::output::{print, table};
 use crate::support::terminal::{Progress, confirm};

@@ -1,7 +1,7 @@
 //! `rumormill service`: registers, removes and lists services.
 
-use super::connect::{client, explain_client_error, print_json};
 use crate::args::ServiceCommand;
+use crate::support::connect::{client, explain_client_error, print_json};
 use crate::support::output::{print, table};
 use rumormill_api::{InstanceBody, InstanceList, InstanceView, StatusView};
 use rumormill_core::Service;

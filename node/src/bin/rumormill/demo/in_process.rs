@@ -3,9 +3,10 @@
 use super::cluster::{DemoCluster, NodeSpec, client};
 use super::{audience, scenarios};
 use crate::args::{DemoArgs, Scenario};
-use crate::commands::{connect, dashboard};
+use crate::commands::dashboard;
 use crate::config;
 use crate::os::signals;
+use crate::support::connect;
 use crate::support::exit::ExitError;
 use crate::support::{key_file, output};
 use rumormill_api::Role;

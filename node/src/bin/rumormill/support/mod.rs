@@ -1,4 +1,4 @@
-//! Facilities that all commands share: input, output, logging, child processes and exit codes.
+//! Facilities that all commands share: the connection to a node, input, output, logging, child processes and exit codes.
 
 #[macro_use]
 pub(crate) mod output;
@@ -10,6 +10,7 @@ pub(crate) mod locked_file;
 mod transcript;
 pub(crate) mod process;
 mod command_lock;
+pub(crate) mod connect;
 pub(crate) mod runner;
 pub(crate) mod terminal;
 pub(crate) mod threads;

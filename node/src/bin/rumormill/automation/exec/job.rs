@@ -1,6 +1,6 @@
 //! The environment and the input of the `--exec` command.
 
-use crate::commands::connect::plain_text;
+use crate::support::connect::plain_text;
 use crate::support::process::Program;
 use rumormill_api::exact::EntryView;
 use rumormill_core::Kind;

@@ -12,7 +12,7 @@ mod sources;
 mod template;
 
 use crate::args::RenderArgs;
-use crate::commands::connect::{client, explain_client_error};
+use crate::support::connect::{client, explain_client_error};
 use crate::support::exit::ExitError;
 use crate::support::output::print;
 use output::OutputFile;

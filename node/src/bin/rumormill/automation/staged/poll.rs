@@ -3,7 +3,7 @@
 use super::shared::SharedState;
 use crate::args::TargetNode;
 use crate::automation::subscription::{RECONNECT_PAUSE, log_outage, log_recovery};
-use crate::commands::connect::{client, explain_rollout_error};
+use crate::support::connect::{client, explain_rollout_error};
 use rumormill_api::exact::EntryView;
 use rumormill_api::rollouts::{ConsumerBody, StagedValue};
 use rumormill_core::Kind;

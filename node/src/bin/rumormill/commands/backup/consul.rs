@@ -3,7 +3,7 @@
 //! An export is one JSON array of keys, each with its flags and its value in Base64.
 
 use super::file::BackupLine;
-use crate::commands::connect::count_with_noun;
+use crate::support::connect::count_with_noun;
 use data_encoding::BASE64;
 use rumormill_api::exact::Json;
 use rumormill_core::Kind;

@@ -3,8 +3,8 @@
 
 use super::file::BackupLine;
 use crate::commands::aborts::{if_found, is_running};
-use crate::commands::connect::explain_client_error;
 use crate::commands::history::has_problem_type;
+use crate::support::connect::explain_client_error;
 use anyhow::bail;
 use rumormill_api::rollouts::{AbortedRollouts, RolloutView};
 use rumormill_node::client::Client;

@@ -1,7 +1,7 @@
 //! `rumormill del`. A prefix is deleted key by key, which needs no route of its own and works with all releases.
 
 use crate::args::TargetNode;
-use crate::commands::connect::{
+use crate::support::connect::{
     CONCURRENCY, Method, client, count_with_noun, explain_client_error, for_each_entry_page, print_json,
     scope_hiding_part_of_prefix, wait_for_sync,
 };

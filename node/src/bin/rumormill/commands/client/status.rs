@@ -2,7 +2,7 @@
 
 use super::incidents;
 use crate::args::TargetNode;
-use crate::commands::connect::{client, explain_client_error, print_json};
+use crate::support::connect::{client, explain_client_error, print_json};
 use crate::support::output::print;
 use rumormill_api::{
     CapacityLevel, CapacityView, DiskView, DnsView, ExtendedStatus, Protection, StatusView, StoreView,

@@ -1,7 +1,7 @@
 //! Refuses the rollbacks that a node of 0.3.0 would get wrong, because its rollbacks ignore its rollouts.
 
 use crate::commands::aborts::{if_found, is_running};
-use crate::commands::connect::explain_client_error;
+use crate::support::connect::explain_client_error;
 use anyhow::{anyhow, bail, ensure};
 use rumormill_api::StatusView;
 use rumormill_api::exact::EntryView;

@@ -1,6 +1,6 @@
 //! Formats rollouts for a terminal.
 
-use crate::commands::connect::preview_value;
+use crate::support::connect::preview_value;
 use crate::support::output::table;
 use rumormill_api::rollouts::{ParticipantState, RolloutState, RolloutView};
 use rumormill_node::history::format_time;

@@ -1,6 +1,6 @@
 //! Shows how a rollout changes a value.
 
-use crate::commands::connect::{plain_text, preview_value};
+use crate::support::connect::{plain_text, preview_value};
 use rumormill_api::diff::{Edit, lines};
 use rumormill_api::exact::Json;
 use std::collections::BTreeMap;

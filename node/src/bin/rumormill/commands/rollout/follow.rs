@@ -3,7 +3,7 @@
 use super::describe;
 use crate::args::TargetNode;
 use crate::automation::subscription::{log_outage, log_recovery};
-use crate::commands::connect::{client, print_json};
+use crate::support::connect::{client, print_json};
 use crate::support::output::print;
 use anyhow::{Context, bail, ensure};
 use rumormill_api::rollouts::{ParticipantState, ParticipantView, RolloutState, RolloutView};

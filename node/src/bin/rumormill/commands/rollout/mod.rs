@@ -5,8 +5,8 @@ mod diff;
 mod follow;
 mod start;
 
-use super::connect::{client, count_with_noun, explain_rollout_error, print_json};
 use crate::args::{RolloutCommand, TargetNode};
+use crate::support::connect::{client, count_with_noun, explain_rollout_error, print_json};
 use crate::support::output::print;
 
 pub(crate) async fn run(command: RolloutCommand) -> anyhow::Result<()> {

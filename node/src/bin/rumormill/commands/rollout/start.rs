@@ -2,7 +2,7 @@
 
 use super::{describe, diff, follow};
 use crate::args::{RolloutStartArgs, parse};
-use crate::commands::connect::{
+use crate::support::connect::{
     client, count_with_noun, decode_entry, explain_client_error, explain_rollout_error, print_json,
 };
 use crate::support::exit::ExitError;

@@ -1,9 +1,9 @@
 //! Helpers shared by the client commands: client construction, listings, error hints and output formatting.
 
+use super::exit::ExitError;
+use super::key_file;
+use super::output::print;
 use crate::args::TargetNode;
-use crate::support::exit::ExitError;
-use crate::support::key_file;
-use crate::support::output::print;
 use anyhow::{Context, anyhow, bail, ensure};
 use rumormill_api::exact::{EntryView, Json};
 use rumormill_api::http::KeyPage;
