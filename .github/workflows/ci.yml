@@ -35,6 +35,10 @@ jobs:
         with:
           path: target/tools
           key: tools-${{ runner.os }}-${{ hashFiles('Cargo.lock', 'xtask/src/tools/**') }}
+      # Without micromamba, xtask would build cargo-deny from source.
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
       - run: .ci/run
       - uses: actions/upload-artifact@v7
         if: always()

@@ -5,7 +5,6 @@ on:
   schedule:
     - cron: "17 3 * * *"
   workflow_dispatch:
-  workflow_call:
 
 permissions:
   contents: read
@@ -34,6 +33,9 @@ jobs:
       # rust-cache keeps empty directories here, which would pass for installed tools.
       - run: rm -rf target/tools
       - run: cargo xtask test ${{ matrix.group }}
+
+  advisories:
+    uses: ./.github/workflows/advisories.yml
 
   system:
     uses: ./.github/workflows/system.yml

@@ -18,26 +18,34 @@ jobs:
   ci:
     uses: ./.github/workflows/ci.yml
 
-  nightly:
-    uses: ./.github/workflows/nightly.yml
+  advisories:
+    uses: ./.github/workflows/advisories.yml
 
-  released:
+  verify:
     runs-on: ubuntu-latest
-    timeout-minutes: 120
+    timeout-minutes: 300
+    # As root on Debian, xtask installs the browser, the cross-compilers and the emulators. See system.yml for the options.
+    container:
+      image: rust:1-bookworm
+      options: --privileged --init --shm-size 2g
+    env:
+      CARGO_INCREMENTAL: "0"
     steps:
       - uses: actions/checkout@v7
         with:
           persist-credentials: false
           # The earlier releases are built from the history.
           fetch-depth: 0
-      - name: Rust
-        run: |
-          rustup toolchain install stable --profile minimal
-          rustup default stable
-      - run: cargo xtask released
+      # The checkout belongs to the runner's user.
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - run: rustup component add clippy rustfmt
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
+      - run: cargo xtask verify-release
 
   make:
-    needs: [ci, nightly, released]
+    needs: [ci, advisories, verify]
     runs-on: ubuntu-latest
     timeout-minutes: 60
     permissions:

@@ -21,6 +21,10 @@ pub(crate) enum Command {
     },
     /// Check formatting, lints, docs, dependencies and the no_std build, then run the tests
     Verify,
+    /// Run every check that a release must pass
+    ///
+    /// Runs `verify` and the remaining test groups at their nightly size, and then `released`, `interop` and `platforms`.
+    VerifyRelease,
     /// Format the code and apply Clippy's suggestions
     Fix,
     /// Serve the dashboard with live reload, and print a link that connects it to a running node
@@ -128,6 +132,7 @@ mod tests {
         for (line, expected) in [
             ("released", Command::Released),
             ("platforms", Command::Platforms),
+            ("verify-release", Command::VerifyRelease),
             ("interop", Command::Interop),
             ("finish-page", Command::FinishPage),
             ("demo", Command::Demo { arguments: vec![] }),

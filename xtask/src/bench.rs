@@ -7,7 +7,11 @@ mod criterion;
 mod page;
 mod results;
 
-use crate::{process, project::Project, testkit};
+use crate::{
+    process,
+    project::{PACKAGE_PROFILE, Project},
+    testkit,
+};
 use anyhow::{Context, Result, ensure};
 use clap::ValueEnum;
 use results::{Measurement, Results, Table};
@@ -95,8 +99,10 @@ fn measure(project: &Project, section: Section, options: &Options) -> Result<Mea
         let version = binary_version(binary)?;
         return Measurement::taken_now(version, run_testkit(project, section, binary, options.quick)?);
     }
-    process::run(project.cargo().args(["build", "--locked", "--release", "--package", "rumormill-node"]))?;
-    let binary = project.target().join("release").join("rumormill");
+    let mut build = project.cargo();
+    build.args(["build", "--locked", "--profile", PACKAGE_PROFILE, "--package", "rumormill-node"]);
+    process::run(&mut build)?;
+    let binary = project.target().join(PACKAGE_PROFILE).join("rumormill");
     Measurement::taken_now(source_version(project), run_testkit(project, section, &binary, options.quick)?)
 }
 

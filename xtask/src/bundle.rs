@@ -3,9 +3,8 @@
 use crate::{
     finish::{self, COMPRESSED},
     process,
-    progress::Progress,
     project::Project,
-    tools::Tools,
+    tools::{self, Need, Tools},
 };
 use anyhow::{Context, Result, ensure};
 use std::{
@@ -42,45 +41,52 @@ const BYTES_MAX: u64 = 1_000_000;
 /// The cargo profile of the WebAssembly binaries.
 const PROFILE: &str = "wasm";
 
+/// Builds only the dashboard.
+pub(crate) fn run(project: &Project) -> Result<()> {
+    build(project, &[Need::Bundle]).map(drop)
+}
+
+/// Installs the tools for `needs` and concurrently builds the dashboard.
+pub(crate) fn build(project: &Project, needs: &[Need]) -> Result<Tools> {
+    let tools = tools::ensure_while(project, needs, || precompile(project))?;
+    ensure(project, &tools)?;
+    Ok(tools)
+}
+
 /// Compiles the WebAssembly binaries before `trunk build` needs them. This requires only cargo, so it can run
 /// while the other tools are being installed.
-pub(crate) fn precompile(project: &Project, progress: &Progress) -> Result<()> {
+fn precompile(project: &Project) -> Result<()> {
     if is_up_to_date(project) {
         return Ok(());
     }
-    progress.run("dashboard", "compiling to WebAssembly", |step| {
-        let mut command = project.cargo();
-        command.args(["build", "--locked", "--package", "rumormill-web", "--bins"]);
-        command.args(["--target", "wasm32-unknown-unknown", "--profile", PROFILE]);
-        remap_source_paths(project, &mut command);
-        process::run_cargo_quietly(step, &mut command)
-    })
+    let mut command = project.cargo();
+    command.args(["build", "--locked", "--package", "rumormill-web", "--bins"]);
+    command.args(["--target", "wasm32-unknown-unknown", "--profile", PROFILE]);
+    remap_source_paths(project, &mut command);
+    process::run_step("compiling the dashboard", &mut command)
 }
 
 /// Builds the bundle into `dist/` unless it is up to date. Concurrent commands are serialised by a file lock.
 pub(crate) fn ensure(project: &Project, tools: &Tools) -> Result<()> {
     let with = tools.wasm_opt.as_deref().unwrap_or("no wasm-opt");
-    let progress = Progress::new();
     fs::create_dir_all(project.tools())?;
     let lock = fs::File::create(project.tools().join("bundle.lock"))?;
     if lock.try_lock().is_err() {
-        progress.print("  bundle: waiting for another command that is building it");
+        eprintln!("  bundle: waiting for another command that is building it");
         lock.lock().context("failed to lock the bundle")?;
     }
     // Hash the inputs before the build, so that a file that changes during the build makes the
     // result outdated.
     let inputs = inputs(project)?;
     if !is_fresh(project, &inputs, with) {
-        progress.run("bundle", "running trunk build", |step| {
-            let mut command = trunk(project, tools);
-            command.args(["build", "--locked", "--release"]);
-            remap_source_paths(project, &mut command);
-            process::run_cargo_quietly(step, &mut command)
-        })?;
+        let mut command = trunk(project, tools);
+        command.args(["build", "--locked", "--release"]);
+        remap_source_paths(project, &mut command);
+        process::run_step("bundling the dashboard", &mut command)?;
         fs::write(stamp_file(project), stamp_content(project, &inputs, with)?)
             .context("failed to write the bundle's stamp file")?;
     }
-    progress.print(&format!("  bundle: {} KB with brotli", compressed_bytes(&project.dist())? / 1_000));
+    eprintln!("  bundle: {} KB with brotli", compressed_bytes(&project.dist())? / 1_000);
     Ok(())
 }
 

@@ -1,6 +1,6 @@
 //! Records the duration and result of each step of a command, and the numbers and durations of its tests.
 
-use crate::{process::lock, progress::format_duration, test_times::TestTime};
+use crate::{process::lock, test_times::TestTime};
 use anyhow::{Context, Result, ensure};
 use std::{
     cmp::Reverse,
@@ -134,6 +134,18 @@ fn format_line(time: &TestTime) -> String {
     format!("{:8.2} s  {}\n", time.duration.as_secs_f64(), time.name)
 }
 
+/// Formats a duration in seconds, or in minutes and seconds from one minute on.
+fn format_duration(time: Duration) -> String {
+    let seconds = time.as_secs();
+    if seconds >= 60 {
+        format!("{} min {:02} s", seconds / 60, seconds % 60)
+    } else if seconds >= 10 {
+        format!("{seconds} s")
+    } else {
+        format!("{:.1} s", time.as_secs_f64())
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -145,6 +157,13 @@ mod tests {
             checks.run(name, || if name == failing { bail!("expected failure") } else { Ok(()) });
         }
         checks.finish().unwrap_err().to_string()
+    }
+
+    #[test]
+    fn durations_are_formatted_by_magnitude() {
+        assert_eq!(format_duration(Duration::from_millis(1_240)), "1.2 s");
+        assert_eq!(format_duration(Duration::from_secs(42)), "42 s");
+        assert_eq!(format_duration(Duration::from_secs(125)), "2 min 05 s");
     }
 
     #[test]

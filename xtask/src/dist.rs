@@ -4,13 +4,18 @@
 mod archive;
 mod deb;
 mod notices;
+mod release;
 
-use crate::{demo, finish, page, process, progress::Progress, project::Project, tools};
+use crate::{
+    bundle, finish, page, process,
+    project::{PACKAGE_PROFILE, Project},
+    tools,
+};
 use anyhow::{Context, Result};
 use archive::File;
+use release::{Release, VERSION, read};
 use sha2::{Digest, Sha256};
 use std::{
-    env,
     ffi::OsStr,
     fs,
     io::{Write, stdout},
@@ -21,56 +26,37 @@ use std::{
 /// The architectures, by their Rust and Debian names.
 const ARCHITECTURES: [(&str, &str); 2] = [("x86_64", "amd64"), ("aarch64", "arm64")];
 
-/// The version of all workspace packages.
-const VERSION: &str = env!("CARGO_PKG_VERSION");
-
-/// The standard environment variable for the timestamp of a reproducible build, in seconds since 1970.
-const SOURCE_DATE_EPOCH: &str = "SOURCE_DATE_EPOCH";
-
-/// The settings that all artifacts share.
-struct Release<'a> {
-    project: &'a Project,
-    /// The output directory.
-    out: PathBuf,
-    /// The modification time of every packaged file, in seconds since 1970. It must differ between releases,
-    /// because web servers and rsync treat a file with the same time and size as unchanged.
-    time: u64,
-}
-
 /// Rebuilds all artifacts.
 pub(crate) fn run(project: &Project) -> Result<()> {
     page::check(project).context("run `cargo xtask renew-page` and commit the result before releasing")?;
-    demo::bundle(project)?;
-    let progress = Progress::new();
-    let (maturin, path) = tools::maturin(project, &progress)?;
-    let debian = deb::Packager::new(project, &progress)?;
+    bundle::run(project)?;
+    let (maturin, path) = tools::maturin(project)?;
+    let debian = deb::Packager::new(project)?;
     let release = Release::new(project)?;
     fs::remove_dir_all(&release.out)?;
     fs::create_dir(&release.out)?;
     for (architecture, debian_architecture) in ARCHITECTURES {
         let target = format!("{architecture}-unknown-linux-musl");
-        tools::targets::add(&progress, &[&target])?;
+        tools::targets::add(&[&target])?;
         let notices = notices::of_static_binary(project, &target, &maturin.join("ziglang"))?;
         // Maturin packs only licence files that are in the package's directory.
         let copy = project.root().join("node").join(notices::FILE);
         fs::write(&copy, &notices)?;
-        let built = progress.run(architecture, "compiling the release binary, a few minutes", |step| {
-            process::run_cargo_quietly(step, &mut release.wheel_command(&maturin, &path, &target))
-        });
+        let built = process::run(&mut release.wheel_command(&maturin, &path, &target));
         fs::remove_file(copy)?;
         built?;
         release.pack_binary(architecture, &target, &notices)?;
-        debian.pack(&release, &progress, &target, debian_architecture, &notices)?;
+        debian.pack(&release, &target, debian_architecture, &notices)?;
     }
     release.pack_page()?;
     fs::write(release.out.join("SHA256SUMS"), checksums(&release.out)?)?;
-    progress.print(&format!("  {}", release.out.display()));
+    eprintln!("  {}", release.out.display());
     Ok(())
 }
 
 /// Builds and packages only the dashboard.
 pub(crate) fn pack_page(project: &Project) -> Result<()> {
-    demo::bundle(project)?;
+    bundle::run(project)?;
     Release::new(project)?.pack_page()
 }
 
@@ -79,41 +65,18 @@ pub(crate) fn print_notices(project: &Project) -> Result<()> {
     stdout().write_all(notices::of_host_binary(project)?.as_bytes()).context("failed to print the notices")
 }
 
-impl<'a> Release<'a> {
-    /// Determines the timestamp and creates the output directory.
-    fn new(project: &'a Project) -> Result<Self> {
-        let time = env::var(SOURCE_DATE_EPOCH).or_else(|_| last_commit(project, "%ct"))?;
-        let time = time.parse().with_context(|| format!("{SOURCE_DATE_EPOCH} is not a number: {time}"))?;
-        let out = project.target().join("dist");
-        fs::create_dir_all(&out)?;
-        Ok(Self { project, out, time })
-    }
-
-    /// Returns a command for a packaging tool that runs cargo.
-    fn command(&self, program: &Path) -> Command {
-        let mut command = Command::new(program);
-        command.current_dir(self.project.root()).env(SOURCE_DATE_EPOCH, self.time.to_string());
-        for (name, _) in self.project.cargo().get_envs().filter(|(_, value)| value.is_none()) {
-            command.env_remove(name);
-        }
-        command
-    }
-
+impl Release<'_> {
     /// Returns the command that compiles the binary for `target` and packages it as a wheel.
     fn wheel_command(&self, maturin: &Path, path: &OsStr, target: &str) -> Command {
         let mut command = self.command(&maturin.join("bin").join("maturin"));
-        command.args(["build", "--release", "--locked", "--zig", "--features", "page", "--target", target]);
+        command.args(["build", "--profile", PACKAGE_PROFILE, "--locked", "--zig"]);
+        command.args(["--features", "page", "--target", target]);
         // The binary is statically linked, so the wheel works with any C library. With only the default musl
         // tag, pip would reject it on glibc systems.
         command.args(["--compatibility", "manylinux2014", "musllinux_1_2", "--auditwheel", "skip"]);
         command.arg("--out").arg(&self.out).args(["--manifest-path", "node/Cargo.toml"]);
         command.env("PYTHONPATH", maturin).env("PATH", path);
         command
-    }
-
-    /// Returns the directory that contains the binary for `target`.
-    fn build_directory(&self, target: &str) -> PathBuf {
-        self.project.target().join(target).join("release")
     }
 
     /// Packages the compiled binary as an archive.
@@ -171,20 +134,6 @@ impl<'a> Release<'a> {
     fn write_archive(&self, name: &str, directory: &str, files: &[File]) -> Result<()> {
         Ok(fs::write(self.out.join(name), archive::pack(directory, files, self.time)?)?)
     }
-}
-
-/// Returns a property of the last commit. `format` is a placeholder of `git log`.
-fn last_commit(project: &Project, format: &str) -> Result<String> {
-    let root = project.root().display().to_string();
-    let format = format!("--format={format}");
-    process::stdout_of("git", &["-C", &root, "log", "-1", "--no-show-signature", &format])
-        .context("failed to read the time of the last commit; run this command in a git clone")
-}
-
-/// Reads a text file. Invalid UTF-8, which occurs in some copyright lines, is replaced.
-fn read(path: &Path) -> Result<String> {
-    let bytes = fs::read(path).with_context(|| format!("failed to read {}", path.display()))?;
-    Ok(String::from_utf8_lossy(&bytes).into_owned())
 }
 
 /// Returns the checksums of the files in `directory`, in the format of `sha256sum`.

@@ -1,8 +1,9 @@
 //! `cargo xtask firefox`, which runs the smoke test in `e2e/tests/firefox`.
 
 use crate::{
+    bundle,
     checks::Checks,
-    demo, groups,
+    groups,
     isolation::{self, isolated},
     project::Project,
     tools::Need,
@@ -11,7 +12,7 @@ use anyhow::Result;
 
 pub(crate) fn run(project: &Project) -> Result<()> {
     isolation::check()?;
-    let tools = demo::build_page(project, &[Need::Bundle, Need::Firefox])?;
+    let tools = bundle::build(project, &[Need::Bundle, Need::Firefox])?;
     let programs = groups::build(project, &[])?;
     let mut command = groups::e2e_command(project, &tools, &programs.firefox);
     if let Some(firefox) = &tools.firefox {

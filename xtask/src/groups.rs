@@ -6,6 +6,7 @@
 
 use crate::{
     args::Group,
+    bundle,
     checks::Checks,
     demo, process,
     project::Project,
@@ -66,7 +67,7 @@ pub(crate) fn run_with(
     let needs: Vec<Need> = needs.into_iter().filter(|(group, _)| has(*group)).map(|(_, need)| need).collect();
     let tools = std::sync::OnceLock::new();
     let prepare = || match has(Group::Browser) {
-        true => demo::build_page(project, &needs),
+        true => bundle::build(project, &needs),
         false => tools::ensure(project, &needs),
     };
     thread::scope(|scope| {
@@ -203,7 +204,7 @@ fn test_command(project: &Project) -> Command {
     command
 }
 
-/// Returns the command for the hundred-node tests, which use the release profile like the shipped binary.
+/// Returns the command for the hundred-node tests, which use the release profile like an installed binary.
 fn hundred_command(project: &Project) -> Command {
     let mut command = test_command(project);
     command.args(["--release", "--test", "hundred"]);

@@ -4,7 +4,6 @@
 mod args;
 mod dependencies;
 mod bench;
-mod progress;
 mod bundle;
 mod checks;
 #[cfg(test)]
@@ -30,6 +29,7 @@ mod test_times;
 mod testkit;
 mod tools;
 mod verify;
+mod verify_release;
 mod web;
 
 use args::Command;
@@ -52,7 +52,7 @@ fn run(command: Command) -> anyhow::Result<()> {
     match command {
         Command::FinishPage => finish::run(),
         Command::Setup => tools::ensure(&project()?, &tools::Need::ALL).map(drop),
-        Command::Bundle => demo::bundle(&project()?),
+        Command::Bundle => bundle::run(&project()?),
         Command::PackPage => dist::pack_page(&project()?),
         Command::Dist => dist::run(&project()?),
         Command::Notices => dist::print_notices(&project()?),
@@ -60,6 +60,7 @@ fn run(command: Command) -> anyhow::Result<()> {
         Command::Demo { arguments } => demo::run(&project()?, &arguments),
         Command::Test { groups } => groups::run(&project()?, &groups),
         Command::Verify => verify::run(&project()?),
+        Command::VerifyRelease => verify_release::run(&project()?),
         Command::Fix => verify::fix(&project()?),
         Command::Web { node } => web::run(&project()?, &node),
         Command::Bench(options) => bench::run(&project()?, &options),

@@ -2,7 +2,7 @@
 //! dashboard. It is regenerated after a series of changes, not for every commit.
 
 use crate::{
-    demo,
+    bundle,
     finish::{self, COMPRESSED},
     process,
     project::Project,
@@ -21,7 +21,7 @@ pub(crate) fn renew(project: &Project) -> Result<()> {
         changed.is_empty(),
         "the prebuilt dashboard records the git IDs of its sources; commit these files first:\n{changed}"
     );
-    demo::bundle(project)?;
+    bundle::run(project)?;
     let from = project.dist();
     let to = folder(project).join("files");
     if to.exists() {

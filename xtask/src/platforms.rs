@@ -7,7 +7,6 @@ use crate::{
     demo,
     isolation::{self, isolated},
     process,
-    progress::Progress,
     project::Project,
     testkit,
     tools::{self, targets},
@@ -27,18 +26,18 @@ const PROFILE: &str = "platforms";
 
 pub(crate) fn run(project: &Project) -> Result<()> {
     ensure!(cfg!(all(target_os = "linux", target_arch = "x86_64")), "this command needs Linux on x86-64");
-    let progress = Progress::new();
-    tools::cross::ensure(&progress)?;
-    let qemu = tools::cross::board_emulator(project, &progress)?;
+    tools::cross::ensure()?;
+    let qemu = tools::cross::board_emulator(project)?;
     isolation::check()?;
-    targets::add(&progress, &[MACOS, WINDOWS, ARM64, ARMV7, targets::BARE])?;
-    let (python_packages, _) = tools::maturin(project, &progress)?;
+    targets::add(&[MACOS, WINDOWS, ARM64, ARMV7, targets::BARE])?;
+    let (python_packages, _) = tools::maturin(project)?;
     let zig = python_packages.join("ziglang").join("zig");
 
     let checks = Checks::default();
     checks.run("lints for macOS", || lint(project, MACOS, &zig));
     checks.run("lints for Windows", || lint(project, WINDOWS, &zig));
     checks.run("mixed cluster", || run_mixed_cluster(project));
+    checks.run("firmware lints", || lint_firmware(project));
     checks.run("Cortex-M4", || run_firmware(project, &qemu));
     checks.finish()
 }
@@ -84,13 +83,22 @@ fn build_binary(project: &Project, target: &str) -> Result<PathBuf> {
     Ok(project.target().join(target).join(PROFILE).join("rumormill"))
 }
 
-fn run_firmware(project: &Project, qemu: &Path) -> Result<()> {
-    let directory = project.target().join("firmware");
-    let mut build = project.cargo();
-    build.args(["build", "--locked", "--target", targets::BARE, "--target-dir"]).arg(&directory);
-    process::run(build.current_dir(supporting_file(project, "firmware")))?;
+/// Checks the firmware, which `verify` omits because it is a separate workspace.
+fn lint_firmware(project: &Project) -> Result<()> {
+    process::run(firmware_cargo(project).args(["fmt", "--check"]))?;
+    process::run(firmware_cargo(project).args([
+        "clippy",
+        "--locked",
+        "--release",
+        "--",
+        "--deny",
+        "warnings",
+    ]))
+}
 
-    let firmware = directory.join(targets::BARE).join("debug").join("firmware");
+fn run_firmware(project: &Project, qemu: &Path) -> Result<()> {
+    process::run(firmware_cargo(project).args(["build", "--locked", "--release"]))?;
+    let firmware = firmware_target(project).join(targets::BARE).join("release").join("firmware");
     // After a processor fault, the firmware loops forever.
     let mut board = Command::new("timeout");
     board.arg("60s").arg(qemu).args([
@@ -114,6 +122,17 @@ fn flash_bytes(firmware: &Path) -> Option<u64> {
     let text: u64 = columns.next()?.parse().ok()?;
     let data: u64 = columns.next()?.parse().ok()?;
     Some(text + data)
+}
+
+fn firmware_cargo(project: &Project) -> Command {
+    let mut command = project.cargo();
+    command.current_dir(supporting_file(project, "firmware"));
+    command.env("CARGO_BUILD_TARGET", targets::BARE).env("CARGO_TARGET_DIR", firmware_target(project));
+    command
+}
+
+fn firmware_target(project: &Project) -> PathBuf {
+    project.target().join("firmware")
 }
 
 fn cross_cargo(project: &Project, subcommand: &str, target: &str) -> Command {

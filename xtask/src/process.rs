@@ -1,7 +1,5 @@
-//! Runs child processes, either with their output captured as a progress step or with their output shown.
-//! Failed commands are not retried.
+//! Runs child processes with their output shown. Failed commands are not retried.
 
-use crate::progress::Step;
 use anyhow::{Context, Result, bail};
 use std::{
     collections::VecDeque,
@@ -10,15 +8,10 @@ use std::{
     io::{BufRead, BufReader, IsTerminal, Read, Write, stderr, stdout},
     path::{Path, PathBuf},
     process::{Command, Stdio},
-    sync::{
-        Mutex, MutexGuard, PoisonError,
-        mpsc::{Sender, channel},
-    },
+    sync::{Mutex, MutexGuard, PoisonError},
     thread,
 };
 
-/// Number of final output lines that are shown for a failed command.
-const TAIL_LINES_MAX: usize = 60;
 /// Number of lines before an error that are repeated in the summary. They contain a failed test's output and
 /// panic message.
 const EXCERPT_BEFORE: usize = 30;
@@ -26,48 +19,10 @@ const EXCERPT_BEFORE: usize = 30;
 /// killed, they name the program and the signal.
 const EXCERPT_AFTER: usize = 5;
 
-/// Runs a command and shows its output only as progress. If it fails, the error contains its last lines.
-pub(crate) fn run_quietly(step: &Step, command: &mut Command) -> Result<()> {
-    let shown = describe(command);
-    let mut child = command
-        .stdin(Stdio::null())
-        .stdout(Stdio::piped())
-        .stderr(Stdio::piped())
-        .spawn()
-        .with_context(|| format!("cannot start `{shown}`"))?;
-    let (lines, received) = channel();
-    let out = child.stdout.take().expect("stdout is piped");
-    let err = child.stderr.take().expect("stderr is piped");
-    let tail = thread::scope(|scope| {
-        let more = lines.clone();
-        scope.spawn(move || send_lines(out, &more));
-        scope.spawn(move || send_lines(err, &lines));
-        let mut tail = VecDeque::new();
-        for line in received {
-            if let Some(progress) = parse_progress(&line) {
-                step.set_status(progress);
-                continue;
-            }
-            step.set_status(&line);
-            if tail.len() == TAIL_LINES_MAX {
-                tail.pop_front();
-            }
-            tail.push_back(line);
-        }
-        tail
-    });
-    let status = child.wait().with_context(|| format!("failed to wait for `{shown}`"))?;
-    if !status.success() {
-        bail!("`{shown}` failed ({status}):\n{}", Vec::from(tail).join("\n"));
-    }
-    Ok(())
-}
-
-/// Like [`run_quietly`], for a command that is or runs cargo. Enables cargo's progress output.
-pub(crate) fn run_cargo_quietly(step: &Step, command: &mut Command) -> Result<()> {
-    command.env("CARGO_TERM_COLOR", "never");
-    command.env("CARGO_TERM_PROGRESS_WHEN", "always").env("CARGO_TERM_PROGRESS_WIDTH", "100");
-    run_quietly(step, command)
+/// Prints `description`, and runs a command that installs or builds something. All its output goes to standard error.
+pub(crate) fn run_step(description: &str, command: &mut Command) -> Result<()> {
+    eprintln!("  {description}");
+    run(command.stdin(Stdio::null()).stdout(stderr()))
 }
 
 /// Runs a command with its output shown, and returns an error if it fails.
@@ -237,43 +192,9 @@ fn describe(command: &Command) -> String {
     words.map(OsStr::to_string_lossy).collect::<Vec<_>>().join(" ")
 }
 
-/// Sends each line to `into`. Carriage returns, with which progress bars redraw themselves, also end a line.
-fn send_lines(from: impl Read, into: &Sender<String>) {
-    let mut line = Vec::new();
-    for byte in BufReader::new(from).bytes() {
-        let Ok(byte) = byte else { break };
-        if byte != b'\n' && byte != b'\r' {
-            line.push(byte);
-            continue;
-        }
-        let text = String::from_utf8_lossy(&line).trim().to_owned();
-        line.clear();
-        if !text.is_empty() && into.send(text).is_err() {
-            return;
-        }
-    }
-    let text = String::from_utf8_lossy(&line).trim().to_owned();
-    if !text.is_empty() {
-        // Ignore the error: the receiver is dropped only when the output is no longer needed.
-        let _ = into.send(text);
-    }
-}
-
-/// Extracts the text, such as `45/310: syn, serde`, from cargo's progress bar.
-fn parse_progress(line: &str) -> Option<&str> {
-    let bar = line.strip_prefix("Building [").or_else(|| line.strip_prefix("Fetch ["))?;
-    bar.split_once("] ").map(|(_, rest)| rest)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn progress_text_is_extracted_from_bar() {
-        assert_eq!(parse_progress("Building [====>    ] 45/310: syn"), Some("45/310: syn"));
-        assert_eq!(parse_progress("Compiling syn v2.0.0"), None);
-    }
 
     #[test]
     fn excerpts_keep_only_lines_around_errors() {
@@ -308,13 +229,5 @@ mod tests {
         assert_eq!(seen, ["one"]);
         let errors: Vec<&String> = outcome.error_lines.iter().filter(|line| *line != "one").collect();
         assert_eq!(errors, ["two", "error: test failed", "died of it"]);
-    }
-
-    #[test]
-    fn lines_end_at_line_feed_or_carriage_return() {
-        let (lines, received) = channel();
-        send_lines(&b"one\rtwo\r\nthree"[..], &lines);
-        drop(lines);
-        assert_eq!(received.iter().collect::<Vec<_>>(), ["one", "two", "three"]);
     }
 }

@@ -8,6 +8,9 @@ use std::{
     process::Command,
 };
 
+/// The cargo profile of the packages and the published benchmarks.
+pub(crate) const PACKAGE_PROFILE: &str = "release-lto";
+
 /// The directories that the commands work in.
 #[derive(Clone, Debug)]
 pub(crate) struct Project {

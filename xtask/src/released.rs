@@ -7,7 +7,7 @@
 //! compiled only once. Cargo identifies a workspace package by its name, relative path and version. Every source tree that
 //! is built there must therefore have a version of its own.
 
-use crate::{checks::Checks, demo, finish, process, progress::Progress, project::Project, testkit, tools};
+use crate::{checks::Checks, demo, finish, process, project::Project, testkit, tools};
 use anyhow::{Context, Result, ensure};
 use std::{
     collections::HashSet,
@@ -49,17 +49,16 @@ pub(crate) fn run(project: &Project) -> Result<()> {
         RELEASES.iter().all(|release| release.version != CURRENT),
         "version {CURRENT} is already released; increase the workspace version in Cargo.toml"
     );
-    let progress = Progress::new();
     let checks = Checks::default();
     for release in &RELEASES {
         let version = release.version;
         let source = release.extract(project)?;
         let copy = copy_project(project, release)?;
         checks.run(&format!("{version} binary"), || {
-            check_mixed_versions(project, &release.build(project, &progress, &source)?)
+            check_mixed_versions(project, &release.build(project, &source)?)
         });
         checks.run(&format!("{version} examples"), || check_examples(project, &source, &copy));
-        checks.run(&format!("{version} Rust API"), || check_rust_api(project, &progress, &source, &copy));
+        checks.run(&format!("{version} Rust API"), || check_rust_api(project, &source, &copy));
     }
     checks.finish()
 }
@@ -84,7 +83,7 @@ impl Release {
     }
 
     /// Builds the release's `rumormill` binary without optimisation and returns its path.
-    fn build(&self, project: &Project, progress: &Progress, source: &Path) -> Result<PathBuf> {
+    fn build(&self, project: &Project, source: &Path) -> Result<PathBuf> {
         let target = directory(project).join(self.version).join("target");
         let settings =
             ["incremental=false", "package.rumormill-core.opt-level=0", "package.rumormill-sim.opt-level=0"];
@@ -97,9 +96,7 @@ impl Release {
         for setting in settings {
             cargo.args(["--config", &format!("profile.dev.{setting}")]);
         }
-        progress.run(&format!("rumormill {}", self.version), "compiling the released binary", |step| {
-            process::run_cargo_quietly(step, &mut cargo)
-        })?;
+        process::run_step(&format!("compiling rumormill {}", self.version), &mut cargo)?;
         let binary = target.join("debug").join(format!("rumormill{EXE_SUFFIX}"));
         let reported = process::stdout_of(&binary, &["--version"]).unwrap_or_default();
         ensure!(
@@ -204,8 +201,8 @@ fn check_examples(project: &Project, source: &Path, copy: &Path) -> Result<()> {
 }
 
 /// Compares the public API of the libraries in `copy` with that of the release in `source`.
-fn check_rust_api(project: &Project, progress: &Progress, source: &Path, copy: &Path) -> Result<()> {
-    let mut tool = Command::new(tools::semver_checks(project, progress)?);
+fn check_rust_api(project: &Project, source: &Path, copy: &Path) -> Result<()> {
+    let mut tool = Command::new(tools::semver_checks(project)?);
     // Without `--release-type`, a new minor version before 1.0 would be allowed to break anything.
     tool.current_dir(copy).args(["semver-checks", "--release-type", "patch"]);
     for library in LIBRARIES {

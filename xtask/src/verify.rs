@@ -9,10 +9,9 @@ use crate::{
     bundle,
     checks::{Checks, FORMAT, LINTS},
     dependencies, embedded, groups, process,
-    progress::Progress,
     project::Project,
     standalone,
-    tools::{Need, targets},
+    tools::{self, Need, targets},
 };
 use anyhow::{Context, Result, ensure};
 use std::process::Command;
@@ -24,9 +23,10 @@ pub(crate) fn run(project: &Project) -> Result<()> {
     // The fast checks run first, so that formatting errors are reported immediately.
     checks.run(FORMAT, || process::run(project.cargo().args(["fmt", "--all", "--check"])));
     checks.run("dependencies", || dependencies::check(&project.metadata()?));
+    checks.run("cargo-deny", || check_third_party_crates(project));
     checks.run("self-contained", || standalone::check(project));
     checks.run("packages", || check_packages(project));
-    targets::ensure(&Progress::new(), &Need::ALL)?;
+    targets::ensure(&Need::ALL)?;
     groups::run_with(project, &Group::USUAL, &checks, || {
         checks.run(LINTS, || check_lints(project));
         checks.run("docs", || check_docs(project));
@@ -45,6 +45,13 @@ pub(crate) fn run(project: &Project) -> Result<()> {
 pub(crate) fn fix(project: &Project) -> Result<()> {
     clippy(project, &["--fix", "--allow-dirty", "--allow-staged"], &[])?;
     process::run(project.cargo().args(["fmt", "--all"]))
+}
+
+/// Applies `deny.toml`. Only the workflows check for advisories, because that needs a database from GitHub.
+fn check_third_party_crates(project: &Project) -> Result<()> {
+    let mut command = Command::new(tools::cargo_deny(project)?);
+    command.args(["--locked", "--workspace", "check", "bans", "licenses", "sources"]);
+    process::run(command.current_dir(project.root()))
 }
 
 /// Checks that the packages can be published. Other checks compile them, so this one does not.

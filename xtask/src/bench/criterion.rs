@@ -1,7 +1,10 @@
 //! Runs the Criterion benchmarks in `core/benches` and `sim/benches`, and reads their estimates.
 
 use super::results::Table;
-use crate::{finish, process, project::Project};
+use crate::{
+    finish, process,
+    project::{PACKAGE_PROFILE, Project},
+};
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
 use std::{fs, path::Path};
@@ -15,7 +18,8 @@ pub(super) fn run(project: &Project, quick: bool) -> Result<Table> {
     }
     for package in PACKAGES {
         let mut command = project.cargo();
-        command.args(["bench", "--locked", "--package", package, "--benches", "--", "--noplot"]);
+        command.args(["bench", "--locked", "--profile", PACKAGE_PROFILE]);
+        command.args(["--package", package, "--benches", "--", "--noplot"]);
         if quick {
             command.arg("--quick");
         } else {

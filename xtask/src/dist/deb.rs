@@ -1,8 +1,16 @@
 //! Builds the Debian package with cargo-deb. `[package.metadata.deb]` in `node/Cargo.toml` lists its files,
 //! and this module generates those that are not in the repository.
 
-use super::{Release, VERSION, archive::gzip, last_commit, notices, read};
-use crate::{demo, process, progress::Progress, project::Project, tools};
+use super::{
+    archive::gzip,
+    notices,
+    release::{Release, VERSION, last_commit, read},
+};
+use crate::{
+    demo, process,
+    project::{PACKAGE_PROFILE, Project},
+    tools,
+};
 use anyhow::{Context, Result};
 use std::{collections::BTreeMap, fs, path::PathBuf};
 
@@ -19,9 +27,9 @@ pub(super) struct Packager {
 impl Packager {
     /// Installs cargo-deb and generates the files. The manual pages and shell completions come from a host
     /// build of the binary.
-    pub(super) fn new(project: &Project, progress: &Progress) -> Result<Self> {
-        let cargo_deb = tools::cargo_deb(project, progress)?;
-        demo::compile_node(project, progress)?;
+    pub(super) fn new(project: &Project) -> Result<Self> {
+        let cargo_deb = tools::cargo_deb(project)?;
+        demo::compile_node(project)?;
         let rumormill = |arguments: &[&str]| {
             let output = process::stdout_of(demo::node_program(project), arguments);
             output.map(|text| text + "\n").with_context(|| format!("failed to run rumormill {arguments:?}"))
@@ -50,7 +58,6 @@ impl Packager {
     pub(super) fn pack(
         &self,
         release: &Release,
-        progress: &Progress,
         target: &str,
         architecture: &str,
         notices: &str,
@@ -69,13 +76,13 @@ impl Packager {
         }
         let mut command = release.command(&self.cargo_deb);
         command.args(["--package", "rumormill-node", "--target", target, "--locked", "--no-build"]);
+        command.args(["--profile", PACKAGE_PROFILE]);
         // The built-in compressor is Zopfli, which is slow and saves only about 2 %.
         command.args(["--no-strip", "--compress-type", "gz", "--compress-system"]);
         command.args(["--maintainer", MAINTAINER, "--deb-version", &debian_version(VERSION)]);
         // The file name has the Cargo version, because GitHub renames release assets that contain `~`.
         command.arg("--output").arg(release.out.join(format!("rumormill_{VERSION}_{architecture}.deb")));
-        progress
-            .run(architecture, "building the Debian package", |step| process::run_quietly(step, &mut command))
+        process::run_step(&format!("building the Debian package for {architecture}"), &mut command)
     }
 }
 

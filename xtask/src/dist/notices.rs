@@ -2,7 +2,7 @@
 //!
 //! The texts are read from the crates' sources and from the toolchains, so they match the versions in use.
 
-use super::read;
+use super::release::read;
 use crate::{process, project::Project, tools::targets};
 use anyhow::{Context, Result, bail, ensure};
 use serde_json::Value;

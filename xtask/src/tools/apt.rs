@@ -1,34 +1,28 @@
 //! Installs Debian packages when running as root on Debian. Elsewhere this does nothing, and the caller
 //! reports which program is missing.
 
-use crate::{process, progress::Progress};
+use crate::process;
 use anyhow::{Context, Result};
 use std::{ffi::OsStr, fs, path::Path, process::Command};
 
 /// Installs `packages` if the system is Debian and the user is root.
-pub(super) fn install(progress: &Progress, path: &OsStr, packages: &[&str]) -> Result<()> {
+pub(super) fn install(path: &OsStr, packages: &[&str]) -> Result<()> {
     if packages.is_empty() || !is_debian() || !is_root() {
         return Ok(());
     }
     let Some(apt) = process::find("apt-get", Some(path)) else {
         return Ok(());
     };
-    let about = format!("installing {}, a minute or two", packages.join(", "));
-    progress.run("apt-get", &about, |step| {
-        let run = |arguments: &[&str]| {
-            let mut command = Command::new(&apt);
-            command.args(arguments).env("DEBIAN_FRONTEND", "noninteractive");
-            process::run_quietly(step, &mut command)
-        };
-        run(&["update"])?;
-        let install = ["install", "--yes", "--no-install-recommends"];
-        run(&[&install, packages].concat())
-    })
+    update()?;
+    let mut command = Command::new(apt);
+    command.args(["install", "--yes", "--no-install-recommends"]).args(packages);
+    command.env("DEBIAN_FRONTEND", "noninteractive");
+    process::run_step(&format!("installing {}", packages.join(", ")), &mut command)
 }
 
 /// Replaces `directory` with the files of `package`, and installs only the libraries that it depends on. Like
 /// [`install`], this needs root on Debian.
-pub(super) fn unpack(progress: &Progress, path: &OsStr, package: &str, directory: &Path) -> Result<()> {
+pub(super) fn unpack(path: &OsStr, package: &str, directory: &Path) -> Result<()> {
     if !is_debian() || !is_root() {
         return Ok(());
     }
@@ -36,10 +30,11 @@ pub(super) fn unpack(progress: &Progress, path: &OsStr, package: &str, directory
         fs::remove_dir_all(directory)?;
     }
     fs::create_dir_all(directory)?;
-    progress.run(package, "downloading the package, a few seconds", |step| {
-        process::run_quietly(step, Command::new("apt-get").arg("update"))?;
-        process::run_quietly(step, Command::new("apt-get").args(["download", package]).current_dir(directory))
-    })?;
+    update()?;
+    process::run_step(
+        &format!("downloading {package}"),
+        Command::new("apt-get").args(["download", package]).current_dir(directory),
+    )?;
     let archive = fs::read_dir(directory)?.next().context("apt-get downloaded no file")??.path();
     process::run(Command::new("dpkg-deb").arg("--extract").arg(&archive).arg(directory))?;
 
@@ -47,7 +42,11 @@ pub(super) fn unpack(progress: &Progress, path: &OsStr, package: &str, directory
         .with_context(|| format!("failed to read the dependencies of {package}"))?;
     let names = dependencies.split(',').filter_map(|dependency| dependency.split_whitespace().next());
     let libraries: Vec<&str> = names.filter(|name| name.starts_with("lib") && !is_installed(name)).collect();
-    install(progress, path, &libraries)
+    install(path, &libraries)
+}
+
+fn update() -> Result<()> {
+    process::run_step("updating the package lists", Command::new("apt-get").arg("update"))
 }
 
 fn is_installed(package: &str) -> bool {

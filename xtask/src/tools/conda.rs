@@ -1,6 +1,6 @@
 //! Installs programs from conda-forge, unless they are on `PATH`.
 
-use crate::{process, progress::Progress, project::Project};
+use crate::{process, project::Project};
 use anyhow::{Context, Result, ensure};
 use std::{ffi::OsStr, path::PathBuf, process::Command};
 
@@ -11,22 +11,22 @@ pub(super) const INTEROP: [(&str, &str); 3] =
 /// The WebDriver server for Firefox, which Debian does not package.
 pub(super) const GECKODRIVER: (&str, &str) = ("geckodriver", "0.37.1");
 
+pub(super) const CARGO_DENY: (&str, &str) = ("cargo-deny", "0.19.0");
+
 fn prefix(project: &Project, program: &str) -> PathBuf {
     project.tools().join("conda").join(program)
 }
 
 /// Returns the directories that contain the programs once they are installed.
 pub(super) fn directories(project: &Project) -> impl Iterator<Item = PathBuf> {
-    INTEROP.into_iter().chain([GECKODRIVER]).map(|(program, _)| prefix(project, program).join("bin"))
+    INTEROP
+        .into_iter()
+        .chain([GECKODRIVER, CARGO_DENY])
+        .map(|(program, _)| prefix(project, program).join("bin"))
 }
 
 /// Installs the programs that are not on `path`, which must include [`directories`].
-pub(super) fn ensure(
-    project: &Project,
-    progress: &Progress,
-    path: &OsStr,
-    programs: &[(&str, &str)],
-) -> Result<()> {
+pub(super) fn ensure(project: &Project, path: &OsStr, programs: &[(&str, &str)]) -> Result<()> {
     let is_missing = |program: &str| process::find(program, Some(path)).is_none();
     let missing: Vec<_> = programs.iter().filter(|(program, _)| is_missing(program)).collect();
     for (program, version) in &missing {
@@ -39,13 +39,11 @@ pub(super) fn ensure(
                 names.join(", ")
             )
         })?;
-        progress.run(program, "installing it from conda-forge, about a minute", |step| {
-            let mut command = Command::new(micromamba);
-            command.args(["create", "--yes", "--override-channels", "--channel", "conda-forge", "--prefix"]);
-            command.arg(prefix(project, program)).arg(format!("{program}={version}"));
-            process::run_quietly(step, &mut command)
-                .with_context(|| format!("failed to install {program} {version}; put it on PATH instead"))
-        })?;
+        let mut command = Command::new(micromamba);
+        command.args(["create", "--yes", "--override-channels", "--channel", "conda-forge", "--prefix"]);
+        command.arg(prefix(project, program)).arg(format!("{program}={version}"));
+        process::run_step(&format!("installing {program} from conda-forge"), &mut command)
+            .with_context(|| format!("failed to install {program} {version}; put it on PATH instead"))?;
         ensure!(!is_missing(program), "the package {program} {version} contains no program of that name");
     }
     Ok(())

@@ -1,7 +1,7 @@
 //! Installs the cross-compilers and emulators of `cargo xtask platforms`.
 
 use super::apt;
-use crate::{process, progress::Progress, project::Project};
+use crate::{process, project::Project};
 use anyhow::{Result, ensure};
 use std::{
     env,
@@ -26,9 +26,9 @@ const LIBRARIES: [(&str, &str); 2] = [
 ];
 
 /// Installs the missing packages. If that is not possible, the error lists them.
-pub(crate) fn ensure(progress: &Progress) -> Result<()> {
+pub(crate) fn ensure() -> Result<()> {
     let path = env::var_os("PATH").unwrap_or_default();
-    apt::install(progress, &path, &missing_packages(&path))?;
+    apt::install(&path, &missing_packages(&path))?;
     let missing = missing_packages(&path);
     ensure!(
         missing.is_empty(),
@@ -40,7 +40,7 @@ pub(crate) fn ensure(progress: &Progress) -> Result<()> {
 
 /// Returns the path of `qemu-system-arm`. If it is missing, its package is only unpacked, because apt would remove the
 /// user's QEMU packages of another version.
-pub(crate) fn board_emulator(project: &Project, progress: &Progress) -> Result<PathBuf> {
+pub(crate) fn board_emulator(project: &Project) -> Result<PathBuf> {
     const NAME: &str = "qemu-system-arm";
     let path = env::var_os("PATH").unwrap_or_default();
     if let Some(installed) = process::find(NAME, Some(&path)) {
@@ -50,7 +50,7 @@ pub(crate) fn board_emulator(project: &Project, progress: &Progress) -> Result<P
     let unpacked = directory.join("usr/bin").join(NAME);
     let runs = || process::stdout_of(&unpacked, &["--version"]).is_some();
     if !runs() {
-        apt::unpack(progress, &path, NAME, &directory)?;
+        apt::unpack(&path, NAME, &directory)?;
     }
     ensure!(runs(), "{NAME} is missing; run `sudo apt-get install {NAME}`");
     Ok(unpacked)

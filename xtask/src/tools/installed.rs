@@ -1,14 +1,10 @@
-//! Installs Trunk, wasm-bindgen, cargo-semver-checks and cargo-deb.
+//! Installs Trunk, wasm-bindgen and cargo subcommands.
 //!
 //! A suitable version of Trunk or wasm-bindgen on `PATH` is reused. Otherwise the official archive is
 //! downloaded, and if that fails, `cargo install` builds the tool from source.
 
-use super::{archives::Archive, cargo_home};
-use crate::{
-    process,
-    progress::{Progress, Step},
-    project::Project,
-};
+use super::archives::Archive;
+use crate::{process, project::Project};
 use anyhow::{Context, Result, bail, ensure};
 use std::{
     env,
@@ -43,7 +39,7 @@ struct Tool<'a> {
 }
 
 /// Installs Trunk unless a suitable version is on `path`.
-pub(super) fn trunk(project: &Project, progress: &Progress, path: &OsStr) -> Result<()> {
+pub(super) fn trunk(project: &Project, path: &OsStr) -> Result<()> {
     let found = version(path, "trunk");
     if found.as_deref().is_some_and(|version| version.starts_with(TRUNK_LINE)) {
         return Ok(());
@@ -54,11 +50,11 @@ pub(super) fn trunk(project: &Project, progress: &Progress, path: &OsStr) -> Res
         package: &["trunk", "--version", TRUNK_VERSION, "--locked", "--no-default-features"],
         root: &root(project, found.is_some())?,
     };
-    tool.install(project, progress)
+    tool.install(project)
 }
 
 /// Installs wasm-bindgen unless the exact version in the lock file is on `path`.
-pub(super) fn bindgen(project: &Project, progress: &Progress, path: &OsStr) -> Result<()> {
+pub(super) fn bindgen(project: &Project, path: &OsStr) -> Result<()> {
     let wanted = bindgen_version(&project.root().join("Cargo.lock"))?;
     let found = version(path, "wasm-bindgen");
     if found.as_deref() == Some(&format!("wasm-bindgen {wanted}")) {
@@ -71,31 +67,24 @@ pub(super) fn bindgen(project: &Project, progress: &Progress, path: &OsStr) -> R
         package: &["wasm-bindgen-cli", "--version", &wanted, "--no-default-features"],
         root: &root(project, found.is_some())?,
     };
-    tool.install(project, progress)
+    tool.install(project)
 }
 
 /// Installs cargo-semver-checks if necessary and returns its path. Only `cargo xtask released` needs it.
-pub(crate) fn semver_checks(project: &Project, progress: &Progress) -> Result<PathBuf> {
-    cargo_plugin(project, progress, "semver-checks", SEMVER_CHECKS_VERSION, &[])
+pub(crate) fn semver_checks(project: &Project) -> Result<PathBuf> {
+    cargo_plugin(project, "semver-checks", SEMVER_CHECKS_VERSION, &[])
 }
 
 /// Installs cargo-deb if necessary and returns its path. Only `cargo xtask dist` needs it.
-pub(crate) fn cargo_deb(project: &Project, progress: &Progress) -> Result<PathBuf> {
+pub(crate) fn cargo_deb(project: &Project) -> Result<PathBuf> {
     // The default features compile a C library for xz compression.
-    cargo_plugin(
-        project,
-        progress,
-        "deb",
-        CARGO_DEB_VERSION,
-        &["--no-default-features", "--features", "gzip"],
-    )
+    cargo_plugin(project, "deb", CARGO_DEB_VERSION, &["--no-default-features", "--features", "gzip"])
 }
 
 /// Builds the cargo subcommand `name` into the project's tools directory unless `version` is already there,
 /// and returns its path. `options` are passed to `cargo install`.
-fn cargo_plugin(
+pub(super) fn cargo_plugin(
     project: &Project,
-    progress: &Progress,
     name: &str,
     version: &str,
     options: &[&str],
@@ -106,8 +95,7 @@ fn cargo_plugin(
     if process::stdout_of(&installed, &[name, "--version"]) != Some(format!("{program} {version}")) {
         let package = &[&[program, "--version", version, "--locked"], options].concat();
         let tool = Tool { program, version, package, root: &root };
-        let about = "building it from source, a few minutes";
-        progress.run(&format!("{program} {version}"), about, |step| tool.build(project, step))?;
+        tool.build(project)?;
     }
     Ok(installed)
 }
@@ -118,20 +106,26 @@ fn root(project: &Project, other_version_in_use: bool) -> Result<PathBuf> {
     if other_version_in_use { Ok(project.tools()) } else { cargo_home() }
 }
 
+pub(super) fn cargo_home() -> Result<PathBuf> {
+    env::var_os("CARGO_HOME")
+        .map(PathBuf::from)
+        .or_else(|| env::home_dir().map(|home| home.join(".cargo")))
+        .context("neither CARGO_HOME nor a home directory is set")
+}
+
 impl Tool<'_> {
-    fn install(&self, project: &Project, progress: &Progress) -> Result<()> {
+    fn install(&self, project: &Project) -> Result<()> {
         let name = format!("{} {}", self.program, self.version);
-        progress.run(&name, "fetching the official archive, a few seconds", |step| {
-            let server = env::var(MIRROR).unwrap_or_else(|_| "https://github.com".to_owned());
-            let folder = project.tools().join(format!("archive-{}", self.program));
-            let fetched = Archive::find(self.program, self.version, &server)
-                .and_then(|archive| self.install_from_archive(&archive, &folder));
-            // A failed cleanup only wastes disk space.
-            let _ = fs::remove_dir_all(&folder);
-            let Err(why) = fetched else { return Ok(()) };
-            progress.print(&format!("  {name}: building it from source, because {why:#}"));
-            self.build(project, step)
-        })
+        eprintln!("  downloading {name}");
+        let server = env::var(MIRROR).unwrap_or_else(|_| "https://github.com".to_owned());
+        let folder = project.tools().join(format!("archive-{}", self.program));
+        let fetched = Archive::find(self.program, self.version, &server)
+            .and_then(|archive| self.install_from_archive(&archive, &folder));
+        // A failed cleanup only wastes disk space.
+        let _ = fs::remove_dir_all(&folder);
+        let Err(why) = fetched else { return Ok(()) };
+        eprintln!("  failed to install {name} from its archive: {why:#}");
+        self.build(project)
     }
 
     /// Installs the program from an archive, which is downloaded to `folder`.
@@ -152,7 +146,7 @@ impl Tool<'_> {
     }
 
     /// Builds the tool with `cargo install`, without optimisation or debug information.
-    fn build(&self, project: &Project, step: &Step) -> Result<()> {
+    fn build(&self, project: &Project) -> Result<()> {
         let build = project.tools().join(format!("build-{}", self.program));
         let mut command = project.cargo();
         command.args(["install", "--debug", "--force", "--target-dir"]).arg(&build);
@@ -160,7 +154,7 @@ impl Tool<'_> {
         command.env("CARGO_PROFILE_DEV_DEBUG", "0").env("CARGO_PROFILE_DEV_STRIP", "true");
         // The project's flags would only slow down this build.
         command.env_remove("RUSTFLAGS");
-        process::run_cargo_quietly(step, &mut command)?;
+        process::run_step(&format!("building {} from source", self.program), &mut command)?;
         // The build directory takes about a gigabyte and is not used again. A failed cleanup only wastes disk
         // space.
         let _ = fs::remove_dir_all(&build);

@@ -10,6 +10,7 @@ mod conda;
 pub(crate) mod cross;
 mod fonts;
 mod installed;
+mod need;
 mod npm;
 mod optimizer;
 mod python;
@@ -17,8 +18,9 @@ pub(crate) mod targets;
 
 pub(crate) use browser::Browser;
 pub(crate) use installed::{cargo_deb, semver_checks};
+pub(crate) use need::Need;
 
-use crate::{process, progress::Progress, project::Project};
+use crate::{process, project::Project};
 use anyhow::{Context, Result};
 use python::{MATURIN, PY_CONSUL, PYTHON_CONSUL2, WASMTIME};
 use std::{
@@ -29,33 +31,6 @@ use std::{
     process::Command,
     thread,
 };
-
-/// A task that requires tools.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Need {
-    /// Building the web bundle.
-    Bundle,
-    /// Running unit tests as WebAssembly.
-    WasmTests,
-    /// Running browser tests.
-    Browser,
-    /// Building `core` for a target without `std`.
-    Bare,
-    /// Running the system tests.
-    System,
-    /// Running the tests with Consul's client libraries.
-    Clients,
-    /// Running the tests with Consul, Traefik and Prometheus.
-    Interop,
-    /// Running the smoke test in Firefox ESR.
-    Firefox,
-}
-
-impl Need {
-    /// The needs of `cargo xtask verify`.
-    pub(crate) const ALL: [Self; 6] =
-        [Self::Bundle, Self::WasmTests, Self::Browser, Self::Bare, Self::System, Self::Clients];
-}
 
 /// The locations of the installed tools.
 #[derive(Debug)]
@@ -85,7 +60,7 @@ impl Tools {
 
 /// Installs missing tools. If that is not possible, the error says what to install manually.
 pub(crate) fn ensure(project: &Project, needs: &[Need]) -> Result<Tools> {
-    ensure_while(project, needs, |_| Ok(()))
+    ensure_while(project, needs, || Ok(()))
 }
 
 /// Installs missing tools and runs `meanwhile` concurrently. `meanwhile` may rely only on the Rust targets
@@ -93,18 +68,16 @@ pub(crate) fn ensure(project: &Project, needs: &[Need]) -> Result<Tools> {
 pub(crate) fn ensure_while(
     project: &Project,
     needs: &[Need],
-    meanwhile: impl FnOnce(&Progress) -> Result<()> + Send,
+    meanwhile: impl FnOnce() -> Result<()> + Send,
 ) -> Result<Tools> {
-    let progress = Progress::new();
     let path = search_path(project)?;
-    targets::ensure(&progress, needs)?;
+    targets::ensure(needs)?;
     let bundle = needs.contains(&Need::Bundle);
     let (trunk, bindgen, packaged, done) = thread::scope(|scope| {
-        let trunk = scope.spawn(|| if bundle { installed::trunk(project, &progress, &path) } else { Ok(()) });
-        let bindgen =
-            scope.spawn(|| if bundle { installed::bindgen(project, &progress, &path) } else { Ok(()) });
-        let packaged = scope.spawn(|| packages(project, &progress, &path, needs));
-        let done = meanwhile(&progress);
+        let trunk = scope.spawn(|| if bundle { installed::trunk(project, &path) } else { Ok(()) });
+        let bindgen = scope.spawn(|| if bundle { installed::bindgen(project, &path) } else { Ok(()) });
+        let packaged = scope.spawn(|| packages(project, &path, needs));
+        let done = meanwhile();
         (join_thread(trunk), join_thread(bindgen), join_thread(packaged), done)
     });
     trunk?;
@@ -114,7 +87,7 @@ pub(crate) fn ensure_while(
     Ok(tools)
 }
 
-fn packages(project: &Project, progress: &Progress, path: &OsStr, needs: &[Need]) -> Result<Tools> {
+fn packages(project: &Project, path: &OsStr, needs: &[Need]) -> Result<Tools> {
     let has = |name| process::find(name, Some(path)).is_some();
     let bundle = needs.contains(&Need::Bundle);
     let mut wanted = Vec::new();
@@ -136,12 +109,12 @@ fn packages(project: &Project, progress: &Progress, path: &OsStr, needs: &[Need]
         wanted.extend((!has("node")).then_some("nodejs"));
     }
     if needs.contains(&Need::Interop) {
-        conda::ensure(project, progress, path, &conda::INTEROP)?;
+        conda::ensure(project, path, &conda::INTEROP)?;
         wanted.extend((!has("curl")).then_some("curl"));
     }
     let needs_firefox = needs.contains(&Need::Firefox);
     if needs_firefox {
-        conda::ensure(project, progress, path, &[conda::GECKODRIVER])?;
+        conda::ensure(project, path, &[conda::GECKODRIVER])?;
         if !has(browser::FIREFOX) {
             wanted.push(browser::FIREFOX);
         }
@@ -169,33 +142,46 @@ fn packages(project: &Project, progress: &Progress, path: &OsStr, needs: &[Need]
     }
     wanted.sort_unstable();
     wanted.dedup();
-    apt::install(progress, path, &wanted)?;
-    let wasm_opt = if bundle { optimizer::ensure(project, progress, path)? } else { None };
-    let wasmtime = wasm_tests.then(|| WASMTIME.ensure(project, progress, path)).transpose()?;
-    let axe = browser.then(|| npm::AXE.ensure(project, progress, path)).transpose()?;
+    apt::install(path, &wanted)?;
+    let wasm_opt = if bundle { optimizer::ensure(project, path)? } else { None };
+    let wasmtime = wasm_tests.then(|| WASMTIME.ensure(project, path)).transpose()?;
+    let axe = browser.then(|| npm::AXE.ensure(project, path)).transpose()?;
     let axe = axe.map(|modules| modules.join("axe-core").join("axe.min.js"));
     let browser = browser.then(|| fonts::check().and_then(|()| browser::find(path))).transpose()?;
-    let clients = if has_clients { clients(project, progress, path)? } else { BTreeMap::new() };
+    let clients = if has_clients { clients(project, path)? } else { BTreeMap::new() };
     let firefox = if needs_firefox { Some(browser::firefox(path)?) } else { None };
     Ok(Tools { path: path.to_owned(), firefox, wasm_opt, browser, axe, wasmtime, clients })
 }
 
 /// Installs Consul's client libraries, and returns the value of [`Tools::clients`].
-fn clients(project: &Project, progress: &Progress, path: &OsStr) -> Result<BTreeMap<&'static str, PathBuf>> {
+fn clients(project: &Project, path: &OsStr) -> Result<BTreeMap<&'static str, PathBuf>> {
     process::find("node", Some(path))
         .context("the client tests need Node.js; install it with npm included")?;
     Ok(BTreeMap::from([
-        ("E2E_PY_CONSUL", PY_CONSUL.ensure(project, progress, path)?),
-        ("E2E_PYTHON_CONSUL2", PYTHON_CONSUL2.ensure(project, progress, path)?),
-        ("E2E_NODE_CONSUL", npm::CONSUL.ensure(project, progress, path)?),
+        ("E2E_PY_CONSUL", PY_CONSUL.ensure(project, path)?),
+        ("E2E_PYTHON_CONSUL2", PYTHON_CONSUL2.ensure(project, path)?),
+        ("E2E_NODE_CONSUL", npm::CONSUL.ensure(project, path)?),
     ]))
 }
 
 /// Installs maturin, and returns its directory and the `PATH` to run it with.
-pub(crate) fn maturin(project: &Project, progress: &Progress) -> Result<(PathBuf, OsString)> {
+pub(crate) fn maturin(project: &Project) -> Result<(PathBuf, OsString)> {
     let path = search_path(project)?;
-    apt::install(progress, &path, MATURIN.missing_packages(project))?;
-    Ok((MATURIN.ensure(project, progress, &path)?, path))
+    apt::install(&path, MATURIN.missing_packages(project))?;
+    Ok((MATURIN.ensure(project, &path)?, path))
+}
+
+/// Returns the path of cargo-deny. If it is missing, it comes from conda-forge, or without micromamba from source.
+pub(crate) fn cargo_deny(project: &Project) -> Result<PathBuf> {
+    let path = search_path(project)?;
+    if process::find("micromamba", Some(&path)).is_some() {
+        conda::ensure(project, &path, &[conda::CARGO_DENY])?;
+    }
+    let (program, version) = conda::CARGO_DENY;
+    match process::find(program, Some(&path)) {
+        Some(found) => Ok(found),
+        None => installed::cargo_plugin(project, "deny", version, &[]),
+    }
 }
 
 /// Returns the search path for tools: the project's tools, the user's `PATH`, cargo's `bin` directory, which is not
@@ -204,16 +190,9 @@ fn search_path(project: &Project) -> Result<OsString> {
     let tools = project.tools();
     let mut folders = vec![tools.join("bin"), tools.join("node_modules").join(".bin")];
     folders.extend(env::split_paths(&env::var_os("PATH").unwrap_or_default()));
-    folders.push(cargo_home()?.join("bin"));
+    folders.push(installed::cargo_home()?.join("bin"));
     folders.extend(conda::directories(project));
     env::join_paths(folders).context("a tool directory's name is not valid in PATH")
-}
-
-fn cargo_home() -> Result<PathBuf> {
-    env::var_os("CARGO_HOME")
-        .map(PathBuf::from)
-        .or_else(|| env::home_dir().map(|home| home.join(".cargo")))
-        .context("neither CARGO_HOME nor a home directory is set")
 }
 
 /// Returns the result of a thread, and propagates its panic.

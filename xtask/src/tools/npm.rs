@@ -3,7 +3,7 @@
 //! Each is installed in a directory of its own. Without a `package.json`, npm removes all other packages from the
 //! directory that it installs to.
 
-use crate::{process, progress::Progress, project::Project};
+use crate::{process, project::Project};
 use anyhow::{Context, Result};
 use serde_json::Value;
 use std::{ffi::OsStr, fs, path::PathBuf, process::Command};
@@ -38,22 +38,20 @@ impl Package {
     }
 
     /// Installs the package if necessary and returns the `node_modules` directory.
-    pub(super) fn ensure(&self, project: &Project, progress: &Progress, path: &OsStr) -> Result<PathBuf> {
+    pub(super) fn ensure(&self, project: &Project, path: &OsStr) -> Result<PathBuf> {
         if let Some(modules) = self.installed(project) {
             return Ok(modules);
         }
         let Self { name, version, .. } = self;
         let npm = process::find("npm", Some(path));
         let npm = npm.with_context(|| format!("the tests need {name} from npm; install Node.js with npm"))?;
-        progress.run(name, "installing the npm package, a few seconds", |step| {
-            let folder = project.tools().join(self.directory);
-            fs::create_dir_all(&folder)?;
-            let mut command = Command::new(npm);
-            command.args(["install", "--no-save", "--no-fund", "--no-audit", "--no-update-notifier"]);
-            command.args(["--ignore-scripts", "--prefix"]).arg(&folder);
-            command.arg(format!("{name}@{version}")).args(self.extra_packages).env("PATH", path);
-            process::run_quietly(step, &mut command)
-        })?;
+        let folder = project.tools().join(self.directory);
+        fs::create_dir_all(&folder)?;
+        let mut command = Command::new(npm);
+        command.args(["install", "--no-save", "--no-fund", "--no-audit", "--no-update-notifier"]);
+        command.args(["--ignore-scripts", "--prefix"]).arg(&folder);
+        command.arg(format!("{name}@{version}")).args(self.extra_packages).env("PATH", path);
+        process::run_step(&format!("installing {name} from npm"), &mut command)?;
         self.installed(project).with_context(|| format!("npm did not install {name} {version}"))
     }
 }

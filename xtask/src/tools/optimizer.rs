@@ -1,7 +1,7 @@
 //! Installs wasm-opt from the npm package `binaryen`. Without npm, the build prints a notice and continues
 //! without it.
 
-use crate::{process, progress::Progress, project::Project};
+use crate::{process, project::Project};
 use anyhow::Result;
 use serde_json::Value;
 use std::{ffi::OsStr, fs, process::Command};
@@ -18,23 +18,21 @@ pub(super) fn installed(project: &Project) -> Option<String> {
 }
 
 /// Installs wasm-opt if necessary and returns its version, or `None` if npm is not available.
-pub(super) fn ensure(project: &Project, progress: &Progress, path: &OsStr) -> Result<Option<String>> {
+pub(super) fn ensure(project: &Project, path: &OsStr) -> Result<Option<String>> {
     if let Some(version) = installed(project) {
         return Ok(Some(version));
     }
     let Some(npm) = process::find("npm", Some(path)) else {
-        progress.print(
+        eprintln!(
             "  wasm-opt: skipped because npm is missing; the dashboard will be about 1.6 times as large",
         );
         return Ok(None);
     };
-    progress.run("wasm-opt", "installing the npm package binaryen, a few seconds", |step| {
-        let tools = project.tools();
-        fs::create_dir_all(&tools)?;
-        let mut command = Command::new(npm);
-        command.args(["install", "--no-save", "--no-fund", "--no-audit", "--ignore-scripts", "--prefix"]);
-        command.arg(&tools).arg(format!("binaryen@{VERSION}")).env("PATH", path);
-        process::run_quietly(step, &mut command)
-    })?;
+    let tools = project.tools();
+    fs::create_dir_all(&tools)?;
+    let mut command = Command::new(npm);
+    command.args(["install", "--no-save", "--no-fund", "--no-audit", "--ignore-scripts", "--prefix"]);
+    command.arg(&tools).arg(format!("binaryen@{VERSION}")).env("PATH", path);
+    process::run_step("installing wasm-opt from npm", &mut command)?;
     Ok(installed(project))
 }

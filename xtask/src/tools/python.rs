@@ -1,7 +1,7 @@
 //! Installs tools that are distributed as Python packages, each in its own directory. They need no
 //! compilation and are available on every platform.
 
-use crate::{process, progress::Progress, project::Project};
+use crate::{process, project::Project};
 use anyhow::{Context, Result};
 use std::{ffi::OsStr, fs, path::PathBuf, process::Command};
 
@@ -86,26 +86,22 @@ impl Package {
     }
 
     /// Installs the package if necessary and returns its directory.
-    pub(super) fn ensure(&self, project: &Project, progress: &Progress, path: &OsStr) -> Result<PathBuf> {
+    pub(super) fn ensure(&self, project: &Project, path: &OsStr) -> Result<PathBuf> {
         let python = process::find("python3", Some(path)).context(self.install_hint)?;
         if let Some(folder) = self.installed(project) {
             return Ok(folder);
         }
-        progress.run(self.name, "installing the Python package, a few seconds", |step| {
-            let folder = self.folder(project);
-            // pip does not replace existing files, even those of another version.
-            if folder.exists() {
-                fs::remove_dir_all(&folder)?;
-            }
-            let mut command = Command::new(python);
-            command.args(["-m", "pip", "install", "--disable-pip-version-check", "--no-deps"]);
-            command.args(["--only-binary=:all:", "--target"]).arg(&folder);
-            command
-                .arg(format!("{}=={}", self.name, self.version))
-                .args(self.extra_packages)
-                .env("PATH", path);
-            process::run_quietly(step, &mut command).context(self.install_hint)
-        })?;
+        let folder = self.folder(project);
+        // pip does not replace existing files, even those of another version.
+        if folder.exists() {
+            fs::remove_dir_all(&folder)?;
+        }
+        let mut command = Command::new(python);
+        command.args(["-m", "pip", "install", "--disable-pip-version-check", "--no-deps"]);
+        command.args(["--only-binary=:all:", "--target"]).arg(&folder);
+        command.arg(format!("{}=={}", self.name, self.version)).args(self.extra_packages).env("PATH", path);
+        process::run_step(&format!("installing {} from PyPI", self.name), &mut command)
+            .context(self.install_hint)?;
         self.installed(project).with_context(|| format!("pip did not install {} {}", self.name, self.version))
     }
 }

@@ -1,7 +1,7 @@
 //! Installs the standard libraries of cross-compilation targets.
 
-use super::Need;
-use crate::{process, progress::Progress};
+use super::need::Need;
+use crate::process;
 use anyhow::{Context, Result};
 use std::{path::Path, process::Command};
 
@@ -13,32 +13,30 @@ pub(crate) const TESTS: &str = "wasm32-wasip1";
 pub(crate) const BARE: &str = "thumbv7em-none-eabi";
 
 /// Installs the targets that `needs` require.
-pub(crate) fn ensure(progress: &Progress, needs: &[Need]) -> Result<()> {
+pub(crate) fn ensure(needs: &[Need]) -> Result<()> {
     let wanted = needs.iter().filter_map(|need| match need {
         Need::Bundle => Some(BROWSER),
         Need::WasmTests => Some(TESTS),
         Need::Bare => Some(BARE),
         Need::Browser | Need::System | Need::Clients | Need::Interop | Need::Firefox => None,
     });
-    add(progress, &wanted.collect::<Vec<_>>())
+    add(&wanted.collect::<Vec<_>>())
 }
 
 /// Installs those of `wanted` that the active toolchain does not have.
-pub(crate) fn add(progress: &Progress, wanted: &[&str]) -> Result<()> {
+pub(crate) fn add(wanted: &[&str]) -> Result<()> {
     let missing: Vec<&str> = wanted.iter().copied().filter(|target| !is_installed(target)).collect();
     if missing.is_empty() {
         return Ok(());
     }
-    progress.run("rust targets", &format!("adding {}, a few seconds", missing.join(", ")), |step| {
-        process::run_quietly(step, Command::new("rustup").args(["target", "add"]).args(&missing))
-            .with_context(|| {
-                format!(
-                    "failed to install the Rust targets {0}; run `rustup target add {0}`, or install your \
+    process::run_step("adding Rust targets", Command::new("rustup").args(["target", "add"]).args(&missing))
+        .with_context(|| {
+            format!(
+                "failed to install the Rust targets {0}; run `rustup target add {0}`, or install your \
                      distribution's packages for them",
-                    missing.join(" ")
-                )
-            })
-    })
+                missing.join(" ")
+            )
+        })
 }
 
 fn is_installed(target: &str) -> bool {
