@@ -29,7 +29,7 @@ pub(crate) fn run() -> Result<()> {
     write_worker(&folder)?;
     if variable("TRUNK_PROFILE")? == "release" {
         join_styles(&folder)?;
-        imports::shorten(&folder)?;
+        imports::shorten(files(&folder)?)?;
         compress_all(&folder)?;
     }
     Ok(())

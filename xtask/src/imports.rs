@@ -4,17 +4,16 @@
 //! both the module and its script. The hash only has to be unique, so it is replaced with a counter of the same
 //! length. Keeping the length keeps the module valid without parsing it.
 
-use crate::finish::files;
 use anyhow::Result;
-use std::{collections::BTreeMap, fs, path::Path};
+use std::{collections::BTreeMap, fs, path::PathBuf};
 
 const PREFIX: &[u8] = b"__wbg_";
 const HASH_DIGITS: usize = 16;
 
-/// Shortens the import names in the WebAssembly module in `folder`, and in the script that loads it.
-pub(crate) fn shorten(folder: &Path) -> Result<()> {
+/// Shortens the import names in the WebAssembly module among `files`, and in the script that loads it.
+pub(crate) fn shorten(files: Vec<PathBuf>) -> Result<()> {
     let mut hashes = Hashes::default();
-    for path in files(folder)? {
+    for path in files {
         if path.file_name().is_some_and(|name| name.to_string_lossy().starts_with("page-")) {
             let mut bytes = fs::read(&path)?;
             hashes.replace(&mut bytes);
