@@ -16,11 +16,11 @@
 FROM rust:1.95-bookworm AS build
 WORKDIR /src
 COPY . .
-RUN cargo build --profile release-lto --locked -p rumormill-node
+RUN cargo build --profile packaged --locked -p rumormill-node
 RUN cargo xtask notices > LICENSE-THIRD-PARTY.txt
 
 FROM debian:bookworm-slim
-COPY --from=build /src/target/release-lto/rumormill /usr/local/bin/rumormill
+COPY --from=build /src/target/packaged/rumormill /usr/local/bin/rumormill
 COPY --from=build /src/LICENSE-* /usr/share/doc/rumormill/
 # HTTPS health checks need CA certificates, which the slim image lacks.
 COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/

@@ -9,7 +9,7 @@ use std::{
 };
 
 /// The cargo profile of the packages and the published benchmarks.
-pub(crate) const PACKAGE_PROFILE: &str = "release-lto";
+pub(crate) const PACKAGE_PROFILE: &str = "packaged";
 
 /// The directories that the commands work in.
 #[derive(Clone, Debug)]
