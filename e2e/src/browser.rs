@@ -19,8 +19,11 @@ use std::{
 use tokio::time::{Instant, sleep};
 use url::{ParseError, Url};
 
-/// Maximum time to wait for an element. Some appear only after many simulations, on a loaded machine.
-const ELEMENT_LIMIT: Duration = Duration::from_secs(120);
+/// Maximum time to wait for an element.
+const ELEMENT_LIMIT: Duration = Duration::from_secs(20);
+
+/// Maximum time to wait for the result of a slow operation on a loaded machine.
+const SLOW_LIMIT: Duration = Duration::from_secs(120);
 
 /// Maximum number of characters of the page's text that are printed when a test fails.
 const TEXT_MAX: usize = 4_000;
@@ -175,9 +178,21 @@ impl Browser {
     /// Waits until the text of the first element that matches `css` satisfies `wanted`, and returns the text.
     ///
     /// # Panics
-    /// Panics after two minutes.
+    /// Panics after 20 seconds.
     pub async fn text(&self, css: &str, wanted: impl Fn(&str) -> bool) -> String {
-        until(&format!("the text of `{css}`"), ELEMENT_LIMIT, async || {
+        self.text_within(css, wanted, ELEMENT_LIMIT).await
+    }
+
+    /// Waits like [`text`](Self::text), for the result of many simulations or of a long timeout.
+    ///
+    /// # Panics
+    /// Panics after two minutes.
+    pub async fn slow_text(&self, css: &str, wanted: impl Fn(&str) -> bool) -> String {
+        self.text_within(css, wanted, SLOW_LIMIT).await
+    }
+
+    async fn text_within(&self, css: &str, wanted: impl Fn(&str) -> bool, limit: Duration) -> String {
+        until(&format!("the text of `{css}`"), limit, async || {
             let element = self.client.find(Locator::Css(css)).await.ok()?;
             element.text().await.ok().filter(|text| wanted(text))
         })
@@ -188,7 +203,7 @@ impl Browser {
     /// by a fixed one, such as a bottom bar, is first scrolled to the centre.
     ///
     /// # Panics
-    /// Panics with the last error if the element cannot be clicked within two minutes.
+    /// Panics with the last error if the element cannot be clicked within 20 seconds.
     pub async fn click(&self, css: &str) {
         let deadline = Instant::now() + ELEMENT_LIMIT;
         while let Err(error) = self.try_click(css).await {

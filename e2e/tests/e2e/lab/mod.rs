@@ -98,7 +98,7 @@ async fn seed_sweep_shows_a_band_and_opens_the_worst_seed() {
     click(&browser, "play").await;
     click(&browser, "open-figures").await;
     click(&browser, "sweep-toggle").await;
-    let words = browser.text(&by_testid("sweep-words"), |text| text.starts_with("100 seeds")).await;
+    let words = browser.slow_text(&by_testid("sweep-words"), |text| text.starts_with("100 seeds")).await;
     assert!(words.contains("90% within"), "{words}");
     click(&browser, "sweep-unluckiest").await;
     browser.text(&by_testid("source-facts"), |text| !text.contains("seed 42")).await;

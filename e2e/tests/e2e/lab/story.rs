@@ -17,7 +17,7 @@ async fn link_opens_a_story_step_and_url_follows_the_story() {
     with_axe(&browser).await;
     check(&browser, "story").await;
     browser.open(&format!("{}#/lab?story=8", server.url())).await;
-    browser.text("[data-testid=story-curves][data-done=true]", |text| text.contains("worst ")).await;
+    browser.slow_text("[data-testid=story-curves][data-done=true]", |text| text.contains("worst ")).await;
     check(&browser, "story-end").await;
 
     // Leaving the last step through another section starts a new run.

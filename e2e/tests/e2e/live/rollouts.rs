@@ -71,6 +71,8 @@ async fn omitted_nodes_dead_participants_and_an_unconfirmed_abort_are_shown() {
     let _frozen = with_consumers(&cluster, start_steps).await;
     kill(&cluster, 2).await;
     open_tab(&browser, "overview").await;
+    // No other node can confirm the suspicion, so it lasts for the longest timeout.
+    browser.slow_text(&by_testid("live-rollouts"), |text| text.contains("n2 started, now down")).await;
     wait_for_text(&browser, "live-rollouts", &["n2 started, now down", "reverts at the deadline"]).await;
     check(&browser, "live-rollout-stalled").await;
 
