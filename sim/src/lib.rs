@@ -51,6 +51,8 @@ pub mod steady;
 pub mod failures;
 #[cfg_attr(not(semver_checks), doc(hidden))]
 pub mod tables;
+#[doc(hidden)]
+pub mod nightly;
 
 pub use checkers::{
     Checked, Property, Violation, check, check_extended, check_extended_until_settled, check_on,

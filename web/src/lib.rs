@@ -27,5 +27,3 @@ pub mod live;
 pub mod app;
 #[cfg(test)]
 mod released;
-#[cfg(test)]
-mod nightly;

@@ -9,6 +9,7 @@ use rumormill_core::rng::Rng;
 use rumormill_core::store::Limits;
 use rumormill_disk::Disk;
 use rumormill_sim::disk::{Found, Journal, honest};
+use rumormill_sim::nightly::is_nightly;
 use rumormill_sim::{check_on, swarm};
 
 /// Replays a node's commits on a simulated disk up to the point of failure, and reopens the disk.
@@ -74,7 +75,7 @@ fn recover_without_last_commit(journal: &Journal, writer: Writer, limits: Limits
 
 /// Returns 30 fixed seeds, or 100 fresh ones if `RUMORMILL_NIGHTLY` is 1.
 fn power_seeds() -> std::ops::Range<u64> {
-    if std::env::var_os("RUMORMILL_NIGHTLY").is_none_or(|value| value != "1") {
+    if !is_nightly() {
         return seeds(30);
     }
     let since_epoch = std::time::UNIX_EPOCH.elapsed().expect("the clock is after 1970");

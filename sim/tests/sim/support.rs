@@ -3,11 +3,8 @@
 use rumormill_core::store::Key;
 use rumormill_core::{Duration, Engine, Event, Instant, NodeId, Status, Store, TraceEvent};
 use rumormill_sim::checkers::agreement::{first_difference, readings};
+use rumormill_sim::nightly::is_nightly;
 use rumormill_sim::{Act, Condition, Scenario, Sim};
-
-fn is_nightly() -> bool {
-    std::env::var_os("RUMORMILL_NIGHTLY").is_some_and(|value| value == "1")
-}
 
 /// Returns the first `per_commit` cases, or all of them if `RUMORMILL_NIGHTLY` is 1.
 pub(crate) fn cases<T>(per_commit: usize, all: impl IntoIterator<Item = T>) -> impl Iterator<Item = T> {

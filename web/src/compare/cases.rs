@@ -173,9 +173,9 @@ pub fn read(query: &str) -> (Setup, bool) {
 mod tests {
     use super::*;
     use crate::compare::summary::cells;
-    use crate::nightly::is_nightly;
     use crate::worker::batch::queue::Queue;
     use crate::worker::batch::queue::tests::work;
+    use rumormill_sim::nightly::is_nightly;
 
     #[test]
     fn every_case_ends_with_same_write_at_any_size() {

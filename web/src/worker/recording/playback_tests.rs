@@ -1,10 +1,10 @@
 use super::*;
 use crate::draw::nodes::WriteState;
-use crate::nightly::is_nightly;
 use crate::protocol::paths::{Path, PathState};
 use crate::protocol::{MatrixCell, NodeState, ReportOptions, ViewData, ViewRequest};
 use crate::worker::recording::matching::Transfer;
 use rumormill_core::{Duration, MessageKind, Status};
+use rumormill_sim::nightly::is_nightly;
 use rumormill_sim::{Act, Scenario, Sim, Start, Timed};
 use std::collections::BTreeSet;
 

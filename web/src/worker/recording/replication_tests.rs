@@ -1,8 +1,8 @@
 //! Tests of the writes and receipts that Replay shows, with and without facts.
 
 use super::*;
-use crate::nightly::is_nightly;
 use WriteState::{Has, Lacks, Unknown};
+use rumormill_sim::nightly::is_nightly;
 use serde_json::{Value, json};
 
 /// The Unix time at which the recordings of real nodes start, in microseconds.

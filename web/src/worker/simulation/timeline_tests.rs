@@ -1,7 +1,7 @@
 use super::*;
-use crate::nightly::is_nightly;
 use crate::protocol::TimedOperation;
 use rumormill_sim::Scenario;
+use rumormill_sim::nightly::is_nightly;
 
 fn write(node: u32, value: &str) -> Operation {
     Operation::Write { node, key: "color".into(), value: value.into() }
