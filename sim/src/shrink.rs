@@ -82,8 +82,11 @@ fn shrink_with(
         shrinker.try_default_settings();
         shrinker.try_halving_gaps_between_acts();
         if shrinker.smallest_failing == before || shrinker.run_count >= runs_max {
-            let Shrinker { smallest_failing: scenario, violation, run_count: runs, .. } = shrinker;
-            return Some(Shrunken { scenario, violation, runs });
+            return Some(Shrunken {
+                scenario: shrinker.smallest_failing,
+                violation: shrinker.violation,
+                runs: shrinker.run_count,
+            });
         }
     }
 }

@@ -95,16 +95,15 @@ impl<S: State> Engine<S> {
 
     /// Admits any node that is waiting for this name, because the member is unreachable.
     pub(super) fn admit_name_claimant(&mut self, name: &NodeId) {
-        if let Some(NameClaimant {
-            link, mut hello, hello_size_bytes: bytes, buffered_frames: frames, ..
-        }) = self.name_claimants.remove(name)
+        if let Some(NameClaimant { link, mut hello, hello_size_bytes, buffered_frames, .. }) =
+            self.name_claimants.remove(name)
             && self.links.get(link).is_some()
         {
             hello.features &= !wire::JOINS;
-            if let Err(refusal) = self.on_hello(link, hello, bytes) {
+            if let Err(refusal) = self.on_hello(link, hello, hello_size_bytes) {
                 return self.close(link, refusal);
             }
-            frames.iter().for_each(|frame| self.on_frame_received(link, frame, self.now));
+            buffered_frames.iter().for_each(|frame| self.on_frame_received(link, frame, self.now));
         }
     }
 

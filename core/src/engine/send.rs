@@ -330,17 +330,17 @@ impl<S: State> Engine<S> {
         let OutgoingMessage {
             message,
             cause,
-            write_count: writes,
-            forwarding_range_end: until,
+            write_count,
+            forwarding_range_end,
             requests_ack,
             instances,
-            delta_notes: notes,
+            delta_notes,
         } = next;
         let instances = instances.map(Record);
         let mut extensions = Extensions {
-            forwarding_range_end: until,
+            forwarding_range_end,
             instances,
-            delta_notes: notes,
+            delta_notes,
             tree_fallback_seconds: self.broadcast.tree_fallback_seconds_left(self.now),
             ..extra
         };
@@ -385,6 +385,6 @@ impl<S: State> Engine<S> {
                 _ => self.send_control(to, Message::Deferred, Cause::Answer),
             };
         }
-        self.send_frame(link, Some(to), (self.last_frame_number, kind, writes as u32, cause), frame);
+        self.send_frame(link, Some(to), (self.last_frame_number, kind, write_count as u32, cause), frame);
     }
 }

@@ -369,20 +369,18 @@ impl TryFrom<EncodedInstance> for Instance {
     type Error = InvalidMetadata;
 
     fn try_from(encoded: EncodedInstance) -> Result<Self, InvalidMetadata> {
-        let EncodedInstance {
-            id,
-            service_name: name,
-            health,
-            health_reason: reason,
-            address,
-            port,
-            tags,
-            ttl_ms,
-            ..
-        } = encoded;
+        let service = Service {
+            name: encoded.service_name,
+            health: encoded.health,
+            reason: encoded.health_reason,
+            address: encoded.address,
+            port: encoded.port,
+            tags: encoded.tags,
+            ttl_ms: encoded.ttl_ms,
+        };
         let instance = Self {
-            id,
-            service: Service { name, health, reason, address, port, tags, ttl_ms },
+            id: encoded.id,
+            service,
             labels: encoded.labels.map(|labels| labels.0),
             weights: encoded.weights,
             check: encoded.ttl_check.map(|check| check.0),

@@ -471,15 +471,14 @@ impl Store {
     /// instance of this node has used that sequence number. Writes from that number onwards are reissued
     /// under a new writer ID, and the earlier writes are confirmed.
     fn end_own_write_confirmation(&mut self, changes: &mut Vec<Change>) {
-        let UnconfirmedWrites {
-            own_writer_index: writer,
-            first_own_sequence: first,
-            last_own_sequence: last,
-            ..
-        } = self.unconfirmed;
+        let UnconfirmedWrites { own_writer_index, first_own_sequence, last_own_sequence, .. } =
+            self.unconfirmed;
         if self.unconfirmed.has_own_writes() {
-            if self.context.get(writer).seen.highest_sequence() >= first {
-                let dots = Dot { writer, sequence: first }..=Dot { writer, sequence: last };
+            if self.context.get(own_writer_index).seen.highest_sequence() >= first_own_sequence {
+                let dots = Dot { writer: own_writer_index, sequence: first_own_sequence }..=Dot {
+                    writer: own_writer_index,
+                    sequence: last_own_sequence,
+                };
                 let other =
                     self.entries.entry_keys_of(dots).find(|(dot, place)| self.context.contains(*dot, place));
                 if let Some(other) = other.map(|(dot, _)| dot.sequence) {
@@ -487,8 +486,8 @@ impl Store {
                 }
             }
             if self.unconfirmed.has_own_writes() {
-                let runs = SequenceSet::from_iter([(first, self.unconfirmed.last_own_sequence)]);
-                self.update_seen(writer, |seen| seen.add(&runs));
+                let runs = SequenceSet::from_iter([(first_own_sequence, self.unconfirmed.last_own_sequence)]);
+                self.update_seen(own_writer_index, |seen| seen.add(&runs));
             }
         }
         self.unconfirmed.restart_tracking_own_writes(self.own_writer_index, self.last_own_sequence + 1);

@@ -127,24 +127,23 @@ impl<S: State> Outbox<S> {
         range: Option<&AssignedRange>,
         now: Instant,
     ) {
-        let Some(PendingUpdates { ttl_reference_time: at, coalesced: part, forwarding_range_end: waiting }) =
-            &mut self.updates
+        let Some(PendingUpdates { ttl_reference_time, coalesced, forwarding_range_end }) = &mut self.updates
         else {
-            let until = range.map(|range| range.range_end.clone());
+            let forwarding_range_end = range.map(|range| range.range_end.clone());
             self.updates = Some(PendingUpdates {
                 ttl_reference_time: now,
                 coalesced: more.clone(),
-                forwarding_range_end: until,
+                forwarding_range_end,
             });
             return;
         };
-        S::join(&mut part.delta, now.since(*at), Some(more.delta.clone()));
-        part.writes.extend(&more.writes);
-        *at = now;
+        S::join(&mut coalesced.delta, now.since(*ttl_reference_time), Some(more.delta.clone()));
+        coalesced.writes.extend(&more.writes);
+        *ttl_reference_time = now;
         // The coalesced update gets the larger range, or no range if either update has none.
-        *waiting = match (waiting.take(), range) {
-            (Some(until), Some(range)) => {
-                Some(ranges::farther_clockwise(&range.peer, until, &range.range_end))
+        *forwarding_range_end = match (forwarding_range_end.take(), range) {
+            (Some(pending_end), Some(range)) => {
+                Some(ranges::farther_clockwise(&range.peer, pending_end, &range.range_end))
             }
             _ => None,
         };
@@ -183,10 +182,10 @@ impl<S: State> Outbox<S> {
     /// Removes and returns the pending updates and their range end. The time spent in the queue is subtracted
     /// from their TTLs.
     pub(crate) fn take_updates(&mut self, now: Instant) -> Option<(Part<S::Delta>, Option<NodeId>)> {
-        let PendingUpdates { ttl_reference_time: at, coalesced: mut part, forwarding_range_end: until } =
+        let PendingUpdates { ttl_reference_time, mut coalesced, forwarding_range_end } =
             self.updates.take()?;
-        S::join(&mut part.delta, now.since(at), None);
-        Some((part, until))
+        S::join(&mut coalesced.delta, now.since(ttl_reference_time), None);
+        Some((coalesced, forwarding_range_end))
     }
 
     /// Discards the pending updates. Returns `false` if there were none.

@@ -290,25 +290,25 @@ impl Sim {
 
     /// Records a frame that did not reach its engine.
     pub(super) fn record_lost_frame(&mut self, flight: &FrameInFlight, fate: Fate) {
-        let FrameMetadata { message_number: number, kind, .. } = flight.metadata;
+        let FrameMetadata { message_number, kind, .. } = flight.metadata;
         self.payloads_in_flight -= u32::from(kind.is_payload());
         // A lost duplicate is not counted, because it is an extra copy that the network made and no node
         // sent.
         if !flight.is_duplicate {
             self.totals.lost += 1;
             let to = self.hosts[flight.to].id.clone();
-            self.record_trace_event(flight.from, TraceEvent::Lost { to, number, kind, fate });
+            self.record_trace_event(flight.from, TraceEvent::Lost { to, number: message_number, kind, fate });
         }
     }
 
     pub(super) fn receive_frame(&mut self, flight: FrameInFlight, link: LinkId) {
-        let FrameMetadata { message_number: number, kind, cause, .. } = flight.metadata;
+        let FrameMetadata { message_number, kind, cause, .. } = flight.metadata;
         self.payloads_in_flight -= u32::from(kind.is_payload());
         self.totals.payload_arrived += u64::from(kind.is_payload());
         if flight.is_duplicate {
             self.totals.duplicated += 1;
             let to = self.hosts[flight.to].id.clone();
-            self.record_trace_event(flight.from, TraceEvent::Duplicated { to, number, kind });
+            self.record_trace_event(flight.from, TraceEvent::Duplicated { to, number: message_number, kind });
         }
         self.handle_input(flight.to, Input::Received { link, frame: flight.frame });
         let engine = self.hosts[flight.to].engine.as_ref();

@@ -163,11 +163,10 @@ mod tests {
         for layout in [ring(&names, 560.0, 400.0), ring(&names, 300.0, 400.0), tree] {
             let labels = place_labels(&layout, &names, CHARS_MAX, &[]);
             assert_eq!(labels.len(), 5, "{:?}", layout.shape);
-            for Label { at: place, text: name } in labels {
-                let near = (0..5).min_by(|a, b| {
-                    layout.nodes[*a].distance(place).total_cmp(&layout.nodes[*b].distance(place))
-                });
-                assert_eq!(near.map(|node| &names[node]), Some(&name), "{:?}", layout.shape);
+            for Label { at, text } in labels {
+                let near = (0..5)
+                    .min_by(|a, b| layout.nodes[*a].distance(at).total_cmp(&layout.nodes[*b].distance(at)));
+                assert_eq!(near.map(|node| &names[node]), Some(&text), "{:?}", layout.shape);
             }
         }
     }
@@ -180,19 +179,18 @@ mod tests {
                 let tree = Layout::tree(count as u32, Tree { arity: 2, cycles: false }, width, height);
                 for layout in [ring(&names, width, height), Layout::grid(count as u32, width, height), tree] {
                     let labels = place_labels(&layout, &names, CHARS_MAX, &[]);
-                    for (at, Label { at: place, text: name }) in labels.iter().enumerate() {
-                        let half = half_px(name);
-                        assert!(place.x - half > -1.0, "{count} on {width}: {place:?}");
-                        assert!(place.x + half < width + 1.0, "{count} on {width}: {place:?}");
-                        let over = labels[..at].iter().find(|Label { at: other, .. }| {
-                            (place.x - other.x).abs() < 2.0 * half
-                                && (place.y - other.y).abs() < LINE_PX - 1.0
+                    for (index, Label { at, text }) in labels.iter().enumerate() {
+                        let half = half_px(text);
+                        assert!(at.x - half > -1.0, "{count} on {width}: {at:?}");
+                        assert!(at.x + half < width + 1.0, "{count} on {width}: {at:?}");
+                        let over = labels[..index].iter().find(|Label { at: other, .. }| {
+                            (at.x - other.x).abs() < 2.0 * half && (at.y - other.y).abs() < LINE_PX - 1.0
                         });
-                        assert_eq!(over, None, "{name} of {count} on {width}");
+                        assert_eq!(over, None, "{text} of {count} on {width}");
                         let node = layout.nodes.iter().find(|node| {
-                            (place.x - node.x).abs() < half && (place.y - node.y).abs() < layout.node_radius
+                            (at.x - node.x).abs() < half && (at.y - node.y).abs() < layout.node_radius
                         });
-                        assert_eq!(node, None, "{name} of {count} on {width}, {:?}", layout.shape);
+                        assert_eq!(node, None, "{text} of {count} on {width}, {:?}", layout.shape);
                     }
                 }
             }
@@ -209,16 +207,16 @@ mod tests {
                 let ring = ring(&shorten(&names, 12), width, height);
                 for layout in [ring, Layout::grid(count as u32, width, height), tree, level] {
                     let labels = place_labels(&layout, &names, 12, &[1]);
-                    for Label { at: place, text: name } in &labels {
-                        let half = half_px(name);
+                    for Label { at, text } in &labels {
+                        let half = half_px(text);
                         assert!(
-                            place.x - half > -8.0,
-                            "{name} of {count} on {width}, {:?}: {place:?}",
+                            at.x - half > -8.0,
+                            "{text} of {count} on {width}, {:?}: {at:?}",
                             layout.shape
                         );
                         assert!(
-                            place.x + half < width + 8.0,
-                            "{name} of {count} on {width}, {:?}: {place:?}",
+                            at.x + half < width + 8.0,
+                            "{text} of {count} on {width}, {:?}: {at:?}",
                             layout.shape
                         );
                     }

@@ -404,8 +404,8 @@ impl Diagram {
             let x = scale.x(*at_us);
             Segment::new(Point::new(x, self.top), Point::new(x, self.bottom()))
         };
-        let words = borders().map(|ClusterEvent { at_us, label: what }| {
-            Label::new(Point::new(scale.x(*at_us), self.top - 10.0), what.clone())
+        let words = borders().map(|ClusterEvent { at_us, label }| {
+            Label::new(Point::new(scale.x(*at_us), self.top - 10.0), label.clone())
         });
         let sign = |NodeEvent { lane, at_us, state, write }: &NodeEvent| Node {
             at: Point::new(scale.x(*at_us), self.y(*lane)),

@@ -55,10 +55,8 @@ impl Series {
             let is_step = std::mem::replace(&mut informed, sample.informed) != sample.informed;
             let mut is_bound =
                 written_us.take_if(|us| *us < sample.at_us && sample.informed == sample.up).is_some();
-            while let Some(TimedOperation { at_us: us, .. }) =
-                writes.next_if(|TimedOperation { at_us: us, .. }| *us <= sample.at_us)
-            {
-                written_us = Some(*us);
+            while let Some(write) = writes.next_if(|write| write.at_us <= sample.at_us) {
+                written_us = Some(write.at_us);
                 is_bound = true;
             }
             at % 2 == 1 || at == count || is_bound || (self.keeps_steps && is_step)

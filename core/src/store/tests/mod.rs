@@ -145,8 +145,8 @@ fn assert_sound(store: &Store) {
         }
     }
     let kept = store.set_and_counter_totals.iter().map(
-        |(group, SetOrCounterTotals { visible_entry_count: parts, counter_value: sum })| {
-            (&**group, (*parts, *sum))
+        |(group, SetOrCounterTotals { visible_entry_count, counter_value })| {
+            (&**group, (*visible_entry_count, *counter_value))
         },
     );
     assert!(kept.eq(groups.iter().map(|(group, read)| (*group, *read))), "5: set and counter aggregates");

@@ -66,7 +66,7 @@ struct Attack {
     stores: Vec<Store>,
     /// The most recent `Version::writes` of each store, used to check that it never decreases. A restart
     /// resets it to 0.
-    counted: Vec<u64>,
+    write_counts: Vec<u64>,
     /// For each store, the records returned by each call to `save`. Truncating the list simulates an old copy
     /// of the disk.
     disks: Vec<Vec<Vec<Saved>>>,
@@ -117,7 +117,7 @@ impl Attack {
         let stores = (0..nodes as usize).map(|node| Store::with_limits(writer(node, 0), limits)).collect();
         let keys = (0..keys).map(|n| Key::new(&format!("k{n}")).expect("a valid key")).collect();
         let disks = (0..nodes).map(|_| Vec::new()).collect();
-        let counted = (0..nodes).map(|_| 0).collect();
+        let write_counts = (0..nodes).map(|_| 0).collect();
         let is_slow = pick(&[0, 1]) == 1;
         let leaves_out = pick(&[0, 1]) == 1;
         let now = Instant::from_micros(1_000_000);
@@ -128,7 +128,7 @@ impl Attack {
             step_ms,
             limits,
             stores,
-            counted,
+            write_counts,
             disks,
             lives: 0,
             keys,
@@ -198,12 +198,13 @@ impl Attack {
             _ => store.put(&key, element, ttl, self.now).expect("the right kind"),
         };
         let rumors = merged.news.iter().flat_map(|news| &news.delta.rumors).cloned().collect::<Vec<Rumor>>();
-        for Rumor { entry_key: place, writes, .. } in rumors {
+        for Rumor { entry_key, writes, .. } in rumors {
             let [WireWrite { dot, content, .. }] = &writes[..] else {
                 panic!("a local rumor has exactly one write")
             };
-            let replaced = before.remove(&place).unwrap_or_default();
-            let seen = |wrote: &&ModelWrite| wrote.place == place && has_seen(store, &wrote.name, &place);
+            let replaced = before.remove(&entry_key).unwrap_or_default();
+            let seen =
+                |wrote: &&ModelWrite| wrote.place == entry_key && has_seen(store, &wrote.name, &entry_key);
             let seen: Vec<&ModelWrite> = self.written.iter().filter(seen).collect();
             let counts = |wrote: &&ModelWrite| {
                 let mut deletes = seen.iter().filter(|wrote| wrote.value.is_none());
@@ -217,7 +218,7 @@ impl Attack {
                 has_ttl: ttl.is_some() && !is_delete && !is_conflict && kind != Kind::Counter,
                 by: number,
                 past,
-                place,
+                place: entry_key,
             });
         }
         if self.stores[node].may_tell() {
@@ -236,10 +237,10 @@ impl Attack {
 
     /// Checks each replica's values against the writes that it has seen.
     fn check(&mut self, is_settled: bool) {
-        for (node, (store, counted)) in self.stores.iter().zip(&mut self.counted).enumerate() {
+        for (node, (store, write_count)) in self.stores.iter().zip(&mut self.write_counts).enumerate() {
             assert_sound(store);
-            let before = core::mem::replace(counted, store.version().writes);
-            assert!(before <= *counted, "n{node} counted {before} writes, and now {counted}");
+            let before = core::mem::replace(write_count, store.version().writes);
+            assert!(before <= *write_count, "n{node} counted {before} writes, and now {write_count}");
         }
         let places: BTreeSet<&Place> = self.written.iter().map(|wrote| &wrote.place).collect();
         for (node, store) in self.stores.iter().enumerate() {
@@ -297,7 +298,7 @@ impl Attack {
             let pieces = self.pick(self.disks[node].len() + 1);
             self.disks[node].truncate(pieces);
             let writer = writer(node, self.lives);
-            self.counted[node] = 0;
+            self.write_counts[node] = 0;
             self.stores[node] = Store::load(newest(&self.disks[node].concat()), writer, self.limits)
                 .expect("saved records load");
             if self.rng.chance(500_000) {

@@ -107,7 +107,7 @@ pub(crate) fn carried_words(line: &MessageLine, recorded: bool) -> Html {
     let more = line.writes.saturating_sub(line.carried_writes.len() as u32);
     html! {
         <ul class="carried" data-testid="carried">
-            { for line.carried_writes.iter().map(|CarriedWrite { key, description: what }| html! { <li><b>{ key }</b>{ " " }<span class="mono">{ what }</span></li> }) }
+            { for line.carried_writes.iter().map(|CarriedWrite { key, description }| html! { <li><b>{ key }</b>{ " " }<span class="mono">{ description }</span></li> }) }
             if more > 0 {
                 <li class="muted">{ format!("and {more} more, including superseded writes") }</li>
             }

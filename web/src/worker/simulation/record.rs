@@ -152,9 +152,9 @@ mod tests {
         let mut run = Run::new(scenario).expect("a valid run");
         for at_us in (0..7_000_000).step_by(50_000) {
             play(&mut run, at_us);
-            script.iter().filter(|TimedOperation { at_us: us, .. }| *us == at_us).for_each(
-                |TimedOperation { operation, .. }| run.perform(operation).expect("a valid operation"),
-            );
+            for timed in script.iter().filter(|timed| timed.at_us == at_us) {
+                run.perform(&timed.operation).expect("a valid operation");
+            }
             recording.seek(at_us);
             for watch in run.sim.watches() {
                 let marks = recording
