@@ -138,7 +138,7 @@ impl Component for App {
             <div class={classes!("shell", page::is_embedded().then_some("is-embedded"))}>
                 <a class="button skip" href="#place" onclick={Callback::from(skip_to_content)}>{ "Skip to content" }</a>
                 <header class="topbar">
-                    <h1 class="brand">{ mark() }<span>{ "Rumormill" }</span></h1>
+                    <h1 class="brand">{ logo() }<span>{ "Rumormill" }</span></h1>
                     <nav class="places" aria-label="Sections">
                         { for Section::ALL.into_iter().filter(|section| section.is_main() || self.is_visible(*section)).map(|section| self.tab(section)) }
                     </nav>
@@ -293,7 +293,7 @@ fn keeps_query(section: Section) -> bool {
 }
 
 /// Renders the logo.
-fn mark() -> Html {
+fn logo() -> Html {
     html! {
         <svg width="24" height="24" viewBox="0 0 32 32" aria-hidden="true">
             <g stroke="var(--accent)" stroke-width="2" stroke-linecap="round" opacity="0.55" fill="none">

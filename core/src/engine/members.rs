@@ -208,7 +208,7 @@ impl<S: State> Engine<S> {
 
     /// Completes overdue departures, and purges members that have been gone for `forget_us`.
     pub(super) fn purge_inactive_members(&mut self, now: Instant) {
-        for due in self.membership.due_inactive_actions(&self.config.tuning, now) {
+        for due in self.membership.actions_due_for_inactive_members(&self.config.tuning, now) {
             match due {
                 InactiveAction::Left(record) => drop(self.merge_and_broadcast_member(record, None)),
                 InactiveAction::Purge(id) if self.awaits_report_from_hub(&id) => {}

@@ -177,7 +177,11 @@ impl Membership {
     }
 
     /// Returns the actions that are due for inactive members.
-    pub(crate) fn due_inactive_actions(&self, tuning: &Tuning, now: Instant) -> Vec<InactiveAction> {
+    pub(crate) fn actions_due_for_inactive_members(
+        &self,
+        tuning: &Tuning,
+        now: Instant,
+    ) -> Vec<InactiveAction> {
         self.inactive.due_actions(&self.list, tuning.forget_us, now)
     }
 

@@ -246,24 +246,20 @@ impl SeenSequences {
     /// Returns the sequence numbers that `self` has seen and `other` has not, in any key range from `start`
     /// onwards.
     pub(super) fn without(&self, other: &Self, start: &str) -> SequenceSet {
-        let mut rest = self.at_entry_key(start).without(other.at_entry_key(start));
-        // Collect the sequence numbers from all key ranges and add them to `rest` in one step. Adding them
-        // separately for each key range would take quadratic time.
-        let mut more = Vec::new();
-        for range in self
-            .later_key_ranges
-            .iter()
-            .chain(&other.later_key_ranges)
-            .filter(|range| *range.start_key > *start)
-        {
-            more.extend(
-                self.at_entry_key(&range.start_key).without(other.at_entry_key(&range.start_key)).iter(),
-            );
+        let difference_at = |key: &str| self.at_entry_key(key).without(other.at_entry_key(key));
+        let mut difference = difference_at(start);
+        // The difference can change only where a key range of either side starts.
+        let mut later_intervals = Vec::new();
+        for range in self.later_key_ranges.iter().chain(&other.later_key_ranges) {
+            if *range.start_key > *start {
+                later_intervals.extend(difference_at(&range.start_key).iter());
+            }
         }
-        if !more.is_empty() {
-            rest.insert_intervals(more);
+        // One insertion for each key range would take quadratic time.
+        if !later_intervals.is_empty() {
+            difference.insert_intervals(later_intervals);
         }
-        rest
+        difference
     }
 
     /// Returns the sequence numbers that have been seen in every key range and are not in `other`.
@@ -425,15 +421,14 @@ impl CausalContext {
         ids.iter().for_each(|id| self.writers[*id as usize].is_omitted_from_sync_request = true);
     }
 
+    /// Returns `true` if a sync request has omitted writer `id` since the last `update_seen` for that writer.
+    pub(super) fn is_omitted_from_sync_request(&self, id: u32) -> bool {
+        self.writers[id as usize].is_omitted_from_sync_request
+    }
+
     /// Calls `record` to modify the sequence numbers seen from writer `id`, and updates the cached hash and
-    /// write count. Returns `true` if a sync request has omitted this writer since the previous call for
-    /// `id`.
-    pub(super) fn update_seen(
-        &mut self,
-        id: u32,
-        now: Instant,
-        record: impl FnOnce(&mut SeenSequences),
-    ) -> bool {
+    /// write count.
+    pub(super) fn update_seen(&mut self, id: u32, now: Instant, record: impl FnOnce(&mut SeenSequences)) {
         if let Some(updated) = &mut self.updated_writers
             && updated.last() != Some(&id)
         {
@@ -441,13 +436,12 @@ impl CausalContext {
         }
         let known = &mut self.writers[id as usize];
         known.seen_updated_at = now;
-        let was_left_out = core::mem::take(&mut known.is_omitted_from_sync_request);
+        known.is_omitted_from_sync_request = false;
         self.hash ^= known.hash();
         self.write_count -= known.seen.write_count();
         record(&mut known.seen);
         self.hash ^= known.hash();
         self.write_count += known.seen.write_count();
-        was_left_out
     }
 
     /// Starts to track which writers `update_seen` updates. All known writers count as updated.

@@ -390,9 +390,10 @@ impl Store {
     /// requests that the change invalidates.
     pub(super) fn update_seen(&mut self, id: u32, record: impl FnOnce(&mut SeenSequences)) {
         self.unsaved.note_writer_changed(id);
-        if self.context.update_seen(id, self.now, record) {
+        if self.context.is_omitted_from_sync_request(id) {
             self.sent_requests.discard_requests_omitting_writer(id);
         }
+        self.context.update_seen(id, self.now, record);
         self.clear_writer_deficit_if_met(id);
     }
 }

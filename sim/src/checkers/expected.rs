@@ -195,11 +195,11 @@ impl<'a> KeyWrites<'a> {
                 .filter(|(_, by)| by.effect == WriteEffect::Deleted && by.entry_key == write.entry_key);
             deletes.any(|(_, by)| self.supersedes(by, at))
         };
-        let counted = seen_by_store().filter_map(|(at, write)| match write.effect {
+        let increments = seen_by_store().filter_map(|(at, write)| match write.effect {
             WriteEffect::Counted(by) if !is_deleted(*at, write) => Some(i128::from(by)),
             _ => None,
         });
-        let expected = counted.reduce(|sum, by| sum + by);
+        let expected = increments.reduce(|sum, by| sum + by);
         let found = match found {
             Some(Reading::Counter { sum }) => Some(i128::from(*sum)),
             _ => None,

@@ -1,4 +1,4 @@
-use crate::support::{all_alive, apply, counted, engines, increment, run_for, set, start, within};
+use crate::support::{all_alive, apply, counter_is, engines, increment, run_for, set, start, within};
 use rumormill_core::store::Key;
 use rumormill_core::{Duration, Engine, Store};
 use rumormill_sim::{Act, Scenario, Sim};
@@ -45,7 +45,7 @@ fn cluster_converges_despite_clock_offset_and_drift() {
             set(&mut sim, turn % 6, "color", turn);
             run_for(&mut sim, 500);
         }
-        within(&mut sim, 5_000, "counted", |sim| counted(sim, 60));
+        within(&mut sim, 5_000, "counted", |sim| counter_is(sim, 60));
         within(&mut sim, 5_000, "converged", Sim::is_converged);
         within(&mut sim, 5_000, "alive", all_alive);
         let rounds: Vec<u64> = engines(&sim).map(|engine| engine.stats().rounds).collect();

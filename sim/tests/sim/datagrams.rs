@@ -1,4 +1,4 @@
-use crate::support::{all_alive, apply, at, counted, engines, increment, ms, run_for, set, start, within};
+use crate::support::{all_alive, apply, at, counter_is, engines, increment, ms, run_for, set, start, within};
 use rumormill_core::event::{Event, TraceEvent};
 use rumormill_core::wire::CloseCode;
 use rumormill_core::{Duration, Instant, Strategy, Tuning};
@@ -17,7 +17,7 @@ fn increments_count_once_despite_duplication_reordering_and_loss() {
                 set(&mut sim, turn * 5 % 12, &format!("k{}", turn % 7), turn);
                 run_for(&mut sim, 50);
             }
-            within(&mut sim, 60_000, "counted", |sim| counted(sim, 120));
+            within(&mut sim, 60_000, "counted", |sim| counter_is(sim, 120));
             within(&mut sim, 60_000, "converged", Sim::is_converged);
             let totals = sim.totals();
             let tenth = totals.messages / 10;
@@ -124,7 +124,7 @@ fn flapping_link_stays_up_after_its_end_time() {
     };
     assert!(restored(&sim.take_trace()) >= 20);
     assert!(!sim.has_cuts());
-    within(&mut sim, 10_000, "counted", |sim| counted(sim, 200));
+    within(&mut sim, 10_000, "counted", |sim| counter_is(sim, 200));
     within(&mut sim, 15_000, "alive", all_alive);
     assert_eq!(restored(&sim.take_trace()), 0);
 }

@@ -62,7 +62,7 @@ fn loss_of_a_hub_causes_no_suspicion_and_loses_no_write() {
         if sim.node(0).up {
             apply(&mut sim, Act::Crash { node: 0 });
         }
-        assert!(counted(&sim, 22), "{fault:?}");
+        assert!(counter_is(&sim, 22), "{fault:?}");
     }
 }
 
@@ -75,7 +75,7 @@ fn loss_of_one_link_causes_no_suspicion() {
         increment(&mut sim, b);
         run_for(&mut sim, 60_000);
         assert_eq!(marked_as(&mut sim, &[Status::Suspect, Status::Down]), [], "{a} and {b}");
-        assert!(counted(&sim, 2));
+        assert!(counter_is(&sim, 2));
     }
 }
 
@@ -85,7 +85,7 @@ fn node_reconnects_each_time_that_its_router_forgets_the_mappings() {
     for count in 1..=10 {
         impose(&mut sim, Condition::ForgetMappings { node: 3 });
         increment(&mut sim, 3);
-        within(&mut sim, 6_000, "replicated", |sim| counted(sim, count));
+        within(&mut sim, 6_000, "replicated", |sim| counter_is(sim, count));
         run_for(&mut sim, 5_300);
     }
     assert_eq!(marked_as(&mut sim, &[Status::Down]), []);
@@ -112,7 +112,7 @@ fn isolated_node_reports_no_member_as_alive_and_misleads_no_other() {
     run_for(&mut sim, 60_000);
     sim.take_trace();
     apply(&mut sim, Act::Heal);
-    within(&mut sim, 5_000, "reunited", |sim| all_alive(sim) && counted(sim, 1));
+    within(&mut sim, 5_000, "reunited", |sim| all_alive(sim) && counter_is(sim, 1));
     assert_eq!(marked_as(&mut sim, &[Status::Suspect, Status::Down]), []);
 }
 
@@ -151,7 +151,7 @@ fn only_hub_recovers_its_data_from_outbound_only_nodes_before_it_is_ready() {
     apply(&mut sim, Act::Crash { node: 0 });
     run_for(&mut sim, 30_000);
     apply(&mut sim, Act::Restart { node: 0, data: false, moved: false });
-    within(&mut sim, 1_000, "recovered", |sim| counted(sim, 1));
+    within(&mut sim, 1_000, "recovered", |sim| counter_is(sim, 1));
     within(&mut sim, 5_000, "reunited", all_alive);
 }
 

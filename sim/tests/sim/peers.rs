@@ -2,7 +2,7 @@
 //! them. The comment on each test names the project and its issue number.
 
 use crate::support::{
-    all_alive, apply, cases, counted, engine, engines, ms, run_for, set, start, status_at, within,
+    all_alive, apply, cases, counter_is, engine, engines, ms, run_for, set, start, status_at, within,
 };
 use rumormill_core::store::VALUE_BYTES_MAX;
 use rumormill_core::wire::FRAME_BYTES_MAX;
@@ -155,10 +155,10 @@ fn digest_stays_small_with_over_500_writers() {
     for node in 0..NODES {
         apply(&mut sim, Act::Increment { node, key: "n".into(), by: 1 });
     }
-    within(&mut sim, 20_000, "converged", |sim| counted(sim, i64::from(NODES)));
+    within(&mut sim, 20_000, "converged", |sim| counter_is(sim, i64::from(NODES)));
     apply(&mut sim, Act::Crash { node: 7 });
     apply(&mut sim, restart(7, false));
-    within(&mut sim, 5_000, "counted again", |sim| counted(sim, i64::from(NODES)));
+    within(&mut sim, 5_000, "counted again", |sim| counter_is(sim, i64::from(NODES)));
     let digests = sim.sent_of_kind(MessageKind::Digest);
     assert!(digests.messages > 0);
     let mean = digests.bytes / digests.messages;

@@ -1,5 +1,5 @@
 use crate::support::{
-    all_alive, apply, at, counted, engine, increment, ms, run_for, set, start, status_at, within,
+    all_alive, apply, at, counter_is, engine, increment, ms, run_for, set, start, status_at, within,
 };
 use rumormill_core::store::Key;
 use rumormill_core::{Duration, Status, Tuning};
@@ -20,7 +20,7 @@ fn slow_node_handles_inputs_late_and_in_order() {
     within(&mut sim, 2_000, "informed", |sim| sim.informed() == 4);
     let learned = sim.latest().and_then(|watch| watch.learned(3)).expect("the node has the write");
     assert!(learned.at.since(lag) >= ms(210), "{:?}", learned.at.since(lag));
-    assert!(counted(&sim, 40));
+    assert!(counter_is(&sim, 40));
     run_for(&mut sim, 20_000);
     assert!(all_alive(&sim), "a slow node must stay alive");
     apply(&mut sim, Act::Slow { node: 3, delay_us: Duration::ZERO });
@@ -58,7 +58,7 @@ fn paused_node_resumes_with_its_data_and_catches_up() {
         assert_ne!(status_at(&sim, 1, 5), Some(Status::Alive), "seed {seed}: the pause must be detected");
         apply(&mut sim, Act::Resume { node: 5 });
         assert_eq!(sim.apply(Act::Resume { node: 5 }), Err(ActError::NotPaused(5)));
-        within(&mut sim, 10_000, "counted", |sim| counted(sim, 21));
+        within(&mut sim, 10_000, "counted", |sim| counter_is(sim, 21));
         within(&mut sim, 20_000, "alive", all_alive);
     }
 }
@@ -75,7 +75,7 @@ fn crash_of_a_paused_node_drops_its_queued_frames() {
     assert!(sim.totals().lost > lost, "unread frames must be counted as lost");
     apply(&mut sim, Act::Restart { node: 2, data: true, moved: false });
     assert!(!sim.node(2).paused);
-    within(&mut sim, 10_000, "counted", |sim| counted(sim, 10));
+    within(&mut sim, 10_000, "counted", |sim| counter_is(sim, 10));
     within(&mut sim, 10_000, "quiet", |sim| !sim.owes_payload());
 }
 
@@ -126,7 +126,7 @@ fn churn_with_persistent_data_loses_no_writes() {
         }
         assert!(least <= 8, "seed {seed}: at least {least} were up all the time");
         assert_eq!(sim.up(), 10, "seed {seed}: all are back at the end");
-        within(&mut sim, 20_000, "counted", |sim| counted(sim, sum));
+        within(&mut sim, 20_000, "counted", |sim| counter_is(sim, sum));
         within(&mut sim, 30_000, "alive", all_alive);
         within(&mut sim, 10_000, "converged", Sim::is_converged);
     }

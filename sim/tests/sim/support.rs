@@ -71,12 +71,12 @@ pub(crate) fn at(millis: u64) -> Instant {
     Instant::ZERO + ms(millis)
 }
 
-/// Increments the counter that [`counted`] reads.
+/// Increments the counter that [`counter_is`] reads.
 pub(crate) fn increment(sim: &mut Sim, node: u32) {
     apply(sim, Act::Increment { node, key: "n".into(), by: 1 });
 }
 
-pub(crate) fn counted(sim: &Sim, sum: i64) -> bool {
+pub(crate) fn counter_is(sim: &Sim, sum: i64) -> bool {
     let key = Key::new("n").expect("a literal that is a valid key");
     engines(sim).all(|engine| engine.state().counter(&key) == Some(sum))
 }

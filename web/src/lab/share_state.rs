@@ -17,7 +17,8 @@ pub(super) struct Sharing {
     pub(super) tracing: bool,
     /// The error message, if the last attempt to download an exported file failed.
     pub(super) download_error: Option<AttrValue>,
-    pub(super) copied: Option<Copied>,
+    /// The result of the latest copy to the clipboard.
+    pub(super) last_copy: Option<Copied>,
     /// The worker that replays the simulation to compute its event trace and the hash of that trace. It is
     /// terminated when the share dialog closes.
     pub(super) background: Option<Background>,

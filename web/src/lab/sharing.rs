@@ -43,7 +43,7 @@ impl Lab {
                     files::select_text(copied.field);
                 }
                 if let Some(sharing) = &mut self.sharing {
-                    sharing.copied = Some(copied);
+                    sharing.last_copy = Some(copied);
                 }
             }
         }
@@ -200,7 +200,7 @@ fn link_part(sharing: &Sharing, now_us: u64, on: &Callback<Intent>) -> Html {
         return html! { <Notice tone={Tone::Warn} title="Cannot create a link" testid="linkless">{ format!("{why} {SEND_A_FILE}") }</Notice> };
     }
     let acts = sharing.record.as_ref().map_or(0, |record| record.log.len());
-    let link = field(LINK_ID, "Link", &sharing.link, "copy-link", sharing.copied, on);
+    let link = field(LINK_ID, "Link", &sharing.link, "copy-link", sharing.last_copy, on);
     section("Link to this run", &link_description(acts, now_us), Html::from_iter([link, length(sharing)]))
 }
 
@@ -208,7 +208,7 @@ fn command_part(sharing: &Sharing, command: String, on: &Callback<Intent>) -> Ht
     let hint = "The scenario file contains the run up to this time. The command replays it, checks all \
         properties, and prints the same trace hash as shown here. You can also drop the file on the \
         dashboard to open it.";
-    let command = field(COMMAND_ID, "Command", &command.into(), "copy-command", sharing.copied, on);
+    let command = field(COMMAND_ID, "Command", &command.into(), "copy-command", sharing.last_copy, on);
     let file = offers(
         &[(Export::Scenario, "Scenario file", "save-scenario", sharing.unavailable_reason())],
         None,

@@ -52,7 +52,8 @@ pub(super) const ADDRESS_ID: &str = "live-address";
 pub(super) struct Sharing {
     /// The error of the latest export, if it failed.
     pub error: Option<AttrValue>,
-    pub copied: Option<Copied>,
+    /// The result of the latest copy to the clipboard.
+    pub last_copy: Option<Copied>,
 }
 
 #[derive(Clone, Debug, PartialEq, Properties)]

@@ -40,7 +40,7 @@ impl Live {
             files::select_text(copied.field);
         }
         if let Some(sharing) = &mut self.sharing {
-            sharing.copied = Some(copied);
+            sharing.last_copy = Some(copied);
         }
     }
 
@@ -150,7 +150,7 @@ impl Live {
             "Link",
             &page::address_with(&self.link.href()).into(),
             "copy-link",
-            sharing.copied,
+            sharing.last_copy,
             &on,
         );
         html! {

@@ -128,11 +128,11 @@ pub(crate) fn timers(engine: &Engine<Store>, now: Instant) -> Timers {
 /// Groups the other running nodes by the membership status that they report for the node in `view`.
 pub(crate) fn peer_views(sim: &Sim, view: &NodeView<'_>) -> Vec<StatusGroup> {
     let believers = sim.iter().filter(|other| other.index != view.index);
-    counted(believers.filter_map(|other| Some((other.id, other.engine?.members().status(view.id)))))
+    group_by_status(believers.filter_map(|other| Some((other.id, other.engine?.members().status(view.id)))))
 }
 
 /// Groups nodes by the status that they report for one member, largest group first.
-pub(crate) fn counted<'a>(
+pub(crate) fn group_by_status<'a>(
     member_statuses: impl Iterator<Item = (&'a NodeId, Option<Status>)>,
 ) -> Vec<StatusGroup> {
     let mut peer_views: Vec<StatusGroup> = Vec::new();
@@ -169,7 +169,7 @@ mod tests {
             4 | 5 => Some(Status::Suspect),
             _ => Some(Status::Alive),
         };
-        let peer_views = counted(names.iter().enumerate().map(|(at, name)| (name, status(at))));
+        let peer_views = group_by_status(names.iter().enumerate().map(|(at, name)| (name, status(at))));
         let counts: Vec<_> = peer_views.iter().map(|is| (is.status, is.count, is.names.len())).collect();
         let expected = [(Some(Status::Alive), 17, NAMES_MAX), (Some(Status::Suspect), 2, 2), (None, 1, 1)];
         assert_eq!(counts, expected);

@@ -22,8 +22,7 @@ struct Draft {
     setup: Setup,
     /// The log filter, or `None` if the node does not allow changing it.
     log: Option<String>,
-    /// Whether the user edited the log filter. It is sent only if edited, because a member that cannot change
-    /// it rejects the whole request.
+    /// Whether the user edited the log filter.
     is_log_edited: bool,
     everywhere: bool,
 }
@@ -57,7 +56,10 @@ impl Draft {
         let current = serde_json::to_value(before.tuning).expect("serialising the tuning should not fail");
         let mut changes = Map::new();
         for ((name, value), (_, old)) in self.values().into_iter().zip(before.values()) {
-            if value != old || (name == "log" && self.is_log_edited && self.everywhere) {
+            // Other members may have other settings, so they also receive the unchanged ones. The log filter is
+            // included only after an edit, because a member that cannot change it rejects the whole request.
+            let shares_log_filter = name == "log" && self.is_log_edited && self.everywhere;
+            if value != old || shares_log_filter {
                 changes.insert(name.to_owned(), value?);
             } else if let Some(value) = current.get(name)
                 && self.everywhere

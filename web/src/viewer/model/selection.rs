@@ -10,17 +10,20 @@ impl Viewer {
     /// Selects a node, or clears the selection.
     pub(crate) fn select(&mut self, node: Option<u32>) -> Vec<Command> {
         self.selection.node = node.filter(|node| *node < self.nodes());
-        self.display.member_statuses &= self.selection.node.is_some();
         self.selection.message = None;
         self.selection.message_line = None;
         if self.display.filter.node.is_some() {
             self.display.filter.node = self.selection.node.and_then(|node| self.name(node));
         }
-        self.display.side = match self.display.side {
-            _ if self.selection.node.is_some() => Side::Chosen,
-            Side::Chosen => Side::Home,
-            side => side,
-        };
+        if self.selection.node.is_some() {
+            self.display.side = Side::Chosen;
+        } else {
+            // The member statuses and the inspector both describe the selected node.
+            self.display.member_statuses = false;
+            if self.display.side == Side::Chosen {
+                self.display.side = Side::Home;
+            }
+        }
         self.request_report()
     }
 

@@ -112,10 +112,11 @@ pub(super) struct Cluster {
     pub(super) nodes: Vec<RecordedNode>,
     pub(super) groups: Vec<u8>,
     cut_at_us: Option<u64>,
-    cuts: BTreeSet<(u32, u32)>,
+    /// The pairs of sender and receiver between which traffic is blocked.
+    blocked_directions: BTreeSet<(u32, u32)>,
     /// The number of node pairs between which traffic is blocked in at least one direction.
     paths_cut: u32,
-    cuts_unkept: u64,
+    omitted_cut_count: u64,
     pub(super) totals: Totals,
     /// The number of delivered messages of the kinds that can carry writes.
     pub(super) payload_delivered: u64,
@@ -145,9 +146,9 @@ impl Cluster {
             roster: Rc::clone(roster),
             groups: Vec::new(),
             cut_at_us: None,
-            cuts: BTreeSet::new(),
+            blocked_directions: BTreeSet::new(),
             paths_cut: 0,
-            cuts_unkept: 0,
+            omitted_cut_count: 0,
             totals: Totals::default(),
             payload_delivered: 0,
         }
@@ -193,27 +194,27 @@ impl Cluster {
         let of = |node: &RecordedNode| {
             4 + node.links.len() + node.throttled_us.len() + node.keys.len() + node.member_statuses.len()
         };
-        self.nodes.iter().map(of).sum::<usize>() + self.cuts.len()
+        self.nodes.iter().map(of).sum::<usize>() + self.blocked_directions.len()
     }
 
     /// Returns the number of (sender, receiver) pairs with blocked traffic that were not stored because the
     /// limit `CUTS_MAX` was reached.
-    pub(super) fn cuts_unkept(&self) -> u64 {
-        self.cuts_unkept
+    pub(super) fn omitted_cut_count(&self) -> u64 {
+        self.omitted_cut_count
     }
 
     fn cut(&mut self, from: u32, to: u32) {
-        if self.cuts.len() < CUTS_MAX {
-            if self.cuts.insert((from, to)) && !self.cuts.contains(&(to, from)) {
+        if self.blocked_directions.len() < CUTS_MAX {
+            if self.blocked_directions.insert((from, to)) && !self.blocked_directions.contains(&(to, from)) {
                 self.paths_cut += 1;
             }
-        } else if !self.cuts.contains(&(from, to)) {
-            self.cuts_unkept += 1;
+        } else if !self.blocked_directions.contains(&(from, to)) {
+            self.omitted_cut_count += 1;
         }
     }
 
     fn restore_path(&mut self, a: u32, b: u32) {
-        let cut = [(a, b), (b, a)].map(|transfer| self.cuts.remove(&transfer));
+        let cut = [(a, b), (b, a)].map(|transfer| self.blocked_directions.remove(&transfer));
         self.paths_cut -= u32::from(cut != [false, false]);
     }
 
@@ -228,25 +229,27 @@ impl Cluster {
     }
 
     pub(super) fn paths(&self) -> impl Iterator<Item = Path> {
-        cut_paths(self.cuts.iter().copied(), |from, to| self.cuts.contains(&(from, to)))
+        cut_paths(self.blocked_directions.iter().copied(), |from, to| {
+            self.blocked_directions.contains(&(from, to))
+        })
     }
 
     /// Returns the nodes that `node` cannot send to because of a fault on the link between the two. Network
     /// partitions are not considered.
     pub(super) fn cut_from(&self, node: u32) -> impl Iterator<Item = u32> {
-        self.cuts.range((node, 0)..=(node, u32::MAX)).map(|(_, to)| *to)
+        self.blocked_directions.range((node, 0)..=(node, u32::MAX)).map(|(_, to)| *to)
     }
 
     /// Returns the nodes that cannot send to `node` because of a fault on the link between the two. Network
     /// partitions are not considered.
     pub(super) fn cut_to(&self, node: u32) -> impl Iterator<Item = u32> {
-        (0..self.nodes.len() as u32).filter(move |from| self.cuts.contains(&(*from, node)))
+        (0..self.nodes.len() as u32).filter(move |from| self.blocked_directions.contains(&(*from, node)))
     }
 
     /// Returns `true` if messages from `from` to `to` are blocked.
     pub(super) fn blocks(&self, from: u32, to: u32) -> bool {
         let group = |node: u32| self.groups.get(node as usize);
-        group(from) != group(to) || self.cuts.contains(&(from, to))
+        group(from) != group(to) || self.blocked_directions.contains(&(from, to))
     }
 
     pub(super) fn up(&self) -> u32 {
@@ -331,7 +334,7 @@ impl Cluster {
 
     fn heal(&mut self) {
         self.groups.clear();
-        self.cuts.clear();
+        self.blocked_directions.clear();
         self.paths_cut = 0;
         self.cut_at_us = None;
     }

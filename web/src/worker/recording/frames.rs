@@ -7,7 +7,7 @@ use super::missing_write;
 use super::replication::{Coverage, Receipt, TrackedWrite};
 use crate::draw::nodes::WriteState;
 use crate::protocol::Record;
-use crate::protocol::diagnostics::{StatusGroup, counted};
+use crate::protocol::diagnostics::{StatusGroup, group_by_status};
 use crate::protocol::paths::{NameList, NodeFaults, PATHS_MAX};
 use crate::protocol::{
     Arrival, Branch, BranchData, Detail, EntryLine, Flight, Frame, Hop, HopMessage, MATRIX_NODES_MAX,
@@ -270,7 +270,7 @@ impl Recording {
     fn peer_views(&self, node: u32) -> Vec<StatusGroup> {
         let observers =
             (0..self.roster.names.len() as u32).filter(|who| *who != node && self.is_recorded_now(*who));
-        counted(
+        group_by_status(
             observers.map(|who| (&self.roster.names[who as usize], self.cluster.member_status(who, node))),
         )
     }

@@ -189,10 +189,10 @@ impl Recording {
         let incident_us = recording.summary.incidents.last().map(|incident| incident.at_us);
         let write_us = recording.writes().last().map(|write| write.at_us.saturating_sub(BEFORE_WRITE_US));
         recording.summary.initial_position_us = incident_us.or(write_us).unwrap_or(0);
-        let events_at_discard = recording.cluster.cuts_unkept();
-        if events_at_discard > 0 {
+        let omitted_cut_count = recording.cluster.omitted_cut_count();
+        if omitted_cut_count > 0 {
             recording.summary.gaps.push(format!(
-                "{events_at_discard} blocked paths beyond the limit of {CUTS_MAX} are omitted, so the network \
+                "{omitted_cut_count} blocked paths beyond the limit of {CUTS_MAX} are omitted, so the network \
                  may appear to heal early."
             ));
         }

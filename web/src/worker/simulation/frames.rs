@@ -59,7 +59,7 @@ pub(super) fn frame(timeline: &mut Timeline, options: &ReportOptions) -> Frame {
         now_us: run.now_us(),
         next_us: sim.next_at().map(Instant::as_micros),
         took_us: 0,
-        marks: sim.iter().map(|view| mark(run, &view, watch)).collect(),
+        marks: sim.iter().map(|view| node_mark(run, &view, watch)).collect(),
         active_members: active_members(sim),
         groups: run.groups.clone(),
         paths: paths(sim, &cut),
@@ -160,7 +160,7 @@ fn state(run: &Run, view: &NodeView<'_>) -> NodeState {
     }
 }
 
-fn mark(run: &Run, view: &NodeView<'_>, watch: Option<&Watch>) -> Mark {
+fn node_mark(run: &Run, view: &NodeView<'_>, watch: Option<&Watch>) -> Mark {
     let informed = watch.is_some_and(|watch| watch.learned(view.index).is_some());
     Mark { state: state(run, view), write: informed.into() }
 }
@@ -258,7 +258,7 @@ pub(crate) fn most_suspected(by: &[u32]) -> Option<(u32, u32)> {
 }
 
 fn row(run: &Run, view: &NodeView<'_>, watch: Option<&Watch>, suspected_by: u32) -> Row {
-    let Mark { state, write } = mark(run, view, watch);
+    let Mark { state, write } = node_mark(run, view, watch);
     let of = |read: fn(&Engine<Store>) -> u64| view.engine.map_or(0, read);
     Row {
         node: view.index,
