@@ -1,6 +1,6 @@
 //! The service types of version 0.1, which describe an instance without its ID and its later fields.
 //!
-//! Nodes and the dashboard use the types in `instances`, and convert them only for released callers.
+//! Nodes and the dashboard use the types in `instances`, and convert them only for callers of the 0.1 API.
 
 use crate::http::MemberView;
 use crate::instances::{Catalog, InstanceView};

@@ -156,7 +156,7 @@ impl From<ServiceView> for InstanceView {
     }
 }
 
-/// Deserialises instances, and supplies the IDs that a released node omits.
+/// Deserialises instances, and supplies the IDs that a 0.1 node omits.
 fn read_instances<'de, D: Deserializer<'de>>(d: D) -> Result<Vec<InstanceView>, D::Error> {
     let mut instances = Vec::<InstanceView>::deserialize(d)?;
     for instance in instances.iter_mut().filter(|instance| instance.id.is_empty()) {

@@ -98,7 +98,7 @@ impl<S: State> Engine<S> {
         self.set_tags(tags, self.now).expect("the tags leave room for the hubs");
     }
 
-    /// Checks the `Hello` of a peer before this node sends its own. A released node that has seen this node's `Hello`
+    /// Checks the `Hello` of a peer before this node sends its own. A 0.1 or 0.2 node that has seen this node's `Hello`
     /// would suspect it when the link closes.
     pub(super) fn check_peer_can_be_hub(&mut self, peer: &Member, features: u64) -> Result<(), Refusal> {
         let Some(uplinks) = &mut self.uplinks else { return Ok(()) };

@@ -40,7 +40,7 @@ pub(crate) type Instances = Map<String, Arc<Instance>>;
 
 /// Returns `true` if metadata with this version summarises a list.
 ///
-/// The mark is part of the version because released nodes drop unknown fields when they relay a record.
+/// The mark is part of the version because 0.1 nodes drop unknown fields when they relay a record.
 pub(crate) fn version_has_instance_list(version: u64) -> bool {
     version >= MARKED_MIN && version.is_multiple_of(MARKED_STEP)
 }

@@ -227,7 +227,7 @@ impl InstanceLists {
             };
             member.status.is_active() && (member.generation, reached) < (*generation, *version)
         };
-        // Released nodes send no targets, but they relay the records that reveal a list.
+        // 0.1 nodes send no targets, but they relay the records that reveal a list.
         let has_no_list = |id: &NodeId| {
             members.member(id).is_some_and(|member| member.status.is_active() && self.get(member).is_none())
         };

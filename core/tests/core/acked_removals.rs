@@ -29,7 +29,7 @@ fn delete(net: &mut Net, at: &str) -> bool {
     net.command(at, |engine, now| engine.delete(&key(), now))
 }
 
-/// Requests `count` acknowledgements and returns the result. Like a driver, it polls released peers.
+/// Requests `count` acknowledgements and returns the result. Like a driver, it polls 0.1 peers.
 fn acks(net: &mut Net, at: &str, count: u32) -> u32 {
     net.command(at, |engine, now| engine.request_acks(count, now));
     let mut queries = BTreeSet::new();
@@ -134,9 +134,9 @@ fn add_of_a_present_element_and_increment_by_zero_need_new_acknowledgements() {
 
 #[test]
 fn write_that_was_lost_with_its_node_does_not_block_acknowledgements() {
-    for released in [vec![], vec![id("c")]] {
+    for nodes_on_0_1 in [vec![], vec![id("c")]] {
         let mut net = Net::joined(&NAMES[..3], Tuning::default());
-        net.released.extend(released);
+        net.nodes_on_0_1.extend(nodes_on_0_1);
         net.break_links("c");
         add(&mut net, "b", 1);
         net.run(Duration::from_secs(5));
@@ -160,7 +160,7 @@ fn acknowledging_peers_never_return_removed_data_under_random_faults() {
         let limits = if rng.below(2) == 0 { Limits::default() } else { short_retention() };
         let mut net = Net::joined_with(&NAMES, Tuning::default(), limits);
         if rng.below(3) == 0 {
-            net.released.insert(id("e"));
+            net.nodes_on_0_1.insert(id("e"));
             net.break_links("e");
         }
         let kind = Kind::ALL[rng.below(4) as usize];

@@ -172,7 +172,7 @@ fn write_after_a_snapshot_restore_is_not_confused_with_an_earlier_write() {
 #[test]
 fn released_peer_is_queried_through_the_driver() {
     let mut net = Net::empty();
-    net.released.insert(id("old"));
+    net.nodes_on_0_1.insert(id("old"));
     net.start(config("a", &[], Tuning::default()), 1);
     net.start(config("old", &["a"], Tuning::default()), 1);
     net.run(Duration::from_secs(3));

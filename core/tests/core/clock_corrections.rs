@@ -161,7 +161,7 @@ fn thousands_of_values_return() {
 #[test]
 fn value_returns_from_a_released_peer() {
     let mut net = cluster(DAY, HOUR);
-    net.released.insert(id("hub"));
+    net.nodes_on_0_1.insert(id("hub"));
     restart_board_without_hub(&mut net);
     reconnect(&mut net);
     assert_lease(&net, true);

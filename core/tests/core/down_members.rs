@@ -81,7 +81,7 @@ fn node_that_missed_the_removal_of_a_dead_member_removes_it_too() {
 fn down_records_are_not_repeated_to_equal_or_released_peers() {
     let mut net = Net::joined(&["a", "b", "c"], Tuning::default());
     register_and_kill(&mut net, "c");
-    net.released.insert(id("old"));
+    net.nodes_on_0_1.insert(id("old"));
     net.start(config("old", &["a"], Tuning::default()), 1);
     net.run(Duration::from_secs(10));
     let received =
@@ -91,10 +91,10 @@ fn down_records_are_not_repeated_to_equal_or_released_peers() {
     assert_eq!(received(&net), before);
 }
 
-/// Returns a cluster of a hub, an outbound-only node and a released node.
+/// Returns a cluster of a hub, an outbound-only node and a 0.1 node.
 fn cluster_with_a_site() -> Net {
     let mut net = Net::joined(&["hub"], Tuning::default());
-    net.released.insert(id("old"));
+    net.nodes_on_0_1.insert(id("old"));
     net.start(config("old", &["hub"], Tuning::default()), 1);
     let config = config("site", &["hub"], Tuning::default());
     let store = Store::new(id("site"), config.generation);
@@ -115,7 +115,7 @@ fn dead_outbound_only_member_stays_down_although_a_released_node_marks_it_as_lef
     let mut net = cluster_with_a_site();
     register_and_kill(&mut net, "site");
     net.run(Duration::from_secs(10));
-    // A real released node broadcasts such a record automatically.
+    // A real 0.1 node broadcasts such a record automatically.
     net.command("old", |engine, now| engine.forget(&id("site"), now)).expect("the member is down");
     net.start(config("new", &["old"], Tuning::default()), 1);
     net.run(Duration::from_secs(20));

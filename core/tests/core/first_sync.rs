@@ -188,7 +188,7 @@ fn deficit_survives_a_restart_until_the_loss_is_accepted() {
 #[test]
 fn deficit_is_tracked_with_a_source_of_an_earlier_release() {
     let mut net = filled(&["a"], paced(), KEYS);
-    net.released.insert(crate::net::id("a"));
+    net.nodes_on_0_1.insert(crate::net::id("a"));
     join(&mut net, "b", "a", paced());
     net.cut(&["a"], &["b"]);
     net.run(Duration::from_secs(20));

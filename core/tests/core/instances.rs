@@ -57,7 +57,8 @@ fn is_replicated(net: &Net, of: &str) -> bool {
     let metadata =
         |engine: &Engine<Store>| engine.members().member(&id(of)).map(|member| member.metadata.clone());
     net.engines.iter().all(|(at, engine)| {
-        metadata(engine) == metadata(net.engine(of)) && (net.released.contains(at) || seen(engine, of) == own)
+        metadata(engine) == metadata(net.engine(of))
+            && (net.nodes_on_0_1.contains(at) || seen(engine, of) == own)
     })
 }
 
@@ -348,7 +349,7 @@ fn node_is_not_ready_until_it_has_all_instances() {
 #[test]
 fn released_nodes_see_the_healthiest_instance_and_do_not_erase_the_others() {
     let mut net = Net::joined(&[], Tuning::default());
-    net.released.insert(id("old"));
+    net.nodes_on_0_1.insert(id("old"));
     for name in ["old", "b", "c"] {
         net.start(config(name, &["old"], Tuning::default()), 1);
     }
@@ -363,7 +364,7 @@ fn released_nodes_see_the_healthiest_instance_and_do_not_erase_the_others() {
     set_health(&mut net, "b", "shop:1", Health::Down, "");
     assert_eq!(ports(&net), [1, 2]);
 
-    // This node learns of `b` only through the released node.
+    // This node learns of `b` only through the 0.1 node.
     net.cut(&["d"], &["b", "c"]);
     net.start(config("d", &["old"], Tuning::default()), 1);
     net.run(Duration::from_secs(3));

@@ -59,7 +59,7 @@ pub(crate) struct Net<S: State = Store> {
     /// Ordered pairs of nodes between which a firewall rejects new connections.
     pub(crate) rejected: BTreeSet<(NodeId, NodeId)>,
     /// Nodes that use only the wire features of version 0.1.0.
-    pub(crate) released: BTreeSet<NodeId>,
+    pub(crate) nodes_on_0_1: BTreeSet<NodeId>,
     links: BTreeMap<End, End>,
     /// The frames sent on each open link whose other end is controlled by the test.
     pub(crate) heard: BTreeMap<End, Vec<Bytes>>,
@@ -135,7 +135,7 @@ impl<S: State> Net<S> {
             cuts: BTreeSet::new(),
             refused: BTreeSet::new(),
             rejected: BTreeSet::new(),
-            released: BTreeSet::new(),
+            nodes_on_0_1: BTreeSet::new(),
             links: BTreeMap::new(),
             heard: BTreeMap::new(),
             accepted: 0,
@@ -289,7 +289,7 @@ impl<S: State> Net<S> {
                     }
                     let peer = self.links.get(&end).cloned();
                     let is_released =
-                        |(peer, _): &End| self.released.contains(peer) || self.released.contains(id);
+                        |(peer, _): &End| self.nodes_on_0_1.contains(peer) || self.nodes_on_0_1.contains(id);
                     let frame =
                         if peer.as_ref().is_some_and(is_released) { self.as_released(&frame) } else { frame };
                     if let Some((peer, link)) = peer

@@ -14,9 +14,9 @@ fn number(value: u32) -> Value {
     Value::text(&value.to_string()).expect("short")
 }
 
-fn joined(released: &[u32]) -> Net {
+fn joined(nodes_on_0_1: &[u32]) -> Net {
     let mut net = Net::empty();
-    net.released = released.iter().map(|at| id(&name(*at))).collect();
+    net.nodes_on_0_1 = nodes_on_0_1.iter().map(|at| id(&name(*at))).collect();
     for at in 0..COUNT {
         let join = if at == 0 { vec![] } else { vec![name(0)] };
         let join: Vec<&str> = join.iter().map(String::as_str).collect();

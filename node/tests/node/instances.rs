@@ -241,11 +241,11 @@ async fn api_returns_labels_in_order_and_remains_readable_by_released_clients() 
     post(&node, json!({"name": "shop", "health": null})).await;
     let list = post(&node, json!({"name": "shop", "id": "b", "labels": labels})).await.json();
     assert_eq!((&list["services"][0]["labels"], &list["services"][1]["id"]), (&labels, &json!("shop")));
-    assert_eq!(serde_json::from_value::<ServiceList>(list).expect("the released format").services.len(), 2);
+    assert_eq!(serde_json::from_value::<ServiceList>(list).expect("the 0.1 format").services.len(), 2);
 
     let catalog = node.catalog().await.expect("running");
-    let released: ClusterView = serde_json::from_value(json!(*catalog)).expect("the released format");
-    let read: Catalog = serde_json::from_value(json!(released)).expect("a response of a released node");
+    let released: ClusterView = serde_json::from_value(json!(*catalog)).expect("the 0.1 format");
+    let read: Catalog = serde_json::from_value(json!(released)).expect("a response of a 0.1 node");
     assert_eq!(Vec::from_iter(read.instances.iter().map(|instance| instance.id.as_str())), ["shop", "shop"]);
 
     let mut observer = Client::connect(&node, "/observe", OBSERVE_SUBPROTOCOL).await;

@@ -10,7 +10,7 @@ use std::net::TcpListener;
 const SHOPS: usize = 40;
 
 /// Checks that nodes of version 0.1 see each service, and that current nodes see every instance although they
-/// joined through released nodes.
+/// joined through 0.1 nodes.
 pub(crate) fn released_nodes_relay_instances(released: &Binary, current: &Binary) -> anyhow::Result<String> {
     let data = current.home().join("instances").display().to_string();
     let old = Node::start(released, "svc-old", &[])?;

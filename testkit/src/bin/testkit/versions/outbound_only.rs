@@ -8,10 +8,10 @@ use serde_json::Value;
 use std::thread::sleep;
 use std::time::Duration;
 
-/// Time after the loss of a hub from which a released node must show the outbound-only node as alive.
+/// Time after the loss of a hub from which a 0.1 or 0.2 node must show the outbound-only node as alive.
 const RECOVERY_TIME: Duration = Duration::from_secs(5);
 
-/// Checks that a released node receives the writes and services of an outbound-only node, but is not its hub.
+/// Checks that a 0.1 or 0.2 node receives the writes and services of an outbound-only node, but is not its hub.
 pub(crate) fn released_node_receives_updates(released: &Binary, current: &Binary) -> anyhow::Result<String> {
     // This name sorts first, so the released node suspects the members whose relay is gone.
     let old = Node::start(released, "nat-a", &[])?;

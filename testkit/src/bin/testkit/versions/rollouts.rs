@@ -9,7 +9,7 @@ use std::net::TcpListener;
 const KEY: &str = "pool";
 const ROLLOUT_PATH: &str = "rollouts/pool";
 
-/// Checks that a released node is refused as a participant, relays a rollout between two current nodes, and receives
+/// Checks that a 0.1 or 0.2 node is refused as a participant, relays a rollout between two current nodes, and receives
 /// its commit as an ordinary write.
 pub(crate) fn released_node_relays_a_rollout(released: &Binary, current: &Binary) -> Result<String> {
     let old = Node::start(released, "rollout-old", &["--interval-ms", "200"])?;
