@@ -3,10 +3,9 @@
 //! A restarted node may not know any peer: the first node of a cluster has no seed. For ten minutes, three
 //! other members therefore dial each absent member, independently of the gossip interval.
 
-use super::Membership;
+use super::data::Membership;
 use super::member::{Member, Status};
 use crate::id::NodeId;
-use crate::ordered::Map;
 use crate::time::{Duration, Instant};
 use alloc::vec::Vec;
 
@@ -20,13 +19,6 @@ pub(crate) const DIAL_INTERVAL: Duration = Duration::from_millis(250);
 /// Number of members that dial each absent member. One of them keeps dialling even if the other two are
 /// restarted next.
 const DIALLERS: u32 = 3;
-
-/// When each absent member was first missed, and when this node next dials them.
-#[derive(Debug, Clone, Default)]
-pub(crate) struct AbsentMembers {
-    absent_since: Map<NodeId, Instant>,
-    next_dial_at: Option<Instant>,
-}
 
 impl Membership {
     /// Updates the set of absent members from a changed record.

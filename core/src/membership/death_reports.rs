@@ -9,11 +9,10 @@
 //! back for a while. Only `engine::down_members` passes such a record on, to nodes that do not list the member as
 //! active.
 
-use super::Membership;
+use super::data::Membership;
 use super::detector::RETURNING;
 use super::member::{Member, Status};
 use crate::id::NodeId;
-use crate::ordered::{Map, Set};
 use crate::time::{Duration, Instant};
 use alloc::sync::Arc;
 
@@ -36,17 +35,6 @@ pub(crate) enum DeathReportVerdict {
     Check,
     /// Discard the record.
     Ignore,
-}
-
-/// State for verifying reports that members are down.
-#[derive(Debug, Clone, Default)]
-pub(super) struct DeathReports {
-    /// When each reported member was probed, and the reported record until the probe is resolved.
-    verification_probes: Map<NodeId, (Instant, Option<Member>)>,
-    /// When each member that was down or had left became active again.
-    revived_at: Map<NodeId, Instant>,
-    /// Members that this node marked as down while it was partitioned, and that may be alive.
-    marked_down_while_partitioned: Set<NodeId>,
 }
 
 impl Membership {

@@ -9,29 +9,10 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use serde::{Deserialize, Deserializer, Serialize};
 
-/// Maximum number of instances of one member.
-pub const INSTANCES_MAX: usize = 1_024;
-
-/// Maximum size of one instance, in bytes.
-pub const INSTANCE_BYTES_MAX: usize = 16 * 1024;
-
-/// Maximum total size of one member's instances, in bytes. They are sent to a joining node in one frame.
-pub const INSTANCES_BYTES_MAX: usize = 1024 * 1024;
-
-/// Maximum number of labels of one instance.
-pub const LABELS_MAX: usize = 128;
-
-/// Maximum length of a label, in bytes. A Traefik rule that lists many hosts needs several hundred.
-pub const LABEL_BYTES_MAX: usize = 1_024;
-
-/// Maximum number of tags of one instance. This limit and the next two are Consul's limits for `Meta`.
-pub const INSTANCE_TAGS_MAX: usize = 64;
-
-/// Maximum length of the name of an instance's tag, in bytes.
-pub const TAG_NAME_BYTES_MAX: usize = 128;
-
-/// Maximum length of the value of an instance's tag, in bytes.
-pub const TAG_VALUE_BYTES_MAX: usize = 512;
+pub use super::instance_limits::{
+    INSTANCE_BYTES_MAX, INSTANCE_TAGS_MAX, INSTANCES_BYTES_MAX, INSTANCES_MAX, LABEL_BYTES_MAX, LABELS_MAX,
+    TAG_NAME_BYTES_MAX, TAG_VALUE_BYTES_MAX,
+};
 
 /// Maximum number of tagged addresses of one instance.
 const TAGGED_ADDRESSES_MAX: usize = 64;

@@ -3,7 +3,7 @@
 //! These correspond to Riak Core's node watcher, Serf's tags and Consul's services. Metadata is part of the
 //! member's record, so it is disseminated, merged and purged with that record.
 
-use super::instance::{
+use super::instance_limits::{
     INSTANCE_BYTES_MAX, INSTANCE_TAGS_MAX, INSTANCES_BYTES_MAX, INSTANCES_MAX, LABEL_BYTES_MAX, LABELS_MAX,
     TAG_NAME_BYTES_MAX, TAG_VALUE_BYTES_MAX,
 };

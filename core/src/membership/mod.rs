@@ -2,9 +2,11 @@
 //!
 //! This layer takes the time as an argument and sends no messages.
 
+mod data;
 mod absent;
 mod inactive;
 pub mod instance;
+mod instance_limits;
 mod check;
 pub(crate) mod instance_list;
 mod death_reports;
@@ -24,6 +26,7 @@ mod suspicion;
 
 pub(crate) use absent::{DIAL_INTERVAL, DIAL_PERIOD};
 pub use check::CheckResult;
+pub(crate) use data::Membership;
 pub(crate) use death_reports::DeathReportVerdict;
 pub(crate) use inactive::{InactiveAction, LEAVING_MAX};
 pub use instance::{Instance, TaggedAddress, TtlCheck, Weights};
@@ -36,33 +39,13 @@ pub(crate) use refutation::OwnRecordVerdict;
 use crate::config::{CrashDetection, Tuning};
 use crate::id::{Address, Incarnation, NodeId};
 use crate::time::{Duration, Instant};
-use absent::AbsentMembers;
 use alloc::vec::Vec;
-use death_reports::DeathReports;
+use data::{AbsentMembers, DeathReports, RefusedDials};
 use detector::Detector;
 use inactive::InactiveMembers;
 use list::{MEMBERS_MAX, News};
 use own_metadata::OwnMetadata;
 use redial::Redials;
-use refused::RefusedDials;
-
-/// A node's membership state. The list includes the node itself.
-#[derive(Debug, Clone)]
-pub(crate) struct Membership {
-    own_id: NodeId,
-    list: Members,
-    pub(crate) detector: Detector,
-    inactive: InactiveMembers,
-    pub(crate) redials: Redials,
-    death_reports: DeathReports,
-    absent: AbsentMembers,
-    refused_dials: RefusedDials,
-    pub(crate) crash_detection: CrashDetection,
-    pub(crate) metadata: OwnMetadata,
-    /// The incarnation with which this node refuted another node's claim to its name.
-    name_claim_refuted_with: Option<Incarnation>,
-    last_status_request_target: Option<NodeId>,
-}
 
 impl Membership {
     /// Creates the state for the node `own`, which already knows the members in `list`.
@@ -92,16 +75,6 @@ impl Membership {
             membership.track_status(member, now);
         }
         membership
-    }
-
-    /// Returns the member list.
-    pub(crate) fn list(&self) -> &Members {
-        &self.list
-    }
-
-    /// Returns this node's record.
-    pub(crate) fn own(&self) -> &Member {
-        self.list.member(&self.own_id).expect("a node is always in its own list")
     }
 
     /// Shares a record's memory with other engines in this process.
@@ -157,11 +130,6 @@ impl Membership {
         if !member.status.is_active() {
             self.detector.on_member_inactive(&member.id);
         }
-    }
-
-    /// Returns how long the member has been inactive, or zero if it is active.
-    pub(crate) fn inactive_for(&self, id: &NodeId, now: Instant) -> Duration {
-        self.inactive.inactive_for(id, now)
     }
 
     /// Returns `true` if a received record must be ignored because the member has been purged or is due to

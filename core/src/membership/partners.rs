@@ -1,7 +1,7 @@
 //! Selects the members to contact in a gossip round (random partners, some suspects and one lost member), and
 //! the targets of the next status request.
 
-use super::Membership;
+use super::data::Membership;
 use super::member::{ACCUSERS_MAX, Member, Status};
 use crate::id::NodeId;
 use crate::rng::Rng;

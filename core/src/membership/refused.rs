@@ -6,11 +6,10 @@
 //! the refusal. Members that refuse connections themselves are not expected to confirm it, so the detection
 //! also works if most of a cluster crashes.
 
-use super::Membership;
+use super::data::Membership;
 use super::member::{Member, Status};
 use crate::config::Tuning;
 use crate::id::NodeId;
-use crate::ordered::Map;
 use crate::time::{Duration, Instant};
 use alloc::vec::Vec;
 
@@ -24,10 +23,6 @@ pub(crate) const TRY_EVERY: Duration = Duration::from_millis(225);
 /// Number of members that must confirm the refusal, if that many have survived. A firewall between two
 /// nodes is then not enough.
 pub(crate) const CONFIRMERS: usize = 3;
-
-/// For each member that refuses connections, the time of the first refusal and the time of the next dial.
-#[derive(Debug, Clone, Default)]
-pub(super) struct RefusedDials(pub(super) Map<NodeId, (Instant, Instant)>);
 
 impl Membership {
     /// Returns `true` if a refused connection counts as evidence that the member is down.

@@ -13,7 +13,7 @@
 //! because its machine was suspended, it yields to a node that started later, which is assumed to be its
 //! replacement.
 
-use super::Membership;
+use super::data::Membership;
 use super::member::{Member, Status};
 use crate::config::Tuning;
 use crate::id::Incarnation;
