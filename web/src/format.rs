@@ -31,11 +31,6 @@ pub fn amount(value: f64) -> String {
     }
 }
 
-/// Removes `.0` from a formatted number, for axis labels.
-pub fn mark(text: &str) -> String {
-    text.replace(".0", "")
-}
-
 /// Formats a byte count: `812 B`, `1.2 kB`, `3.4 MB`.
 pub fn bytes(count: u64) -> String {
     match count {
@@ -254,10 +249,6 @@ mod tests {
             assert_eq!(amount(given), expected);
         }
         assert_eq!(amount(f64::NAN), "unknown");
-        assert_eq!(
-            (mark("5.0").as_str(), mark("2.5 kB").as_str(), mark("1.0 kB").as_str()),
-            ("5", "2.5 kB", "1 kB")
-        );
         assert_eq!(group(-1_234_567), "−1,234,567");
         assert_eq!(group(i64::MIN), "−9,223,372,036,854,775,808");
         assert_eq!([812, 1_234, 1_000_000].map(bytes), ["812 B", "1.2 kB", "1.0 MB"]);

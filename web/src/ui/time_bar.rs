@@ -139,6 +139,6 @@ pub fn slider(
     }
 }
 
-pub fn mark(class: &'static str, percent: f64, words: Option<String>) -> Html {
+pub fn time_marker(class: &'static str, percent: f64, words: Option<String>) -> Html {
     html! { <i {class} style={format!("left:{percent:.2}%")}>{ words }</i> }
 }

@@ -2,7 +2,7 @@
 
 use crate::format::span;
 use crate::protocol::recording_summary::Incident;
-use crate::ui::time_bar::mark;
+use crate::ui::time_bar::time_marker;
 use crate::ui::{Button, ButtonKind, IconName};
 use crate::viewer::model::action::ViewAction;
 use crate::viewer::model::zoom::{TimeRange, Zoom};
@@ -21,7 +21,7 @@ const LINE_PX: f64 = 33.0;
 pub fn incident_marks(incidents: &[Incident], range: TimeRange) -> Html {
     let marks = incidents.iter().filter_map(|incident| {
         let class = if incident.is_critical { "mark-incident is-critical" } else { "mark-incident" };
-        Some(mark(class, range.position(incident.at_us)? * 100.0, None))
+        Some(time_marker(class, range.position(incident.at_us)? * 100.0, None))
     });
     marks.collect()
 }

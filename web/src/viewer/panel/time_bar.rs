@@ -5,7 +5,7 @@ use crate::browser::element;
 use crate::draw::hover::Hover;
 use crate::format::{delay, group, hops, zone};
 use crate::protocol::Spread;
-use crate::ui::time_bar::{PlayButton, Step, StepButton, StepControl, TimeBar, mark, slider};
+use crate::ui::time_bar::{PlayButton, Step, StepButton, StepControl, TimeBar, slider, time_marker};
 use crate::ui::{ButtonKind, IconName};
 use crate::viewer::model::action::ViewAction;
 use crate::viewer::model::pace::{SPEED_MAX, SPEED_MIN, speed_words};
@@ -124,7 +124,7 @@ fn chart_with_slider(
             <canvas class="course-canvas" ref={chart} role="img" aria-label={label} data-testid="chart"></canvas>
             { slider("scrubber", shown_us.saturating_sub(range.start_us), range.span_us, step_us, spoken, on_seek) }
             <span class="course-marks" aria-hidden="true">
-                { for forks.into_iter().map(|at| mark("mark-fork", at, None)) }
+                { for forks.into_iter().map(|at| time_marker("mark-fork", at, None)) }
                 { view.recording().map(|recorded| incident_marks(&recorded.incidents, range)) }
             </span>
         </Hover>
