@@ -28,6 +28,7 @@
 pub mod latency;
 pub mod scenario;
 pub mod scenarios;
+mod act_error;
 mod queue;
 mod network;
 mod clock;

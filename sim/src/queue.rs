@@ -1,7 +1,6 @@
 //! The simulator's event queue. Events are ordered by time. At the same time, scenario actions come after all
 //! other events, and remaining ties are broken by insertion order, so the order is always deterministic.
 
-use crate::machine::Timer;
 use rumormill_core::Instant;
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -35,6 +34,33 @@ pub(crate) enum Scheduled {
     Cpu,
     /// A timer of a modelled machine fires.
     Machine { node: u32, timer: Timer },
+}
+
+/// A timer of a machine.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Timer {
+    /// The node reacts to a change of its store, or to a gossip round.
+    Decision,
+    /// The state machine's deadline passes.
+    Deadline,
+    CheckStart,
+    CheckEnd,
+    MarksSaved,
+    Poll {
+        consumer: u32,
+    },
+    CommandEnd {
+        consumer: u32,
+    },
+    /// A time limit or a backoff of the consumer's state machine ends.
+    ConsumerDeadline {
+        consumer: u32,
+    },
+    Symptom {
+        consumer: u32,
+    },
+    /// A node or machine that a value has killed starts again.
+    Restart,
 }
 
 /// The reason why a link terminated, as reported to the node at one of its ends.

@@ -2,8 +2,9 @@
 //!
 //! [`ConsumerState`] makes the decisions, as it does in the binary. Only the files and the command are modelled.
 
-use super::environment::{MachineContext, Timer};
+use super::environment::MachineContext;
 use super::records::MachineEvent;
+use crate::queue::Timer;
 use crate::scenario::{RolloutRule, Symptom};
 use rumormill_core::rollout::consumer::{ConsumerState, Reconnect, Response, Step};
 use rumormill_core::rollout::{self, RolloutId};

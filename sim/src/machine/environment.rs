@@ -1,38 +1,11 @@
 //! The state that all modelled machines share: defects, timers and the log.
 
 use super::records::{MachineEvent, MachineRecord};
-use crate::queue::{EventQueue, Scheduled};
+use crate::queue::{EventQueue, Scheduled, Timer};
 use crate::scenario::{Defect, RolloutRule, ServiceBehaviour, StartOptions};
 use rumormill_core::ordered::Map;
 use rumormill_core::store::Value;
 use rumormill_core::{Duration, Instant};
-
-/// A timer of a machine.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Timer {
-    /// The node reacts to a change of its store, or to a gossip round.
-    Decision,
-    /// The state machine's deadline passes.
-    Deadline,
-    CheckStart,
-    CheckEnd,
-    MarksSaved,
-    Poll {
-        consumer: u32,
-    },
-    CommandEnd {
-        consumer: u32,
-    },
-    /// A time limit or a backoff of the consumer's state machine ends.
-    ConsumerDeadline {
-        consumer: u32,
-    },
-    Symptom {
-        consumer: u32,
-    },
-    /// A node or machine that a value has killed starts again.
-    Restart,
-}
 
 #[derive(Debug, Clone, Default)]
 pub(crate) struct MachineEnvironment {

@@ -7,9 +7,10 @@ mod environment;
 mod consumer;
 mod agent;
 
+pub(crate) use crate::queue::Timer;
 pub(crate) use agent::{LocalFacts, RolloutAgent};
 pub(crate) use consumer::Consumer;
-pub(crate) use environment::{MachineContext, MachineEnvironment, Timer};
+pub(crate) use environment::{MachineContext, MachineEnvironment};
 pub(crate) use records::{MachineEvent, MachineRecord};
 
 use rumormill_core::rollout::RolloutId;

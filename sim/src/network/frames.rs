@@ -2,8 +2,8 @@
 //! and backpressure.
 
 use super::Connections;
+use crate::act_error::ActError;
 use crate::queue::{EventQueue, Scheduled};
-use crate::sim::ActError;
 use bytes::Bytes;
 use rumormill_core::event::Fate;
 use rumormill_core::rng::Rng;

@@ -1,7 +1,7 @@
 //! Input queues of paused and slow processes. Queued inputs of all kinds are handled in arrival order.
 
 use super::Sim;
-use super::acts::ActError;
+use crate::act_error::ActError;
 use crate::host::QueuedInput;
 use crate::queue::Scheduled;
 use rumormill_core::event::{Fate, TraceEvent};

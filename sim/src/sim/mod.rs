@@ -16,7 +16,7 @@ mod machines;
 mod rollouts;
 mod rollout_steps;
 
-pub use acts::ActError;
+pub use crate::act_error::ActError;
 pub use conditions::RefusedCondition;
 pub use contents::Carried;
 use memory::RetainedFrame;
