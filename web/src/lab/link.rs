@@ -2,7 +2,6 @@
 //! encoded separately, so a truncated link still opens the cluster and reports the missing parts.
 
 use crate::format::{group, seconds};
-use crate::lab::model::presets;
 use crate::packed::{pack, unpack};
 use crate::protocol::TimedOperation;
 use crate::route;
@@ -163,16 +162,10 @@ fn decode(run: &str, acts: Option<&str>, at_us: Option<&str>) -> Result<Opened, 
     Ok(Opened { shared, damage_note: lost.join(" ") })
 }
 
-impl Recipe {
-    /// Returns the preset name if this build knows it, otherwise an empty string.
-    pub fn known_preset(&self) -> &'static str {
-        presets::find(&self.preset).map_or("", |preset| preset.name)
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::lab::model::presets;
     use crate::protocol::Operation;
     use crate::setup::Field;
     use rumormill_core::{Duration, LimiterConfig, Mode, Strategy, Tuning};

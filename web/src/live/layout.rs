@@ -2,13 +2,13 @@
 
 use super::component::{ActionError, CONTENT_ID, FailoverNotice, Live};
 use super::dial::token::Claims;
-use super::member::BrowserNodePanel;
 use super::model::labels::Severity;
 use super::model::link::Tab;
 use super::model::members;
 use super::model::state::View;
 use super::model::summary::{Summary, partition_warning};
 use super::msg::{Dismissal, Modal, Msg};
+use super::panel::browser_node::BrowserNodePanel;
 use super::panel::cells::tone;
 use super::panel::configure::Configure;
 use super::panel::connect::{address_form, node_selector, welcome};

@@ -36,7 +36,7 @@ impl Simulation {
         } else {
             LinkNote::Partly(damage_note)
         });
-        self.origin.preset = shared.recipe.known_preset();
+        self.origin.preset = presets::find(&shared.recipe.preset).map_or("", |preset| preset.name);
         self.origin.own_name = OWN.to_owned();
         self.settings.changed =
             presets::find(self.origin.preset).is_some_and(|preset| preset.setup != shared.recipe.setup);

@@ -15,7 +15,7 @@ use crate::protocol::{
     ReportOptions, Row, Spread, Suspect, Text, ViewData, ViewRequest, WriteLine,
 };
 use crate::worker::recording::playback::Recording;
-use crate::worker::simulation::frames::{FLIGHTS_MAX, STATUSES, most_suspected};
+use crate::worker::reporting::{FLIGHTS_MAX, STATUSES, most_suspected};
 use rumormill_core::store::Kind;
 use rumormill_core::{Generation, Incarnation, LimiterConfig, Status};
 

@@ -6,7 +6,7 @@ use crate::draw::nodes::WriteState;
 use crate::protocol::NodeState;
 use crate::protocol::diagnostics::{Explanation, Reason};
 use crate::worker::recording::playback::Recording;
-use crate::worker::simulation::missing_write::lost_how;
+use crate::worker::reporting::lost_how;
 use rumormill_core::Status;
 
 /// Explains why `node` lacks `write`. Returns `None` if it has the write or the records are inconclusive.

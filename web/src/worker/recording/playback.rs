@@ -10,7 +10,7 @@ use super::without_facts;
 use crate::protocol::event_text::Line;
 use crate::protocol::recording_summary::{RecordingSummary, format_time};
 use crate::protocol::{Operation, Sample, TimedOperation};
-use crate::worker::simulation::frames::lines;
+use crate::worker::reporting::lines;
 use rumormill_core::event::{Event, TraceEvent, TraceHeader};
 use rumormill_core::ordered::Map;
 use rumormill_core::sort::{sort, sort_by};

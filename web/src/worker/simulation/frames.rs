@@ -3,35 +3,22 @@
 //! for particular visualisations is built in `view_data`.
 
 use crate::protocol::diagnostics;
-use crate::protocol::event_text::{self, Line, Topic};
 use crate::protocol::paths::{NameList, NodeFaults, PATHS_MAX, Path, PathState, cut_paths};
 use crate::protocol::{
     Arrival, BranchData, Detail, ENTRIES_SHOWN_MAX, EntryLine, Frame, MEMBERS_SHOWN_MAX, Mark, MemberLine,
     NodeInternals, NodeState, ReportOptions, Row, Spread, Suspect, Text, Totals,
 };
-use crate::reserved::{changes_reserved_key, is_reserved, visible_key_count};
+use crate::reserved::{is_reserved, visible_key_count};
 use crate::worker::recording::without_facts::request_of;
+use crate::worker::reporting::{FLIGHTS_MAX, STATUSES, lines, most_suspected};
 use crate::worker::simulation::missing_write;
 use crate::worker::simulation::run::Run;
 use crate::worker::simulation::timeline::Timeline;
 use crate::worker::simulation::view_data;
 use rumormill_core::ordered::Set;
-use rumormill_core::store::ChangeCause;
 use rumormill_core::store::{Entry, Reading};
-use rumormill_core::{Engine, Instant, Member, State, Status, Store, TraceRecord};
+use rumormill_core::{Engine, Instant, Member, State, Status, Store};
 use rumormill_sim::{Latency, NodeView, Sim, Watch};
-
-/// Maximum number of event log lines per report. `HIGHLIGHTS_MAX` applies to each highlighted topic, and
-/// `PLAIN_MAX` to all other topics together.
-const HIGHLIGHTS_MAX: usize = 200;
-const PLAIN_MAX: usize = 150;
-
-/// Maximum number of in-flight messages that the cluster diagram draws, to limit clutter.
-pub(crate) const FLIGHTS_MAX: usize = 4_000;
-
-/// The member statuses, in the order in which [`NodeInternals::status_counts`] counts them.
-pub(crate) const STATUSES: [Status; 6] =
-    [Status::Alive, Status::Joining, Status::Suspect, Status::Down, Status::Leaving, Status::Left];
 
 /// Builds a `Frame` of the cluster's current state, with the optional data that `options` requests.
 pub(super) fn frame(timeline: &mut Timeline, options: &ReportOptions) -> Frame {
@@ -122,29 +109,6 @@ fn text(timeline: &mut Timeline, options: &ReportOptions) -> Text {
         view_data: view_data::view_data(sim, options),
         message: options.message.and_then(|id| view_data::message(sim, id)).map(Box::new),
     }
-}
-
-/// Formats the newest trace records as event log lines, oldest first. Each highlighted topic has its own
-/// limit, so that frequent message events cannot displace it. `cause` returns why the record with a given
-/// index changed a key.
-pub(crate) fn lines(records: &[TraceRecord], cause: &dyn Fn(usize) -> Option<ChangeCause>) -> Vec<Line> {
-    let mut plain = PLAIN_MAX;
-    let mut highlights = [HIGHLIGHTS_MAX; Topic::ALL.len()];
-    let mut kept: Vec<(usize, &TraceRecord)> = records
-        .iter()
-        .enumerate()
-        .rev()
-        .filter(|(_, record)| !changes_reserved_key(record))
-        .filter(|(_, record)| {
-            let topic = event_text::topic(&record.event);
-            let room = if topic.is_highlight() { &mut highlights[topic as usize] } else { &mut plain };
-            let fits = *room > 0;
-            *room -= usize::from(fits);
-            fits
-        })
-        .collect();
-    kept.reverse();
-    kept.into_iter().map(|(index, record)| event_text::line_with_cause(record, cause(index))).collect()
 }
 
 fn state(run: &Run, view: &NodeView<'_>) -> NodeState {
@@ -248,13 +212,6 @@ fn suspicion_counts(sim: &Sim) -> Vec<u32> {
         by[node as usize] += 1;
     }
     by
-}
-
-/// Returns the index and value of the highest suspicion count in `by`, or `None` if no node is suspected. The
-/// lowest index wins a tie.
-pub(crate) fn most_suspected(by: &[u32]) -> Option<(u32, u32)> {
-    let most = by.iter().max().copied().filter(|most| *most > 0)?;
-    by.iter().position(|count| *count == most).map(|node| (node as u32, most))
 }
 
 fn row(run: &Run, view: &NodeView<'_>, watch: Option<&Watch>, suspected_by: u32) -> Row {

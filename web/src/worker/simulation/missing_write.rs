@@ -4,6 +4,7 @@
 use crate::draw::layout_rows::parents_over;
 use crate::format::seconds;
 use crate::protocol::diagnostics::{Explanation, Reason};
+use crate::worker::reporting::lost_how;
 use crate::worker::simulation::view_data::links;
 use rumormill_core::event::{Fate, TraceEvent};
 use rumormill_core::{Engine, Instant, MessageKind, Mode, Status, Store, Strategy, TraceRecord};
@@ -55,16 +56,6 @@ pub fn explain(sim: &Sim, loss_log: &LossLog, watch: &Watch, node: u32) -> Optio
     let (reason, because) = case.reason(node, 0);
     let next = case.next(node, reason);
     Some(Explanation { reason, because, next })
-}
-
-/// Returns a phrase that explains why a message was lost, to complete a sentence that starts "The message".
-pub(crate) fn lost_how(fate: Fate) -> &'static str {
-    match fate {
-        Fate::Loss => "was lost to packet loss",
-        Fate::Cut => "was lost to the partition",
-        Fate::Gone => "was lost because the link had closed",
-        Fate::Dropped => "was dropped manually",
-    }
 }
 
 struct Case<'a> {

@@ -1,9 +1,9 @@
 //! Displays the status of this tab's browser node, with the controls to join and leave the cluster.
 
-use super::protocol::MemberStatus;
-use super::tab::BrowserNode;
 use crate::format::{bytes, counted};
 use crate::live::graph::symbols::health_label;
+use crate::live::member::protocol::MemberStatus;
+use crate::live::member::tab::BrowserNode;
 use crate::live::model::members::Health;
 use crate::live::msg::Msg;
 use crate::live::screen::Screen;

@@ -1,6 +1,6 @@
 //! Describes the lost writes that still affect the connected node.
 
-use super::{LostWrites, Tracked, Write};
+use super::lost_writes::{LostWrites, Tracked, Write};
 use crate::format::{counted, listed};
 use crate::live::model::state::View;
 use crate::live::model::values::display_text;

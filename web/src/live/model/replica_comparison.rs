@@ -1,6 +1,6 @@
 //! Compares the members' versions of the selected key with the connected node's.
 
-use super::{Replica, Replicas, Versions};
+use super::replicas::{Replica, Replicas, Versions};
 use crate::live::model::state::View;
 use rumormill_api::MemberView;
 use rumormill_core::Status;

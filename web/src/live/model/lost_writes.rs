@@ -3,8 +3,6 @@
 //! The connected node reports the sequence number of each of its writes, and every node knows up to which
 //! number it has all writes of a writer. After a failover, the dashboard compares the two.
 
-mod warnings;
-
 use rumormill_api::exact::EntryView;
 use rumormill_core::Writer;
 use rumormill_core::ordered::Map;
@@ -15,36 +13,36 @@ use std::collections::VecDeque;
 const WRITES_MAX: usize = 1_000;
 
 #[derive(Debug, Clone)]
-struct Write {
-    sequence: u32,
-    key: String,
+pub(super) struct Write {
+    pub(super) sequence: u32,
+    pub(super) key: String,
     /// The time of the write, in microseconds on the writer's clock.
-    at_us: u64,
+    pub(super) at_us: u64,
     /// The key's entry when the dashboard disconnected from the writer.
-    entry: Option<EntryView>,
+    pub(super) entry: Option<EntryView>,
 }
 
 #[derive(Debug, Clone, Default)]
-struct Tracked {
+pub(super) struct Tracked {
     /// The latest write to each key, oldest first.
-    writes: VecDeque<Write>,
+    pub(super) writes: VecDeque<Write>,
     /// Whether the dashboard has disconnected from the writer.
     is_former: bool,
     /// The sequence number up to which the connected node has all writes, and the time since which it has been
     /// missing some, in milliseconds on the browser's clock.
-    received: Option<ReceivedWrites>,
+    pub(super) received: Option<ReceivedWrites>,
 }
 
 /// The number of a writer's writes on the connected node, and the time of its first response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct ReceivedWrites {
-    count: u32,
-    since_ms: u64,
+pub(super) struct ReceivedWrites {
+    pub(super) count: u32,
+    pub(super) since_ms: u64,
 }
 
 /// The writes of the nodes to which the dashboard has been connected.
 #[derive(Debug, Clone, Default)]
-pub struct LostWrites(Map<Writer, Tracked>);
+pub struct LostWrites(pub(super) Map<Writer, Tracked>);
 
 impl LostWrites {
     /// Records the connected node's own writes among `facts`.

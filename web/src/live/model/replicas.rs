@@ -1,18 +1,16 @@
 //! Determines which members have the connected node's version of the selected key. This module compares the
 //! members' responses; it sends no queries.
 
-mod comparison;
-
 use rumormill_core::ordered::Map;
 use rumormill_core::{Kind, NodeId};
 use std::collections::BTreeMap;
 
 /// Time for which a response stays valid while later queries fail, in milliseconds (a few polls). A busy node
 /// rejects some queries, which implies nothing about the queried member.
-const VALID_FOR_MS: u64 = 5_000;
+pub(super) const VALID_FOR_MS: u64 = 5_000;
 
 /// The version of each kind of value stored under a key.
-type Versions = BTreeMap<Kind, String>;
+pub(super) type Versions = BTreeMap<Kind, String>;
 
 /// A member's copy of the key, compared with the connected node's.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -36,7 +34,7 @@ impl Replica {
 pub struct Replicas {
     pub key: String,
     /// Each member's latest versions, and their arrival time in milliseconds on the browser's clock.
-    responses: Map<NodeId, (u64, Versions)>,
+    pub(super) responses: Map<NodeId, (u64, Versions)>,
     /// Time of the key's latest change on the connected node, in milliseconds on the browser's clock.
     pub changed_ms: u64,
 }
