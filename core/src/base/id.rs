@@ -5,7 +5,9 @@
 use alloc::borrow::Cow;
 use alloc::string::String;
 use alloc::sync::Arc;
+use core::cmp::Ordering;
 use core::fmt;
+use core::hash::{Hash, Hasher};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 
 /// Maximum length of a node name, in bytes. It is small enough for a thousand members to fit in one frame.
@@ -35,8 +37,11 @@ pub enum InvalidName {
 ///
 /// Names are ordered bytewise, so all nodes sort a member list in the same way and derive the same broadcast
 /// tree and ring from it.
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct NodeId(Arc<str>);
+#[derive(Clone)]
+pub struct NodeId {
+    name: Arc<str>,
+    prefix: NamePrefix,
+}
 
 impl NodeId {
     /// Validates `name` and creates a node name from it.
@@ -47,13 +52,74 @@ impl NodeId {
             _ if !name.bytes().all(|b| b.is_ascii_alphanumeric() || b"-_.".contains(&b)) => {
                 Err(InvalidName::Character)
             }
-            _ => Ok(Self(name.into())),
+            _ => Ok(Self { name: name.into(), prefix: NamePrefix::of(name) }),
         }
     }
 
     /// Returns the name as a string slice.
     pub fn as_str(&self) -> &str {
-        &self.0
+        &self.name
+    }
+}
+
+impl PartialEq for NodeId {
+    #[inline]
+    fn eq(&self, other: &Self) -> bool {
+        self.prefix == other.prefix && (self.prefix.is_whole_name() || self.name == other.name)
+    }
+}
+
+impl Eq for NodeId {}
+
+impl PartialOrd for NodeId {
+    #[inline]
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
+
+impl Ord for NodeId {
+    #[inline]
+    fn cmp(&self, other: &Self) -> Ordering {
+        if self.prefix.is_whole_name() || self.prefix != other.prefix {
+            return self.prefix.sort_key().cmp(&other.prefix.sort_key());
+        }
+        self.name.cmp(&other.name)
+    }
+}
+
+impl Hash for NodeId {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        self.name.hash(state);
+    }
+}
+
+/// Length of a [`NamePrefix`]. On 32-bit targets, code size and memory matter more than speed.
+const PREFIX_BYTES: usize = if cfg!(target_pointer_width = "64") { 8 } else { 0 };
+
+/// The start of a name, padded with zero bytes, which no name contains. The engine compares names in every lookup,
+/// and the prefix decides many of those comparisons without a read from the heap.
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct NamePrefix([u8; PREFIX_BYTES]);
+
+impl NamePrefix {
+    fn of(name: &str) -> Self {
+        let mut prefix = [0; PREFIX_BYTES];
+        for (slot, byte) in prefix.iter_mut().zip(name.bytes()) {
+            *slot = byte;
+        }
+        Self(prefix)
+    }
+
+    #[inline]
+    fn is_whole_name(self) -> bool {
+        self.0.last() == Some(&0)
+    }
+
+    /// Returns a number that has the order of the bytes.
+    #[inline]
+    fn sort_key(self) -> u64 {
+        self.0.first_chunk().map_or(0, |bytes| u64::from_be_bytes(*bytes))
     }
 }
 
@@ -96,17 +162,17 @@ macro_rules! text_newtype {
     ($name:ident) => {
         impl fmt::Display for $name {
             fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                f.write_str(&self.0)
+                f.write_str(self.as_str())
             }
         }
         impl fmt::Debug for $name {
             fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                f.write_str(&self.0)
+                f.write_str(self.as_str())
             }
         }
         impl Serialize for $name {
             fn serialize<S: Serializer>(&self, s: S) -> Result<S::Ok, S::Error> {
-                s.serialize_str(&self.0)
+                s.serialize_str(self.as_str())
             }
         }
         impl<'de> Deserialize<'de> for $name {
@@ -207,6 +273,18 @@ pub enum LinkId {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn node_ids_compare_like_their_names() {
+        let names = ["-", "Z", "a", "a-", "b", "abcdefg", "abcdefgh", "abcdefgi", "abcdefgh-", "abcdefghi"];
+        let id = |name| NodeId::new(name).expect("a valid name");
+        for left in names {
+            for right in names {
+                assert_eq!(id(left).cmp(&id(right)), left.cmp(right), "{left} and {right}");
+                assert_eq!(id(left) == id(right), left == right, "{left} and {right}");
+            }
+        }
+    }
 
     #[test]
     fn host_is_extracted_from_address() {

@@ -291,9 +291,18 @@ pub(crate) fn split_range(
         first += 1;
     }
     let distance = |id: &NodeId| Some((ring.position(id)? + count - at) % count);
-    let useful = linked.iter().filter(|id| role(id) == Role::Forwards).filter_map(distance);
-    let mut reach: Vec<u32> =
-        useful.chain([first]).filter(|distance| (first..far).contains(distance)).collect();
+    let mut reach = Vec::new();
+    if first < far {
+        reach.push(first);
+    }
+    for id in linked {
+        if let Some(distance) = distance(id)
+            && (first..far).contains(&distance)
+            && role(id) == Role::Forwards
+        {
+            reach.push(distance);
+        }
+    }
     crate::sort::sort(&mut reach);
     reach.dedup();
     downsample_offsets(&mut reach, far, most);

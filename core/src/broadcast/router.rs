@@ -89,7 +89,7 @@ impl<S: State> Router<'_, S> {
     /// Returns `true` if a connected member does not support range broadcast.
     pub(crate) fn has_peer_without_range_support(&self) -> bool {
         let is_on_ring = |id: &NodeId| self.members.member(id).is_some_and(Member::is_in_tree);
-        self.peers.all().iter().any(|id| is_on_ring(id) && !self.peers.supports_ranges(id))
+        self.peers.all().iter().any(|id| !self.peers.supports_ranges(id) && is_on_ring(id))
     }
 
     /// Returns the members to which this node keeps a link open because it broadcasts to them.

@@ -84,12 +84,10 @@ impl<S: State> Engine<S> {
     pub(super) fn next_timer(&self) -> Option<(Instant, Due)> {
         let expiry = (self.state.deadline(), Due::Expiry);
         let acks = (self.ack_waits.deadline(), Due::Ack);
-        let due = match &self.lifecycle {
-            Lifecycle::Stopped => return None,
+        match &self.lifecycle {
+            Lifecycle::Stopped => None,
             Lifecycle::HandingOff(_) | Lifecycle::Announcing { .. } => {
-                [expiry, (self.lifecycle.deadline(), Due::Departure), acks]
-                    .into_iter()
-                    .min_by_key(timer_sort_key)
+                earliest_timer(&[expiry, (self.lifecycle.deadline(), Due::Departure), acks])
             }
             Lifecycle::Running => {
                 let broadcast = &self.broadcast;
@@ -117,16 +115,15 @@ impl<S: State> Engine<S> {
                     acks,
                     (self.ack_requests.deadline(), Due::Ack),
                 ];
-                all.into_iter().min_by_key(timer_sort_key)
+                earliest_timer(&all)
             }
-        };
-        due.and_then(|(at, what)| Some((at?, what)))
+        }
     }
 }
 
-/// Sort key that orders unset timers last.
-fn timer_sort_key((at, _): &(Option<Instant>, Due)) -> (bool, Option<Instant>) {
-    (at.is_none(), *at)
+/// Returns the earliest of the timers that are set. The first one wins a tie.
+fn earliest_timer(timers: &[(Option<Instant>, Due)]) -> Option<(Instant, Due)> {
+    timers.iter().filter_map(|(at, kind)| Some(((*at)?, *kind))).min_by_key(|(at, _)| *at)
 }
 
 #[cfg(test)]

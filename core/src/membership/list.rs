@@ -153,6 +153,10 @@ impl Members {
     /// ring.
     pub(crate) fn search_ring(&self, id: &NodeId) -> (u32, bool) {
         let (at, is_known) = self.position(id).map_or_else(|next| (next, false), |at| (at, true));
+        if self.0.ring_record_indices.len() == self.len() {
+            // Every member is on the ring, so a second search is unnecessary.
+            return (at as u32, is_known);
+        }
         let found = self.0.ring_record_indices.binary_search(&(at as u32));
         (found.unwrap_or_else(|before| before) as u32, is_known && found.is_ok())
     }
@@ -180,8 +184,10 @@ impl Members {
     pub(crate) fn bucket_hashes(&self, parts: usize) -> Vec<u32> {
         // Each of these parts combines several of the `PARTS_MAX` buckets.
         let mut hashes = alloc::vec![0; parts];
-        for (part, hash) in self.0.bucket_hashes.iter().enumerate() {
-            hashes[part % parts] ^= hash;
+        for buckets in self.0.bucket_hashes.chunks(parts) {
+            for (hash, bucket) in hashes.iter_mut().zip(buckets) {
+                *hash ^= bucket;
+            }
         }
         hashes
     }
