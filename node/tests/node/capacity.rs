@@ -131,46 +131,20 @@ fn nearly_full_store_is_reported_in_the_log_and_in_status() {
 #[cfg(target_os = "linux")]
 mod memory {
     use super::*;
+    use crate::keep_alive::Connection;
     use serde_json::Value;
-    use std::io::{BufRead, BufReader, Read, Write};
-    use std::net::TcpStream;
     use std::ops::Range;
 
-    /// A keep-alive HTTP connection, which is fast enough to write tens of thousands of keys.
-    struct Connection(BufReader<TcpStream>);
+    /// Sends one pipelined request for each key number. Returns the status codes and bodies.
+    fn send_all(connection: &mut Connection, method: &str, numbers: Range<usize>) -> Vec<(u16, String)> {
+        let body = if method == "PUT" { r#"{"value":1}"# } else { "" };
+        let paths: Vec<String> = numbers.map(|number| format!("keys/job-{number:07}")).collect();
+        connection.send_all(method, &paths, body)
+    }
 
-    impl Connection {
-        fn open(node: &Process) -> Self {
-            Self(BufReader::new(TcpStream::connect(node.listen()).expect("connect")))
-        }
-
-        /// Sends one pipelined request for each key number. Returns the status codes and bodies.
-        fn send_all(&mut self, method: &str, numbers: Range<usize>) -> Vec<(u16, String)> {
-            let body = if method == "PUT" { r#"{"value":1}"# } else { "" };
-            let headers = format!(
-                "host: localhost\r\ncontent-type: application/json\r\ncontent-length: {}",
-                body.len()
-            );
-            let request =
-                |number| format!("{method} /api/v1/keys/job-{number:07} HTTP/1.1\r\n{headers}\r\n\r\n{body}");
-            let requests: String = numbers.clone().map(request).collect();
-            self.0.get_mut().write_all(requests.as_bytes()).expect("send");
-            numbers.map(|_| self.response()).collect()
-        }
-
-        /// Sends one request and returns the status code.
-        fn send(&mut self, method: &str, number: usize) -> u16 {
-            self.send_all(method, number..number + 1)[0].0
-        }
-
-        fn response(&mut self) -> (u16, String) {
-            let lines = self.0.by_ref().lines().map(|line| line.expect("a header line"));
-            let head: Vec<String> = lines.take_while(|line| !line.is_empty()).collect();
-            let length = head.iter().find_map(|line| line.strip_prefix("content-length: "));
-            let mut body = vec![0; length.expect("a content length").parse().expect("a number")];
-            self.0.read_exact(&mut body).expect("a body");
-            (head[0][9..12].parse().expect("a status code"), String::from_utf8(body).expect("UTF-8"))
-        }
+    /// Sends one request and returns the status code.
+    fn send(connection: &mut Connection, method: &str, number: usize) -> u16 {
+        send_all(connection, method, number..number + 1)[0].0
     }
 
     /// Returns the resident heap and stack memory of a node, in bytes.
@@ -194,7 +168,8 @@ mod memory {
         let nodes = [&first, &second].map(|node| (node, anonymous_memory(node)));
 
         let mut connection = Connection::open(&first);
-        let responses = (0..200).flat_map(|batch| connection.send_all("PUT", batch * 100..(batch + 1) * 100));
+        let responses =
+            (0..200).flat_map(|batch| send_all(&mut connection, "PUT", batch * 100..(batch + 1) * 100));
         let (keys, (code, body)) =
             responses.enumerate().find(|(_, (code, _))| *code != 200).expect("a rejected write");
         assert_eq!(code, 507, "{code}: {body}");
@@ -206,11 +181,11 @@ mod memory {
             let capacity = &status(node)["capacity"];
             assert_eq!((&capacity["level"], &capacity["memory_max"]), (&json!("full"), &json!(LIMIT)));
         }
-        assert_eq!(Connection::open(&second).send("PUT", keys), 507, "the peer is full too");
+        assert_eq!(send(&mut Connection::open(&second), "PUT", keys), 507, "the peer is full too");
 
         let mut connection = Connection::open(&first);
-        assert_eq!(connection.send("PUT", 0), 200, "an overwrite needs no memory");
-        assert_eq!(connection.send("DELETE", 0), 200);
-        assert_eq!(connection.send("PUT", keys), 200, "a delete makes room immediately");
+        assert_eq!(send(&mut connection, "PUT", 0), 200, "an overwrite needs no memory");
+        assert_eq!(send(&mut connection, "DELETE", 0), 200);
+        assert_eq!(send(&mut connection, "PUT", keys), 200, "a delete makes room immediately");
     }
 }

@@ -9,6 +9,9 @@ mod cluster;
 mod commands;
 /// The Consul-compatible API.
 mod consul;
+/// A client for many requests over one connection.
+#[cfg(target_os = "linux")]
+mod keep_alive;
 /// The HTTP API and metrics.
 mod http;
 /// The dashboard's files.

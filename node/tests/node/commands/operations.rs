@@ -6,11 +6,11 @@
 /// Prefix deletes, binary values, aliases, progress and scoped tokens.
 mod everyday;
 
-use super::{Process, Running, begun, client, fails, free_ports, output, rumormill, succeeds, text, until};
+use super::{Process, Running, begun, fails, free_ports, output, rumormill, succeeds, text, until};
 #[cfg(unix)]
 use super::{shell_command, signal, terminate, with_files};
-use axum::http::Method;
-use futures_util::{StreamExt, stream};
+#[cfg(target_os = "linux")]
+use crate::keep_alive::Connection;
 use rumormill_node::client::Client;
 use rumormill_node::http::OBSERVERS_MAX;
 use rumormill_testkit::testing::{LIMIT, until_within};
@@ -562,30 +562,36 @@ fn commands_succeed_on_broken_pipe() {
 
 /// See redis/redis #3928. Memory freed by deleting keys must be returned to the operating system, except
 /// for the deleted values that the history keeps.
-#[tokio::test]
+#[test]
 #[cfg(target_os = "linux")]
-async fn deleting_keys_releases_memory() {
-    check_released_memory(&["--history-bytes-max", "0"], 0).await;
-    check_released_memory(&[], 16 * 1_024).await;
+fn deleting_keys_releases_memory() {
+    check_released_memory(&["--insecure"], 16 * 1_024);
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn deleting_keys_releases_memory_without_a_history() {
+    check_released_memory(&["--insecure", "--history-bytes-max", "0"], 0);
 }
 
 #[cfg(target_os = "linux")]
-async fn check_released_memory(arguments: &[&str], history_kb: u64) {
+fn check_released_memory(arguments: &[&str], history_kb: u64) {
     let node = Process::start("forgetful", "127.0.0.1:0", arguments);
-    let client = &client(&node.url);
     let held = || memory_bytes(node.running.id(), "RssAnon:").expect("the node is running") / 1_024;
-    let value = json!({ "value": "x".repeat(8_000) });
-    let each = async |method: Method, body: Option<&Value>| {
-        let sent = stream::iter(0..4_000).map(|key| {
-            let method = method.clone();
-            let path = format!("keys/{key}");
-            async move { client.send::<Value>(method, &path, body).await }
-        });
-        sent.buffer_unordered(32).for_each(async |sent| drop(sent.expect("request succeeds"))).await;
+    let paths: Vec<String> = (0..4_000).map(|key| format!("keys/{key}")).collect();
+    let mut connection = Connection::open(&node);
+    let mut each = |method: &str, body: &str| {
+        for batch in paths.chunks(8) {
+            for (code, response) in connection.send_all(method, batch, body) {
+                assert_eq!(code, 200, "{response}");
+            }
+            // The allocator returns memory after a delay, and only while the node is active.
+            thread::sleep(Duration::from_millis(8));
+        }
     };
-    each(Method::PUT, Some(&value)).await;
+    each("PUT", &json!({ "value": "x".repeat(8_000) }).to_string());
     let full = held();
-    each(Method::DELETE, None).await;
+    each("DELETE", "");
     let empty = held();
     assert!(full > 32_000, "{full} kB, then {empty} kB");
     assert!(empty < full / 2 + history_kb, "{full} kB, then {empty} kB");
