@@ -2,7 +2,8 @@
 //!
 //! A query is a sync request that omits some estimated writes from the causal context. A peer of any release
 //! responds with its copies of them. The response is not merged: a copy only replaces an estimate of lower
-//! [`Confidence`].
+//! [`Confidence`]. After a restart of all nodes, the estimates can have the same confidence and still disagree. A value
+//! then replaces a tombstone, because a late expiry does less harm than a loss.
 //!
 //! Each new peer is queried immediately, and again with a growing pause, because it may learn more later.
 
@@ -229,10 +230,15 @@ impl Store {
         source: Source,
         changes: &mut Vec<Change>,
     ) -> bool {
-        if !copy.confidence.exceeds(self.estimates.confidence(place, copy.dot)) {
+        let confidence = self.estimates.confidence(place, copy.dot);
+        let Some((_, ours)) = self.find_write(copy.dot) else { return false };
+        let wins_tie = !confidence.is_measured()
+            && copy.confidence == confidence
+            && ours.content.is_delete()
+            && copy.remaining_ttl.is_some_and(|ttl| ttl > source.round_trip + TRANSIT_MAX);
+        if !copy.confidence.exceeds(confidence) && !wins_tie {
             return false;
         }
-        let Some((_, ours)) = self.find_write(copy.dot) else { return false };
         if !source.reports_confidence && !self.is_independent_copy(&ours, &copy, source) {
             return false;
         }
