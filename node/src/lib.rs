@@ -16,7 +16,7 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 //!
-//! The engine in `rumormill-core` makes all protocol decisions. This crate gives it a clock and WebSocket
+//! State machines without I/O make all decisions. This crate gives them a clock, a disk and WebSocket
 //! connections, and serves the HTTP API.
 //!
 //! | To | Use |
@@ -57,15 +57,13 @@ pub mod dns;
 pub mod http;
 pub mod client;
 pub mod trust;
-#[doc(hidden)]
-pub mod prefix;
+#[cfg_attr(not(semver_checks), doc(hidden))]
+pub mod suggest;
 mod read;
-mod acks;
-mod revocation;
-mod shutdown;
 mod runtime;
 mod net;
 mod observability;
+mod clock;
 mod os;
 mod tools;
 
@@ -73,13 +71,13 @@ mod tools;
 #[cfg_attr(not(semver_checks), doc(hidden))]
 pub use net::{address, faults, link, resolver};
 #[cfg_attr(not(semver_checks), doc(hidden))]
-pub use observability::events;
-#[cfg_attr(not(semver_checks), doc(hidden))]
 pub use os::{atomic_file as draft, rlimit};
+#[doc(hidden)]
+pub use rumormill_agent::prefix;
 #[cfg_attr(not(semver_checks), doc(hidden))]
-pub use runtime::disk;
+pub use runtime::{disk, events};
 #[cfg_attr(not(semver_checks), doc(hidden))]
-pub use tools::{maelstrom, manual, suggest};
+pub use tools::{maelstrom, manual};
 
 pub use builder::{LogControl, Node, NodeBuilder, StartError};
 pub use checks::policy::{CheckNetwork, InvalidCheckNetwork};
@@ -89,9 +87,9 @@ pub use http::{HostName, InvalidOrigin, Origin};
 pub use net::address::{InvalidAddress, OutOfReach, join_address};
 #[cfg_attr(not(semver_checks), doc(hidden))]
 pub use net::faults::Faults;
+pub use rumormill_agent::NotReady;
 pub use runtime::disk::FlushError;
 pub use runtime::driver::ExitReason;
-pub use runtime::gate::NotReady;
 pub use services::{InstanceError, PublishError, Registered};
 pub use watch::{MemberEvents, Watch};
 pub use write::{Change, ChangeError, Condition, Written};

@@ -5,7 +5,7 @@
 
 use crate::cluster::Updates;
 use crate::handle::{NodeHandle, Stopped};
-use crate::runtime::convert;
+use rumormill_agent::convert;
 use rumormill_api::MemberView;
 use rumormill_core::{NodeId, Status};
 use std::cmp::Reverse;
@@ -30,7 +30,7 @@ impl NodeHandle {
     pub async fn watch_owners(&self, key: &str, count: usize) -> Result<Updates<Vec<NodeId>>, Stopped> {
         let key = key.to_owned();
         self.membership_updates(move |driver| {
-            owners(&key, count, &convert::members(&driver.engine, driver.now()))
+            owners(&key, count, &convert::members(driver.engine(), driver.now()))
         })
         .await
     }

@@ -4,11 +4,11 @@
 //! one. The subscriptions themselves are implemented in `events`.
 
 use crate::handle::{NodeHandle, Stopped};
-use crate::observability::events::WatchFrom;
 use crate::observability::subscription::Subscription;
 use crate::read::{ScopedReader, WatchFeed};
-use crate::runtime::convert::{KeyEvent, to_entry_view};
+use crate::runtime::events::WatchFrom;
 use futures_util::Stream;
+use rumormill_agent::convert::{KeyEvent, to_entry_view};
 use rumormill_api::{MemberEvent, WatchEvent};
 use std::pin::Pin;
 use std::sync::Arc;
@@ -60,7 +60,7 @@ impl NodeHandle {
     /// # Errors
     /// Fails if the node has stopped.
     pub async fn member_events(&self) -> Result<MemberEvents, Stopped> {
-        let subscription = self.call_driver(|driver| driver.event_listener.watch_members()).await?;
+        let subscription = self.call_driver(|driver| driver.machine.events.watch_members()).await?;
         Ok(MemberEvents::start(subscription, self.clone()))
     }
 }
@@ -110,8 +110,15 @@ impl Stream for Watch {
 }
 
 fn to_public(event: KeyEvent) -> WatchEvent {
-    let KeyEvent { resume_id: id, at_us, from_peer: from, key, kind, entry } = event;
-    WatchEvent { id, at_us, from, key, kind, entry: entry.map(|entry| to_entry_view(entry.base)) }
+    let KeyEvent { resume_id, at_us, from_peer, key, kind, entry } = event;
+    WatchEvent {
+        id: resume_id,
+        at_us,
+        from: from_peer,
+        key,
+        kind,
+        entry: entry.map(|entry| to_entry_view(entry.base)),
+    }
 }
 
 /// A stream of member status changes. Use [`MemberEvents::next`] or the [`Stream`] implementation.

@@ -6,13 +6,15 @@ use serde_json::Value;
 
 /// Every workspace package, with the workspace packages that it may depend on. This covers normal, dev and
 /// build dependencies on all targets. Unlisted dependencies and unlisted packages are errors.
-const ALLOWED: [(&str, &[&str]); 10] = [
+const ALLOWED: [(&str, &[&str]); 11] = [
     // The engine has no workspace dependencies, even in its tests.
     ("rumormill-core", &[]),
     // `sim` is used only by tests that run whole clusters on faulty disks.
     ("rumormill-disk", &["rumormill-core", "rumormill-sim"]),
     ("rumormill-api", &["rumormill-core"]),
-    ("rumormill-sim", &["rumormill-core"]),
+    ("rumormill-agent", &["rumormill-core", "rumormill-api"]),
+    // `agent` and `api` are used only by the swarm for the whole product, which is a test.
+    ("rumormill-sim", &["rumormill-core", "rumormill-api", "rumormill-agent"]),
     // Contains only static files.
     ("rumormill-page", &[]),
     // `sim` is used only by the `sim` subcommand, and `testkit` only by tests. The node must not depend on `web`.
@@ -22,6 +24,7 @@ const ALLOWED: [(&str, &[&str]); 10] = [
             "rumormill-core",
             "rumormill-disk",
             "rumormill-api",
+            "rumormill-agent",
             "rumormill-sim",
             "rumormill-page",
             "rumormill-testkit",

@@ -7,10 +7,12 @@
 //! compiled only once. Cargo identifies a workspace package by its name, relative path and version. Every source tree that
 //! is built there must therefore have a version of its own.
 
+mod inline;
+
 use crate::{checks::Checks, demo, finish, process, project::Project, testkit, tools};
 use anyhow::{Context, Result, ensure};
 use std::{
-    collections::HashSet,
+    collections::{BTreeMap, HashSet},
     env::consts::EXE_SUFFIX,
     fs,
     path::{Path, PathBuf},
@@ -161,14 +163,19 @@ fn copy_project(project: &Project, release: &Release) -> Result<PathBuf> {
     let root = project.root().to_str().context("the project's path is not valid UTF-8")?;
     let files =
         process::stdout_of("git", &[&["-C", root][..], &list].concat()).context("git ls-files failed")?;
-    let mut written = HashSet::new();
+    let mut contents = BTreeMap::new();
     for file in files.lines() {
         // Git also lists tracked files that have been deleted.
         let Ok(mut bytes) = fs::read(project.root().join(file)) else { continue };
         if file == "Cargo.toml" {
             bytes = release.manifest_of_copy(str::from_utf8(&bytes)?)?.into_bytes();
         }
-        write_if_changed(&copy.join(file), &bytes)?;
+        contents.insert(file.to_owned(), bytes);
+    }
+    inline::inline_agent(&mut contents)?;
+    let mut written = HashSet::new();
+    for (file, bytes) in contents {
+        write_if_changed(&copy.join(&file), &bytes)?;
         written.insert(copy.join(file));
     }
     // A module that has been moved would otherwise exist twice.

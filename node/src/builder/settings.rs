@@ -1,10 +1,10 @@
 //! The settings of a node, and their defaults.
 
 use crate::checks::policy::CheckNetwork;
-use crate::net::discovery::Lookup;
 use crate::net::faults::Faults;
 use crate::observability::log::LogControl;
-use crate::runtime::disk::CommitSchedule;
+use crate::runtime::commit_task::CommitSchedule;
+use crate::runtime::discovery::Lookup;
 use crate::trust::{CertificateFiles, Keys};
 use rumormill_core::config::{AckLimit, CrashDetection};
 use rumormill_core::{Tags, Tuning};

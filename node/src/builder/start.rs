@@ -7,40 +7,40 @@ use super::network::BoundEndpoint;
 use super::settings::{DEFAULT_CLUSTER, DEFAULT_ZONE_TAG, NodeBuilder, STORE_BYTES_MAX};
 use super::storage::{DataFiles, LOG_TARGET, Storage};
 use crate::checks::policy::CheckPolicy;
+use crate::clock::{Clock, initial_writer_number};
 #[cfg(feature = "consul")]
 use crate::consul::ConsulServer;
-use crate::handle::{NodeHandle, NodeShared};
-use crate::history::saver::HistorySaver;
+use crate::handle::{NodeHandle, NodeShared, acks};
 use crate::http::frontend::HttpFrontend;
 use crate::http::{self, Authenticator, KeySource};
 use crate::net::address::check_reachable_from_seeds;
-use crate::net::discovery;
-use crate::observability::events::EventHub;
-use crate::os::rlimit;
-use crate::rollouts::mark_writer;
+use crate::os::{cgroup, rlimit};
 use crate::runtime::budget::{self, MemoryBudget, UnsentResponses};
-use crate::runtime::capacity::StoreCapacity;
-use crate::runtime::clock::{Clock, initial_writer_number};
-use crate::runtime::disk::CommitTask;
-use crate::runtime::driver::{Acceptor, Driver};
-use crate::runtime::store_driver::{StoreCaller, StoreDriver};
-use crate::services::{self, limits};
-use crate::trust::{Certificate, CertificateError, KeyProofs, apply_stored_revocations, protect_revocations};
+use crate::runtime::commit_task::CommitTask;
+use crate::runtime::driver::Driver;
+use crate::runtime::events::EventHub;
+use crate::runtime::machine::NodeMachine;
+use crate::runtime::{check_runner, discovery, mark_writer};
+use crate::trust::{Certificate, CertificateError, KeyProofs};
 use prometheus::Registry;
+use rumormill_agent::capacity::default_memory_max;
+use rumormill_agent::rollouts::RolloutStartMarks;
+use rumormill_agent::services::network_checks_max;
+use rumormill_agent::write::to_engine_duration;
+use rumormill_agent::{Agent, AgentConfig};
 use rumormill_api::Protection;
 use rumormill_core::engine::OUTBOUND_PEERS_MAX;
-use rumormill_core::{Address, Engine, EngineConfig, Generation, NodeId, Store, TraceEvent, Writer};
+use rumormill_core::{Address, Engine, EngineConfig, Generation, Instant, NodeId, Store, TraceEvent, Writer};
 use std::hash::{BuildHasher, RandomState};
 use std::net::SocketAddr;
 use std::sync::Arc;
-use tokio::sync::watch;
+use tokio::sync::{mpsc, watch};
 use tracing::warn;
 
-/// A driver that has not been spawned yet, with its channels and its files.
-struct PreparedDriver {
-    driver: StoreDriver,
-    caller: StoreCaller,
-    acceptor: Acceptor,
+/// An agent that is not running yet, with its files.
+struct PreparedAgent {
+    agent: Agent,
+    start_marks: RolloutStartMarks,
     files: Option<DataFiles>,
 }
 
@@ -90,16 +90,15 @@ impl NodeBuilder {
             None => checked_name(&default_name(endpoint.local_addr.port()))?,
         };
         let writer = Writer { node, generation: initial_writer_number(&clock) };
-        let mut storage = self.open_storage(self.cluster_name(), writer, clock).await?;
-        protect_revocations(&mut storage.store, clock.now());
+        let storage = self.open_storage(self.cluster_name(), writer, clock).await?;
         let has_seeds = !seeds.is_empty() || !seed_names.is_empty();
         let has_contacts =
             storage.rejoin_addresses.iter().any(|contact| *contact != endpoint.advertised_address);
-        if has_seeds || has_contacts {
-            storage.store.doubt_ends(clock.now());
-        } else if self.outbound_only {
+        let expects_peers = has_seeds || has_contacts;
+        if self.outbound_only && !expects_peers {
             return Err(StartError::NoHub);
         }
+        let prepared = self.prepare_agent(storage, seeds, expects_peers, &endpoint, clock)?;
 
         let proofs =
             self.cluster_keys.as_ref().map(|keys| Arc::new(KeyProofs::new(keys, self.cluster_name())));
@@ -108,12 +107,13 @@ impl NodeBuilder {
             if let Some(tls) = tls {
                 proofs.replace_tls(tls);
             }
-            apply_stored_revocations(&storage.store, proofs);
+            for token in prepared.agent.revoked_tokens() {
+                proofs.revoke(token.clone());
+            }
         }
 
-        let prepared = self.prepare_driver(storage, seeds, &endpoint, proofs.clone(), clock)?;
         let (serving, server_exit) = watch::channel(());
-        let handle = self.spawn_driver(prepared, &endpoint, server_exit);
+        let handle = self.spawn_driver(prepared, &endpoint, proofs.clone(), server_exit, clock);
         if !seed_names.is_empty() {
             tokio::spawn(discovery::refresh_seeds_periodically(seed_names, look_up, handle.0.caller.clone()));
         }
@@ -130,19 +130,19 @@ impl NodeBuilder {
         Ok((handle, frontend))
     }
 
-    fn prepare_driver(
+    fn prepare_agent(
         &self,
         storage: Storage,
         seeds: Vec<Address>,
+        expects_peers: bool,
         endpoint: &BoundEndpoint,
-        proofs: Option<Arc<KeyProofs>>,
         clock: Clock,
-    ) -> Result<PreparedDriver, StartError> {
-        let Storage { mut store, rejoin_addresses, registry, history, files } = storage;
+    ) -> Result<PreparedAgent, StartError> {
+        let Storage { recovered, rejoin_addresses, files } = storage;
         let generation = Generation(clock.start_unix_ms());
         let traces_always =
             tracing::enabled!(target: crate::observability::log::TARGET, tracing::Level::DEBUG);
-        let id = store.writer().node.clone();
+        let id = recovered.store.writer().node.clone();
         let config = EngineConfig {
             address: Some(endpoint.advertised_address.clone()),
             generation,
@@ -152,31 +152,27 @@ impl NodeBuilder {
             preview: cfg!(feature = "preview"),
             ..EngineConfig::new(self.cluster_name(), id.clone())
         };
-        let bytes_max = self.store_bytes_max.unwrap_or(STORE_BYTES_MAX);
-        let capacity = StoreCapacity::new(bytes_max, self.store_memory_max, &mut store);
-        let engine = self.create_engine(config, store, rejoin_addresses, clock)?;
+        let agent_config = AgentConfig {
+            store_bytes_max: self.store_bytes_max.unwrap_or(STORE_BYTES_MAX),
+            store_memory_max: self
+                .store_memory_max
+                .or_else(|| cgroup::memory_limit().map(default_memory_max)),
+            network_checks_max: network_checks_max(rlimit::open_file_limit()),
+            expects_peers,
+            check_clock_behind_us: clock.ahead_of_boot_us(),
+        };
+        let start_marks = recovered.start_marks.clone();
+        let now = clock.now();
+        let create_engine = |store| self.create_engine(config, store, rejoin_addresses, now);
+        let agent = Agent::new(recovered, agent_config, create_engine, now)?;
 
-        let budget_bytes = budget::bytes_per_budget(capacity.memory_max);
-        let mut events = EventHub::new(&engine, traces_always, budget_bytes, clock.now());
-        events.proofs = proofs.clone();
-        events.record_trace_event(TraceEvent::Started { generation }, clock.now());
         if let Some(faults) = &self.faults {
             faults.register(endpoint.advertised_address.as_str(), &id);
         }
-
-        let (mut driver, caller, acceptor) = Driver::new(engine, clock, events, self.faults.clone());
-        driver.proofs = proofs;
-        driver.protection = endpoint.protection;
-        driver.capacity = capacity;
-        driver.history = history;
-        driver.registry = registry;
-        driver.registry.network_checks_max = limits::network_checks_max(rlimit::open_file_limit());
-        driver.registry.publish(&mut driver.engine, clock.now());
-        driver.after_outputs_hook = maintain_after_engine_outputs;
         if endpoint.protection == Protection::None {
             warn!(target: LOG_TARGET, node = %id, "INSECURE: running without a cluster key, so anyone who can connect can read and write; create one with `rumormill keygen`");
         }
-        Ok(PreparedDriver { driver, caller, acceptor, files })
+        Ok(PreparedAgent { agent, start_marks, files })
     }
 
     fn create_engine(
@@ -184,22 +180,22 @@ impl NodeBuilder {
         config: EngineConfig,
         store: Store,
         contacts: Vec<Address>,
-        clock: Clock,
+        now: Instant,
     ) -> Result<Engine<Store>, StartError> {
         // The seed must be unpredictable: an attacker who could predict the node's choices could starve a
         // peer.
         let seed = self.random_seed.unwrap_or_else(|| RandomState::new().hash_one(config.generation.0));
         let create_engine = if self.outbound_only { Engine::outbound_only } else { Engine::new };
-        let mut engine = create_engine(config, store, seed, clock.now())?;
+        let mut engine = create_engine(config, store, seed, now)?;
         engine.set_outbound_peers_max(self.outbound_peers_max.unwrap_or(OUTBOUND_PEERS_MAX));
-        engine.set_tags(self.tags.clone(), clock.now())?;
+        engine.set_tags(self.tags.clone(), now)?;
         engine.set_zone_tag(self.zone_tag_name());
         engine.set_crash_detection(self.crash_detection);
         engine.set_ack_limit(self.ack_limit);
         engine.set_require_seed(self.is_seed_required());
-        engine.rejoin(contacts, clock.now());
+        engine.rejoin(contacts, now);
         if let Some(timeout) = self.sync_timeout {
-            engine.set_sync_timeout(crate::write::to_engine_duration(timeout));
+            engine.set_sync_timeout(to_engine_duration(timeout));
         }
         Ok(engine)
     }
@@ -207,56 +203,69 @@ impl NodeBuilder {
     /// Spawns the driver and the tasks that serve it. The channel of `server_exit` closes when the HTTP servers exit.
     fn spawn_driver(
         &self,
-        prepared: PreparedDriver,
+        prepared: PreparedAgent,
         endpoint: &BoundEndpoint,
+        proofs: Option<Arc<KeyProofs>>,
         server_exit: watch::Receiver<()>,
+        clock: Clock,
     ) -> NodeHandle {
-        let PreparedDriver { mut driver, caller, acceptor, files } = prepared;
-        let id = driver.engine.id().clone();
-        mark_writer::load_and_persist_start_marks(
-            &mut driver,
-            caller.clone(),
-            files.as_ref().map(|files| files.disk.directory()),
-        );
-        let mut commit_loop = None;
-        let mut history_rewrites = None;
-        if let Some(DataFiles { disk, instances, history_saver }) = files {
-            let (task, disk_watch) = CommitTask::new(id.clone(), disk, instances, self.commit_schedule);
-            driver.event_listener.disk = Some(disk_watch);
-            history_rewrites = history_saver.as_ref().map(HistorySaver::subscribe);
-            commit_loop = Some(task.run(caller.clone(), history_saver));
-        }
-        let budget_bytes = budget::bytes_per_budget(driver.capacity.memory_max);
+        let PreparedAgent { mut agent, start_marks, files } = prepared;
+        let now = clock.now();
+        let EngineConfig { id, generation, tracing, .. } = agent.engine().config().clone();
+        let budget_bytes = budget::bytes_per_budget(agent.capacity().memory_max);
+        let mut events = EventHub::new(agent.engine_mut(now), tracing, budget_bytes, now);
+        events.record_trace_event(TraceEvent::Started { generation }, now);
+
+        let directory = files.as_ref().map(|files| files.directory.clone());
+        let (commit_task, disk) = files
+            .map(|files| CommitTask::new(id.clone(), files.disk, files.savers, self.commit_schedule))
+            .unzip();
+        let (check_jobs, job_receiver) = watch::channel(Default::default());
+        let (mark_updates, mark_receiver) = mpsc::unbounded_channel();
+        let machine = NodeMachine {
+            agent,
+            events,
+            gate: Default::default(),
+            acks: Default::default(),
+            proofs: proofs.clone(),
+            protection: endpoint.protection,
+            disk: disk.clone(),
+            check_jobs,
+            mark_updates,
+            staged_changes: Default::default(),
+        };
+        let (mut driver, caller, acceptor) = Driver::new(machine, clock, self.faults.clone());
+        driver.proofs = proofs;
+
         let handle = NodeHandle::new(NodeShared {
             id,
             advertised_address: endpoint.advertised_address.clone(),
             local_addr: endpoint.local_addr,
             zone_tag: self.zone_tag_name().to_owned(),
             requires_seed: self.is_seed_required(),
-            caller,
+            caller: caller.clone(),
             large_page_budget: MemoryBudget::new(budget_bytes),
             unsent_responses: UnsentResponses::new(budget_bytes),
             acceptor,
             dashboard_dir: self.dashboard_dir.clone(),
             exit_reason: driver.exit_reason.subscribe(),
-            has_been_ready: driver.event_listener.gate.subscribe(),
+            has_been_ready: driver.machine.gate.subscribe(),
             server_exit,
-            disk: driver.event_listener.disk.clone(),
-            history_rewrites,
+            disk,
             log: self.log.clone(),
             reserved_instance_ids: Default::default(),
             check_policy: CheckPolicy(self.allowed_check_networks.clone()),
-            registry_changed: Default::default(),
             #[cfg(feature = "dns")]
             dns_addr: Default::default(),
         });
-        let queries = driver.acks.subscribe_to_queries();
+        let queries = driver.machine.acks.subscribe_to_queries();
         tokio::spawn(driver.run());
-        if let Some(commit_loop) = commit_loop {
-            tokio::spawn(commit_loop);
+        if let Some(task) = commit_task {
+            tokio::spawn(task.run(caller.clone()));
         }
-        tokio::spawn(crate::acks::serve_ack_queries_for_old_peers(handle.clone(), queries));
-        tokio::spawn(services::runner::run_checks_and_timers(handle.clone()));
+        tokio::spawn(mark_writer::save_start_marks(start_marks, mark_receiver, directory, caller.clone()));
+        tokio::spawn(check_runner::run_checks(job_receiver, handle.0.check_policy.clone(), caller));
+        tokio::spawn(acks::serve_ack_queries_for_old_peers(handle.clone(), queries));
         handle
     }
 
@@ -307,27 +316,6 @@ impl NodeBuilder {
 
     fn zone_tag_name(&self) -> &str {
         self.zone_tag.as_deref().unwrap_or(DEFAULT_ZONE_TAG)
-    }
-}
-
-/// Updates the capacity log, the history and the rollouts after the driver has handled the engine's outputs.
-fn maintain_after_engine_outputs(driver: &mut StoreDriver) {
-    driver.capacity.log_level_changes(driver.engine.id(), driver.engine.state());
-    if let Some(history) = &driver.history
-        && history.maintain(&mut driver.engine)
-    {
-        driver.handle_outputs();
-    }
-    if driver.rollouts.needs_decision() {
-        let now = driver.now();
-        driver.rollouts.decide(
-            &mut driver.engine,
-            &driver.registry,
-            driver.history.as_deref(),
-            driver.proofs.as_deref(),
-            now,
-        );
-        driver.handle_outputs();
     }
 }
 

@@ -2,18 +2,19 @@
 
 use super::error::StartError;
 use super::settings::{HISTORY_BYTES_MAX, HISTORY_RETENTION, NodeBuilder};
-use crate::history::recorder::History;
-use crate::history::saver::HistorySaver;
-use crate::history::{self, load::StoreWithHistory};
+use crate::clock::Clock;
 use crate::os::cgroup;
-use crate::runtime::clock::Clock;
-use crate::services::registry::ServiceRegistry;
-use crate::services::saved::SavedInstances;
+use crate::os::data_directory::DataDirectory;
+use rumormill_agent::files::Files;
+use rumormill_agent::history::HistorySettings;
+use rumormill_agent::write::to_engine_duration;
+use rumormill_agent::{Recovered, Savers};
 use rumormill_core::store::Limits;
 use rumormill_core::{Address, NodeId, Store, Writer};
 use rumormill_disk::{Disk, Folder, OpenError, Opened};
 use std::path::PathBuf;
 use std::sync::Arc;
+use tokio::task::spawn_blocking;
 use tracing::error;
 
 pub(super) const LOG_TARGET: &str = "rumormill_node::builder";
@@ -23,11 +24,9 @@ const HISTORY_MEMORY_DIVISOR: u64 = 16;
 
 /// The state with which a node starts.
 pub(super) struct Storage {
-    pub(super) store: Store,
+    pub(super) recovered: Recovered,
     /// The addresses through which the node can rejoin its cluster.
     pub(super) rejoin_addresses: Vec<Address>,
-    pub(super) registry: ServiceRegistry,
-    pub(super) history: Option<Arc<History>>,
     /// `None` if the node has no data directory.
     pub(super) files: Option<DataFiles>,
 }
@@ -35,8 +34,8 @@ pub(super) struct Storage {
 /// The open files of a data directory.
 pub(super) struct DataFiles {
     pub(super) disk: Disk<Folder>,
-    pub(super) instances: SavedInstances,
-    pub(super) history_saver: Option<HistorySaver>,
+    pub(super) directory: Arc<dyn Files>,
+    pub(super) savers: Savers,
 }
 
 impl NodeBuilder {
@@ -46,31 +45,30 @@ impl NodeBuilder {
         writer: Writer,
         clock: Clock,
     ) -> Result<Storage, StartError> {
+        let settings = self.history_settings();
         let Some(folder) = self.data_dir.clone() else {
             let store = Store::new(writer.node, writer.generation);
-            let StoreWithHistory { store, history, .. } = self.load_history(store, clock).await;
-            return Ok(Storage {
-                store,
-                rejoin_addresses: Vec::new(),
-                registry: ServiceRegistry::default(),
-                history,
-                files: None,
-            });
+            let recovered = Recovered::in_memory(store, settings, clock.now());
+            return Ok(Storage { recovered, rejoin_addresses: Vec::new(), files: None });
         };
-        let (store, contacts, disk) = open_disk(folder, cluster, writer, self.name.is_some()).await?;
-        let (instances, registry) = open_instances(&disk, &clock)?;
-        let StoreWithHistory { store, history, saver } = self.load_history(store, clock).await;
-        let files = DataFiles { disk, instances, history_saver: saver };
-        Ok(Storage { store, rejoin_addresses: contacts, registry, history, files: Some(files) })
+        let (store, rejoin_addresses, disk) = open_disk(folder, cluster, writer, self.name.is_some()).await?;
+        let directory = Arc::new(DataDirectory(disk.directory().to_owned()));
+        let files = directory.clone();
+        let opened = spawn_blocking(move || Recovered::open(store, files, settings, clock.now()));
+        let (recovered, savers) =
+            opened.await.expect("loading the files does not panic").map_err(|error| StartError::Disk {
+                folder: disk.directory().to_owned(),
+                source: error.into(),
+            })?;
+        Ok(Storage { recovered, rejoin_addresses, files: Some(DataFiles { disk, directory, savers }) })
     }
 
-    async fn load_history(&self, store: Store, clock: Clock) -> StoreWithHistory {
-        let history_bytes_max = self.history_bytes_max.unwrap_or_else(default_history_bytes_max);
-        let history_settings = history::state::HistorySettings {
-            bytes_max: usize::try_from(history_bytes_max).unwrap_or(usize::MAX),
-            retention: crate::write::to_engine_duration(self.history_retention.unwrap_or(HISTORY_RETENTION)),
-        };
-        history::load::open_in_background(store, self.data_dir.clone(), history_settings, clock).await
+    fn history_settings(&self) -> HistorySettings {
+        let bytes_max = self.history_bytes_max.unwrap_or_else(default_history_bytes_max);
+        HistorySettings {
+            bytes_max: usize::try_from(bytes_max).unwrap_or(usize::MAX),
+            retention: to_engine_duration(self.history_retention.unwrap_or(HISTORY_RETENTION)),
+        }
     }
 }
 
@@ -94,21 +92,13 @@ async fn open_disk(
             opened => opened,
         }
     };
-    let opened = tokio::task::spawn_blocking(open).await.expect("the storage code does not panic");
+    let opened = spawn_blocking(open).await.expect("the storage code does not panic");
     let Opened { disk, store, contacts, set_aside } =
         opened.map_err(|source| StartError::Disk { folder: folder.clone(), source })?;
     if let Some(damaged) = set_aside {
         error!(target: LOG_TARGET, folder = %folder.display(), "the state file is damaged; starting with an empty store: {damaged}");
     }
     Ok((store, contacts, disk))
-}
-
-fn open_instances(
-    disk: &Disk<Folder>,
-    clock: &Clock,
-) -> Result<(SavedInstances, ServiceRegistry), StartError> {
-    SavedInstances::open(disk.directory(), clock.now())
-        .map_err(|error| StartError::Disk { folder: disk.directory().to_owned(), source: error.into() })
 }
 
 fn default_history_bytes_max() -> u64 {

@@ -3,15 +3,15 @@
 //! A [`Monitor`] repeats a check and reports the changes of its result. Nothing here can start a program: the binary
 //! supplies command checks itself.
 
-pub(crate) mod target;
 pub(crate) mod policy;
+pub(crate) mod request;
 pub(crate) mod monitor;
 pub(crate) mod probe;
 mod lookup;
 mod http;
 mod tls;
 
-pub use monitor::{Monitor, Outcome, Report, Schedule};
+pub use monitor::Monitor;
 pub use probe::run_declared;
-pub use target::{HttpTarget, Target};
+pub use rumormill_agent::checks::{HttpTarget, Outcome, Report, Schedule, Target};
 pub use tls::{parse_ca, reload_system_roots};

@@ -1,7 +1,7 @@
 //! Decides where registered checks may connect. Checks in a node's configuration are not restricted.
 
 use ipnet::IpNet;
-use serde::{Deserialize, Serialize};
+use rumormill_agent::checks::CheckRequester;
 use std::io;
 use std::net::{IpAddr, Ipv6Addr, UdpSocket};
 use std::str::FromStr;
@@ -43,22 +43,10 @@ impl FromStr for CheckNetwork {
     }
 }
 
-/// The client that registered a check.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub(crate) enum CheckRequester {
-    /// A client on the node's machine.
-    Local,
-    Remote(IpAddr),
-    /// A client behind a proxy, whose address is unknown.
-    Forwarded,
-}
-
-impl CheckRequester {
-    pub(crate) fn from_address(address: IpAddr) -> Self {
-        let address = address.to_canonical();
-        if is_own_address(address) { Self::Local } else { Self::Remote(address) }
-    }
+/// Classifies the client at `address`.
+pub(crate) fn requester_at(address: IpAddr) -> CheckRequester {
+    let address = address.to_canonical();
+    if is_own_address(address) { CheckRequester::Local } else { CheckRequester::Remote(address) }
 }
 
 /// The reason that a registered check may not connect to an address.

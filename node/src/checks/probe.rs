@@ -1,11 +1,10 @@
 //! Runs an HTTP or TCP check once. No connection outlives the run, even if it times out.
 
 use super::http::{self, Response};
-use super::monitor::Outcome;
-use super::policy::{CheckPolicy, CheckRequester, Forbidden};
-use super::target::Target;
+use super::policy::{CheckPolicy, Forbidden};
 use super::{lookup, tls};
 use crate::net::resolver;
+use rumormill_agent::checks::{CheckRequester, Outcome, Target};
 use rumormill_core::Health;
 use std::error::Error;
 use std::net::SocketAddr;

@@ -1,9 +1,9 @@
 //! The TLS client of HTTPS health checks.
 
-use super::target::HttpTarget;
+use crate::trust::tls::PROVIDER;
+use rumormill_agent::checks::HttpTarget;
 use rustls::client::WebPkiServerVerifier;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
-use rustls::crypto::ring::default_provider;
 use rustls::crypto::{WebPkiSupportedAlgorithms, verify_tls12_signature, verify_tls13_signature};
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
@@ -51,7 +51,7 @@ pub(super) async fn connect(
     target: &HttpTarget,
     is_declared: bool,
 ) -> Result<TlsStream<TcpStream>, String> {
-    let provider = Arc::new(default_provider());
+    let provider = PROVIDER.clone();
     let mut verifier = Verifier {
         standard: None,
         algorithms: provider.signature_verification_algorithms,

@@ -3,8 +3,8 @@
 use super::selection::select;
 use super::updates::Updates;
 use crate::handle::{NodeHandle, Stopped};
-use crate::runtime::convert;
-use crate::runtime::store_driver::StoreDriver;
+use crate::runtime::machine::StoreDriver;
+use rumormill_agent::convert;
 use rumormill_api::{Catalog, ClusterView, ServiceView};
 
 impl NodeHandle {
@@ -35,6 +35,6 @@ pub fn instances(name: &str, cluster: &ClusterView) -> Vec<ServiceView> {
 }
 
 fn snapshot(driver: &StoreDriver) -> ClusterView {
-    let members = convert::members(&driver.engine, driver.now());
-    Catalog::new(members, convert::instances(&driver.engine)).into()
+    let members = convert::members(driver.engine(), driver.now());
+    Catalog::new(members, convert::instances(driver.engine())).into()
 }

@@ -1,15 +1,14 @@
 //! The catalog of members and service instances, and the selection of the instances that receive requests.
 
 mod compat;
-mod host;
 mod selection;
 mod updates;
 
 pub use compat::instances;
-pub use host::{address_warning, host};
+pub use rumormill_agent::services::{address_warning, host};
 pub use selection::select;
 pub use updates::Updates;
 
 #[cfg(feature = "dns")]
-pub(crate) use host::is_dns_label;
+pub(crate) use rumormill_agent::services::is_dns_label;
 pub(crate) use selection::{is_eligible_for_traffic, labels, retain_healthiest, usable_instance};

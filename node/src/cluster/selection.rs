@@ -1,9 +1,8 @@
 //! Selects the instances that should receive requests. DNS, templates and the HTTP API share these rules.
 
-use super::host::host;
+use rumormill_agent::services::host;
 use rumormill_api::{Catalog, InstanceView};
-use rumormill_core::Health;
-use rumormill_core::service_name;
+use rumormill_core::{Health, service_name};
 use std::borrow::Cow;
 
 /// Returns the instances of a service that should receive requests. The name is case-insensitive.

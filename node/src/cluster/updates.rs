@@ -3,7 +3,7 @@
 //! Updates are not queued. A slow subscriber receives the latest state when it polls.
 
 use crate::handle::{NodeHandle, Stopped};
-use crate::runtime::store_driver::StoreDriver;
+use crate::runtime::machine::StoreDriver;
 use futures_util::stream::{self, BoxStream};
 use futures_util::{Stream, StreamExt};
 use rumormill_api::Catalog;
@@ -50,7 +50,7 @@ impl NodeHandle {
     /// # Errors
     /// Fails if the node has stopped.
     pub async fn catalog_changes(&self) -> Result<Updates<()>, Stopped> {
-        let changes = self.call_driver(|driver| driver.event_listener.watch_cluster()).await?;
+        let changes = self.call_driver(|driver| driver.machine.events.watch_cluster()).await?;
         let next = |mut changes: watch::Receiver<_>| async move {
             changes.changed().await.ok().map(|()| ((), changes))
         };
@@ -72,7 +72,7 @@ impl NodeHandle {
         read: impl Fn(&mut StoreDriver) -> T + Clone + Send + 'static,
     ) -> Result<Updates<T>, Stopped> {
         self.wait_until_ready().await?;
-        let mut changes = self.call_driver(|driver| driver.event_listener.watch_cluster()).await?;
+        let mut changes = self.call_driver(|driver| driver.machine.events.watch_cluster()).await?;
         changes.mark_changed();
         let node = self.clone();
         let readings = stream::unfold((changes, Instant::now()), move |(mut changes, earliest)| {
@@ -93,7 +93,7 @@ impl NodeHandle {
 
 fn catalog(driver: &mut StoreDriver) -> Arc<Catalog> {
     let now = driver.now();
-    driver.event_listener.catalog(&driver.engine, now)
+    driver.machine.events.catalog(driver.machine.agent.engine(), now)
 }
 
 impl<T> Updates<T> {

@@ -8,10 +8,10 @@ use super::params::Params;
 use super::route::AgentView;
 use super::unsupported;
 use crate::handle::{NodeHandle, Stopped};
-use crate::runtime::convert::VERSION;
 use axum::Json;
 use axum::http::{HeaderMap, StatusCode, Uri, header};
 use axum::response::{IntoResponse, Response};
+use rumormill_agent::convert::VERSION;
 use rumormill_api::{Catalog, InstanceView};
 use rumormill_core::{Address, CheckResult, Status, service_name};
 use serde_json::{Value, json};
@@ -73,8 +73,8 @@ fn respond(
 /// output of their checks is not delayed.
 async fn local_catalog(context: &ConsulContext, view: AgentView) -> Result<Arc<Catalog>, Error> {
     let members = context.catalog().await?.members.clone();
-    let catalog = context.node.call_driver(move |driver| {
-        let registry = &driver.registry;
+    let catalog = context.node.call_agent(move |agent, _| {
+        let registry = agent.registry();
         let instances: Vec<_> = match &view {
             AgentView::Node | AgentView::Members => Vec::new(),
             AgentView::Services | AgentView::Checks => registry.instances().collect(),
@@ -84,7 +84,7 @@ async fn local_catalog(context: &ConsulContext, view: AgentView) -> Result<Arc<C
                 .filter(|instance| service_name::is_same(&instance.service.name, name))
                 .collect(),
         };
-        let own = driver.engine.members().member(driver.engine.id())?;
+        let own = agent.engine().members().member(agent.engine().id())?;
         let views = instances.iter().map(|instance| InstanceView::new(own, instance));
         let mut catalog = Catalog::new(members, views.collect());
         catalog.node_checks.insert(own.id.clone(), registry.node_checks());

@@ -4,11 +4,10 @@ use super::error::Error;
 use super::fields::{BodyFields, to_single_line};
 use super::objects::parse_status;
 use super::unsupported;
-use crate::checks::monitor::{Schedule, TIMES_MS};
-use crate::checks::target::{HttpTarget, Target};
-use crate::services::check::{CheckDefinition, CheckKind, INTERVAL_MS_MIN, RegistrationApi};
-use crate::services::request::{CheckError, CheckRegistrant, reject_reserved_check_id};
+use crate::checks::request::{CheckError, CheckRegistrant, reject_reserved_check_id};
 use axum::http::StatusCode;
+use rumormill_agent::checks::{HttpTarget, Schedule, TIMES_MS, Target};
+use rumormill_agent::services::{CheckDefinition, CheckKind, INTERVAL_MS_MIN, RegistrationApi};
 use rumormill_core::Health;
 use std::collections::BTreeMap;
 

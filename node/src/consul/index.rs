@@ -3,7 +3,7 @@
 //! Consul's index is a position in its Raft log. Here it is `step × 2³² + fingerprint`. The fingerprint is a hash of the
 //! response, so it is equal on all nodes that have the same data. The step is one more than in the client's previous
 //! index, so the index rises for a client that sends it back. A node therefore keeps no state for a client, which can
-//! move between nodes or outlive a restart.
+//! move between nodes or outlive a restart. Nothing in a response may depend on the responding node or its clock.
 
 use super::error::Error;
 use std::collections::VecDeque;
@@ -119,7 +119,7 @@ mod tests {
         assert_eq!(index.next(0), BlockingIndex::first(0));
     }
 
-    /// Released nodes hash a listing in one piece.
+    /// Nodes of 0.2.0 hash a listing in one piece.
     #[test]
     fn fingerprint_does_not_depend_on_how_content_is_split() {
         for length in [0, 10, 200, 250, 5_000] {

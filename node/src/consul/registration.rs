@@ -5,14 +5,13 @@ use super::fields::{BodyFields, to_single_line};
 use super::params::Params;
 use super::route::AgentWrite;
 use super::{check_body, service_body};
-use crate::checks::policy::CheckRequester;
+use crate::checks::request::CheckRegistrant;
 use crate::handle::NodeHandle;
 use crate::services::InstanceError;
-use crate::services::check::CHECK_PREFIX;
-use crate::services::registry::{Registration, ServiceRegistry};
-use crate::services::request::{CheckRegistrant, MAINTENANCE_PREFIX, NODE_MAINTENANCE_CHECK};
 use axum::http::StatusCode;
-use rumormill_core::{Instant, InvalidMetadata};
+use rumormill_agent::checks::CheckRequester;
+use rumormill_agent::request::{DeregisterCheck, Heartbeat, Register, RegisterCheck, SetNodeMaintenance};
+use rumormill_agent::services::{CHECK_PREFIX, MAINTENANCE_PREFIX, Registration};
 
 pub(super) async fn apply_agent_write(
     node: &NodeHandle,
@@ -37,15 +36,17 @@ pub(super) async fn apply_agent_write(
         }
         AgentWrite::NodeMaintenance => {
             let reason = maintenance_reason(params)?;
-            change_and_save_registry(node, |registry, _| registry.set_node_maintenance(reason)).await?;
+            node.request(SetNodeMaintenance { reason }).await?;
         }
-        AgentWrite::Heartbeat(id, health) => {
-            node.heartbeat(id, health, to_single_line(params.get("note").unwrap_or_default())).await?
+        AgentWrite::Heartbeat(check_id, health) => {
+            let output = to_single_line(params.get("note").unwrap_or_default());
+            node.request(Heartbeat { check_id, health, output }).await?;
         }
-        AgentWrite::Update(id) => {
+        AgentWrite::Update(check_id) => {
             let fields = BodyFields::parse(body)?;
             let health = check_body::parse_health(&fields.get::<String>("Status")?)?;
-            node.heartbeat(id, health, to_single_line(&fields.get::<String>("Output")?)).await?;
+            let output = to_single_line(&fields.get::<String>("Output")?);
+            node.request(Heartbeat { check_id, health, output }).await?;
         }
     }
     Ok(())
@@ -62,8 +63,8 @@ async fn register_service(
     let parameter = "replace-existing-checks";
     let replaces_checks = params.boolean(parameter)?.unwrap_or(params.has(parameter));
     node.check_unreserved(&instance.id)?;
-    node.register_with_checks(Registration { instance, checks, keeps_omitted_checks: !replaces_checks })
-        .await?;
+    let registration = Registration { instance, checks, keeps_omitted_checks: !replaces_checks };
+    node.request(Register { registration }).await?;
     Ok(())
 }
 
@@ -76,22 +77,13 @@ async fn register_check(
         fields.text("Name")?.ok_or_else(|| Error::invalid("the field Name is missing; name the check"))?;
     let id = fields.text("ID")?.or(fields.text("CheckID")?).unwrap_or(name);
     let definition = check_body::parse_definition(fields, id, registrant)?;
-    let Some(instance_id) = fields.text("ServiceID")? else {
-        return Ok(change_and_save_registry(node, |registry, now| {
-            registry.register_node_check(definition, now)
-        })
-        .await?);
-    };
-    node.check_unreserved(&instance_id)?;
-    let unknown = InstanceError::Unknown(instance_id.clone());
-    let exists = change_and_save_registry(node, move |registry, now| {
-        registry.register_check(&instance_id, definition, now)
-    })
-    .await?;
-    if exists { Ok(()) } else { Err(unknown.into()) }
+    let instance_id = fields.text("ServiceID")?;
+    if let Some(id) = &instance_id {
+        node.check_unreserved(id)?;
+    }
+    Ok(node.request(RegisterCheck { instance_id, definition }).await?)
 }
 
-/// Removes a check. As in Consul, removing a maintenance check ends the maintenance, and an unknown ID is no error.
 async fn deregister_check(node: &NodeHandle, id: String) -> Result<(), InstanceError> {
     if let Some(instance_id) = id.strip_prefix(CHECK_PREFIX).or(id.strip_prefix(MAINTENANCE_PREFIX)) {
         node.check_unreserved(instance_id)?;
@@ -99,17 +91,7 @@ async fn deregister_check(node: &NodeHandle, id: String) -> Result<(), InstanceE
     if let Some(instance) = node.local_instance_by_check(&id).await? {
         node.check_unreserved(&instance.id)?;
     }
-    change_and_save_registry(node, move |registry, now| {
-        if id == NODE_MAINTENANCE_CHECK {
-            registry.set_node_maintenance(None)?;
-        } else if let Some(instance_id) = id.strip_prefix(MAINTENANCE_PREFIX) {
-            registry.set_maintenance(instance_id, None)?;
-        } else {
-            registry.deregister_check(&id, now);
-        }
-        Ok(())
-    })
-    .await
+    node.request(DeregisterCheck { check_id: id }).await
 }
 
 /// Returns the reason for maintenance, or `None` if the request ends it.
@@ -123,16 +105,7 @@ fn maintenance_reason(params: &Params) -> Result<Option<String>, Error> {
     Ok(Some(to_single_line(reason)))
 }
 
-/// Applies a change to the registry, and waits until it is on disk.
-async fn change_and_save_registry<T: Send + 'static>(
-    node: &NodeHandle,
-    change: impl FnOnce(&mut ServiceRegistry, Instant) -> Result<T, InvalidMetadata> + Send + 'static,
-) -> Result<T, InstanceError> {
-    let result = node.change_registry(change).await??;
-    node.save_registry().await?;
-    Ok(result)
-}
-
+#[warn(clippy::wildcard_enum_match_arm)]
 impl From<InstanceError> for Error {
     fn from(error: InstanceError) -> Self {
         let status = match error {
@@ -141,6 +114,7 @@ impl From<InstanceError> for Error {
             InstanceError::Declared(_) => StatusCode::CONFLICT,
             InstanceError::Disk(_) => StatusCode::INSUFFICIENT_STORAGE,
             InstanceError::Stopped(_) => StatusCode::SERVICE_UNAVAILABLE,
+            _ => StatusCode::INTERNAL_SERVER_ERROR,
         };
         Self::new(status, error)
     }

@@ -1,7 +1,6 @@
 //! Lists the check results of an instance or a node under the IDs and names that Consul's clients expect.
 
-use crate::services::check::CHECK_PREFIX;
-use crate::services::request::{MAINTENANCE_PREFIX, NODE_MAINTENANCE_CHECK, SERF_CHECK};
+use rumormill_agent::services::{CHECK_PREFIX, MAINTENANCE_PREFIX, NODE_MAINTENANCE_CHECK, SERF_CHECK};
 use rumormill_api::{InstanceView, MemberView};
 use rumormill_core::{CheckResult, Health};
 

@@ -3,9 +3,9 @@
 use super::error::Error;
 use super::fields::BodyFields;
 use super::{check_body, unsupported};
+use crate::checks::request::CheckRegistrant;
 use crate::cluster;
-use crate::services::check::{CHECK_PREFIX, CheckDefinition};
-use crate::services::request::CheckRegistrant;
+use rumormill_agent::services::{CHECK_PREFIX, CheckDefinition};
 use rumormill_core::{Instance, Service, TaggedAddress, Weights};
 use serde_json::{Map, Value};
 use std::collections::BTreeMap;

@@ -1,11 +1,12 @@
 //! Waits for a node's readiness, and drains, flushes and stops the node.
 
 use super::node_handle::{NodeHandle, POLL_INTERVAL};
-use crate::runtime::disk::FlushError;
+use crate::runtime::disk::{CommitHandle, FlushError};
 use crate::runtime::driver::ExitReason;
-use crate::runtime::stopped::Stopped;
-use crate::runtime::store_driver::StoreDriver;
-use rumormill_core::engine::{LEAVE_GRACE, SyncState};
+use rumormill_agent::Stopped;
+use rumormill_agent::request::{AcceptDataLoss, Drain, Leave};
+use rumormill_agent::write::to_engine_duration;
+use rumormill_core::engine::SyncState;
 use std::time::Duration;
 use tokio::time::sleep;
 
@@ -22,7 +23,7 @@ impl NodeHandle {
     pub async fn ready(&self) -> Result<(), Stopped> {
         // Polling from the start would let a thousand waiting nodes starve the seed that they are waiting for.
         self.wait_until_ready().await?;
-        while self.call_driver(StoreDriver::check_ready).await?.is_err() {
+        while self.call_agent(|agent, _| agent.check_ready()).await?.is_err() {
             sleep(POLL_INTERVAL).await;
         }
         Ok(())
@@ -35,7 +36,7 @@ impl NodeHandle {
     /// Fails if the node has stopped.
     pub async fn synced(&self) -> Result<(), Stopped> {
         self.wait_until_ready().await?;
-        while self.call_driver(|driver| driver.engine.sync_status().state).await? != SyncState::Synced {
+        while self.call_driver(|driver| driver.engine().sync_status().state).await? != SyncState::Synced {
             sleep(POLL_INTERVAL).await;
         }
         Ok(())
@@ -48,15 +49,7 @@ impl NodeHandle {
     /// Fails if the node has stopped.
     pub async fn accept_data_loss(&self) -> Result<bool, Stopped> {
         self.wait_until_ready().await?;
-        let accept = self.call_driver(|driver| {
-            let now = driver.now();
-            driver.engine.accept_data_loss(now)
-        });
-        accept.await.inspect(|was_incomplete| {
-            if *was_incomplete {
-                tracing::warn!(target: "rumormill_node::handle", node = %self.id(), "an operator accepted the loss of the missing data");
-            }
-        })
+        self.request(AcceptDataLoss).await
     }
 
     /// Makes `/readyz` fail from now on, so that load balancers stop sending requests before the node leaves.
@@ -65,7 +58,7 @@ impl NodeHandle {
     /// # Errors
     /// Fails if the node has stopped.
     pub async fn drain(&self) -> Result<(), Stopped> {
-        self.call_driver(|driver| driver.is_draining = true).await
+        self.request(Drain).await
     }
 
     /// Leaves the cluster gracefully, within five seconds.
@@ -86,15 +79,7 @@ impl NodeHandle {
     /// # Errors
     /// Fails if the node has stopped.
     pub async fn leave_within(&self, limit: Duration) -> Result<(), Stopped> {
-        let limit = rumormill_core::Duration::from_micros(limit.as_micros().try_into().unwrap_or(u64::MAX));
-        self.call_driver(move |driver| {
-            let now = driver.now();
-            let grace = LEAVE_GRACE * 5 / 4;
-            let handover = limit.as_micros().saturating_sub(grace.as_micros());
-            // If the node is already leaving, only wait for it to finish.
-            let _ = driver.engine.leave_within(rumormill_core::Duration::from_micros(handover), now);
-        })
-        .await?;
+        self.request(Leave { limit: to_engine_duration(limit) }).await?;
         match self.left().await {
             ExitReason::ShutDown | ExitReason::Failed => Err(Stopped),
             _ => Ok(()),
@@ -108,7 +93,7 @@ impl NodeHandle {
     /// Fails if the node has stopped.
     #[doc(alias = "unreplicated keys")]
     pub async fn left_behind(&self) -> Result<u64, Stopped> {
-        self.call_driver(|driver| driver.engine.left_behind()).await
+        self.call_driver(|driver| driver.engine().left_behind()).await
     }
 
     /// Waits until the node leaves the cluster, loses a name conflict, is shut down or fails, and returns the
@@ -135,6 +120,17 @@ impl NodeHandle {
         if let Some(disk) = &self.0.disk {
             disk.closed().await;
         }
+    }
+
+    /// Stops the node like [`NodeHandle::shutdown`], and reports whether its latest changes were saved. Always succeeds
+    /// for a node without a data directory.
+    ///
+    /// # Errors
+    /// Returns [`FlushError::Refused`] if the last write to disk failed, and [`FlushError::Stopped`] if the node stopped
+    /// before it could write. The node is stopped in either case.
+    pub async fn shutdown_checked(&self) -> Result<(), FlushError> {
+        self.shutdown().await;
+        self.0.disk.as_ref().map_or(Ok(()), CommitHandle::final_commit_result)
     }
 
     /// Waits until all of this node's writes so far are on disk. Without this call, a healthy disk receives

@@ -1,12 +1,13 @@
 //! Joins a cluster, and lists and removes its members.
 
 use super::node_handle::{NodeHandle, POLL_INTERVAL};
+use crate::client::Client;
 use crate::net::address::{InvalidAddress, OutOfReach, check_reachable_from_seeds, join_address};
-use crate::net::discovery;
-use crate::runtime::convert;
-use crate::runtime::stopped::Stopped;
-use rumormill_api::MemberView;
-use rumormill_core::{ForgetError, NodeId};
+use crate::runtime::discovery;
+use rumormill_agent::request::Forget;
+use rumormill_agent::{ForgetNodeError, Stopped, convert};
+use rumormill_api::{MemberView, Role};
+use rumormill_core::NodeId;
 use std::time::Duration;
 use tokio::time::{sleep, timeout};
 
@@ -39,25 +40,13 @@ pub enum JoinError {
     Stopped(#[from] Stopped),
 }
 
-/// An error from [`NodeHandle::forget`]. The member list is unchanged.
-#[non_exhaustive]
-#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-pub enum ForgetNodeError {
-    /// The member is unknown or is not down.
-    #[error(transparent)]
-    Refused(#[from] ForgetError),
-    /// The node has stopped.
-    #[error(transparent)]
-    Stopped(#[from] Stopped),
-}
-
 impl NodeHandle {
     /// Returns all known members, including this node, ordered by name.
     ///
     /// # Errors
     /// Fails if the node has stopped.
     pub async fn members(&self) -> Result<Vec<MemberView>, Stopped> {
-        self.call_driver(|driver| convert::members(&driver.engine, driver.now())).await
+        self.call_driver(|driver| convert::members(driver.engine(), driver.now())).await
     }
 
     /// Joins the cluster of the node at `url`, and returns the name of the node that responded.
@@ -76,14 +65,13 @@ impl NodeHandle {
             }
             None => vec![address],
         };
-        if !self.call_driver(|driver| driver.engine.is_outbound_only()).await? {
+        if !self.call_driver(|driver| driver.engine().is_outbound_only()).await? {
             check_reachable_from_seeds(&self.0.advertised_address, &seeds)?;
         }
         let addresses = seeds.clone();
-        self.call_driver(move |driver| {
-            let now = driver.now();
+        self.call_agent(move |agent, now| {
             for address in addresses {
-                driver.engine.join(address, now);
+                agent.engine_mut(now).join(address, now);
             }
         })
         .await?;
@@ -91,7 +79,7 @@ impl NodeHandle {
             loop {
                 let addresses = seeds.clone();
                 let found = self.call_driver(move |driver| {
-                    addresses.iter().find_map(|address| driver.engine.found_at(address)).cloned()
+                    addresses.iter().find_map(|address| driver.engine().found_at(address)).cloned()
                 });
                 match found.await {
                     Ok(None) => sleep(POLL_INTERVAL).await,
@@ -103,17 +91,27 @@ impl NodeHandle {
         timeout(JOIN_TIMEOUT, found).await.unwrap_or(Ok(None))
     }
 
+    /// Returns a client for the HTTP API of the member `at`, limited to `role`. The API has the same address as
+    /// the gossip socket.
+    pub(crate) async fn member_client(&self, at: &NodeId, role: Role) -> Result<Client, String> {
+        let id = at.clone();
+        let known = self.call_driver(move |driver| {
+            let member = driver.engine().members().member(&id);
+            (member.map(|member| member.address.clone()), driver.proofs.clone())
+        });
+        let (address, proofs) = known.await.map_err(|error| error.to_string())?;
+        let address = address.ok_or_else(|| format!("{at} is not a member known to {}", self.id()))?;
+        let address = address.ok_or_else(|| format!("{at} has no address, so it cannot be queried"))?;
+        let client = Client::of_member(address.as_str()).map_err(|error| error.to_string())?;
+        Ok(client.meant_for(at).with_proofs(proofs, role))
+    }
+
     /// Removes a member that is permanently down from the member lists of all nodes.
     ///
     /// # Errors
     /// Fails if the member is unknown or is not down, or if this node has stopped.
     #[doc(alias = "remove member")]
     pub async fn forget(&self, node: &NodeId) -> Result<(), ForgetNodeError> {
-        let node = node.clone();
-        let forget = self.call_driver(move |driver| {
-            let now = driver.now();
-            driver.engine.forget(&node, now)
-        });
-        Ok(forget.await??)
+        self.request(Forget { node: node.clone() }).await
     }
 }

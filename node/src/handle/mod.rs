@@ -1,19 +1,26 @@
-//! The handle to a running node, with the methods for reading, membership, settings and lifecycle.
-//!
-//! The handle forwards each call to the driver task. The methods that write to the store are in `write`.
+//! The handle to a running node. It forwards each call to the driver task.
 
 mod node_handle;
+mod session;
 mod reads;
+mod writes;
+pub(crate) mod acks;
+mod history;
+mod rollouts;
+pub(crate) mod consumers;
+mod services;
+mod revocation;
 mod membership;
 mod settings;
 mod lifecycle;
 #[cfg(test)]
 mod tests;
 
-pub use crate::runtime::stopped::Stopped;
-pub use membership::{ForgetNodeError, JoinError};
+pub use membership::JoinError;
 pub use node_handle::NodeHandle;
 pub use reads::ReadError;
+pub use rumormill_agent::{ForgetNodeError, Stopped};
 pub use settings::{LogError, TuneError};
 
-pub(crate) use node_handle::{ENTRIES_PER_CALL, NodeShared};
+pub(crate) use node_handle::NodeShared;
+pub(crate) use rumormill_agent::request::ENTRIES_PER_CALL;

@@ -1,21 +1,17 @@
 //! The state that all clones of a handle share, and the calls to the driver task.
 
 use crate::checks::policy::CheckPolicy;
-use crate::history::saver::RewriteResult;
 use crate::observability::log::LogControl;
 use crate::runtime::budget::{MemoryBudget, UnsentResponses};
 use crate::runtime::disk::{CommitHandle, FlushError};
 use crate::runtime::driver::ExitReason;
-use crate::runtime::stopped::Stopped;
-use crate::runtime::store_driver::{StoreCaller, StoreDriver};
-use rumormill_core::{Address, NodeId};
+use crate::runtime::machine::{StoreCaller, StoreDriver};
+use rumormill_agent::{Agent, Stopped};
+use rumormill_core::{Address, Instant, NodeId};
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::{Notify, watch};
-
-/// Maximum number of entries read in one call to the driver, which keeps each call to roughly a millisecond.
-pub(crate) const ENTRIES_PER_CALL: usize = 250;
+use tokio::sync::watch;
 
 /// Polling interval while waiting for a join or for readiness.
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(20);
@@ -46,14 +42,10 @@ pub(crate) struct NodeShared {
     pub(crate) has_been_ready: watch::Receiver<bool>,
     pub(crate) server_exit: watch::Receiver<()>,
     pub(crate) disk: Option<CommitHandle>,
-    /// `None` if the node has no history file.
-    pub(crate) history_rewrites: Option<watch::Receiver<RewriteResult>>,
     pub(crate) log: Option<Arc<dyn LogControl>>,
     /// IDs of the service instances that the HTTP API must not change.
     pub(crate) reserved_instance_ids: watch::Sender<Vec<String>>,
     pub(crate) check_policy: CheckPolicy,
-    /// Wakes the task that runs the timers and checks of the service instances.
-    pub(crate) registry_changed: Notify,
     /// The listen address of the DNS server, once it has started.
     #[cfg(feature = "dns")]
     pub(crate) dns_addr: std::sync::OnceLock<SocketAddr>,
@@ -102,6 +94,14 @@ impl NodeHandle {
     /// Returns the disk state, or an error if the node has no data directory.
     pub(crate) fn disk(&self) -> Result<&CommitHandle, FlushError> {
         self.0.disk.as_ref().ok_or(FlushError::NoDisk)
+    }
+
+    /// Runs `call` with the agent and the current time.
+    pub(crate) fn call_agent<T: Send + 'static>(
+        &self,
+        call: impl FnOnce(&mut Agent, Instant) -> T + Send + 'static,
+    ) -> impl Future<Output = Result<T, Stopped>> + Send {
+        self.0.caller.call_agent(call)
     }
 
     pub(crate) async fn call_driver<T: Send + 'static>(

@@ -1,9 +1,9 @@
 //! Reads a node's status, trace and individual keys.
 
 use super::node_handle::NodeHandle;
-use crate::runtime::convert::{self, Entry, to_entry_view};
-use crate::runtime::stopped::Stopped;
-use crate::runtime::store_driver::{extended_status, status};
+use crate::runtime::status::{extended_status, status};
+use rumormill_agent::convert::{Entry, to_entry_view};
+use rumormill_agent::{Stopped, convert};
 use rumormill_api::{EntryView, ExtendedStatus, StatusView};
 use rumormill_core::TraceRecord;
 use rumormill_core::store::Key;
@@ -79,7 +79,7 @@ impl NodeHandle {
     /// Returns the entry for a key in the form that the HTTP API sends.
     pub(crate) async fn entry_view(&self, key: &str) -> Result<Option<Entry>, Stopped> {
         let Ok(key) = Key::new(key) else { return Ok(None) };
-        self.call_driver(move |driver| convert::entry(&driver.engine, &key)).await
+        self.call_driver(move |driver| convert::entry(driver.engine(), &key)).await
     }
 
     /// Returns the node's recent events, oldest first.
@@ -92,7 +92,7 @@ impl NodeHandle {
     pub async fn trace(&self) -> Result<Vec<TraceRecord>, Stopped> {
         self.call_driver(|driver| {
             let now = driver.now();
-            driver.event_listener.recent_trace(&mut driver.engine, now)
+            driver.machine.events.recent_trace(driver.machine.agent.engine_mut(now), now)
         })
         .await
     }

@@ -3,7 +3,7 @@
 use super::node_handle::NodeHandle;
 #[cfg(doc)]
 use crate::observability::log::LogControl;
-use crate::runtime::stopped::Stopped;
+use rumormill_agent::Stopped;
 use rumormill_core::{ConfigError, Tuning};
 
 /// An error from [`NodeHandle::tune`]. The settings are unchanged.
@@ -39,7 +39,7 @@ impl NodeHandle {
     /// # Errors
     /// Fails if the node has stopped.
     pub async fn tuning(&self) -> Result<Tuning, Stopped> {
-        self.call_driver(|driver| driver.engine.config().tuning).await
+        self.call_driver(|driver| driver.engine().config().tuning).await
     }
 
     /// Replaces the settings that can change at run time.
@@ -47,12 +47,7 @@ impl NodeHandle {
     /// # Errors
     /// Fails if a setting is out of range or the node has stopped.
     pub async fn tune(&self, tuning: Tuning) -> Result<(), TuneError> {
-        Ok(self
-            .call_driver(move |driver| {
-                let now = driver.now();
-                driver.engine.tune(tuning, now)
-            })
-            .await??)
+        Ok(self.call_agent(move |agent, now| agent.engine_mut(now).tune(tuning, now)).await??)
     }
 
     /// Returns the current log filter, or `None` if the node was started without a [`LogControl`].
@@ -69,8 +64,9 @@ impl NodeHandle {
         let log = self.0.log.as_ref().ok_or(LogError::Fixed)?;
         log.set_filter(filter).map_err(LogError::Filter)?;
         self.call_driver(|driver| {
+            let now = driver.now();
             let always = tracing::enabled!(target: crate::observability::log::TARGET, tracing::Level::DEBUG);
-            driver.event_listener.set_traces_always(always, &mut driver.engine);
+            driver.machine.events.set_traces_always(always, driver.machine.agent.engine_mut(now));
         })
         .await?;
         Ok(())

@@ -19,7 +19,7 @@ async fn fill(node: &NodeHandle, count: usize, ttl: Option<rumormill_core::Durat
         for number in 0..count {
             let key = Key::new(&format!("k/{number}")).expect("a key");
             let value = Value::json(&number.into()).expect("a value");
-            driver.engine.set(&key, value, ttl, now).expect("the write succeeds");
+            driver.machine.agent.engine_mut(now).set(&key, value, ttl, now).expect("the write succeeds");
         }
     });
     fill.await.expect("the node is running");
@@ -47,7 +47,7 @@ async fn mass_expiry_is_interleaved_with_calls() {
     let mut seen = BTreeSet::new();
     for _ in 0..1_000 {
         seen.insert(
-            node.call_driver(|driver| driver.engine.state().len()).await.expect("the node is running"),
+            node.call_driver(|driver| driver.engine().state().len()).await.expect("the node is running"),
         );
     }
     assert!(seen.len() > 2, "calls are served between expiry batches: {seen:?}");

@@ -15,7 +15,7 @@ use super::{cluster, peers};
 use crate::handle::NodeHandle;
 use crate::read::ScopedReader;
 use crate::runtime::gate::SyncRequirement;
-use crate::runtime::store_driver::extended_status;
+use crate::runtime::status::extended_status;
 use crate::trust::{Claims, InvalidTokenId, TokenId};
 use axum::extract::State;
 use axum::http::StatusCode;
@@ -159,7 +159,7 @@ fn parse_member_name(text: &str) -> Result<NodeId, Failure> {
     (status = 200, description = "The latest 256 incidents, oldest first", body = ExtendedIncidentList),
 ))]
 async fn incidents(State(node): State<NodeHandle>) -> Result<Json<ExtendedIncidentList>, Failure> {
-    Ok(Json(node.call_driver(|driver| driver.event_listener.incidents.report(&driver.engine)).await?))
+    Ok(Json(node.call_agent(|agent, _| agent.incidents()).await?))
 }
 
 /// Returns the node's per-minute statistics for the last 24 hours.
@@ -264,7 +264,7 @@ async fn leave(State(node): State<NodeHandle>) -> Result<Json<ExtendedStatus>, F
     // The node may stop at any time now, so one call reads both values.
     let status = node.call_driver(|driver| {
         let mut status = extended_status(driver);
-        status.extension.unreplicated_keys = Some(driver.engine.left_behind());
+        status.extension.unreplicated_keys = Some(driver.engine().left_behind());
         status
     });
     Ok(Json(status.await?))

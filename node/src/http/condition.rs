@@ -4,12 +4,12 @@
 //! unconditional.
 
 use super::problem::{Failure, problem};
-use crate::runtime::convert::Entry;
 use crate::write::Condition;
 use axum::extract::FromRequestParts;
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
+use rumormill_agent::convert::Entry;
 use utoipa::IntoParams;
 use utoipa::openapi::Required;
 use utoipa::openapi::path::{Parameter, ParameterBuilder, ParameterIn};

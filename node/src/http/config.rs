@@ -7,7 +7,7 @@ use super::problem::{Body, Failure, problem};
 use super::routes::{Routes, endpoint};
 use crate::handle::NodeHandle;
 use crate::runtime::gate::SyncRequirement;
-use crate::tools::suggest::suggest;
+use crate::suggest::suggest;
 use axum::Json;
 use axum::extract::State;
 use axum::http::StatusCode;
@@ -93,7 +93,7 @@ pub(super) async fn configure(
     // Validate the tuning before changing the log filter, so that the update is all or nothing.
     let wanted = changes.clone();
     node.call_driver(move |driver| {
-        apply_patch(driver.engine.config().tuning, wanted)?.check().map_err(Failure::from)
+        apply_patch(driver.engine().config().tuning, wanted)?.check().map_err(Failure::from)
     })
     .await??;
     if let Some(filter) = log {
@@ -101,9 +101,9 @@ pub(super) async fn configure(
     }
     let tuning = node
         .call_driver(move |driver| {
-            let tuning = apply_patch(driver.engine.config().tuning, changes)?;
+            let tuning = apply_patch(driver.engine().config().tuning, changes)?;
             let now = driver.now();
-            driver.engine.tune(tuning, now)?;
+            driver.machine.agent.engine_mut(now).tune(tuning, now)?;
             Ok::<_, Failure>(tuning)
         })
         .await??;

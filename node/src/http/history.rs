@@ -4,7 +4,7 @@
 
 use super::authorization::AttributedHandle;
 use super::policy::{RoutePolicy, ScopeRule};
-use super::problem::{Body, Failure, PathParams, QueryString, problem};
+use super::problem::{Body, Failure, PathParams, QueryString, problem, unmapped_error};
 use super::routes::{Routes, endpoint};
 use crate::handle::NodeHandle;
 use crate::history::HistoryError;
@@ -89,6 +89,7 @@ fn history_failure(error: HistoryError) -> Failure {
         HistoryError::Behind { .. } => Some("behind"),
         _ => None,
     };
+    #[warn(clippy::wildcard_enum_match_arm)]
     let (status, kind, title) = match error {
         HistoryError::Change(error) => return error.into(),
         HistoryError::Disabled => (StatusCode::CONFLICT, "history-disabled", "History is disabled"),
@@ -113,6 +114,7 @@ fn history_failure(error: HistoryError) -> Failure {
         | HistoryError::PreviousHadTtl { .. }
         | HistoryError::Gap { .. }
         | HistoryError::NotSynced => (StatusCode::CONFLICT, "history-incomplete", "History is incomplete"),
+        _ => return unmapped_error(detail),
     };
     problem(status, kind, title, detail).with_reason(reason).with_usable_rollback_times(usable)
 }

@@ -11,17 +11,17 @@ use super::routes::{Routes, endpoint};
 use super::{listing, peers};
 use crate::handle::NodeHandle;
 use crate::read::{KeyScan, ScopedReader};
-use crate::runtime::convert::{Entry, ExtendedEntry};
 use crate::runtime::gate::SyncRequirement;
-use crate::write::{ChangeError, Condition, ValidatedChange, parse_byte_list, to_store_value};
+use crate::write::{ChangeError, Condition};
 use axum::Json;
 use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
-use rumormill_api::exact;
+use rumormill_agent::convert::{Entry, ExtendedEntry};
+use rumormill_agent::write::{ValidatedChange, parse_byte_list, to_store_value};
 use rumormill_api::{
     CounterBody, CounterView, DeleteView, EntryExtension, EntryView, KeyList, Role, SeenView, SetBody,
-    SetChange, SetChanged, SetKind, SetView,
+    SetChange, SetChanged, SetKind, SetView, exact,
 };
 use rumormill_core::store::{Key, Value, WriteError};
 use rumormill_core::{Generation, Kind, NodeId};

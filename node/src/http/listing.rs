@@ -1,11 +1,11 @@
 //! Responses with long lists, which are encoded one page at a time.
 
 use crate::read::{KeyScan, ReadInterrupted, json};
-use crate::runtime::convert::ExtendedEntry;
 use axum::body::Body;
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use futures_util::{StreamExt, stream};
+use rumormill_agent::convert::ExtendedEntry;
 use std::convert::Infallible;
 
 /// Responds with the entries of `scan`. A result of several pages is streamed, and is aborted if a read fails.

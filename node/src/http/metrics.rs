@@ -4,9 +4,8 @@
 use super::problem::{Failure, problem};
 use super::requests::RequestMetrics;
 use crate::handle::NodeHandle;
-use crate::runtime::convert::VERSION;
 use crate::runtime::disk::CommitHandle;
-use crate::runtime::store_driver::StoreDriver;
+use crate::runtime::machine::StoreDriver;
 use axum::Extension;
 use axum::extract::State;
 use axum::http::{HeaderValue, StatusCode, header};
@@ -14,6 +13,7 @@ use axum::response::IntoResponse;
 use prometheus::{
     Gauge, Histogram, IntCounter, IntCounterVec, IntGauge, IntGaugeVec, Opts, Registry, TextEncoder,
 };
+use rumormill_agent::convert::VERSION;
 use rumormill_core::engine::{SyncState, Tally};
 use rumormill_core::{CloseCode, MessageKind, State as _, Status};
 use std::time::SystemTime;
@@ -41,8 +41,8 @@ fn render_metrics(
 ) -> prometheus::Result<String> {
     let page = ScrapeRegistry(Registry::new());
     page.add_rollout_metrics(driver)?;
-    let engine = &driver.engine;
-    let stats = driver.stats();
+    let engine = driver.engine();
+    let stats = engine.stats();
     let directions = |tally: fn(Tally) -> u64| {
         MessageKind::ALL.into_iter().flat_map(move |kind| {
             let sent = tally(stats.sent(kind));
@@ -150,14 +150,14 @@ fn render_metrics(
         "Number of writes that the store has seen.",
         engine.state().version().writes,
     )?;
-    if let Some(history) = driver.history.as_ref().map(|history| history.stats()) {
+    if let Some(history) = driver.machine.agent.history_stats() {
         page.add_gauge("history_memory_bytes", "Estimated memory use of the history.", history.memory_bytes)?;
         let help = "Unix time before which this node refuses a prefix rollback.";
         page.add_gauge("history_start_time_seconds", help, history.recorded_since_us.div_ceil(1_000_000))?;
         let help = "Keys whose earlier versions were all evicted because the history was full.";
         page.add_counter("history_evicted_keys_total", help, history.evicted_keys)?;
     }
-    if let Some(disk) = driver.event_listener.disk.as_ref().map(CommitHandle::view) {
+    if let Some(disk) = driver.machine.disk.as_ref().map(CommitHandle::view) {
         page.add_counter("disk_commits_total", "Commits to the data directory.", disk.commits)?;
         let refuses = u64::from(disk.refused.is_some());
         page.add_gauge(
@@ -182,17 +182,17 @@ fn render_metrics(
     page.add_gauge(
         "followers",
         "Watchers and dashboards subscribed to this node.",
-        driver.event_listener.subscriber_count(),
+        driver.machine.events.subscriber_count(),
     )?;
-    let behind = driver.event_listener.largest_backlog();
+    let behind = driver.machine.events.largest_backlog();
     page.add_gauge(
         "followers_behind",
         "Largest number of changes queued for one watcher or dashboard.",
         behind,
     )?;
     page.0.register(Box::new(requests.collector()))?;
-    page.add_histogram(&driver.event_listener.timings.write_propagation)?;
-    page.add_histogram(&driver.event_listener.timings.message_handling)?;
+    page.add_histogram(&driver.machine.events.timings.write_propagation)?;
+    page.add_histogram(&driver.machine.events.timings.message_handling)?;
     if let Some(ahead_s) = driver.clock_ahead_of_peers_s() {
         page.add_float_gauge(
             "clock_ahead_seconds",
@@ -219,8 +219,8 @@ struct ScrapeRegistry(Registry);
 impl ScrapeRegistry {
     /// Adds the store's limits and its usage of them.
     fn add_capacity_metrics(&self, driver: &StoreDriver) -> prometheus::Result<()> {
-        let capacity = &driver.capacity;
-        let store = driver.engine.state();
+        let capacity = driver.machine.agent.capacity();
+        let store = driver.engine().state();
         let view = capacity.view(store);
         self.add_gauge("store_bytes_max", "Limit on the total size of keys and values.", view.bytes_max)?;
         self.add_gauge(
@@ -249,13 +249,13 @@ impl ScrapeRegistry {
     }
 
     fn add_rollout_metrics(&self, driver: &mut StoreDriver) -> prometheus::Result<()> {
-        let counts = driver.rollouts.counter.count(driver.engine.state(), driver.clock.now());
+        let counts = driver.machine.agent.rollout_counts(driver.clock.now());
         let states =
             [(["running"], counts.running), (["stalled"], counts.stalled), (["failed"], counts.failed)];
         let help =
             "Rollouts that are running, are running without progress, or have failed in the last hour.";
         self.add_labelled_gauges("rollouts", help, ["state"], states)?;
-        let consumers = driver.rollouts.consumer_count() as u64;
+        let consumers = driver.machine.agent.consumer_count() as u64;
         self.add_gauge("rollout_consumers", "Programs that receive staged values from this node.", consumers)
     }
 

@@ -149,17 +149,17 @@ impl Middleware {
     async fn serve(
         &self,
         permissions: Permissions,
-        obstacle: Option<DenialReason>,
+        denial: Option<DenialReason>,
         request: Request,
         next: Next,
     ) -> Response {
-        if let Some(DenialReason::Forbidden(failure)) = obstacle {
+        if let Some(DenialReason::Forbidden(failure)) = denial {
             return self.reject(failure);
         }
         if let Some(failure) = wrong_node_error(request.headers(), self.node.as_ref()) {
             return self.reject(failure);
         }
-        if let Some(DenialReason::Unavailable(error)) = obstacle {
+        if let Some(DenialReason::Unavailable(error)) = denial {
             return self.reject(error.into());
         }
         if permissions.credential.is_some() && !admit_connection(request.extensions(), &permissions) {

@@ -5,6 +5,10 @@
 //!
 //! If the cluster has a key, `authentication` identifies the client and `authorization` checks its role.
 //! Without a key, every local program has full access, and `origin` decides which web pages do.
+//! Audience mode (`room`) uses a separate port, and does not relax these rules.
+//!
+//! Each connection limit is a `quota`, which has a reserve for other tokens. `backpressure` keeps the server from reading pages
+//! ahead of the socket.
 
 mod policy;
 mod routes;

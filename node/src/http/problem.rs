@@ -143,6 +143,13 @@ impl From<WriteError> for Failure {
     }
 }
 
+/// Responds to an unknown variant of one of the agent's non-exhaustive errors. Clippy reports the variants that reach this
+/// function.
+pub(super) fn unmapped_error(detail: String) -> Failure {
+    problem(StatusCode::INTERNAL_SERVER_ERROR, "internal", "Internal error", detail)
+}
+
+#[warn(clippy::wildcard_enum_match_arm)]
 impl From<ChangeError> for Failure {
     fn from(error: ChangeError) -> Self {
         let detail = error.to_string();
@@ -173,10 +180,12 @@ impl From<ChangeError> for Failure {
                 problem(StatusCode::SERVICE_UNAVAILABLE, "left", "The node is leaving", detail)
             }
             ChangeError::Stopped(error) => error.into(),
+            _ => unmapped_error(detail),
         }
     }
 }
 
+#[warn(clippy::wildcard_enum_match_arm)]
 impl From<FlushError> for Failure {
     fn from(error: FlushError) -> Self {
         let detail = error.to_string();
@@ -186,10 +195,12 @@ impl From<FlushError> for Failure {
                 problem(StatusCode::INSUFFICIENT_STORAGE, "disk-refuses", "Disk write failed", detail)
             }
             FlushError::Stopped(error) => error.into(),
+            _ => unmapped_error(detail),
         }
     }
 }
 
+#[warn(clippy::wildcard_enum_match_arm)]
 impl From<PublishError> for Failure {
     fn from(error: PublishError) -> Self {
         match error {
@@ -198,6 +209,7 @@ impl From<PublishError> for Failure {
                 let status = StatusCode::UNPROCESSABLE_ENTITY;
                 problem(status, "invalid-service", "Invalid service", error.to_string())
             }
+            _ => unmapped_error(error.to_string()),
         }
     }
 }
@@ -222,6 +234,7 @@ impl From<JoinError> for Failure {
     }
 }
 
+#[warn(clippy::wildcard_enum_match_arm)]
 impl From<ForgetNodeError> for Failure {
     fn from(error: ForgetNodeError) -> Self {
         let detail = error.to_string();
@@ -233,6 +246,7 @@ impl From<ForgetNodeError> for Failure {
             ForgetNodeError::Refused(_) => {
                 problem(StatusCode::CONFLICT, "not-down", "Member is not down", detail)
             }
+            _ => unmapped_error(detail),
         }
     }
 }

@@ -9,7 +9,6 @@ use super::routes::{Routes, endpoint};
 use crate::handle::NodeHandle;
 use crate::read::hide_entry_counts;
 use crate::runtime::gate::SyncRequirement;
-use crate::runtime::store_driver::sync_view;
 use axum::extract::State;
 use axum::http::{StatusCode, Uri};
 use axum::{Extension, Json};
@@ -30,7 +29,7 @@ pub(super) async fn readyz(
     // Load balancers may append other parameters. A value does not disable the check, so a typo is harmless.
     let mut parameters = uri.query().unwrap_or_default().split('&');
     let wants_complete = parameters.any(|parameter| parameter.split('=').next() == Some("complete"));
-    let (ready, mut sync) = node.call_driver(|driver| (driver.check_ready(), sync_view(driver))).await?;
+    let (ready, mut sync) = node.call_agent(|agent, now| (agent.check_ready(), agent.sync_view(now))).await?;
     if !permissions.can_see_store_size() {
         hide_entry_counts(&mut sync);
     }
@@ -55,7 +54,7 @@ async fn accept_loss(State(node): State<NodeHandle>) -> Result<Json<SyncView>, F
     if node.has_been_ready() {
         node.accept_data_loss().await?;
     }
-    let sync = node.call_driver(|driver| sync_view(driver)).await?;
+    let sync = node.call_agent(|agent, now| agent.sync_view(now)).await?;
     if sync.state != SyncState::Synced {
         let detail =
             format!("cannot accept a loss while the node is {sync}; retry once its state is `incomplete`");

@@ -4,17 +4,18 @@
 
 use super::authorization::{AttributedHandle, Permissions};
 use super::policy::{RoutePolicy, ScopeRule};
-use super::problem::{Body, Failure, PathParams, QueryString, problem};
+use super::problem::{Body, Failure, PathParams, QueryString, problem, unmapped_error};
 use super::routes::{Routes, endpoint};
 use crate::handle::NodeHandle;
+use crate::handle::consumers::PollError;
 use crate::read::{ReadInterrupted, ScopedReader};
 use crate::rollouts::RolloutError;
-use crate::rollouts::consumers::{ConsumerDeclaration, ConsumerId};
-use crate::rollouts::poll::PollError;
 use crate::runtime::gate::SyncRequirement;
 use axum::extract::State;
 use axum::http::StatusCode;
 use axum::{Extension, Json};
+use rumormill_agent::request::StartRollout;
+use rumormill_agent::rollouts::{ConsumerDeclaration, ConsumerId};
 use rumormill_api::Role;
 use rumormill_api::rollouts::{
     ConsumerBody, ConsumerView, RolloutList, RolloutRequest, RolloutStart, RolloutView,
@@ -46,6 +47,7 @@ struct AbortQuery {
     id: Option<String>,
 }
 
+#[warn(clippy::wildcard_enum_match_arm)]
 impl From<RolloutError> for Failure {
     fn from(error: RolloutError) -> Self {
         let detail = error.to_string();
@@ -59,6 +61,7 @@ impl From<RolloutError> for Failure {
             RolloutError::PlanChanged => (StatusCode::CONFLICT, "plan-changed", "The plan has changed"),
             RolloutError::NotFound => (StatusCode::NOT_FOUND, "no-rollout", "No such rollout"),
             RolloutError::Ended(_) => (StatusCode::CONFLICT, "rollout-ended", "The rollout has ended"),
+            _ => return unmapped_error(detail),
         };
         problem(status, kind, title, detail)
     }
@@ -120,7 +123,8 @@ async fn start_rollout(
     PathParams(key): PathParams,
     Body(request): Body<RolloutRequest>,
 ) -> Result<Json<RolloutStart>, Failure> {
-    let start = node.start_rollout_with_token(&key, request, permissions.token_id()).await?;
+    let token = permissions.token_id().cloned();
+    let start = node.request(StartRollout { key, body: request, token }).await?;
     respond_if_still_authorized(&reader, start)
 }
 

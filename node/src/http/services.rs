@@ -3,24 +3,25 @@
 #![allow(unused_qualifications, reason = "the utoipa macro generates qualified paths")]
 
 use super::policy::{RoutePolicy, ScopeRule};
-use super::problem::{Body, Failure, PathParams, QueryString, no_such_service, problem};
+use super::problem::{Body, Failure, PathParams, QueryString, no_such_service, problem, unmapped_error};
 use super::requests::RemoteAddr;
 use super::routes::{Routes, endpoint};
 use super::service_query::ServiceQuery;
-use crate::checks::policy::CheckRequester;
+use crate::checks::policy::requester_at;
+use crate::checks::request::{CheckError, CheckRegistrant};
 use crate::handle::NodeHandle;
 use crate::runtime::disk::FlushError;
 use crate::runtime::gate::SyncRequirement;
-use crate::services::registry::Registration;
-use crate::services::request::{CheckError, CheckRegistrant};
 use crate::services::{InstanceError, PublishError};
 use axum::extract::State;
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, HeaderValue, StatusCode};
 use axum::response::Response;
+use rumormill_agent::checks::CheckRequester;
+use rumormill_agent::request::{Heartbeat, Register};
+use rumormill_agent::services::Registration;
 use rumormill_api::{HeartbeatBody, InstanceBody, InstanceList, Problem, Role};
-use rumormill_core::Instance;
-use rumormill_core::service_name;
+use rumormill_core::{Instance, service_name};
 use std::sync::Arc;
 
 /// Maximum number of instance IDs that an error message suggests.
@@ -95,7 +96,7 @@ async fn publish(
         return Err(problem(StatusCode::CONFLICT, "no-disk", "No data directory", detail));
     }
     let registration = Registration { instance, checks, keeps_omitted_checks: false };
-    let warnings = node.register_with_checks(registration).await?.warnings;
+    let warnings = node.request(Register { registration }).await?.warnings;
     respond_to_change(&node, &head.headers, &warnings).await
 }
 
@@ -158,7 +159,7 @@ async fn heartbeat(
     State(node): State<NodeHandle>,
     Body(body): Body<HeartbeatBody>,
 ) -> Result<StatusCode, Failure> {
-    node.heartbeat(body.check, body.health, body.reason).await?;
+    node.request(Heartbeat { check_id: body.check, health: body.health, output: body.reason }).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 
@@ -168,7 +169,7 @@ pub(crate) fn requester(head: &Parts) -> CheckRequester {
         |name: &str| matches!(name, "forwarded" | "via" | "x-real-ip") || name.starts_with("x-forwarded-");
     let is_forwarded = head.headers.keys().any(|name| is_from_proxy(name.as_str()));
     match head.extensions.get() {
-        Some(RemoteAddr(address)) if !is_forwarded => CheckRequester::from_address(address.ip()),
+        Some(RemoteAddr(address)) if !is_forwarded => requester_at(address.ip()),
         _ => CheckRequester::Forwarded,
     }
 }
@@ -187,6 +188,7 @@ impl From<CheckError> for Failure {
     }
 }
 
+#[warn(clippy::wildcard_enum_match_arm)]
 impl From<InstanceError> for Failure {
     fn from(error: InstanceError) -> Self {
         match error {
@@ -201,6 +203,7 @@ impl From<InstanceError> for Failure {
             }
             InstanceError::Disk(why) => FlushError::Refused(why).into(),
             InstanceError::Stopped(error) => error.into(),
+            _ => unmapped_error(error.to_string()),
         }
     }
 }

@@ -117,7 +117,7 @@ pub(super) async fn matching_facts(
 ) -> Result<FactList, ReadInterrupted> {
     reader
         .read_redacted(move |driver| {
-            let store = driver.engine.state();
+            let store = driver.engine().state();
             to_fact_list(store, store.facts_after(0).filter(|record| query.matches(record)))
         })
         .await
@@ -129,7 +129,7 @@ pub(super) async fn facts_after(
     count: u64,
 ) -> Result<(FactList, u64), ReadInterrupted> {
     let read = reader.node().call_driver(move |driver| {
-        let store = driver.engine.state();
+        let store = driver.engine().state();
         (to_fact_list(store, store.facts_after(count)), store.fact_count())
     });
     let (facts, count) = read.await?;

@@ -1,8 +1,6 @@
 //! Records a node's activity for watchers, dashboards, metrics and the log.
 
-pub mod events;
 pub(crate) mod floods;
-pub(crate) mod incidents;
 pub(crate) mod log;
 pub(crate) mod minutes;
 pub(crate) mod timings;

@@ -18,7 +18,7 @@ const CHECK_INTERVAL: u64 = 16;
 #[derive(Debug, Clone)]
 pub(crate) struct KeyChange {
     /// The change's sequence number since this node started.
-    pub(super) sequence: u64,
+    pub(crate) sequence: u64,
     pub(crate) key: Key,
     pub(crate) kind: Kind,
     pub(crate) at: Instant,
@@ -28,7 +28,7 @@ pub(crate) struct KeyChange {
 
 /// The subject of a subscription.
 #[derive(Debug)]
-pub(super) enum Topic {
+pub(crate) enum Topic {
     /// The keys that start with one of these prefixes.
     Keys(Arc<[String]>),
     Members,
@@ -78,7 +78,7 @@ impl PendingChanges {
         }
     }
 
-    pub(super) fn insert(&mut self, change: &KeyChange) {
+    pub(crate) fn insert(&mut self, change: &KeyChange) {
         self.queued_key_changes.insert((change.key.clone(), change.kind), change.clone());
     }
 
@@ -148,18 +148,18 @@ impl Subscription {
 
 /// The subscriptions of a node.
 #[derive(Debug)]
-pub(super) struct Subscriptions {
+pub(crate) struct Subscriptions {
     all: Vec<Weak<Subscription>>,
     /// The budget for the pending changes of all clients.
     pending_bytes_max: usize,
 }
 
 impl Subscriptions {
-    pub(super) fn new(bytes_max: usize) -> Self {
+    pub(crate) fn new(bytes_max: usize) -> Self {
         Self { all: Vec::new(), pending_bytes_max: bytes_max }
     }
 
-    pub(super) fn add(&mut self, interest: Topic, subscriber: SubscriberKind) -> Arc<Subscription> {
+    pub(crate) fn add(&mut self, interest: Topic, subscriber: SubscriberKind) -> Arc<Subscription> {
         self.all.retain(|subscription| subscription.strong_count() > 0);
         let subscription = Arc::new(Subscription {
             topic: interest,
@@ -171,11 +171,11 @@ impl Subscriptions {
         subscription
     }
 
-    pub(super) fn iter(&self) -> impl Iterator<Item = Arc<Subscription>> {
+    pub(crate) fn iter(&self) -> impl Iterator<Item = Arc<Subscription>> {
         self.all.iter().filter_map(Weak::upgrade)
     }
 
-    pub(super) fn on_event(&self, event: &Event, change: Option<&KeyChange>, now: Instant) {
+    pub(crate) fn on_event(&self, event: &Event, change: Option<&KeyChange>, now: Instant) {
         for subscription in self.iter() {
             subscription.on_event(event, change, now);
         }
@@ -185,7 +185,7 @@ impl Subscriptions {
     }
 
     /// Discards the changes of the clients that are furthest behind, until the rest fit in the budget.
-    pub(super) fn enforce_budget(&self) {
+    pub(crate) fn enforce_budget(&self) {
         let clients = || self.iter().filter(|subscription| subscription.subscriber == SubscriberKind::Client);
         while clients().map(|client| client.changes().memory_bytes()).sum::<usize>() > self.pending_bytes_max
         {
@@ -199,6 +199,6 @@ impl Subscriptions {
     }
 }
 
-pub(super) fn has_any_prefix(key: &Key, prefixes: &[String]) -> bool {
+pub(crate) fn has_any_prefix(key: &Key, prefixes: &[String]) -> bool {
     prefixes.iter().any(|prefix| key.as_str().starts_with(prefix))
 }

@@ -3,6 +3,7 @@
 pub mod atomic_file;
 pub(crate) mod cgroup;
 pub(crate) mod clock;
+pub(crate) mod data_directory;
 pub(crate) mod files;
 pub(crate) mod metrics;
 pub mod rlimit;

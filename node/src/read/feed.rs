@@ -4,11 +4,11 @@ use super::page::KeySelection;
 use super::reader::{ReadInterrupted, ScopedReader};
 use super::scan::KeyScan;
 use crate::handle::Stopped;
-use crate::observability::events::{WatchFrom, WatchStart};
 use crate::observability::subscription::Subscription;
 use crate::runtime::budget::Reservation;
-use crate::runtime::convert::{ExtendedEntry, KeyEvent};
+use crate::runtime::events::{WatchFrom, WatchStart};
 use futures_util::{Stream, StreamExt, stream};
+use rumormill_agent::convert::{ExtendedEntry, KeyEvent};
 use rumormill_core::NodeId;
 use std::sync::Arc;
 

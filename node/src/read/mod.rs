@@ -2,7 +2,8 @@
 //!
 //! Listings, watches, `/observe` and the Consul API all use a [`ScopedReader`]. It applies the client's scope, fails
 //! once the client's credential is invalid, and returns large results in pages of a bounded size. A page is read only
-//! when the caller requests it, so a slow client costs little memory.
+//! when the caller requests it, so a slow client costs little memory. `KeyScan` lists entries, and `WatchFeed` watches them.
+//! Anything larger than a page counts towards a budget that all clients share. `redact` applies the scope to the status and the trace.
 
 mod reader;
 mod scan;

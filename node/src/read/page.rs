@@ -2,7 +2,8 @@
 
 use crate::handle::ENTRIES_PER_CALL;
 use crate::runtime::budget::Reservation;
-use crate::runtime::convert::{self, Entry, ExtendedEntry};
+use rumormill_agent::convert;
+use rumormill_agent::convert::{Entry, ExtendedEntry};
 use rumormill_core::store::{Key, Reading};
 use rumormill_core::{Engine, Store, rollout};
 use std::sync::Arc;

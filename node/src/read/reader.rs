@@ -3,12 +3,13 @@
 use super::page::{KeySelection, Page, PageItem};
 use super::redact::Redact;
 use crate::handle::{NodeHandle, Stopped};
-use crate::observability::events::{WatchFrom, WatchStart};
 use crate::observability::subscription::{SubscriberKind, Subscription};
 use crate::runtime::budget::UNCOUNTED_BYTES_MAX;
-use crate::runtime::convert::KeyEvent;
-use crate::runtime::store_driver::{StoreDriver, extended_status};
+use crate::runtime::events::{WatchFrom, WatchStart};
+use crate::runtime::machine::StoreDriver;
+use crate::runtime::status::extended_status;
 use crate::trust::{Credential, Invalidated, Scope};
+use rumormill_agent::convert::KeyEvent;
 use rumormill_api::{ExtendedStatus, MinuteList};
 use rumormill_core::TraceRecord;
 use rumormill_core::store::Key;
@@ -70,8 +71,8 @@ impl ScopedReader {
         let key = key.clone();
         let read = self.read_page(move |driver| {
             let mut page = Page::new();
-            for reading in driver.engine.state().get(&key) {
-                let item = T::read(&driver.engine, &key, reading);
+            for reading in driver.engine().state().get(&key) {
+                let item = T::read(driver.engine(), &key, reading);
                 page.push(item.bytes(), item);
             }
             page
@@ -92,7 +93,7 @@ impl ScopedReader {
     ) -> Result<WatchStart, ReadInterrupted> {
         let prefixes = selection.prefixes.clone();
         let subscriber = self.subscriber;
-        self.call_driver(move |driver| driver.event_listener.watch_keys(&prefixes, &start, subscriber)).await
+        self.call_driver(move |driver| driver.machine.events.watch_keys(&prefixes, &start, subscriber)).await
     }
 
     /// Removes the oldest page of changes from a subscription, and returns it with the current values.
@@ -108,7 +109,7 @@ impl ScopedReader {
                 if page.is_full() {
                     break;
                 }
-                let event = driver.event_listener.to_watch_event(change, &driver.engine);
+                let event = driver.machine.events.to_watch_event(change, driver.engine());
                 page.push(event.entry.as_ref().map_or(event.key.len(), PageItem::bytes), event);
             }
             page
@@ -158,7 +159,7 @@ impl ScopedReader {
     }
 
     pub(crate) async fn minute_stats(&self) -> Result<MinuteList, ReadInterrupted> {
-        self.read_redacted(|driver| MinuteList { minutes: driver.event_listener.minutes.completed_minutes() })
+        self.read_redacted(|driver| MinuteList { minutes: driver.machine.events.minutes.completed_minutes() })
             .await
     }
 

@@ -4,7 +4,7 @@ use super::page::{self, KeySelection, Page, PageItem, Remainder};
 use super::reader::{ReadInterrupted, ScopedReader};
 use crate::handle::{NodeHandle, Stopped};
 use crate::runtime::budget::Reservation;
-use crate::runtime::convert::{Entry, to_entry_view};
+use rumormill_agent::convert::{Entry, to_entry_view};
 use rumormill_api::EntryView;
 
 /// A listing in key order. Gossip continues between its pages, so it is not a snapshot.
@@ -83,7 +83,7 @@ impl KeyScan {
             let selection = self.selection.clone();
             let page = self
                 .reader
-                .read_page(move |driver| page::read(&driver.engine, &selection, &after, limit))
+                .read_page(move |driver| page::read(driver.engine(), &selection, &after, limit))
                 .await?;
             match &page.remainder {
                 Remainder::UnknownAfter(key) if page.items.is_empty() => after = key.as_str().to_owned(),

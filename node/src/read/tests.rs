@@ -2,10 +2,10 @@
 
 use super::page::{PAGE_BYTES, Remainder, SKIPPED_MAX};
 use super::*;
-use crate::observability::events::WatchFrom;
-use crate::runtime::convert::Entry;
+use crate::runtime::events::WatchFrom;
 use crate::trust::{Claims, Invalidated, Key};
 use crate::{Node, NodeHandle};
+use rumormill_agent::convert::Entry;
 use rumormill_api::Role;
 use std::time::{Duration, SystemTime};
 
@@ -89,7 +89,7 @@ async fn runs_of_deleted_keys_take_several_calls_and_cause_no_empty_page() {
     node.set("a/2", 1).await.expect("set");
     node.set("a/4", 1).await.expect("set");
     let selection = reader.select("");
-    let first = node.call_driver(move |driver| page::read::<Entry>(&driver.engine, &selection, "", 10));
+    let first = node.call_driver(move |driver| page::read::<Entry>(driver.engine(), &selection, "", 10));
     assert!(matches!(first.await.expect("a page").remainder, Remainder::UnknownAfter(_)));
 
     let mut scan = KeyScan::new(&reader, reader.select(""));

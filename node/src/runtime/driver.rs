@@ -1,26 +1,20 @@
-//! The task that owns an engine.
+//! The task that owns a state machine and its links.
 //!
-//! The driver passes link events, calls from handles and timeouts to the engine, performs the engine's
-//! outputs, and sleeps until the next deadline. It makes no protocol decisions.
+//! The driver passes link events, calls from handles and timeouts to the machine, performs its outputs, and sleeps until
+//! the next deadline. It makes no decisions.
 
-use super::acks::AckReceivers;
-use super::capacity::StoreCapacity;
-use super::clock::{self, Clock, PeerClocks};
-use crate::history::recorder::History;
+use crate::clock::{self, Clock, PeerClocks};
 use crate::net::faults::Faults;
 use crate::net::link::{self, CloseConditions, DialError, LinkCommands, LinkEvent, OutboundConnection};
 use crate::observability::floods::LogThrottle;
 use crate::observability::log;
-use crate::rollouts::local::LocalRollouts;
-use crate::services::registry::ServiceRegistry;
 use crate::trust::{Credential, KeyProofs};
 use bytes::Bytes;
 use hyper_util::rt::TokioIo;
-use rumormill_api::Protection;
-use rumormill_core::engine::{Notice, Stats, Watchdog};
+use rumormill_core::engine::Watchdog;
 use rumormill_core::wire::Refusal;
 use rumormill_core::{
-    Address, CloseCode, Codec, Engine, Event, Input, Instant, LinkId, NodeId, Output, State,
+    Address, CloseCode, Codec, Duration, Engine, Event, Input, Instant, LinkId, NodeId, Output, State,
 };
 use std::collections::HashMap;
 use std::fmt;
@@ -51,34 +45,30 @@ const CLOCK_READ_MAX_US: u64 = 1_000;
 /// Maximum number of link events handled before the engine's outputs are performed.
 const BATCH: usize = 32;
 
-/// Receives the events of an engine.
-pub(crate) trait Listener<S: State>: Send + 'static {
-    /// Called once, before the engine's first input and the first call from a handle.
-    fn on_start(&mut self, _engine: &mut Engine<S>, _now: Instant) {}
+/// Time after which a batch of calls ends, so that links and timers are not delayed.
+const CALL_BATCH_DURATION: Duration = Duration::from_micros(200);
 
-    /// Handles an event. Events are delivered in order, before the engine's next input.
-    fn on_event(&mut self, event: Event, engine: &Engine<S>, now: Instant);
+/// A state machine that contains an engine.
+pub(crate) trait Machine: Send + 'static {
+    type State: State;
 
-    /// Handles a notice. Called after the events that preceded it.
-    fn on_notice(&mut self, _notice: Notice, _engine: &Engine<S>, _now: Instant) {}
+    fn engine(&self) -> &Engine<Self::State>;
 
-    /// Called after all pending events have been delivered. Some changes, such as those of tags, emit no
-    /// event.
-    fn on_drained(&mut self, _engine: &Engine<S>) {}
+    fn handle(&mut self, input: Input, now: Instant);
 
-    /// Records how long the engine took to process a message.
+    /// Returns the next output of the engine. The machine performs all other work itself.
+    fn poll(&mut self, now: Instant) -> Option<Output>;
+
+    fn deadline(&self) -> Option<Instant>;
+
+    /// Publishes an event that the driver has logged.
+    fn on_event(&mut self, event: Event, now: Instant);
+
+    /// Records how long the machine took to process a message.
     fn record_latency(&mut self, _span: std::time::Duration) {}
 
     /// Called when the system clock has been stepped. `unix` is its new time.
-    fn clock_set(&mut self, _engine: &mut Engine<S>, _unix: Instant, _now: Instant) {}
-
-    /// Returns the time at which `tick` must be called next.
-    fn deadline(&self) -> Option<Instant> {
-        None
-    }
-
-    /// Called when the deadline has passed.
-    fn tick(&mut self, _engine: &mut Engine<S>, _now: Instant) {}
+    fn on_clock_step(&mut self, _unix: Instant, _now: Instant) {}
 }
 
 /// An accepted WebSocket connection that has negotiated a Rumormill subprotocol.
@@ -108,34 +98,34 @@ impl Acceptor {
     }
 }
 
-type Call<S, L> = Box<dyn FnOnce(&mut Driver<S, L>) + Send>;
+type Call<M> = Box<dyn FnOnce(&mut Driver<M>) + Send>;
 
 /// A handle for running closures on the driver's task. Cloning is cheap.
-pub(crate) struct DriverHandle<S: State, L> {
-    calls: mpsc::Sender<Call<S, L>>,
+pub(crate) struct DriverHandle<M> {
+    calls: mpsc::Sender<Call<M>>,
     stop: watch::Sender<bool>,
 }
 
-impl<S: State, L> Clone for DriverHandle<S, L> {
+impl<M> Clone for DriverHandle<M> {
     fn clone(&self) -> Self {
         Self { calls: self.calls.clone(), stop: self.stop.clone() }
     }
 }
 
-impl<S: State, L> fmt::Debug for DriverHandle<S, L> {
+impl<M> fmt::Debug for DriverHandle<M> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Caller").finish_non_exhaustive()
     }
 }
 
-impl<S: State + 'static, L: Listener<S>> DriverHandle<S, L> {
+impl<M: Machine> DriverHandle<M> {
     /// Runs `call` on the driver's task and returns its result, or `None` if the node has stopped.
     pub(crate) async fn call<T: Send + 'static>(
         &self,
-        call: impl FnOnce(&mut Driver<S, L>) -> T + Send + 'static,
+        call: impl FnOnce(&mut Driver<M>) -> T + Send + 'static,
     ) -> Option<T> {
         let (answer, answered) = tokio::sync::oneshot::channel();
-        let call: Call<S, L> = Box::new(move |driver| {
+        let call: Call<M> = Box::new(move |driver| {
             // The caller may have been cancelled.
             let _ = answer.send(call(driver));
         });
@@ -177,33 +167,19 @@ pub enum ExitReason {
     Failed,
 }
 
-/// An engine together with its clock and its links.
-pub(crate) struct Driver<S: State, L> {
-    pub(crate) engine: Engine<S>,
+/// A state machine together with its clock and its links.
+pub(crate) struct Driver<M> {
+    pub(crate) machine: M,
     pub(crate) clock: Clock,
     /// Reads the system clock. Tests replace this function.
     pub(crate) read_system_clock: fn() -> Instant,
     /// Offset of the system clock from the engine's clock, in microseconds.
     system_clock_ahead_us: i64,
     peer_clocks: PeerClocks,
-    /// `true` if the node reports itself as not ready because it is about to leave. It still serves requests.
-    pub(crate) is_draining: bool,
-    pub(crate) event_listener: L,
     /// Set once the node is no longer a member of its cluster.
     pub(crate) exit_reason: watch::Sender<Option<ExitReason>>,
     /// The node's credentials, if the cluster has a key.
     pub(crate) proofs: Option<Arc<KeyProofs>>,
-    /// The protection level that `status` reports.
-    pub(crate) protection: Protection,
-    pub(crate) capacity: StoreCapacity,
-    /// The history of the store's registers, unless it is disabled.
-    pub(crate) history: Option<Arc<History>>,
-    /// This node's service instances and their checks.
-    pub(crate) registry: ServiceRegistry,
-    pub(crate) rollouts: LocalRollouts,
-    pub(crate) acks: AckReceivers,
-    /// Called whenever the engine's outputs have been performed.
-    pub(crate) after_outputs_hook: fn(&mut Self),
     stuck_timer_watchdog: Watchdog,
     log_throttle: LogThrottle,
     faults: Option<Faults>,
@@ -211,13 +187,13 @@ pub(crate) struct Driver<S: State, L> {
     accepted_link_count: u64,
     link_tasks: JoinSet<()>,
     link_events: mpsc::Sender<LinkEvent>,
-    mailbox: Option<Mailbox<S, L>>,
+    mailbox: Option<Mailbox<M>>,
 }
 
-struct Mailbox<S: State, L> {
+struct Mailbox<M> {
     link_events: mpsc::Receiver<LinkEvent>,
     accepted_connections: mpsc::Receiver<AcceptedConnection>,
-    calls: mpsc::Receiver<Call<S, L>>,
+    calls: mpsc::Receiver<Call<M>>,
     stop: watch::Receiver<bool>,
 }
 
@@ -229,20 +205,9 @@ struct LinkHandle {
     remote_addr: String,
 }
 
-impl<S, L> Driver<S, L>
-where
-    S: State + Send + 'static,
-    S::Digest: Send,
-    S::Delta: Send,
-    L: Listener<S>,
-{
+impl<M: Machine> Driver<M> {
     /// Creates a driver, and the handles for calling it and for passing connections to it.
-    pub(crate) fn new(
-        engine: Engine<S>,
-        clock: Clock,
-        listener: L,
-        faults: Option<Faults>,
-    ) -> (Self, DriverHandle<S, L>, Acceptor) {
+    pub(crate) fn new(machine: M, clock: Clock, faults: Option<Faults>) -> (Self, DriverHandle<M>, Acceptor) {
         let (reports, reports_end) = mpsc::channel(REPORTS_MAX);
         let (calls, calls_end) = mpsc::channel(CALLS_MAX);
         let (accepted, accepted_end) = mpsc::channel(ACCEPTED_MAX);
@@ -254,22 +219,13 @@ where
             stop: stop_end,
         };
         let driver = Self {
-            engine,
+            machine,
             clock,
             read_system_clock: clock::unix_now,
             system_clock_ahead_us: 0,
             peer_clocks: PeerClocks::default(),
-            is_draining: false,
-            event_listener: listener,
             exit_reason: watch::Sender::new(None),
             proofs: None,
-            protection: Protection::Loopback,
-            capacity: StoreCapacity::UNLIMITED,
-            history: None,
-            registry: ServiceRegistry::default(),
-            rollouts: LocalRollouts::default(),
-            acks: AckReceivers::default(),
-            after_outputs_hook: |_| {},
             stuck_timer_watchdog: Watchdog::default(),
             log_throttle: LogThrottle::default(),
             faults,
@@ -286,10 +242,9 @@ where
     pub(crate) async fn run(mut self) {
         let Some(mut mailbox) = self.mailbox.take() else { return };
         let mut batch = Vec::with_capacity(BATCH);
-        self.event_listener.on_start(&mut self.engine, self.clock.now());
         loop {
             self.handle_outputs();
-            let deadline = self.deadline();
+            let deadline = self.machine.deadline();
             let is_due = deadline.is_some_and(|at| at <= self.now());
             if is_due {
                 // More work is already due, for example because many values expire together. Let other tasks
@@ -314,10 +269,7 @@ where
                     self.detect_clock_step();
                     self.accept(accepted);
                 }
-                Some(call) = mailbox.calls.recv() => {
-                    self.detect_clock_step();
-                    call(&mut self);
-                }
+                Some(call) = mailbox.calls.recv() => self.run_calls(call, &mut mailbox.calls),
                 () = sleep => {
                     self.detect_clock_step();
                     // Handle queued messages first, so that a peer whose response has arrived does not time
@@ -331,7 +283,7 @@ where
             }
             while self.link_tasks.try_join_next().is_some() {}
         }
-        self.log_throttle.log_summary(self.engine.id());
+        self.log_throttle.log_summary(self.machine.engine().id());
         self.set_exit_reason_once(ExitReason::ShutDown);
         self.close_all().await;
     }
@@ -348,12 +300,26 @@ where
         Some(self.system_clock_ahead_us.saturating_sub(peers_ahead) as f64 / 1e6)
     }
 
-    /// Returns the engine's counters since the node started.
-    pub(crate) fn stats(&self) -> &Stats {
-        self.engine.stats()
+    pub(crate) fn engine(&self) -> &Engine<M::State> {
+        self.machine.engine()
     }
 
-    /// Detects a step of the system clock and reports it to the listener. This precedes each input, so that the
+    /// Runs `call` and the calls that are queued behind it. They share one update of the timer.
+    fn run_calls(&mut self, mut call: Call<M>, queued: &mut mpsc::Receiver<Call<M>>) {
+        let batch_ends_at = self.now() + CALL_BATCH_DURATION;
+        loop {
+            self.detect_clock_step();
+            call(self);
+            if self.now() >= batch_ends_at {
+                return;
+            }
+            let Ok(next) = queued.try_recv() else { return };
+            self.handle_outputs();
+            call = next;
+        }
+    }
+
+    /// Detects a step of the system clock and reports it to the machine. This precedes each input, so that the
     /// history records the input after the step.
     fn detect_clock_step(&mut self) {
         let now = self.now();
@@ -366,28 +332,19 @@ where
         if self.now().since(now).as_micros() > CLOCK_READ_MAX_US {
             return;
         }
-        log::clock_stepped(self.engine.id(), ahead.saturating_sub(self.system_clock_ahead_us));
+        log::clock_stepped(self.machine.engine().id(), ahead.saturating_sub(self.system_clock_ahead_us));
         self.system_clock_ahead_us = ahead;
-        self.event_listener.clock_set(&mut self.engine, unix, now);
-    }
-
-    fn deadline(&self) -> Option<Instant> {
-        [self.engine.deadline(), self.event_listener.deadline(), self.rollouts.deadline()]
-            .into_iter()
-            .flatten()
-            .min()
+        self.machine.on_clock_step(unix, now);
     }
 
     fn tick(&mut self) {
         let now = self.now();
-        if let Some(due) = self.stuck_timer_watchdog.on_timeout(self.engine.due()) {
-            log::timer_stuck(self.engine.id(), due);
+        // The machine has timers of its own, which say nothing about the engine's.
+        let due = self.engine().due().filter(|(at, _)| *at <= now);
+        if let Some(due) = self.stuck_timer_watchdog.on_timeout(due) {
+            log::timer_stuck(self.engine().id(), due);
         }
-        self.engine.handle(Input::Timeout, now);
-        self.rollouts.on_timeout(now);
-        if self.event_listener.deadline().is_some_and(|at| at <= now) {
-            self.event_listener.tick(&mut self.engine, now);
-        }
+        self.machine.handle(Input::Timeout, now);
     }
 
     fn on_link_event(&mut self, report: LinkEvent) {
@@ -397,34 +354,34 @@ where
                 if let Some(offset) = clock_offset {
                     self.peer_clocks.record_offset(offset.remote, offset.peer_ahead_us);
                 }
-                self.engine.handle(Input::LinkUp { link, codec }, now);
+                self.machine.handle(Input::LinkUp { link, codec }, now);
             }
             LinkEvent::Received { link, frame } => {
                 let begun = std::time::Instant::now();
-                self.engine.handle(Input::Received { link, frame }, now);
-                self.event_listener.record_latency(begun.elapsed());
+                self.machine.handle(Input::Received { link, frame }, now);
+                self.machine.record_latency(begun.elapsed());
             }
-            LinkEvent::Broke { link, refusal } => self.engine.handle(Input::Invalid { link, refusal }, now),
+            LinkEvent::Broke { link, refusal } => self.machine.handle(Input::Invalid { link, refusal }, now),
             LinkEvent::Sent { link, frames } => {
                 for _ in 0..frames {
-                    self.engine.handle(Input::Sent { link }, now);
+                    self.machine.handle(Input::Sent { link }, now);
                 }
             }
             LinkEvent::Closed { link, refusal } => {
                 if let Some(line) = self.links.remove(&link) {
-                    log::closed_by_peer(self.engine.id(), &line.remote_addr, &refusal);
-                    self.engine.handle(Input::LinkClosed { link, refusal }, now);
+                    log::closed_by_peer(self.machine.engine().id(), &line.remote_addr, &refusal);
+                    self.machine.handle(Input::LinkClosed { link, refusal }, now);
                 }
             }
             LinkEvent::Down { link, failure, reason, is_refused } => {
                 // The engine no longer knows a link that it has closed in the meantime.
                 if let Some(line) = self.links.remove(&link) {
-                    log::link_lost(&self.engine, &line.remote_addr, &reason, is_refused);
+                    log::link_lost(self.engine(), &line.remote_addr, &reason, is_refused);
                     let down = match failure {
                         Some(failure) => Input::LinkFailed { link, failure, reason },
                         None => Input::LinkDown { link, reason },
                     };
-                    self.engine.handle(down, now);
+                    self.machine.handle(down, now);
                 }
             }
         }
@@ -432,14 +389,13 @@ where
 
     fn accept(
         &mut self,
-        AcceptedConnection { socket, codec, remote_addr: remote, credential, browser_peer }: AcceptedConnection,
+        AcceptedConnection { socket, codec, remote_addr, credential, browser_peer }: AcceptedConnection,
     ) {
         self.accepted_link_count += 1;
         let link = LinkId::Accepted(self.accepted_link_count);
         let (commands, inbox) = link::command_channels();
-        self.links.insert(link, LinkHandle { commands, remote_addr: remote.to_string() });
-        let span =
-            debug_span!(target: "rumormill_node::driver", "link", id = %link_label(link), remote = %remote);
+        self.links.insert(link, LinkHandle { commands, remote_addr: remote_addr.to_string() });
+        let span = debug_span!(target: "rumormill_node::driver", "link", id = %link_label(link), remote = %remote_addr);
         debug!(target: "rumormill_node::driver", parent: &span, "accepted");
         let carried = link::run_link(
             link,
@@ -455,18 +411,25 @@ where
             Some(name) => Input::GuestUp { link, codec, name },
             None => Input::LinkUp { link, codec },
         };
-        self.engine.handle(up, now);
+        self.machine.handle(up, now);
     }
 
     fn dial(&mut self, link: LinkId, address: Address) {
         let (commands, mut inbox) = link::command_channels();
         self.links.insert(link, LinkHandle { commands, remote_addr: address.to_string() });
-        let network_path =
-            self.faults.as_ref().and_then(|faults| faults.network_path(self.engine.id(), address.as_str()));
+        let network_path = self
+            .faults
+            .as_ref()
+            .and_then(|faults| faults.network_path(self.machine.engine().id(), address.as_str()));
         let reports = self.link_events.clone();
         let proofs = self.proofs.clone();
         let clock = self.clock;
-        let own = self.engine.members().member(self.engine.id()).and_then(|own| own.address.clone());
+        let own = self
+            .machine
+            .engine()
+            .members()
+            .member(self.machine.engine().id())
+            .and_then(|own| own.address.clone());
         let span =
             debug_span!(target: "rumormill_node::driver", "link", id = %link_label(link), remote = %address);
         let dialled = async move {
@@ -500,38 +463,26 @@ where
         self.link_tasks.spawn(dialled.instrument(span));
     }
 
-    /// Performs all pending outputs of the engine.
-    pub(crate) fn handle_outputs(&mut self) {
-        while let Some(output) = self.engine.poll() {
+    /// Performs all pending outputs.
+    fn handle_outputs(&mut self) {
+        let now = self.now();
+        while let Some(output) = self.machine.poll(now) {
             match output {
                 Output::Dial { link, address } => self.dial(link, address),
                 Output::Send { link, frame } => self.send(link, frame),
                 Output::Close { link, refusal } => self.close(link, refusal),
                 Output::Event(event) => {
-                    let now = self.now();
-                    let node = self.engine.id();
+                    let node = self.machine.engine().id();
                     if self.log_throttle.add_to_summary(node, &event, now) {
                         debug!(target: log::TARGET, %node, ?event, "a member or a service changed");
                     } else {
                         log::engine_event(node, &event);
                     }
                     self.record_exit_reason(&event);
-                    self.rollouts.on_event(&event);
-                    self.event_listener.on_event(event, &self.engine, now);
+                    self.machine.on_event(event, now);
                 }
             }
         }
-        while let Some(notice) = self.engine.next_notice() {
-            if let Notice::Ack(event) = notice {
-                self.acks.deliver(event);
-                continue;
-            }
-            log::engine_notice(self.engine.id(), &notice);
-            let now = self.now();
-            self.event_listener.on_notice(notice, &self.engine, now);
-        }
-        self.event_listener.on_drained(&self.engine);
-        (self.after_outputs_hook)(self);
     }
 
     fn record_exit_reason(&self, event: &Event) {
@@ -539,7 +490,7 @@ where
             Event::NameTaken { kept: false, address, .. } => {
                 self.exit_reason.send_replace(Some(ExitReason::NameTaken { other: address.clone() }));
             }
-            // A node that lost a name conflict also emits `Stopped`. `end` keeps the first reason.
+            // A node that lost a name conflict also emits `Stopped`. The first reason is kept.
             Event::Stopped => self.set_exit_reason_once(ExitReason::Left),
             _ => {}
         }
@@ -565,7 +516,7 @@ where
 
     fn close(&mut self, link: LinkId, refusal: Refusal) {
         let Some(line) = self.links.remove(&link) else { return };
-        log::link_closed(self.engine.id(), link, &line.remote_addr, &refusal);
+        log::link_closed(self.machine.engine().id(), link, &line.remote_addr, &refusal);
         // If the task has already exited, the link is already closed.
         let _ = line.commands.close_request.send(refusal);
     }

@@ -4,14 +4,8 @@
 //! complete store waits for the gate, which opens when the node becomes ready and never closes again. Each route
 //! declares its [`SyncRequirement`], and library calls wait for the gate themselves.
 
-use rumormill_api::SyncView;
 use rumormill_core::{Engine, Store};
-use std::time::Duration;
 use tokio::sync::watch;
-
-/// How long a request waits for the gate before it fails. This covers the start of a node that has little to
-/// fetch, and is well below the request timeout.
-pub(crate) const WAIT_MAX: Duration = Duration::from_secs(5);
 
 /// What an operation requires of the first sync.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -27,15 +21,6 @@ pub(crate) enum SyncRequirement {
     Seed,
     /// The operation waits for the gate, because a partial store or member list would give a wrong result.
     Ready,
-}
-
-/// An operation needs a complete store, and the node's first sync did not end within a few seconds.
-#[non_exhaustive]
-#[derive(Debug, Clone, PartialEq, thiserror::Error)]
-#[error("this operation needs a complete store, but the node is {sync}; retry later or use another node")]
-pub struct NotReady {
-    /// The state and progress of the sync.
-    pub sync: Box<SyncView>,
 }
 
 /// The driver's end of the gate.

@@ -1,12 +1,14 @@
-//! Runs an engine on tokio: the driver task, its clocks, its store limits and its disk.
+//! Runs an agent on tokio: the driver task, and the tasks that perform the agent's work.
 
 pub(crate) mod driver;
-pub(crate) mod store_driver;
-pub(crate) mod stopped;
-pub(crate) mod clock;
+pub(crate) mod machine;
+pub mod events;
+pub(crate) mod status;
 pub(crate) mod gate;
 pub(crate) mod acks;
-pub(crate) mod capacity;
 pub mod disk;
-pub(crate) mod convert;
+pub(crate) mod commit_task;
+pub(crate) mod mark_writer;
+pub(crate) mod check_runner;
+pub(crate) mod discovery;
 pub(crate) mod budget;

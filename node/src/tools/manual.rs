@@ -4,16 +4,16 @@
 //! It shows that the driver works with any state type. It has no HTTP API, dashboard or periodic rounds.
 
 use crate::builder::StartError;
+use crate::clock::Clock;
 use crate::handle::Stopped;
 use crate::http;
 use crate::net::address::GOSSIP_PATH;
-use crate::runtime::clock::Clock;
-use crate::runtime::driver::{Driver, DriverHandle, Listener};
+use crate::runtime::driver::{Driver, DriverHandle, Machine};
 use rumormill_core::config::INTERVAL_MAX;
 use rumormill_core::state::text::TextTooLong;
 use rumormill_core::{
-    Address, Duration, Engine, EngineConfig, Event, FirstRound, Generation, Instant, Member, Members,
-    MessageKind, Mode, NodeId, Status, Strategy, Text, Tuning,
+    Address, Duration, Engine, EngineConfig, Event, FirstRound, Generation, Input, Instant, Member, Members,
+    MessageKind, Mode, NodeId, Output, Status, Strategy, Text, Tuning,
 };
 use std::collections::VecDeque;
 use std::net::SocketAddr;
@@ -42,7 +42,7 @@ pub struct ManualCluster {
 struct ManualNode {
     id: NodeId,
     local_addr: SocketAddr,
-    caller: DriverHandle<Text, EventForwarder>,
+    caller: DriverHandle<TextMachine>,
     server_exit: Arc<Semaphore>,
 }
 
@@ -69,16 +69,35 @@ pub struct Exchange {
     pub complete: bool,
 }
 
-/// Forwards a node's events to the cluster's queue.
+/// An engine that forwards its events to the cluster's queue.
 #[derive(Debug)]
-struct EventForwarder {
-    node: NodeId,
+struct TextMachine {
+    engine: Engine<Text>,
     events: mpsc::Sender<Heard>,
 }
 
-impl Listener<Text> for EventForwarder {
-    fn on_event(&mut self, event: Event, engine: &Engine<Text>, _now: Instant) {
-        let events = Heard { node: self.node.clone(), event, value: engine.state().value().to_owned() };
+impl Machine for TextMachine {
+    type State = Text;
+
+    fn engine(&self) -> &Engine<Text> {
+        &self.engine
+    }
+
+    fn handle(&mut self, input: Input, now: Instant) {
+        self.engine.handle(input, now);
+    }
+
+    fn poll(&mut self, _now: Instant) -> Option<Output> {
+        self.engine.poll()
+    }
+
+    fn deadline(&self) -> Option<Instant> {
+        self.engine.deadline()
+    }
+
+    fn on_event(&mut self, event: Event, _now: Instant) {
+        let events =
+            Heard { node: self.engine.id().clone(), event, value: self.engine.state().value().to_owned() };
         // The queue is read only during an exchange, so events between exchanges may be dropped.
         let _ = self.events.try_send(events);
     }
@@ -125,8 +144,8 @@ impl ManualCluster {
             let text = Text::new(id.clone(), generation);
             let seed = generation.0.wrapping_add(seed as u64);
             let engine = Engine::with_members(config, text, members.clone(), seed, clock.now())?;
-            let forwarder = EventForwarder { node: id.clone(), events: sender.clone() };
-            let (driver, caller, acceptor) = Driver::new(engine, clock, forwarder, None);
+            let machine = TextMachine { engine, events: sender.clone() };
+            let (driver, caller, acceptor) = Driver::new(machine, clock, None);
             tokio::spawn(driver.run());
             let serving = Arc::new(Semaphore::new(0));
             let stop = caller.clone();
@@ -153,7 +172,7 @@ impl ManualCluster {
     pub async fn values(&self) -> Result<Vec<String>, Stopped> {
         let mut values = Vec::new();
         for node in &self.nodes {
-            values.push(node.call(|driver| driver.engine.state().value().to_owned()).await?);
+            values.push(node.call(|driver| driver.machine.engine.state().value().to_owned()).await?);
         }
         Ok(values)
     }
@@ -167,7 +186,7 @@ impl ManualCluster {
         self.nodes[at]
             .call(move |driver| {
                 let now = driver.now();
-                driver.engine.write(now, |state| state.set(&text, now).map(|merged| ((), merged)))
+                driver.machine.engine.write(now, |state| state.set(&text, now).map(|merged| ((), merged)))
             })
             .await
     }
@@ -183,7 +202,7 @@ impl ManualCluster {
         let selected_peer = sender
             .call(|driver| {
                 let now = driver.now();
-                driver.engine.gossip_once(now)
+                driver.machine.engine.gossip_once(now)
             })
             .await?;
         let Some(peer) = selected_peer else { return Ok(None) };
@@ -214,7 +233,7 @@ impl ManualCluster {
 impl ManualNode {
     async fn call<T: Send + 'static>(
         &self,
-        call: impl FnOnce(&mut Driver<Text, EventForwarder>) -> T + Send + 'static,
+        call: impl FnOnce(&mut Driver<TextMachine>) -> T + Send + 'static,
     ) -> Result<T, Stopped> {
         self.caller.call(call).await.ok_or(Stopped)
     }

@@ -2,4 +2,3 @@
 
 pub mod maelstrom;
 pub mod manual;
-pub mod suggest;

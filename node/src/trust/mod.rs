@@ -19,10 +19,7 @@ pub mod file;
 mod key;
 mod proof;
 pub(crate) mod random;
-mod revoked;
-mod scope;
 mod token;
-mod token_id;
 pub(crate) mod tls;
 
 pub(crate) use certificate::Certificate;
@@ -33,11 +30,9 @@ pub use file::KeyFileError;
 pub use key::{InvalidKey, InvalidKeys, KEY_PREFIX, KEYS_MAX, Key, Keys};
 pub use proof::ExchangeError;
 pub(crate) use proof::{Credential, Invalidated, KEY, KeyProofs, ROLE, invalidated, while_valid};
-pub use revoked::REVOKED_PREFIX;
-pub(crate) use revoked::{apply_stored_revocations, protect_revocations, revoked_token_id};
+pub(crate) use rumormill_agent::tokens::Scope;
+pub use rumormill_agent::tokens::{
+    InvalidScope, InvalidTokenId, REVOKED_PREFIX, TOKEN_LIFETIME_MAX, TOKEN_PREFIX, TokenId,
+};
 pub use rumormill_api::Role;
-pub use scope::InvalidScope;
-pub(crate) use scope::Scope;
 pub(crate) use token::BadToken;
-pub use token::TOKEN_LIFETIME_MAX;
-pub use token_id::{InvalidTokenId, TOKEN_PREFIX, TokenId};

@@ -6,13 +6,13 @@
 
 use super::key::{KEYS_MAX, Key, Keys};
 use super::tls::{ChannelBinding, Tls};
-use super::token_id::TokenId;
-use crate::runtime::clock::{since_boot, sleep_until};
-use crate::runtime::stopped::Stopped;
+use crate::clock::{since_boot, sleep_until};
 use data_encoding::BASE64URL_NOPAD;
 use hyper::header::{HeaderName, HeaderValue};
 use ring::hkdf::{HKDF_SHA256, KeyType, Salt};
 use ring::hmac;
+use rumormill_agent::Stopped;
+use rumormill_agent::tokens::TokenId;
 use std::collections::BTreeSet;
 use std::fmt;
 use std::future::{pending, poll_fn};

@@ -15,15 +15,12 @@ use super::claims::Claims;
 use super::key::Keys;
 use super::proof::{Credential, KeyProofs};
 use super::random;
-use super::token_id::{TOKEN_PREFIX, TokenId};
 use data_encoding::BASE64URL_NOPAD;
+use rumormill_agent::tokens::{TOKEN_LIFETIME_MAX, TOKEN_PREFIX, signed_token_id};
 use rumormill_api::Role;
 use rumormill_core::NodeId;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
-
-/// Maximum lifetime of an access token, and therefore the time for which a revocation is stored.
-pub const TOKEN_LIFETIME_MAX: Duration = Duration::from_secs(365 * 24 * 3_600);
 
 /// Tolerated clock skew in seconds. A token that starts further in the future is rejected.
 const CLOCKS_APART_S: u64 = 60;
@@ -161,7 +158,7 @@ impl KeyProofs {
         // The signature is valid, so a holder of the cluster key wrote every field.
         let TokenFields { claims, valid_from_s: from, valid_until_s: until, id, only_valid_at_node: only } =
             TokenFields::parse(token).ok_or(BadToken::Unknown)?;
-        let id = TokenId(id.to_owned());
+        let id = signed_token_id(id);
         let since_epoch = now.duration_since(UNIX_EPOCH).unwrap_or_default();
         let remaining = Duration::from_secs(until).saturating_sub(since_epoch);
         let now = since_epoch.as_secs();
@@ -180,6 +177,7 @@ impl KeyProofs {
 mod tests {
     use super::super::key::Key;
     use super::*;
+    use crate::trust::TokenId;
 
     fn node(name: &str) -> NodeId {
         NodeId::new(name).expect("a valid name")
@@ -322,7 +320,7 @@ mod tests {
             assert_eq!(verify(&derived, &node("a")), Err(BadToken::Unknown));
             assert_eq!(ours.derive_token_for_node(&derived, &node("a")), None);
             assert!(derived.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.~".contains(&byte)));
-            // Released nodes accept only 7 or 8 fields.
+            // Nodes before 0.2.0 accept only 7 or 8 fields.
             assert_eq!([&token, &derived].map(|token| token.split('.').count()), [9, 10]);
             ours.revoke(token.parse().expect("its id"));
             assert_eq!(verify(&derived, &longest), Err(BadToken::Revoked));

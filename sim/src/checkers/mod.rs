@@ -25,7 +25,7 @@ mod forgotten;
 mod hashes;
 mod left;
 mod live;
-mod rollouts;
+pub(crate) mod rollouts;
 mod run;
 mod services;
 mod survived;

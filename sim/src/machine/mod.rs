@@ -13,9 +13,20 @@ pub(crate) use consumer::Consumer;
 pub(crate) use environment::{MachineContext, MachineEnvironment};
 pub(crate) use records::{MachineEvent, MachineRecord};
 
+use crate::scenario::Symptom;
 use rumormill_core::rollout::RolloutId;
 use rumormill_core::store::Value;
 use rumormill_core::{Duration, Instant};
+
+/// Time after which a node or machine that a value has killed starts again.
+const RESTART_DELAY: Duration = Duration::from_secs(2);
+
+/// Time after which a machine that a value has halted starts again.
+const HALT_DURATION: Duration = Duration::from_secs(30);
+
+/// After this many crashes of a machine, fatal values only fail its checks. A run can therefore settle even if such a
+/// value has become stable.
+const KILLS_MAX: u32 = 4;
 
 /// The state of a machine's modelled service.
 #[non_exhaustive]
@@ -65,6 +76,32 @@ impl Machine {
         let has_failed = std::mem::take(&mut self.has_failed_since_last_check);
         let is_restarting = self.consumers.iter().any(|consumer| now < consumer.restart_ends_at);
         !has_failed && !is_restarting && !self.is_service_broken()
+    }
+
+    /// Shows the symptom of a consumer's value. Returns it if the caller must crash the node.
+    pub(crate) fn show_symptom(
+        &mut self,
+        index: u32,
+        is_node_up: bool,
+        context: &mut MachineContext<'_>,
+    ) -> Option<Symptom> {
+        let consumer = &mut self.consumers[index as usize];
+        let defect = consumer.loaded_value().and_then(|value| context.defect_of(value));
+        let symptom = defect.expect("loading a harmless value cancels the symptom").symptom;
+        self.has_failed_since_last_check = true;
+        if symptom == Symptom::CrashLoop {
+            context.set_timer(Timer::Symptom { consumer: index }, self.health_check_interval * 2);
+            return None;
+        }
+        consumer.has_broken_service = true;
+        context.record(MachineEvent::Broke { consumer: index });
+        if symptom == Symptom::FailsChecks || !is_node_up || self.crashes_caused_by_values >= KILLS_MAX {
+            return None;
+        }
+        self.crashes_caused_by_values += 1;
+        let downtime = if symptom == Symptom::HaltsMachine { HALT_DURATION } else { RESTART_DELAY };
+        context.set_timer(Timer::Restart, downtime);
+        Some(symptom)
     }
 
     pub(crate) fn power_off(&mut self, context: &mut MachineContext<'_>) {

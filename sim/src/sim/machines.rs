@@ -4,23 +4,13 @@ use super::Sim;
 use crate::machine::{
     Machine, MachineContext, MachineEvent, MachineRecord, MachineView, RolloutAgent, Timer,
 };
-use crate::scenario::{RolloutRule, Symptom};
+use crate::scenario::RolloutRule;
 use rumormill_core::Duration;
 use rumormill_core::rollout::consumer::{Offer, Response};
 use rumormill_core::rollout::{Status, ValueVersion};
 use rumormill_core::store::Value;
 
 const CHECK_DURATION: Duration = Duration::from_millis(20);
-
-/// Time after which a node or machine that a value has killed starts again.
-const RESTART_DELAY: Duration = Duration::from_secs(2);
-
-/// Time after which a machine that a value has halted starts again.
-const HALT_DURATION: Duration = Duration::from_secs(30);
-
-/// After this many crashes of a machine, fatal values only fail its checks. A run can therefore settle even if such a
-/// value has become stable.
-const KILLS_MAX: u32 = 4;
 
 impl Sim {
     /// Returns the state of a machine's modelled service, or `None` if it has none.
@@ -197,21 +187,7 @@ impl Sim {
     fn trigger_defect_symptom(&mut self, node: u32, index: u32) {
         let is_node_up = self.hosts[node].engine.is_some();
         let (machine, mut context) = self.machine_mut(node);
-        let consumer = &mut machine.consumers[index as usize];
-        let defect = consumer.loaded_value().and_then(|value| context.defect_of(value));
-        let symptom = defect.expect("loading a harmless value cancels the symptom").symptom;
-        machine.has_failed_since_last_check = true;
-        if symptom == Symptom::CrashLoop {
-            return context.set_timer(Timer::Symptom { consumer: index }, machine.health_check_interval * 2);
-        }
-        consumer.has_broken_service = true;
-        context.record(MachineEvent::Broke { consumer: index });
-        if symptom == Symptom::FailsChecks || !is_node_up || machine.crashes_caused_by_values >= KILLS_MAX {
-            return;
-        }
-        machine.crashes_caused_by_values += 1;
-        let downtime = if symptom == Symptom::HaltsMachine { HALT_DURATION } else { RESTART_DELAY };
-        context.set_timer(Timer::Restart, downtime);
+        let Some(symptom) = machine.show_symptom(index, is_node_up, &mut context) else { return };
         if symptom.cuts_power() {
             self.power_off_disk_and_service(node);
         }

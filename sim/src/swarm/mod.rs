@@ -9,7 +9,7 @@
 //!
 //! Name conflicts are not generated. The tests of `rumormill-core` cover them.
 
-mod picker;
+pub(crate) mod picker;
 mod broadcast;
 mod conditions;
 mod rolling;

@@ -10,13 +10,13 @@ use crate::http::quota::Permit;
 use crate::http::trace;
 use crate::http::upgrade::{Socket, close};
 use crate::net::address::is_loopback;
-use crate::observability::events::WatchFrom;
 use crate::observability::subscription::Subscription;
 use crate::read::{KeyScan, ReadInterrupted, ScopedReader};
-use crate::runtime::convert;
-use crate::runtime::store_driver::status;
+use crate::runtime::events::WatchFrom;
+use crate::runtime::status::status;
 use bytes::Bytes;
 use futures_util::{FutureExt, SinkExt, StreamExt};
+use rumormill_agent::convert;
 use rumormill_api::exact::{EntryView, ServerMessage};
 use rumormill_api::{FactList, Gone, MemberView, StatusView};
 use rumormill_core::{Address, CloseCode, NodeId, TraceRecord};
@@ -125,8 +125,8 @@ impl Observer {
             .call_driver(|driver| {
                 let now = driver.now();
                 (
-                    driver.event_listener.subscribe_to_trace(&mut driver.engine, now),
-                    driver.engine.state().fact_count(),
+                    driver.machine.events.subscribe_to_trace(driver.machine.agent.engine_mut(now), now),
+                    driver.engine().state().fact_count(),
                 )
             })
             .await?;
@@ -237,9 +237,9 @@ impl Observer {
     /// Reads the node's status, and the members that differ from the observer's list.
     async fn read_overview(&mut self) -> Result<ClusterOverview, ReadInterrupted> {
         let read = self.node.call_driver(|driver| ClusterOverview {
-            at_us: driver.engine.state().unix(driver.now()).as_micros(),
+            at_us: driver.engine().state().unix(driver.now()).as_micros(),
             status: Box::new(status(driver)),
-            members: convert::members(&driver.engine, driver.now()),
+            members: convert::members(driver.engine(), driver.now()),
         });
         let mut overview = read.await?;
         *overview.status = self.reader.redact(*overview.status)?;

@@ -6,7 +6,8 @@ use crate::handle::NodeHandle;
 use crate::http::keys::entry_of_kind;
 use crate::http::peers;
 use crate::read::ScopedReader;
-use crate::write::{ChangeError, Condition, ValidatedChange, to_store_value};
+use crate::write::{ChangeError, Condition};
+use rumormill_agent::write::{ValidatedChange, to_store_value};
 use rumormill_api::exact::{Command, Reply, ServerMessage, TimedRequest};
 use rumormill_api::{ArrivalRequest, Role};
 use std::time::Duration;
@@ -119,7 +120,7 @@ fn too_many_queries() -> Reply {
 /// Returns `true` if the deadline has passed on the clock that the node reports to observers.
 async fn is_past_deadline(node: &NodeHandle, deadline_us: Option<u64>) -> bool {
     let Some(deadline_us) = deadline_us else { return false };
-    let now = node.call_driver(|driver| driver.engine.state().unix(driver.now())).await;
+    let now = node.call_driver(|driver| driver.engine().state().unix(driver.now())).await;
     now.is_ok_and(|now| now.as_micros() > deadline_us)
 }
 

@@ -7,7 +7,7 @@
 mod source;
 mod clock;
 
-pub(crate) use source::{local_seen_sequence, member_client};
+pub(crate) use source::local_seen_sequence;
 
 use super::pending_queries::ReplySlot;
 use super::trace::FactQuery;
@@ -82,11 +82,11 @@ pub(super) async fn query_write_arrival(reader: ScopedReader, request: ArrivalRe
 
 /// Makes the member `at` leave the cluster. The server's request timeout limits the wait.
 pub(super) async fn request_leave(node: &NodeHandle, at: &NodeId) -> Result<ExtendedStatus, String> {
-    let client = member_client(node, at, Role::Admin).await?;
+    let client = node.member_client(at, Role::Admin).await?;
     client.send(Method::POST, "leave", None::<&()>).await.map_err(|error| error.to_string())
 }
 
-/// The reply to [`PeerQuery::Members`]. Released nodes send only the members.
+/// The reply to [`PeerQuery::Members`]. Nodes before 0.2.0 send only the members.
 #[derive(Serialize)]
 struct MembersReply {
     members: Vec<MemberView>,

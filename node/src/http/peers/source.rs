@@ -1,15 +1,15 @@
 //! Reads a member's data, from this node's driver or from the member's HTTP API.
 //!
-//! A member receives the observer's role but not its scope, which a released node would ignore. Each response that can
+//! A member receives the observer's role but not its scope, which a node before 0.2.0 would ignore. Each response that can
 //! describe keys therefore passes through the observer's reader.
 
 use super::clock::{self, ClockOffsetEstimate};
 use crate::client::{Client, query_value};
+use crate::clock::is_of_generation;
 use crate::handle::{NodeHandle, Stopped};
 use crate::http::config;
 use crate::http::trace::{self, FactQuery};
 use crate::read::{ReadInterrupted, ScopedReader};
-use crate::runtime::clock::is_of_generation;
 use hyper::{Method, StatusCode};
 use rumormill_api::{
     ExtendedIncidentList, ExtendedStatus, FactList, InstanceList, MemberList, MemberView, MinuteList, Role,
@@ -63,7 +63,7 @@ impl<'a> QueriedMember<'a> {
         if id == reader.node().id() {
             return Ok(Self { reader, peer: None });
         }
-        let client = member_client(reader.node(), id, role).await.map_err(QueryError::Other)?;
+        let client = reader.node().member_client(id, role).await.map_err(QueryError::Other)?;
         Ok(Self { reader, peer: Some(Peer { id, client }) })
     }
 
@@ -133,11 +133,7 @@ impl<'a> QueriedMember<'a> {
     pub(super) async fn incidents(&self) -> Result<ExtendedIncidentList, QueryError> {
         match &self.peer {
             Some(peer) => peer.get("incidents").await,
-            None => Ok(self
-                .reader
-                .node()
-                .call_driver(|driver| driver.event_listener.incidents.report(&driver.engine))
-                .await?),
+            None => Ok(self.reader.node().call_agent(|agent, _| agent.incidents()).await?),
         }
     }
 
@@ -202,28 +198,13 @@ pub(crate) async fn local_seen_sequence(
 ) -> Result<SeenView, Stopped> {
     let requested = Writer { node: writer, generation: run };
     node.call_driver(move |driver| {
-        let store = driver.engine.state();
+        let store = driver.engine().state();
         let in_generation = store
             .writers_of(&requested.node)
             .find(|writer| is_of_generation(writer.generation, requested.generation));
         SeenView { writes: store.seen_up_to(in_generation.unwrap_or(&requested)) }
     })
     .await
-}
-
-/// Returns a client for the HTTP API of the member `at`, limited to `role`. The API has the same address as
-/// the gossip socket.
-pub(crate) async fn member_client(node: &NodeHandle, at: &NodeId, role: Role) -> Result<Client, String> {
-    let id = at.clone();
-    let known = node.call_driver(move |driver| {
-        let member = driver.engine.members().member(&id);
-        (member.map(|member| member.address.clone()), driver.proofs.clone())
-    });
-    let (address, proofs) = known.await.map_err(|error| error.to_string())?;
-    let address = address.ok_or_else(|| format!("{at} is not a member known to {}", node.id()))?;
-    let address = address.ok_or_else(|| format!("{at} has no address, so it cannot be queried"))?;
-    let client = Client::of_member(address.as_str()).map_err(|error| error.to_string())?;
-    Ok(client.meant_for(at).with_proofs(proofs, role))
 }
 
 async fn with_query_timeout<T, E: ToString>(

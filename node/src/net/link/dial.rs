@@ -1,10 +1,10 @@
 //! Opens an outbound gossip link, and turns each failure into a message for the operator.
 
 use super::socket::{socket_config, to_link_failure};
+use crate::clock::{Clock, ClockOffset};
 use crate::net::address::{self, pin_to_ip, split_pinned_ip};
 use crate::net::faults::NetworkPath;
 use crate::net::resolver;
-use crate::runtime::clock::{Clock, ClockOffset};
 use crate::trust::{self, Credential, KEY, KeyProofs, NoKey, Stream};
 use hyper::{StatusCode, Uri, header};
 use rumormill_core::engine::LinkFailure;
@@ -15,11 +15,10 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::net::TcpStream;
 use tokio::time::timeout;
-use tokio_tungstenite::WebSocketStream;
-use tokio_tungstenite::client_async_with_config;
 use tokio_tungstenite::tungstenite::Error;
 use tokio_tungstenite::tungstenite::client::IntoClientRequest;
 use tokio_tungstenite::tungstenite::handshake::client::{Request, Response};
+use tokio_tungstenite::{WebSocketStream, client_async_with_config};
 
 /// Time limit for connecting and for the handshake. It does not include name resolution.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);

@@ -11,7 +11,7 @@ pub(crate) use dial::{DialError, OutboundConnection, dial};
 pub(crate) use socket::socket_config;
 
 use super::faults::NetworkPath;
-use crate::runtime::clock::ClockOffset;
+use crate::clock::ClockOffset;
 use crate::trust::{Credential, invalidated};
 use bytes::Bytes;
 use futures_util::{FutureExt, Sink, SinkExt, Stream};

@@ -13,7 +13,7 @@ mod tests;
 pub use links::{ANSWER_WITHIN, GATHER};
 pub use workloads::{UnknownWorkload, Workload};
 
-use crate::runtime::clock::Clock;
+use crate::clock::Clock;
 use links::{BatchPart, VirtualLinks, address_of};
 use protocol::{Code, Gossip, Message, Reply, ReplyBody, Request, RequestBody};
 use rumormill_core::config::EngineConfig;

@@ -1,16 +1,16 @@
 //! G3: while its consumer runs, a machine uses an uncommitted value for at most the deadline.
 
-use crate::checkers::{CheckContext, Checker, Property};
+use super::record_checker::RecordChecker;
 use crate::machine::{MachineEvent, MachineRecord};
 use crate::scenario::{Act, ExtendedScenario, PPM};
 use rumormill_core::rollout::RolloutId;
-use rumormill_core::{Duration, Instant};
+use rumormill_core::{Duration, Instant, NodeId};
 use std::collections::BTreeMap;
 
 /// A consumer notices the deadline within one poll.
 const POLL_TOLERANCE: Duration = Duration::from_millis(250);
 
-pub(super) struct RolloutDeadlineChecker {
+pub(crate) struct RolloutDeadlineChecker {
     /// The time that a consumer needs to replace a value.
     stable_value_restore_time: Duration,
     /// The rate of the slowest clock, in millionths.
@@ -23,33 +23,39 @@ pub(super) struct RolloutDeadlineChecker {
 
 struct StagedValueUse {
     id: RolloutId,
+    node: NodeId,
     since: Instant,
 }
 
 impl RolloutDeadlineChecker {
-    pub(super) fn new(scenario: &ExtendedScenario) -> Self {
+    pub(super) fn for_scenario(scenario: &ExtendedScenario) -> Self {
         let mut clock_rate_min = PPM;
         for timed in &scenario.base.acts {
             if let Act::Drift { ppm, .. } = timed.act {
                 clock_rate_min = clock_rate_min.min(PPM.saturating_add_signed(ppm));
             }
         }
-        let restore_duration = scenario.consumer_command_duration_max() + POLL_TOLERANCE;
+        Self::new(scenario.consumer_command_duration_max(), clock_rate_min)
+    }
+
+    pub(crate) fn new(command_duration_max: Duration, clock_rate_min: u32) -> Self {
         Self {
-            stable_value_restore_time: restore_duration,
+            stable_value_restore_time: command_duration_max + POLL_TOLERANCE,
             slowest_clock_rate_ppm: clock_rate_min.into(),
             staged_time_limits: BTreeMap::new(),
             staged_uses_by_node_and_consumer: BTreeMap::new(),
         }
     }
+}
 
-    fn check_staged_time_limits(&self, context: &CheckContext<'_>, now: Instant) -> Result<(), String> {
-        for ((node, _), staged) in &self.staged_uses_by_node_and_consumer {
+impl RecordChecker for RolloutDeadlineChecker {
+    fn on_time(&self, now: Instant) -> Result<(), String> {
+        for staged in self.staged_uses_by_node_and_consumer.values() {
             let duration = now.since(staged.since);
             if let Some(limit) = self.staged_time_limits.get(&staged.id)
                 && duration > *limit
             {
-                let name = context.sim.node(*node).id;
+                let name = &staged.node;
                 return Err(format!(
                     "G3: {name} has used an uncommitted value for {duration}; the limit is {limit}"
                 ));
@@ -57,19 +63,9 @@ impl RolloutDeadlineChecker {
         }
         Ok(())
     }
-}
 
-impl Checker for RolloutDeadlineChecker {
-    fn property(&self) -> Property {
-        Property::Services
-    }
-
-    fn on_machine_record(
-        &mut self,
-        record: &MachineRecord,
-        context: &CheckContext<'_>,
-    ) -> Result<(), String> {
-        self.check_staged_time_limits(context, record.at)?;
+    fn on_record(&mut self, record: &MachineRecord, name: &NodeId) -> Result<(), String> {
+        self.on_time(record.at)?;
         match record.event {
             MachineEvent::Planned { ref plan, .. } => {
                 let deadline = plan.deadline * PPM.into() / self.slowest_clock_rate_ppm;
@@ -81,9 +77,10 @@ impl Checker for RolloutDeadlineChecker {
             MachineEvent::Loaded { consumer, rollout, .. }
             | MachineEvent::ConsumerStarted { consumer, rollout } => {
                 match rollout {
-                    Some(id) => self
-                        .staged_uses_by_node_and_consumer
-                        .insert((record.node, consumer), StagedValueUse { id, since: record.at }),
+                    Some(id) => self.staged_uses_by_node_and_consumer.insert(
+                        (record.node, consumer),
+                        StagedValueUse { id, node: name.clone(), since: record.at },
+                    ),
                     None => self.staged_uses_by_node_and_consumer.remove(&(record.node, consumer)),
                 };
             }
@@ -93,9 +90,5 @@ impl Checker for RolloutDeadlineChecker {
             _ => {}
         }
         Ok(())
-    }
-
-    fn on_periodic_check(&mut self, context: &CheckContext<'_>) -> Result<(), String> {
-        self.check_staged_time_limits(context, context.sim.now())
     }
 }

@@ -1,28 +1,19 @@
 //! G8: a node neither starts its wave nor commits while it lists an earlier participant as down, or does not know it.
 
-use crate::checkers::{CheckContext, Checker, Property};
+use super::record_checker::RecordChecker;
 use crate::machine::{MachineEvent, MachineRecord};
 use rumormill_core::NodeId;
 use rumormill_core::rollout::RolloutId;
 use std::collections::{BTreeMap, BTreeSet};
 
 #[derive(Default)]
-pub(super) struct LiveParticipantsChecker {
+pub(crate) struct LiveParticipantsChecker {
     waves: BTreeMap<RolloutId, Vec<Vec<NodeId>>>,
     committed_rollouts: BTreeSet<RolloutId>,
 }
 
-impl Checker for LiveParticipantsChecker {
-    fn property(&self) -> Property {
-        Property::Services
-    }
-
-    fn on_machine_record(
-        &mut self,
-        record: &MachineRecord,
-        context: &CheckContext<'_>,
-    ) -> Result<(), String> {
-        let name = context.sim.node(record.node).id;
+impl RecordChecker for LiveParticipantsChecker {
+    fn on_record(&mut self, record: &MachineRecord, name: &NodeId) -> Result<(), String> {
         match &record.event {
             MachineEvent::Planned { plan, .. } => {
                 self.waves.insert(plan.id, plan.waves.clone());

@@ -1,13 +1,14 @@
 //! The guarantees of staged rollouts. The checkers compare the nodes' decisions with what the modelled services did,
 //! and never trust a report.
 
-mod soak;
-mod deadline;
-mod single_attempt;
+pub(crate) mod record_checker;
+pub(crate) mod soak;
+pub(crate) mod deadline;
+pub(crate) mod single_attempt;
 mod overrides;
 mod settling;
 mod progress;
-mod live_participants;
+pub(crate) mod live_participants;
 
 use super::Checker;
 use crate::scenario::ExtendedScenario;
@@ -19,7 +20,7 @@ pub(super) fn rollout_checkers(scenario: &ExtendedScenario) -> Vec<Box<dyn Check
     }
     vec![
         Box::new(soak::SoakChecker::default()),
-        Box::new(deadline::RolloutDeadlineChecker::new(scenario)),
+        Box::new(deadline::RolloutDeadlineChecker::for_scenario(scenario)),
         Box::new(single_attempt::SingleAttemptChecker::default()),
         Box::new(overrides::RolloutOverrideChecker::default()),
         Box::new(settling::RolloutSettlingChecker::new(scenario)),

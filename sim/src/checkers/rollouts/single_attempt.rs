@@ -1,13 +1,13 @@
 //! G4: a node tries each rollout at most once, unless it loses its disk or is restored from a backup.
 
-use crate::checkers::{CheckContext, Checker, Property};
+use super::record_checker::RecordChecker;
 use crate::machine::{MachineEvent, MachineRecord};
-use rumormill_core::Generation;
 use rumormill_core::rollout::RolloutId;
+use rumormill_core::{Generation, NodeId};
 use std::collections::BTreeSet;
 
 #[derive(Default)]
-pub(super) struct SingleAttemptChecker {
+pub(crate) struct SingleAttemptChecker {
     attempts: BTreeSet<RolloutAttempt>,
 }
 
@@ -18,20 +18,12 @@ struct RolloutAttempt {
     data_kept_since: Generation,
 }
 
-impl Checker for SingleAttemptChecker {
-    fn property(&self) -> Property {
-        Property::Services
-    }
-
-    fn on_machine_record(
-        &mut self,
-        record: &MachineRecord,
-        context: &CheckContext<'_>,
-    ) -> Result<(), String> {
+impl RecordChecker for SingleAttemptChecker {
+    fn on_record(&mut self, record: &MachineRecord, name: &NodeId) -> Result<(), String> {
         let MachineEvent::Staged { id, data_since, .. } = record.event else { return Ok(()) };
         if self.attempts.insert(RolloutAttempt { id, node: record.node, data_kept_since: data_since }) {
             return Ok(());
         }
-        Err(format!("G4: {} kept its disk, but tried rollout {id} twice", context.sim.node(record.node).id))
+        Err(format!("G4: {name} kept its disk, but tried rollout {id} twice"))
     }
 }

@@ -1,7 +1,7 @@
 //! G1 and G2: a value reaches a wave only after all earlier waves have run it, healthy, for the whole soak. It is
 //! committed only after all waves have done so. A healthy soak has fewer failed checks than the threshold.
 
-use crate::checkers::{CheckContext, Checker, Property};
+use super::record_checker::RecordChecker;
 use crate::machine::{MachineEvent, MachineRecord};
 use rumormill_core::rollout::{Plan, RolloutId};
 use rumormill_core::store::Value;
@@ -9,7 +9,7 @@ use rumormill_core::{Instant, NodeId};
 use std::collections::{BTreeMap, BTreeSet};
 
 #[derive(Default)]
-pub(super) struct SoakChecker {
+pub(crate) struct SoakChecker {
     rollouts: BTreeMap<RolloutId, Rollout>,
     services_by_node: BTreeMap<u32, Service>,
 }
@@ -93,17 +93,8 @@ impl Rollout {
     }
 }
 
-impl Checker for SoakChecker {
-    fn property(&self) -> Property {
-        Property::Services
-    }
-
-    fn on_machine_record(
-        &mut self,
-        record: &MachineRecord,
-        context: &CheckContext<'_>,
-    ) -> Result<(), String> {
-        let name = context.sim.node(record.node).id;
+impl RecordChecker for SoakChecker {
+    fn on_record(&mut self, record: &MachineRecord, name: &NodeId) -> Result<(), String> {
         // Credit the time until this event first, because the event may end the healthy period.
         self.update_soak_progress(record, name);
         let service = self.services_by_node.entry(record.node).or_default();

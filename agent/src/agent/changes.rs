@@ -1,0 +1,61 @@
+//! The steps that several kinds of request share.
+
+use super::output::Output;
+use super::state::Agent;
+use crate::capacity::ExceededLimit;
+use crate::services::ServiceRegistry;
+use crate::write::{ChangeError, OWN_PREFIX, ValidatedChange, is_active_member};
+use rumormill_core::store::Key;
+use rumormill_core::{Instant, TraceEvent};
+use std::sync::Arc;
+
+impl Agent {
+    /// Fails if the node is leaving or has left, because a write might then not be replicated.
+    pub(crate) fn require_member(&self) -> Result<(), ChangeError> {
+        if is_active_member(&self.engine) { Ok(()) } else { Err(ChangeError::Left) }
+    }
+
+    /// Applies a change if the store's limits allow it, and attributes it to the access token called `token`. Returns
+    /// `true` if the store has changed.
+    pub(crate) fn apply_change(
+        &mut self,
+        key: &Key,
+        change: ValidatedChange,
+        token: Option<Arc<str>>,
+        now: Instant,
+    ) -> Result<bool, ChangeError> {
+        self.require_member()?;
+        // Reserved keys hold revocations, which an operator needs most when a client has filled the store.
+        if !key.as_str().starts_with(OWN_PREFIX) {
+            let store = self.engine.state();
+            self.capacity
+                .admit_write(store, || change.growth(store, key))
+                .map_err(ExceededLimit::into_error)?;
+        }
+        let what = change.describe();
+        let attributed = if token.is_some() { self.history.as_ref() } else { None };
+        if let Some(history) = attributed {
+            history.set_author_token(token);
+        }
+        let changed = change.apply_to(&mut self.engine, key, now);
+        if let Some(history) = attributed {
+            history.set_author_token(None);
+        }
+        let changed = changed?;
+        if changed {
+            self.outputs.push_back(Output::Trace(TraceEvent::Wrote { key: key.clone(), what }));
+        }
+        Ok(changed)
+    }
+
+    /// Applies a change to the registry and publishes it.
+    pub(crate) fn change_registry<T>(
+        &mut self,
+        change: impl FnOnce(&mut ServiceRegistry) -> T,
+        now: Instant,
+    ) -> T {
+        let result = change(&mut self.registry);
+        self.registry.publish(&mut self.engine, now);
+        result
+    }
+}

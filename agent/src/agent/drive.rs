@@ -1,0 +1,192 @@
+//! The methods with which a driver passes input to an agent and takes its output.
+
+use super::output::Output;
+use super::state::Agent;
+use crate::checks::{RecentRuns, Report};
+use crate::history::HistoryBatch;
+use crate::rollouts::{ConsumerDeclaration, ConsumerId, RolloutStartMarks, TooManyConsumers};
+use crate::services::MonitorOwner;
+use crate::tokens::revoked_token_id;
+use rumormill_api::rollouts::ConsumerView;
+use rumormill_core::engine::Notice;
+use rumormill_core::rollout::RolloutId;
+use rumormill_core::store::Saved;
+use rumormill_core::{Duration, Engine, Event, Input, Instant, Store};
+use std::mem;
+use std::sync::Weak;
+
+/// Minimum time between two runs of the registry's timers. TTLs that expire together share one gossip message.
+const REGISTRY_TIMER_GAP: Duration = Duration::from_millis(20);
+
+/// A changed result of a check from [`Output::RunChecks`].
+#[derive(Debug)]
+pub struct CheckReport {
+    pub job_number: u64,
+    pub check_id: String,
+    pub report: Report,
+}
+
+/// The changes of the store and of its history up to the same moment. The driver must save the history first.
+#[derive(Debug, Default)]
+pub struct UncommittedChanges {
+    pub store: Vec<Saved>,
+    pub history: Option<HistoryBatch>,
+}
+
+impl Agent {
+    /// Handles an event of a link, or the passing of the deadline.
+    pub fn handle(&mut self, input: Input, now: Instant) {
+        let is_timeout = matches!(input, Input::Timeout);
+        self.engine_mut(now).handle(input, now);
+        if !is_timeout {
+            return;
+        }
+        self.rollouts.on_timeout(now);
+        if self.registry_deadline().is_some_and(|at| at <= now) {
+            self.registry_timers_ran_at = now;
+            self.change_registry(|registry| registry.table.handle_timeout(now), now);
+        }
+    }
+
+    /// Returns the time at which the agent needs [`Input::Timeout`].
+    pub fn deadline(&self) -> Option<Instant> {
+        [self.engine.deadline(), self.rollouts.deadline(), self.registry_deadline()]
+            .into_iter()
+            .flatten()
+            .min()
+    }
+
+    /// Returns the next output.
+    pub fn poll(&mut self, now: Instant) -> Option<Output> {
+        self.input_time.set(now);
+        while self.outputs.is_empty() {
+            if let Some(output) = self.engine.poll() {
+                // A revocation must precede its event, which wakes watchers.
+                if let rumormill_core::Output::Event(event) = &output {
+                    self.on_event(event, now);
+                }
+                self.outputs.push_back(Output::Engine(output));
+            } else if let Some(notice) = self.engine.next_notice() {
+                self.on_notice(&notice, now);
+                self.outputs.push_back(Output::Notice(notice));
+            } else if !self.maintain(now) {
+                break;
+            }
+        }
+        self.outputs.pop_front()
+    }
+
+    /// Returns the engine, for the settings and commands that involve no other feature: tuning, tracing, seeds,
+    /// acknowledgements and steps of the wall clock. Data changes only through a [request](crate::request).
+    pub fn engine_mut(&mut self, now: Instant) -> &mut Engine<Store> {
+        self.input_time.set(now);
+        &mut self.engine
+    }
+
+    /// Takes the changes for the next commit. `is_last` is set for the commit of a shutdown.
+    pub fn take_uncommitted_changes(&mut self, is_last: bool, now: Instant) -> UncommittedChanges {
+        self.input_time.set(now);
+        let history = self.history.as_ref().map(|history| history.take_unsaved_batch(is_last));
+        UncommittedChanges { store: self.engine.save(), history }
+    }
+
+    /// Applies the results of checks, and publishes them as one update.
+    pub fn handle_check_reports(&mut self, reports: Vec<CheckReport>, now: Instant) {
+        self.input_time.set(now);
+        for CheckReport { job_number, check_id, report } in reports {
+            self.registry.handle_check_result(&check_id, job_number, report.health, &report.reason, now);
+        }
+        self.registry.publish(&mut self.engine, now);
+    }
+
+    /// Lets rollouts use the runs of a check, until its tracker is dropped.
+    pub fn add_monitor(&mut self, owner: MonitorOwner, recent_runs: Weak<RecentRuns>) {
+        self.registry.add_monitor(owner, recent_runs);
+    }
+
+    /// Completes an [`Output::SaveMark`].
+    pub fn set_start_marks(&mut self, marks: RolloutStartMarks) {
+        self.rollouts.set_start_marks(marks);
+    }
+
+    /// Handles the start of a consumer's request, and returns the consumer's number.
+    ///
+    /// # Errors
+    /// Fails if the node or the token has too many consumers.
+    pub fn renew_consumer(
+        &mut self,
+        declaration: ConsumerDeclaration,
+        now: Instant,
+    ) -> Result<u64, TooManyConsumers> {
+        self.rollouts.renew_consumer(declaration, now)
+    }
+
+    /// Returns `true` if `received` is what the node stages for the consumer. Its request can then wait for a change.
+    pub fn confirm_delivery(&mut self, number: u64, received: Option<RolloutId>) -> bool {
+        self.rollouts.confirm_delivery(number, received)
+    }
+
+    /// Returns the response for a consumer that has last received the value of `received`.
+    pub fn consumer_view(&mut self, number: u64, received: Option<RolloutId>, now: Instant) -> ConsumerView {
+        self.rollouts.consumer_view(number, received, self.engine.state(), now)
+    }
+
+    pub fn remove_consumer(&mut self, id: &ConsumerId) {
+        self.rollouts.remove_consumer(id);
+    }
+
+    fn registry_deadline(&self) -> Option<Instant> {
+        let earliest = self.registry_timers_ran_at + REGISTRY_TIMER_GAP;
+        Some(self.registry.table.deadline()?.max(earliest))
+    }
+
+    fn on_event(&mut self, event: &Event, now: Instant) {
+        if let Event::Changed { key, .. } = event
+            && let Some(Ok(token)) = revoked_token_id(key.as_str())
+            && self.revoked_tokens.insert(token.clone())
+        {
+            self.outputs.push_back(Output::Revoked(token));
+        }
+        self.rollouts.on_event(event);
+        self.incidents.on_event(event, self.engine.members(), self.engine.state().unix(now));
+        if matches!(event, Event::Round { .. }) {
+            self.incidents.classify_service_incidents(self.engine.instances());
+        }
+    }
+
+    fn on_notice(&mut self, notice: &Notice, now: Instant) {
+        if let Notice::ClustersMerged { via, peer, .. } = notice {
+            self.incidents.on_merge(via, peer, self.engine.members(), self.engine.state().unix(now));
+        }
+    }
+
+    /// Does the work that is due between two inputs. Returns `true` if the engine may have new outputs.
+    fn maintain(&mut self, now: Instant) -> bool {
+        self.capacity.log_level_changes(self.engine.id(), self.engine.state());
+        let checks_revision = self.registry.table.revisions().network_checks;
+        if self.running_checks_revision != checks_revision {
+            self.running_checks_revision = checks_revision;
+            self.outputs.push_back(Output::RunChecks(self.registry.table.jobs()));
+        }
+        if let Some(history) = &self.history
+            && history.maintain(&mut self.engine)
+        {
+            return true;
+        }
+        if !self.rollouts.needs_decision() {
+            return false;
+        }
+        self.rollouts.decide(
+            &mut self.engine,
+            &self.registry,
+            self.history.as_deref(),
+            &self.revoked_tokens,
+            now,
+        );
+        self.outputs.extend(self.rollouts.mark_updates.drain(..).map(Output::SaveMark));
+        if mem::take(&mut self.rollouts.has_staged_changed) {
+            self.outputs.push_back(Output::StagedChanged(self.rollouts.staged_ids().collect()));
+        }
+        true
+    }
+}

@@ -1,0 +1,11 @@
+//! The state machine that connects the engine with the features of a node.
+
+mod state;
+mod output;
+mod drive;
+mod reads;
+mod changes;
+
+pub use drive::{CheckReport, UncommittedChanges};
+pub use output::Output;
+pub use state::{Agent, AgentConfig};

@@ -1,0 +1,27 @@
+//! The work that an agent gives its driver.
+
+use crate::rollouts::MarkUpdate;
+use crate::services::CheckJob;
+use crate::tokens::TokenId;
+use rumormill_core::TraceEvent;
+use rumormill_core::engine::Notice;
+use rumormill_core::rollout::RolloutId;
+use std::collections::BTreeMap;
+
+#[derive(Debug)]
+pub enum Output {
+    /// Dial, send, close, or publish an event.
+    Engine(rumormill_core::Output),
+    Notice(Notice),
+    /// Add a client's write to the trace.
+    Trace(TraceEvent),
+    /// Reject this token from now on, and close its connections.
+    Revoked(TokenId),
+    /// Run exactly these checks, by job number, and pass their changed results to
+    /// [`handle_check_reports`](crate::Agent::handle_check_reports).
+    RunChecks(BTreeMap<u64, CheckJob>),
+    /// Save this update, and pass the resulting marks to [`set_start_marks`](crate::Agent::set_start_marks).
+    SaveMark(MarkUpdate),
+    /// The values of these rollouts are now staged. Complete the waiting requests of consumers.
+    StagedChanged(Vec<RolloutId>),
+}

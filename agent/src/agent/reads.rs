@@ -1,0 +1,136 @@
+//! The queries of an agent. [`convert`](crate::convert) has those that need only the engine.
+
+use super::state::Agent;
+use crate::capacity::StoreCapacity;
+use crate::history::retention::HistoryLimits;
+use crate::history::state::HistoryState;
+use crate::history::{HistoryStats, timeline};
+use crate::rollouts::{RolloutCounts, RolloutError, view};
+use crate::services::ServiceRegistry;
+use crate::tokens::{Scope, TokenId};
+use rumormill_api::history::{ChangeList, KeyHistory};
+use rumormill_api::rollouts::{RolloutList, RolloutView};
+use rumormill_api::{ExtendedIncidentList, SyncView};
+use rumormill_core::engine::Readiness;
+use rumormill_core::rollout::{Status, planned_keys};
+use rumormill_core::store::Key;
+use rumormill_core::{Duration, Engine, Instant, Store};
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
+use std::sync::MutexGuard;
+
+/// Maximum number of rollouts in a list.
+const LISTED_MAX: usize = 100;
+
+impl Agent {
+    pub fn engine(&self) -> &Engine<Store> {
+        &self.engine
+    }
+
+    pub fn capacity(&self) -> &StoreCapacity {
+        &self.capacity
+    }
+
+    pub fn registry(&self) -> &ServiceRegistry {
+        &self.registry
+    }
+
+    /// Returns the tokens that the driver must reject.
+    pub fn revoked_tokens(&self) -> &BTreeSet<TokenId> {
+        &self.revoked_tokens
+    }
+
+    /// Returns `Ok` if the node is ready for requests, or else the reason that it is not.
+    pub fn check_ready(&self) -> Result<(), &'static str> {
+        if self.is_draining {
+            return Err("the node is about to leave");
+        }
+        // The engine's own timers decide, so that readiness and the gate always agree.
+        Readiness::default().check(&self.engine, Duration::ZERO)
+    }
+
+    pub fn sync_view(&self, now: Instant) -> SyncView {
+        SyncView::new(self.engine.sync_status(), now)
+    }
+
+    /// Returns all incidents that are kept, and the nodes that are in maintenance.
+    pub fn incidents(&mut self) -> ExtendedIncidentList {
+        self.incidents.report(&self.engine)
+    }
+
+    /// Returns up to `limit` versions of a register, newest first.
+    pub fn key_history(&self, key: &Key, limit: usize, now: Instant) -> KeyHistory {
+        let store = self.engine.state();
+        let limits = HistoryLimits::new(self.history.as_deref(), store);
+        let mut history = KeyHistory::default();
+        history.enabled = self.history.is_some();
+        history.purged = history.enabled && limits.purged_until_us(key) > 0;
+        if let Some(state) = self.history_state(now) {
+            history.versions = timeline::key_versions(&state, store, key, limit);
+        }
+        history
+    }
+
+    /// Returns the latest versions under `prefix` that were written before `before_us`, newest first.
+    pub fn recent_changes(
+        &self,
+        prefix: &str,
+        before_us: Option<u64>,
+        limit: usize,
+        now: Instant,
+    ) -> ChangeList {
+        let Some(state) = self.history_state(now) else { return ChangeList::default() };
+        timeline::recent_changes(
+            &state,
+            self.engine.state(),
+            prefix,
+            before_us.unwrap_or(u64::MAX),
+            limit.max(1),
+        )
+    }
+
+    /// Returns `None` if the history is disabled.
+    pub fn history_stats(&self) -> Option<HistoryStats> {
+        self.history.as_ref().map(|history| history.stats())
+    }
+
+    /// Returns the latest rollout of a key.
+    ///
+    /// # Errors
+    /// Fails if the key has no rollout.
+    pub fn rollout(&self, key: &Key, now: Instant) -> Result<RolloutView, RolloutError> {
+        let status = Status::read(self.engine.state(), key).ok_or(RolloutError::NotFound)?;
+        Ok(view::rollout(&status, &self.engine, now))
+    }
+
+    /// Returns the latest rollout of each key in `scope`.
+    pub fn rollouts(&self, scope: &Scope, now: Instant) -> RolloutList {
+        let store = self.engine.state();
+        let keys = scope.intersect_prefix("").into_iter().flat_map(|prefix| planned_keys(store, &prefix));
+        let mut statuses: Vec<Status> = keys.filter_map(|key| Status::read(store, &key)).collect();
+        statuses.sort_unstable_by_key(|status| Reverse((status.is_running(), status.plan.id)));
+
+        let mut list = RolloutList::default();
+        list.omitted = statuses.len().saturating_sub(LISTED_MAX) as u64;
+        for status in statuses.iter().take(LISTED_MAX) {
+            let mut rollout = view::rollout(status, &self.engine, now);
+            rollout.value = None;
+            list.rollouts.push(rollout);
+        }
+        list
+    }
+
+    pub fn rollout_counts(&mut self, now: Instant) -> RolloutCounts {
+        self.rollouts.counter.count(self.engine.state(), now)
+    }
+
+    pub fn consumer_count(&self) -> usize {
+        self.rollouts.consumer_count()
+    }
+
+    /// Returns the history at the time `now`, unless it is disabled. The store must not change while it is locked.
+    pub(crate) fn history_state(&self, now: Instant) -> Option<MutexGuard<'_, HistoryState>> {
+        self.input_time.set(now);
+        Some(self.history.as_ref()?.lock_and_advance())
+    }
+}

@@ -1,0 +1,94 @@
+//! The state of an agent, and its start.
+
+use super::output::Output;
+use crate::capacity::StoreCapacity;
+use crate::history::recorder::History;
+use crate::incidents::Incidents;
+use crate::recovery::{InputTime, Recovered};
+use crate::rollouts::local::LocalRollouts;
+use crate::services::ServiceRegistry;
+use crate::tokens::{TokenId, protect_revocations, stored_revocations};
+use rumormill_core::{Engine, Instant, Store};
+use std::collections::{BTreeSet, VecDeque};
+use std::sync::Arc;
+
+/// The settings of an agent, apart from those of its engine and its history.
+#[derive(Debug, Clone, Copy)]
+pub struct AgentConfig {
+    pub store_bytes_max: u64,
+    pub store_memory_max: Option<u64>,
+    pub network_checks_max: usize,
+    /// Whether the node has seeds or saved contacts, which can confirm the expiry times on its disk.
+    pub expects_peers: bool,
+    /// The engine's time minus the time on the monotonic clock with which the driver records the runs of checks.
+    pub check_clock_behind_us: i64,
+}
+
+/// A node without I/O.
+///
+/// After each call that takes `&mut self`, the driver must call [`poll`](Self::poll) until it returns `None`, and then read
+/// the [`deadline`](Self::deadline).
+#[derive(Debug)]
+pub struct Agent {
+    pub(crate) engine: Engine<Store>,
+    pub(crate) capacity: StoreCapacity,
+    /// `None` if the history is disabled.
+    pub(crate) history: Option<Arc<History>>,
+    pub(crate) registry: ServiceRegistry,
+    pub(crate) rollouts: LocalRollouts,
+    /// Whether the node reports itself as not ready because it is about to leave. It still serves requests.
+    pub(crate) is_draining: bool,
+    pub(crate) survey_count: u64,
+    pub(crate) input_time: Arc<InputTime>,
+    pub(super) incidents: Incidents,
+    /// Entries are never removed.
+    pub(super) revoked_tokens: BTreeSet<TokenId>,
+    /// The revision of the network checks that the driver runs.
+    pub(super) running_checks_revision: u64,
+    pub(super) registry_timers_ran_at: Instant,
+    pub(super) outputs: VecDeque<Output>,
+}
+
+impl Agent {
+    /// Prepares the recovered store, and starts an agent with the engine that `create_engine` builds around it.
+    ///
+    /// # Errors
+    /// Returns the error of `create_engine`.
+    pub fn new<E>(
+        recovered: Recovered,
+        config: AgentConfig,
+        create_engine: impl FnOnce(Store) -> Result<Engine<Store>, E>,
+        now: Instant,
+    ) -> Result<Self, E> {
+        let Recovered { mut store, start_marks, mut registry, history, input_time } = recovered;
+        input_time.set(now);
+        protect_revocations(&mut store, now);
+        if config.expects_peers {
+            store.doubt_ends(now);
+        }
+        let revoked_tokens = stored_revocations(&store).collect();
+        let capacity = StoreCapacity::new(config.store_bytes_max, config.store_memory_max, &mut store);
+        let mut engine = create_engine(store)?;
+
+        registry.network_checks_max = config.network_checks_max;
+        registry.check_clock_behind_us = config.check_clock_behind_us;
+        registry.publish(&mut engine, now);
+        let mut rollouts = LocalRollouts::default();
+        rollouts.set_start_marks(start_marks);
+        Ok(Self {
+            engine,
+            capacity,
+            history,
+            registry,
+            rollouts,
+            is_draining: false,
+            survey_count: 0,
+            input_time,
+            incidents: Incidents::default(),
+            revoked_tokens,
+            running_checks_revision: 0,
+            registry_timers_ran_at: Instant::ZERO,
+            outputs: VecDeque::new(),
+        })
+    }
+}

@@ -1,0 +1,175 @@
+//! Pure conversions from engine state to API types.
+
+use rumormill_api::exact::{self, Json};
+use rumormill_api::{Catalog, EntryView, InstanceView, MemberView, ReportView};
+use rumormill_core::store::{Key, Reading};
+use rumormill_core::wire::Report;
+use rumormill_core::{Engine, Instant, Kind, NodeId, State, Store};
+use serde::Serialize;
+use serde_json::value::{RawValue, to_raw_value};
+use std::collections::BTreeMap;
+use xxhash_rust::xxh3::xxh3_64;
+
+/// The crate version, as reported by the API and the metrics.
+pub const VERSION: &str = env!("CARGO_PKG_VERSION");
+
+pub fn members(engine: &Engine<Store>, now: Instant) -> Vec<MemberView> {
+    let linked = engine.linked_peers();
+    let unanswered: BTreeMap<&NodeId, Instant> = engine.unanswered().collect();
+    let view = |member: &rumormill_core::Member| MemberView {
+        id: member.id.clone(),
+        status: member.status,
+        generation: member.generation,
+        incarnation: member.incarnation,
+        tags: member.tags().cloned().unwrap_or_default(),
+        address: member.address.as_ref().map(ToString::to_string),
+        is_self: member.id == *engine.id(),
+        linked: linked.contains(&member.id),
+        unanswered_ms: unanswered.get(&member.id).map(|since| now.since(*since).as_millis()),
+        report: engine.reports().get(&member.id).map(|(at, report)| report_view(engine, *at, report)),
+    };
+    engine.members().iter().map(view).collect()
+}
+
+pub fn instances(engine: &Engine<Store>) -> Vec<InstanceView> {
+    engine.instances().map(|(member, instance)| InstanceView::new(member, &instance)).collect()
+}
+
+pub fn catalog(engine: &Engine<Store>, now: Instant) -> Catalog {
+    let mut catalog = Catalog::new(members(engine, now), instances(engine));
+    for member in engine.members().iter() {
+        let checks = engine.node_checks(member);
+        if !checks.is_empty() {
+            catalog.node_checks.insert(member.id.clone(), checks.to_vec());
+        }
+    }
+    catalog
+}
+
+fn report_view(engine: &Engine<Store>, at: Instant, report: &Report) -> ReportView {
+    ReportView {
+        at_us: engine.state().unix(at).as_micros(),
+        version: report.version,
+        store: format_hash(report.store.0),
+        in_sync: report.store == engine.state().version().hash,
+        active: report.active,
+        known: report.known,
+        sent_messages: report.sent_messages,
+        sent_bytes: report.sent_bytes,
+        throttled: report.throttled,
+        tokens: report.tokens,
+    }
+}
+
+/// Returns the entry for a key. If concurrent writes gave the key several kinds, the register takes
+/// precedence.
+pub fn entry(engine: &Engine<Store>, key: &Key) -> Option<Entry> {
+    engine.state().get(key).next().map(|reading| entry_from_reading(key, &reading))
+}
+
+/// Returns the entry of the given kind for a key.
+pub fn entry_of_kind(engine: &Engine<Store>, key: &Key, kind: Kind) -> Option<Entry> {
+    engine
+        .state()
+        .get(key)
+        .find(|reading| reading.kind() == kind)
+        .map(|reading| entry_from_reading(key, &reading))
+}
+
+/// An entry as the HTTP API sends it, with numbers at full precision.
+pub type Entry = exact::EntryView;
+
+/// An entry with the fields that were added after 0.1.1.
+pub type ExtendedEntry = rumormill_api::Extended<Entry, rumormill_api::EntryExtension>;
+
+/// An [`exact::WatchEvent`] whose entry has the newer fields.
+#[derive(Debug, PartialEq, Serialize)]
+pub struct KeyEvent {
+    #[serde(rename = "id", skip_serializing_if = "Option::is_none")]
+    pub resume_id: Option<String>,
+    pub at_us: u64,
+    #[serde(rename = "from")]
+    pub from_peer: Option<NodeId>,
+    pub key: String,
+    pub kind: Kind,
+    pub entry: Option<ExtendedEntry>,
+}
+
+/// Adds the newer fields to an entry that has just been read from `engine`.
+pub fn extended_entry(engine: &Engine<Store>, entry: Entry) -> ExtendedEntry {
+    let mut extension = rumormill_api::EntryExtension::default();
+    // Bytes are shown as a list, so other values need no second lookup.
+    if entry.kind == Kind::Register && entry.value.0.get().starts_with('[') {
+        let value = Key::new(&entry.key).ok().and_then(|key| engine.state().register(&key));
+        extension.binary = matches!(value, Some(rumormill_core::Value::Bytes(_)));
+    }
+    ExtendedEntry::new(entry, extension)
+}
+
+/// Converts an entry to the library's type, whose numbers are limited to machine precision.
+pub fn to_entry_view(entry: Entry) -> EntryView {
+    let Entry { key, kind, value, author, stamp_us, expires_us, version } = entry;
+    let value = serde_json::from_str(value.0.get()).unwrap_or_default();
+    EntryView { key, kind, value, author, stamp_us, expires_us, version }
+}
+
+pub fn entry_from_reading(key: &Key, reading: &Reading<'_>) -> Entry {
+    let mut expires_us = None;
+    let (value, author, stamp_us) = match reading {
+        Reading::Register { value, stamp, author, expires } => {
+            expires_us = expires.map(|at| at.as_micros());
+            (value.to_raw(), Some(author.node.clone()), Some(stamp.0))
+        }
+        Reading::Counter { sum } => (to_raw_json(sum), None, None),
+        Reading::MultiValue { values } => {
+            (to_raw_json(&values.iter().map(|(value, _)| value.to_raw()).collect::<Vec<_>>()), None, None)
+        }
+        Reading::Set { elements } => (to_raw_json_array(elements), None, None),
+    };
+    let key = key.as_str().to_owned();
+    let mut view = Entry {
+        key,
+        kind: reading.kind(),
+        value: Json(value),
+        author,
+        stamp_us,
+        expires_us: None,
+        version: String::new(),
+    };
+    // The expiry time depends on each node's clock, so it is excluded from the version.
+    view.version = entry_version(&view);
+    view.expires_us = expires_us;
+    view
+}
+
+fn to_raw_json(value: &impl Serialize) -> Box<RawValue> {
+    to_raw_value(value).expect("values encode")
+}
+
+/// Encodes the elements of a set, one at a time.
+fn to_raw_json_array(elements: &[rumormill_core::Value]) -> Box<RawValue> {
+    let bytes: usize = elements.iter().map(|element| element.len() + 1).sum();
+    let mut text = String::with_capacity(bytes + 1);
+    text.push('[');
+    for element in elements {
+        if text.len() > 1 {
+            text.push(',');
+        }
+        text.push_str(element.to_raw().get());
+    }
+    text.push(']');
+    RawValue::from_string(text).expect("an array of JSON values is JSON")
+}
+
+/// Returns a hash of the entry, which is equal on all nodes that read the same entry.
+fn entry_version(view: &Entry) -> String {
+    // A vector that grows while a large set is encoded would need several times its size.
+    let mut text = Vec::with_capacity(view.value.0.get().len() + 512);
+    serde_json::to_writer(&mut text, view).expect("an entry always encodes");
+    format_hash(xxh3_64(&text))
+}
+
+/// Formats a hash for the API.
+pub fn format_hash(hash: u64) -> String {
+    format!("{hash:016x}")
+}

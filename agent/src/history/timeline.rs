@@ -1,0 +1,137 @@
+//! The versions of keys as listings show them: the recorded versions together with the live writes in the store.
+
+use super::state::HistoryState;
+use super::version::{Author, PriorRead, Version, VersionKind};
+use rumormill_api::history::{ChangeList, VersionView};
+use rumormill_core::Store;
+use rumormill_core::store::Key;
+use std::cmp::Reverse;
+use std::collections::{BTreeSet, HashMap, HashSet};
+use std::sync::Arc;
+
+/// The versions of a key with their values. Those that reads returned are in the order in which they did, and the
+/// others are placed by their timestamps.
+#[derive(Debug)]
+pub(super) struct KeyTimeline {
+    versions: Vec<Version>,
+    /// ID of the current version, which may be a delete.
+    pub(super) current_version_id: Option<u64>,
+}
+
+impl KeyTimeline {
+    /// Returns the timeline of `key`, with the recorded versions that `is_wanted` selects and all live values.
+    pub(super) fn new(
+        state: &HistoryState,
+        store: &Store,
+        key: &Key,
+        is_wanted: impl Fn(&Version) -> bool,
+    ) -> Self {
+        let (live, winner) = store.register_writes(key);
+        let recorded = state.table.get(key.as_str()).into_iter().flat_map(|list| list.versions());
+        let recorded = recorded.filter(|version| version.kind != VersionKind::Marker);
+        // A write arrives twice if a crash has removed it from the store.
+        let mut ids = HashSet::new();
+        let mut versions: Vec<Version> = Vec::new();
+        for version in recorded.clone().rev() {
+            let is_in_store = live.iter().any(|write| write.id == version.id);
+            let is_kept = is_in_store || (!version.is_live() && is_wanted(version));
+            if is_kept && ids.insert(version.id) {
+                versions.push(version.clone());
+            }
+        }
+        versions.reverse();
+        for write in live.iter().filter(|write| !write.expires) {
+            let is_lost = winner.is_some_and(|winner| winner != write.id);
+            if is_lost && state.is_purged(key.as_str(), write) {
+                versions.retain(|version| version.id != write.id);
+                continue;
+            }
+            if write.value.is_some() && ids.insert(write.id) {
+                let author = Arc::new(Author { writer: Some(write.writer.clone()), token_name: None });
+                versions.push(Version::new(write, author));
+            }
+            if let Some(version) = versions.iter_mut().rfind(|version| version.id == write.id) {
+                version.value = write.value.cloned();
+                version.has_lost_conflict = is_lost;
+            }
+        }
+        let order = skew_corrected_stamps_by_id(recorded.clone());
+        let sort_key = |version: &Version| order.get(&version.id).copied().unwrap_or(version.written_at_us);
+        versions.sort_by_key(sort_key);
+        let last = recorded.max_by_key(|version| sort_key(version));
+        let deleted = last.filter(|last| last.kind == VersionKind::Delete);
+        Self { versions, current_version_id: winner.or(deleted.map(|last| last.id)) }
+    }
+
+    /// Returns the current version, followed by the others from newest to oldest.
+    pub(super) fn newest_first(&self) -> impl Iterator<Item = &Version> {
+        let is_current = |version: &&Version| Some(version.id) == self.current_version_id;
+        let others = self.versions.iter().rev().filter(move |version| !is_current(version));
+        self.versions.iter().rfind(is_current).into_iter().chain(others)
+    }
+
+    fn view(&self, state: &HistoryState, key: &Key, version: &Version) -> VersionView {
+        let local_us = version.arrival.and_then(|arrival| state.coverage.to_wall_us(arrival.at));
+        version.view(key.as_str(), Some(version.id) == self.current_version_id, local_us)
+    }
+}
+
+/// Returns a later timestamp for each version that changed reads after a version from a clock that was ahead.
+fn skew_corrected_stamps_by_id<'a>(recorded: impl Iterator<Item = &'a Version>) -> HashMap<u64, u64> {
+    let mut raised = HashMap::new();
+    let mut latest_us = 0;
+    for version in recorded {
+        let has_changed_reads =
+            version.arrival.is_some_and(|arrival| arrival.prior_read != PriorRead::Unchanged);
+        if has_changed_reads && version.written_at_us < latest_us {
+            raised.insert(version.id, latest_us);
+        }
+        latest_us = latest_us.max(version.written_at_us);
+    }
+    raised
+}
+
+/// Returns up to `limit` versions of `key`, starting with the current one.
+pub(crate) fn key_versions(state: &HistoryState, store: &Store, key: &Key, limit: usize) -> Vec<VersionView> {
+    let timeline = KeyTimeline::new(state, store, key, |_| true);
+    let versions = timeline.newest_first().filter(|version| version.is_listed()).take(limit);
+    versions.map(|version| timeline.view(state, key, version)).collect()
+}
+
+/// Returns the latest versions under `prefix` before `before_us`.
+pub(crate) fn recent_changes(
+    state: &HistoryState,
+    store: &Store,
+    prefix: &str,
+    before_us: u64,
+    limit: usize,
+) -> ChangeList {
+    let is_candidate = |version: &Version| version.written_at_us < before_us && version.is_listed();
+    let mut times: Vec<(u64, &Key)> = Vec::new();
+    for list in state.table.lists().filter(|list| list.key.as_str().starts_with(prefix)) {
+        let versions = list.versions().iter().filter(|version| is_candidate(version));
+        times.extend(versions.map(|version| (version.written_at_us, &list.key)));
+    }
+    let has_more = times.len() > limit;
+    let mut from_us = 0;
+    if has_more {
+        let (_, (at_us, _), _) = times.select_nth_unstable_by_key(limit - 1, |(at_us, _)| Reverse(*at_us));
+        from_us = *at_us;
+    }
+    let is_wanted = |version: &Version| is_candidate(version) && version.written_at_us >= from_us;
+    let keys: BTreeSet<&Key> =
+        times.iter().filter(|(at_us, _)| *at_us >= from_us).map(|(_, key)| *key).collect();
+    let mut changes = Vec::new();
+    for key in keys {
+        let timeline = KeyTimeline::new(state, store, key, is_wanted);
+        let versions = timeline.versions.iter().filter(|version| is_wanted(version));
+        changes.extend(versions.map(|version| timeline.view(state, key, version)));
+    }
+    changes.sort_by_key(|change| Reverse(change.at_us));
+    let mut list = ChangeList::default();
+    list.enabled = true;
+    list.since_us = state.coverage.recorded_since_us();
+    list.changes = changes;
+    list.next_before_us = has_more.then_some(from_us);
+    list
+}

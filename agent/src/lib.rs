@@ -1,0 +1,35 @@
+//! The logic of a Rumormill node, without I/O.
+//!
+//! **This package is internal, and its interface can change in any version.** Use `rumormill-node`. The types that it
+//! re-exports from here are stable under its paths.
+//!
+//! An [`Agent`] owns the gossip engine, the history, the service registry, rollouts, revocations, the store's limits and
+//! incidents. A driver passes it network input, check results and the time, and performs its [`Output`]s. Clients change it
+//! with the types in [`request`]. Rules that involve two features belong here, where the simulator tests them.
+//!
+//! The package uses no clock, file, socket or thread. The same input gives the same output on every target.
+
+#![forbid(unsafe_code)]
+#![allow(missing_docs, reason = "the package is internal, so its items follow the rules for private ones")]
+
+mod error;
+pub mod files;
+pub mod prefix;
+pub mod tokens;
+pub mod convert;
+pub mod capacity;
+pub mod write;
+pub mod checks;
+pub mod services;
+pub mod history;
+pub mod rollouts;
+mod incidents;
+mod recovery;
+mod agent;
+pub mod request;
+#[cfg(any(test, feature = "imitation"))]
+mod imitation;
+
+pub use agent::{Agent, AgentConfig, CheckReport, Output, UncommittedChanges};
+pub use error::{FlushError, ForgetNodeError, NotReady, Stopped};
+pub use recovery::{Recovered, Savers};

@@ -1,0 +1,88 @@
+//! Changes this node's membership, and removes other members.
+
+use super::session::{Request, Session, call};
+use crate::error::{ForgetNodeError, Stopped};
+use crate::services::PublishError;
+use rumormill_core::engine::LEAVE_GRACE;
+use rumormill_core::{Duration, NodeId, Tags};
+use tracing::warn;
+
+/// Replaces this node's tags.
+#[derive(Debug, Clone)]
+pub struct SetTags {
+    pub tags: Tags,
+}
+
+impl Request for SetTags {
+    type Response = ();
+    type Error = PublishError;
+
+    async fn run<S: Session>(self, session: S) -> Result<(), PublishError> {
+        Ok(call(&session, |agent, now| agent.engine.set_tags(self.tags, now)).await??)
+    }
+}
+
+/// Makes the node report itself as not ready. It continues to serve requests.
+#[derive(Debug, Clone)]
+pub struct Drain;
+
+impl Request for Drain {
+    type Response = ();
+    type Error = Stopped;
+
+    async fn run<S: Session>(self, session: S) -> Result<(), Stopped> {
+        call(&session, |agent, _| agent.is_draining = true).await
+    }
+}
+
+/// Begins a graceful leave, unless one has begun. The engine's event `Stopped` follows within `limit`.
+#[derive(Debug, Clone)]
+pub struct Leave {
+    pub limit: Duration,
+}
+
+impl Request for Leave {
+    type Response = ();
+    type Error = Stopped;
+
+    async fn run<S: Session>(self, session: S) -> Result<(), Stopped> {
+        let grace = LEAVE_GRACE * 5 / 4;
+        let handoff = Duration::from_micros(self.limit.as_micros().saturating_sub(grace.as_micros()));
+        call(&session, move |agent, now| agent.engine.leave_within(handoff, now)).await.map(drop)
+    }
+}
+
+/// Removes a member that is permanently down from the member lists of all nodes.
+#[derive(Debug, Clone)]
+pub struct Forget {
+    pub node: NodeId,
+}
+
+impl Request for Forget {
+    type Response = ();
+    type Error = ForgetNodeError;
+
+    async fn run<S: Session>(self, session: S) -> Result<(), ForgetNodeError> {
+        Ok(call(&session, move |agent, now| agent.engine.forget(&self.node, now)).await??)
+    }
+}
+
+/// Marks the node as synced if it is incomplete.
+#[derive(Debug, Clone)]
+pub struct AcceptDataLoss;
+
+impl Request for AcceptDataLoss {
+    /// Whether the node was incomplete.
+    type Response = bool;
+    type Error = Stopped;
+
+    async fn run<S: Session>(self, session: S) -> Result<bool, Stopped> {
+        call(&session, |agent, now| {
+let was_incomplete = agent.engine.accept_data_loss(now);
+if was_incomplete {
+    warn!(target: "rumormill_node::handle", node = %agent.engine.id(), "an operator accepted the loss of the missing data");
+}
+was_incomplete
+}).await
+    }
+}

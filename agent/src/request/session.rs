@@ -1,0 +1,108 @@
+//! The interface between a request and the driver.
+
+use crate::agent::Agent;
+use crate::error::{FlushError, NotReady, Stopped};
+use crate::services::InstanceError;
+use crate::write::ChangeError;
+use rumormill_core::engine::AckId;
+use rumormill_core::{Engine, Instant, Store};
+use std::sync::Arc;
+use std::time::Duration;
+
+/// Maximum number of entries in one call to the agent, which keeps each call to roughly a millisecond.
+pub const ENTRIES_PER_CALL: usize = 250;
+
+/// How long a request waits for the first sync before it fails. This covers the start of a node that has little to
+/// fetch, and is well below the request timeout.
+pub const WAIT_MAX: Duration = Duration::from_secs(5);
+
+/// A request that changes the state of a node.
+pub trait Request: Listed + Send + 'static {
+    type Response: Send + 'static;
+    type Error: Send + 'static;
+
+    fn run<S: Session>(self, session: S) -> impl Future<Output = Result<Self::Response, Self::Error>> + Send;
+}
+
+/// A type that has a [`RequestKind`](super::RequestKind).
+pub trait Listed {}
+
+/// An authorised client's access to a node. The driver implements it.
+pub trait Session: Clone + Send + Sync + 'static {
+    /// Returns the name of the access token to which the client's writes are attributed.
+    fn token_name(&self) -> Option<Arc<str>>;
+
+    /// Returns `true` if the node must reach a seed before it accepts writes.
+    fn requires_seed(&self) -> bool;
+
+    /// Fails if the node's configuration manages the instance with this ID.
+    fn check_unreserved(&self, instance_id: &str) -> Result<(), InstanceError>;
+
+    /// Runs `step` with the agent and the current time. The driver performs the outputs before the next step.
+    fn with_agent<T, F>(&self, step: F) -> impl Future<Output = Result<T, Stopped>> + Send
+    where
+        T: Send + 'static,
+        F: FnOnce(&mut Agent, Instant) -> T + Send + 'static;
+
+    /// Runs `work` to its end, even if the request is cancelled.
+    fn run_to_end<F>(&self, work: F) -> impl Future<Output = Result<F::Output, Stopped>> + Send
+    where
+        F: Future<Output: Send> + Send + 'static;
+
+    fn sleep(&self, duration: Duration) -> impl Future<Output = ()> + Send;
+
+    /// Waits until the node has been ready. Returns `false` after `limit`.
+    fn wait_until_ready(&self, limit: Duration) -> impl Future<Output = Result<bool, Stopped>> + Send;
+
+    /// Starts a wait for acknowledgements with `start`, and returns their number when the engine ends it.
+    fn wait_for_acks(
+        &self,
+        start: fn(&mut Engine<Store>, Instant) -> AckId,
+    ) -> impl Future<Output = Result<u32, Stopped>> + Send;
+
+    /// Waits until the store and the saved instances are on disk.
+    fn flush(&self) -> impl Future<Output = Result<(), FlushError>> + Send;
+
+    /// Waits until the history file, if there is one, [includes](crate::history::RewriteResult) this number of removals.
+    fn wait_for_history_rewrite(
+        &self,
+        removal_count: u64,
+    ) -> impl Future<Output = Result<(), FlushError>> + Send;
+}
+
+/// Runs one step of a request.
+pub(super) async fn call<T, F>(session: &impl Session, step: F) -> Result<T, Stopped>
+where
+    T: Send + 'static,
+    F: FnOnce(&mut Agent, Instant) -> T + Send + 'static,
+{
+    let result = session.with_agent(|agent, now| {
+        agent.input_time.set(now);
+        step(agent, now)
+    });
+    result.await
+}
+
+/// Waits briefly for the end of the first sync.
+///
+/// # Errors
+/// Fails with [`ChangeError::NotReady`] or [`ChangeError::Stopped`].
+pub async fn require_ready(session: &impl Session) -> Result<(), ChangeError> {
+    if session.wait_until_ready(WAIT_MAX).await? {
+        return Ok(());
+    }
+    let sync = call(session, |agent, now| agent.sync_view(now)).await?;
+    Err(NotReady { sync: Box::new(sync) }.into())
+}
+
+/// Waits until a node that requires a seed is ready. After a restart, an earlier write would count as data of the
+/// node's own, and end the wait for a seed.
+///
+/// # Errors
+/// Fails like [`require_ready`].
+pub async fn require_seed_contact(session: &impl Session) -> Result<(), ChangeError> {
+    if session.requires_seed() {
+        require_ready(session).await?;
+    }
+    Ok(())
+}

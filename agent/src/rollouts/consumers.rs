@@ -1,0 +1,187 @@
+//! The table of this node's consumers. Each request of a consumer replaces its entry and renews its lease.
+
+use crate::tokens::{Scope, TokenId};
+use rumormill_api::rollouts::ConsumerBody;
+use rumormill_core::rollout::{Consumer, OUTPUT_BYTES_MAX, Rejection, RolloutId};
+use rumormill_core::store::Key;
+use rumormill_core::{Duration, Instant, Service, service_name};
+
+/// How long a consumer remains without a request. It is twice the time after which a consumer gives up on its node.
+const LEASE: Duration = Duration::from_secs(10);
+
+const CONSUMERS_MAX: usize = 256;
+
+const CONSUMERS_PER_TOKEN_MAX: usize = 64;
+
+const ID_BYTES_MAX: usize = 64;
+
+/// Maximum total size of one consumer's keys and prefixes.
+const INTEREST_BYTES_MAX: usize = 64 * 1_024;
+
+/// The ID that a consumer has chosen, together with its token, so that a client cannot speak for another's consumer.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ConsumerId {
+    pub name: String,
+    pub token: Option<TokenId>,
+}
+
+/// A validated request of a consumer.
+#[derive(Debug)]
+pub struct ConsumerDeclaration {
+    pub id: ConsumerId,
+    pub received_rollout: Option<RolloutId>,
+    service: String,
+    keys: Vec<String>,
+    prefixes: Vec<String>,
+    scope: Scope,
+    applied_rollout: Option<RolloutId>,
+    rejection: Option<Rejection>,
+}
+
+impl ConsumerDeclaration {
+    pub fn new(id: ConsumerId, body: ConsumerBody, scope: Scope) -> Result<Self, String> {
+        let ConsumerBody { service, keys, prefixes, received, applied, failed, output, .. } = body;
+        if id.name.len() > ID_BYTES_MAX {
+            return Err(format!("the ID of a consumer must be at most {ID_BYTES_MAX} bytes long"));
+        }
+        Service::new(&service).check().map_err(|error| error.to_string())?;
+        let interest_bytes: usize = keys.iter().chain(&prefixes).map(|text| text.len().max(1)).sum();
+        if interest_bytes > INTEREST_BYTES_MAX {
+            return Err(format!(
+                "the keys and prefixes must fit in {INTEREST_BYTES_MAX} bytes; use a common prefix"
+            ));
+        }
+        let output = output[..output.floor_char_boundary(OUTPUT_BYTES_MAX)].to_owned();
+        let rejection = parse_rollout_id("failed", failed)?.map(|id| Rejection { id, output });
+        let received = parse_rollout_id("received", received)?;
+        let applied = parse_rollout_id("applied", applied)?;
+        Ok(Self {
+            id,
+            received_rollout: received,
+            service,
+            keys,
+            prefixes,
+            scope,
+            applied_rollout: applied,
+            rejection,
+        })
+    }
+
+    fn uses_key(&self, service: &str, key: &Key) -> bool {
+        let key = key.as_str();
+        let is_named = self.keys.iter().any(|named| named == key);
+        let is_under_prefix = self.prefixes.iter().any(|prefix| key.starts_with(prefix));
+        service_name::is_same(&self.service, service)
+            && self.scope.contains(key)
+            && (is_named || is_under_prefix)
+    }
+}
+
+fn parse_rollout_id(field: &str, text: Option<String>) -> Result<Option<RolloutId>, String> {
+    let Some(text) = text else { return Ok(None) };
+    RolloutId::parse(&text).map(Some).ok_or_else(|| format!("'{field}' must be the ID of a rollout, or null"))
+}
+
+#[derive(Debug, Clone, Copy, thiserror::Error)]
+#[error(
+    "a node can have {CONSUMERS_MAX} consumers, and {CONSUMERS_PER_TOKEN_MAX} for each token; stop another consumer"
+)]
+pub struct TooManyConsumers;
+
+#[derive(Debug)]
+struct ConsumerEntry {
+    number: u64,
+    polled_at: Instant,
+    declaration: ConsumerDeclaration,
+    /// The latest value that the consumer has received.
+    last_delivery: Option<Delivery>,
+}
+
+#[derive(Debug)]
+struct Delivery {
+    rollout: RolloutId,
+    key: Key,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Consumers {
+    entries: Vec<ConsumerEntry>,
+    last_assigned_number: u64,
+}
+
+impl Consumers {
+    /// Adds or renews a consumer, and returns its number.
+    pub(super) fn renew(
+        &mut self,
+        declaration: ConsumerDeclaration,
+        now: Instant,
+    ) -> Result<u64, TooManyConsumers> {
+        self.expire(now);
+        if let Some(entry) = self.entries.iter_mut().find(|entry| entry.declaration.id == declaration.id) {
+            entry.polled_at = now;
+            entry.declaration = declaration;
+            return Ok(entry.number);
+        }
+        let token = &declaration.id.token;
+        let with_token = self.entries.iter().filter(|entry| entry.declaration.id.token == *token).count();
+        if self.entries.len() >= CONSUMERS_MAX || (token.is_some() && with_token >= CONSUMERS_PER_TOKEN_MAX) {
+            return Err(TooManyConsumers);
+        }
+        self.last_assigned_number += 1;
+        self.entries.push(ConsumerEntry {
+            number: self.last_assigned_number,
+            polled_at: now,
+            declaration,
+            last_delivery: None,
+        });
+        Ok(self.last_assigned_number)
+    }
+
+    pub(super) fn remove(&mut self, id: &ConsumerId) {
+        self.entries.retain(|entry| entry.declaration.id != *id);
+    }
+
+    pub(super) fn expire(&mut self, now: Instant) {
+        self.entries.retain(|entry| now < entry.polled_at + LEASE);
+    }
+
+    /// Drops the rejections of other rollouts than the active ones, because their output can quote a value.
+    pub(super) fn retain_rejections(&mut self, is_active: impl Fn(RolloutId) -> bool) {
+        for entry in &mut self.entries {
+            entry.declaration.rejection.take_if(|rejection| !is_active(rejection.id));
+        }
+    }
+
+    /// Returns when the next lease expires.
+    pub(super) fn next_lease_expiry(&self) -> Option<Instant> {
+        self.entries.iter().map(|entry| entry.polled_at + LEASE).min()
+    }
+
+    pub(super) fn count(&self) -> usize {
+        self.entries.len()
+    }
+
+    /// Returns the consumers that use `key` for `service`, oldest first.
+    pub(super) fn using_key(&self, service: &str, key: &Key) -> Vec<Consumer> {
+        let entries = self.entries.iter().filter(|entry| entry.declaration.uses_key(service, key));
+        let consumers = entries.map(|entry| Consumer {
+            number: entry.number,
+            polled_at: entry.polled_at,
+            applied: entry.declaration.applied_rollout,
+            rejection: entry.declaration.rejection.clone(),
+        });
+        consumers.collect()
+    }
+
+    pub(super) fn record_delivery(&mut self, number: u64, rollout: RolloutId, key: &Key) {
+        if let Some(entry) = self.entries.iter_mut().find(|entry| entry.number == number) {
+            entry.last_delivery = Some(Delivery { rollout, key: key.clone() });
+        }
+    }
+
+    /// Returns the key of `rollout`, if that is the latest one that the consumer has received.
+    pub(super) fn delivered_key(&self, number: u64, rollout: RolloutId) -> Option<&Key> {
+        let delivery = self.entries.iter().find(|entry| entry.number == number)?.last_delivery.as_ref()?;
+        if delivery.rollout == rollout { Some(&delivery.key) } else { None }
+    }
+}

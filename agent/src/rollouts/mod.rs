@@ -1,0 +1,16 @@
+//! A node's part in staged rollouts. It supplies the protocol in `rumormill_core::rollout` with the local facts: health,
+//! consumers, revocations and start marks.
+
+mod error;
+mod marks;
+mod consumers;
+pub(crate) mod view;
+mod counts;
+pub(crate) mod survey;
+pub(crate) mod warnings;
+pub(crate) mod local;
+
+pub use consumers::{ConsumerDeclaration, ConsumerId, TooManyConsumers};
+pub use counts::RolloutCounts;
+pub use error::RolloutError;
+pub use marks::{MarkUpdate, RolloutStartMarks};

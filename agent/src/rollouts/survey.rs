@@ -1,0 +1,174 @@
+//! Finds out whether the participants are ready for a rollout.
+//!
+//! The request and the responses are reserved keys with a short TTL. They reach nodes behind NAT, and nodes need not
+//! advertise their consumers while there is no rollout.
+
+use rumormill_api::rollouts::Obstacle;
+use rumormill_core::rollout::{Machine, Plan, Write};
+use rumormill_core::store::{Key, Value};
+use rumormill_core::{Duration, Engine, NodeId, Status, Store, service_name};
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+
+pub(crate) const REQUEST_PREFIX: &str = "rumormill:rollout:survey:";
+
+const RESPONSE_PREFIX: &str = "rumormill:rollout:response:";
+
+/// It exceeds the time for which the requester waits.
+const TTL: Duration = Duration::from_secs(10);
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) struct ReadinessSurvey {
+    /// A number that is unique in the cluster.
+    pub(crate) id: u64,
+    pub(crate) service: String,
+    pub(crate) key: Key,
+    /// Whether nodes without the service respond too, which shows that they are upgraded.
+    #[serde(default)]
+    pub(crate) includes_bystanders: bool,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+struct SurveyResponse {
+    has_consumer: bool,
+    has_checks: bool,
+    /// The reason that the service is not healthy.
+    health_problem: Option<String>,
+    #[serde(default)]
+    is_in_maintenance: bool,
+    /// Whether the node knows the options of a plan, and waits for lost participants. 0.3.0 does not.
+    #[serde(default)]
+    is_upgraded: bool,
+}
+
+impl ReadinessSurvey {
+    pub(crate) fn request_write(&self) -> Write {
+        let key = Key::new(&format!("{REQUEST_PREFIX}{:x}", self.id)).expect("the key is short");
+        json_write_with_ttl(key, self)
+    }
+
+    /// Returns this node's response to the request that is stored at `key`, if the request concerns it.
+    pub(crate) fn respond(key: &Key, engine: &Engine<Store>, machine: &dyn Machine) -> Option<Write> {
+        let survey: Self = read_json(engine.state(), key)?;
+        let instances: Vec<_> = engine
+            .own_instances()
+            .filter(|instance| service_name::is_same(&instance.service.name, &survey.service))
+            .collect();
+        if instances.is_empty() && !survey.includes_bystanders {
+            return None;
+        }
+        let service = machine.service_state(&survey.service, &survey.key);
+        let response = SurveyResponse {
+            has_consumer: !service.consumers.is_empty(),
+            has_checks: service.checks.covers_all_instances,
+            health_problem: service.health.err(),
+            is_in_maintenance: instances.iter().any(|instance| instance.maintenance.is_some()),
+            is_upgraded: true,
+        };
+        Some(json_write_with_ttl(survey.response_key(engine.id()), &response))
+    }
+
+    /// Returns `true` if `node` has not responded, but may still do so.
+    pub(crate) fn awaits_response_from(&self, node: &NodeId, engine: &Engine<Store>) -> bool {
+        is_up(node, engine) && engine.state().register(&self.response_key(node)).is_none()
+    }
+
+    /// Returns the reasons that `node` cannot participate.
+    pub(crate) fn obstacles(&self, node: &NodeId, plan: &Plan, engine: &Engine<Store>) -> Vec<Obstacle> {
+        let Self { service, key, .. } = self;
+        let Some(response) = read_json::<SurveyResponse>(engine.state(), &self.response_key(node)) else {
+            if !is_up(node, engine) {
+                return vec![obstacle(node, "down", "is down or is leaving; wait for it")];
+            }
+            let problem = "did not respond, so it is unreachable or runs a version before 0.3.0; reconnect or upgrade it";
+            return vec![obstacle(node, "unresponsive", problem)];
+        };
+        let mut obstacles = Vec::new();
+        if !response.has_consumer {
+            let problem = format!(
+                "has no staged consumer of '{key}'; run `render` or `watch --exec` there with --staged {service}"
+            );
+            obstacles.push(obstacle(node, "no-consumer", &problem));
+        }
+        if !response.is_upgraded && plan.options.needs_upgraded_participants() {
+            let problem = "runs 0.3.0, which supports neither --warm-up nor --repair; upgrade it";
+            obstacles.push(obstacle(node, "outdated", problem));
+        }
+        if response.is_in_maintenance {
+            let problem = format!("has '{service}' in maintenance; end the maintenance");
+            obstacles.push(obstacle(node, "unhealthy", &problem));
+        } else if let Some(reason) = response.health_problem
+            && !plan.options.repairs
+        {
+            let problem =
+                format!("is already unhealthy ({reason}); pass --repair if the new value is the fix");
+            obstacles.push(obstacle(node, "unhealthy", &problem));
+        }
+        if !response.has_checks && !plan.allows_unchecked {
+            let problem = format!("has no health check for '{service}'; add one, pass --unchecked");
+            obstacles.push(obstacle(node, "no-check", &problem));
+        }
+        obstacles
+    }
+
+    /// Returns the surveyed nodes that are up, but have not shown that they are upgraded. Any of them can commit.
+    pub(crate) fn outdated_nodes(&self, plan: &Plan, engine: &Engine<Store>) -> Vec<NodeId> {
+        let mut nodes = self.surveyed_nodes(plan, engine);
+        nodes.retain(|node| {
+            let response = read_json::<SurveyResponse>(engine.state(), &self.response_key(node));
+            is_up(node, engine) && response.is_none_or(|response| !response.is_upgraded)
+        });
+        nodes
+    }
+
+    /// Returns the nodes that should respond.
+    pub(crate) fn surveyed_nodes(&self, plan: &Plan, engine: &Engine<Store>) -> Vec<NodeId> {
+        if !self.includes_bystanders {
+            return plan.participants().cloned().collect();
+        }
+        let members =
+            engine.members().iter().filter(|member| !member.is_client() || member.is_outbound_only());
+        members.map(|member| member.id.clone()).collect()
+    }
+
+    fn response_key(&self, node: &NodeId) -> Key {
+        Key::new(&format!("{RESPONSE_PREFIX}{:x}:{node}", self.id)).expect("a node name is valid in a key")
+    }
+}
+
+/// Returns the keys of the responses that may concern a selected key. They contain the output of health checks.
+pub(crate) fn responses_about(is_selected: impl Fn(&Key) -> bool, store: &Store) -> Vec<Key> {
+    let mut responses = Vec::new();
+    for entry in store.iter_from(RESPONSE_PREFIX) {
+        let Some(suffix) = entry.key.as_str().strip_prefix(RESPONSE_PREFIX) else { break };
+        let id = suffix.split(':').next().unwrap_or_default();
+        let Ok(request) = Key::new(&format!("{REQUEST_PREFIX}{id}")) else { continue };
+        // A request expires before its responses.
+        if read_json::<ReadinessSurvey>(store, &request).is_none_or(|survey| is_selected(&survey.key)) {
+            responses.push(entry.key);
+        }
+    }
+    responses
+}
+
+fn obstacle(node: &NodeId, cause: &str, problem: &str) -> Obstacle {
+    let mut obstacle = Obstacle::default();
+    obstacle.node = node.to_string();
+    obstacle.cause = cause.to_owned();
+    obstacle.detail = format!("{node} {problem}, or exclude the node with --without {node}");
+    obstacle
+}
+
+fn is_up(node: &NodeId, engine: &Engine<Store>) -> bool {
+    engine.members().status(node).is_some_and(Status::is_active)
+}
+
+fn json_write_with_ttl(key: Key, content: &impl Serialize) -> Write {
+    let text = serde_json::to_string(content).expect("a survey always encodes");
+    Write { key, value: Value::Json(text.into()), ttl: Some(TTL), stamp: None }
+}
+
+fn read_json<T: DeserializeOwned>(store: &Store, key: &Key) -> Option<T> {
+    let Value::Json(text) = store.register(key)? else { return None };
+    serde_json::from_str(text).ok()
+}

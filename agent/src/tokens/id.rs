@@ -1,0 +1,39 @@
+//! Token IDs, which identify an access token without disclosing it.
+
+use data_encoding::BASE64URL_NOPAD;
+use std::fmt;
+use std::str::FromStr;
+
+/// The prefix of every access token.
+pub const TOKEN_PREFIX: &str = "rmt1";
+
+/// Identifies an access token without disclosing it. Tokens are revoked by ID.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct TokenId(String);
+
+/// Wraps the ID of a token whose signature has been verified.
+pub fn signed_token_id(id: &str) -> TokenId {
+    TokenId(id.to_owned())
+}
+
+impl fmt::Display for TokenId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.0)
+    }
+}
+
+/// The string is neither an access token nor a token ID.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+#[error("is neither a token ({TOKEN_PREFIX}…) nor a token ID (11 letters, digits, - or _)")]
+pub struct InvalidTokenId;
+
+impl FromStr for TokenId {
+    type Err = InvalidTokenId;
+
+    /// Parses a token ID, or extracts it from a complete token.
+    fn from_str(text: &str) -> Result<Self, InvalidTokenId> {
+        let id = if text.starts_with(TOKEN_PREFIX) { text.split('.').nth(5) } else { Some(text) };
+        let id = id.filter(|id| BASE64URL_NOPAD.decode(id.as_bytes()).is_ok_and(|id| id.len() == 8));
+        id.map(|id| Self(id.to_owned())).ok_or(InvalidTokenId)
+    }
+}

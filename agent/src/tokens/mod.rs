@@ -1,0 +1,10 @@
+//! The IDs, scopes and revocations of access tokens. The driver verifies the tokens themselves.
+
+mod id;
+mod scope;
+mod revoked;
+
+pub use id::{InvalidTokenId, TOKEN_PREFIX, TokenId, signed_token_id};
+pub use revoked::{REVOKED_PREFIX, TOKEN_LIFETIME_MAX};
+pub(crate) use revoked::{protect_revocations, revoked_token_id, stored_revocations};
+pub use scope::{InvalidScope, Scope};

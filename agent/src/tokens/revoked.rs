@@ -1,0 +1,25 @@
+//! The keys in the store that record revoked tokens.
+
+use super::id::{InvalidTokenId, TokenId};
+use rumormill_core::{Duration, Instant, Store};
+
+/// Maximum lifetime of an access token, and therefore the time for which a revocation is stored.
+pub const TOKEN_LIFETIME_MAX: std::time::Duration = std::time::Duration::from_secs(365 * 24 * 3_600);
+
+/// Prefix of the keys that record revoked tokens. Such a key expires after the maximum lifetime of a token.
+pub const REVOKED_PREFIX: &str = "rumormill:revoked:";
+
+/// Returns the ID of the token that `key` revokes, or `None` if the key is not a revocation.
+pub(crate) fn revoked_token_id(key: &str) -> Option<Result<TokenId, InvalidTokenId>> {
+    key.strip_prefix(REVOKED_PREFIX).map(str::parse)
+}
+
+/// Keeps a wrong wall clock from expiring the revocations that were loaded from disk.
+pub(crate) fn protect_revocations(store: &mut Store, now: Instant) {
+    store.protect_from_early_expiry(REVOKED_PREFIX, Duration::from_secs(TOKEN_LIFETIME_MAX.as_secs()), now);
+}
+
+/// Returns the tokens whose revocations the store contains.
+pub(crate) fn stored_revocations(store: &Store) -> impl Iterator<Item = TokenId> {
+    store.iter_from(REVOKED_PREFIX).map_while(|entry| revoked_token_id(entry.key.as_str())).flatten()
+}

@@ -1,0 +1,288 @@
+//! The changes that a client can make to a key, and their validation.
+
+use crate::capacity::{ExceededLimit, Growth};
+use crate::convert::Entry;
+use crate::error::{NotReady, Stopped};
+use rumormill_api::{EntryView, exact};
+use rumormill_core::store::{InvalidKey, InvalidValue, Key, Store, Value, WriteError};
+use rumormill_core::{Engine, Instant, Kind, Status};
+use std::time::Duration;
+
+/// The prefix of keys that only nodes may write. Clients can read them.
+pub use rumormill_core::store::RESERVED_PREFIX as OWN_PREFIX;
+
+/// Maximum TTL: one year.
+pub const TTL_MAX: Duration = Duration::from_secs(365 * 24 * 3_600);
+
+/// Minimum TTL. A value with a shorter TTL could expire before it is sent.
+pub const TTL_MIN: Duration = Duration::from_millis(1);
+
+/// An operation on a key.
+#[derive(Debug, Clone, PartialEq)]
+pub enum Change {
+    /// Sets a register.
+    Set {
+        /// The new value.
+        value: serde_json::Value,
+        /// The TTL, measured on each node's own clock. With `None` the value does not expire.
+        ttl: Option<Duration>,
+    },
+    /// Writes to a multi-value register, superseding all values that this node has seen.
+    Put(serde_json::Value),
+    /// Writes several values to a multi-value register as if they were concurrent.
+    PutAll(Vec<serde_json::Value>),
+    /// Adds to a counter. A negative number subtracts.
+    Increment(i64),
+    /// Adds an element to a set.
+    Add(serde_json::Value),
+    /// Removes an element from a set.
+    Remove(serde_json::Value),
+    /// Deletes all values under the key.
+    Delete,
+}
+
+/// A precondition for a write, evaluated against this node's replica only.
+///
+/// Another node can accept a conflicting write concurrently. A register then keeps the later write, and a
+/// multi-value register keeps both.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub enum Condition {
+    /// No precondition.
+    #[default]
+    Always,
+    /// The key has no value.
+    Absent,
+    /// The key has a value.
+    Present,
+    /// The key's value has one of these versions ([`EntryView::version`]).
+    OneOf(Vec<String>),
+    /// The key has no value, or its value has none of these versions.
+    NoneOf(Vec<String>),
+}
+
+/// The result of a successful write.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Written {
+    /// `false` if the operation added an element that was present, removed one that was absent, or deleted a
+    /// key without a value.
+    pub changed: bool,
+    /// The entry after the write. `None` after a delete, and for a set, which can be large.
+    pub entry: Option<EntryView>,
+}
+
+/// The reason that a write was rejected. The store is unchanged.
+#[non_exhaustive]
+#[derive(Debug, Clone, PartialEq, thiserror::Error)]
+pub enum ChangeError {
+    /// The key is invalid.
+    #[error(transparent)]
+    Key(#[from] InvalidKey),
+    /// The key starts with [`OWN_PREFIX`].
+    #[error("keys that start with '{OWN_PREFIX}' are reserved; choose another key")]
+    Own,
+    /// The value is too large or too deeply nested.
+    #[error(transparent)]
+    Value(#[from] InvalidValue),
+    /// The TTL is outside the range from [`TTL_MIN`] to [`TTL_MAX`].
+    #[error("the TTL must be between {} ms and {} days", TTL_MIN.as_millis(), TTL_MAX.as_secs() / 86_400)]
+    Ttl,
+    /// The key holds another kind of value, the counter would overflow, or the set is full.
+    #[error(transparent)]
+    Write(#[from] WriteError),
+    /// The [`Condition`] is not met.
+    #[error("{}", precondition_message(.key, .current.as_deref()))]
+    PreconditionFailed {
+        /// The key that was written.
+        key: Key,
+        /// The key's current entry, if it has one.
+        current: Option<Box<EntryView>>,
+    },
+    /// The write would grow a store that has reached `store_bytes_max`.
+    // This message and the next omit the sizes, because clients with a scoped token receive them.
+    #[error(
+        "the store is full: its keys and values have reached `store_bytes_max`; delete keys, give them TTLs, or raise \
+         the limit on all nodes"
+    )]
+    Full {
+        /// The total size of the stored keys and values, in bytes.
+        bytes: usize,
+    },
+    /// The write would grow a store whose estimated memory use has reached `store_memory_max`.
+    #[error(
+        "the store is full: its memory use has reached `store_memory_max`; delete keys, or give all nodes more memory \
+         and raise the limit"
+    )]
+    #[non_exhaustive]
+    MemoryFull {
+        /// The store's estimated memory use, in bytes.
+        memory: u64,
+        /// The limit, in bytes.
+        limit: u64,
+    },
+    /// The node is leaving or has left its cluster, so the write might not be replicated.
+    #[error("the node is leaving the cluster and no longer accepts writes; use another node")]
+    Left,
+    /// The node has stopped.
+    #[error(transparent)]
+    Stopped(#[from] Stopped),
+    /// The change is conditional or removes data, and the node's first sync has not ended.
+    #[error(transparent)]
+    NotReady(#[from] NotReady),
+}
+
+impl ExceededLimit {
+    pub(crate) fn into_error(self) -> ChangeError {
+        match self {
+            Self::Bytes { bytes } => ChangeError::Full { bytes },
+            Self::Memory { memory, limit } => ChangeError::MemoryFull { memory, limit },
+        }
+    }
+}
+
+fn precondition_message(key: &Key, current: Option<&EntryView>) -> String {
+    match current {
+        Some(entry) => format!(
+            "precondition failed: '{key}' is now a {} with version {}; read it again before retrying",
+            entry.kind, entry.version
+        ),
+        None => format!("precondition failed: '{key}' does not exist"),
+    }
+}
+
+impl Condition {
+    pub(crate) fn is_satisfied_by(&self, current: Option<&Entry>) -> bool {
+        match self {
+            Self::Always => true,
+            Self::Absent => current.is_none(),
+            Self::Present => current.is_some(),
+            Self::OneOf(versions) => current.is_some_and(|entry| versions.contains(&entry.version)),
+            Self::NoneOf(versions) => current.is_none_or(|entry| !versions.contains(&entry.version)),
+        }
+    }
+}
+
+/// A change whose values and TTL have been validated.
+#[derive(Debug, Clone)]
+pub enum ValidatedChange {
+    Set(Value, Option<rumormill_core::Duration>),
+    Put(Value),
+    PutAll(Vec<Value>),
+    Increment(i64),
+    Add(Value),
+    Remove(Value),
+    Delete,
+}
+
+impl TryFrom<Change> for ValidatedChange {
+    type Error = ChangeError;
+
+    fn try_from(change: Change) -> Result<Self, ChangeError> {
+        Ok(match change {
+            Change::Set { value, ttl } => Self::set(Value::json(&value)?, ttl)?,
+            Change::Put(value) => Self::Put(Value::json(&value)?),
+            Change::PutAll(values) => Self::PutAll(values.iter().map(Value::json).collect::<Result<_, _>>()?),
+            Change::Increment(by) => Self::Increment(by),
+            Change::Add(element) => Self::Add(Value::json(&element)?),
+            Change::Remove(element) => Self::Remove(Value::json(&element)?),
+            Change::Delete => Self::Delete,
+        })
+    }
+}
+
+impl ValidatedChange {
+    pub fn set(value: Value, ttl: Option<Duration>) -> Result<Self, ChangeError> {
+        match ttl {
+            Some(ttl) if !(TTL_MIN..=TTL_MAX).contains(&ttl) => Err(ChangeError::Ttl),
+            ttl => Ok(Self::Set(value, ttl.map(to_engine_duration))),
+        }
+    }
+
+    /// Returns how this change to `key` would affect the size of the store.
+    pub(crate) fn growth(&self, store: &Store, key: &Key) -> Growth {
+        let fits_multi_value = |new: &[Value]| {
+            let old = store.values(key);
+            new.len() <= old.len()
+                && new.iter().map(Value::len).sum::<usize>() <= old.into_iter().map(Value::len).sum()
+        };
+        let fits = match self {
+            Self::Set(value, _) => store.register(key).is_some_and(|old| value.len() <= old.len()),
+            Self::Put(value) => fits_multi_value(std::slice::from_ref(value)),
+            Self::PutAll(values) => fits_multi_value(values),
+            Self::Increment(_) if store.has_counter_share(key) => true,
+            Self::Increment(_) if store.counter(key).is_some() => return Growth::CounterShare,
+            Self::Increment(_) => false,
+            Self::Add(element) => store.contains(key, element),
+            Self::Remove(_) | Self::Delete => true,
+        };
+        if fits { Growth::None } else { Growth::Data }
+    }
+
+    /// Returns the kind of entry to return to the caller after the write, if any.
+    pub(crate) fn result_kind(&self) -> Option<Kind> {
+        match self {
+            Self::Set(..) => Some(Kind::Register),
+            Self::Put(_) | Self::PutAll(_) => Some(Kind::MultiValue),
+            Self::Increment(_) => Some(Kind::Counter),
+            Self::Add(_) | Self::Remove(_) | Self::Delete => None,
+        }
+    }
+
+    pub(crate) fn describe(&self) -> String {
+        match self {
+            Self::Set(_, None) => "set".to_owned(),
+            Self::Set(_, Some(ttl)) => format!("set for {ttl}"),
+            Self::Put(_) => "put".to_owned(),
+            Self::PutAll(values) => format!("put {} values", values.len()),
+            Self::Increment(by) => format!("add {by}"),
+            Self::Add(_) => "add an element".to_owned(),
+            Self::Remove(_) => "remove an element".to_owned(),
+            Self::Delete => "delete".to_owned(),
+        }
+    }
+
+    pub(crate) fn apply_to(
+        self,
+        engine: &mut Engine<Store>,
+        key: &Key,
+        now: Instant,
+    ) -> Result<bool, WriteError> {
+        match self {
+            Self::Set(value, ttl) => engine.set(key, value, ttl, now).map(|()| true),
+            Self::Put(value) => engine.put(key, value, None, now).map(|()| true),
+            Self::PutAll(values) => engine.put_all(key, values, now).map(|()| true),
+            Self::Increment(by) => engine.increment(key, by, None, now).map(|_| true),
+            Self::Add(element) => engine.add(key, &element, None, now),
+            Self::Remove(element) => engine.remove(key, &element, now),
+            Self::Delete => Ok(engine.delete(key, now)),
+        }
+    }
+}
+
+/// Returns `true` if the outcome of a write depends on the stored data. A condition would be tested against a
+/// missing value, and a removal affects only the writes that the node has already received.
+pub(crate) fn depends_on_stored_data(change: &ValidatedChange, condition: &Condition) -> bool {
+    *condition != Condition::Always || matches!(change, ValidatedChange::Delete | ValidatedChange::Remove(_))
+}
+
+/// Parses a key that a client may write.
+pub fn parse_client_key(key: &str) -> Result<Key, ChangeError> {
+    if key.starts_with(OWN_PREFIX) { Err(ChangeError::Own) } else { Ok(Key::new(key)?) }
+}
+
+pub fn to_store_value(value: &exact::Json) -> Result<Value, ChangeError> {
+    Ok(Value::raw(&value.0)?)
+}
+
+/// Parses the API's form of a binary value.
+pub fn parse_byte_list(value: &exact::Json) -> Result<Vec<u8>, &'static str> {
+    serde_json::from_str(value.0.get()).map_err(|_| "a binary value must be a list of numbers from 0 to 255")
+}
+
+pub fn to_engine_duration(span: Duration) -> rumormill_core::Duration {
+    rumormill_core::Duration::from_micros(u64::try_from(span.as_micros()).unwrap_or(u64::MAX))
+}
+
+pub(crate) fn is_active_member(engine: &Engine<Store>) -> bool {
+    let own = engine.members().status(engine.id());
+    !engine.is_stopped() && own.is_none_or(Status::is_active)
+}

@@ -1,0 +1,75 @@
+//! The files of a data directory, apart from the store's.
+
+use super::atomic_file::{Draft, PRIVATE};
+use super::files::options_with_mode;
+use rumormill_agent::files::{Files, OpenFile};
+use std::fs::{self, File};
+use std::io::{self, Seek, SeekFrom, Write};
+use std::path::{Path, PathBuf};
+
+#[derive(Debug)]
+pub(crate) struct DataDirectory(pub(crate) PathBuf);
+
+#[derive(Debug)]
+struct DataFile(File);
+
+impl Files for DataDirectory {
+    fn path(&self) -> &Path {
+        &self.0
+    }
+
+    fn read(&self, name: &str) -> io::Result<Option<Vec<u8>>> {
+        match fs::read(self.0.join(name)) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+            bytes => bytes.map(Some),
+        }
+    }
+
+    fn replace(&self, name: &str, text: &str) -> io::Result<()> {
+        let draft = Draft::write(self.0.join(format!("{name}.new")), text, None, PRIVATE)?;
+        draft.replace(&self.0.join(name))
+    }
+
+    fn create(&self, name: &str) -> io::Result<Box<dyn OpenFile>> {
+        let file =
+            options_with_mode(PRIVATE).write(true).create(true).truncate(true).open(self.0.join(name))?;
+        Ok(Box::new(DataFile(file)))
+    }
+
+    fn rename(&self, from: &str, to: &str) -> io::Result<()> {
+        fs::rename(self.0.join(from), self.0.join(to))
+    }
+
+    fn remove(&self, name: &str) -> io::Result<()> {
+        match fs::remove_file(self.0.join(name)) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+            result => result,
+        }
+    }
+
+    fn sync(&self) -> io::Result<()> {
+        rumormill_disk::sync_directory(&self.0)
+    }
+}
+
+impl OpenFile for DataFile {
+    fn sync(&self) -> io::Result<()> {
+        self.0.sync_data()
+    }
+}
+
+impl Write for DataFile {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.0.write(bytes)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.0.flush()
+    }
+}
+
+impl Seek for DataFile {
+    fn seek(&mut self, position: SeekFrom) -> io::Result<u64> {
+        self.0.seek(position)
+    }
+}

@@ -1,0 +1,252 @@
+//! The task that writes the store's changes to the data directory.
+//!
+//! It commits ten times per second, and immediately when a durable write or 1,000 changes are waiting.
+//! Commits run on blocking threads, so they never delay gossip. Changes made in the meantime are tracked by
+//! the store, once per key. The `rumormill-disk` crate implements the commits and the file format.
+//!
+//! The task also saves the history, so that its file has a checkpoint for each commit.
+
+use super::disk::{CommitHandle, CommitProgress};
+use super::machine::StoreCaller;
+use rumormill_agent::history::RewriteResult;
+use rumormill_agent::{Savers, UncommittedChanges};
+use rumormill_core::NodeId;
+use rumormill_disk::{CommitError, Disk, Folder};
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+use tokio::sync::{Notify, watch};
+use tokio::task::spawn_blocking;
+use tokio::time::{sleep, timeout};
+use tracing::{error, info};
+
+/// Interval between commits. It bounds the unreplicated writes that a power failure can lose. A disk that
+/// syncs in 10 ms is busy for a tenth of the time.
+const COMMIT_EVERY: Duration = Duration::from_millis(100);
+
+/// Number of pending changes that triggers an immediate commit. It bounds the loss in a burst, apart from the
+/// changes that arrive during a commit.
+const CHANGES_MAX: usize = 1_000;
+
+/// Interval between retries after a failed commit.
+const RETRY_AFTER: Duration = Duration::from_secs(1);
+
+/// The conditions that trigger a commit.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct CommitSchedule {
+    /// Interval between commits.
+    commit_interval: Duration,
+    /// Number of pending changes that triggers an immediate commit.
+    pending_changes_max: usize,
+}
+
+impl Default for CommitSchedule {
+    fn default() -> Self {
+        Self { commit_interval: COMMIT_EVERY, pending_changes_max: CHANGES_MAX }
+    }
+}
+
+/// The commit task.
+#[derive(Debug)]
+pub(crate) struct CommitTask {
+    node: NodeId,
+    disk: Disk<Folder>,
+    savers: Savers,
+    commit_interval: Duration,
+    batches_taken: Arc<AtomicU64>,
+    /// Set once a shutdown has begun.
+    final_batch: Arc<OnceLock<u64>>,
+    commit_requested: Arc<Notify>,
+    progress: watch::Sender<CommitProgress>,
+    history_rewrites: watch::Sender<RewriteResult>,
+}
+
+impl CommitTask {
+    pub(crate) fn new(
+        node: NodeId,
+        disk: Disk<Folder>,
+        savers: Savers,
+        CommitSchedule { commit_interval, pending_changes_max }: CommitSchedule,
+    ) -> (Self, CommitHandle) {
+        let batches_taken = Arc::new(AtomicU64::new(0));
+        let commit_requested = Arc::new(Notify::new());
+        let (progress, watched) = watch::channel(CommitProgress::default());
+        let history_rewrites = watch::Sender::default();
+        let watch = CommitHandle {
+            batches_taken: batches_taken.clone(),
+            final_batch: Arc::default(),
+            commit_requested: commit_requested.clone(),
+            pending_changes_max,
+            progress: watched,
+            history_rewrites: history_rewrites.subscribe(),
+        };
+        (
+            Self {
+                node,
+                disk,
+                savers,
+                history_rewrites,
+                commit_interval,
+                batches_taken,
+                final_batch: watch.final_batch.clone(),
+                commit_requested,
+                progress,
+            },
+            watch,
+        )
+    }
+
+    /// Commits changes until the node stops.
+    pub(crate) async fn run(self, caller: StoreCaller) {
+        let Self {
+            node,
+            mut disk,
+            savers: Savers { instances: mut saved, history: saver },
+            history_rewrites,
+            commit_interval,
+            batches_taken,
+            final_batch,
+            commit_requested,
+            progress,
+        } = self;
+        let mut rewriting = None;
+        // The size of the store when the last batch was taken.
+        let mut batch_size = (0, 0);
+        loop {
+            let is_refused = progress.borrow().write_error.is_some();
+            if is_refused {
+                sleep(RETRY_AFTER).await;
+            } else {
+                // Wait for the interval, a durable write or a burst of changes.
+                tokio::select! {
+                    _ = timeout(commit_interval, commit_requested.notified()) => {}
+                    () = caller.exited() => break,
+                }
+            }
+            // While the disk is failing, only the failed batch is retried, because taking more changes would copy them
+            // in memory. The exception is a store that has shrunk: its deletes may be what makes the commit fit.
+            let count = batches_taken.clone();
+            let is_last = final_batch.get().is_some();
+            let read_instances = saved.snapshot_taker(is_last);
+            let pending = caller.call_agent(move |agent, now| {
+                let store = agent.engine().state();
+                let contacts = agent.engine().contacts();
+                let instances = read_instances(agent.registry(), store.unix(now), now);
+                let size = (store.bytes(), store.deletes());
+                if is_refused && size >= batch_size {
+                    return (UncommittedChanges::default(), contacts, instances, batch_size);
+                }
+                count.fetch_add(1, Ordering::SeqCst);
+                (agent.take_uncommitted_changes(is_last, now), contacts, instances, size)
+            });
+            let Ok((changes, contacts, instances, size)) = pending.await else { break };
+            batch_size = size;
+            let has_changes = is_refused || !changes.store.is_empty();
+            let saver = saver.clone();
+            let committed = spawn_blocking(move || {
+                let rewrite = saver.zip(changes.history).and_then(|(saver, batch)| saver.append(batch));
+                let outcome = disk.commit(changes.store, &contacts);
+                let outcome = outcome.and_then(|()| saved.save(instances).map_err(CommitError::Refused));
+                ((disk, saved), rewrite, outcome)
+            });
+            // The runtime is shutting down.
+            let Ok((back, rewrite, outcome)) = committed.await else { return };
+            (disk, saved) = back;
+            if let Some(rewrite) = rewrite {
+                let results = history_rewrites.clone();
+                rewriting = Some(spawn_blocking(move || results.send_replace(rewrite.run())));
+            }
+            match outcome {
+                Ok(()) => {
+                    if is_refused {
+                        info!(target: "rumormill_node::disk", %node, "disk writes succeed again");
+                    }
+                    progress.send_modify(|progress| {
+                        progress.last_committed_batch = batches_taken.load(Ordering::SeqCst);
+                        progress.commit_count += u64::from(has_changes);
+                        progress.write_error = None;
+                    });
+                }
+                Err(CommitError::Refused(why)) => {
+                    if !is_refused {
+                        error!(target: "rumormill_node::disk", %node, %why, "failed to write to disk; serving from memory and retrying");
+                    }
+                    progress.send_modify(|progress| {
+                        progress.failure_count += 1;
+                        progress.write_error = Some(why);
+                    });
+                }
+                Err(lost @ CommitError::Lost(_)) => {
+                    error!(target: "rumormill_node::disk", %node, "{lost}");
+                    progress.send_modify(|progress| progress.write_error = None);
+                    if caller.call_agent(|agent, now| agent.engine_mut(now).forget_saved()).await.is_err() {
+                        break;
+                    }
+                    commit_requested.notify_one();
+                }
+            }
+        }
+        // These tasks fail only if the runtime is shutting down.
+        if let Some(rewriting) = rewriting {
+            let _ = rewriting.await;
+        }
+        if let Some(saver) = saver
+            && let Ok(Some(result)) = spawn_blocking(move || saver.save()).await
+        {
+            history_rewrites.send_replace(result);
+        }
+        // Closing the file can block too.
+        let _ = spawn_blocking(move || drop(disk)).await;
+        drop(progress);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::Node;
+
+    #[tokio::test]
+    async fn purge_is_on_disk_when_it_returns() {
+        let directory = std::env::temp_dir().join(format!("rumormill-purge-{}", std::process::id()));
+        let mut builder = Node::builder().listen("127.0.0.1:0").data_dir(&directory);
+        builder.commit_schedule.commit_interval = Duration::from_secs(24 * 3_600);
+        let node = builder.start().await.expect("start");
+        let contains = |file: &str, text: &str| {
+            let bytes = std::fs::read(directory.join(file)).expect("read the file");
+            String::from_utf8_lossy(&bytes).contains(text)
+        };
+        node.set("password", "hunter2").await.expect("set");
+        node.delete("password").await.expect("delete");
+        node.flush().await.expect("flush");
+        node.purge_history("password").await.expect("purge");
+        assert!(contains("state.redb", "rumormill:purged:"));
+        assert!(!contains("history.log", "hunter2"));
+        node.shutdown().await;
+        std::fs::remove_dir_all(&directory).expect("remove the data directory");
+    }
+
+    #[tokio::test]
+    async fn burst_of_changes_triggers_a_commit() {
+        let folder = std::env::temp_dir().join(format!("rumormill-burst-{}", std::process::id()));
+        let mut builder = Node::builder().listen("127.0.0.1:0").data_dir(&folder);
+        builder.commit_schedule =
+            CommitSchedule { commit_interval: Duration::from_secs(24 * 3_600), pending_changes_max: 10 };
+        let node = builder.start().await.expect("start");
+        let commits = async || node.status().await.expect("status").disk.expect("disk status").commits;
+        for burst in 1..=3 {
+            for at in 0..10 {
+                assert_eq!(commits().await, burst - 1, "a smaller batch waits for the interval");
+                node.set(&format!("k/{burst}/{at}"), at).await.expect("set");
+            }
+            let committed = async {
+                while commits().await < burst {
+                    sleep(Duration::from_millis(5)).await
+                }
+            };
+            timeout(Duration::from_secs(30), committed).await.expect("the tenth change triggers a commit");
+        }
+        node.shutdown().await;
+        std::fs::remove_dir_all(&folder).expect("remove the data directory");
+    }
+}

@@ -1,0 +1,237 @@
+//! DNS-based discovery of seed nodes.
+//!
+//! The host name in a join address may resolve to many nodes, including this one (a headless service or a
+//! round-robin record). Names are resolved periodically for the lifetime of the node. Their records change,
+//! and a new name may be incomplete at first, which would otherwise leave early nodes isolated permanently.
+//! The engine decides which of the seeds to join.
+
+use super::machine::StoreCaller;
+use crate::net::address::{pin_to_ip, socket_address};
+use crate::net::resolver;
+use crate::observability::log::warn_once;
+use futures_util::future::BoxFuture;
+use hyper::Uri;
+use rumormill_core::{Address, Engine, Store};
+use std::collections::BTreeSet;
+use std::net::{IpAddr, SocketAddr};
+use std::time::Duration;
+use tokio::time::sleep;
+use tracing::debug;
+
+/// Resolution interval while the node has no active peers. Service records typically have a TTL of 5 to 30 s.
+const LOOKUP_INTERVAL: Duration = Duration::from_secs(5);
+
+/// Resolution interval while the node has active peers, as a multiple of [`LOOKUP_INTERVAL`].
+const LOOKUP_INTERVAL_FACTOR: u32 = 4;
+
+/// Maximum number of addresses used per name. The lowest are kept, so that all nodes choose the same ones.
+/// One reachable seed is enough to learn the other members.
+const NUMBERS_MAX: usize = 256;
+
+/// A join address whose host is a name, and its port.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct SeedHost {
+    address: Address,
+    pub(crate) host: String,
+    port: u16,
+}
+
+/// Returns the name to resolve, or `None` if the host is an IP literal.
+pub(crate) fn seed_host(address: &Address) -> Option<SeedHost> {
+    let uri: Uri = address.as_str().parse().ok()?;
+    let host = address.host().to_owned();
+    if host.parse::<IpAddr>().is_ok() {
+        return None;
+    }
+    let port = uri.port_u16().unwrap_or(if uri.scheme_str() == Some("wss") { 443 } else { 80 });
+    Some(SeedHost { address: address.clone(), host, port })
+}
+
+/// Resolves a name to all of its addresses. It is a function pointer so that tests can replace it.
+pub(crate) type Lookup = fn(SeedHost) -> BoxFuture<'static, Result<Vec<Address>, String>>;
+
+/// Resolves a name with the system resolver.
+pub(crate) fn resolve_with_system(name: SeedHost) -> BoxFuture<'static, Result<Vec<Address>, String>> {
+    Box::pin(async move {
+        let found = resolver::look_up(&name.host, name.port).await;
+        Ok(pinned_addresses(&name, found.map_err(|error| error.to_string())?.into_iter()))
+    })
+}
+
+/// Resolves a name. On failure it logs a warning and returns no addresses, because the lookup is retried
+/// later.
+async fn resolve_seed_host(name: &SeedHost, look_up: Lookup) -> Vec<Address> {
+    look_up(name.clone()).await.unwrap_or_else(|error| {
+        let host = &name.host;
+        warn_once!(
+            target: "rumormill_node::discovery",
+            "look up",
+            host,
+            host,
+            error,
+            "failed to resolve the seed name; retrying in the background"
+        );
+        Vec::new()
+    })
+}
+
+fn pinned_addresses(name: &SeedHost, found: impl Iterator<Item = SocketAddr>) -> Vec<Address> {
+    let numbers: BTreeSet<IpAddr> = found.map(|found| found.ip()).collect();
+    numbers.into_iter().take(NUMBERS_MAX).filter_map(|number| pin_to_ip(&name.address, number)).collect()
+}
+
+/// A seed name and those of its addresses that have been passed to the engine.
+#[derive(Debug)]
+pub(crate) struct ResolvedSeed {
+    host: SeedHost,
+    current_seeds: Vec<Address>,
+}
+
+/// Resolves the join addresses at startup. Returns the initial seeds and the names to pass to
+/// [`refresh_seeds_periodically`]. A name that does not resolve yet is used as a seed itself.
+pub(crate) async fn resolve_seeds(join: Vec<Address>, look_up: Lookup) -> (Vec<Address>, Vec<ResolvedSeed>) {
+    let looked_up = join.into_iter().map(|address| async move {
+        let Some(name) = seed_host(&address) else { return (vec![address], None) };
+        let found = resolve_seed_host(&name, look_up).await;
+        let found = if found.is_empty() { vec![address] } else { found };
+        (found.clone(), Some(ResolvedSeed { host: name, current_seeds: found }))
+    });
+    let (addresses, names): (Vec<_>, Vec<_>) =
+        futures_util::future::join_all(looked_up).await.into_iter().unzip();
+    (addresses.concat(), names.into_iter().flatten().collect())
+}
+
+/// Resolves the names periodically until the node stops. New addresses are added as seeds, and addresses that
+/// have disappeared are removed.
+pub(crate) async fn refresh_seeds_periodically(
+    mut names: Vec<ResolvedSeed>,
+    look_up: Lookup,
+    caller: StoreCaller,
+) {
+    for turn in 1.. {
+        tokio::select! {
+            () = sleep(LOOKUP_INTERVAL) => {}
+            () = caller.exited() => return,
+        }
+        match caller.call(|driver| is_alone(driver.engine())).await {
+            Some(is_alone) if is_alone || turn % LOOKUP_INTERVAL_FACTOR == 0 => {}
+            Some(_) => continue,
+            None => return,
+        }
+        for ResolvedSeed { host, current_seeds } in &mut names {
+            let found = resolve_seed_host(host, look_up).await;
+            if found.is_empty() {
+                continue;
+            }
+            let before = std::mem::take(current_seeds);
+            let join = caller.call_agent(move |agent, now| {
+let engine = agent.engine_mut(now);
+                let (kept, gone): (Vec<_>, Vec<_>) =
+                    before.into_iter().partition(|address| found.contains(address));
+                gone.iter().for_each(|address| engine.forget_seed(address));
+                let members = member_socket_addresses(engine);
+                let is_member =
+                    |address: &Address| socket_address(address).is_some_and(|place| members.contains(&place));
+                let new = found.into_iter().filter(|address| !kept.contains(address) && !is_member(address));
+                let new: Vec<Address> = new.collect();
+                for address in &new {
+                    debug!(target: "rumormill_node::discovery", %address, "the seed name resolved to a new address; joining");
+                    engine.join(address.clone(), now);
+                }
+                [kept, new].concat()
+            });
+            match join.await {
+                Ok(seeds) => *current_seeds = seeds,
+                Err(_) => return,
+            }
+        }
+    }
+}
+
+fn is_alone(engine: &Engine<Store>) -> bool {
+    let mut others = engine.members().iter().filter(|member| member.id != *engine.id());
+    !others.any(|member| member.status.is_active())
+}
+
+/// Returns the socket addresses of the active members that have one.
+fn member_socket_addresses(engine: &Engine<Store>) -> BTreeSet<SocketAddr> {
+    let active = engine.members().iter().filter(|member| member.status.is_active());
+    active.filter_map(|member| socket_address(member.address.as_ref()?)).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::net::address::split_pinned_ip;
+    use crate::{Node, NodeHandle};
+    use std::sync::Mutex;
+
+    /// The addresses that the test resolver returns.
+    static RECORDS: Mutex<Vec<Address>> = Mutex::new(Vec::new());
+
+    fn set_records(nodes: &[&NodeHandle]) {
+        *RECORDS.lock().expect("the lock is not poisoned") =
+            nodes.iter().map(|node| node.address().clone()).collect();
+    }
+
+    async fn start(name: &str) -> NodeHandle {
+        let mut builder = Node::builder().name(name).listen("127.0.0.1:0").join("http://seed.test");
+        builder.resolver_override =
+            Some(|_| Box::pin(async { Ok(RECORDS.lock().expect("the lock is not poisoned").clone()) }));
+        builder.start().await.expect("the node starts")
+    }
+
+    async fn meets(node: &NodeHandle, other: &NodeHandle) {
+        let mut events = node.member_events().await.expect("the node is running");
+        while !node
+            .members()
+            .await
+            .expect("the node is running")
+            .iter()
+            .any(|member| member.id == *other.id())
+        {
+            events.next().await.expect("the node is running");
+        }
+    }
+
+    /// Regression test for the problem in prometheus/alertmanager #1449 and #1661.
+    #[tokio::test]
+    async fn nodes_merge_after_seed_name_gains_addresses() {
+        let b1 = start("b1").await;
+        set_records(&[&b1]);
+        let b2 = start("b2").await;
+        meets(&b1, &b2).await;
+        set_records(&[]);
+        let a = start("a").await;
+        set_records(&[&a]);
+        meets(&b2, &a).await;
+        meets(&a, &b1).await;
+    }
+
+    fn address(text: &str) -> Address {
+        Address::new(text).expect("a URL")
+    }
+
+    #[test]
+    fn only_names_are_looked_up() {
+        assert_eq!(seed_host(&address("ws://127.0.0.1:7700/gossip")), None);
+        assert_eq!(seed_host(&address("ws://[::1]:7700/gossip")), None);
+        let name = seed_host(&address("ws://nodes.example:7700/gossip")).expect("a name");
+        assert_eq!((name.host.as_str(), name.port), ("nodes.example", 7700));
+    }
+
+    #[test]
+    fn name_resolves_to_sorted_unique_addresses() {
+        let name = seed_host(&address("ws://nodes.example/gossip")).expect("a name");
+        let found = ["10.0.0.2:80", "10.0.0.1:80", "10.0.0.2:80", "[::1]:80"];
+        let found = found.map(|found| found.parse().expect("an address")).into_iter();
+        let all: Vec<String> = pinned_addresses(&name, found).iter().map(ToString::to_string).collect();
+        assert_eq!(
+            all,
+            ["10.0.0.1", "10.0.0.2", "::1"].map(|number| format!("ws://nodes.example/gossip#{number}"))
+        );
+        let (plain, number) = split_pinned_ip(&all[2]);
+        assert_eq!((plain, number), ("ws://nodes.example/gossip", Some("::1".parse().expect("a number"))));
+        assert_eq!(split_pinned_ip("ws://a/gossip"), ("ws://a/gossip", None));
+    }
+}

@@ -1,0 +1,118 @@
+//! Connects an agent to the tasks that perform its work.
+
+use super::acks::AckReceivers;
+use super::disk::CommitHandle;
+use super::driver::{Driver, DriverHandle, Machine};
+use super::events::EventHub;
+use super::gate::ReadinessGate;
+use crate::observability::log;
+use crate::trust::KeyProofs;
+use rumormill_agent::rollouts::MarkUpdate;
+use rumormill_agent::services::CheckJob;
+use rumormill_agent::{Agent, Output, Stopped};
+use rumormill_api::Protection;
+use rumormill_core::engine::Notice;
+use rumormill_core::{Engine, Event, Input, Instant, Store};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use tokio::sync::{mpsc, watch};
+
+pub(crate) type StoreDriver = Driver<NodeMachine>;
+pub(crate) type StoreCaller = DriverHandle<NodeMachine>;
+
+pub(crate) struct NodeMachine {
+    pub(crate) agent: Agent,
+    pub(crate) events: EventHub,
+    pub(crate) gate: ReadinessGate,
+    pub(crate) acks: AckReceivers,
+    /// Receives revocations. `None` if the cluster has no key.
+    pub(crate) proofs: Option<Arc<KeyProofs>>,
+    /// The protection level that `status` reports.
+    pub(crate) protection: Protection,
+    /// `None` if the node has no data directory.
+    pub(crate) disk: Option<CommitHandle>,
+    pub(crate) check_jobs: watch::Sender<BTreeMap<u64, CheckJob>>,
+    /// The marks to save. Each service has at most one pending.
+    pub(crate) mark_updates: mpsc::UnboundedSender<MarkUpdate>,
+    /// Wakes the requests of consumers.
+    pub(crate) staged_changes: watch::Sender<()>,
+}
+
+impl Machine for NodeMachine {
+    type State = Store;
+
+    fn engine(&self) -> &Engine<Store> {
+        self.agent.engine()
+    }
+
+    fn handle(&mut self, input: Input, now: Instant) {
+        let is_timeout = matches!(input, Input::Timeout);
+        self.agent.handle(input, now);
+        if is_timeout && self.events.deadline().is_some_and(|at| at <= now) {
+            self.events.tick(self.agent.engine_mut(now), now);
+        }
+    }
+
+    fn poll(&mut self, now: Instant) -> Option<rumormill_core::Output> {
+        while let Some(output) = self.agent.poll(now) {
+            match output {
+                Output::Engine(output) => return Some(output),
+                Output::Notice(Notice::Ack(event)) => self.acks.deliver(event),
+                Output::Notice(notice) => {
+                    log::engine_notice(self.engine().id(), &notice);
+                    self.events.on_notice(&notice);
+                }
+                Output::Trace(event) => {
+                    self.events.record_trace_event(event, self.agent.engine().state().unix(now))
+                }
+                Output::Revoked(token) => {
+                    if let Some(proofs) = &self.proofs {
+                        proofs.revoke(token);
+                    }
+                }
+                Output::RunChecks(jobs) => {
+                    self.check_jobs.send_replace(jobs);
+                }
+                Output::SaveMark(update) => {
+                    // The send fails only while the node stops.
+                    let _ = self.mark_updates.send(update);
+                }
+                Output::StagedChanged(_) => self.staged_changes.send_replace(()),
+            }
+        }
+        self.gate.open_if_ready(self.agent.engine());
+        self.events.on_drained(self.agent.engine());
+        None
+    }
+
+    fn deadline(&self) -> Option<Instant> {
+        self.agent.deadline().into_iter().chain(self.events.deadline()).min()
+    }
+
+    fn on_event(&mut self, event: Event, now: Instant) {
+        if let Some(disk) = &self.disk
+            && matches!(event, Event::Changed { .. })
+        {
+            disk.report_pending_changes(self.engine().state().unsaved());
+        }
+        self.events.on_event(event, self.agent.engine(), now);
+    }
+
+    fn record_latency(&mut self, span: std::time::Duration) {
+        self.events.timings.message_handling.observe(span.as_secs_f64());
+    }
+
+    fn on_clock_step(&mut self, unix: Instant, now: Instant) {
+        self.agent.engine_mut(now).set_unix(unix, now);
+    }
+}
+
+impl StoreCaller {
+    /// Runs `call` with the agent and the current time.
+    pub(crate) async fn call_agent<T: Send + 'static>(
+        &self,
+        call: impl FnOnce(&mut Agent, Instant) -> T + Send + 'static,
+    ) -> Result<T, Stopped> {
+        self.call(|driver| call(&mut driver.machine.agent, driver.clock.now())).await.ok_or(Stopped)
+    }
+}

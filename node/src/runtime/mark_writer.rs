@@ -1,0 +1,26 @@
+//! The task that saves start marks, so that the driver never waits for the disk.
+
+use super::machine::StoreCaller;
+use rumormill_agent::files::Files;
+use rumormill_agent::rollouts::{MarkUpdate, RolloutStartMarks};
+use std::sync::Arc;
+use tokio::sync::mpsc;
+use tokio::task::spawn_blocking;
+
+/// Applies and saves `updates` until the driver stops.
+pub(crate) async fn save_start_marks(
+    mut marks: RolloutStartMarks,
+    mut updates: mpsc::UnboundedReceiver<MarkUpdate>,
+    files: Option<Arc<dyn Files>>,
+    caller: StoreCaller,
+) {
+    while let Some(update) = updates.recv().await {
+        let files = files.clone();
+        let Ok(updated) = spawn_blocking(move || marks.updated(update, files.as_deref())).await else {
+            return;
+        };
+        marks = updated.clone();
+        // A stopped node needs no result, but its remaining updates are still saved.
+        let _ = caller.call_agent(|agent, _| agent.set_start_marks(updated)).await;
+    }
+}
