@@ -42,6 +42,8 @@ pub mod sim;
 pub mod checkers;
 pub mod swarm;
 pub mod shrink;
+#[cfg(test)]
+mod product;
 #[cfg_attr(not(semver_checks), doc(hidden))]
 pub mod theory;
 #[cfg_attr(not(semver_checks), doc(hidden))]

@@ -35,7 +35,7 @@ const NATIVE_THREADS: usize = 8;
 const BROWSER_THREADS: usize = 2;
 
 /// The arguments that select the tests of [`Group::Wasm`].
-const WASM_TRACES: [&str; 3] = ["--test", "sim", "determinism"];
+const WASM_TRACES: [&str; 4] = ["--lib", "--test", "sim", "determinism"];
 
 /// The arguments that select the tests of [`Group::WasmCore`]. They can fail on wasm32 alone, which has a 32-bit
 /// `usize` and less memory.

@@ -1,0 +1,9 @@
+//! Requests that check their own effect, and the checks of a healed cluster.
+
+mod writes;
+mod rollbacks;
+mod purges;
+mod rollouts;
+mod healed;
+
+pub(super) use rollbacks::Verdict;

@@ -1,0 +1,153 @@
+//! The event loop, which passes inputs to the agents and performs their outputs.
+
+use super::host::Stop;
+use super::state::{Cluster, TICK};
+use crate::network::FrameMetadata;
+use crate::product::truth::NodeTruth;
+use crate::queue::Scheduled;
+use rumormill_agent::{Agent, Output};
+use rumormill_core::engine::{AckEvent, Notice};
+use rumormill_core::{Duration, Event, Input, Instant, Output as EngineOutput};
+use std::mem;
+
+/// The interval of the commit task.
+const COMMIT_INTERVAL: Duration = Duration::from_millis(100);
+
+/// Maximum number of outputs after one input. More indicate an endless loop.
+const OUTPUTS_MAX: u32 = 100_000;
+
+impl Cluster {
+    /// Advances the time, with all deliveries, timers and commits on the way.
+    pub(crate) fn run(&mut self, span: Duration) {
+        let end = self.now + span;
+        while self.queue.peek().is_some_and(|(at, _)| at <= end) {
+            self.handle_next_event();
+        }
+        self.now = self.now.max(end);
+    }
+
+    /// Commits the changes of a node, as a durable write does.
+    pub(crate) fn commit(&mut self, node: usize) {
+        self.now = self.now + TICK;
+        let host = &mut self.hosts[node];
+        let process = host.process.as_mut().expect("the node is running");
+        process.tasks.next_commit_at = self.now + COMMIT_INTERVAL;
+        process.commit(&mut host.disk, false, self.now);
+    }
+
+    /// Passes one input to an agent, which receives its own monotonic time, and performs its outputs.
+    pub(super) fn step<T>(&mut self, node: usize, input: impl FnOnce(&mut Agent, Instant) -> T) -> T {
+        self.now = self.now + TICK;
+        let now = self.engine_time(node);
+        let result = input(&mut self.process_mut(node).agent, now);
+        self.perform_outputs(node);
+        result
+    }
+
+    pub(super) fn handle_next_event(&mut self) {
+        let (at, event) = self.queue.pop().expect("a running node has a timer");
+        self.now = self.now.max(at);
+        match event {
+            Scheduled::Timer { node, .. } => self.on_timer(node as usize, at),
+            Scheduled::Machine { node, timer } => self.on_machine_timer(node as usize, timer, at),
+            _ => self.on_network_event(event),
+        }
+        self.resume_requests();
+        for record in mem::take(self.environment.records.get_or_insert_default()) {
+            self.log(record.node as usize, format_args!("{:?}", record.event));
+            self.observer.check_record(&record);
+        }
+    }
+
+    fn on_timer(&mut self, node: usize, at: Instant) {
+        let Some(process) = &mut self.hosts[node].process else { return };
+        if process.tasks.timer_at.take_if(|timer_at| *timer_at == at).is_none() {
+            return;
+        }
+        if process.agent.engine().is_stopped() {
+            return self.stop(node, Stop::Shutdown);
+        }
+        let engine_time = process.engine_time(self.now);
+        process.tasks.wakeups.retain(|at| *at > engine_time);
+        let is_due = process.agent.deadline().is_some_and(|at| at <= engine_time);
+        if process.tasks.next_commit_at <= self.now {
+            self.commit(node);
+        }
+        if is_due {
+            self.step(node, |agent, now| agent.handle(Input::Timeout, now));
+        } else {
+            self.schedule_timer(node);
+        }
+    }
+
+    pub(super) fn schedule_timer(&mut self, node: usize) {
+        let at = self.process(node).deadline().max(self.now);
+        let tasks = &mut self.process_mut(node).tasks;
+        if tasks.timer_at.is_none_or(|timer_at| at < timer_at) {
+            tasks.timer_at = Some(at);
+            self.queue.push(at, Scheduled::Timer { node: node as u32, generation: 0 });
+        }
+    }
+
+    pub(super) fn perform_outputs(&mut self, node: usize) {
+        let now = self.engine_time(node);
+        let mut metadata = None;
+        let mut has_changed = false;
+        let mut count = 0;
+        while let Some(output) = self.process_mut(node).agent.poll(now) {
+            count += 1;
+            assert!(count < OUTPUTS_MAX, "the outputs of n{node} do not end");
+            match output {
+                Output::Engine(EngineOutput::Event(Event::Sent { number, kind, cause, writes, .. })) => {
+                    metadata =
+                        Some(FrameMetadata { message_number: number, kind, cause, write_count: writes });
+                }
+                Output::Engine(EngineOutput::Event(Event::Changed { key, .. })) => {
+                    has_changed = true;
+                    self.on_key_changed(node, &key);
+                }
+                Output::Engine(EngineOutput::Event(
+                    event @ (Event::Member { .. } | Event::Service { .. } | Event::NameTaken { .. }),
+                )) => {
+                    self.log(node, format_args!("{event:?}"));
+                }
+                Output::Engine(EngineOutput::Dial { link, address }) => self.dial(node, link, &address),
+                Output::Engine(EngineOutput::Send { link, frame }) => {
+                    self.send(node, link, metadata.take().expect("an event precedes each frame"), frame);
+                    self.process_mut(node).agent.handle(Input::Sent { link }, now);
+                }
+                Output::Engine(EngineOutput::Close { link, refusal }) => self.close(node, link, refusal),
+                Output::Notice(Notice::Ack(AckEvent::Done { id, acks, .. })) => {
+                    self.process_mut(node).tasks.finished_acks.push((id, acks));
+                }
+                Output::RunChecks(jobs) => self.run_checks(node, &jobs),
+                Output::SaveMark(update) => self.save_mark(node, update),
+                Output::StagedChanged(staged) => self.on_staged_changed(node, &staged),
+                Output::Engine(EngineOutput::Event(_))
+                | Output::Notice(_)
+                | Output::Trace(_)
+                | Output::Revoked(_) => {}
+            }
+        }
+        if has_changed {
+            self.observe_store(node);
+        }
+        let process = self.hosts[node].process.as_mut().expect("the node is running");
+        let engine = process.agent.engine();
+        process.tasks.has_been_ready |= engine.sync_status().is_ready;
+        self.truth.observe_writes(node, engine.state(), self.now);
+        self.truth.observe_progress(node, engine.state(), process.is_synced(), self.now);
+        self.schedule_timer(node);
+    }
+
+    pub(super) fn observe_store(&mut self, node: usize) {
+        let agent = &self.hosts[node].process.as_ref().expect("the node is running").agent;
+        self.truth.observe_reads(node, agent.engine().state(), self.now);
+        if !self.truth.nodes.iter().any(NodeTruth::has_had_wrong_clock) {
+            self.observer.check_overrides(agent.engine().state());
+        }
+        if let Some(event) = self.observer.observe_writes(agent, self.now) {
+            self.record(node, event);
+        }
+    }
+}

@@ -1,0 +1,277 @@
+//! One machine with its disk, and the process that runs on it. This file imitates the builder and the commit task.
+
+use crate::machine::Machine;
+use crate::product::support::{address, node_id, shifted};
+use rumormill_agent::checks::{CheckTracker, Outcome};
+use rumormill_agent::files::MemoryFiles;
+use rumormill_agent::history::{self, FileRewrite, HistorySettings, RewriteResult};
+use rumormill_agent::rollouts::{MarkUpdate, RolloutStartMarks};
+use rumormill_agent::services::network_checks_max;
+use rumormill_agent::{Agent, AgentConfig, Recovered, Savers};
+use rumormill_core::engine::{AckId, SyncState};
+use rumormill_core::store::{Limits, Saved};
+use rumormill_core::{Address, Duration, Engine, EngineConfig, Generation, Instant, LinkId, Store, Writer};
+use std::collections::{BTreeMap, BTreeSet};
+use std::mem;
+use std::sync::Arc;
+
+/// The settings that all machines share.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Options {
+    pub(crate) seed: u64,
+    pub(crate) history: HistorySettings,
+    pub(crate) limits: Limits,
+    /// The time that a consumer needs to load a value.
+    pub(crate) command_duration: Duration,
+}
+
+impl Default for Options {
+    fn default() -> Self {
+        Self {
+            seed: 0,
+            history: HistorySettings { bytes_max: 16 << 20, retention: Duration::from_secs(1_000_000) },
+            limits: Limits::default(),
+            command_duration: Duration::from_millis(50),
+        }
+    }
+}
+
+/// The release whose history a node imitates.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Release {
+    /// Has no history, and ignores its file.
+    V0_1,
+    /// Sends notes without ages, and leaves a file of format 1.
+    V0_2,
+    Current,
+}
+
+/// The way in which a process ends.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Stop {
+    Shutdown,
+    Kill,
+    /// The history has appended a batch, but the store has not committed it.
+    KillDuringCommit,
+    /// The files keep only this percentage of the bytes that were appended since they were last synced.
+    PowerFailure {
+        kept_percent: u8,
+    },
+    /// The data directory is lost.
+    Wipe,
+}
+
+#[derive(Default)]
+pub(crate) struct Disk {
+    pub(crate) files: Arc<MemoryFiles>,
+    /// The committed records of the store.
+    records: BTreeMap<Vec<u8>, Vec<u8>>,
+    contacts: Vec<Address>,
+    /// The time up to which the history file is certain to describe the node's clock.
+    pub(super) history_saved_until: Instant,
+}
+
+#[derive(Default)]
+pub(crate) struct Host {
+    pub(crate) disk: Disk,
+    pub(crate) service: Machine,
+    pub(crate) process: Option<Process>,
+    pub(crate) is_outbound_only: bool,
+    pub(crate) wall_offset_us: i64,
+    pub(crate) start_count: u64,
+    /// Number of stops that may have lost writes.
+    pub(crate) crash_count: u64,
+    pub(crate) wipe_count: u64,
+}
+
+pub(crate) struct Process {
+    pub(crate) agent: Agent,
+    pub(crate) release: Release,
+    /// The engine's time minus true time.
+    pub(super) offset_us: i64,
+    savers: Savers,
+    pub(super) start_marks: RolloutStartMarks,
+    pub(super) tasks: DriverTasks,
+}
+
+/// The state that the tasks of a native node would have.
+#[derive(Default)]
+pub(super) struct DriverTasks {
+    /// The number and the end of each link in the simulated network.
+    pub(super) links: BTreeMap<LinkId, (u64, u8)>,
+    /// The time of the queued timer.
+    pub(super) timer_at: Option<Instant>,
+    /// The engine's times at which requests stop waiting.
+    pub(super) wakeups: BTreeSet<Instant>,
+    pub(super) has_been_ready: bool,
+    pub(super) finished_acks: Vec<(AckId, u32)>,
+    pub(super) next_commit_at: Instant,
+    pub(super) commit_count: u64,
+    /// The rewrite that the last commit has started. It finishes with the next one.
+    pending_rewrite: Option<FileRewrite>,
+    pub(super) last_rewrite: RewriteResult,
+    pub(super) mark_updates: Vec<MarkUpdate>,
+    /// The only network check is that of the service.
+    pub(super) check: Option<RunningCheck>,
+}
+
+pub(super) struct RunningCheck {
+    pub(super) job_number: u64,
+    pub(super) tracker: CheckTracker,
+    /// The outcome and the start of the run in progress.
+    pub(super) run: Option<(Outcome, Instant)>,
+}
+
+impl Host {
+    pub(super) fn start(
+        &mut self,
+        node: usize,
+        seeds: &[usize],
+        release: Release,
+        options: &Options,
+        now: Instant,
+    ) {
+        self.start_count += 1;
+        let wall = shifted(now, self.wall_offset_us);
+        let generation = Generation(wall.as_micros() / 1_000);
+        let writer =
+            Writer { node: node_id(node), generation: Generation(generation.0 << 15 | self.start_count) };
+        let store = Store::load(&self.disk.records, writer, options.limits).expect("the store loads");
+        let (recovered, savers) = self.recover(store, release, options.history, wall);
+        let start_marks = recovered.start_marks.clone();
+
+        let contacts = self.disk.contacts.clone();
+        let agent_config = AgentConfig {
+            store_bytes_max: u64::MAX,
+            store_memory_max: None,
+            network_checks_max: network_checks_max(None),
+            expects_peers: !seeds.is_empty() || contacts.iter().any(|contact| *contact != address(node)),
+            check_clock_behind_us: self.wall_offset_us,
+        };
+        let engine_config = EngineConfig {
+            address: Some(address(node)),
+            generation,
+            join: seeds.iter().copied().map(address).collect(),
+            // The network needs the kind of each frame.
+            tracing: true,
+            ..EngineConfig::new("test", node_id(node))
+        };
+        let new_engine = if self.is_outbound_only { Engine::outbound_only } else { Engine::new };
+        let create_engine = |store| new_engine(engine_config, store, options.seed ^ now.as_micros(), wall);
+        let mut agent =
+            Agent::new(recovered, agent_config, create_engine, wall).expect("a valid configuration");
+        agent.engine_mut(wall).rejoin(contacts, wall);
+
+        let offset_us = self.wall_offset_us;
+        self.process =
+            Some(Process { agent, release, offset_us, savers, start_marks, tasks: DriverTasks::default() });
+        self.disk.history_saved_until = now;
+    }
+
+    fn recover(
+        &self,
+        store: Store,
+        release: Release,
+        mut settings: HistorySettings,
+        wall: Instant,
+    ) -> (Recovered, Savers) {
+        let files = &self.disk.files;
+        let mut ignored_file = None;
+        if release == Release::V0_1 {
+            settings.bytes_max = 0;
+            ignored_file = files.get(history::FILE);
+        }
+        let (mut recovered, savers) =
+            Recovered::open(store, files.clone(), settings, wall).expect("the files open");
+        if let Some(bytes) = ignored_file {
+            files.insert(history::FILE, bytes);
+        }
+        if release == Release::V0_2 {
+            recovered.imitate_0_2();
+        }
+        (recovered, savers)
+    }
+
+    /// Ends the process, and returns its links.
+    pub(super) fn stop(&mut self, stop: Stop, now: Instant) -> Vec<(u64, u8)> {
+        let mut process = self.process.take().expect("the node is running");
+        self.crash_count += u64::from(stop != Stop::Shutdown);
+        match stop {
+            Stop::Shutdown => process.shut_down(&mut self.disk, now),
+            Stop::Kill | Stop::Wipe => {}
+            Stop::KillDuringCommit => drop(process.append_history(false, now)),
+            Stop::PowerFailure { kept_percent } => {
+                self.disk.files.cut_power(kept_percent);
+                self.disk.history_saved_until = Instant::ZERO;
+            }
+        }
+        if stop == Stop::Wipe {
+            self.disk = Disk::default();
+            self.wipe_count += 1;
+        } else if process.release == Release::V0_2 {
+            self.disk.files.insert(history::FILE, process.agent.history_file_of_0_2().expect("a history"));
+            self.disk.history_saved_until = Instant::ZERO;
+        }
+        process.tasks.links.into_values().collect()
+    }
+}
+
+impl Process {
+    pub(crate) fn engine_time(&self, now: Instant) -> Instant {
+        shifted(now, self.offset_us)
+    }
+
+    pub(crate) fn is_synced(&self) -> bool {
+        self.agent.engine().sync_status().state == SyncState::Synced
+    }
+
+    /// Returns the time of the next timeout, commit or end of a wait.
+    pub(super) fn deadline(&self) -> Instant {
+        let engine_times = self.agent.deadline().into_iter().chain(self.tasks.wakeups.first().copied());
+        engine_times.map(|at| shifted(at, -self.offset_us)).fold(self.tasks.next_commit_at, Instant::min)
+    }
+
+    pub(super) fn commit(&mut self, disk: &mut Disk, is_last: bool, now: Instant) {
+        let is_rewriting = self.tasks.pending_rewrite.is_some();
+        let history_size = disk.files.size(history::FILE);
+        for Saved { key, value } in self.append_history(is_last, now) {
+            match value {
+                Some(value) => disk.records.insert(key, value),
+                None => disk.records.remove(&key),
+            };
+        }
+        if disk.files.size(history::FILE) > history_size && !is_rewriting {
+            disk.history_saved_until = now;
+        }
+        disk.contacts = self.agent.engine().contacts();
+
+        let engine_time = self.engine_time(now);
+        let unix = self.agent.engine().state().unix(engine_time);
+        let update = self.savers.instances.snapshot_taker(is_last)(self.agent.registry(), unix, engine_time);
+        self.savers.instances.save(update).expect("a file in memory is writable");
+        self.tasks.commit_count += 1;
+    }
+
+    /// Runs the first half of a commit, and returns the store's changes.
+    fn append_history(&mut self, is_last: bool, now: Instant) -> Vec<Saved> {
+        let changes = self.agent.take_uncommitted_changes(is_last, self.engine_time(now));
+        if let Some(saver) = &self.savers.history
+            && let Some(batch) = changes.history
+            && let Some(rewrite) = mem::replace(&mut self.tasks.pending_rewrite, saver.append(batch))
+        {
+            self.tasks.last_rewrite = rewrite.run();
+        }
+        changes.store
+    }
+
+    fn shut_down(&mut self, disk: &mut Disk, now: Instant) {
+        self.commit(disk, true, now);
+        if let Some(rewrite) = self.tasks.pending_rewrite.take() {
+            rewrite.run();
+        }
+        if let Some(saver) = &self.savers.history {
+            saver.save();
+            disk.history_saved_until = now;
+        }
+    }
+}

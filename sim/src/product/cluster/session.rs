@@ -1,0 +1,125 @@
+//! Runs a request of the agent without a runtime. The request leaves a condition in its session, and the cluster polls it
+//! again when the condition holds.
+
+use super::host::Process;
+use rumormill_agent::request::Session;
+use rumormill_agent::services::InstanceError;
+use rumormill_agent::write::to_engine_duration;
+use rumormill_agent::{Agent, FlushError, Stopped};
+use rumormill_core::engine::AckId;
+use rumormill_core::{Engine, Instant, Store};
+use std::future::poll_fn;
+use std::sync::{Arc, Mutex, MutexGuard, mpsc};
+use std::task::Poll;
+use std::time::Duration;
+
+/// Receives the engine's time, and returns `true` if the request can continue.
+type Condition = Box<dyn FnMut(&mut Process, Instant) -> bool + Send>;
+
+#[derive(Clone, Default)]
+pub(super) struct SimSession {
+    pub(super) token_name: Option<Arc<str>>,
+    condition: Arc<Mutex<Option<Condition>>>,
+}
+
+impl SimSession {
+    /// Returns `true` if the request should be polled. The condition may have called the agent.
+    pub(super) fn try_resume(&self, process: &mut Process, now: Instant) -> bool {
+        let mut condition = self.condition();
+        condition.take_if(|condition| condition(process, now));
+        condition.is_none()
+    }
+
+    fn condition(&self) -> MutexGuard<'_, Option<Condition>> {
+        self.condition.lock().expect("a panic ends the run")
+    }
+
+    async fn until<T: Send + 'static>(
+        &self,
+        mut check: impl FnMut(&mut Process, Instant) -> Option<T> + Send + 'static,
+    ) -> T {
+        let (sender, receiver) = mpsc::sync_channel(1);
+        *self.condition() = Some(Box::new(move |process, now| {
+            check(process, now).is_some_and(|result| sender.send(result).is_ok())
+        }));
+        poll_fn(move |_| receiver.try_recv().map_or(Poll::Pending, Poll::Ready)).await
+    }
+
+    /// Waits until `is_done`. Returns `false` after `limit`.
+    async fn until_or_timeout(&self, is_done: fn(&Process) -> bool, limit: Duration) -> bool {
+        let mut deadline = None;
+        let outcome = self.until(move |process, now| {
+            if is_done(process) {
+                return Some(true);
+            }
+            let deadline = *deadline.get_or_insert(now + to_engine_duration(limit));
+            if now >= deadline {
+                return Some(false);
+            }
+            process.tasks.wakeups.insert(deadline);
+            None
+        });
+        outcome.await
+    }
+}
+
+impl Session for SimSession {
+    fn token_name(&self) -> Option<Arc<str>> {
+        self.token_name.clone()
+    }
+
+    fn requires_seed(&self) -> bool {
+        false
+    }
+
+    fn check_unreserved(&self, _instance_id: &str) -> Result<(), InstanceError> {
+        // Simulated nodes have no configuration file.
+        Ok(())
+    }
+
+    async fn with_agent<T, F>(&self, step: F) -> Result<T, Stopped>
+    where
+        T: Send + 'static,
+        F: FnOnce(&mut Agent, Instant) -> T + Send + 'static,
+    {
+        let mut step = Some(step);
+        Ok(self.until(move |process, now| Some(step.take()?(&mut process.agent, now))).await)
+    }
+
+    async fn run_to_end<F>(&self, work: F) -> Result<F::Output, Stopped>
+    where
+        F: Future<Output: Send> + Send + 'static,
+    {
+        // Only the end of its process cancels a simulated request.
+        Ok(work.await)
+    }
+
+    async fn sleep(&self, duration: Duration) {
+        self.until_or_timeout(|_| false, duration).await;
+    }
+
+    async fn wait_until_ready(&self, limit: Duration) -> Result<bool, Stopped> {
+        Ok(self.until_or_timeout(|process| process.tasks.has_been_ready, limit).await)
+    }
+
+    async fn wait_for_acks(&self, start: fn(&mut Engine<Store>, Instant) -> AckId) -> Result<u32, Stopped> {
+        let id = self.with_agent(move |agent, now| start(agent.engine_mut(now), now)).await?;
+        let finished = self.until(move |process, _| {
+            process.tasks.finished_acks.extract_if(.., |(other, _)| *other == id).next()
+        });
+        let (_, acks) = finished.await;
+        Ok(acks)
+    }
+
+    async fn flush(&self) -> Result<(), FlushError> {
+        let before = self.until(|process, _| Some(process.tasks.commit_count)).await;
+        self.until(move |process, _| (process.tasks.commit_count > before).then_some(Ok(()))).await
+    }
+
+    async fn wait_for_history_rewrite(&self, removal_count: u64) -> Result<(), FlushError> {
+        self.until(move |process, _| {
+            (process.tasks.last_rewrite.included_removal_count >= removal_count).then_some(Ok(()))
+        })
+        .await
+    }
+}

@@ -1,0 +1,168 @@
+//! The state of a cluster, and the faults that a test can inject.
+
+use super::host::{Host, Options, Process, Release, Stop};
+use super::session::SimSession;
+use crate::latency::Latency;
+use crate::machine::MachineEnvironment;
+use crate::network::Connections;
+use crate::product::rollout_observer::RolloutObserver;
+use crate::product::support::{key, shifted};
+use crate::product::truth::Truth;
+use crate::queue::EventQueue;
+use crate::scenario::{Act, Network};
+use rumormill_agent::{Agent, history};
+use rumormill_core::{Duration, Instant, Store};
+use std::pin::Pin;
+
+/// The time at which every cluster starts.
+const EPOCH: Instant = Instant::from_micros(1_800_000_000_000_000);
+
+pub(crate) const TICK: Duration = Duration::from_micros(1);
+
+/// Passes the response of a request to its client.
+pub(super) type Completion = Box<dyn FnOnce(&mut Cluster)>;
+
+pub(super) struct PendingRequest {
+    pub(super) node: usize,
+    pub(super) session: SimSession,
+    pub(super) future: Pin<Box<dyn Future<Output = Completion>>>,
+}
+
+pub(crate) struct Cluster {
+    pub(crate) now: Instant,
+    pub(crate) options: Options,
+    pub(crate) hosts: Vec<Host>,
+    pub(crate) connections: Connections,
+    pub(crate) environment: MachineEnvironment,
+    pub(crate) truth: Truth,
+    pub(crate) observer: RolloutObserver,
+    pub(crate) has_run_older_release: bool,
+    /// A hash of all frames and responses, with their times.
+    pub(crate) trace_hash: u64,
+    pub(crate) is_verbose: bool,
+    pub(super) queue: EventQueue,
+    pub(super) requests: Vec<PendingRequest>,
+}
+
+impl Cluster {
+    /// Creates machines on which no node runs yet. The truth records the reads of `keys`.
+    pub(crate) fn new(size: usize, keys: &[&str], options: Options) -> Self {
+        let latency =
+            Latency::Uniform { min_us: Duration::from_micros(100), max_us: Duration::from_millis(20) };
+        Self {
+            now: EPOCH,
+            options,
+            hosts: (0..size).map(|_| Host::default()).collect(),
+            connections: Connections::new(Network { latency, ..Network::default() }, options.seed),
+            environment: MachineEnvironment {
+                records: Some(Vec::new()),
+                timers_by_node: vec![Default::default(); size],
+                ..MachineEnvironment::default()
+            },
+            truth: Truth::new(size, keys.iter().map(|name| key(name)).collect()),
+            observer: RolloutObserver::new(options.command_duration),
+            has_run_older_release: false,
+            trace_hash: 0,
+            is_verbose: false,
+            queue: EventQueue::default(),
+            requests: Vec::new(),
+        }
+    }
+
+    /// Starts the first `count` nodes, and waits until they are synced.
+    pub(crate) fn start_first(&mut self, count: usize) {
+        for node in 0..count {
+            self.start(node, Release::Current);
+        }
+        self.run(Duration::from_secs(3));
+    }
+
+    /// Starts a node, whose seeds are the running nodes. An outbound-only node knows all hubs.
+    pub(crate) fn start(&mut self, node: usize, release: Release) {
+        self.log(node, format_args!("starts as {release:?}"));
+        self.now = self.now + Duration::from_millis(1);
+        self.has_run_older_release |= release != Release::Current;
+        let diallable = (0..self.hosts.len()).filter(|other| !self.hosts[*other].is_outbound_only);
+        let seeds: Vec<usize> =
+            diallable.filter(|other| self.hosts[node].is_outbound_only || self.is_running(*other)).collect();
+        self.hosts[node].start(node, &seeds, release, &self.options, self.now);
+        self.truth.on_start(node, self.hosts[node].wall_offset_us, self.now);
+        self.observe_store(node);
+        self.step(node, |_, _| ());
+        self.start_service(node);
+    }
+
+    pub(crate) fn stop(&mut self, node: usize, stop: Stop) {
+        self.log(node, format_args!("stops: {stop:?}"));
+        self.now = self.now + TICK;
+        for end in self.hosts[node].stop(stop, self.now) {
+            self.connections.close_end(end, None, self.now, &mut self.queue);
+        }
+        self.connections.lose_frames_of_stopped_node(node as u32, self.now);
+        self.requests.retain(|request| request.node != node);
+        self.truth.on_stop(node, self.hosts[node].disk.history_saved_until, self.now);
+        self.disconnect_service(node, stop);
+    }
+
+    /// Sets the offset of a machine's wall clock from true time.
+    pub(crate) fn set_clock(&mut self, node: usize, wall_offset_us: i64) {
+        self.log(node, format_args!("sets its clock to {wall_offset_us:+} us"));
+        self.hosts[node].wall_offset_us = wall_offset_us;
+        if self.is_running(node) {
+            let at = self.now + TICK;
+            self.truth.on_clock_step(node, wall_offset_us, at);
+            self.step(node, |agent, now| agent.engine_mut(now).set_unix(shifted(at, wall_offset_us), now));
+        }
+    }
+
+    /// Partitions `nodes` from the others. An empty list heals the partition.
+    pub(crate) fn isolate(&mut self, nodes: &[u32]) {
+        self.connections.restore_all_paths(self.now, &mut self.queue);
+        let partition = Act::Partition { groups: vec![nodes.to_vec()] };
+        self.connections.cut_paths(&partition, self.hosts.len() as u32, self.now, &mut self.queue);
+    }
+
+    pub(crate) fn running(&self) -> Vec<usize> {
+        (0..self.hosts.len()).filter(|node| self.is_running(*node)).collect()
+    }
+
+    pub(crate) fn is_running(&self, node: usize) -> bool {
+        self.hosts[node].process.is_some()
+    }
+
+    pub(crate) fn process(&self, node: usize) -> &Process {
+        self.hosts[node].process.as_ref().expect("the node is running")
+    }
+
+    pub(crate) fn process_mut(&mut self, node: usize) -> &mut Process {
+        self.hosts[node].process.as_mut().expect("the node is running")
+    }
+
+    pub(crate) fn agent(&self, node: usize) -> &Agent {
+        &self.process(node).agent
+    }
+
+    pub(crate) fn store(&self, node: usize) -> &Store {
+        self.agent(node).engine().state()
+    }
+
+    pub(crate) fn engine_time(&self, node: usize) -> Instant {
+        self.process(node).engine_time(self.now)
+    }
+
+    pub(crate) fn wall_us(&self, node: usize) -> u64 {
+        shifted(self.now, self.hosts[node].wall_offset_us).as_micros()
+    }
+
+    /// Returns the contents of a node's history file as text.
+    pub(crate) fn history_file(&self, node: usize) -> String {
+        let bytes = self.hosts[node].disk.files.get(history::FILE).expect("a history file");
+        String::from_utf8_lossy(&bytes).into_owned()
+    }
+
+    pub(crate) fn log(&self, node: usize, message: std::fmt::Arguments<'_>) {
+        if self.is_verbose {
+            println!("{:>10} n{node} {message}", self.now.since(EPOCH).as_micros());
+        }
+    }
+}

@@ -1,0 +1,11 @@
+//! Draws the requests and the faults of a run from its seed.
+
+mod state;
+mod run;
+mod faults;
+mod requests;
+mod data;
+mod instances;
+
+pub(super) use run::run_seed;
+pub(super) use state::Counts;

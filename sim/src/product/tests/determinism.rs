@@ -1,0 +1,21 @@
+//! Compares the frames and responses of a few runs with stored hashes.
+
+use crate::product::operator::run_seed;
+
+/// After an intended change of behaviour, run this test once with `RUMORMILL_BLESS=1`.
+#[test]
+fn trace_hashes_are_the_same_on_every_target() {
+    let mut found = String::new();
+    for seed in 2..8 {
+        found += &format!("product-{seed} {:016x}\n", run_seed(seed, false).trace_hash);
+    }
+    if std::env::var_os("RUMORMILL_BLESS").is_some() {
+        let file = concat!(env!("CARGO_MANIFEST_DIR"), "/src/product/tests/trace_hashes.txt");
+        return std::fs::write(file, found).expect("the repository is writable");
+    }
+    assert_eq!(
+        found,
+        include_str!("trace_hashes.txt"),
+        "if the change is intended, run once with RUMORMILL_BLESS=1"
+    );
+}

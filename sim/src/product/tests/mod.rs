@@ -1,0 +1,6 @@
+//! The swarm, and fixed sequences of faults.
+
+mod swarm;
+mod rollbacks;
+mod determinism;
+mod clocks;

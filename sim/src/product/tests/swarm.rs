@@ -1,0 +1,53 @@
+//! Random runs. `PRODUCT_SEEDS=0..20000` selects other seeds, and a run of one seed prints its events.
+
+use crate::product::operator::{Counts, run_seed};
+use rumormill_agent::request::RequestKind;
+use std::ops::Range;
+use std::panic::catch_unwind;
+
+const SEEDS: u64 = 300;
+const NIGHTLY_SEEDS: u64 = 5_000;
+
+fn seeds() -> Range<u64> {
+    let Ok(text) = std::env::var("PRODUCT_SEEDS") else {
+        return 0..if crate::nightly::is_nightly() { NIGHTLY_SEEDS } else { SEEDS };
+    };
+    let (start, end) = text.split_once("..").expect("PRODUCT_SEEDS is a range such as 0..100");
+    start.parse().expect("a number")..end.parse().expect("a number")
+}
+
+#[test]
+fn all_features_keep_their_guarantees_together() {
+    let seeds = seeds();
+    let seed_count = seeds.end - seeds.start;
+    let mut totals = Counts::new();
+    let mut failed_seeds = Vec::new();
+    for seed in seeds {
+        let Ok(outcome) = catch_unwind(|| run_seed(seed, seed_count == 1)) else {
+            println!("seed {seed} failed");
+            failed_seeds.push(seed);
+            continue;
+        };
+        for (name, count) in outcome.counts {
+            *totals.entry(name).or_default() += count;
+        }
+    }
+    println!("{totals:?}");
+    assert!(failed_seeds.is_empty(), "{} seeds failed: {failed_seeds:?}", failed_seeds.len());
+    if seed_count >= SEEDS {
+        check_coverage(&totals, seed_count);
+    }
+}
+
+/// Checks that the runs did not pass merely because the nodes refused their requests.
+fn check_coverage(totals: &Counts, seed_count: u64) {
+    for kind in RequestKind::ALL {
+        assert!(totals.contains_key(&format!("{kind:?}")), "{kind:?} never succeeded");
+    }
+    let plans: u64 =
+        totals.iter().filter(|(name, _)| name.starts_with("plan: ")).map(|(_, count)| count).sum();
+    assert!(totals["plan: accepted"] > plans / 2, "most plans were refused");
+    for name in ["rollout: committed", "rollout: stopped", "restore"] {
+        assert!(totals[name] > seed_count / 4, "too few of {name}");
+    }
+}
