@@ -183,8 +183,8 @@ async fn is_member_dashboard(origin: &Origin, nodes: impl AsyncFnOnce() -> Vec<A
 /// Returns the addresses of all members that have not left. Down members are included, because a dashboard
 /// outlives the node that served it and reconnects through the others.
 pub(crate) async fn member_addresses(node: &NodeHandle) -> Vec<Address> {
-    let nodes = node.call_driver(|driver| {
-        let members = driver.engine().members().iter().filter(|member| member.status != Status::Left);
+    let nodes = node.call_agent(|agent, _| {
+        let members = agent.engine().members().iter().filter(|member| member.status != Status::Left);
         members.filter_map(|member| member.address.clone()).collect()
     });
     // A stopped node has no members.

@@ -92,18 +92,17 @@ pub(super) async fn configure(
     let log = log.transpose()?;
     // Validate the tuning before changing the log filter, so that the update is all or nothing.
     let wanted = changes.clone();
-    node.call_driver(move |driver| {
-        apply_patch(driver.engine().config().tuning, wanted)?.check().map_err(Failure::from)
+    node.call_agent(move |agent, _| {
+        apply_patch(agent.engine().config().tuning, wanted)?.check().map_err(Failure::from)
     })
     .await??;
     if let Some(filter) = log {
         node.set_log_filter(&filter).await?;
     }
     let tuning = node
-        .call_driver(move |driver| {
-            let tuning = apply_patch(driver.engine().config().tuning, changes)?;
-            let now = driver.now();
-            driver.machine.agent.engine_mut(now).tune(tuning, now)?;
+        .call_agent(move |agent, now| {
+            let tuning = apply_patch(agent.engine().config().tuning, changes)?;
+            agent.engine_mut(now).tune(tuning, now)?;
             Ok::<_, Failure>(tuning)
         })
         .await??;

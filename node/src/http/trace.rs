@@ -128,8 +128,8 @@ pub(super) async fn facts_after(
     reader: &ScopedReader,
     count: u64,
 ) -> Result<(FactList, u64), ReadInterrupted> {
-    let read = reader.node().call_driver(move |driver| {
-        let store = driver.engine().state();
+    let read = reader.node().call_agent(move |agent, _| {
+        let store = agent.engine().state();
         (to_fact_list(store, store.facts_after(count)), store.fact_count())
     });
     let (facts, count) = read.await?;

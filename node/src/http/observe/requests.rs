@@ -120,7 +120,7 @@ fn too_many_queries() -> Reply {
 /// Returns `true` if the deadline has passed on the clock that the node reports to observers.
 async fn is_past_deadline(node: &NodeHandle, deadline_us: Option<u64>) -> bool {
     let Some(deadline_us) = deadline_us else { return false };
-    let now = node.call_driver(|driver| driver.engine().state().unix(driver.now())).await;
+    let now = node.call_agent(|agent, now| agent.engine().state().unix(now)).await;
     now.is_ok_and(|now| now.as_micros() > deadline_us)
 }
 

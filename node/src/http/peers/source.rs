@@ -197,8 +197,8 @@ pub(crate) async fn local_seen_sequence(
     run: Generation,
 ) -> Result<SeenView, Stopped> {
     let requested = Writer { node: writer, generation: run };
-    node.call_driver(move |driver| {
-        let store = driver.engine().state();
+    node.call_agent(move |agent, _| {
+        let store = agent.engine().state();
         let in_generation = store
             .writers_of(&requested.node)
             .find(|writer| is_of_generation(writer.generation, requested.generation));
