@@ -24,6 +24,7 @@ pub mod services;
 pub mod history;
 pub mod rollouts;
 mod incidents;
+mod diagnosis;
 mod recovery;
 mod agent;
 pub mod request;

@@ -3,7 +3,7 @@
 //! Values are raw JSON text, so numbers lose no precision. A binary value is a list of bytes.
 
 use crate::exact::Json;
-use crate::rollouts::AbortedRollouts;
+use crate::rollouts::{AbortedRollouts, RolloutView};
 use rumormill_core::NodeId;
 use serde::{Deserialize, Deserializer, Serialize};
 
@@ -34,6 +34,32 @@ pub struct ChangeList {
     pub changes: Vec<VersionView>,
     /// The `before_us` of the next page of results. Null on the last page.
     pub next_before_us: Option<u64>,
+}
+
+/// Response to `GET history/diagnosis`: the rollouts and changes that may explain the current failures of a service.
+#[non_exhaustive]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct Diagnosis {
+    /// `false` if the node records no history. `candidates` is then empty.
+    pub enabled: bool,
+    /// The uncommitted rollouts whose value an instance had received when it began to fail, without their values.
+    pub rollouts: Vec<RolloutView>,
+    /// Up to three changes that preceded the other failures, the most likely first.
+    pub candidates: Vec<Candidate>,
+}
+
+/// A change that may have caused a failure.
+#[non_exhaustive]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct Candidate {
+    /// The current version of the key.
+    pub change: VersionView,
+    /// `consumed` if the service consumes the key, or `named` if a segment of the key is the service's name.
+    pub evidence: String,
+    /// A sentence that gives the evidence.
+    pub detail: String,
 }
 
 /// One version of a register: a value or a delete.

@@ -182,6 +182,9 @@ pub struct RolloutView {
     pub value: Option<Json>,
     /// Whether the value is binary.
     pub binary: bool,
+    /// A 16-bit hash of the new value, for an hour after a failure. The dashboard warns before it writes that value.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub fingerprint: Option<u16>,
     /// Name of the access token that started the rollout. Empty if the client used no named token.
     pub token: String,
     /// Time of the start, in microseconds since the Unix epoch.

@@ -2,13 +2,14 @@
 
 use super::state::Agent;
 use crate::capacity::StoreCapacity;
+use crate::diagnosis::diagnose;
 use crate::history::retention::HistoryLimits;
 use crate::history::state::HistoryState;
 use crate::history::{HistoryStats, timeline};
 use crate::rollouts::{RolloutCounts, RolloutError, view};
 use crate::services::ServiceRegistry;
 use crate::tokens::{Scope, TokenId};
-use rumormill_api::history::{ChangeList, KeyHistory};
+use rumormill_api::history::{ChangeList, Diagnosis, KeyHistory};
 use rumormill_api::rollouts::{RolloutList, RolloutView};
 use rumormill_api::{ExtendedIncidentList, SyncView};
 use rumormill_core::engine::Readiness;
@@ -87,6 +88,12 @@ impl Agent {
             before_us.unwrap_or(u64::MAX),
             limit.max(1),
         )
+    }
+
+    /// Returns the rollouts and changes that may explain the current failures of a service.
+    pub fn diagnose(&mut self, service: &str, now: Instant) -> Diagnosis {
+        let incidents = self.incidents().incidents;
+        diagnose(service, &incidents, self.history_state(now).as_deref(), &self.engine, now)
     }
 
     /// Returns `None` if the history is disabled.

@@ -135,3 +135,27 @@ pub(crate) fn recent_changes(
     list.next_before_us = has_more.then_some(from_us);
     list
 }
+
+/// The latest recorded change of a key, without its value.
+pub(crate) struct ChangeSummary<'a> {
+    pub(crate) key: &'a Key,
+    /// The time on the writer's clock.
+    pub(crate) written_at_us: u64,
+    /// The time on this node's clock.
+    pub(crate) arrived_at_us: u64,
+    pub(crate) is_creation: bool,
+}
+
+/// Returns the latest change of each key whose arrival is recorded, in an arbitrary order.
+pub(crate) fn latest_changes(state: &HistoryState) -> impl Iterator<Item = ChangeSummary<'_>> {
+    state.table.lists().filter_map(|list| {
+        let version =
+            list.versions().iter().rfind(|version| version.is_listed() && !version.has_lost_conflict)?;
+        Some(ChangeSummary {
+            key: &list.key,
+            written_at_us: version.written_at_us,
+            arrived_at_us: state.coverage.to_wall_us(version.arrival?.at)?,
+            is_creation: version.is_creation,
+        })
+    })
+}

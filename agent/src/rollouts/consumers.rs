@@ -1,5 +1,6 @@
 //! The table of this node's consumers. Each request of a consumer replaces its entry and renews its lease.
 
+use super::consumed::ConsumedKeys;
 use crate::tokens::{Scope, TokenId};
 use rumormill_api::rollouts::ConsumerBody;
 use rumormill_core::rollout::{Consumer, OUTPUT_BYTES_MAX, Rejection, RolloutId};
@@ -171,6 +172,21 @@ impl Consumers {
             rejection: entry.declaration.rejection.clone(),
         });
         consumers.collect()
+    }
+
+    /// Returns the keys of the consumers of `service`, or `None` if it has no consumer.
+    pub(super) fn consumed_keys(&self, service: &str) -> Option<ConsumedKeys> {
+        let mut consumed: Option<ConsumedKeys> = None;
+        for ConsumerEntry { declaration, .. } in &self.entries {
+            if !service_name::is_same(&declaration.service, service) {
+                continue;
+            }
+            let ConsumerDeclaration { keys, prefixes, scope, .. } = declaration;
+            let consumed = consumed.get_or_insert_default();
+            consumed.keys.extend(keys.iter().filter(|key| scope.contains(key)).cloned());
+            consumed.prefixes.extend(prefixes.iter().flat_map(|prefix| scope.intersect_prefix(prefix)));
+        }
+        consumed
     }
 
     pub(super) fn record_delivery(&mut self, number: u64, rollout: RolloutId, key: &Key) {

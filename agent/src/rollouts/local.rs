@@ -2,6 +2,7 @@
 //!
 //! The decisions follow each relevant input immediately, so they cannot miss a brief failure.
 
+use super::consumed::ConsumedKeys;
 use super::consumers::{ConsumerDeclaration, ConsumerId, Consumers, TooManyConsumers};
 use super::counts::RolloutCounter;
 use super::marks::{MarkUpdate, RolloutStartMarks};
@@ -11,13 +12,15 @@ use crate::history::recorder::History;
 use crate::history::retention::HistoryLimits;
 use crate::services::{ServiceRegistry, evidence};
 use crate::tokens::{REVOKED_PREFIX, TokenId};
+use crate::write::is_active_member;
+use rumormill_api::NOT_CHECKED;
 use rumormill_api::rollouts::ConsumerView;
 use rumormill_core::rollout::{
     Action, Connectivity, Eraser, Machine, Mark, PREFIX, Retention, RolloutId, Rollouts, ServiceState,
     Status, Write, lists_peers, running_generation,
 };
 use rumormill_core::store::Key;
-use rumormill_core::{Engine, Event, Generation, Instant, NodeId, Store};
+use rumormill_core::{Engine, Event, Generation, Health, Instant, NodeId, Store};
 use std::collections::BTreeSet;
 use std::mem;
 use tracing::{error, info, warn};
@@ -176,12 +179,32 @@ impl LocalRollouts {
                 self.perform_action(action, engine, history, now);
             }
             self.erase_output(engine, history, now);
+            self.publish_consumed_keys(engine, now);
         } else {
             self.protocol = Rollouts::default();
         }
         self.forget_ended_rejections();
         self.deadline = self.protocol.deadline().into_iter().chain(self.consumers.next_lease_expiry()).min();
         self.publish_staged(engine);
+    }
+
+    fn publish_consumed_keys(&self, engine: &mut Engine<Store>, now: Instant) {
+        if self.consumers.count() == 0 || !is_active_member(engine) {
+            return;
+        }
+        let mut failing_services = BTreeSet::new();
+        for instance in engine.own_instances().filter(|instance| instance.maintenance.is_none()) {
+            if instance.service.health != Health::Up && instance.service.reason != NOT_CHECKED {
+                failing_services.insert(instance.service.name.clone());
+            }
+        }
+        for service in failing_services {
+            if let Some(key) = ConsumedKeys::vacant_key(&service, engine.id(), engine.state())
+                && let Some(consumed) = self.consumers.consumed_keys(&service)
+            {
+                apply_write(consumed.into_write(key), engine, now);
+            }
+        }
     }
 
     fn record_peers(&mut self, engine: &Engine<Store>) {

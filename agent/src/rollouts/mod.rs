@@ -3,6 +3,7 @@
 
 mod error;
 mod marks;
+pub(crate) mod consumed;
 mod consumers;
 pub(crate) mod view;
 mod counts;

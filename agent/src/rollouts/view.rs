@@ -40,6 +40,9 @@ pub(crate) fn rollout(status: &Status, engine: &Engine<Store>, now: Instant) -> 
         view.waves.push(wave.iter().map(|node| participant(status, node, engine, unix)).collect());
     }
     view.failure = status.outcome(unix).failure.as_ref().map(failure);
+    if view.state == RolloutState::Failed && has_recent_failure(status, unix) {
+        view.fingerprint = Some(plan.target.fingerprint);
+    }
     view.is_incident = is_incident(status, unix);
     view
 }

@@ -49,11 +49,16 @@ pub struct ValueVersion {
 
 impl ValueVersion {
     pub(super) fn new(value: &Value, stamp: Hlc) -> Self {
+        Self { stamp, fingerprint: Self::fingerprint(value) }
+    }
+
+    /// Returns the fingerprint of every version with this value.
+    pub fn fingerprint(value: &Value) -> u16 {
         let bytes = match value {
             Value::Json(text) => text.as_bytes(),
             Value::Bytes(bytes) => bytes,
         };
-        Self { stamp, fingerprint: xxh3_64(bytes) as u16 }
+        xxh3_64(bytes) as u16
     }
 
     /// Returns the version that reads of the register `key` return.

@@ -14,8 +14,9 @@ use axum::extract::State;
 use axum::http::StatusCode;
 use rumormill_api::Role;
 use rumormill_api::history::{
-    ChangeList, KeyHistory, KeyRollback, PrefixPurgeView, PrefixRollback, PurgeView, RollbackView,
+    ChangeList, Diagnosis, KeyHistory, KeyRollback, PrefixPurgeView, PrefixRollback, PurgeView, RollbackView,
 };
+use rumormill_core::Service;
 use serde::Deserialize;
 use utoipa::IntoParams;
 
@@ -33,6 +34,7 @@ pub(super) fn routes() -> Routes {
         .api_route(endpoint!(purge_history), policy)
         .api_route(endpoint!(recent_changes), policy)
         .api_route(endpoint!(purge_prefix), policy)
+        .api_route(endpoint!(diagnose), policy)
         .api_route(endpoint!(rollback_key), policy)
         .api_route(endpoint!(rollback_prefix), policy)
 }
@@ -67,6 +69,14 @@ struct ChangesQuery {
 struct PurgeQuery {
     /// Purge the keys that start with this prefix. It must not be empty.
     prefix: String,
+}
+
+#[derive(Debug, Deserialize, IntoParams)]
+#[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+struct DiagnosisQuery {
+    /// Name of the failing service.
+    service: String,
 }
 
 fn validate_limit(limit: Option<u32>) -> Result<usize, Failure> {
@@ -175,6 +185,22 @@ async fn recent_changes(
     QueryString(ChangesQuery { prefix, before_us, limit }): QueryString<ChangesQuery>,
 ) -> Result<Json<ChangeList>, Failure> {
     Ok(Json(node.recent_changes(&prefix, before_us, validate_limit(limit)?).await?))
+}
+
+/// Lists the rollouts and changes that may explain the current failures of a service.
+///
+/// A change is listed only if its key belongs to the service, and the service became worse within 15 minutes of it.
+#[utoipa::path(get, path = "/history/diagnosis", tag = "store", params(DiagnosisQuery), responses(
+    (status = 200, description = "The possible causes. The lists are empty if no instance fails on a running node", body = Diagnosis),
+))]
+async fn diagnose(
+    State(node): State<NodeHandle>,
+    QueryString(DiagnosisQuery { service }): QueryString<DiagnosisQuery>,
+) -> Result<Json<Diagnosis>, Failure> {
+    if let Err(error) = Service::new(&service).check() {
+        return Err(problem(StatusCode::BAD_REQUEST, "invalid-query", "Invalid query", error.to_string()));
+    }
+    Ok(Json(node.call_agent(move |agent, now| agent.diagnose(&service, now)).await?))
 }
 
 /// Writes an earlier version of a register as a new write.

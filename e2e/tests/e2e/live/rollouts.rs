@@ -105,9 +105,11 @@ async fn bad_value_becomes_an_incident(browser: &Browser) {
     preview(browser, "bad").await;
     check(browser, "live-rollout-preview").await;
     start(browser, "failed").await;
+    click(browser, "live-write-send").await;
+    wait_for_text(browser, "live-write-error", &["has just failed"]).await;
     open_tab(browser, "overview").await;
     wait_for_text(browser, "status-chip", &["Rollout of shop/config failed"]).await;
-    let parts = ["by alice", "unknown directive <b>", "n1 failed", "n3 no report"];
+    let parts = ["by alice", "unknown directive <b>", "n1 failed", "n3 not reached", "Stopped on n1"];
     wait_for_text(browser, "live-open-incidents", &parts).await;
     check(browser, "live-rollout-failed").await;
 }

@@ -50,7 +50,7 @@ async fn bad_write_among_hundreds_is_undone_with_three_clicks_and_a_filter() {
 }
 
 #[tokio::test]
-async fn overview_offers_no_rollback_and_prefix_rollback_follows_its_preview() {
+async fn overview_offers_only_a_related_rollback_and_prefix_rollback_follows_its_preview() {
     let mut cluster = Cluster::with_key(1, &[]).await;
     let browser = sign_in_as_alice(&cluster).await;
     put(&cluster, 0, "app/a", json!("good")).await;
@@ -60,9 +60,9 @@ async fn overview_offers_no_rollback_and_prefix_rollback_follows_its_preview() {
         put(&cluster, 0, key, json!("bad")).await;
     }
     register(&cluster, 0, "shop", "down").await;
-    wait_for_text(&browser, "live-incident", &["shop is down", "shop/flag", "+ true", "may be unrelated"])
+    wait_for_text(&browser, "live-incident", &["shop is down", "shop/flag", "+ true", "named after shop"])
         .await;
-    wait_for_count(&browser, &by_testid("live-undo"), 0).await;
+    wait_for_count(&browser, &by_testid("live-undo"), 1).await;
     wait_for_count(&browser, &by_testid("live-undo-prefix"), 0).await;
 
     open_tab(&browser, "events").await;
@@ -71,7 +71,7 @@ async fn overview_offers_no_rollback_and_prefix_rollback_follows_its_preview() {
     confirm(&browser, "live-undo").await;
     assert_eq!(cluster.get(0, "keys/shop%2Fflag").await, None);
     open_tab(&browser, "overview").await;
-    wait_for_text(&browser, "live-incident", &["shop/flag", "no longer in effect"]).await;
+    wait_for_text(&browser, "live-incident", &["No recorded change is linked"]).await;
     wait_for_count(&browser, &by_testid("live-undo"), 0).await;
 
     open_tab(&browser, "events").await;

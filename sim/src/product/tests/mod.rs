@@ -3,4 +3,5 @@
 mod swarm;
 mod rollbacks;
 mod determinism;
+mod diagnosis;
 mod clocks;

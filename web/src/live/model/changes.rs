@@ -3,7 +3,6 @@
 use super::rollouts::UNCONFIRMED_ABORT;
 use rumormill_api::history::{RollbackView, VersionState, VersionView};
 use rumormill_core::ordered::Map;
-use rumormill_core::service_name;
 use rumormill_core::sort::sort_by;
 
 /// Maximum time between two changes of a burst, in microseconds.
@@ -82,20 +81,6 @@ pub fn bursts<'a>(changes: &[&'a VersionView]) -> Vec<Vec<&'a VersionView>> {
     bursts
 }
 
-/// Returns the latest change whose key contains the name of one of `services`, or else the latest change outside a
-/// burst, or else the latest burst. `changes` is newest first.
-pub fn most_related<'a>(changes: &[&'a VersionView], services: &[String]) -> Option<Vec<&'a VersionView>> {
-    let services: Vec<String> = services.iter().map(|name| service_name::normalize(name)).collect();
-    let names_service = |key: &str| {
-        let key = service_name::normalize(key);
-        services.iter().any(|name| key.contains(name))
-    };
-    if let Some(change) = changes.iter().find(|change| names_service(&change.key)) {
-        return Some(vec![change]);
-    }
-    bursts(changes).into_iter().min_by_key(|burst| burst.len() > 1)
-}
-
 /// Returns the longest common prefix that ends in a slash, or an empty string.
 pub fn common_prefix<'a>(burst: &[&'a VersionView]) -> &'a str {
     let key = &burst[0].key;
@@ -154,8 +139,6 @@ mod tests {
         let expected = Undo::Prefix { prefix: "jobs/".to_owned(), to_us: 93_999_999 };
         assert_eq!(Undo::of_prefix("jobs/", &bursts[0]), Some(expected));
         assert_eq!(Undo::of_prefix("", &bursts[0]), None);
-        assert_eq!(most_related(&changes.each_ref(), &["auth".to_owned()]), Some(vec![&changes[3]]));
-        assert_eq!(most_related(&changes.each_ref(), &[]), Some(vec![&changes[1]]));
     }
 
     #[test]

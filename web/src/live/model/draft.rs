@@ -43,6 +43,8 @@ pub struct Draft {
     /// The text of the TTL field, in seconds. An empty string means no TTL, and `None` keeps the current
     /// value's remaining TTL.
     pub ttl_s: Option<String>,
+    /// The value about whose failed rollout the user has been warned.
+    warned_value: Option<Json>,
     /// Whether the user has changed the draft since it was loaded or submitted.
     pub is_edited: bool,
 }
@@ -217,8 +219,8 @@ impl Draft {
         self.syntax_error(view)
     }
 
-    /// Builds the write command. If the key has changed since editing began, the first call fails with a
-    /// warning, and the next call overwrites the value.
+    /// Builds the write command. If the key has changed since editing began, or the value has failed in a rollout,
+    /// the first call fails with a warning, and the next call overwrites the value.
     ///
     /// # Errors
     /// Returns a message for the user if the input is incomplete or invalid, or if the key has changed.
@@ -232,7 +234,7 @@ impl Draft {
         let expires = matches!(self.ttl_ms(view, 0), Ok(Some(_)));
         self.first_left_ms.take_if(|_| !expires);
         let value = self.value();
-        let Self { operation, content, known_values, .. } = self;
+        let Self { operation, content, known_values, warned_value, .. } = self;
         match operation {
             Operation::Set => {
                 let now = KnownValue { key: key.clone(), reading: view.register(&key).map(reading) };
@@ -267,6 +269,15 @@ impl Draft {
 
                 if let Some(text) = syntax_error {
                     return Err(text);
+                }
+                if warned_value.take().as_ref() != Some(&value)
+                    && view.queries.rollouts.has_failed(&key, &value)
+                {
+                    *warned_value = Some(value);
+                    return Err(
+                        "This value has just failed in a rollout. Save again to apply it on all nodes."
+                            .to_owned(),
+                    );
                 }
                 if is_multi_value {
                     known_values.push(KnownValue {

@@ -1,6 +1,11 @@
 //! The rollouts that the connected node reports, and the schedule on which they are polled.
 
+use rumormill_api::InstanceView;
+use rumormill_api::exact::Json;
 use rumormill_api::rollouts::{ParticipantState, RolloutList, RolloutState, RolloutView};
+use rumormill_core::rollout::ValueVersion;
+use rumormill_core::store::Value;
+use rumormill_core::{Health, service_name};
 
 /// Minimum time between a response and the next request, in milliseconds.
 const INTERVAL_MIN_MS: u64 = 1_000;
@@ -79,6 +84,13 @@ impl Rollouts {
         self.all().iter().any(|rollout| rollout.key == key && rollout.state == RolloutState::Running)
     }
 
+    /// Returns `true` if a rollout of this value has recently failed.
+    pub fn has_failed(&self, key: &str, value: &Json) -> bool {
+        let Ok(value) = Value::raw(&value.0) else { return false };
+        let fingerprint = ValueVersion::fingerprint(&value);
+        self.all().iter().any(|rollout| rollout.key == key && rollout.fingerprint == Some(fingerprint))
+    }
+
     fn replace_list(&mut self, body: &str, now_ms: u64) -> Result<(), String> {
         self.list = Some(serde_json::from_str(body).map_err(|error| error.to_string())?);
         self.next_ms = now_ms + INTERVAL_MIN_MS.max(body.len() as u64 / BYTES_PER_MS);
@@ -94,12 +106,33 @@ pub fn unconfirmed_abort_warning(response: &str) -> Option<&'static str> {
     }
 }
 
+/// Says where a failed rollout stopped, and how healthy its service now is on that node.
+pub fn failure_summary(rollout: &RolloutView, instances: &[InstanceView]) -> String {
+    const NOT_COMMITTED: &str = "The value was not committed.";
+    let Some(node) = rollout.failure.as_ref().and_then(|failure| failure.node.as_ref()) else {
+        return NOT_COMMITTED.to_owned();
+    };
+    let service = &rollout.service;
+    let is_affected = |instance: &&InstanceView| {
+        instance.node.as_str() == node && service_name::is_same(&instance.name, service)
+    };
+    let mut affected = instances.iter().filter(is_affected).peekable();
+    let state = if affected.peek().is_none() {
+        "has no known instance"
+    } else if affected.all(|instance| instance.health == Health::Up) {
+        "is now healthy"
+    } else {
+        "is not healthy"
+    };
+    format!("Stopped on {node}, where {service} {state}. {NOT_COMMITTED}")
+}
+
 /// Describes a participant's latest report. After a rollout has stopped, no participant is waiting or soaking.
 pub fn participant_label(participant: ParticipantState, rollout: RolloutState) -> &'static str {
     let has_stopped =
         matches!(rollout, RolloutState::Failed | RolloutState::Aborted | RolloutState::Cancelled);
     match participant {
-        ParticipantState::Waiting if has_stopped => "no report",
+        ParticipantState::Waiting if has_stopped => "not reached",
         ParticipantState::Started if has_stopped => "interrupted",
         _ => participant.as_str(),
     }
@@ -108,7 +141,7 @@ pub fn participant_label(participant: ParticipantState, rollout: RolloutState) -
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::live::fixtures::{failed_rollouts, own, snapshot, status};
+    use crate::live::fixtures::{failed_rollouts, instance, own, snapshot, status};
     use crate::live::model::state::View;
 
     #[test]
@@ -137,6 +170,21 @@ mod tests {
             assert_eq!(rollouts.incidents().count(), 1);
             assert!(!rollouts.start_request(2, 62_000));
             assert!(rollouts.start_request(1, 60_000 + REFRESH_MS));
+        }
+    }
+
+    #[test]
+    fn failed_node_has_recovered_only_if_all_its_instances_pass() {
+        let mut rollout = RolloutView::default();
+        rollout.service = "shop".into();
+        rollout.failure.get_or_insert_default().node = Some("a".into());
+        let instances = [
+            instance("b", "shop", Health::Up),
+            instance("a", "Shop", Health::Up),
+            instance("a", "shop", Health::Down),
+        ];
+        for (count, expected) in [(1, "no known instance"), (2, "now healthy"), (3, "not healthy")] {
+            assert!(failure_summary(&rollout, &instances[..count]).contains(expected), "{expected}");
         }
     }
 

@@ -161,6 +161,12 @@ impl View {
         self.has_facts() && self.status.as_ref().is_some_and(|status| !status.version.starts_with("0.2."))
     }
 
+    /// Returns `true` if the connected node's version selects the possible causes of a failure.
+    pub fn supports_diagnosis(&self) -> bool {
+        self.supports_rollouts()
+            && self.status.as_ref().is_some_and(|status| !status.version.starts_with("0.3."))
+    }
+
     /// Returns all members, sorted by name.
     pub fn members(&self) -> impl Iterator<Item = &MemberView> + Clone {
         self.members.iter().map(|(_, member)| &member.view)

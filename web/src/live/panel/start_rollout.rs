@@ -11,6 +11,7 @@ use crate::live::screen::Screen;
 use crate::ui::{Button, ButtonKind, Check, Choice, Dialog, Latest, SelectField, TextField, use_latest};
 use rumormill_api::exact::Json;
 use rumormill_api::rollouts::{Obstacle, RolloutStart};
+use rumormill_core::sort::sort_by;
 use std::rc::Rc;
 use yew::prelude::*;
 
@@ -119,7 +120,9 @@ fn on_edit<T: 'static>(state: &Latest<State>, field: fn(&mut RolloutForm) -> &mu
 }
 
 fn preview_details(preview: &RolloutStart, props: &StartRolloutProps) -> Html {
-    let obstacles = preview.obstacles.chunk_by(|a, b| a.cause == b.cause).map(obstacle_group);
+    let mut sorted: Vec<&Obstacle> = preview.obstacles.iter().collect();
+    sort_by(&mut sorted, |a, b| a.cause.cmp(&b.cause));
+    let obstacles = sorted.chunk_by(|a, b| a.cause == b.cause).map(obstacle_group);
     html! {
         <>
             { for obstacles }
@@ -145,7 +148,7 @@ fn warnings(preview: &RolloutStart) -> Html {
 }
 
 /// Explains the first of several obstacles with one cause, and names the nodes of the others.
-fn obstacle_group(obstacles: &[Obstacle]) -> Html {
+fn obstacle_group(obstacles: &[&Obstacle]) -> Html {
     let mut text = obstacles[0].detail.clone();
     let others: Vec<&str> = obstacles[1..].iter().map(|obstacle| obstacle.node.as_str()).collect();
     if !others.is_empty() {

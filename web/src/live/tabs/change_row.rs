@@ -22,20 +22,14 @@ pub(super) struct Rows {
     screen: Rc<Screen>,
     /// The IDs of the rows that are not in their initial state.
     toggled: UseStateHandle<Set<String>>,
-    /// Whether the rows have buttons that roll them back.
-    offers_undo: bool,
 }
 
 #[hook]
 pub(super) fn use_rows(screen: &Rc<Screen>) -> Rows {
-    Rows { screen: Rc::clone(screen), toggled: use_state(Set::new), offers_undo: true }
+    Rows { screen: Rc::clone(screen), toggled: use_state(Set::new) }
 }
 
 impl Rows {
-    pub(super) fn without_undo(self) -> Self {
-        Self { offers_undo: false, ..self }
-    }
-
     /// Renders a single change or a burst. `shows_diff` expands a single change initially.
     pub(super) fn row(&self, changes: &[&VersionView], shows_diff: bool) -> Html {
         if let [change] = changes {
@@ -118,9 +112,6 @@ impl Rows {
     }
 
     fn undo_button(&self, undo: Undo) -> Html {
-        if !self.offers_undo {
-            return Html::default();
-        }
         let (label, testid) = match undo {
             Undo::Change { .. } => ("Roll back", "live-undo"),
             Undo::Prefix { .. } => ("Roll back prefix", "live-undo-prefix"),

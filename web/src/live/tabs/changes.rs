@@ -1,24 +1,22 @@
 //! Lists of key changes: the filtered list in the Events tab, and the changes that relate to an incident.
 
 use super::change_row::{Rows, use_rows};
-use crate::format::{age, counted, when};
+use crate::format::{counted, when};
 use crate::live::api::use_get;
-use crate::live::model::changes::{Filter, bursts, most_related};
+use crate::live::model::changes::{Filter, bursts};
 use crate::live::model::link::Link;
+use crate::live::model::values::shown_key;
 use crate::live::panel::cells::{more, note};
 use crate::live::screen::{Screen, ScreenProps};
 use crate::route::encode;
 use crate::ui::{Choice, Panel, SelectField, TextField};
-use rumormill_api::history::{ChangeList, VersionState};
+use rumormill_api::history::{ChangeList, Diagnosis, VersionState};
 use std::rc::Rc;
 use yew::prelude::*;
 
 /// Number of rows in the list of the latest changes, which the event table follows, and on a page of older ones.
 const LATEST_ROWS: usize = 8;
 const OLDER_ROWS: usize = 30;
-
-/// Maximum time by which a change below an incident precedes it, in microseconds.
-const PRECEDING_US: u64 = 15 * 60_000_000;
 
 /// Time for which a partition may have existed before it was detected, in microseconds.
 const UNDETECTED_US: u64 = 30_000_000;
@@ -99,32 +97,42 @@ fn filtered(screen: &Screen, list: &ChangeList, rows: &Rows) -> Html {
 }
 
 #[derive(Clone, Debug, PartialEq, Properties)]
-pub(super) struct PrecedingProps {
+pub(super) struct CandidatesProps {
     pub screen: Rc<Screen>,
-    pub since_us: u64,
-    /// The affected services.
-    pub services: Vec<String>,
+    pub service: String,
 }
 
-/// Shows one change that preceded an incident. Nothing proves that it is the cause, so it has no rollback button.
+/// Shows the node's diagnosis of a failing service.
 #[component]
-pub(super) fn PrecedingChanges(PrecedingProps { screen, since_us, services }: &PrecedingProps) -> Html {
-    let list = use_changes(screen, "", Some(*since_us));
-    let rows = use_rows(screen).without_undo();
-    let Some(Ok(ChangeList { enabled: true, changes, .. })) = list.as_deref() else { return Html::default() };
-    let recent: Vec<_> = changes.iter().filter(|change| change.at_us + PRECEDING_US >= *since_us).collect();
-    let Some(shown) = most_related(&recent, services) else {
-        return note("No key change is recorded in the 15 minutes before.");
+pub(super) fn Candidates(CandidatesProps { screen, service }: &CandidatesProps) -> Html {
+    let api = if screen.view().supports_diagnosis() { screen.history_api() } else { None };
+    let route = format!("history/diagnosis?service={}", encode(service));
+    // Instances fail and recover without a write.
+    let revision = (screen.store_revision << 32) + screen.summary.instances.passing as u64;
+    let response = use_get::<Diagnosis>(api, route, revision);
+    let rows = use_rows(screen);
+    let diagnosis = match response.as_deref() {
+        None => return Html::default(),
+        Some(Err(why)) => return note(format!("Failed to load the possible causes: {why}")),
+        Some(Ok(diagnosis)) => diagnosis,
     };
-    let mut title = format!("Changed {} before", age(since_us.saturating_sub(shown[0].at_us) / 1_000));
-    if recent.len() > shown.len() {
-        title += &format!(", among {}", counted(recent.len(), "recent change", "recent changes"));
+    let mut parts = Vec::new();
+    for rollout in &diagnosis.rollouts {
+        parts.push(note(format!(
+            "An instance failed with the value from the rollout of {}.",
+            shown_key(&rollout.key)
+        )));
     }
-    if shown.iter().all(|change| change.state == VersionState::Replaced) {
-        title += ", and no longer in effect";
+    for candidate in &diagnosis.candidates {
+        parts.push(related(
+            format!("Possible cause: {}", candidate.detail),
+            rows.row(&[&candidate.change], true),
+        ));
     }
-    title += ". It may be unrelated.";
-    related(title, rows.row(&shown, true))
+    if parts.is_empty() && diagnosis.enabled {
+        return note(format!("No recorded change is linked to this failure of {service}."));
+    }
+    parts.into_iter().collect()
 }
 
 #[derive(Clone, Debug, PartialEq, Properties)]

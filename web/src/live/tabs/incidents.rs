@@ -1,6 +1,6 @@
 //! Renders incidents. Each row is one cause, and expands to its symptoms.
 
-use super::changes::{Conflicts, PrecedingChanges};
+use super::changes::{Candidates, Conflicts};
 use super::rollouts;
 use crate::format::{age, at_least, natural_order};
 use crate::live::model::values::escape_direction;
@@ -16,7 +16,7 @@ use yew::prelude::*;
 /// Maximum number of incidents in the full list, and of symptoms in an expanded incident.
 const ROWS_MAX: usize = 100;
 
-/// Maximum number of nodes that a row names.
+/// Maximum number of nodes that a row names, and of services that it diagnoses.
 const NAMED_MAX: usize = 4;
 
 /// Renders the incidents of one node, or of all nodes.
@@ -39,7 +39,7 @@ pub(super) fn panel(screen: &Rc<Screen>, node: Option<&NodeId>) -> Html {
     }
 }
 
-/// Renders up to `limit` incidents. With `has_lead`, the first is larger and shows the changes that preceded it.
+/// Renders up to `limit` incidents. With `has_lead`, the first is larger and shows its possible causes.
 pub(super) fn list(
     screen: &Rc<Screen>,
     is_wanted: &dyn Fn(&Group) -> bool,
@@ -86,7 +86,11 @@ fn Incident(IncidentProps { screen, index, is_lead }: &IncidentProps) -> Html {
     };
     let is_partition = |group: &Group| matches!(group.cause, Cause::Partition(_));
     let shows_conflicts = is_partition(group) && (*is_expanded || !groups[..*index].iter().any(is_partition));
-    let shows_changes = *is_lead || (*is_expanded && group.needs_attention());
+    let is_service_failure =
+        matches!(group.cause, Cause::Service(_) | Cause::Host(_)) && group.needs_attention();
+    let diagnosed_count = if is_service_failure && (*is_lead || *is_expanded) { NAMED_MAX } else { 0 };
+    let candidates =
+        |service: &String| html! { <Candidates screen={Rc::clone(screen)} service={service.clone()} /> };
     html! {
         <li class={classes!("live-incident", is_lead.then_some("is-lead"))} data-testid="live-incident" data-state={label}>
             <div class="live-incident-head">
@@ -106,9 +110,9 @@ fn Incident(IncidentProps { screen, index, is_lead }: &IncidentProps) -> Html {
                     onclick={move |()| toggle.set(!*toggle)} />
             </div>
             if *is_expanded { { details(screen, group) } }
-            if let Some(since_us) = group.since_us {
-                if shows_changes { <PrecedingChanges screen={Rc::clone(screen)} {since_us} services={group.services.clone()} /> }
-                if let Some(until_us) = group.until_us && shows_conflicts { <Conflicts screen={Rc::clone(screen)} {since_us} {until_us} /> }
+            { for group.services.iter().take(diagnosed_count).map(candidates) }
+            if let (Some(since_us), Some(until_us)) = (group.since_us, group.until_us) && shows_conflicts {
+                <Conflicts screen={Rc::clone(screen)} {since_us} {until_us} />
             }
         </li>
     }

@@ -2,6 +2,7 @@
 
 use crate::format::age;
 use crate::live::model::link::Tab;
+use crate::live::model::rollouts::failure_summary;
 use crate::live::model::values::escape_direction;
 use crate::live::msg::{Modal, Msg};
 use crate::live::panel::cells::{self, key_link, note, service_link};
@@ -65,6 +66,7 @@ fn row(screen: &Screen, rollout: &RolloutView) -> Html {
                 </p>
                 if is_running { { abort_button(screen, rollout) } }
             </div>
+            if rollout.state == RolloutState::Failed { <p><b>{ failure_summary(rollout, screen.view().instances()) }</b></p> }
             { failure(rollout) }
             if is_stalled { <p>{ "A participant is down or unreachable. The rollout waits for it, and reverts at the deadline." }</p> }
             if is_running || rollout.is_incident || screen.link.tab == Tab::Keys { { waves(rollout) } }
@@ -74,8 +76,11 @@ fn row(screen: &Screen, rollout: &RolloutView) -> Html {
 
 fn failure(rollout: &RolloutView) -> Html {
     let Some(failure) = &rollout.failure else { return Html::default() };
-    let label =
-        if rollout.state == RolloutState::Committed { "Too late to prevent the commit" } else { "Reason" };
+    let label = if rollout.state == RolloutState::Committed {
+        "Too late to prevent the commit"
+    } else {
+        "Reason at the time"
+    };
     html! {
         <>
             <p>{ format!("{label}: {}", escape_direction(&failure.detail)) }</p>

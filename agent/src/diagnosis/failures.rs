@@ -1,0 +1,100 @@
+//! Relates the failures of one service to the times of rollouts and changes.
+
+use crate::history::timeline::ChangeSummary;
+use rumormill_api::{ExtendedIncident, IncidentView, NOT_CHECKED};
+use rumormill_core::rollout::{Cause, Stage, Status};
+use rumormill_core::service_name;
+
+/// Maximum time from a change to a failure that it explains.
+const EFFECT_DELAY_US_MAX: u64 = 15 * 60_000_000;
+
+/// Maximum time from the end of a rollout to a failure that it explains: three default check intervals.
+const DETECTION_DELAY_US_MAX: u64 = 30_000_000;
+
+/// Time within which a write reaches a connected node. The report of a failure can overtake it by as much.
+const GOSSIP_DELAY_US_MAX: u64 = 5_000_000;
+
+/// The open and resolved failures of a service's instances on running nodes.
+pub(super) struct Failures<'a>(Vec<Failure<'a>>);
+
+struct Failure<'a> {
+    incident: &'a IncidentView,
+    /// When the instance's node last returned from a crash, a leave or a partition. Zero if it never was absent.
+    node_returned_at_us: u64,
+}
+
+impl<'a> Failures<'a> {
+    pub(super) fn new(service: &str, incidents: &'a [ExtendedIncident]) -> Self {
+        let mut failures = Vec::new();
+        for ExtendedIncident { base: incident, extension, .. } in incidents {
+            // A failure that has ended within one round has only the ID of its instance.
+            let Some(name) = extension.service_name.as_ref().or(incident.service.as_ref()) else { continue };
+            if !service_name::is_same(name, service)
+                || extension.maintenance
+                || incident.reason == NOT_CHECKED
+            {
+                continue;
+            }
+            let others = incidents.iter().map(|other| &other.base);
+            let absences = others.filter(|other| other.node == incident.node && other.service.is_none());
+            let node_returned_at_us = absences.filter_map(|absence| absence.until_us).max().unwrap_or(0);
+            failures.push(Failure { incident, node_returned_at_us });
+        }
+        Self(failures)
+    }
+
+    /// Removes the failures that an uncommitted rollout explains. Returns `true` if one of them is open.
+    pub(super) fn attribute_to_rollout(&mut self, status: &Status) -> bool {
+        if status.stage() == Stage::Committed {
+            return false;
+        }
+        let ends_at_us = match &status.failure {
+            None => u64::MAX,
+            // A later write is the better explanation of a later failure.
+            Some(failure) if status.current != Some(status.plan.base) => failure.at.as_micros(),
+            Some(failure) => failure.at.as_micros().saturating_add(DETECTION_DELAY_US_MAX),
+        };
+        let period = status.plan.id.stamp.0..=ends_at_us;
+        let failed_node = match &status.failure {
+            Some(failure) if failure.cause != Cause::Deadline => failure.node.as_ref(),
+            _ => None,
+        };
+        let mut explains_open_failure = false;
+        self.0.retain(|Failure { incident, .. }| {
+            let was_staged =
+                status.reports.contains_key(&incident.node) || failed_node == Some(&incident.node);
+            let is_explained = was_staged && period.contains(&incident.since_us);
+            explains_open_failure |= is_explained && incident.until_us.is_none();
+            !is_explained
+        });
+        explains_open_failure
+    }
+
+    /// Returns the number of open failures that began soon after a change, if the service is now worse than it was then.
+    /// A fix therefore has no count, although instances may fail after it.
+    pub(super) fn count_if_worse_after(&self, change: &ChangeSummary<'_>) -> Option<usize> {
+        let has_arrived_promptly = change.arrived_at_us.abs_diff(change.written_at_us) <= GOSSIP_DELAY_US_MAX;
+        let changed_at_us = if has_arrived_promptly {
+            change.written_at_us.min(change.arrived_at_us)
+        } else {
+            change.arrived_at_us
+        };
+        let mut open_then = 0;
+        let mut open_now = 0;
+        let mut begun_after = 0;
+        for Failure { incident, node_returned_at_us } in &self.0 {
+            let is_open = incident.until_us.is_none();
+            open_now += usize::from(is_open);
+            let Some(delay_us) = incident.since_us.checked_sub(changed_at_us) else {
+                open_then += usize::from(incident.until_us.is_none_or(|until_us| until_us > changed_at_us));
+                continue;
+            };
+            // An instance that appears unhealthy is new only if both nodes were connected throughout.
+            let was_observed = has_arrived_promptly && *node_returned_at_us < changed_at_us;
+            let has_known_start = !incident.began_earlier || was_observed;
+            begun_after += usize::from(is_open && has_known_start && delay_us <= EFFECT_DELAY_US_MAX);
+        }
+        let is_worse = open_now > open_then && begun_after >= open_then.max(1);
+        is_worse.then_some(begun_after)
+    }
+}

@@ -1,0 +1,118 @@
+//! Selects the rollouts and key changes that may explain the failures of a service.
+//!
+//! A wrong suggestion can turn a small failure into an outage, so a change needs two kinds of evidence. Its key must belong to
+//! the service, and the service must have become worse after it. An instance that fails with a staged value counts only
+//! against its rollout, and one that is down with its node counts against nothing.
+
+mod failures;
+
+use crate::history::state::HistoryState;
+use crate::history::timeline::{self, ChangeSummary};
+use crate::rollouts::consumed::ConsumedKeys;
+use crate::rollouts::view;
+use failures::Failures;
+use rumormill_api::ExtendedIncident;
+use rumormill_api::history::{Candidate, Diagnosis, VersionState};
+use rumormill_core::rollout::{LatestChange, Status, planned_keys};
+use rumormill_core::{Engine, Instant, Store, service_name};
+use std::cmp::Reverse;
+
+const CANDIDATES_MAX: usize = 3;
+
+/// The relation between a key and a service. The strongest sorts first.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Evidence {
+    Consumed,
+    Named,
+}
+
+struct RelatedChange<'a> {
+    change: ChangeSummary<'a>,
+    evidence: Evidence,
+    /// Number of open failures that began after the change.
+    failure_count: usize,
+}
+
+pub(crate) fn diagnose(
+    service: &str,
+    incidents: &[ExtendedIncident],
+    history: Option<&HistoryState>,
+    engine: &Engine<Store>,
+    now: Instant,
+) -> Diagnosis {
+    let store = engine.state();
+    let mut diagnosis = Diagnosis::default();
+    let mut failures = Failures::new(service, incidents);
+    for status in planned_keys(store, "").iter().filter_map(|key| Status::read(store, key)) {
+        if service_name::is_same(&status.plan.service, service) && failures.attribute_to_rollout(&status) {
+            let mut rollout = view::rollout(&status, engine, now);
+            rollout.value = None;
+            diagnosis.rollouts.push(rollout);
+        }
+    }
+
+    let Some(history) = history else { return diagnosis };
+    diagnosis.enabled = true;
+    let related = related_changes(service, &failures, history, store);
+    let candidates = related.iter().filter_map(|related| to_candidate(related, service, history, store, now));
+    diagnosis.candidates.extend(candidates.take(CANDIDATES_MAX));
+    diagnosis
+}
+
+/// Returns the changes with evidence, the most likely first.
+fn related_changes<'a>(
+    service: &str,
+    failures: &Failures<'_>,
+    history: &'a HistoryState,
+    store: &Store,
+) -> Vec<RelatedChange<'a>> {
+    let consumed = ConsumedKeys::read(service, store);
+    let mut related = Vec::new();
+    for change in timeline::latest_changes(history) {
+        let key = change.key.as_str();
+        let evidence = if consumed.contains(key) {
+            Evidence::Consumed
+        } else if key.split('/').any(|segment| service_name::is_same(segment, service)) {
+            Evidence::Named
+        } else {
+            continue;
+        };
+        if let Some(failure_count) = failures.count_if_worse_after(&change) {
+            related.push(RelatedChange { change, evidence, failure_count });
+        }
+    }
+    // New keys come last, because a service can create them by the thousand.
+    related.sort_unstable_by_key(|RelatedChange { change, evidence, failure_count }| {
+        (*evidence, change.is_creation, Reverse(*failure_count), Reverse(change.arrived_at_us), change.key)
+    });
+    related
+}
+
+/// Returns `None` if the change is no longer what a rollback of its key would undo.
+fn to_candidate(
+    related: &RelatedChange<'_>,
+    service: &str,
+    history: &HistoryState,
+    store: &Store,
+    now: Instant,
+) -> Option<Candidate> {
+    let key = related.change.key;
+    if LatestChange::of(key, store, now) != LatestChange::Write {
+        return None;
+    }
+    let version = timeline::key_versions(history, store, key, 1).pop()?;
+    if version.state != VersionState::Current || version.at_us != related.change.written_at_us {
+        return None;
+    }
+    let (evidence, relation) = match related.evidence {
+        Evidence::Consumed => ("consumed", format!("{service} consumes this key")),
+        Evidence::Named => ("named", format!("The key is named after {service}")),
+    };
+    let count = related.failure_count;
+    let instances = if count == 1 { "instance" } else { "instances" };
+    let mut candidate = Candidate::default();
+    candidate.change = version;
+    candidate.evidence = evidence.to_owned();
+    candidate.detail = format!("{relation}, and {count} {instances} failed after the change.");
+    Some(candidate)
+}
