@@ -11,6 +11,8 @@ pub mod causes;
 pub mod cluster;
 mod compat;
 #[doc(hidden)]
+pub mod demo;
+#[doc(hidden)]
 pub mod diff;
 mod extension;
 mod facts;

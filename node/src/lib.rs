@@ -34,7 +34,7 @@
 //! [`std::time::Duration`].
 //!
 //! Items that this documentation omits exist for the `rumormill` binary and its tests. They keep working in
-//! later versions, but new programs should not use them.
+//! later versions unless they are marked as internal, but new programs should not use them.
 
 #![forbid(unsafe_code)]
 

@@ -27,7 +27,9 @@ pub(crate) fn run(project: &Project, arguments: &[String]) -> Result<()> {
         command.args(["--nodes", "5"]);
     }
     if !["--scenario", "--manual", "--room"].into_iter().any(has) {
-        command.args(["--scenario", "sample"]);
+        // The shop always has five nodes in one process.
+        let scenario = if has("--nodes") || has("--processes") { "sample" } else { "shop" };
+        command.args(["--scenario", scenario]);
     }
     process::exec(command.args(arguments))
 }

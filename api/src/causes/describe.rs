@@ -123,7 +123,8 @@ fn headline(group: &Group, state: State) -> String {
         Cause::Unreachable => format!("{subject} unreachable"),
         Cause::Partition(_) => "Partition".to_owned(),
         Cause::Restart => format!("{subject} restarted"),
-        Cause::Leave => format!("{subject} left"),
+        Cause::Leave if nodes.len() == 1 => format!("{subject} left"),
+        Cause::Leave => format!("{subject} have left the cluster"),
         Cause::NodeMaintenance(node) => format!("{node} is in maintenance"),
         Cause::Maintenance(_) => format!("Maintenance of {}", format_names(&group.services)),
     }

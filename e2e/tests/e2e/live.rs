@@ -18,6 +18,7 @@ mod propagation;
 mod replay;
 mod robustness;
 mod rollouts;
+mod shop;
 mod sign_in;
 mod topology;
 mod undo;

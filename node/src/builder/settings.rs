@@ -1,6 +1,7 @@
 //! The settings of a node, and their defaults.
 
 use crate::checks::policy::CheckNetwork;
+use crate::http::DemoControls;
 use crate::net::faults::Faults;
 use crate::observability::log::LogControl;
 use crate::runtime::commit_task::CommitSchedule;
@@ -93,6 +94,7 @@ pub struct NodeBuilder {
     pub(super) local_client_key_file: Option<PathBuf>,
     pub(super) certificate: Option<CertificateFiles>,
     pub(super) insecure: bool,
+    pub(super) demo_controls: Option<DemoControls>,
     pub(super) faults: Option<Faults>,
     pub(super) log: Option<Arc<dyn LogControl>>,
 }
@@ -361,6 +363,14 @@ impl NodeBuilder {
     pub fn insecure(mut self) -> Self {
         self.insecure = true;
         self
+    }
+
+    /// Adds the routes that control a demo. This method is internal, and can change in any version.
+    #[must_use]
+    #[doc(hidden)]
+    pub fn demo_controls(mut self, controls: DemoControls) -> Self {
+        self.demo_controls = Some(controls);
+        self.tag(rumormill_api::demo::TAG, "shop")
     }
 
     /// Routes the node's connections through a fault injector, so that tests can partition the network.

@@ -301,6 +301,7 @@ impl NodeBuilder {
             authenticator,
             dashboard,
             frontend.metrics.clone(),
+            self.demo_controls.clone(),
         );
         let stopped = shutdown_requested(handle.clone());
         tokio::spawn(async move {

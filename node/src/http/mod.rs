@@ -18,6 +18,7 @@ mod api;
 mod codes;
 mod condition;
 mod config;
+mod demo;
 mod authentication;
 pub(crate) mod frontend;
 mod fragments;
@@ -56,6 +57,8 @@ mod trace;
 mod upgrade;
 mod watch;
 
+#[doc(hidden)]
+pub use demo::{DemoControls, DemoRequest};
 pub use keys::PAGE_MAX;
 pub use observe::{OBSERVERS_MAX, REQUEST_BYTES_MAX};
 pub use origin::{HostName, InvalidOrigin, Origin};
@@ -96,6 +99,7 @@ pub(crate) fn router(
     authenticator: Authenticator,
     page: DashboardFiles,
     adapter_metrics: ::prometheus::Registry,
+    demo_controls: Option<DemoControls>,
 ) -> App {
     let requests = RequestMetrics::new();
     let metrics = metrics::metrics.layer((Extension(requests.clone()), Extension(adapter_metrics)));
@@ -107,6 +111,7 @@ pub(crate) fn router(
         )
         .get("/healthz", api::healthz, RoutePolicy::PROBE)
         .get("/readyz", readiness::readyz, RoutePolicy::PROBE)
+        .merge(demo::routes(demo_controls))
         .merge(observe::routes())
         .merge(gossip::routes(acceptor))
         .into_parts();

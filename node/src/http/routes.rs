@@ -11,7 +11,7 @@ use axum::extract::MatchedPath;
 use axum::handler::Handler;
 use axum::http::Method;
 use axum::http::request::Parts;
-use axum::routing::{MethodFilter, MethodRouter, get, on};
+use axum::routing::{MethodFilter, MethodRouter, on};
 use rumormill_api::Role;
 use utoipa::openapi::{HttpMethod, OpenApi};
 
@@ -84,13 +84,25 @@ impl<S: Clone + Send + Sync + 'static> Routes<S> {
 
     /// Adds a `GET` route that the OpenAPI document omits.
     pub(super) fn get<T: 'static>(
-        mut self,
+        self,
         path: &str,
         handler: impl Handler<T, S>,
         policy: RoutePolicy,
     ) -> Self {
-        self.declared.push(Route { method: Method::GET, pattern: path.to_owned(), policy });
-        self.router = self.router.route(path, get(handler));
+        self.route(Method::GET, path, handler, policy)
+    }
+
+    /// Adds a route that the OpenAPI document omits.
+    pub(super) fn route<T: 'static>(
+        mut self,
+        method: Method,
+        path: &str,
+        handler: impl Handler<T, S>,
+        policy: RoutePolicy,
+    ) -> Self {
+        let filter = MethodFilter::try_from(method.clone()).expect("axum supports the API's methods");
+        self.declared.push(Route { method, pattern: path.to_owned(), policy });
+        self.router = self.router.route(path, on(filter, handler));
         self
     }
 

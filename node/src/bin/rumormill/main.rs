@@ -99,6 +99,9 @@ fn run(args: Args) -> anyhow::Result<()> {
         start_logging(args.log.log.as_deref(), args.log.log_format.unwrap_or(LogFormat::Text), "warn")?;
     match args.command {
         Command::Demo(demo) if demo.manual_gossip => block_on(Threads::One, demo::manual::run(demo)),
+        Command::Demo(demo) if matches!(demo.scenario, Some(args::Scenario::Shop)) => {
+            block_on(Threads::Many, demo::shop::run(demo))
+        }
         Command::Demo(demo) if demo.process_per_node => {
             block_on(Threads::One, demo::processes::run(demo, args.log))
         }

@@ -10,6 +10,7 @@ pub(super) mod topology;
 
 mod change_row;
 mod changes;
+mod demo;
 mod editor;
 mod filters;
 mod history;

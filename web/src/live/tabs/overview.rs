@@ -1,5 +1,6 @@
 //! The Overview tab: the open incidents by impact, the last hour, the headline figures and the animated graph.
 
+use super::demo::Demo;
 use super::timeline::Timeline;
 use super::{incidents, rollouts};
 use crate::draw::views::ViewKind;
@@ -34,6 +35,7 @@ pub(in crate::live) fn overview(screen: &Rc<Screen>) -> Html {
     html! {
         <div class="live-overview">
             <div class="live-overview-main">
+                <Demo screen={Rc::clone(screen)} />
                 { headline(screen) }
                 { rollouts::panel(screen, "Running rollouts", &|rollout| rollout.state == RolloutState::Running) }
                 <Timeline screen={Rc::clone(screen)} />

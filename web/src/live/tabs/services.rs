@@ -1,5 +1,6 @@
 //! The Services tab: the services grouped by name, and the instances of one service.
 
+use super::demo::Demo;
 use super::filters::{search_field, status_filter};
 use super::overview::sample_offer;
 use crate::format::counted;
@@ -51,6 +52,7 @@ pub(in crate::live) fn ServicesTab(ScreenProps { screen }: &ScreenProps) -> Html
                 <Panel title={counted(instances.len(), "instance", "instances")} testid="live-instances" actions={field("Search instances")}>
                     if !instances.is_empty() { { instance_table(screen, &instances) } }
                 </Panel>
+                <Demo screen={screen.clone()} />
             </>
         };
     }

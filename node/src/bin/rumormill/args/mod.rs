@@ -39,7 +39,7 @@ const DEMO_NODES_MAX: u16 = 1_000;
     name = "rumormill",
     version,
     about = "An eventually consistent key-value store with gossip replication, service discovery and a dashboard",
-    after_help = "To get started, run `rumormill demo`. It starts five local nodes and opens the dashboard.",
+    after_help = "To get started, run `rumormill demo --scenario shop`. It starts five nodes to break and repair.",
     max_term_width = help::WIDTH,
     grouped_help()
 )]
@@ -179,11 +179,14 @@ pub(crate) enum Scenario {
     Health,
     /// A few keys and services to explore
     Sample,
+    /// A shop on five nodes, which you can break and repair in the dashboard
+    Shop,
 }
 
 #[derive(Debug, Clone, ClapArgs)]
 #[command(after_help = "\
 Examples:
+  rumormill demo --scenario shop
   rumormill demo
   rumormill demo --scenario counter
   rumormill demo --nodes 20 --strategy plumtree --no-open

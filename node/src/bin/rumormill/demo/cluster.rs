@@ -7,7 +7,7 @@ use rumormill_core::Tuning;
 use rumormill_node::builder::DEFAULT_CLUSTER;
 use rumormill_node::client::{Client, ClientError};
 use rumormill_node::trust::Keys;
-use rumormill_node::{Node, NodeHandle};
+use rumormill_node::{Node, NodeBuilder, NodeHandle};
 use std::net::SocketAddr;
 
 /// The name and listen address of a demo node.
@@ -43,18 +43,31 @@ impl DemoCluster {
     /// Starts the node at index `at` and joins it through the node at index `through`, unless the two are
     /// equal.
     pub(crate) async fn start_node(&self, at: usize, through: usize) -> anyhow::Result<NodeHandle> {
-        let NodeSpec { name, listen } = &self.specs[at];
-        let mut builder = Node::builder().name(name.clone()).listen(listen.to_string());
-        builder = self.pages.apply_to(builder.tuning(self.tuning));
-        builder = match &self.keys {
-            Some(keys) => builder.keys(keys.clone()),
-            None => builder.insecure(),
-        };
+        let mut builder = self.builder(at);
         if at != through {
             builder = builder.join(self.specs[through].url());
         }
-        builder.start().await.map_err(start_error::explain)
+        let node = builder.start().await.map_err(start_error::explain)?;
+        tokio::spawn(stop_after_leave(node.clone()));
+        Ok(node)
     }
+
+    /// Returns the settings of the node at index `at`, without a seed.
+    pub(super) fn builder(&self, at: usize) -> NodeBuilder {
+        let NodeSpec { name, listen } = &self.specs[at];
+        let builder = Node::builder().name(name.clone()).listen(listen.to_string());
+        let builder = self.pages.apply_to(builder.tuning(self.tuning));
+        match &self.keys {
+            Some(keys) => builder.keys(keys.clone()),
+            None => builder.insecure(),
+        }
+    }
+}
+
+/// Stops a node once it is no longer a member, as its process would exit.
+pub(super) async fn stop_after_leave(node: NodeHandle) {
+    node.left().await;
+    node.shutdown().await;
 }
 
 /// Creates an API client for a demo node.

@@ -20,12 +20,7 @@ use std::time::Duration;
 const LINK_LIFETIME: Duration = Duration::from_secs(3_600);
 
 pub(crate) async fn run(args: DemoArgs) -> anyhow::Result<()> {
-    let pages = config::load_dashboard_settings(&args.dashboard, std::env::vars_os())
-        .map_err(config::InvalidConfig::into_error)?;
-    let specs = node_specs(&args)?;
-    let tuning = args.tuning.to_tuning()?;
-    let keys = key_file::keys_for_demo(&args.key, args.insecure)?.map(|(_, keys)| keys);
-    let mut cluster = DemoCluster { specs, tuning, pages, keys, nodes: Vec::new() };
+    let mut cluster = configure(&args)?;
     for at in 0..cluster.specs.len() {
         match cluster.start_node(at, 0).await {
             Ok(node) => cluster.nodes.push(node),
@@ -49,6 +44,16 @@ pub(crate) async fn run(args: DemoArgs) -> anyhow::Result<()> {
     println!("stopping");
     stop_nodes(&cluster.nodes).await;
     outcome
+}
+
+/// Returns a cluster whose nodes have not started.
+pub(super) fn configure(args: &DemoArgs) -> anyhow::Result<DemoCluster> {
+    let pages = config::load_dashboard_settings(&args.dashboard, std::env::vars_os())
+        .map_err(config::InvalidConfig::into_error)?;
+    let specs = node_specs(args)?;
+    let tuning = args.tuning.to_tuning()?;
+    let keys = key_file::keys_for_demo(&args.key, args.insecure)?.map(|(_, keys)| keys);
+    Ok(DemoCluster { specs, tuning, pages, keys, nodes: Vec::new() })
 }
 
 /// Runs the scenario, if any, and then keeps the cluster running. Returns only if the scenario fails.
@@ -125,6 +130,9 @@ pub(crate) async fn announce_dashboard(
             "The link works once and expires in an hour. To get a new one: {program} dashboard --url {}",
             client.url()
         );
+    }
+    if args.scenario.is_none() && args.audience_address.is_none() {
+        println!("This cluster is empty. For one that you can break and repair, use --scenario shop.");
     }
     println!("Ctrl-C stops the demo.");
     // Flush so that a reader on a pipe sees the output immediately.

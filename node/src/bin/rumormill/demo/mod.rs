@@ -2,6 +2,7 @@
 
 pub(crate) mod in_process;
 pub(crate) mod processes;
+pub(crate) mod shop;
 pub(crate) mod manual;
 pub(crate) mod bench;
 mod audience;

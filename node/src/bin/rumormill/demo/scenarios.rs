@@ -48,6 +48,7 @@ pub(crate) async fn play(scenario: Scenario, cluster: &mut DemoCluster) -> anyho
         Scenario::Config => play_config_scenario(cluster).await,
         Scenario::Health => play_health_scenario(cluster).await,
         Scenario::Sample => write_sample_data(cluster).await,
+        Scenario::Shop => unreachable!("the shop starts its own cluster"),
     }
 }
 

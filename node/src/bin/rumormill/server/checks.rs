@@ -47,6 +47,11 @@ impl DeclaredInstances {
             self.0.insert(new.instance.id.clone(), (new.clone(), new.check.clone().map(start)));
         }
     }
+
+    /// Stops the checks, and leaves the instances registered.
+    pub(crate) fn stop_checks(self) {
+        self.0.values().filter_map(|(_, task)| task.as_ref()).for_each(JoinHandle::abort);
+    }
 }
 
 /// Registers an instance that is new, or whose declaration has changed. Returns `true` on success.

@@ -1,5 +1,5 @@
 //! `rumormill run`: a node as a long-running service.
 
 pub(crate) mod run;
-mod checks;
+pub(crate) mod checks;
 pub(crate) mod start_error;

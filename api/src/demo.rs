@@ -1,0 +1,30 @@
+//! The controls of the shop demo. This module and its routes are internal, and can change in any version.
+
+use serde::{Deserialize, Serialize};
+
+/// The tag of a member that has the routes `GET demo` and `POST demo/{action}`.
+pub const TAG: &str = "rumormill-demo";
+
+/// Response to `GET demo`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DemoView {
+    /// The actions, in the order in which a visitor should try them.
+    pub actions: Vec<ActionView>,
+    /// Base URL of this node's Consul-compatible API.
+    pub consul_url: String,
+    /// Port of this node's DNS server on 127.0.0.1.
+    pub dns_port: u16,
+}
+
+/// One button of the demo.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ActionView {
+    /// The last segment of the action's route.
+    pub id: String,
+    /// The text of the button.
+    pub label: String,
+    /// A sentence that says what to watch.
+    pub hint: String,
+    /// The command that has the same effect.
+    pub command: Option<String>,
+}

@@ -1,0 +1,161 @@
+//! The machines of the demo, and the effects of the actions on them.
+
+use super::actions::Action;
+use super::machine::{Machine, POLL_INTERVAL};
+use super::website::{CONFIG_KEY, SERVICE, bad_config, good_config};
+use crate::demo::cluster::{DemoCluster, client};
+use anyhow::Context;
+use futures_util::future::join_all;
+use rumormill_api::exact::Json;
+use rumormill_api::rollouts::RolloutRequest;
+use rumormill_node::http::DemoRequest;
+use rumormill_node::{Faults, Health, NodeHandle, NodeId};
+use std::collections::BTreeMap;
+use std::time::Duration;
+use tokio::sync::mpsc;
+use tokio::time::{sleep, timeout};
+
+pub(super) const MACHINE_COUNT: usize = 5;
+
+/// The index of the outbound-only machine. All earlier ones can be its hubs.
+const OUTBOUND_ONLY: usize = MACHINE_COUNT - 1;
+
+/// The number of machines on the larger side of a split.
+const LARGER_SIDE: usize = 3;
+
+/// How long an action waits for the shops to recover. It is below the node's request timeout.
+const RECOVERY_TIMEOUT: Duration = Duration::from_secs(12);
+
+pub(super) struct Fleet {
+    pub(super) cluster: DemoCluster,
+    /// The running machines, by the index of their node.
+    machines: BTreeMap<usize, Machine>,
+    network: Faults,
+    requests: mpsc::Sender<DemoRequest>,
+    split_count: u32,
+}
+
+impl Fleet {
+    pub(super) fn new(cluster: DemoCluster, requests: mpsc::Sender<DemoRequest>) -> Self {
+        Self { cluster, machines: BTreeMap::new(), network: Faults::new(), requests, split_count: 0 }
+    }
+
+    pub(super) async fn start(&mut self) -> anyhow::Result<()> {
+        self.start_missing_machines().await?;
+        self.machines[&0].node.set(CONFIG_KEY, good_config()).await?;
+        Ok(())
+    }
+
+    pub(super) fn print_endpoints(&self) {
+        let Machine { node, shop_address, view, .. } = &self.machines[&0];
+        let name = node.id();
+        println!("\nShop on {name}:       http://{shop_address}");
+        println!("Consul API on {name}: {}", view.consul_url);
+        println!("DNS on {name}:        127.0.0.1:{}", view.dns_port);
+    }
+
+    /// Performs an action that `node` has received.
+    pub(super) async fn perform(&mut self, action: Action, node: &NodeHandle) -> anyhow::Result<()> {
+        self.machines.retain(|_, machine| machine.is_running());
+        match action {
+            Action::Push => push_bad_value(node).await,
+            Action::RollOut => self.roll_out_bad_value(node).await,
+            Action::Split => self.split(node).await,
+            Action::Crash => {
+                self.crash_all_except(Some(node.id())).await;
+                Ok(())
+            }
+            Action::Reset => self.reset(node).await,
+        }
+    }
+
+    pub(super) async fn crash_all_except(&mut self, survivor: Option<&NodeId>) {
+        let victims = self.machines.extract_if(.., |_, machine| Some(machine.node.id()) != survivor);
+        join_all(victims.map(|(_, machine)| machine.crash())).await;
+    }
+
+    async fn roll_out_bad_value(&mut self, node: &NodeHandle) -> anyhow::Result<()> {
+        // A rollout needs healthy participants.
+        self.reset(node).await?;
+        let value = Json(serde_json::value::to_raw_value(&bad_config())?);
+        node.start_rollout(CONFIG_KEY, RolloutRequest::new(SERVICE, value)).await?;
+        Ok(())
+    }
+
+    async fn split(&mut self, node: &NodeHandle) -> anyhow::Result<()> {
+        if self.machines.len() < MACHINE_COUNT {
+            self.reset(node).await?;
+        }
+        let names: Vec<NodeId> = self.machines.values().map(|machine| machine.node.id().clone()).collect();
+        let (larger, smaller) = names.split_at(LARGER_SIDE);
+        self.network.cut(larger, smaller);
+        // The links close on their own tasks, and must not carry the writes.
+        sleep(POLL_INTERVAL).await;
+        self.split_count += 1;
+        for index in [0, LARGER_SIDE] {
+            let writer = &self.machines[&index].node;
+            writer
+                .set(&format!("split/{}", writer.id()), format!("written during split {}", self.split_count))
+                .await?;
+        }
+        Ok(())
+    }
+
+    async fn reset(&mut self, node: &NodeHandle) -> anyhow::Result<()> {
+        self.network.heal();
+        // The write also ends a running rollout, and the incident of a failed one.
+        node.set(CONFIG_KEY, good_config()).await?;
+        self.start_missing_machines().await?;
+        let recovery = timeout(RECOVERY_TIMEOUT, self.wait_for_recovery(node)).await;
+        recovery.context("some shops have not recovered yet; see the Services tab")?
+    }
+
+    /// Waits until `node` lists the current shop of every machine as healthy.
+    async fn wait_for_recovery(&self, node: &NodeHandle) -> anyhow::Result<()> {
+        // A join ends the backoff after a long outage.
+        for (_, hub) in self.machines.range(..OUTBOUND_ONLY).filter(|(_, hub)| hub.node.id() != node.id()) {
+            node.join(&hub.node.url()).await?;
+        }
+        loop {
+            let catalog = node.catalog().await?;
+            let is_healthy = |machine: &Machine| {
+                let port = Some(machine.shop_address.port());
+                catalog
+                    .instances
+                    .iter()
+                    .any(|instance| instance.port == port && instance.health == Health::Up)
+            };
+            if self.machines.values().all(is_healthy) {
+                return Ok(());
+            }
+            sleep(POLL_INTERVAL).await;
+        }
+    }
+
+    async fn start_missing_machines(&mut self) -> anyhow::Result<()> {
+        for (index, spec) in self.cluster.specs.iter().enumerate() {
+            if self.machines.contains_key(&index) {
+                continue;
+            }
+            let mut builder = self
+                .cluster
+                .builder(index)
+                .faults(self.network.clone())
+                .outbound_only(index == OUTBOUND_ONLY);
+            for (_, hub) in self.machines.range(..OUTBOUND_ONLY) {
+                builder = builder.join(hub.node.url());
+            }
+            let client = client(spec, self.cluster.keys.as_ref())?;
+            self.machines.insert(index, Machine::start(builder, client, self.requests.clone()).await?);
+        }
+        Ok(())
+    }
+}
+
+async fn push_bad_value(node: &NodeHandle) -> anyhow::Result<()> {
+    // After a second write of the same value, a rollback would restore the first.
+    if node.get(CONFIG_KEY).await? != Some(bad_config()) {
+        node.set(CONFIG_KEY, bad_config()).await?;
+    }
+    Ok(())
+}

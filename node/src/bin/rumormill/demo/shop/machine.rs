@@ -1,0 +1,102 @@
+//! One machine of the demo: a node with its Consul and DNS ports, and a shop with its health check.
+
+use super::actions::Action;
+use super::website::{CONFIG_KEY, SERVICE, Website};
+use crate::config::services::{ConfiguredCheck, ConfiguredInstance, Probe};
+use crate::demo::cluster::stop_after_leave;
+use crate::server::checks::DeclaredInstances;
+use crate::server::start_error;
+use rumormill_api::demo::DemoView;
+use rumormill_node::checks::{HttpTarget, Schedule, Target};
+use rumormill_node::client::Client;
+use rumormill_node::consul::ConsulServer;
+use rumormill_node::dns::DnsServer;
+use rumormill_node::http::{DemoControls, DemoRequest};
+use rumormill_node::{Instance, NodeBuilder, NodeHandle, Service};
+use std::net::SocketAddr;
+use std::time::Duration;
+use tokio::net::TcpListener;
+use tokio::sync::mpsc;
+use tokio::task::JoinHandle;
+use tokio::time::sleep;
+
+/// The system chooses the additional ports, so they cannot collide with a real Consul or another demo.
+const FREE_PORT: &str = "127.0.0.1:0";
+
+const CHECK_INTERVAL_MS: u64 = 1_000;
+
+pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(50);
+
+pub(super) struct Machine {
+    pub(super) node: NodeHandle,
+    pub(super) shop_address: SocketAddr,
+    pub(super) view: DemoView,
+    /// Runs the shop, and ends when the node has stopped.
+    task: JoinHandle<()>,
+}
+
+impl Machine {
+    pub(super) async fn start(
+        builder: NodeBuilder,
+        client: Client,
+        requests: mpsc::Sender<DemoRequest>,
+    ) -> anyhow::Result<Self> {
+        let listener = TcpListener::bind(FREE_PORT).await?;
+        let shop_address = listener.local_addr()?;
+        let consul = ConsulServer::bind(FREE_PORT).await?;
+        let dns = DnsServer::bind(FREE_PORT).await?;
+        let view = DemoView {
+            actions: Action::ALL.iter().map(|action| action.view(client.url())).collect(),
+            consul_url: format!("http://{}", consul.local_addr()),
+            dns_port: dns.local_addr().port(),
+        };
+        let builder = builder.demo_controls(DemoControls { view: view.clone(), requests });
+        let node = builder.start_with_consul(consul).await.map_err(start_error::explain)?;
+        dns.start(&node, 0).await?;
+        let task = tokio::spawn(run_shop(node.clone(), client, listener, declare_shop(shop_address)));
+        Ok(Self { node, shop_address, view, task })
+    }
+
+    pub(super) fn is_running(&self) -> bool {
+        !self.task.is_finished()
+    }
+
+    /// Stops the node without a leave.
+    pub(super) async fn crash(self) {
+        self.node.shutdown().await;
+        // The panic hook has already reported any panic.
+        let _ = self.task.await;
+    }
+}
+
+async fn run_shop(node: NodeHandle, client: Client, listener: TcpListener, instance: ConfiguredInstance) {
+    let website = Website::new(node.clone());
+    let mut instances = DeclaredInstances::default();
+    let register_and_serve = async {
+        // A machine restarts without data, and would fail its first check.
+        while node.get(CONFIG_KEY).await == Ok(None) {
+            sleep(POLL_INTERVAL).await;
+        }
+        instances.configure(&[instance], &node).await;
+        website.serve(listener).await;
+    };
+    tokio::select! {
+        _ = node.left() => {}
+        () = register_and_serve => {}
+        () = website.consume(client.reusing_connections()) => {}
+    }
+    instances.stop_checks();
+    stop_after_leave(node).await;
+}
+
+fn declare_shop(address: SocketAddr) -> ConfiguredInstance {
+    let service = Service {
+        address: Some(address.ip().to_string()),
+        port: Some(address.port()),
+        ..Service::new(SERVICE)
+    };
+    let target = Target::http(HttpTarget::new(&format!("http://{address}/"))).expect("the URL is valid");
+    let schedule = Schedule::new(Some(CHECK_INTERVAL_MS), None, Some(1)).expect("the schedule is valid");
+    let check = ConfiguredCheck { probe: Probe::Network { target, shows_body: true }, schedule };
+    ConfiguredInstance { instance: Instance::new(service), check: Some(check) }
+}

@@ -1,0 +1,51 @@
+//! `rumormill demo --scenario shop`: five machines, each with a node and a small web shop, that a visitor breaks and repairs
+//! from the dashboard.
+
+mod website;
+mod machine;
+mod actions;
+mod fleet;
+
+use super::in_process::{announce_dashboard, configure, print_nodes};
+use crate::args::DemoArgs;
+use crate::os::signals;
+use crate::support::exit::ExitError;
+use actions::Action;
+use fleet::{Fleet, MACHINE_COUNT};
+use rumormill_node::http::DemoRequest;
+use tokio::sync::mpsc;
+
+pub(crate) async fn run(args: DemoArgs) -> anyhow::Result<()> {
+    if usize::from(args.nodes) != MACHINE_COUNT || args.process_per_node {
+        let message = "--scenario shop runs five nodes in one process; remove --nodes and --processes";
+        return Err(ExitError::usage(message.to_owned()));
+    }
+    let (sender, requests) = mpsc::channel(1);
+    let mut fleet = Fleet::new(configure(&args)?, sender);
+    let outcome = tokio::select! {
+        () = signals::wait_for_termination() => Ok(()),
+        outcome = start_and_serve(&args, &mut fleet, requests) => outcome,
+    };
+    if outcome.is_ok() {
+        println!("stopping");
+    }
+    fleet.crash_all_except(None).await;
+    outcome
+}
+
+async fn start_and_serve(
+    args: &DemoArgs,
+    fleet: &mut Fleet,
+    mut requests: mpsc::Receiver<DemoRequest>,
+) -> anyhow::Result<()> {
+    fleet.start().await?;
+    print_nodes(&fleet.cluster.specs, |_| std::process::id());
+    fleet.print_endpoints();
+    announce_dashboard(args, &fleet.cluster.specs, fleet.cluster.keys.as_ref()).await?;
+    while let Some(DemoRequest { action_index, node, response }) = requests.recv().await {
+        let outcome = fleet.perform(Action::ALL[action_index], &node).await;
+        // The client may have disconnected.
+        let _ = response.send(outcome.map_err(|error| format!("{error:#}")));
+    }
+    Ok(())
+}

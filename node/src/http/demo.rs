@@ -1,0 +1,57 @@
+//! The routes through which the dashboard controls a demo. Only a node that was given [`DemoControls`] has them.
+
+use super::policy::{RoutePolicy, ScopeRule};
+use super::problem::{Failure, PathParams, problem};
+use super::routes::Routes;
+use crate::handle::{NodeHandle, Stopped};
+use crate::runtime::gate::SyncRequirement;
+use axum::Json;
+use axum::extract::State;
+use axum::http::{Method, StatusCode};
+use rumormill_api::Role;
+use rumormill_api::demo::DemoView;
+use tokio::sync::{mpsc, oneshot};
+
+/// Connects a node to the program that runs a demo. This type is internal, and can change in any version.
+#[doc(hidden)]
+#[derive(Debug, Clone)]
+pub struct DemoControls {
+    pub view: DemoView,
+    pub requests: mpsc::Sender<DemoRequest>,
+}
+
+/// An administrator's request for an action. This type is internal, and can change in any version.
+#[doc(hidden)]
+#[derive(Debug)]
+pub struct DemoRequest {
+    /// The position of the action in the view.
+    pub action_index: usize,
+    /// The node that has received the request.
+    pub node: NodeHandle,
+    /// Receives the outcome, or a message for the user.
+    pub response: oneshot::Sender<Result<(), String>>,
+}
+
+pub(super) fn routes(controls: Option<DemoControls>) -> Routes {
+    let Some(controls) = controls else { return Routes::new() };
+    let view = Json(controls.view.clone());
+    let act = async move |State(node): State<NodeHandle>, PathParams(id): PathParams<String>| {
+        perform(&controls, &id, node).await
+    };
+    let policy = |role| RoutePolicy::new(role, ScopeRule::Refused, SyncRequirement::Nothing);
+    let routes = Routes::new().get("/api/v1/demo", async move || view, policy(Role::Read));
+    routes.route(Method::POST, "/api/v1/demo/{action}", act, policy(Role::Admin))
+}
+
+async fn perform(controls: &DemoControls, id: &str, node: NodeHandle) -> Result<StatusCode, Failure> {
+    let Some(action_index) = controls.view.actions.iter().position(|action| action.id == id) else {
+        let detail = format!("the demo has no action '{id}'; see GET /api/v1/demo");
+        return Err(problem(StatusCode::NOT_FOUND, "no-such-route", "No such route", detail));
+    };
+    let (response, outcome) = oneshot::channel();
+    controls.requests.send(DemoRequest { action_index, node, response }).await.map_err(|_| Stopped)?;
+    match outcome.await.map_err(|_| Stopped)? {
+        Ok(()) => Ok(StatusCode::NO_CONTENT),
+        Err(detail) => Err(problem(StatusCode::CONFLICT, "demo", "The action failed", detail)),
+    }
+}
