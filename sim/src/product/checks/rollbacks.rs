@@ -103,13 +103,21 @@ impl Cluster {
         let has_wrong_clock = self.truth.nodes[node].has_had_wrong_clock();
         assert!(!times.is_empty() || has_wrong_clock, "n{node} names no time for {request:?}: {error}");
         for to_us in times {
-            let mut request = request.clone();
-            request.to_us = to_us;
-            match self.plan_prefix(node, &request) {
-                Ok(plan) => self.check_plan(node, &request, &plan),
-                Err(error) => panic!("n{node} refuses the time that it named, {request:?}: {error}"),
+            let mut retry = request.clone();
+            retry.to_us = to_us;
+            match self.plan_prefix(node, &retry) {
+                Ok(plan) => self.check_plan(node, &retry, &plan),
+                // The retention period can pass the named time between the two requests.
+                Err(HistoryError::TooOld { .. }) if !self.names_time(node, request, to_us) => {}
+                Err(error) => panic!("n{node} refuses the time that it named, {retry:?}: {error}"),
             }
         }
+    }
+
+    /// Returns `true` if the node refuses `request`, and offers `to_us` instead.
+    fn names_time(&mut self, node: usize, request: &PrefixRollback, to_us: u64) -> bool {
+        let usable = self.plan_prefix(node, request).err().and_then(|error| error.usable_times());
+        usable.is_some_and(|usable| [usable.earlier_us, usable.later_us].contains(&Some(to_us)))
     }
 
     fn check_plan(&self, node: usize, request: &PrefixRollback, plan: &RollbackView) {
