@@ -20,6 +20,9 @@ const KEY_MARKS: &str = "rumormill:purged:";
 /// Prefix of the marks of prefixes. Their value is a [`PrefixPurgeMark`].
 const PREFIX_MARKS: &str = "rumormill:purged-prefix:";
 
+/// Maximum number of keys for the marks of one subject. Further purges replace a mark.
+const MARKS_PER_SUBJECT_MAX: usize = 32;
+
 /// The error of a clock that a purge allows for if the record of a write is lost. One day covers any time zone.
 const CLOCK_ERROR_MAX_US: u64 = 24 * 3_600 * 1_000_000;
 
@@ -38,15 +41,21 @@ pub(super) enum PurgeSubject {
 
 impl PurgeSubject {
     /// Returns the key and the value of the mark that purges this subject up to `until_us`.
-    pub(super) fn encode_mark(&self, until_us: u64) -> (Key, Value) {
-        let (key, value) = match self {
-            Self::Key(hash) => (format!("{KEY_MARKS}{:032x}", hash.0), json!(until_us)),
+    ///
+    /// A repeated purge adds a mark, because a replaced one would not raise the [combined time](PurgeMarkSummary::purged_until_us)
+    /// above a concurrent mark. Its key has more leading zeros in the hash, which all releases ignore.
+    pub(super) fn encode_mark(&self, until_us: u64, store: &Store) -> (Key, Value) {
+        let (start, hash, value) = match self {
+            Self::Key(hash) => (KEY_MARKS, *hash, json!(until_us)),
             Self::Prefix(prefix) => {
-                let key = format!("{PREFIX_MARKS}{:032x}", KeyHash::of(prefix).0);
-                (key, json!({ "prefix": prefix, "until_us": until_us }))
+                (PREFIX_MARKS, KeyHash::of(prefix), json!({ "prefix": prefix, "until_us": until_us }))
             }
         };
-        let key = Key::new(&key).expect("a hash has a fixed length");
+        let key_with_zeros = |count| {
+            Key::new(&format!("{start}{}{:032x}", "0".repeat(count), hash.0)).expect("the key is short")
+        };
+        let vacant = (0..MARKS_PER_SUBJECT_MAX).map(key_with_zeros).find(|key| store.register(key).is_none());
+        let key = vacant.unwrap_or_else(|| key_with_zeros(0));
         (key, Value::json(&value).expect("a prefix is no longer than a key"))
     }
 }
@@ -56,7 +65,7 @@ impl PurgeSubject {
 struct PurgeMarkSummary {
     /// The latest of their times, in microseconds since the Unix epoch.
     latest_us: u64,
-    /// Number of marks in the store. Concurrent purges of one subject leave several.
+    /// Number of marks in the store. A subject can have several.
     count: u64,
 }
 

@@ -134,9 +134,9 @@ impl PurgePlanner {
         };
         until_us = until_us.max(earlier_us.saturating_add(1));
         if self.is_prefix {
-            PurgeSubject::Prefix(self.key_or_prefix.clone()).encode_mark(until_us)
+            PurgeSubject::Prefix(self.key_or_prefix.clone()).encode_mark(until_us, store)
         } else {
-            PurgeSubject::Key(KeyHash::of(&self.key_or_prefix)).encode_mark(until_us)
+            PurgeSubject::Key(KeyHash::of(&self.key_or_prefix)).encode_mark(until_us, store)
         }
     }
 

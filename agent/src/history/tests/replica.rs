@@ -99,7 +99,7 @@ impl Replica {
     }
 
     pub(super) fn purge(&mut self, name: &str) {
-        let (key, value) = PurgeSubject::Key(KeyHash::of(name)).encode_mark(now().as_micros());
+        let (key, value) = PurgeSubject::Key(KeyHash::of(name)).encode_mark(now().as_micros(), &self.store);
         self.store.set(&key, value, None, now()).expect("a register");
     }
 

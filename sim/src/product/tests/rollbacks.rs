@@ -264,6 +264,21 @@ fn purge_covers_a_write_that_followed_a_concurrent_purge_with_a_fast_clock() {
 }
 
 #[test]
+fn repeated_purge_covers_a_write_that_followed_a_concurrent_purge_of_its_prefix() {
+    let mut cluster = cluster(2);
+    cluster.purge(1, KEY);
+    cluster.wait(1);
+    cluster.partition();
+    cluster.set_clock(0, HOUR_US);
+    cluster.purge(0, "app/");
+    cluster.set(0, "secret");
+    cluster.purge(1, KEY);
+    cluster.heal();
+    cluster.set(0, "harmless");
+    cluster.run_until_all_pass(|cluster, node| cluster.check_purges(node));
+}
+
+#[test]
 fn value_whose_ttl_was_confirmed_after_a_restart_is_skipped() {
     let mut cluster = cluster(2);
     cluster.change(1, &key(KEY), ValidatedChange::Set(text("lease"), Some(Duration::from_secs(600))), None);
