@@ -1,6 +1,6 @@
 //! A data directory in memory, for simulated nodes.
 
-use super::{Files, OpenFile};
+use super::interface::{Files, OpenFile};
 use std::collections::BTreeMap;
 use std::io::{self, Cursor, Seek, SeekFrom, Write};
 use std::path::Path;
