@@ -48,12 +48,14 @@ impl<'a> Failures<'a> {
         if status.stage() == Stage::Committed {
             return false;
         }
-        let ends_at_us = match &status.failure {
-            None => u64::MAX,
-            // A later write is the better explanation of a later failure.
-            Some(failure) if status.current != Some(status.plan.base) => failure.at.as_micros(),
-            Some(failure) => failure.at.as_micros().saturating_add(DETECTION_DELAY_US_MAX),
-        };
+        let mut ends_at_us = u64::MAX;
+        if let Some(failure) = &status.failure {
+            ends_at_us = failure.at.as_micros().saturating_add(DETECTION_DELAY_US_MAX);
+        }
+        // A later write is the better explanation of a failure that follows it.
+        if let Some(current) = status.current.filter(|current| current.stamp > status.plan.base.stamp) {
+            ends_at_us = ends_at_us.min(current.stamp.0);
+        }
         let period = status.plan.id.stamp.0..=ends_at_us;
         let failed_node = match &status.failure {
             Some(failure) if failure.cause != Cause::Deadline => failure.node.as_ref(),

@@ -37,7 +37,7 @@ impl Action {
             Self::Crash => (
                 "crash",
                 "Crash four nodes",
-                "The last node marks the others as down, and still accepts your writes on the Keys tab.",
+                "The last node marks the others as down, and still accepts your writes on the Key/Value tab.",
             ),
             Self::Reset => (
                 "reset",
