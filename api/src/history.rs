@@ -54,7 +54,7 @@ pub struct Diagnosis {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct Candidate {
-    /// The current version of the key.
+    /// The write that gave the key its current value. Later writes may have repeated that value.
     pub change: VersionView,
     /// `consumed` if the service consumes the key, or `named` if a segment of the key is the service's name.
     pub evidence: String,

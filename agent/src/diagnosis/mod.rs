@@ -68,7 +68,7 @@ fn related_changes<'a>(
 ) -> Vec<RelatedChange<'a>> {
     let consumed = ConsumedKeys::read(service, store);
     let mut related = Vec::new();
-    for change in timeline::latest_changes(history) {
+    for change in timeline::latest_changes(history, store) {
         let key = change.key.as_str();
         let evidence = if consumed.contains(key) {
             Evidence::Consumed
@@ -100,8 +100,10 @@ fn to_candidate(
     if LatestChange::of(key, store, now) != LatestChange::Write {
         return None;
     }
-    let version = timeline::key_versions(history, store, key, 1).pop()?;
-    if version.state != VersionState::Current || version.at_us != related.change.written_at_us {
+    let mut versions = timeline::key_versions(history, store, key, related.change.repeat_count + 1);
+    let is_in_effect = versions.first()?.state == VersionState::Current;
+    let version = versions.pop()?;
+    if !is_in_effect || version.at_us != related.change.written_at_us {
         return None;
     }
     let (evidence, relation) = match related.evidence {

@@ -139,6 +139,8 @@ pub(crate) fn recent_changes(
 /// The latest recorded change of a key, without its value.
 pub(crate) struct ChangeSummary<'a> {
     pub(crate) key: &'a Key,
+    /// Number of later writes that have repeated the value.
+    pub(crate) repeat_count: usize,
     /// The time on the writer's clock.
     pub(crate) written_at_us: u64,
     /// The time on this node's clock.
@@ -147,12 +149,25 @@ pub(crate) struct ChangeSummary<'a> {
 }
 
 /// Returns the latest change of each key whose arrival is recorded, in an arbitrary order.
-pub(crate) fn latest_changes(state: &HistoryState) -> impl Iterator<Item = ChangeSummary<'_>> {
-    state.table.lists().filter_map(|list| {
-        let version =
-            list.versions().iter().rfind(|version| version.is_listed() && !version.has_lost_conflict)?;
+pub(crate) fn latest_changes<'a>(
+    state: &'a HistoryState,
+    store: &Store,
+) -> impl Iterator<Item = ChangeSummary<'a>> {
+    state.table.lists().filter_map(move |list| {
+        let mut versions =
+            list.versions().iter().rev().filter(|version| version.is_listed() && !version.has_lost_conflict);
+        let mut version = versions.next()?;
+        let mut repeat_count = 0;
+        for earlier in versions {
+            if version.has_gap_before || earlier.value.as_ref() != store.register(&list.key) {
+                break;
+            }
+            version = earlier;
+            repeat_count += 1;
+        }
         Some(ChangeSummary {
             key: &list.key,
+            repeat_count,
             written_at_us: version.written_at_us,
             arrived_at_us: state.coverage.to_wall_us(version.arrival?.at)?,
             is_creation: version.is_creation,

@@ -1,4 +1,4 @@
-//! A visitor breaks and repairs the shop demo. The visitor's steps use only the page.
+//! A visitor breaks and repairs the shop demo.
 
 use super::page::{
     LIMIT, confirm, count, open_tab, put, set_in_page, wait_for_all_nodes, wait_for_count, wait_for_element,
@@ -76,6 +76,9 @@ async fn bad_value_is_named_and_undone(browser: &Browser) {
     let parts = ["shop is down", "pool_size must be", "shop consumes this key", "shop/config"];
     wait_for_text(browser, "live-open-incidents", &parts).await;
     check(browser, "demo-bad-value").await;
+    let command = wait_for_text(browser, "demo-command", &["rumormill set"]).await;
+    shell(&command);
+    wait_for_text(browser, "live-change", &["replaced"]).await;
     confirm(browser, "live-undo").await;
     wait_for_shops(browser, 5).await;
 }

@@ -86,6 +86,15 @@ fn consumed_key_precedes_a_later_change() {
 }
 
 #[test]
+fn repeated_write_does_not_hide_the_change() {
+    let mut cluster = shop();
+    for _ in 0..3 {
+        set(&mut cluster, CONFIG, "bad");
+        check(&mut cluster, SHOP, &["consumed app/config", "named shop/banner"]);
+    }
+}
+
+#[test]
 fn fix_is_no_candidate_for_a_later_failure() {
     let mut cluster = shop();
     set(&mut cluster, CONFIG, "bad");

@@ -22,7 +22,7 @@ impl Action {
             Self::Push => (
                 "push",
                 "Push a bad value",
-                "Every shop fails, and the incident names the change: click Roll back to undo it.",
+                "The bad value breaks every shop, until you click Roll back in the incident.",
             ),
             Self::RollOut => (
                 "roll-out",
@@ -48,7 +48,7 @@ impl Action {
         let target = if url.ends_with(DEFAULT_LISTEN) { String::new() } else { format!(" --url {url}") };
         let value = bad_config();
         let command = match self {
-            Self::Push => Some(format!("rumormill set {CONFIG_KEY} '{value}'{target}")),
+            Self::Push => Some(format!("rumormill set {CONFIG_KEY} '{value}' --value-json{target}")),
             Self::RollOut => {
                 Some(format!("rumormill rollout start {CONFIG_KEY} '{value}' --service {SERVICE}{target}"))
             }

@@ -58,7 +58,10 @@ impl Fleet {
     pub(super) async fn perform(&mut self, action: Action, node: &NodeHandle) -> anyhow::Result<()> {
         self.machines.retain(|_, machine| machine.is_running());
         match action {
-            Action::Push => push_bad_value(node).await,
+            Action::Push => {
+                node.set(CONFIG_KEY, bad_config()).await?;
+                Ok(())
+            }
             Action::RollOut => self.roll_out_bad_value(node).await,
             Action::Split => self.split(node).await,
             Action::Crash => {
@@ -150,12 +153,4 @@ impl Fleet {
         }
         Ok(())
     }
-}
-
-async fn push_bad_value(node: &NodeHandle) -> anyhow::Result<()> {
-    // After a second write of the same value, a rollback would restore the first.
-    if node.get(CONFIG_KEY).await? != Some(bad_config()) {
-        node.set(CONFIG_KEY, bad_config()).await?;
-    }
-    Ok(())
 }
