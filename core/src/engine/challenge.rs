@@ -12,6 +12,7 @@ use crate::membership::{Member, Status};
 use crate::state::State;
 use crate::transport::limiter::Purpose;
 use crate::wire::{Cause, MemberUpdate, Message};
+use core::cmp::Ordering;
 
 impl<S: State> Engine<S> {
     /// Responds with a suspicion if this node cannot accept a peer's report that a member is alive. If the rate limiter
@@ -37,7 +38,7 @@ impl<S: State> Engine<S> {
         if let Some(ours) = self.membership.list().member(&reported.id) {
             // The member has restarted, and none of its peers knew the last incarnation of its previous generation.
             let has_restarted_lower =
-                ours.generation < reported.generation && ours.incarnation > reported.incarnation;
+                ours.incarnation > reported.incarnation && self.has_restarted_since(ours, reported);
             let is_withheld = has_restarted_lower && self.membership.is_death_unconfirmed(&ours.id);
             return is_withheld.then_some(ours.incarnation);
         }
@@ -46,5 +47,15 @@ impl<S: State> Engine<S> {
         }
         let purged = self.membership.purged_incarnation(&reported.id)?;
         (purged >= reported.incarnation).then_some(purged)
+    }
+
+    fn has_restarted_since(&self, ours: &Member, reported: &Member) -> bool {
+        match reported.generation.cmp(&ours.generation) {
+            Ordering::Greater => true,
+            Ordering::Equal => false,
+            // A lower generation is normally outdated. If it is still reported when gossip has settled, the member has
+            // restarted after its clock was set back.
+            Ordering::Less => self.broadcast.throttle.is_member_list_stable(self.throttle_inputs(), self.now),
+        }
     }
 }

@@ -319,7 +319,10 @@ impl Store {
         source: ChangeSource,
     ) {
         let Some(recorder) = &self.recording.recorder else { return };
-        if source != ChangeSource::Local && self.unconfirmed.contains(dot) {
+        // A peer's copy of a stored write only confirms it, so the store was not missing it.
+        if source != ChangeSource::Local
+            && (self.unconfirmed.contains(dot) || self.entries.entry_key_of(dot).is_some())
+        {
             return;
         }
         let known = self.context.get(dot.writer);

@@ -65,10 +65,17 @@ impl Operator {
     pub(super) fn set_health(&mut self, node: usize) -> bool {
         let id = self.picker.pick(&INSTANCES);
         let health = self.draw_health();
+        // The instance stops listing this check once the request has made it the only one that matters.
+        let before = self.cluster.agent(node).registry().instance(id);
+        let has_worse_check = before.is_some_and(|instance| {
+            instance.checks.iter().any(|check| check.id == CHECK && check.health > health)
+        });
         let request = SetHealth { id: id.into(), health, reason: "reported".into() };
         self.change_registry(node, request, Durability::Memory, |registry| {
             let Some(instance) = registry.instance(id) else { return false };
-            instance.service.health == health || instance.checks.iter().any(|check| check.health > health)
+            instance.service.health == health
+                || has_worse_check
+                || instance.checks.iter().any(|check| check.health > health)
         })
     }
 

@@ -1,9 +1,10 @@
-//! Values with a TTL under wrong clocks.
+//! Restarts with values that have a TTL, and with wrong clocks.
 
 use crate::product::cluster::{Cluster, Options, Release, Stop};
-use crate::product::support::{key, text};
+use crate::product::support::{dry_run, key, node_id, text};
+use rumormill_agent::request::RollBackPrefix;
 use rumormill_agent::write::ValidatedChange;
-use rumormill_core::Duration;
+use rumormill_core::{Duration, Status};
 
 #[test]
 fn value_that_a_fast_clock_expired_returns_although_all_nodes_have_restarted() {
@@ -31,4 +32,41 @@ fn value_that_a_fast_clock_expired_returns_although_all_nodes_have_restarted() {
     for node in 0..2 {
         assert_eq!(cluster.store(node).register(&lease), None, "the value still expires on time");
     }
+}
+
+#[test]
+fn site_that_restarts_after_a_clock_correction_returns_on_the_other_site() {
+    let mut cluster = Cluster::new(3, &[], Options::default());
+    cluster.hosts[1].is_outbound_only = true;
+    cluster.hosts[2].is_outbound_only = true;
+    cluster.set_clock(2, 3_600_000_000);
+    cluster.start_first(3);
+    // After its restart, the hub does not know the generation of the fast clock.
+    cluster.stop(0, Stop::Shutdown);
+    cluster.run(Duration::from_secs(10));
+    cluster.stop(2, Stop::Shutdown);
+    cluster.set_clock(2, 0);
+    cluster.isolate(&[1]);
+    cluster.start(0, Release::Current);
+    cluster.start(2, Release::Current);
+    cluster.run(Duration::from_secs(1));
+    cluster.isolate(&[]);
+    cluster.run(Duration::from_secs(90));
+    assert_eq!(cluster.agent(1).engine().members().status(&node_id(2)), Some(Status::Alive));
+}
+
+#[test]
+fn confirmation_of_a_ttl_after_a_restart_does_not_prevent_a_rollback() {
+    let mut cluster = Cluster::new(2, &[], Options::default());
+    cluster.start_first(2);
+    let lease = ValidatedChange::Set(text("held"), Some(Duration::from_secs(600)));
+    cluster.change(0, &key("app/lease"), lease, None);
+    cluster.run(Duration::from_secs(10));
+    let request = dry_run("app/", cluster.wall_us(0));
+    cluster.run(Duration::from_secs(10));
+    cluster.stop(0, Stop::Shutdown);
+    cluster.start(0, Release::Current);
+    cluster.run(Duration::from_secs(5));
+    let response = cluster.request(0, RollBackPrefix { request }).expect("the node is running");
+    assert_eq!(response.map(|plan| plan.changes), Ok(Vec::new()));
 }
