@@ -3,11 +3,15 @@
 use super::node_handle::{NodeHandle, POLL_INTERVAL};
 use crate::runtime::disk::{CommitHandle, FlushError};
 use crate::runtime::driver::ExitReason;
+use crate::runtime::machine::StoreDriver;
+use crate::runtime::status::extended_status;
 use rumormill_agent::Stopped;
 use rumormill_agent::request::{AcceptDataLoss, Drain, Leave};
 use rumormill_agent::write::to_engine_duration;
+use rumormill_api::ExtendedStatus;
 use rumormill_core::engine::SyncState;
 use std::time::Duration;
+use tokio::sync::oneshot;
 use tokio::time::sleep;
 
 /// Default time limit for a graceful leave. It is half of the 10 s that service managers commonly allow for
@@ -141,6 +145,20 @@ impl NodeHandle {
     /// still replicated.
     pub async fn flush(&self) -> Result<(), FlushError> {
         self.disk()?.flush().await
+    }
+
+    /// Leaves, and returns the final status even if the program shuts the node down as soon as it has left.
+    pub(crate) async fn leave_and_report(&self) -> Result<ExtendedStatus, Stopped> {
+        let (sender, receiver) = oneshot::channel();
+        let report = Box::new(move |driver: &mut StoreDriver| {
+            let mut status = extended_status(driver);
+            status.extension.unreplicated_keys = Some(driver.engine().left_behind());
+            // The caller may have been cancelled.
+            let _ = sender.send(status);
+        });
+        self.call_driver(|driver| driver.calls_after_leave.push(report)).await?;
+        self.leave().await?;
+        receiver.await.map_err(|_| Stopped)
     }
 
     /// Resolves when a shutdown has been requested.

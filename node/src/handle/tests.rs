@@ -65,3 +65,15 @@ async fn exit_reason_distinguishes_shutdown_from_failure() {
     assert_eq!(failed.left().await, ExitReason::Failed);
     failed.shutdown().await;
 }
+
+#[tokio::test]
+async fn leave_reports_its_status_after_an_immediate_shutdown() {
+    let node = Node::builder().listen("127.0.0.1:0").start().await.unwrap();
+    let mut leave = std::pin::pin!(node.leave_and_report());
+    tokio::select! {
+        biased;
+        _ = node.left() => node.shutdown().await,
+        _ = &mut leave => panic!("the report preceded the leave"),
+    }
+    assert_eq!(leave.await.unwrap().base.status, rumormill_core::Status::Left);
+}

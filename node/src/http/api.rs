@@ -15,7 +15,6 @@ use super::{cluster, peers};
 use crate::handle::NodeHandle;
 use crate::read::ScopedReader;
 use crate::runtime::gate::SyncRequirement;
-use crate::runtime::status::extended_status;
 use crate::trust::{Claims, InvalidTokenId, TokenId};
 use axum::extract::State;
 use axum::http::StatusCode;
@@ -260,12 +259,5 @@ async fn join(
     (status = 200, description = "The node's status after it has left", body = StatusView),
 ))]
 async fn leave(State(node): State<NodeHandle>) -> Result<Json<ExtendedStatus>, Failure> {
-    node.leave().await?;
-    // The node may stop at any time now, so one call reads both values.
-    let status = node.call_driver(|driver| {
-        let mut status = extended_status(driver);
-        status.extension.unreplicated_keys = Some(driver.engine().left_behind());
-        status
-    });
-    Ok(Json(status.await?))
+    Ok(Json(node.leave_and_report().await?))
 }

@@ -178,6 +178,8 @@ pub(crate) struct Driver<M> {
     peer_clocks: PeerClocks,
     /// Set once the node is no longer a member of its cluster.
     pub(crate) exit_reason: watch::Sender<Option<ExitReason>>,
+    /// The calls that run as soon as the engine has stopped, before the driver can exit.
+    pub(crate) calls_after_leave: Vec<Call<M>>,
     /// The node's credentials, if the cluster has a key.
     pub(crate) proofs: Option<Arc<KeyProofs>>,
     stuck_timer_watchdog: Watchdog,
@@ -225,6 +227,7 @@ impl<M: Machine> Driver<M> {
             system_clock_ahead_us: 0,
             peer_clocks: PeerClocks::default(),
             exit_reason: watch::Sender::new(None),
+            calls_after_leave: Vec::new(),
             proofs: None,
             stuck_timer_watchdog: Watchdog::default(),
             log_throttle: LogThrottle::default(),
@@ -339,7 +342,7 @@ impl<M: Machine> Driver<M> {
 
     fn tick(&mut self) {
         let now = self.now();
-        // The machine has timers of its own, which say nothing about the engine's.
+        // The watchdog covers only the engine's timers, and another timer may have caused this timeout.
         let due = self.engine().due().filter(|(at, _)| *at <= now);
         if let Some(due) = self.stuck_timer_watchdog.on_timeout(due) {
             log::timer_stuck(self.engine().id(), due);
@@ -481,6 +484,11 @@ impl<M: Machine> Driver<M> {
                     self.record_exit_reason(&event);
                     self.machine.on_event(event, now);
                 }
+            }
+        }
+        if self.engine().is_stopped() {
+            for call in std::mem::take(&mut self.calls_after_leave) {
+                call(self);
             }
         }
     }
