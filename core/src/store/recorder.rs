@@ -319,10 +319,7 @@ impl Store {
         source: ChangeSource,
     ) {
         let Some(recorder) = &self.recording.recorder else { return };
-        // A peer's copy of a stored write only confirms it, so the store was not missing it.
-        if source != ChangeSource::Local
-            && (self.unconfirmed.contains(dot) || self.entries.entry_key_of(dot).is_some())
-        {
+        if source != ChangeSource::Local && self.is_confirmation(dot, place) {
             return;
         }
         let known = self.context.get(dot.writer);
@@ -335,6 +332,13 @@ impl Store {
             source,
             now_us: self.unix(self.now).as_micros(),
         });
+    }
+
+    /// Returns `true` if a peer's copy only confirms or ends a write that the store had.
+    fn is_confirmation(&self, dot: Dot, place: Option<&Place>) -> bool {
+        // A receipt without a place also represents the later writes that a batch has skipped.
+        let is_stored = place.is_some() && self.entries.entry_key_of(dot) == place;
+        is_stored || self.unconfirmed.contains(dot) || self.unconfirmed.was_just_removed(dot)
     }
 
     /// Reports the unseen writes of a rumor that is about to be applied.

@@ -143,6 +143,11 @@ impl UnconfirmedWrites {
         }
     }
 
+    /// Returns `true` if the current merge has removed a value whose expiry time was unconfirmed.
+    pub(super) fn was_just_removed(&self, dot: Dot) -> bool {
+        self.removed_while_unconfirmed.iter().rev().any(|removed| *removed == dot)
+    }
+
     fn contains_own_write(&self, dot: Dot) -> bool {
         dot.writer == self.own_writer_index
             && (self.first_own_sequence..=self.last_own_sequence).contains(&dot.sequence)

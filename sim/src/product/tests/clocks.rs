@@ -59,12 +59,20 @@ fn site_that_restarts_after_a_clock_correction_returns_on_the_other_site() {
 fn confirmation_of_a_ttl_after_a_restart_does_not_prevent_a_rollback() {
     let mut cluster = Cluster::new(2, &[], Options::default());
     cluster.start_first(2);
-    let lease = ValidatedChange::Set(text("held"), Some(Duration::from_secs(600)));
-    cluster.change(0, &key("app/lease"), lease, None);
+    // The first value expires while its node is stopped.
+    for (name, ttl_s) in [("app/short", 21), ("app/long", 600)] {
+        cluster.change(
+            0,
+            &key(name),
+            ValidatedChange::Set(text("held"), Some(Duration::from_secs(ttl_s))),
+            None,
+        );
+    }
     cluster.run(Duration::from_secs(10));
     let request = dry_run("app/", cluster.wall_us(0));
     cluster.run(Duration::from_secs(10));
     cluster.stop(0, Stop::Shutdown);
+    cluster.run(Duration::from_secs(2));
     cluster.start(0, Release::Current);
     cluster.run(Duration::from_secs(5));
     let response = cluster.request(0, RollBackPrefix { request }).expect("the node is running");
