@@ -28,6 +28,7 @@ mod diagnosis;
 mod recovery;
 mod agent;
 pub mod request;
+pub mod observe;
 #[cfg(any(test, feature = "imitation"))]
 mod imitation;
 

@@ -36,6 +36,21 @@ pub struct ChangeList {
     pub next_before_us: Option<u64>,
 }
 
+/// Response to `GET history/minutes`: the number of versions that the history has for each minute of the last hour.
+#[non_exhaustive]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct ChangeCounts {
+    /// `false` if the node records no history. `counts` is then empty.
+    pub enabled: bool,
+    /// The earliest time to which the node can roll back a prefix, in microseconds since the Unix epoch.
+    pub since_us: u64,
+    /// The start of the first minute, in microseconds since the Unix epoch.
+    pub start_us: u64,
+    /// One count for each minute, ending with the current one. Evicted and purged versions are not counted.
+    pub counts: Vec<u32>,
+}
+
 /// Response to `GET history/diagnosis`: the rollouts and changes that may explain the current failures of a service.
 #[non_exhaustive]
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]

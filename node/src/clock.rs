@@ -7,6 +7,7 @@
 
 use hyper::HeaderMap;
 use hyper::header::{HeaderName, HeaderValue};
+use rumormill_agent::observe::WRITER_RANDOM_BITS;
 use rumormill_core::{Generation, Instant};
 use std::collections::VecDeque;
 use std::hash::{BuildHasher, RandomState};
@@ -130,17 +131,9 @@ fn micros(span: Duration) -> u64 {
 /// Returns the node's initial writer number: its start time with random low bits. The start time alone is not
 /// unique, because two generations can start in the same millisecond.
 pub(crate) fn initial_writer_number(clock: &Clock) -> Generation {
-    let drawn = RandomState::new().hash_one(clock.start_unix_ms()) & ((1 << DRAWN_BITS) - 1);
-    Generation((clock.start_unix_ms() << DRAWN_BITS) | drawn)
+    let drawn = RandomState::new().hash_one(clock.start_unix_ms()) & ((1 << WRITER_RANDOM_BITS) - 1);
+    Generation((clock.start_unix_ms() << WRITER_RANDOM_BITS) | drawn)
 }
-
-/// Returns `true` if the writer number belongs to the generation `life`.
-pub(crate) fn is_of_generation(writer: Generation, life: Generation) -> bool {
-    writer.0 >> DRAWN_BITS == life.0
-}
-
-/// Number of random bits in a writer number. The remaining bits are the start time.
-const DRAWN_BITS: u32 = 15;
 
 #[cfg(test)]
 mod tests {

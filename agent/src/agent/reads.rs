@@ -9,7 +9,7 @@ use crate::history::{HistoryStats, timeline};
 use crate::rollouts::{RolloutCounts, RolloutError, view};
 use crate::services::ServiceRegistry;
 use crate::tokens::{Scope, TokenId};
-use rumormill_api::history::{ChangeList, Diagnosis, KeyHistory};
+use rumormill_api::history::{ChangeCounts, ChangeList, Diagnosis, KeyHistory};
 use rumormill_api::rollouts::{RolloutList, RolloutView};
 use rumormill_api::{ExtendedIncidentList, SyncView};
 use rumormill_core::engine::Readiness;
@@ -90,6 +90,12 @@ impl Agent {
         )
     }
 
+    /// Returns the number of versions in each minute of the last hour.
+    pub fn count_changes(&self, now: Instant) -> ChangeCounts {
+        let Some(state) = self.history_state(now) else { return ChangeCounts::default() };
+        timeline::count_changes(&state, self.engine.state().unix(now).as_micros())
+    }
+
     /// Returns the rollouts and changes that may explain the current failures of a service.
     pub fn diagnose(&mut self, service: &str, now: Instant) -> Diagnosis {
         let incidents = self.incidents().incidents;
@@ -120,8 +126,7 @@ impl Agent {
         let mut list = RolloutList::default();
         list.omitted = statuses.len().saturating_sub(LISTED_MAX) as u64;
         for status in statuses.iter().take(LISTED_MAX) {
-            let mut rollout = view::rollout(status, &self.engine, now);
-            rollout.value = None;
+            let rollout = view::rollout_without_value(status, &self.engine, now);
             list.rollouts.push(rollout);
         }
         list

@@ -44,7 +44,8 @@ impl<'a> Failures<'a> {
     }
 
     /// Removes the failures that an uncommitted rollout explains. Returns `true` if one of them is open.
-    pub(super) fn attribute_to_rollout(&mut self, status: &Status) -> bool {
+    /// `overwritten_at_us` is the time of the first recorded write after its start.
+    pub(super) fn attribute_to_rollout(&mut self, status: &Status, overwritten_at_us: Option<u64>) -> bool {
         if status.stage() == Stage::Committed {
             return false;
         }
@@ -56,6 +57,7 @@ impl<'a> Failures<'a> {
         if let Some(current) = status.current.filter(|current| current.stamp > status.plan.base.stamp) {
             ends_at_us = ends_at_us.min(current.stamp.0);
         }
+        ends_at_us = ends_at_us.min(overwritten_at_us.unwrap_or(u64::MAX));
         let period = status.plan.id.stamp.0..=ends_at_us;
         let failed_node = match &status.failure {
             Some(failure) if failure.cause != Cause::Deadline => failure.node.as_ref(),

@@ -44,10 +44,14 @@ pub(crate) fn diagnose(
     let mut diagnosis = Diagnosis::default();
     let mut failures = Failures::new(service, incidents);
     for status in planned_keys(store, "").iter().filter_map(|key| Status::read(store, key)) {
-        if service_name::is_same(&status.plan.service, service) && failures.attribute_to_rollout(&status) {
-            let mut rollout = view::rollout(&status, engine, now);
-            rollout.value = None;
-            diagnosis.rollouts.push(rollout);
+        let plan = &status.plan;
+        if !service_name::is_same(&plan.service, service) {
+            continue;
+        }
+        let overwritten_at_us =
+            history.and_then(|history| timeline::first_write_after(history, &plan.key, plan.id.stamp.0));
+        if failures.attribute_to_rollout(&status, overwritten_at_us) {
+            diagnosis.rollouts.push(view::rollout_without_value(&status, engine, now));
         }
     }
 

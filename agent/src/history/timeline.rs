@@ -2,7 +2,7 @@
 
 use super::state::HistoryState;
 use super::version::{Author, PriorRead, Version, VersionKind};
-use rumormill_api::history::{ChangeList, VersionView};
+use rumormill_api::history::{ChangeCounts, ChangeList, VersionView};
 use rumormill_core::Store;
 use rumormill_core::store::Key;
 use std::cmp::Reverse;
@@ -134,6 +134,31 @@ pub(crate) fn recent_changes(
     list.changes = changes;
     list.next_before_us = has_more.then_some(from_us);
     list
+}
+
+/// Returns the time of the first recorded version of `key` after `after_us`.
+pub(crate) fn first_write_after(state: &HistoryState, key: &Key, after_us: u64) -> Option<u64> {
+    let versions = state.table.get(key.as_str())?.versions().iter().filter(|version| version.is_listed());
+    versions.map(|version| version.written_at_us).filter(|at_us| *at_us > after_us).min()
+}
+
+/// Counts the versions of the hour that ends with the minute of `wall_us`.
+pub(crate) fn count_changes(state: &HistoryState, wall_us: u64) -> ChangeCounts {
+    const MINUTE_US: u64 = 60_000_000;
+    const MINUTES: u64 = 60;
+    let first_minute = (wall_us / MINUTE_US + 1).saturating_sub(MINUTES);
+    let mut response = ChangeCounts::default();
+    response.enabled = true;
+    response.since_us = state.coverage.recorded_since_us();
+    response.start_us = first_minute * MINUTE_US;
+    response.counts = vec![0; MINUTES as usize];
+    for version in state.table.lists().flat_map(|list| list.versions()).filter(|version| version.is_listed())
+    {
+        if let Some(index @ 0..MINUTES) = (version.written_at_us / MINUTE_US).checked_sub(first_minute) {
+            response.counts[index as usize] += 1;
+        }
+    }
+    response
 }
 
 /// The latest recorded change of a key, without its value.

@@ -12,7 +12,7 @@ const KEPT_MAX: usize = 24 * 60;
 
 /// The per-minute history of one node.
 #[derive(Debug)]
-pub(crate) struct MinuteStats {
+pub struct MinuteStats {
     current_minute_ends_at: Instant,
     /// The counters at the end of the previous minute.
     previous_counts: EngineCounters,
@@ -47,7 +47,7 @@ impl EngineCounters {
 }
 
 impl MinuteStats {
-    pub(crate) fn new(engine: &Engine<Store>, now: Instant) -> Self {
+    pub fn new(engine: &Engine<Store>, now: Instant) -> Self {
         Self {
             current_minute_ends_at: now + MINUTE,
             previous_counts: EngineCounters::of(engine),
@@ -56,13 +56,13 @@ impl MinuteStats {
     }
 
     /// Returns the end of the current minute.
-    pub(crate) fn deadline(&self) -> Instant {
+    pub fn deadline(&self) -> Instant {
         self.current_minute_ends_at
     }
 
     /// Records the current minute if it has ended. An interval that includes a system suspend is longer than
     /// a minute.
-    pub(crate) fn tick(&mut self, engine: &Engine<Store>, now: Instant) {
+    pub fn tick(&mut self, engine: &Engine<Store>, now: Instant) {
         if now < self.current_minute_ends_at {
             return;
         }
@@ -88,7 +88,7 @@ impl MinuteStats {
     }
 
     /// Returns the history, oldest first.
-    pub(crate) fn completed_minutes(&self) -> Vec<MinuteView> {
+    pub fn completed_minutes(&self) -> Vec<MinuteView> {
         self.completed.iter().copied().collect()
     }
 }

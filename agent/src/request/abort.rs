@@ -47,8 +47,7 @@ impl Request for AbortRollout {
 pub(super) fn describe(statuses: &[Status], agent: &Agent, now: Instant) -> Vec<RolloutView> {
     let mut views = Vec::new();
     for status in statuses {
-        let mut view = view::rollout(status, &agent.engine, now);
-        view.value = None;
+        let view = view::rollout_without_value(status, &agent.engine, now);
         views.push(view);
     }
     views

@@ -1,10 +1,11 @@
 //! Changes this node's membership, and removes other members.
 
 use super::session::{Request, Session, call};
+use crate::agent::Agent;
 use crate::error::{ForgetNodeError, Stopped};
 use crate::services::PublishError;
 use rumormill_core::engine::LEAVE_GRACE;
-use rumormill_core::{Duration, NodeId, Tags};
+use rumormill_core::{Duration, Instant, NodeId, Tags};
 use tracing::warn;
 
 /// Replaces this node's tags.
@@ -77,12 +78,14 @@ impl Request for AcceptDataLoss {
     type Error = Stopped;
 
     async fn run<S: Session>(self, session: S) -> Result<bool, Stopped> {
-        call(&session, |agent, now| {
-let was_incomplete = agent.engine.accept_data_loss(now);
-if was_incomplete {
-    warn!(target: "rumormill_node::handle", node = %agent.engine.id(), "an operator accepted the loss of the missing data");
-}
-was_incomplete
-}).await
+        call(&session, accept_data_loss).await
     }
+}
+
+fn accept_data_loss(agent: &mut Agent, now: Instant) -> bool {
+    let was_incomplete = agent.engine.accept_data_loss(now);
+    if was_incomplete {
+        warn!(target: "rumormill_node::handle", node = %agent.engine.id(), "an operator accepted the loss of the missing data");
+    }
+    was_incomplete
 }

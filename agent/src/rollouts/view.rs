@@ -47,6 +47,13 @@ pub(crate) fn rollout(status: &Status, engine: &Engine<Store>, now: Instant) -> 
     view
 }
 
+/// Describes a rollout for a list.
+pub(crate) fn rollout_without_value(status: &Status, engine: &Engine<Store>, now: Instant) -> RolloutView {
+    let mut view = rollout(status, engine, now);
+    view.value = None;
+    view
+}
+
 pub(super) fn state(status: &Status) -> RolloutState {
     match status.stage() {
         Stage::Live | Stage::AwaitingBase => RolloutState::Running,

@@ -1,11 +1,10 @@
 //! The actions that the dashboard offers, and their descriptions.
 
-use super::website::{CONFIG_KEY, SERVICE, bad_config};
-use rumormill_api::demo::ActionView;
-use rumormill_node::builder::DEFAULT_LISTEN;
+use super::shop::{CONFIG_KEY, SERVICE, bad_config};
+use super::views::ActionView;
 
 #[derive(Debug, Clone, Copy)]
-pub(super) enum Action {
+pub enum Action {
     Push,
     RollOut,
     Split,
@@ -14,20 +13,20 @@ pub(super) enum Action {
 }
 
 impl Action {
-    pub(super) const ALL: [Self; 5] = [Self::Push, Self::RollOut, Self::Split, Self::Crash, Self::Reset];
+    pub const ALL: [Self; 5] = [Self::Push, Self::RollOut, Self::Split, Self::Crash, Self::Reset];
 
-    /// Describes the action for the dashboard of the node at `url`.
-    pub(super) fn view(self, url: &str) -> ActionView {
+    /// Describes the action for the dashboard of a node. `url` is set unless commands reach that node by default.
+    pub fn view(self, url: Option<&str>) -> ActionView {
         let (id, label, hint) = match self {
             Self::Push => (
                 "push",
                 "Push a bad value",
-                "The bad value breaks every shop, until you click Roll back in the incident.",
+                "The bad value breaks every shop: click Roll back in the incident, and then roll it out instead.",
             ),
             Self::RollOut => (
                 "roll-out",
                 "Roll it out instead",
-                "The same value fails on one machine and is reverted, while the other four keep serving.",
+                "After a reset, the same value fails on one machine and is reverted, while the other four keep serving.",
             ),
             Self::Split => (
                 "split",
@@ -37,15 +36,15 @@ impl Action {
             Self::Crash => (
                 "crash",
                 "Crash four nodes",
-                "The last node marks the others as down, and still accepts your writes on the Key/Value tab.",
+                "The last node marks the others as down (slowly, after a recent split), and still accepts writes under Key/Value.",
             ),
             Self::Reset => (
                 "reset",
                 "Reset",
-                "All five machines run and are connected, with the good value and the writes that they missed.",
+                "All five machines run and are connected, with the good value and every write that survived on one of them.",
             ),
         };
-        let target = if url.ends_with(DEFAULT_LISTEN) { String::new() } else { format!(" --url {url}") };
+        let target = url.map(|url| format!(" --url {url}")).unwrap_or_default();
         let value = bad_config();
         let command = match self {
             Self::Push => Some(format!("rumormill set {CONFIG_KEY} '{value}' --value-json{target}")),

@@ -1,4 +1,4 @@
-//! The controls of the shop demo. This module and its routes are internal, and can change in any version.
+//! The responses from which the dashboard builds the controls of the demo.
 
 use serde::{Deserialize, Serialize};
 
@@ -10,9 +10,16 @@ pub const TAG: &str = "rumormill-demo";
 pub struct DemoView {
     /// The actions, in the order in which a visitor should try them.
     pub actions: Vec<ActionView>,
-    /// Base URL of this node's Consul-compatible API.
+    /// `None` if the node is simulated.
+    pub endpoints: Option<Endpoints>,
+}
+
+/// The additional ports of a native node.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Endpoints {
+    /// Base URL of the Consul-compatible API.
     pub consul_url: String,
-    /// Port of this node's DNS server on 127.0.0.1.
+    /// Port of the DNS server on 127.0.0.1.
     pub dns_port: u16,
 }
 

@@ -4,6 +4,7 @@ use super::node_handle::{NodeHandle, POLL_INTERVAL};
 use crate::client::Client;
 use crate::net::address::{InvalidAddress, OutOfReach, check_reachable_from_seeds, join_address};
 use crate::runtime::discovery;
+use rumormill_agent::observe::member_address;
 use rumormill_agent::request::Forget;
 use rumormill_agent::{ForgetNodeError, Stopped, convert};
 use rumormill_api::{MemberView, Role};
@@ -95,13 +96,10 @@ impl NodeHandle {
     /// the gossip socket.
     pub(crate) async fn member_client(&self, at: &NodeId, role: Role) -> Result<Client, String> {
         let id = at.clone();
-        let known = self.call_driver(move |driver| {
-            let member = driver.engine().members().member(&id);
-            (member.map(|member| member.address.clone()), driver.proofs.clone())
-        });
+        let known =
+            self.call_driver(move |driver| (member_address(driver.engine(), &id), driver.proofs.clone()));
         let (address, proofs) = known.await.map_err(|error| error.to_string())?;
-        let address = address.ok_or_else(|| format!("{at} is not a member known to {}", self.id()))?;
-        let address = address.ok_or_else(|| format!("{at} has no address, so it cannot be queried"))?;
+        let address = address.map_err(|error| error.to_string())?;
         let client = Client::of_member(address.as_str()).map_err(|error| error.to_string())?;
         Ok(client.meant_for(at).with_proofs(proofs, role))
     }

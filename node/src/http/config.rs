@@ -11,6 +11,7 @@ use crate::suggest::suggest;
 use axum::Json;
 use axum::extract::State;
 use axum::http::StatusCode;
+use rumormill_agent::observe::{patch_tuning, tuning_to_json};
 use rumormill_api::Role;
 use rumormill_core::config::UnknownWord;
 use rumormill_core::{Mode, Strategy, Tuning};
@@ -51,9 +52,7 @@ pub(super) async fn current_settings(node: &NodeHandle) -> Result<Map<String, Va
 
 /// Encodes the tuning as a JSON object, with the log filter if that is adjustable.
 fn settings_to_json(tuning: Tuning, log: Option<String>) -> Map<String, Value> {
-    let Ok(Value::Object(mut fields)) = serde_json::to_value(tuning) else {
-        unreachable!("a tuning encodes to a JSON object");
-    };
+    let mut fields = tuning_to_json(tuning);
     fields.extend(log.map(|log| (LOG.to_owned(), log.into())));
     fields
 }
@@ -134,9 +133,7 @@ fn invalid_setting_error(detail: String) -> Failure {
 
 /// Returns `tuning` with `changes` applied. The caller has validated each field.
 fn apply_patch(tuning: Tuning, changes: Map<String, Value>) -> Result<Tuning, Failure> {
-    let mut fields = settings_to_json(tuning, None);
-    fields.extend(changes);
-    serde_json::from_value(Value::Object(fields)).map_err(|error| invalid_setting_error(error.to_string()))
+    patch_tuning(tuning, changes).map_err(|error| invalid_setting_error(error.to_string()))
 }
 
 /// A placeholder in the OpenAPI document for the schema that [`tuning_schema`] generates.

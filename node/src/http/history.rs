@@ -14,7 +14,8 @@ use axum::extract::State;
 use axum::http::StatusCode;
 use rumormill_api::Role;
 use rumormill_api::history::{
-    ChangeList, Diagnosis, KeyHistory, KeyRollback, PrefixPurgeView, PrefixRollback, PurgeView, RollbackView,
+    ChangeCounts, ChangeList, Diagnosis, KeyHistory, KeyRollback, PrefixPurgeView, PrefixRollback, PurgeView,
+    RollbackView,
 };
 use rumormill_core::Service;
 use serde::Deserialize;
@@ -34,6 +35,7 @@ pub(super) fn routes() -> Routes {
         .api_route(endpoint!(purge_history), policy)
         .api_route(endpoint!(recent_changes), policy)
         .api_route(endpoint!(purge_prefix), policy)
+        .api_route(endpoint!(count_changes), policy)
         .api_route(endpoint!(diagnose), policy)
         .api_route(endpoint!(rollback_key), policy)
         .api_route(endpoint!(rollback_prefix), policy)
@@ -185,6 +187,14 @@ async fn recent_changes(
     QueryString(ChangesQuery { prefix, before_us, limit }): QueryString<ChangesQuery>,
 ) -> Result<Json<ChangeList>, Failure> {
     Ok(Json(node.recent_changes(&prefix, before_us, validate_limit(limit)?).await?))
+}
+
+/// Counts the versions of all registers in each minute of the last hour.
+#[utoipa::path(get, path = "/history/minutes", tag = "store", responses(
+    (status = 200, description = "The counts, oldest first", body = ChangeCounts),
+))]
+async fn count_changes(State(node): State<NodeHandle>) -> Result<Json<ChangeCounts>, Failure> {
+    Ok(Json(node.call_agent(|agent, now| agent.count_changes(now)).await?))
 }
 
 /// Lists the rollouts and changes that may explain the current failures of a service.

@@ -62,6 +62,8 @@ pub use demo::{DemoControls, DemoRequest};
 pub use keys::PAGE_MAX;
 pub use observe::{OBSERVERS_MAX, REQUEST_BYTES_MAX};
 pub use origin::{HostName, InvalidOrigin, Origin};
+#[doc(hidden)]
+pub use page::export_dashboard;
 pub use room::Room;
 
 pub(crate) use access::AccessRules;

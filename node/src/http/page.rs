@@ -130,6 +130,28 @@ impl DashboardFiles {
     }
 }
 
+/// Writes the embedded files, and their Brotli copies, to a new or empty directory. This function is internal, and can change
+/// in any version.
+#[doc(hidden)]
+pub fn export_dashboard(directory: &Path) -> io::Result<()> {
+    if BUILT_IN.is_empty() {
+        return Err(io::Error::other("this binary was built without the feature 'dashboard'"));
+    }
+    fs::create_dir_all(directory)?;
+    if fs::read_dir(directory)?.next().is_some() {
+        return Err(io::Error::other("the directory is not empty; choose a new one"));
+    }
+    for (name, content) in BUILT_IN {
+        fs::write(directory.join(name), content)?;
+        if let Some(plain_name) = name.strip_suffix(".br") {
+            let plain =
+                DashboardFiles::BuiltIn.read_uncompressed(plain_name).ok_or(io::ErrorKind::InvalidData)?;
+            fs::write(directory.join(plain_name), plain)?;
+        }
+    }
+    Ok(())
+}
+
 /// Adds headers that forbid framing and MIME sniffing.
 pub(super) fn add_security_headers(headers: &mut HeaderMap) {
     headers.insert(header::CONTENT_SECURITY_POLICY, HeaderValue::from_static("frame-ancestors 'none'"));

@@ -5,13 +5,12 @@
 use super::policy::{RoutePolicy, ScopeRule};
 use super::problem::{Failure, QueryString};
 use super::routes::{Routes, endpoint};
-use crate::client::query_value;
 use crate::read::{ReadInterrupted, ScopedReader};
 use crate::runtime::gate::SyncRequirement;
 use axum::Json;
+use rumormill_agent::observe::{self, FactFilter};
 use rumormill_api::{FactList, Role};
-use rumormill_core::store::{Fact, FactRecord};
-use rumormill_core::{Instant, Store, TraceRecord};
+use rumormill_core::TraceRecord;
 use serde::Deserialize;
 use utoipa::IntoParams;
 
@@ -53,48 +52,16 @@ async fn trace(
 }
 
 /// The query parameters of the route for facts.
-#[derive(Debug, Default, Deserialize, IntoParams)]
+#[derive(Debug, Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
-pub(super) struct FactQuery {
+struct FactQuery {
     /// Return only facts after this time, in microseconds on the node's clock.
-    pub(super) after_us: Option<u64>,
+    after_us: Option<u64>,
     /// Return only facts about writes of this writer, given as `NODE@GENERATION`.
-    pub(super) writer: Option<String>,
+    writer: Option<String>,
     /// Return only facts about writes with this sequence number.
-    pub(super) sequence: Option<u32>,
-}
-
-impl FactQuery {
-    /// Returns the query string that sends this query to a peer.
-    pub(super) fn to_query_string(&self) -> String {
-        let mut parameters = Vec::new();
-        if let Some(after_us) = self.after_us {
-            parameters.push(format!("after_us={after_us}"));
-        }
-        if let Some(writer) = &self.writer {
-            parameters.push(format!("writer={}", query_value(writer)));
-        }
-        if let Some(sequence) = self.sequence {
-            parameters.push(format!("sequence={sequence}"));
-        }
-        parameters.join("&")
-    }
-
-    fn matches(&self, record: &FactRecord) -> bool {
-        let writes = match &record.fact {
-            Fact::Applied { writer, first, last, .. } => Some((writer, *first..=*last)),
-            Fact::Changed { write: Some((writer, sequence)), .. } => Some((writer, *sequence..=*sequence)),
-            _ => None,
-        };
-        let writes = writes.as_ref();
-        self.after_us.is_none_or(|after_us| record.at.as_micros() > after_us)
-            && self.sequence.is_none_or(|wanted| writes.is_some_and(|(_, range)| range.contains(&wanted)))
-            && self
-                .writer
-                .as_ref()
-                .is_none_or(|wanted| writes.is_some_and(|(writer, _)| writer.to_string() == *wanted))
-    }
+    sequence: Option<u32>,
 }
 
 /// Returns which writes the node has recently applied, and why each key changed.
@@ -105,22 +72,17 @@ impl FactQuery {
 ))]
 async fn facts(
     reader: ScopedReader,
-    QueryString(query): QueryString<FactQuery>,
+    QueryString(FactQuery { after_us, writer, sequence }): QueryString<FactQuery>,
 ) -> Result<Json<FactList>, Failure> {
-    Ok(Json(matching_facts(&reader, query).await?))
+    Ok(Json(matching_facts(&reader, FactFilter { after_us, writer, sequence }).await?))
 }
 
 /// Returns the node's retained facts that match a query.
 pub(super) async fn matching_facts(
     reader: &ScopedReader,
-    query: FactQuery,
+    filter: FactFilter,
 ) -> Result<FactList, ReadInterrupted> {
-    reader
-        .read_redacted(move |driver| {
-            let store = driver.engine().state();
-            to_fact_list(store, store.facts_after(0).filter(|record| query.matches(record)))
-        })
-        .await
+    reader.read_redacted(move |driver| filter.select(driver.engine().state())).await
 }
 
 /// Returns the facts that follow the first `count` facts, and the new count.
@@ -130,12 +92,8 @@ pub(super) async fn facts_after(
 ) -> Result<(FactList, u64), ReadInterrupted> {
     let read = reader.node().call_agent(move |agent, _| {
         let store = agent.engine().state();
-        (to_fact_list(store, store.facts_after(count)), store.fact_count())
+        (observe::facts_after(store, count), store.fact_count())
     });
     let (facts, count) = read.await?;
     Ok((reader.redact(facts)?, count))
-}
-
-fn to_fact_list<'a>(store: &Store, records: impl Iterator<Item = &'a FactRecord>) -> FactList {
-    FactList::new(records.cloned().collect(), store.facts_evicted_at().map(Instant::as_micros))
 }

@@ -2,7 +2,5 @@
 
 pub(crate) mod floods;
 pub(crate) mod log;
-pub(crate) mod minutes;
 pub(crate) mod timings;
-pub(crate) mod trace;
 pub(crate) mod subscription;

@@ -4,14 +4,13 @@
 //! and dropped trace records are counted. This module affects the engine only by enabling tracing and sending
 //! status requests while the node is observed.
 
-use crate::observability::minutes::MinuteStats;
 use crate::observability::subscription::{
     KeyChange, PendingChanges, SubscriberKind, Subscription, Subscriptions, Topic, has_any_prefix,
 };
 use crate::observability::timings::LatencyHistograms;
-use crate::observability::trace::TraceBuffer;
 use rumormill_agent::convert;
 use rumormill_agent::convert::KeyEvent;
+use rumormill_agent::observe::{FACTS_MAX, MinuteStats, SURVEY_INTERVAL, SURVEYED, TraceBuffer};
 use rumormill_api::Catalog;
 use rumormill_core::engine::Notice;
 use rumormill_core::{Duration, Engine, Event, Instant, NodeId, Store, TraceEvent, TraceRecord, rollout};
@@ -21,7 +20,7 @@ use std::mem;
 use std::sync::Arc;
 use tokio::sync::{broadcast, watch};
 
-pub use crate::observability::trace::RECENT_MAX;
+pub use rumormill_agent::observe::RECENT_MAX;
 
 /// Maximum number of trace records queued for one observer. Beyond that, the oldest are dropped.
 pub const OBSERVED_MAX: usize = 4_096;
@@ -30,18 +29,9 @@ pub const OBSERVED_MAX: usize = 4_096;
 /// the full state. On a busy node this covers a few seconds, and it takes about 250 KB.
 pub const CHANGES_MAX: usize = 4_096;
 
-/// Number of facts that the store retains. A write causes about two, and each takes about 100 bytes.
-const FACTS_MAX: usize = 4_096;
-
-/// Interval between status requests to other members while the node is observed.
-const SURVEY_INTERVAL: Duration = Duration::from_secs(1);
-
 /// How long messages are traced after a request for the recent trace, so that a client that polls it sees
 /// them too. Several polling intervals.
 const TRACE_REQUEST_SPAN: Duration = Duration::from_secs(10);
-
-/// Number of members that receive a status request in each interval.
-const SURVEYED: u32 = 16;
 
 /// The point at which a key watch starts.
 #[derive(Debug, Clone)]

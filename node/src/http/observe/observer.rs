@@ -17,8 +17,9 @@ use crate::runtime::status::status;
 use bytes::Bytes;
 use futures_util::{FutureExt, SinkExt, StreamExt};
 use rumormill_agent::convert;
+use rumormill_agent::observe::FactMessage;
 use rumormill_api::exact::{EntryView, ServerMessage};
-use rumormill_api::{FactList, Gone, MemberView, StatusView};
+use rumormill_api::{Gone, MemberView, StatusView};
 use rumormill_core::{Address, CloseCode, NodeId, TraceRecord};
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
@@ -325,20 +326,13 @@ impl Observer {
         self.send_message(&ServerMessage::Trace { records, dropped }).await
     }
 
-    /// Sends the new facts in a `trace` message without records, because released observers reject unknown
-    /// messages but ignore unknown fields.
     pub(super) async fn send_facts(&mut self) -> Result<(), CloseReason> {
-        #[derive(Serialize)]
-        #[serde(rename_all = "kebab-case")]
-        enum FactMessage {
-            Trace { facts: FactList, records: [(); 0], dropped: u64 },
-        }
         let (facts, count) = trace::facts_after(&self.reader, self.sent_fact_count).await?;
         self.sent_fact_count = count;
         if facts.records.is_empty() {
             return Ok(());
         }
-        self.send(encode(&FactMessage::Trace { facts, records: [], dropped: 0 })).await
+        self.send(encode(&FactMessage::new(facts))).await
     }
 
     pub(super) async fn send_message(&mut self, notice: &ServerMessage) -> Result<(), CloseReason> {

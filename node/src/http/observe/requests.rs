@@ -6,8 +6,8 @@ use crate::handle::NodeHandle;
 use crate::http::keys::entry_of_kind;
 use crate::http::peers;
 use crate::read::ScopedReader;
-use crate::write::{ChangeError, Condition};
-use rumormill_agent::write::{ValidatedChange, to_store_value};
+use crate::write::Condition;
+use rumormill_agent::observe::validate_write;
 use rumormill_api::exact::{Command, Reply, ServerMessage, TimedRequest};
 use rumormill_api::{ArrivalRequest, Role};
 use std::time::Duration;
@@ -134,7 +134,7 @@ async fn execute_write(
     let key = command.key();
     let kind = command.kind();
     let written =
-        async { node.change_client_key(key, validate_command(&command, ttl)?, Condition::Always).await };
+        async { node.change_client_key(key, validate_write(&command, ttl)?, Condition::Always).await };
     let changed = match written.await {
         Ok((changed, _)) => changed,
         Err(why) => return Reply::Refused(why.to_string()),
@@ -144,18 +144,4 @@ async fn execute_write(
         None => None,
     };
     entry.map_or(Reply::Gone { changed }, Reply::Done)
-}
-
-fn validate_command(command: &Command, ttl: Option<Duration>) -> Result<ValidatedChange, ChangeError> {
-    Ok(match command {
-        Command::Set { value, .. } => ValidatedChange::set(to_store_value(value)?, ttl)?,
-        Command::Put { value, .. } => ValidatedChange::Put(to_store_value(value)?),
-        Command::Add { element, .. } => ValidatedChange::Add(to_store_value(element)?),
-        Command::Remove { element, .. } => ValidatedChange::Remove(to_store_value(element)?),
-        Command::Delete { .. } => ValidatedChange::Delete,
-        Command::Increment { by, .. } => ValidatedChange::Increment(*by),
-        Command::Query { .. } | Command::Configure { .. } => {
-            unreachable!("the caller handles these commands")
-        }
-    })
 }

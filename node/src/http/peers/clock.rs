@@ -2,6 +2,7 @@
 
 use crate::client::Client;
 use crate::handle::NodeHandle;
+use rumormill_agent::observe::ClockOffsetEstimate;
 use rumormill_api::StatusView;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -11,23 +12,6 @@ const CLOCK_READINGS: usize = 3;
 
 /// Maximum plausible clock offset (100 years). A larger one would give meaningless results or overflow.
 const APART_MAX_US: u64 = 100 * 366 * 24 * 3_600 * 1_000_000;
-
-/// The estimated offset of a member's clock from this node's, and its error bound.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct ClockOffsetEstimate {
-    pub(super) peer_ahead_us: Option<i64>,
-    pub(super) error_bound_us: u64,
-}
-
-impl ClockOffsetEstimate {
-    /// Converts a time on this node's clock to the earliest possible time on the member's clock, so that
-    /// clock error cannot hide an event.
-    pub(super) fn earliest_peer_time_us(self, at_us: u64) -> u64 {
-        at_us
-            .saturating_add_signed(self.peer_ahead_us.unwrap_or_default())
-            .saturating_sub(self.error_bound_us)
-    }
-}
 
 /// A clock sample, taken at some point between a request and its response.
 #[derive(Debug, Clone, Copy)]

@@ -3,14 +3,14 @@
 //! A member receives the observer's role but not its scope, which a node before 0.2.0 would ignore. Each response that can
 //! describe keys therefore passes through the observer's reader.
 
-use super::clock::{self, ClockOffsetEstimate};
+use super::clock;
 use crate::client::{Client, query_value};
-use crate::clock::is_of_generation;
 use crate::handle::{NodeHandle, Stopped};
 use crate::http::config;
-use crate::http::trace::{self, FactQuery};
+use crate::http::trace;
 use crate::read::{ReadInterrupted, ScopedReader};
 use hyper::{Method, StatusCode};
+use rumormill_agent::observe::{ClockOffsetEstimate, FactFilter, QueryError, QuerySource, seen_sequence};
 use rumormill_api::{
     ExtendedIncidentList, ExtendedStatus, FactList, InstanceList, MemberList, MemberView, MinuteList, Role,
     SeenView, exact,
@@ -25,15 +25,10 @@ use tokio::time::timeout;
 /// Time limit for a member's response. It is short because an observer is waiting.
 const QUERY_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// The reason that a query failed, as the observer receives it.
-#[derive(Debug, thiserror::Error)]
-pub(super) enum QueryError {
-    #[error(transparent)]
-    Stopped(#[from] Stopped),
-    #[error(transparent)]
-    Interrupted(#[from] ReadInterrupted),
-    #[error("{0}")]
-    Other(String),
+impl From<ReadInterrupted> for QueryError {
+    fn from(error: ReadInterrupted) -> Self {
+        Self(error.to_string())
+    }
 }
 
 /// The member that an observer queries.
@@ -63,86 +58,8 @@ impl<'a> QueriedMember<'a> {
         if id == reader.node().id() {
             return Ok(Self { reader, peer: None });
         }
-        let client = reader.node().member_client(id, role).await.map_err(QueryError::Other)?;
+        let client = reader.node().member_client(id, role).await.map_err(QueryError)?;
         Ok(Self { reader, peer: Some(Peer { id, client }) })
-    }
-
-    pub(super) fn is_local(&self) -> bool {
-        self.peer.is_none()
-    }
-
-    pub(super) async fn status(&self) -> Result<ExtendedStatus, QueryError> {
-        let Some(peer) = &self.peer else { return Ok(self.reader.status().await?) };
-        let status = peer.get("status").await?;
-        Ok(self.reader.redact(status)?)
-    }
-
-    pub(super) async fn minute_stats(&self) -> Result<MinuteList, QueryError> {
-        let Some(peer) = &self.peer else { return Ok(self.reader.minute_stats().await?) };
-        let minutes = peer.get("minutes").await?;
-        Ok(self.reader.redact(minutes)?)
-    }
-
-    /// Returns the trace after a time on the member's clock. The result can also contain earlier records.
-    pub(super) async fn trace(&self, after_us: Option<u64>) -> Result<Vec<TraceRecord>, QueryError> {
-        let Some(peer) = &self.peer else { return Ok(self.reader.trace().await?) };
-        let records = match after_us {
-            Some(after_us) => peer.get(&format!("trace?after_us={after_us}")).await?,
-            None => peer.get("trace").await?,
-        };
-        Ok(self.reader.redact(records)?)
-    }
-
-    /// Returns the matching facts, or `None` if the member's version does not record facts.
-    pub(super) async fn replication_facts(&self, query: FactQuery) -> Result<Option<FactList>, QueryError> {
-        let Some(peer) = &self.peer else {
-            return Ok(Some(trace::matching_facts(self.reader, query).await?));
-        };
-        let request = async {
-            match peer.client.get(&format!("trace/facts?{}", query.to_query_string())).await {
-                Err(error) if error.status() == Some(StatusCode::NOT_FOUND) => Ok(None),
-                facts => facts.map(Some),
-            }
-        };
-        let Some(facts) = with_query_timeout(peer.id, request).await? else { return Ok(None) };
-        Ok(Some(self.reader.redact(facts)?))
-    }
-
-    pub(super) async fn entries(&self, key: &Key) -> Result<Vec<exact::EntryView>, QueryError> {
-        let Some(peer) = &self.peer else { return Ok(self.reader.entries(key).await?) };
-        // Keys are sorted, so an exact match comes first.
-        let path = format!("keys?prefix={}&limit=1", query_value(key.as_str()));
-        let mut list: exact::KeyList = peer.get(&path).await?;
-        list.keys.retain(|entry| entry.key == key.as_str());
-        Ok(self.reader.redact(list.keys)?)
-    }
-
-    pub(super) async fn members(&self) -> Result<Vec<MemberView>, QueryError> {
-        let Some(peer) = &self.peer else { return Ok(self.reader.node().members().await?) };
-        let list: MemberList = peer.get("members").await?;
-        Ok(list.members)
-    }
-
-    pub(super) async fn services(&self) -> Result<InstanceList, QueryError> {
-        match &self.peer {
-            Some(peer) => peer.get("services").await,
-            None => Ok(InstanceList::new(self.reader.node().catalog().await?.instances.clone())),
-        }
-    }
-
-    pub(super) async fn incidents(&self) -> Result<ExtendedIncidentList, QueryError> {
-        match &self.peer {
-            Some(peer) => peer.get("incidents").await,
-            None => Ok(self.reader.node().call_agent(|agent, _| agent.incidents()).await?),
-        }
-    }
-
-    pub(super) async fn config(&self) -> Result<Map<String, Value>, QueryError> {
-        if let Some(peer) = &self.peer {
-            return peer.get("config").await;
-        }
-        let settings = config::current_settings(self.reader.node()).await;
-        settings.map_err(|failure| QueryError::Other(failure.detail()))
     }
 
     /// Changes the member's settings, and returns the result.
@@ -155,13 +72,90 @@ impl<'a> QueriedMember<'a> {
                 .await;
         }
         let settings = config::configure(self.reader.node(), changes).await;
-        settings.map_err(|failure| QueryError::Other(failure.detail()))
+        settings.map_err(|failure| QueryError(failure.detail()))
+    }
+}
+
+impl QuerySource for QueriedMember<'_> {
+    fn is_local(&self) -> bool {
+        self.peer.is_none()
     }
 
-    pub(super) async fn seen_sequence(
+    async fn status(&self) -> Result<ExtendedStatus, QueryError> {
+        let Some(peer) = &self.peer else { return Ok(self.reader.status().await?) };
+        let status = peer.get("status").await?;
+        Ok(self.reader.redact(status)?)
+    }
+
+    async fn minute_stats(&self) -> Result<MinuteList, QueryError> {
+        let Some(peer) = &self.peer else { return Ok(self.reader.minute_stats().await?) };
+        let minutes = peer.get("minutes").await?;
+        Ok(self.reader.redact(minutes)?)
+    }
+
+    async fn trace(&self, after_us: Option<u64>) -> Result<Vec<TraceRecord>, QueryError> {
+        let Some(peer) = &self.peer else { return Ok(self.reader.trace().await?) };
+        let records = match after_us {
+            Some(after_us) => peer.get(&format!("trace?after_us={after_us}")).await?,
+            None => peer.get("trace").await?,
+        };
+        Ok(self.reader.redact(records)?)
+    }
+
+    async fn replication_facts(&self, filter: FactFilter) -> Result<Option<FactList>, QueryError> {
+        let Some(peer) = &self.peer else {
+            return Ok(Some(trace::matching_facts(self.reader, filter).await?));
+        };
+        let request = async {
+            match peer.client.get(&format!("trace/facts?{}", to_query_string(&filter))).await {
+                Err(error) if error.status() == Some(StatusCode::NOT_FOUND) => Ok(None),
+                facts => facts.map(Some),
+            }
+        };
+        let Some(facts) = with_query_timeout(peer.id, request).await? else { return Ok(None) };
+        Ok(Some(self.reader.redact(facts)?))
+    }
+
+    async fn entries(&self, key: &Key) -> Result<Vec<exact::EntryView>, QueryError> {
+        let Some(peer) = &self.peer else { return Ok(self.reader.entries(key).await?) };
+        // Keys are sorted, so an exact match comes first.
+        let path = format!("keys?prefix={}&limit=1", query_value(key.as_str()));
+        let mut list: exact::KeyList = peer.get(&path).await?;
+        list.keys.retain(|entry| entry.key == key.as_str());
+        Ok(self.reader.redact(list.keys)?)
+    }
+
+    async fn members(&self) -> Result<Vec<MemberView>, QueryError> {
+        let Some(peer) = &self.peer else { return Ok(self.reader.node().members().await?) };
+        let list: MemberList = peer.get("members").await?;
+        Ok(list.members)
+    }
+
+    async fn services(&self) -> Result<InstanceList, QueryError> {
+        match &self.peer {
+            Some(peer) => peer.get("services").await,
+            None => Ok(InstanceList::new(self.reader.node().catalog().await?.instances.clone())),
+        }
+    }
+
+    async fn incidents(&self) -> Result<ExtendedIncidentList, QueryError> {
+        match &self.peer {
+            Some(peer) => peer.get("incidents").await,
+            None => Ok(self.reader.node().call_agent(|agent, _| agent.incidents()).await?),
+        }
+    }
+
+    async fn config(&self) -> Result<Map<String, Value>, QueryError> {
+        if let Some(peer) = &self.peer {
+            return peer.get("config").await;
+        }
+        let settings = config::current_settings(self.reader.node()).await;
+        settings.map_err(|failure| QueryError(failure.detail()))
+    }
+
+    async fn seen_sequence(
         &self,
-        writer: NodeId,
-        generation: Generation,
+        Writer { node: writer, generation }: Writer,
     ) -> Result<SeenView, QueryError> {
         match &self.peer {
             Some(peer) => peer.get(&format!("seen/{writer}/{}", generation.0)).await,
@@ -169,23 +163,17 @@ impl<'a> QueriedMember<'a> {
         }
     }
 
-    pub(super) fn zone_tag(&self) -> Result<&str, QueryError> {
-        match &self.peer {
-            Some(_) => {
-                Err(QueryError::Other("the zone tag is available only from the observed node".to_owned()))
-            }
-            None => Ok(self.reader.node().zone_tag()),
-        }
+    fn zone_tag(&self) -> &str {
+        self.reader.node().zone_tag()
     }
 
-    /// Returns the offset of the member's clock from this node's.
-    pub(super) async fn clock_offset(&self) -> Result<ClockOffsetEstimate, QueryError> {
+    async fn clock_offset(&self) -> Result<ClockOffsetEstimate, QueryError> {
         match &self.peer {
             Some(peer) => {
                 with_query_timeout(peer.id, clock::estimate_clock_offset(self.reader.node(), &peer.client))
                     .await
             }
-            None => Ok(ClockOffsetEstimate { peer_ahead_us: Some(0), error_bound_us: 0 }),
+            None => Ok(ClockOffsetEstimate::SAME_CLOCK),
         }
     }
 }
@@ -197,14 +185,7 @@ pub(crate) async fn local_seen_sequence(
     run: Generation,
 ) -> Result<SeenView, Stopped> {
     let requested = Writer { node: writer, generation: run };
-    node.call_agent(move |agent, _| {
-        let store = agent.engine().state();
-        let in_generation = store
-            .writers_of(&requested.node)
-            .find(|writer| is_of_generation(writer.generation, requested.generation));
-        SeenView { writes: store.seen_up_to(in_generation.unwrap_or(&requested)) }
-    })
-    .await
+    node.call_agent(move |agent, _| seen_sequence(agent.engine().state(), &requested)).await
 }
 
 async fn with_query_timeout<T, E: ToString>(
@@ -212,7 +193,22 @@ async fn with_query_timeout<T, E: ToString>(
     request: impl Future<Output = Result<T, E>>,
 ) -> Result<T, QueryError> {
     let Ok(response) = timeout(QUERY_TIMEOUT, request).await else {
-        return Err(QueryError::Other(format!("{at} did not respond within {} s", QUERY_TIMEOUT.as_secs())));
+        return Err(QueryError(format!("{at} did not respond within {} s", QUERY_TIMEOUT.as_secs())));
     };
-    response.map_err(|error| QueryError::Other(error.to_string()))
+    response.map_err(|error| QueryError(error.to_string()))
+}
+
+/// Returns the query string that sends a filter to a peer.
+fn to_query_string(filter: &FactFilter) -> String {
+    let mut parameters = Vec::new();
+    if let Some(after_us) = filter.after_us {
+        parameters.push(format!("after_us={after_us}"));
+    }
+    if let Some(writer) = &filter.writer {
+        parameters.push(format!("writer={}", query_value(writer)));
+    }
+    if let Some(sequence) = filter.sequence {
+        parameters.push(format!("sequence={sequence}"));
+    }
+    parameters.join("&")
 }

@@ -62,7 +62,13 @@ fn required_role(method: &str, path: &str) -> Option<Role> {
         | ("DELETE", "/api/v1/members/secret")
         | ("POST", "/api/v1/sync/accept-loss" | "/api/v1/members/secret/leave")
         | ("POST", "/api/v1/join" | "/api/v1/leave" | "/api/v1/revocations") => Role::Admin,
-        ("GET", "/api/v1/history/keys/secret" | "/api/v1/history/changes" | "/api/v1/history/diagnosis")
+        (
+            "GET",
+            "/api/v1/history/keys/secret"
+            | "/api/v1/history/changes"
+            | "/api/v1/history/diagnosis"
+            | "/api/v1/history/minutes",
+        )
         | ("DELETE", "/api/v1/history/keys/secret" | "/api/v1/history/changes")
         | ("POST", "/api/v1/rollback" | "/api/v1/rollback/keys/secret") => Role::Admin,
         ("GET", "/api/v1/rollouts" | "/api/v1/rollouts/secret")

@@ -144,6 +144,9 @@ pub(crate) struct DashboardArgs {
     /// Print the link without opening a browser
     #[arg(long)]
     pub(crate) no_open: bool,
+    /// Write the dashboard's files to a new or empty directory, for any static host, instead of opening it
+    #[arg(long, value_name = "DIRECTORY", conflicts_with_all = ["role", "name", "no_open"])]
+    pub(crate) export: Option<PathBuf>,
     #[command(flatten)]
     pub(crate) target: TargetNode,
 }

@@ -6,15 +6,20 @@ use crate::args::DashboardArgs;
 use crate::support::connect;
 use crate::support::exit::ExitError;
 use crate::support::output::print;
-use anyhow::ensure;
+use anyhow::{Context, ensure};
 use rumormill_api::{CodeView, NamedCodeBody, Role};
 use rumormill_node::client::{Client, ClientError};
+use rumormill_node::http::export_dashboard;
 use rumormill_node::trust::Claims;
 use std::io::{IsTerminal, stdout};
+use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
 pub(crate) async fn run(args: DashboardArgs) -> anyhow::Result<()> {
+    if let Some(directory) = &args.export {
+        return export(directory);
+    }
     if let Some(name) = &args.session_name {
         Claims::new(args.role)
             .named(name)
@@ -56,4 +61,11 @@ pub(crate) fn open_in_browser(url: &str) -> bool {
     let mut command = Command::new(program);
     command.args(arguments).arg(url).stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
     command.spawn().is_ok()
+}
+
+fn export(directory: &Path) -> anyhow::Result<()> {
+    let name = directory.display();
+    export_dashboard(directory).with_context(|| format!("failed to export the dashboard to {name}"))?;
+    eprintln!("exported the dashboard to {name}; serve that directory with any web server");
+    Ok(())
 }

@@ -1,30 +1,21 @@
 //! The machines of the demo, and the effects of the actions on them.
 
-use super::actions::Action;
 use super::machine::{Machine, POLL_INTERVAL};
-use super::website::{CONFIG_KEY, SERVICE, bad_config, good_config};
 use crate::demo::cluster::{DemoCluster, client};
 use anyhow::Context;
 use futures_util::future::join_all;
+use rumormill_api::demo::Action;
+use rumormill_api::demo::shop::{
+    CONFIG_KEY, LARGER_SIDE, MACHINE_COUNT, OUTBOUND_ONLY, RECOVERY_TIMEOUT, SERVICE, bad_config,
+    good_config, split_entry,
+};
 use rumormill_api::exact::Json;
 use rumormill_api::rollouts::RolloutRequest;
 use rumormill_node::http::DemoRequest;
 use rumormill_node::{Faults, Health, NodeHandle, NodeId};
 use std::collections::BTreeMap;
-use std::time::Duration;
 use tokio::sync::mpsc;
 use tokio::time::{sleep, timeout};
-
-pub(super) const MACHINE_COUNT: usize = 5;
-
-/// The index of the outbound-only machine. All earlier ones can be its hubs.
-const OUTBOUND_ONLY: usize = MACHINE_COUNT - 1;
-
-/// The number of machines on the larger side of a split.
-const LARGER_SIDE: usize = 3;
-
-/// How long an action waits for the shops to recover. It is below the node's request timeout.
-const RECOVERY_TIMEOUT: Duration = Duration::from_secs(12);
 
 pub(super) struct Fleet {
     pub(super) cluster: DemoCluster,
@@ -47,11 +38,11 @@ impl Fleet {
     }
 
     pub(super) fn print_endpoints(&self) {
-        let Machine { node, shop_address, view, .. } = &self.machines[&0];
+        let Machine { node, shop_address, endpoints, .. } = &self.machines[&0];
         let name = node.id();
         println!("\nShop on {name}:       http://{shop_address}");
-        println!("Consul API on {name}: {}", view.consul_url);
-        println!("DNS on {name}:        127.0.0.1:{}", view.dns_port);
+        println!("Consul API on {name}: {}", endpoints.consul_url);
+        println!("DNS on {name}:        127.0.0.1:{}", endpoints.dns_port);
     }
 
     /// Performs an action that `node` has received.
@@ -97,9 +88,8 @@ impl Fleet {
         self.split_count += 1;
         for index in [0, LARGER_SIDE] {
             let writer = &self.machines[&index].node;
-            writer
-                .set(&format!("split/{}", writer.id()), format!("written during split {}", self.split_count))
-                .await?;
+            let (key, value) = split_entry(writer.id(), self.split_count);
+            writer.set(&key, value).await?;
         }
         Ok(())
     }

@@ -1,12 +1,13 @@
 //! One machine of the demo: a node with its Consul and DNS ports, and a shop with its health check.
 
-use super::actions::Action;
-use super::website::{CONFIG_KEY, SERVICE, Website};
+use super::website::Website;
 use crate::config::services::{ConfiguredCheck, ConfiguredInstance, Probe};
 use crate::demo::cluster::stop_after_leave;
 use crate::server::checks::DeclaredInstances;
 use crate::server::start_error;
-use rumormill_api::demo::DemoView;
+use rumormill_api::demo::shop::{CHECK_INTERVAL_MS, CONFIG_KEY, SERVICE};
+use rumormill_api::demo::{Action, DemoView, Endpoints};
+use rumormill_node::builder::DEFAULT_LISTEN;
 use rumormill_node::checks::{HttpTarget, Schedule, Target};
 use rumormill_node::client::Client;
 use rumormill_node::consul::ConsulServer;
@@ -23,14 +24,12 @@ use tokio::time::sleep;
 /// The system chooses the additional ports, so they cannot collide with a real Consul or another demo.
 const FREE_PORT: &str = "127.0.0.1:0";
 
-const CHECK_INTERVAL_MS: u64 = 1_000;
-
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 pub(super) struct Machine {
     pub(super) node: NodeHandle,
     pub(super) shop_address: SocketAddr,
-    pub(super) view: DemoView,
+    pub(super) endpoints: Endpoints,
     /// Runs the shop, and ends when the node has stopped.
     task: JoinHandle<()>,
 }
@@ -45,16 +44,18 @@ impl Machine {
         let shop_address = listener.local_addr()?;
         let consul = ConsulServer::bind(FREE_PORT).await?;
         let dns = DnsServer::bind(FREE_PORT).await?;
-        let view = DemoView {
-            actions: Action::ALL.iter().map(|action| action.view(client.url())).collect(),
+        let endpoints = Endpoints {
             consul_url: format!("http://{}", consul.local_addr()),
             dns_port: dns.local_addr().port(),
         };
-        let builder = builder.demo_controls(DemoControls { view: view.clone(), requests });
+        let url = if client.url().ends_with(DEFAULT_LISTEN) { None } else { Some(client.url()) };
+        let actions = Action::ALL.iter().map(|action| action.view(url)).collect();
+        let view = DemoView { actions, endpoints: Some(endpoints.clone()) };
+        let builder = builder.demo_controls(DemoControls { view, requests });
         let node = builder.start_with_consul(consul).await.map_err(start_error::explain)?;
         dns.start(&node, 0).await?;
         let task = tokio::spawn(run_shop(node.clone(), client, listener, declare_shop(shop_address)));
-        Ok(Self { node, shop_address, view, task })
+        Ok(Self { node, shop_address, endpoints, task })
     }
 
     pub(super) fn is_running(&self) -> bool {

@@ -3,15 +3,15 @@
 
 mod website;
 mod machine;
-mod actions;
 mod fleet;
 
 use super::in_process::{announce_dashboard, configure, print_nodes};
 use crate::args::DemoArgs;
 use crate::os::signals;
 use crate::support::exit::ExitError;
-use actions::Action;
-use fleet::{Fleet, MACHINE_COUNT};
+use fleet::Fleet;
+use rumormill_api::demo::Action;
+use rumormill_api::demo::shop::MACHINE_COUNT;
 use rumormill_node::http::DemoRequest;
 use tokio::sync::mpsc;
 

@@ -1,45 +1,23 @@
 //! The shop itself: an HTTP server that fails with an invalid configuration, and its staged consumer.
 
-use anyhow::{Context, ensure};
 use hyper::header::{CONTENT_TYPE, X_CONTENT_TYPE_OPTIONS};
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper::{Response, StatusCode};
 use hyper_util::rt::{TokioIo, TokioTimer};
+use rumormill_api::demo::shop::{CONFIG_KEY, SERVICE, apply_response, new_consumer, render_home_page};
 use rumormill_api::exact::Json;
-use rumormill_api::rollouts::ConsumerBody;
 use rumormill_node::NodeHandle;
 use rumormill_node::client::Client;
-use serde::Deserialize;
-use serde_json::{Value, json};
 use std::time::Duration;
 use tokio::net::TcpListener;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
-pub(super) const SERVICE: &str = "shop";
-
-pub(super) const CONFIG_KEY: &str = "shop/config";
-
 const CONNECTIONS_MAX: usize = 64;
 
 const RETRY_DELAY: Duration = Duration::from_millis(200);
-
-pub(super) fn good_config() -> Value {
-    json!({ "banner": "Free delivery", "pool_size": 20 })
-}
-
-pub(super) fn bad_config() -> Value {
-    json!({ "banner": "Free delivery", "pool_size": 0 })
-}
-
-#[derive(Deserialize)]
-#[serde(expecting = "an object with banner and pool_size")]
-struct Config {
-    banner: String,
-    pool_size: u32,
-}
 
 #[derive(Clone)]
 pub(super) struct Website {
@@ -74,11 +52,9 @@ impl Website {
         }
     }
 
-    /// Receives staged values until the future is dropped. A value takes effect immediately, so there is no reload to wait for.
+    /// Receives staged values until the future is dropped.
     pub(super) async fn consume(&self, client: Client) {
-        let mut state = ConsumerBody::default();
-        state.service = SERVICE.to_owned();
-        state.keys = vec![CONFIG_KEY.to_owned()];
+        let mut state = new_consumer();
         loop {
             let Ok(view) = client.poll_consumer(SERVICE, &state).await else {
                 self.staged.send_replace(None);
@@ -86,16 +62,13 @@ impl Website {
                 sleep(RETRY_DELAY).await;
                 continue;
             };
-            state.received = view.staged.as_ref().map(|staged| staged.rollout.clone());
-            let staged = if state.received == state.failed { None } else { view.staged };
-            state.applied = staged.as_ref().map(|staged| staged.rollout.clone());
-            self.staged.send_replace(staged.map(|staged| staged.value));
+            self.staged.send_replace(apply_response(&mut state, view));
         }
     }
 
     async fn respond(self) -> hyper::http::Result<Response<String>> {
         let (status, text) = match self.render_home_page().await {
-            Ok(text) => (StatusCode::OK, text),
+            Ok(text) => (StatusCode::OK, text + "\n"),
             Err(error) => (StatusCode::INTERNAL_SERVER_ERROR, format!("{error:#}\n")),
         };
         Response::builder()
@@ -107,12 +80,10 @@ impl Website {
 
     async fn render_home_page(&self) -> anyhow::Result<String> {
         let staged = self.staged.borrow().clone();
-        let value = match staged {
-            Some(staged) => serde_json::from_str(staged.0.get())?,
-            None => self.node.get(CONFIG_KEY).await?.context("the configuration is missing")?,
+        let config = match staged {
+            Some(staged) => Some(staged),
+            None => self.node.get_as(CONFIG_KEY).await?,
         };
-        let config: Config = serde_json::from_value(value).context("invalid configuration")?;
-        ensure!(config.pool_size > 0, "pool_size must be at least 1");
-        Ok(format!("Welcome to the shop on {}. {}\n", self.node.id(), config.banner))
+        render_home_page(config.as_ref(), self.node.id()).map_err(anyhow::Error::msg)
     }
 }

@@ -1,0 +1,19 @@
+//! The data and the commands of observers, such as the dashboard. A driver adds the transport and the permissions.
+
+mod trace;
+mod minutes;
+mod status;
+mod facts;
+mod settings;
+mod commands;
+mod source;
+mod queries;
+
+pub use commands::validate_write;
+pub use facts::{FACTS_MAX, FactFilter, FactMessage, WRITER_RANDOM_BITS, facts_after, seen_sequence};
+pub use minutes::MinuteStats;
+pub use queries::{evaluate, find_write_arrival, to_json, to_reply};
+pub use settings::{patch_tuning, tuning_to_json};
+pub use source::{ClockOffsetEstimate, QueryError, QuerySource, member_address};
+pub use status::{SURVEY_INTERVAL, SURVEYED, extend_status, status};
+pub use trace::{RECENT_MAX, TraceBuffer};

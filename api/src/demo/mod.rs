@@ -1,0 +1,11 @@
+//! The parts of the shop demo that native and simulated nodes share. This module and its routes are internal, and can change
+//! in any version.
+
+mod views;
+mod actions;
+mod messages;
+pub mod shop;
+
+pub use actions::Action;
+pub use messages::{DOMAIN, FIRST_HOST, PageMessage, ServerEvent};
+pub use views::{ActionView, DemoView, Endpoints, TAG};
