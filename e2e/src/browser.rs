@@ -192,11 +192,18 @@ impl Browser {
     }
 
     async fn text_within(&self, css: &str, wanted: impl Fn(&str) -> bool, limit: Duration) -> String {
-        until(&format!("the text of `{css}`"), limit, async || {
-            let element = self.client.find(Locator::Css(css)).await.ok()?;
-            element.text().await.ok().filter(|text| wanted(text))
-        })
-        .await
+        let deadline = Instant::now() + limit;
+        loop {
+            let result = async { self.client.find(Locator::Css(css)).await?.text().await }.await;
+            match result {
+                Ok(text) if wanted(&text) => return text,
+                _ => assert!(
+                    Instant::now() < deadline,
+                    "timed out after {limit:?} waiting for the text of `{css}`, which is {result:?}"
+                ),
+            }
+            sleep(POLL_INTERVAL).await;
+        }
     }
 
     /// Waits until the first element that matches `css` is visible, and clicks it. An element that is covered

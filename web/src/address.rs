@@ -115,7 +115,8 @@ impl NodeAddress {
         let (host, port) = host_and_port(authority)?;
         let default = if scheme.is_none() { Some(PORT_DEFAULT) } else { None };
         let mut address = Self { secure, host, port: port.or(default), mount: mount(path)? };
-        let needs_tls = page == PageOrigin::Secure && !address.is_loopback();
+        let needs_tls =
+            page == PageOrigin::Secure && !address.is_loopback() && address.simulated_host().is_none();
         address.secure |= needs_tls && scheme.is_none();
         address.port = address.port.filter(|port| *port != scheme_port(address.secure));
         if needs_tls && !address.secure {
@@ -137,6 +138,11 @@ impl NodeAddress {
     /// Returns the URL of a route of the node's HTTP API.
     pub fn api_url(&self, route: &str) -> String {
         format!("{}api/v1/{route}", self.page_url())
+    }
+
+    /// Returns the host if it is a node of the demo in this tab, which no request to the network can reach.
+    pub fn simulated_host(&self) -> Option<&str> {
+        self.host.ends_with(rumormill_api::demo::DOMAIN).then_some(&self.host)
     }
 
     /// Returns `true` if the connection uses TLS.
@@ -167,8 +173,8 @@ impl NodeAddress {
         }
     }
 
-    /// Returns `true` if the host is a loopback address or name. Browsers allow plain connections to such
-    /// hosts even from an HTTPS page.
+    /// Returns `true` if the host is a loopback address or name. Most browsers allow plain connections to such
+    /// hosts even from an HTTPS page. WebKit does not.
     pub fn is_loopback(&self) -> bool {
         let host = self.host.as_str();
         let is_number = host.parse().is_ok_and(|number: Ipv4Addr| number.is_loopback());

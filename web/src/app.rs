@@ -8,9 +8,10 @@ use crate::{
     },
     compare::Compare,
     lab::{Lab, LabInput, NumberedInput, model::story},
-    live::{Link, Live, dial::credentials},
+    live::{Link, Live, demo_address, dial::credentials},
     replay::Replay,
     route::{Route, Section},
+    start::start_screen,
     theme::Theme,
     ui::{Button, ButtonKind, IconName, Menu, Notice, Tone},
 };
@@ -27,7 +28,7 @@ pub struct App {
     route: Route,
     /// The most recent URL query of each dashboard section, in the order of [`Section::ALL`]; `None` until
     /// the section is visited.
-    visited: [Option<AttrValue>; 4],
+    visited: [Option<AttrValue>; Section::ALL.len()],
     /// The file to open in the Replay section. The user dropped it on the page, or another section created
     /// it.
     dropped: Option<File>,
@@ -144,7 +145,9 @@ impl Component for App {
                     </nav>
                     // Changing `key` makes Yew recreate the menu, so the menu closes on every navigation.
                     <Menu key={self.route.to_string()} label="More" id="more">
+                        <a class="way" href={demo_address()} onclick={&to_section} data-testid="to-demo">{ "Demo in this tab" }</a>
                         <a class="way" href={story::address()} onclick={&to_section} data-testid="to-story">{ "How gossip works" }</a>
+                        <a class="way" href={self.last(Section::Compare).to_string()} onclick={&to_section} data-testid="more-compare">{ "Compare strategies" }</a>
                         <a class="way" href={replay} onclick={&to_section} data-testid="to-replay">{ "Open a recording" }</a>
                         <Button label={theme} {icon} kind={ButtonKind::Quiet} testid="theme-toggle" title={next}
                             onclick={ctx.link().callback(|()| Msg::NextTheme)} />
@@ -208,10 +211,16 @@ impl App {
     }
 
     /// Navigates to the URL hash `hash`. An unknown route opens the Live section if a node served the
-    /// dashboard, and the Lab section otherwise.
+    /// dashboard, and the start screen otherwise.
     fn navigate(&mut self, hash: &str) {
         let requested = Route::parse(hash);
-        let first = if self.own_node.is_some() { Section::Live } else { Section::Lab };
+        let first = if self.own_node.is_some() {
+            Section::Live
+        } else if page::is_embedded() {
+            Section::Lab
+        } else {
+            Section::Start
+        };
         let is_new = requested.is_none() || self.visited[Section::Live as usize].is_none();
         let mut route = requested.unwrap_or_else(|| Route::to(first, ""));
         // If the URL names no node, the Live section connects to the node that served the dashboard.
@@ -268,6 +277,8 @@ impl App {
         let on_run = link.callback(|run| Msg::ToLab(LabInput::Run(run)));
         let on_cluster = link.callback(|cluster| Msg::ToLab(LabInput::Cluster(cluster)));
         let content = match section {
+            Section::Start if active => start_screen(is_dark),
+            Section::Start => return None,
             Section::Lab => html! {
                 <Lab {active} {is_dark} {query} {on_query} input={self.input.clone()} />
             },

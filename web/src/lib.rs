@@ -24,6 +24,7 @@ pub mod compare;
 pub mod lab;
 pub mod replay;
 pub mod live;
+mod start;
 pub mod app;
 #[cfg(test)]
 mod released;

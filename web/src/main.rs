@@ -1,12 +1,11 @@
-//! The dashboard's entry point. In a window it renders the UI. In a Web Worker it runs simulations, replays
-//! recordings or joins a live cluster, which keeps the main thread responsive. Both use one binary, so shared
+//! The dashboard's entry point. In a window it renders the UI. In a Web Worker it runs simulations or
+//! joins a live cluster, which keeps the main thread responsive. Both use one binary, so shared
 //! code is downloaded once.
 
 use rumormill_web::app::App;
 use rumormill_web::browser::{Job, device, scope, time::now_ms};
 use rumormill_web::live::member::driver;
 use rumormill_web::live::member::room::{self, Room};
-use rumormill_web::worker::recording::worker::Player;
 use rumormill_web::worker::simulation::worker::SimWorker;
 
 fn main() {
@@ -25,10 +24,7 @@ fn work(job: Job) {
             let mut machine = SimWorker::new(now_ms).on_device(device::memory_bytes());
             scope::serve(move |bytes| machine.respond(&bytes));
         }
-        Job::Replay => {
-            let mut player = Player::new(now_ms);
-            scope::serve(move |bytes| player.respond(&bytes));
-        }
         Job::Join => driver::run(),
+        Job::Replay | Job::Demo => unreachable!("this job has its own module"),
     }
 }

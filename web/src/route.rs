@@ -5,6 +5,8 @@ use std::fmt;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Section {
+    /// The first screen on a static host.
+    Start,
     /// The section that shows a cluster of real nodes.
     Live,
     /// The section that simulates a cluster in the browser.
@@ -16,12 +18,12 @@ pub enum Section {
 
 impl Section {
     /// All sections, in display order.
-    pub const ALL: [Self; 4] = [Self::Live, Self::Lab, Self::Compare, Self::Replay];
+    pub const ALL: [Self; 5] = [Self::Start, Self::Live, Self::Lab, Self::Compare, Self::Replay];
 
     /// Returns `true` if this dashboard section always has a tab in the top bar. The other sections are
     /// reached through links.
     pub fn is_main(self) -> bool {
-        matches!(self, Self::Live | Self::Lab | Self::Compare)
+        matches!(self, Self::Live | Self::Lab)
     }
 
     /// Returns the name that identifies this dashboard section in URLs.
@@ -31,6 +33,7 @@ impl Section {
             Self::Compare => "compare",
             Self::Live => "live",
             Self::Replay => "replay",
+            Self::Start => "start",
         }
     }
 
@@ -40,6 +43,7 @@ impl Section {
             Self::Compare => "Compare",
             Self::Live => "Live",
             Self::Replay => "Replay",
+            Self::Start => "Start",
         }
     }
 }

@@ -65,11 +65,13 @@ pub(crate) enum Command {
     ///
     /// Needs Linux on x86-64. Missing cross-compilers and emulators are installed with apt, which needs root on Debian.
     Platforms,
-    /// Test the story, sign-in and the editor in Firefox ESR
+    /// Test the demo, the story, sign-in and the editor in Firefox ESR and WebKitGTK
     ///
-    /// Unless they are on PATH, firefox-esr is installed with apt, which needs root on Debian, and geckodriver
+    /// Unless they are on PATH, the browsers are installed with apt, which needs root on Debian, and geckodriver
     /// from conda-forge, which needs micromamba.
-    Firefox,
+    Smoke,
+    /// Record the README's animation of the demo
+    Animation,
     /// Build the dashboard into dist/
     Bundle,
     /// Rebuild the prebuilt dashboard in page/, which is embedded in the binary

@@ -8,6 +8,7 @@ use crate::{
 };
 use anyhow::{Context, Result, ensure};
 use std::{
+    collections::BTreeMap,
     env, fs,
     hash::{DefaultHasher, Hash, Hasher},
     io,
@@ -16,12 +17,14 @@ use std::{
 };
 
 /// The files and directories that the bundle is built from.
-const INPUTS: [&str; 9] = [
+const INPUTS: [&str; 11] = [
     "Cargo.toml",
     "Cargo.lock",
     "Trunk.toml",
     "index.html",
+    "agent",
     "api",
+    "demo",
     "core",
     "sim",
     "web",
@@ -31,15 +34,20 @@ const INPUTS: [&str; 9] = [
 /// Directories within the inputs that do not affect the bundle.
 const NOT_INPUTS: [&str; 3] = ["tests", "benches", "examples"];
 
-/// Maximum total size of the dashboard's files, in bytes after Brotli compression.
+/// Maximum size of the files that the first screen needs, in bytes after Brotli compression.
 ///
 /// Much of the size is monomorphised code. To save space, `core` has its own sort and small maps
 /// (`base::sort`, `base::ordered`), the JSON wire format is a feature that the dashboard does not enable, and
 /// the simulator's presets are code instead of files.
 const BYTES_MAX: u64 = 1_000_000;
 
-/// The cargo profile of the WebAssembly binaries.
-const PROFILE: &str = "wasm";
+/// Maximum size of each module that is loaded on demand.
+const ON_DEMAND_BYTES_MAX: u64 = 500_000;
+
+const FIRST_SCREEN: &str = "first screen";
+
+/// The packages that have WebAssembly binaries, and their cargo profiles.
+const PACKAGES: [(&str, &str); 2] = [("rumormill-web", "wasm"), ("rumormill-demo", "wasm-demo")];
 
 /// Builds only the dashboard.
 pub(crate) fn run(project: &Project) -> Result<()> {
@@ -59,11 +67,14 @@ fn precompile(project: &Project) -> Result<()> {
     if is_up_to_date(project) {
         return Ok(());
     }
-    let mut command = project.cargo();
-    command.args(["build", "--locked", "--package", "rumormill-web", "--bins"]);
-    command.args(["--target", "wasm32-unknown-unknown", "--profile", PROFILE]);
-    remap_source_paths(project, &mut command);
-    process::run_step("compiling the dashboard", &mut command)
+    for (package, profile) in PACKAGES {
+        let mut command = project.cargo();
+        command.args(["build", "--locked", "--package", package, "--bins"]);
+        command.args(["--target", "wasm32-unknown-unknown", "--profile", profile]);
+        remap_source_paths(project, &mut command);
+        process::run_step("compiling the dashboard", &mut command)?;
+    }
+    Ok(())
 }
 
 /// Builds the bundle into `dist/` unless it is up to date. Concurrent commands are serialised by a file lock.
@@ -86,7 +97,9 @@ pub(crate) fn ensure(project: &Project, tools: &Tools) -> Result<()> {
         fs::write(stamp_file(project), stamp_content(project, &inputs, with)?)
             .context("failed to write the bundle's stamp file")?;
     }
-    eprintln!("  bundle: {} KB with brotli", compressed_bytes(&project.dist())? / 1_000);
+    for (part, bytes) in compressed_sizes(&project.dist())? {
+        eprintln!("  bundle: {} KB with brotli for the {part}", bytes / 1_000);
+    }
     Ok(())
 }
 
@@ -170,19 +183,27 @@ fn hash_path(path: &Path, hasher: &mut DefaultHasher) -> io::Result<()> {
     entries.iter().filter(|path| !skipped(path)).try_for_each(|path| hash_path(path, hasher))
 }
 
-/// Prints the size of each file, and fails if the total exceeds the limit.
+/// Prints the size of each file, and fails if a total exceeds its limit.
 pub(crate) fn check_size(project: &Project) -> Result<()> {
     for path in finish::files(&project.dist())? {
         eprintln!("  {:>9} bytes with brotli  {}", sent_bytes(&path)?, path.display());
     }
-    let bytes = compressed_bytes(&project.dist())?;
-    ensure!(bytes <= BYTES_MAX, "the dashboard is {bytes} bytes with brotli; the limit is {BYTES_MAX}");
+    for (part, bytes) in compressed_sizes(&project.dist())? {
+        let limit = if part == FIRST_SCREEN { BYTES_MAX } else { ON_DEMAND_BYTES_MAX };
+        ensure!(bytes <= limit, "the {part} is {bytes} bytes with brotli; the limit is {limit}");
+    }
     Ok(())
 }
 
-/// Returns the number of bytes that a server with Brotli support sends for the whole dashboard.
-fn compressed_bytes(dist: &Path) -> Result<u64> {
-    finish::files(dist)?.iter().map(|path| sent_bytes(path)).sum()
+/// Returns the number of bytes that a server with Brotli support sends for each part of the dashboard.
+fn compressed_sizes(dist: &Path) -> Result<BTreeMap<&'static str, u64>> {
+    let mut sizes = BTreeMap::new();
+    for path in finish::files(dist)? {
+        let name = path.file_name().unwrap_or_default().to_string_lossy();
+        let module = finish::ON_DEMAND.into_iter().find(|module| name.starts_with(module));
+        *sizes.entry(module.unwrap_or(FIRST_SCREEN)).or_default() += sent_bytes(&path)?;
+    }
+    Ok(sizes)
 }
 
 fn sent_bytes(path: &Path) -> Result<u64> {

@@ -10,8 +10,9 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 /// The crates, or modules of crates, in which even single files must not form a cycle.
-const CHECKED_BY_FILE: [(&str, &[&str]); 8] = [
+const CHECKED_BY_FILE: [(&str, &[&str]); 9] = [
     ("agent/src", &[]),
+    ("demo/src", &[]),
     ("node/src", &[]),
     ("node/src/bin/rumormill", &[]),
     ("core/src", &["broadcast"]),

@@ -6,7 +6,7 @@ use serde_json::Value;
 
 /// Every workspace package, with the workspace packages that it may depend on. This covers normal, dev and
 /// build dependencies on all targets. Unlisted dependencies and unlisted packages are errors.
-const ALLOWED: [(&str, &[&str]); 11] = [
+const ALLOWED: [(&str, &[&str]); 12] = [
     // The engine has no workspace dependencies, even in its tests.
     ("rumormill-core", &[]),
     // `sim` is used only by tests that run whole clusters on faulty disks.
@@ -15,6 +15,7 @@ const ALLOWED: [(&str, &[&str]); 11] = [
     ("rumormill-agent", &["rumormill-core", "rumormill-api"]),
     // `agent` and `api` are used only by the swarm for the whole product, which is a test.
     ("rumormill-sim", &["rumormill-core", "rumormill-api", "rumormill-agent"]),
+    ("rumormill-demo", &["rumormill-core", "rumormill-api", "rumormill-agent"]),
     // Contains only static files.
     ("rumormill-page", &[]),
     // `sim` is used only by the `sim` subcommand, and `testkit` only by tests. The node must not depend on `web`.
@@ -30,7 +31,7 @@ const ALLOWED: [(&str, &[&str]); 11] = [
             "rumormill-testkit",
         ],
     ),
-    // Must not depend on `node`.
+    // Must not depend on `node`, nor on `agent`, which would add a second copy of the engine to the page.
     ("rumormill-web", &["rumormill-core", "rumormill-api", "rumormill-sim"]),
     // Tests the binary and the dashboard as black boxes. It uses `node` only for its HTTP client.
     (

@@ -1,5 +1,5 @@
-//! Trunk's post-build hook (see `Trunk.toml`). It writes the script that starts the dashboard's WebAssembly
-//! module as a Web Worker. In release builds it also concatenates the style sheets and writes precompressed
+//! Trunk's post-build hook (see `Trunk.toml`). It writes the scripts that start the dashboard's WebAssembly
+//! modules as Web Workers. In release builds it also concatenates the style sheets and writes precompressed
 //! copies of all files.
 
 use crate::imports;
@@ -17,6 +17,9 @@ use std::{
 /// The placeholder for the worker script's name in `index.html`.
 const WORKER: &str = "./worker.js";
 
+/// The modules that the page loads on demand. The names of their files start with these words.
+pub(crate) const ON_DEMAND: [&str; 2] = ["demo", "replay"];
+
 /// The extensions of the Brotli and gzip copies.
 pub(crate) const COMPRESSED: [&str; 2] = ["br", "gz"];
 
@@ -27,6 +30,9 @@ pub(crate) fn run() -> Result<()> {
     };
     let folder = PathBuf::from(variable("TRUNK_STAGING_DIR")?);
     write_worker(&folder)?;
+    for module in ON_DEMAND {
+        write_on_demand_worker(&folder, module)?;
+    }
     if variable("TRUNK_PROFILE")? == "release" {
         join_styles(&folder)?;
         imports::shorten(files(&folder)?)?;
@@ -44,14 +50,41 @@ fn write_worker(folder: &Path) -> Result<()> {
         .find_map(|path| path.file_name()?.to_str()?.strip_prefix("page-")?.strip_suffix("_bg.wasm"));
     let hash = hash.context("Trunk produced no WebAssembly module")?;
     let name = format!("./worker-{hash}.js");
-    let script = format!(
-        "import init from './page-{hash}.js';\nawait init({{ module_or_path: './page-{hash}_bg.wasm' }});\n"
-    );
-    fs::write(folder.join(&name), script)?;
+    fs::write(folder.join(&name), start_script(&format!("page-{hash}")))?;
+    replace_in_page(folder, WORKER, &name)
+}
+
+/// Does the same for a module that is loaded on demand. Trunk omits the hash from the names of its files, so this function adds it.
+fn write_on_demand_worker(folder: &Path, module: &str) -> Result<()> {
+    let mut hasher = DefaultHasher::new();
+    fs::read(folder.join(format!("{module}_bg.wasm")))
+        .with_context(|| format!("Trunk produced no module {module}"))?
+        .hash(&mut hasher);
+    let hash = format!("{:016x}", hasher.finish());
+    let stem = format!("{module}-{hash}");
+    for suffix in [".js", "_bg.wasm"] {
+        let original = format!("./{module}{suffix}");
+        let hashed = format!("./{stem}{suffix}");
+        fs::rename(folder.join(&original), folder.join(&hashed))?;
+        replace_in_page(folder, &original, &hashed)?;
+    }
+    let name = format!("./{module}-worker-{hash}.js");
+    fs::write(folder.join(&name), start_script(&stem))?;
+    replace_in_page(folder, &format!("./{module}-worker.js"), &name)
+}
+
+fn start_script(module: &str) -> String {
+    // A rejected promise does not reach the page, but a reported error does.
+    format!(
+        "import init from './{module}.js';\ninit({{ module_or_path: './{module}_bg.wasm' }}).catch((error) => reportError(error));\n"
+    )
+}
+
+fn replace_in_page(folder: &Path, placeholder: &str, name: &str) -> Result<()> {
     let page = folder.join("index.html");
     let text = fs::read_to_string(&page)?;
-    ensure!(text.contains(WORKER), "index.html does not refer to {WORKER}");
-    Ok(fs::write(page, text.replace(WORKER, &name))?)
+    ensure!(text.contains(placeholder), "index.html does not refer to {placeholder}");
+    Ok(fs::write(page, text.replace(placeholder, name))?)
 }
 
 /// Concatenates the style sheets and removes their comments, which saves requests and a third of the bytes.

@@ -24,7 +24,8 @@ use std::{
 };
 
 /// The arguments that select the test programs of `e2e`.
-pub(crate) const E2E_TARGETS: [&str; 4] = ["--test=e2e", "--test=system", "--test=consul", "--test=firefox"];
+pub(crate) const E2E_TARGETS: [&str; 5] =
+    ["--test=e2e", "--test=system", "--test=consul", "--test=smoke", "--test=animation"];
 
 /// Number of concurrent tests on the host. It can exceed the number of cores, because most tests wait
 /// for timers.
@@ -164,7 +165,8 @@ pub(crate) fn run_tests(
 /// lock.
 pub(crate) struct Programs {
     pub(crate) consul: PathBuf,
-    pub(crate) firefox: PathBuf,
+    pub(crate) smoke: PathBuf,
+    pub(crate) animation: PathBuf,
     system: PathBuf,
     browser: PathBuf,
 }
@@ -188,7 +190,8 @@ pub(crate) fn build(project: &Project, groups: &[Group]) -> Result<Programs> {
     };
     Ok(Programs {
         consul: program("consul")?,
-        firefox: program("firefox")?,
+        smoke: program("smoke")?,
+        animation: program("animation")?,
         system: program("system")?,
         browser: program("e2e")?,
     })

@@ -1,6 +1,7 @@
 //! Development commands, such as setup, demo, tests and verification. This crate only runs other programs;
 //! the product does not depend on it at run time.
 
+mod animation;
 mod args;
 mod dependencies;
 mod bench;
@@ -12,7 +13,6 @@ mod demo;
 mod dist;
 mod embedded;
 mod finish;
-mod firefox;
 mod imports;
 mod interop;
 mod isolation;
@@ -22,6 +22,7 @@ mod platforms;
 mod process;
 mod project;
 mod released;
+mod smoke;
 mod soak;
 mod standalone;
 mod tables;
@@ -67,7 +68,8 @@ fn run(command: Command) -> anyhow::Result<()> {
         Command::Soak { arguments } => soak::run(&project()?, &arguments),
         Command::Interop => interop::run(&project()?),
         Command::Platforms => platforms::run(&project()?),
-        Command::Firefox => firefox::run(&project()?),
+        Command::Smoke => smoke::run(&project()?),
+        Command::Animation => animation::run(&project()?),
         Command::Released => released::run(&project()?),
         Command::Tables { names } => tables::run(&project()?, &names),
     }

@@ -12,7 +12,8 @@ use anyhow::{Context, Result, ensure};
 use std::{fs, path::PathBuf};
 
 /// The sources of the dashboard, without tests.
-const SOURCES: [&str; 6] = ["index.html", "api/src", "core/src", "sim/src", "web/src", "web/style"];
+const SOURCES: [&str; 8] =
+    ["index.html", "agent/src", "demo/src", "api/src", "core/src", "sim/src", "web/src", "web/style"];
 
 /// Builds the dashboard and replaces the prebuilt copy.
 pub(crate) fn renew(project: &Project) -> Result<()> {

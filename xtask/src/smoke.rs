@@ -1,4 +1,4 @@
-//! `cargo xtask firefox`, which runs the smoke test in `e2e/tests/firefox`.
+//! `cargo xtask smoke`, which runs the smoke test in `e2e/tests/smoke`.
 
 use crate::{
     bundle,
@@ -12,13 +12,13 @@ use anyhow::Result;
 
 pub(crate) fn run(project: &Project) -> Result<()> {
     isolation::check()?;
-    let tools = bundle::build(project, &[Need::Bundle, Need::Firefox])?;
+    let tools = bundle::build(project, &[Need::Bundle, Need::Smoke])?;
     let programs = groups::build(project, &[])?;
-    let mut command = groups::e2e_command(project, &tools, &programs.firefox);
+    let mut command = groups::e2e_command(project, &tools, &programs.smoke);
     if let Some(firefox) = &tools.firefox {
         command.env("E2E_FIREFOX", firefox);
     }
     let checks = Checks::default();
-    checks.run("firefox", || groups::run_tests(&checks, isolated(&command), 1, || ()));
+    checks.run("smoke", || groups::run_tests(&checks, isolated(&command), 1, || ()));
     checks.finish()
 }

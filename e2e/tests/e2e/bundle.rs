@@ -1,7 +1,7 @@
 //! Loading of the bundle from a static host and from a node.
 
-use rumormill_e2e::{Browser, BundleCopy, Cluster, FileServer, settings};
-use std::fs;
+use rumormill_e2e::{Browser, BundleCopy, Cluster, FileServer, settings, temp_dir, until};
+use std::{fs, time::Duration};
 
 #[tokio::test]
 async fn bundle_loads_under_any_path() {
@@ -9,9 +9,52 @@ async fn bundle_loads_under_any_path() {
     for mount in ["/", "/some/folder/"] {
         let server = FileServer::start(&settings::dist(), mount);
         browser.open(&server.url()).await;
+        browser.click("[data-testid=start-story]").await;
         browser.text("[data-testid=status-chip]", |text| text == "Propagating, 1 of 5").await;
         browser.assert_quiet_console().await;
     }
+}
+
+#[tokio::test]
+async fn exported_dashboard_runs_the_demo_and_is_never_overwritten() {
+    let directory = temp_dir("export");
+    let export = || {
+        settings::node_binary()
+            .args(["dashboard", "--export"])
+            .arg(&directory)
+            .output()
+            .expect("the binary runs")
+    };
+    assert!(export().status.success());
+    let refusal = export();
+    assert_eq!(refusal.status.code(), Some(1));
+    assert!(String::from_utf8_lossy(&refusal.stderr).contains("not empty"), "{refusal:?}");
+
+    let server = FileServer::start(&directory, "/some/folder/");
+    let browser = Browser::start().await;
+    browser.open(&server.url()).await;
+    browser.click("[data-testid=start-demo]").await;
+    browser.slow_text("[data-testid=live-figure-instances]", |text| text == "5 of 5").await;
+    fs::remove_dir_all(directory).expect("failed to remove the export");
+}
+
+#[tokio::test]
+async fn first_screen_moves_without_the_module_of_the_demo_and_its_absence_is_reported() {
+    let copy = BundleCopy::new();
+    fs::remove_file(copy.file("demo-", ".wasm")).expect("failed to remove the wasm file");
+    let server = FileServer::start(copy.folder(), "/");
+    let browser = Browser::start().await;
+    browser.open(&server.url()).await;
+    browser.text("[data-testid=start-pause]", |text| text == "Pause").await;
+    let picture =
+        async || browser.script("return document.querySelector('canvas').toDataURL()", vec![]).await;
+    let first = picture().await;
+    until("the picture to change", Duration::from_secs(20), async || {
+        (picture().await != first).then_some(())
+    })
+    .await;
+    browser.click("[data-testid=start-demo]").await;
+    browser.text("[data-testid=live-failure]", |text| text.contains("the simulation failed")).await;
 }
 
 #[tokio::test]

@@ -34,7 +34,8 @@ async fn compare_runs_each_strategy_and_opens_a_result() {
     let here = |name: &str| format!("main > :not([hidden]) {}", by_testid(name));
     browser.text(&here("source-facts"), |text| text.contains("plumtree · 12 nodes")).await;
     browser.text(&here("status-chip"), |text| text == "Converged, 11 of 11").await;
-    click(&browser, "place-compare").await;
+    click(&browser, "more").await;
+    click(&browser, "more-compare").await;
     browser.slow_text(&by_testid("compare-answer"), |text| text.starts_with("Use ")).await;
     browser.assert_quiet_console().await;
 }

@@ -52,6 +52,9 @@ async fn dashboard_is_installable_and_works_offline_under_any_path() {
     browser.click("[data-testid=play]").await;
     browser.text("[data-testid=status-chip]", |text| text == "Converged, 50 of 50").await;
     browser.screenshot("lab-offline").await;
+    browser.open(&url).await;
+    browser.click("[data-testid=start-demo]").await;
+    browser.slow_text("[data-testid=live-figure-instances]", |text| text == "5 of 5").await;
 }
 
 #[tokio::test]

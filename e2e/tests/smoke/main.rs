@@ -1,4 +1,4 @@
-//! A smoke test of the dashboard in Firefox ESR, served by a static host. Run it with `cargo xtask firefox`.
+//! A smoke test of the dashboard in Firefox ESR and WebKitGTK, served by a static host. Run it with `cargo xtask smoke`.
 
 mod page;
 
@@ -27,11 +27,34 @@ const CAPTIONS: [&str; 12] = [
 const EDITOR: &str = "[data-testid=live-content]";
 
 #[tokio::test]
-async fn story_sign_in_and_editor_work() {
-    let (_driver, page) = Page::start().await;
-    // The steps run as a task, so that Firefox is closed even if they panic.
+async fn dashboard_works_in_firefox() {
+    let (_driver, page) = Page::start_firefox().await;
+    run_and_close(page.clone(), steps(page)).await;
+}
+
+#[tokio::test]
+async fn dashboard_works_in_webkit() {
+    let (_guards, page) = Page::start_webkit().await;
+    run_and_close(page.clone(), steps(page)).await;
+}
+
+#[tokio::test]
+async fn https_page_in_webkit_explains_why_it_cannot_reach_a_local_node() {
+    let (_guards, page) = Page::start_webkit().await;
+    run_and_close(page.clone(), async move {
+        let server = FileServer::start_secure(&settings::dist(), "/");
+        let cluster = Cluster::with_key(1, &[]).await;
+        page.open(&format!("{}#/live?node={}", server.url(), cluster.url(0))).await;
+        page.wait_for_text("[data-testid=live-failure]", "Safari blocks").await;
+        page.wait_for_text(&format!("a[href='{}']", cluster.url(0)), "Open the address").await;
+    })
+    .await;
+}
+
+async fn run_and_close(page: Page, steps: impl Future<Output = ()> + 'static) {
+    // The steps run as a task, so that the browser is closed even if they panic.
     let tasks = LocalSet::new();
-    let result = tasks.run_until(tasks.spawn_local(steps(page.clone()))).await;
+    let result = tasks.run_until(tasks.spawn_local(steps)).await;
     page.close().await;
     result.expect("a step failed");
 }
@@ -39,11 +62,27 @@ async fn story_sign_in_and_editor_work() {
 async fn steps(page: Page) {
     let server = FileServer::start(&settings::dist(), "/");
     page.open(&server.url()).await;
+    break_and_repair_the_demo(&page).await;
+    page.assert_no_errors().await;
+    page.open(&server.url()).await;
+    page.click("[data-testid=start-story]").await;
     play_story(&page).await;
     let cluster = Cluster::with_key(2, &[]).await;
     sign_in(&page, &cluster).await;
     edit(&page, &cluster).await;
     page.assert_no_errors().await;
+}
+
+async fn break_and_repair_the_demo(page: &Page) {
+    let incidents = "[data-testid=live-open-incidents]";
+    page.click("[data-testid=start-demo]").await;
+    page.click("[data-testid=demo-push]").await;
+    page.wait_for_text(incidents, "5 instances failed after the change").await;
+    page.click("[data-testid=live-undo]").await;
+    page.click("[data-testid=live-confirm-yes]:enabled").await;
+    page.wait_for_text(incidents, "No failures").await;
+    page.click("[data-testid=demo-roll-out]").await;
+    page.wait_for_text(incidents, "Stopped on n1, where shop is now healthy").await;
 }
 
 async fn play_story(page: &Page) {

@@ -1,11 +1,11 @@
-//! A page in Firefox, driven through geckodriver. The harness for Chromium cannot be reused, because it depends
+//! A page in Firefox or WebKitGTK. The harness for Chromium cannot be reused, because it depends
 //! on the DevTools protocol.
 
-use fantoccini::{Client, ClientBuilder, Locator, elements::Element, wd::Capabilities};
+use fantoccini::{Client, ClientBuilder, Locator, elements::Element};
 use hyper_util::client::legacy::connect::HttpConnector;
-use rumormill_e2e::{Guard, settings, until};
+use rumormill_e2e::{Guard, free_address, until};
 use serde_json::{Value, json};
-use std::{env, fs, process::Command, time::Duration};
+use std::{env, net::TcpStream, process::Command, time::Duration};
 
 /// Maximum time to wait for a condition. It allows for a heavily loaded machine.
 pub(crate) const LIMIT: Duration = Duration::from_secs(90);
@@ -19,28 +19,54 @@ pub(crate) struct Page(Client);
 
 impl Page {
     /// Starts Firefox. The guard stops only the driver, so the caller must also call [`Page::close`].
-    pub(crate) async fn start() -> (Guard, Self) {
-        let binary = env::var("E2E_FIREFOX").expect("run this test with `cargo xtask firefox`");
+    pub(crate) async fn start_firefox() -> (Guard, Self) {
+        let binary = env::var("E2E_FIREFOX").expect("run this test with `cargo xtask smoke`");
         let driver = Guard::start("geckodriver", Command::new("geckodriver").arg("--port=0"));
         let address = until("geckodriver to listen", LIMIT, async || {
             driver.lines().iter().find_map(|line| Some(line.split_once("Listening on ")?.1.to_owned()))
         })
         .await;
         let options = json!({ "binary": binary, "args": ["-headless"] });
-        let mut builder = ClientBuilder::new(HttpConnector::new());
-        builder.capabilities(Capabilities::from_iter([("moz:firefoxOptions".to_owned(), options)]));
-        let client = builder.connect(&format!("http://{address}")).await.expect("failed to start Firefox");
-        (driver, Self(client))
+        (driver, Self::connect(&address, json!({ "moz:firefoxOptions": options })).await)
     }
 
-    /// Saves a screenshot of the last state, and quits Firefox.
+    /// Starts WebKitGTK. It has no headless mode, so it gets a virtual display.
+    pub(crate) async fn start_webkit() -> ([Guard; 2], Self) {
+        let display = Guard::start(
+            "Xvfb",
+            Command::new("Xvfb").args([
+                "-displayfd",
+                "1",
+                "-nolisten",
+                "unix",
+                "-screen",
+                "0",
+                "1400x1000x24",
+            ]),
+        );
+        let number: u32 = until("the display to open", LIMIT, async || {
+            display.lines().iter().find_map(|line| line.parse().ok())
+        })
+        .await;
+        let address = free_address();
+        let (_, port) = address.rsplit_once(':').expect("an address has a port");
+        let mut command = Command::new("WebKitWebDriver");
+        command.arg(format!("--port={port}")).env("DISPLAY", format!(":{number}"));
+        let driver = Guard::start("WebKitWebDriver", &mut command);
+        until("the driver to listen", LIMIT, async || TcpStream::connect(&address).ok()).await;
+        ([driver, display], Self::connect(&address, json!({ "acceptInsecureCerts": true })).await)
+    }
+
+    async fn connect(address: &str, capabilities: Value) -> Self {
+        let mut builder = ClientBuilder::new(HttpConnector::new());
+        builder.capabilities(serde_json::from_value(capabilities).expect("the capabilities are an object"));
+        Self(builder.connect(&format!("http://{address}")).await.expect("failed to start the browser"))
+    }
+
+    /// Prints the text of the page, which explains a failure, and quits the browser.
     pub(crate) async fn close(self) {
-        let picture = self.0.screenshot().await;
-        self.0.close().await.expect("failed to quit Firefox");
-        let picture = picture.expect("failed to take a screenshot");
-        fs::create_dir_all(settings::screenshots()).expect("failed to create the screenshot directory");
-        fs::write(settings::screenshots().join("firefox.png"), picture)
-            .expect("failed to save the screenshot");
+        println!("{:?}", self.0.execute("return document.body.innerText", Vec::new()).await);
+        self.0.close().await.expect("failed to quit the browser");
     }
 
     /// Loads a page, and starts collecting its uncaught errors.
@@ -75,7 +101,8 @@ impl Page {
         let field = until(css, LIMIT, async || self.find(css).await).await;
         self.click(css).await;
         self.script("document.activeElement.select()").await;
-        field.send_keys(text).await.expect("failed to type");
+        // WebKit's driver drops a line feed, but types the Enter key.
+        field.send_keys(&text.replace('\n', "\u{E007}")).await.expect("failed to type");
     }
 
     async fn find(&self, css: &str) -> Option<Element> {

@@ -6,9 +6,6 @@ use std::{cell::RefCell, rc::Rc};
 use wasm_bindgen::{JsCast, closure::Closure};
 use web_sys::{ErrorEvent, Event, MessageEvent, Worker, WorkerOptions, WorkerType};
 
-/// The `id` of the HTML `<link>` element that contains the URL of the Web Worker's script.
-const SCRIPT_ID: &str = "worker";
-
 /// The kind of work that a Web Worker does. The first message sent to the worker selects it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Job {
@@ -18,10 +15,21 @@ pub enum Job {
     Replay,
     /// The worker joins a live cluster as a browser client.
     Join,
+    /// The worker runs the nodes of the shop demo.
+    Demo,
 }
 
 impl Job {
-    const ALL: [Self; 3] = [Self::Simulate, Self::Replay, Self::Join];
+    const ALL: [Self; 4] = [Self::Simulate, Self::Replay, Self::Join, Self::Demo];
+
+    /// Returns the `id` of the HTML `<link>` element that contains the URL of the worker's script.
+    fn script_id(self) -> &'static str {
+        match self {
+            Self::Simulate | Self::Join => "worker",
+            Self::Replay => "replay-worker",
+            Self::Demo => "demo-worker",
+        }
+    }
 
     /// Encodes this kind of job as the first message to send to a new worker.
     fn message(self) -> [u8; 1] {
@@ -70,7 +78,7 @@ impl Background {
         let options = WorkerOptions::new();
         options.set_type(WorkerType::Module);
         let refused = |error| SpawnError(format!("{error:?}"));
-        let script = page::link(SCRIPT_ID)
+        let script = page::link(job.script_id())
             .ok_or_else(|| SpawnError("the worker script is missing from the page".to_owned()))?;
         let worker = Worker::new_with_options(&script, &options).map_err(refused)?;
         let outbox = Rc::new(RefCell::new(Outbox::Waiting(vec![Uint8Array::from(&job.message()[..])])));

@@ -2,8 +2,9 @@
 
 use super::listener::Listener;
 use js_sys::Uint8Array;
+use std::{cell::Cell, rc::Rc};
 use wasm_bindgen::{JsCast, JsValue};
-use web_sys::{BinaryType, CloseEvent, MessageEvent, WebSocket};
+use web_sys::{BinaryType, CloseEvent, Event, MessageEvent, WebSocket};
 
 /// A WebSocket event.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -27,7 +28,7 @@ pub enum SocketEvent {
 #[derive(Debug)]
 pub struct Socket {
     socket: WebSocket,
-    _listeners: [Listener; 3],
+    _listeners: [Listener; 4],
 }
 
 impl Socket {
@@ -51,7 +52,17 @@ impl Socket {
         socket.set_binary_type(BinaryType::Arraybuffer);
         let on_open = on_event.clone();
         let on_message = on_event.clone();
-        let on_close = on_event;
+        let is_closed = Rc::new(Cell::new(false));
+        let on_close = move |event: Event| {
+            if is_closed.replace(true) {
+                return;
+            }
+            let close = event.dyn_ref::<CloseEvent>();
+            on_event(SocketEvent::Closed {
+                code: close.map_or(1006, CloseEvent::code),
+                reason: close.map(CloseEvent::reason).unwrap_or_default(),
+            });
+        };
         let listeners = [
             Listener::new(&socket, "open", move |_| on_open(SocketEvent::Opened)),
             Listener::new(&socket, "message", move |event| {
@@ -61,13 +72,9 @@ impl Socket {
                     None => SocketEvent::Binary(Uint8Array::new(&data).to_vec()),
                 });
             }),
-            Listener::new(&socket, "close", move |event| {
-                let close = event.dyn_ref::<CloseEvent>();
-                on_close(SocketEvent::Closed {
-                    code: close.map_or(1006, CloseEvent::code),
-                    reason: close.map(CloseEvent::reason).unwrap_or_default(),
-                });
-            }),
+            // WebKit reports mixed content with an error, and no `close` follows.
+            Listener::new(&socket, "error", on_close.clone()),
+            Listener::new(&socket, "close", on_close),
         ];
         Ok(Self { socket, _listeners: listeners })
     }

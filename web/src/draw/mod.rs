@@ -2,6 +2,7 @@
 
 pub mod views;
 pub mod figure;
+pub mod uplinks;
 pub mod scene;
 pub mod chart;
 pub mod line_chart;

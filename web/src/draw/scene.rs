@@ -4,6 +4,7 @@ use super::figure::Figure;
 use super::layout::{Edge, Point};
 use super::nodes::{self, Message, Node};
 use super::shapes::{Color, Ink, Layer, Shapes, arrowhead, layer, trimmed};
+use super::uplinks::Uplinks;
 
 /// Maximum distance from a message at which a click still selects it.
 pub(super) const MESSAGE_REACH_PX: f32 = 7.0;
@@ -22,6 +23,7 @@ pub struct Scene {
     pub broken: Vec<u32>,
     /// The nodes whose service uses an uncommitted value.
     pub staged: Vec<u32>,
+    pub uplinks: Uplinks,
     /// The hops by which the write whose propagation is shown reached the selected node.
     pub write_path: Vec<Edge>,
     /// Whether messages are drawn without animation, with a line from sender to receiver.
@@ -73,7 +75,8 @@ impl Scene {
             !self.is_still,
         ));
         let mut layers = nodes::nodes(&self.nodes, radius);
-        layers.extend(self.service_layers(figure).into_iter().filter(|layer| !layer.shapes.is_empty()));
+        let marks = self.service_layers(figure).into_iter().chain(self.uplinks.layers(layout));
+        layers.extend(marks.filter(|layer| !layer.shapes.is_empty()));
         let [observer, selected] = [cluster.observer, self.selected].map(|node| layout.place(node?));
         layers.push(circle(Color::Alive, 1.5, radius + 4.5, observer));
         layers.push(circle(Color::Focus, 2.0, radius + if observer.is_some() { 7.0 } else { 4.5 }, selected));

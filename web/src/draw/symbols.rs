@@ -34,7 +34,7 @@ pub fn legend(class: &'static str, entries: &[LegendEntry]) -> Html {
 }
 
 impl Symbol {
-    fn html(self) -> Html {
+    pub fn html(self) -> Html {
         let from = Point::new(1.0, SIDE / 2.0);
         let to = Point::new(SIDE - 1.0, SIDE / 2.0);
         let line = Shapes::Lines(vec![Segment::new(from, to)]);

@@ -181,7 +181,9 @@ impl Live {
 
     /// Adds the current address to the recent addresses.
     pub(super) fn remember_address(&mut self) {
-        if let Some(address) = self.session.connection().address() {
+        if let Some(address) = self.session.connection().address()
+            && address.simulated_host().is_none()
+        {
             self.recents = recents::with(&self.recents, &address.label());
             // If the browser denies storage, the list lasts only until the page is closed.
             page::store(RECENTS_KEY, &recents::to_text(&self.recents));

@@ -1,9 +1,11 @@
 //! The connected node's HTTP API, for the operations that the observer socket does not offer.
 
+use super::simulated;
 use crate::address::NodeAddress;
 use crate::browser::http;
 use crate::browser::time::now_ms;
 use crate::route::encode;
+use rumormill_api::demo::PageMessage;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use std::rc::Rc;
@@ -42,6 +44,12 @@ impl Api {
         body: Option<String>,
         done: Callback<Result<String, String>>,
     ) {
+        if let Some(host) = self.address.simulated_host() {
+            let body = body.unwrap_or_default();
+            let request =
+                PageMessage::Request { host: host.into(), method: method.into(), route: route.into(), body };
+            return simulated::request(request, done);
+        }
         let url = self.address.api_url(route);
         let token = self.token.clone();
 

@@ -33,6 +33,9 @@ const RENDER_MIN_MS: u64 = 250;
 /// Interval at which ages and countdowns are rendered if nothing else has changed, in milliseconds.
 const RENDER_MAX_MS: u64 = 1_000;
 
+/// Time after a change or a user's action in which data is rendered promptly, in milliseconds. It covers the next polls.
+const BUSY_MS: u64 = 3_000;
+
 /// Minimum interval between two requests for the same part of the key history, in milliseconds.
 const HISTORY_MIN_MS: u64 = 1_000;
 
@@ -121,6 +124,8 @@ pub struct Live {
     /// Whether the tab or the selection has changed since the last render.
     has_navigated: bool,
     rendered_ms: u64,
+    /// The time of the user's latest action, in milliseconds.
+    acted_ms: u64,
     pub(super) is_dirty: bool,
     _ticks: Interval,
     _keys: Listener,
@@ -189,6 +194,7 @@ impl Component for Live {
             store_revision: StoreRevision { writes: 0, sampled_ms: 0 },
             has_navigated: false,
             rendered_ms: 0,
+            acted_ms: 0,
             is_dirty: false,
             _ticks: Interval::new(TICK_MS, move || tick.emit(())),
             _keys: listen_to_keys(ctx),
@@ -202,6 +208,7 @@ impl Component for Live {
     fn changed(&mut self, ctx: &Context<Self>, old: &LiveProps) -> bool {
         let props = ctx.props();
         self.is_active = props.active;
+        self.acted_ms = clock_ms();
         if !props.active {
             self.emitted_queries.clear();
         }
@@ -300,6 +307,7 @@ impl Component for Live {
             Msg::SingleKeys(is_on) => page::set_single_keys(is_on),
             Msg::Configure(members, changes) => self.session.configure(&members, &changes),
         }
+        self.acted_ms = clock_ms();
         true
     }
 
@@ -355,7 +363,9 @@ impl Live {
             self.store_revision = StoreRevision { writes, sampled_ms: now_ms };
         }
         self.is_dirty |= std::mem::discriminant(self.session.connection().phase()) != phase;
-        now_ms >= self.rendered_ms + if self.is_dirty { RENDER_MIN_MS } else { RENDER_MAX_MS }
+        let changed_ms = self.session.model.borrow().changed_ms.max(self.acted_ms);
+        let is_busy = now_ms < changed_ms + BUSY_MS || !self.session.connection().is_live();
+        now_ms >= self.rendered_ms + if self.is_dirty && is_busy { RENDER_MIN_MS } else { RENDER_MAX_MS }
     }
 
     fn has_pending_write(&self) -> bool {

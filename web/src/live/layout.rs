@@ -236,7 +236,9 @@ fn tab_bar(screen: &Screen) -> Html {
             </a>
         }
     };
-    html! { <nav class="live-tabs" aria-label="Cluster">{ for Tab::ALL.map(tab) }</nav> }
+    // The graph on Overview leads to Topology.
+    let tabs = Tab::ALL.into_iter().filter(|tab| *tab != Tab::Topology || screen.link.tab == *tab);
+    html! { <nav class="live-tabs" aria-label="Cluster">{ for tabs.map(tab) }</nav> }
 }
 
 /// Renders the notice for a recording from which members are missing.

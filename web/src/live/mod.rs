@@ -13,6 +13,7 @@ mod panel;
 mod tabs;
 
 mod actions;
+mod simulated;
 mod api;
 mod component;
 mod csv;
@@ -28,3 +29,4 @@ pub use model::link::Link;
 
 #[cfg(test)]
 mod fixtures;
+pub use simulated::demo_address;

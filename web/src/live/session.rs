@@ -7,12 +7,14 @@ use super::dial::failure::Probe;
 use super::dial::{credentials, parse_address, token};
 use super::model::queries::{Demand, Outgoing, Queries, WithFacts};
 use super::model::state::View;
+use super::simulated::SimulatedSocket;
 use crate::address::NodeAddress;
 use crate::browser::http;
 use crate::browser::socket::{Socket, SocketEvent};
 use crate::browser::time::{date_ms, now_ms, random_u32};
 use crate::format::listed;
 use rumormill_api::OBSERVE_SUBPROTOCOL;
+use rumormill_api::demo::ServerEvent;
 use rumormill_api::exact::{Command, Request, ServerMessage, TimedRequest};
 use rumormill_core::NodeId;
 use serde::Deserialize;
@@ -32,9 +34,40 @@ const TICK_MAX_MS: u64 = 1_000;
 #[derive(Debug)]
 pub enum SessionEvent {
     Socket(SocketEvent),
+    /// A simulated node has closed or refused the socket, for this reason.
+    Stopped(String),
     Probed(Probe),
     /// The body of the response to `GET rollouts`, or an error message.
     Rollouts(Result<String, String>),
+}
+
+impl From<ServerEvent> for SessionEvent {
+    fn from(event: ServerEvent) -> Self {
+        match event {
+            ServerEvent::Opened => Self::Socket(SocketEvent::Opened),
+            ServerEvent::Text(text) => Self::Socket(SocketEvent::Text(text)),
+            ServerEvent::Failed(reason) => Self::Stopped(reason),
+        }
+    }
+}
+
+#[derive(Debug)]
+enum Transport {
+    Network(Socket),
+    Simulated(SimulatedSocket),
+}
+
+impl Transport {
+    /// Sends a frame. Returns `false` if the socket is not open.
+    fn send(&self, text: &str) -> bool {
+        match self {
+            Self::Network(socket) => socket.send(text),
+            Self::Simulated(socket) => {
+                socket.send(text);
+                true
+            }
+        }
+    }
 }
 
 /// A shared handle to the known state of the cluster.
@@ -53,7 +86,7 @@ pub(super) struct Session {
     /// The name of the cluster that previously responded at the current address, if a different one responds now.
     pub previous_cluster: Option<String>,
     connection: Connection,
-    socket: Option<Socket>,
+    socket: Option<Transport>,
     /// Sequence number of the current socket or probe, used to discard late events from earlier ones.
     attempt: u64,
     on_event: Callback<(u64, SessionEvent)>,
@@ -177,6 +210,7 @@ impl Session {
             SessionEvent::Rollouts(response) => {
                 self.model.borrow_mut().queries.rollouts.on_response(response, clock_ms())
             }
+            SessionEvent::Stopped(reason) => self.handle(Input::Shutdown(reason)),
             SessionEvent::Probed(probe) => self.on_probe(probe),
             SessionEvent::Socket(SocketEvent::Opened) => self.handle(Input::Opened),
             SessionEvent::Socket(SocketEvent::Closed { code, reason }) => {
@@ -204,6 +238,12 @@ impl Session {
         let on_event = self.on_event.reform(move |event| (attempt, event));
         match action {
             Action::Close => {}
+            Action::Dial(ref address) if let Some(host) = address.simulated_host() => {
+                self.socket = Some(Transport::Simulated(SimulatedSocket::open(
+                    host,
+                    on_event.reform(SessionEvent::from),
+                )));
+            }
             Action::Dial(address) => {
                 let on_socket = move |event| on_event.emit(SessionEvent::Socket(event));
                 match Socket::open(
@@ -212,7 +252,7 @@ impl Session {
                     self.credential().as_slice(),
                     on_socket,
                 ) {
-                    Ok(socket) => self.socket = Some(socket),
+                    Ok(socket) => self.socket = Some(Transport::Network(socket)),
                     Err(error) => self.handle(Input::Blocked(error)),
                 }
             }

@@ -2,6 +2,7 @@
 //! microseconds of simulated time.
 
 use crate::draw::nodes::WriteState;
+use crate::draw::uplinks::Uplinks;
 use crate::protocol::diagnostics::{Explanation, StatusGroup, Timers};
 use crate::protocol::event_text::Line;
 use crate::protocol::operation::TimedOperation;
@@ -113,7 +114,8 @@ pub struct Frame {
     pub branch_update: Option<Box<BranchData>>,
     /// The data for the panels and tables, if the UI requested it. It is not needed for animation.
     pub text: Option<Box<Text>>,
-    /// The state of the simulated service, if the run has one.
+    pub uplinks: Uplinks,
+    /// The state of the simulated service if the run has one, or that of the recorded services.
     pub service: Option<ServiceFrame>,
 }
 

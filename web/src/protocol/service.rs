@@ -18,7 +18,7 @@ const DEADLINE: Duration = Duration::from_secs(20);
 const WAVES: &str = "1,25%,100%";
 
 /// The state of the service on all machines.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ServiceFrame {
     /// The nodes whose service is broken.
     pub broken: Vec<u32>,

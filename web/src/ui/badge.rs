@@ -68,7 +68,8 @@ pub struct SourceBarProps {
 pub fn SourceBar(props: &SourceBarProps) -> Html {
     html! {
         <div class={classes!("sourcebar", format!("source-{}", props.badge.to_ascii_lowercase()))}>
-            <Badge text={props.badge.clone()} testid="source-badge" />
+            // The selected tab already says “Live”.
+            if props.badge != "LIVE" { <Badge text={props.badge.clone()} testid="source-badge" /> }
             <p class="source-facts" data-testid="source-facts">{ &props.facts }</p>
             // The stylesheet puts a dot before the status text. The dot's shape shows the severity, so that
             // colour is not the only cue.

@@ -81,6 +81,9 @@ pub fn TextField(props: &TextFieldProps) -> Html {
 
 #[derive(Clone, Debug, PartialEq, Properties)]
 pub struct SelectProps {
+    /// The number of options that precede the heading “More”.
+    #[prop_or(usize::MAX)]
+    pub common_count: usize,
     /// The `data-testid` of the `<select>` element.
     pub testid: AttrValue,
     /// The `id` of the `<select>` element, needed if a `<label>` refers to it.
@@ -109,6 +112,8 @@ pub fn Select(props: &SelectProps) -> Html {
         use_effect(move || element::choose(&element, &value));
     }
     let onchange = props.onchange.reform(|event: Event| element::value(&event));
+    let (common, others) = props.options.split_at(props.common_count.min(props.options.len()));
+    let option = |Choice { value, label }: &Choice| html! { <option key={format!("={value}")} value={value.clone()}>{ label }</option> };
     let is_known = props.options.iter().any(|choice| choice.value == props.value);
     html! {
         <select class="input" ref={element} id={props.id.clone()} {onchange}
@@ -116,9 +121,8 @@ pub fn Select(props: &SelectProps) -> Html {
             if let (false, Some(words)) = (is_known, &props.fallback_label) {
                 <option key="" value={props.value.clone()} disabled=true>{ words }</option>
             }
-            { for props.options.iter().map(|Choice { value, label }| html! {
-                <option key={format!("={value}")} value={value.clone()}>{ label }</option>
-            }) }
+            { for common.iter().map(option) }
+            if !others.is_empty() { <optgroup label="More">{ for others.iter().map(option) }</optgroup> }
         </select>
     }
 }

@@ -5,6 +5,9 @@ use super::segmented::Choice;
 use crate::draw::views::ViewKind;
 use yew::prelude::*;
 
+/// The views that the selector lists first.
+const COMMON: [ViewKind; 4] = [ViewKind::Ring, ViewKind::Tree, ViewKind::Propagation, ViewKind::Grid];
+
 /// Renders the view selector. The tree view is offered only if `has_tree` is set.
 pub fn view_select(
     id: &'static str,
@@ -17,13 +20,14 @@ pub fn view_select(
         ViewKind::Tree => has_tree,
         _ => !is_live || view_kind.is_live(),
     };
-    let options = ViewKind::all().filter(is_there);
-    let options =
-        options.map(|view_kind| Choice::new(view_kind.as_str(), view_kind.title())).collect::<Vec<_>>();
+    let (common, others): (Vec<_>, Vec<_>) =
+        ViewKind::all().filter(is_there).partition(|kind| COMMON.contains(kind));
+    let options: Vec<_> =
+        common.iter().chain(&others).map(|kind| Choice::new(kind.as_str(), kind.title())).collect();
     html! {
         <>
             <label class="sr-only" for={id}>{ "View" }</label>
-            <Select testid={id} {id} value={shown.as_str()} {options}
+            <Select testid={id} {id} value={shown.as_str()} {options} common_count={common.len()}
                 onchange={on.reform(|word: String| ViewKind::parse(&word).unwrap_or_default())} />
         </>
     }

@@ -150,6 +150,7 @@ impl Driver {
         let hint = if view_kind.has_positions() && !page::is_embedded() { slots.hint } else { None };
         html! {
             <PicturePanel {view_kind} {fault_symbols} has_unknown={view.latest.has_unknown} knows_truth={!view.is_of_real_nodes()}
+                uplinks={self.frame.uplinks.clone()} has_failing_service={view.failing_count() > 0}
                 nodes={view.nodes()} source={slots.title} hint={hint.map(AttrValue::from)}
                 caption={view.caption(self.canvases.rows()).map(AttrValue::from)} options={options(view, slots.zones, on)}
                 selection={selection(view)} canvases={self.canvases.canvases.clone()} {table}

@@ -40,7 +40,7 @@ pub(crate) struct Tools {
     pub(crate) wasm_opt: Option<String>,
     /// The browser and its WebDriver server. Set only for [`Need::Browser`].
     pub(crate) browser: Option<Browser>,
-    /// The path of Firefox ESR. Set only for [`Need::Firefox`].
+    /// The path of Firefox ESR. Set only for [`Need::Smoke`].
     pub(crate) firefox: Option<PathBuf>,
     /// The path of the axe-core script. Set only for [`Need::Browser`].
     pub(crate) axe: Option<PathBuf>,
@@ -112,12 +112,14 @@ fn packages(project: &Project, path: &OsStr, needs: &[Need]) -> Result<Tools> {
         conda::ensure(project, path, &conda::INTEROP)?;
         wanted.extend((!has("curl")).then_some("curl"));
     }
-    let needs_firefox = needs.contains(&Need::Firefox);
-    if needs_firefox {
+    let needs_smoke = needs.contains(&Need::Smoke);
+    if needs_smoke {
         conda::ensure(project, path, &[conda::GECKODRIVER])?;
         if !has(browser::FIREFOX) {
             wanted.push(browser::FIREFOX);
         }
+        wanted.extend((!has("WebKitWebDriver")).then_some("webkit2gtk-driver"));
+        wanted.extend((!has("Xvfb")).then_some("xvfb"));
     }
     if browser {
         wanted.extend(browser::missing_packages(path));
@@ -149,7 +151,7 @@ fn packages(project: &Project, path: &OsStr, needs: &[Need]) -> Result<Tools> {
     let axe = axe.map(|modules| modules.join("axe-core").join("axe.min.js"));
     let browser = browser.then(|| fonts::check().and_then(|()| browser::find(path))).transpose()?;
     let clients = if has_clients { clients(project, path)? } else { BTreeMap::new() };
-    let firefox = if needs_firefox { Some(browser::firefox(path)?) } else { None };
+    let firefox = if needs_smoke { Some(browser::firefox(path)?) } else { None };
     Ok(Tools { path: path.to_owned(), firefox, wasm_opt, browser, axe, wasmtime, clients })
 }
 

@@ -17,8 +17,8 @@ pub(crate) enum Need {
     Clients,
     /// Running the tests with Consul, Traefik and Prometheus.
     Interop,
-    /// Running the smoke test in Firefox ESR.
-    Firefox,
+    /// Running the smoke test in Firefox ESR and WebKitGTK.
+    Smoke,
 }
 
 impl Need {

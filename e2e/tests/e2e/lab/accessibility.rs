@@ -1,8 +1,8 @@
 //! Accessibility of every view of the Lab, and operation by keyboard.
 
 use super::page::{
-    self, ENTER, ESCAPE, HOME, LIMIT, PAINTED, RIGHT, STATUS, by_testid, chosen_view, click, expand_actions,
-    focus, focused, lab, lab_as, moment, number, press, rounds, select, status, tab_to, text,
+    self, DOWN, ENTER, ESCAPE, HOME, LIMIT, PAINTED, RIGHT, STATUS, by_testid, chosen_view, click,
+    expand_actions, focus, focused, lab, lab_as, moment, number, press, rounds, select, status, tab_to, text,
 };
 use crate::page_checks::{check, check_layout, with_axe};
 use rumormill_e2e::{Browser, Viewport, until};
@@ -95,6 +95,8 @@ async fn lab_is_usable_by_keyboard_alone() {
     press(&browser, "Mass").await;
     browser.text(".preset-text", |text| text.contains("Thirty of forty nodes")).await;
     press(&browser, HOME).await;
+    browser.text(".preset-text", |text| text.contains("A bad rollout")).await;
+    press(&browser, DOWN).await;
     browser.text(&by_testid("source-facts"), |text| text.contains("50 nodes")).await;
     tab_to(&browser, "ring").await;
     press(&browser, RIGHT).await;

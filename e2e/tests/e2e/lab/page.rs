@@ -12,6 +12,7 @@ pub(crate) const TAB: &str = "\u{E004}";
 pub(crate) const ENTER: &str = "\u{E007}";
 pub(crate) const ESCAPE: &str = "\u{E00C}";
 pub(crate) const HOME: &str = "\u{E011}";
+pub(crate) const DOWN: &str = "\u{E015}";
 pub(crate) const RIGHT: &str = "\u{E014}";
 
 /// Maximum number of Tab presses between any two controls.

@@ -34,7 +34,8 @@ async fn tabs_have_urls_and_released_links_open() {
             .await;
         wait_for_element(&browser, &format!("[data-testid=live-tab-{tab}][aria-current=page]")).await;
     }
-    for (tab, _) in TABS[..5].iter().rev() {
+    // The way to Topology leads through Overview.
+    for (tab, _) in TABS[..5].iter().chain(&TABS[..1]).rev() {
         browser.client().back().await.expect("failed to navigate back");
         wait_for_tab(&browser, tab).await;
     }
@@ -48,7 +49,7 @@ async fn tabs_have_urls_and_released_links_open() {
         press(&browser, TAB).await;
         reached.push(focused(&browser).await);
     }
-    for (tab, _) in TABS {
+    for (tab, _) in &TABS[..5] {
         assert!(
             reached.contains(&format!("live-tab-{tab}")),
             "ten Tab presses do not reach {tab}: {reached:?}"

@@ -151,7 +151,12 @@ pub(super) async fn wait_for_members(browser: &Browser, health: &str, wanted: u6
 
 /// Opens a tab, without a selection.
 pub(super) async fn open_tab(browser: &Browser, tab: &str) {
-    click(browser, &format!("live-tab-{tab}")).await;
+    if tab == "topology" {
+        click(browser, "live-tab-overview").await;
+        click(browser, "live-to-topology").await;
+    } else {
+        click(browser, &format!("live-tab-{tab}")).await;
+    }
     wait_for_tab(browser, tab).await;
     wait_for_count(browser, "[data-testid=live-key-title], [data-testid=live-back]", 0).await;
 }

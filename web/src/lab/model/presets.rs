@@ -311,9 +311,9 @@ fn nat() -> Preset {
         ..preset(
             "nat",
             "Nodes behind NAT",
-            "Only n00 and n01 can be dialled, so the write at 1 s spreads slowly. At 8 s the other nodes \
+            "Only n00 and n01 can be dialled, so the write at 1 s waits until the others ask for it. At 8 s they \
              restart as outbound-only nodes, and keep links to those two hubs. The write at 12 s then \
-             reaches all nodes within three hops.",
+             takes up to three hops, but never waits: compare the two curves in the chart.",
         )
     }
 }

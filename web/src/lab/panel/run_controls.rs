@@ -10,10 +10,15 @@ use crate::ui::{Button, ButtonKind, Choice, IconName, Notice, Select, Tone};
 use crate::viewer::model::time_scale::branch_label;
 use yew::prelude::*;
 
+/// The presets that the selector lists first.
+const COMMON: [&str; 7] = ["rollout", "first-rumor", "partition", "conflict", "loss", "nat", "thousand"];
+
 /// Renders the preset selector.
 pub(crate) fn preset_selector(sim: &Simulation, on: &Callback<Action>) -> Html {
     let own = sim.origin.preset.is_empty().then(|| Choice::new("", sim.origin.own_name.clone()));
-    let presets = presets::all().iter().map(|preset| {
+    let common_count = COMMON.len() + usize::from(own.is_some());
+    let others = presets::all().iter().filter(|preset| !COMMON.contains(&preset.name));
+    let presets = COMMON.into_iter().filter_map(presets::find).chain(others).map(|preset| {
         let changed =
             if sim.settings.changed && preset.name == sim.origin.preset { " (modified)" } else { "" };
         Choice::new(preset.name, format!("{}{changed}", preset.title))
@@ -22,7 +27,7 @@ pub(crate) fn preset_selector(sim: &Simulation, on: &Callback<Action>) -> Html {
         <div class="picture-source">
             <label class="sr-only" for="preset">{ "Preset" }</label>
             <Select testid="preset" id="preset" value={sim.origin.preset} options={own.into_iter().chain(presets).collect::<Vec<_>>()}
-                onchange={on.reform(Action::Preset)} />
+                {common_count} onchange={on.reform(Action::Preset)} />
             <Button label="Restart run" icon={IconName::Restart} icon_only=true kind={ButtonKind::Quiet} testid="start-over"
                 title="Restart the run and discard your actions. Those of the preset, link or story are replayed"
                 onclick={on.reform(|()| Action::StartOver)} />

@@ -180,6 +180,9 @@ impl Failure {
                 if address.is_secure() {
                     text += " The browser also blocks a server whose certificate it does not trust. Open the \
                         address in a new tab to check the certificate.";
+                } else if origin.starts_with("https:") {
+                    text += " Safari blocks every unencrypted connection from an HTTPS page, even to this machine. \
+                        Open the address in a new tab to use the node’s own dashboard.";
                 }
                 if !["://127.", "://localhost", "://[::1]"].iter().any(|host| origin.contains(host)) {
                     text += " If the browser requests access to your local network, allow it.";

@@ -87,6 +87,10 @@ impl Component for Graph {
         let (selected, opens) = match message {
             Msg::Frame => {
                 self.paint(ctx.props());
+                if self.flashes.is_empty() {
+                    // The next render resumes the frames.
+                    self.frames = None;
+                }
                 return false;
             }
             Msg::ReducedMotion(is_still) => {
@@ -146,14 +150,14 @@ impl Component for Graph {
                     }) }
                 </canvas>
                 <p class="live-graph-selection" aria-hidden="true">{ selected.map(|at| describe(&screen.rows[at as usize])) }</p>
-                { symbols::legend(&screen.rows, &self.fills, data, lines) }
+                { symbols::legend(&screen.rows, &self.fills, &input::uplinks(&screen.rows), data, lines, shows_other_messages(screen)) }
             </div>
         }
     }
 
     fn rendered(&mut self, ctx: &Context<Self>, _first: bool) {
         let screen = &ctx.props().screen;
-        self.painter.attach(&screen.canvas, None);
+        self.painter.attach(&screen.canvas, Some(ctx.link().callback(|()| Msg::Frame)));
         if screen.is_active != self.frames.is_some() {
             let link = ctx.link().clone();
             self.frames = screen.is_active.then(|| Frames::new(move |_| link.send_message(Msg::Frame)));
@@ -195,7 +199,8 @@ impl Graph {
         }
         let screen = &props.screen;
         let now_ms = now_ms();
-        self.flashes.extend(screen.model.borrow_mut().flashes.drain(..));
+        let is_shown = |flash: &Flash| flash.is_payload || shows_other_messages(screen);
+        self.flashes.extend(screen.model.borrow_mut().flashes.drain(..).filter(is_shown));
         self.flashes.retain(|flash| {
             now_ms <= flash.departs_ms + TRAVEL_MS + if flash.is_payload { PULSE_MS } else { 0.0 }
         });
@@ -209,7 +214,9 @@ impl Graph {
         let layout = &self.figure.layout;
         let selected = self.selected_index(screen);
         let linked = self.connections.iter().filter_map(|edge| edge.other_end(selected?)).collect();
-        let [highlights, rings] = Scene { selected, linked, ..Scene::default() }.layers(&self.figure);
+        let [highlights, rings] =
+            Scene { selected, linked, uplinks: input::uplinks(&screen.rows), ..Scene::default() }
+                .layers(&self.figure);
         let members = layout
             .nodes
             .iter()
@@ -221,6 +228,11 @@ impl Graph {
         self.painter
             .paint([self.figure.layers(), highlights, messages, members, rings].concat(), screen.is_dark);
     }
+}
+
+/// Returns `true` if the graph animates the connected node's probes. Overview stays open for hours, and must be still when idle.
+fn shows_other_messages(screen: &Screen) -> bool {
+    screen.link.tab == Tab::Topology
 }
 
 fn fill(row: &MemberRow, screen: &Screen, kind: ViewKind) -> Fill {

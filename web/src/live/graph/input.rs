@@ -5,6 +5,7 @@ use super::symbols::in_blue;
 use crate::draw::figure::TreeMember;
 use crate::draw::layout::{Edge, Segment};
 use crate::draw::shapes::{Color, Ink, Layer, Shapes, layer};
+use crate::draw::uplinks::Uplinks;
 use crate::draw::{broadcast_tree::BroadcastTree, figure::Cluster, layout::Layout, nodes};
 use crate::format::natural_order;
 use crate::live::model::flash::{Flash, TRAVEL_MS};
@@ -71,6 +72,14 @@ pub(super) fn cluster(view: &View, rows: &[MemberRow]) -> Cluster {
         spare_px: 26.0,
         ..Cluster::default()
     }
+}
+
+pub(super) fn uplinks(rows: &[MemberRow]) -> Uplinks {
+    let mut uplinks = Uplinks::default();
+    for (at, row) in (0..).zip(rows).filter(|(_, row)| row.is_outbound_only) {
+        uplinks.add(at, row.hubs.iter().filter_map(|hub| index(rows, hub)));
+    }
+    uplinks
 }
 
 /// Returns each connection once: those of the connected node, and those that other members have reported.

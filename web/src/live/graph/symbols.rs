@@ -6,6 +6,7 @@ use crate::draw::layout::{Point, Segment};
 use crate::draw::nodes::{self, Message, Node, State, WriteState};
 use crate::draw::shapes::{Color, Ink, Layer, Shapes, layer};
 use crate::draw::symbols::to_svg;
+use crate::draw::uplinks::Uplinks;
 use crate::live::model::labels::Severity;
 use crate::live::model::members::{Health, MemberRow};
 use crate::live::model::replicas::Replica;
@@ -104,8 +105,10 @@ pub(in crate::live) fn health_label(health: Health) -> Html {
 pub(super) fn legend(
     shown: &[MemberRow],
     fills: &[Fill],
+    uplinks: &Uplinks,
     data: Option<[&'static str; 2]>,
     lines: Option<&'static str>,
+    shows_other_messages: bool,
 ) -> Html {
     let alive = |fill, label| (member_symbol(Health::Alive, fill), label);
     let mut entries: Vec<_> = match data {
@@ -140,9 +143,12 @@ pub(super) fn legend(
     );
     let ring = |radius| layer(Color::Alive, 1.0, Ink::Stroke(1.25), Shapes::Circles(radius, vec![CENTRE]));
     entries.push((to_svg(&[ring(7.0), ring(3.5)]), "connected node"));
+    let outlines = uplinks.legend().into_iter().filter(|(is_shown, ..)| *is_shown);
+    entries.extend(outlines.map(|(_, symbol, label)| (symbol.html(), label)));
     let line = Shapes::Lines(vec![Segment::new(Point::new(1.0, 8.0), Point::new(15.0, 8.0))]);
     entries.extend(lines.map(|label| (to_svg(&[layer(Color::Left, 1.0, Ink::Stroke(1.0), line)]), label)));
-    for (is_payload, label) in [(true, "write"), (false, "other message")] {
+    let other = shows_other_messages.then_some((false, "other message of the connected node"));
+    for (is_payload, label) in [(true, "write")].into_iter().chain(other) {
         let message = Message { from: CENTRE, to: CENTRE, progress: 1.0, is_payload, is_lost: false };
         entries.push((to_svg(&in_blue(nodes::messages([message].into_iter(), 7.0, true))), label));
     }

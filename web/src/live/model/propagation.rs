@@ -74,8 +74,7 @@ impl Propagation {
     }
 
     /// Returns the hops that have become known since the last call, each timed to follow the hop to its sender.
-    /// Hops to or from `connected` are omitted, because that node's own messages are already animated.
-    pub fn take_hops(&mut self, connected: &NodeId, now_ms: u64) -> Vec<Flash> {
+    pub fn take_hops(&mut self, now_ms: u64) -> Vec<Flash> {
         let Some(animated) = &mut self.animated else { return Vec::new() };
         let mut hops = Vec::new();
         let is_waiting =
@@ -89,7 +88,7 @@ impl Propagation {
             };
         while let Some(hop) = self.responses.iter().find_map(|response| is_waiting(animated, response)) {
             animated.insert(hop.to.clone(), hop.departs_ms + TRAVEL_MS);
-            hops.extend((hop.from != *connected && hop.to != *connected).then_some(hop));
+            hops.push(hop);
         }
         hops
     }
@@ -135,12 +134,12 @@ mod tests {
         let mut propagation =
             Propagation::new("k".into(), WriteId { writer: writer("a"), sequence: 1 }, true, 0);
         propagation.record(id("b"), arrived(3, Some("c"), 0));
-        assert_eq!(propagation.take_hops(&id("d"), 0), [], "the hop to the sender is not known yet");
+        assert_eq!(propagation.take_hops(0), [], "the hop to the sender is not known yet");
         propagation.record(id("c"), arrived(2, Some("a"), 0));
         propagation.record(id("d"), arrived(2, Some("a"), 0));
         let hops: Vec<_> =
-            propagation.take_hops(&id("d"), 100).into_iter().map(|hop| (hop.to, hop.departs_ms)).collect();
-        assert_eq!(hops, [(id("c"), 100.0), (id("b"), 100.0 + TRAVEL_MS)]);
-        assert_eq!(propagation.take_hops(&id("d"), 200), []);
+            propagation.take_hops(100).into_iter().map(|hop| (hop.to, hop.departs_ms)).collect();
+        assert_eq!(hops, [(id("c"), 100.0), (id("b"), 100.0 + TRAVEL_MS), (id("d"), 100.0)]);
+        assert_eq!(propagation.take_hops(200), []);
     }
 }

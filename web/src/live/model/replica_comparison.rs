@@ -26,9 +26,16 @@ impl Replicas {
     pub fn summary(&self, view: &View) -> String {
         let active = || view.members().filter(|member| member.status.is_active());
         let same = active().filter(|member| self.of(view, member) == Replica::Same).count();
-        let all = active().count();
+        let is_unchecked =
+            |member: &&MemberView| member.address.is_none() && self.of(view, member) == Replica::Unknown;
+        let unchecked = active().filter(is_unchecked).count();
+        let all = active().count() - unchecked;
         let what = if view.entries_of(&self.key).next().is_some() { "this version" } else { "no value" };
-        format!("{same} of {all} active nodes {} {what}", if same == 1 { "has" } else { "have" })
+        let verb = if same == 1 { "has" } else { "have" };
+        if unchecked > 0 {
+            return format!("{same} of {all} checked nodes {verb} {what}; {unchecked} cannot be queried");
+        }
+        format!("{same} of {all} active nodes {verb} {what}")
     }
 }
 
@@ -67,6 +74,15 @@ mod tests {
         replicas.record(id("c"), version("other"), 3_000);
         replicas.record(id("d"), version(""), 3_000);
         assert_eq!(["b", "c", "d"].map(|name| of(&replicas, name)), [Missing, Different, Unknown]);
+    }
+
+    #[test]
+    fn member_without_an_address_or_a_report_is_not_counted_as_missing_the_key() {
+        let mut view = View::default();
+        let site = MemberView { address: None, ..member("b", Status::Alive) };
+        view.apply(snapshot(1, status("a", 5), vec![own("a"), site]), 1_000);
+        let summary = Replicas::new("k".to_owned()).summary(&view);
+        assert_eq!(summary, "1 of 1 checked nodes has this version; 1 cannot be queried");
     }
 
     #[test]

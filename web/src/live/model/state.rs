@@ -10,7 +10,7 @@ use rumormill_api::exact::{EntryView, Reply, ServerMessage};
 use rumormill_api::{FactList, Gone, InstanceView, MemberView, StatusView};
 use rumormill_core::ordered::Map;
 use rumormill_core::store::RESERVED_PREFIX;
-use rumormill_core::{Kind, NodeId, Status};
+use rumormill_core::{Event, Kind, NodeId, Status, TraceEvent, TraceRecord};
 use std::collections::{BTreeMap, VecDeque};
 
 /// Number of the connected node's write counts that are kept. With ten updates per second, they cover two
@@ -19,6 +19,9 @@ const WRITE_COUNTS_MAX: usize = 1_200;
 
 /// Maximum number of messages queued for animation. More would obscure the graph.
 const FLASHES_MAX: usize = 600;
+
+/// Delay before the hops of a write are animated, in milliseconds. The graph starts to move at its next render.
+const HOP_DELAY_MS: u64 = 350;
 
 /// A member as the connected node sees it.
 #[derive(Debug, Clone, PartialEq)]
@@ -50,6 +53,8 @@ pub struct View {
     pub flashes: VecDeque<Flash>,
     /// Whether the node allows this tab to join as a browser node, which needs an unscoped write role.
     pub can_join: bool,
+    /// Arrival time of the latest change other than routine gossip, in milliseconds on the browser's clock.
+    pub changed_ms: u64,
     /// The number of writes that the connected node had seen, at each time that it changed.
     write_counts: VecDeque<(u64, u64)>,
     /// Time of the latest snapshot or update, in microseconds on the connected node's clock.
@@ -68,6 +73,7 @@ impl View {
         match message {
             ServerMessage::Snapshot { at_us, status, members, entries, badge } => {
                 self.prepare_for_snapshot(&status, at_us, now_ms);
+                self.changed_ms = now_ms;
                 self.can_join = badge.is_some();
                 self.on_update(at_us, status, members, entries, now_ms);
             }
@@ -79,7 +85,12 @@ impl View {
                 }
             }
             ServerMessage::Trace { records, dropped } => {
-                self.animate(flashes(&records, now_ms));
+                let mut messages = flashes(&records, now_ms);
+                messages.retain(|message| !self.is_drawn_as_hop(message));
+                self.animate(messages);
+                if !records.iter().all(is_routine) {
+                    self.changed_ms = now_ms;
+                }
                 self.events.dropped = self.events.dropped.saturating_add(dropped);
                 self.events.add_records(records, self.has_facts());
             }
@@ -87,10 +98,8 @@ impl View {
                 let has_facts = self.has_facts();
                 self.queries.on_reply(id, reply, &mut self.events, has_facts, now_ms);
                 self.remove_purged_members();
-                if let Some((propagation, status)) =
-                    self.queries.propagation.as_mut().zip(self.status.as_ref())
-                {
-                    let hops = propagation.take_hops(&status.node, now_ms);
+                if let Some(propagation) = &mut self.queries.propagation {
+                    let hops = propagation.take_hops(now_ms + HOP_DELAY_MS);
                     self.animate(hops);
                 }
             }
@@ -149,6 +158,13 @@ impl View {
     /// Returns the connected node's name, or `None` before the first snapshot.
     pub fn node(&self) -> Option<&NodeId> {
         self.status.as_ref().map(|status| &status.node)
+    }
+
+    /// Returns `true` if the data comes from the demo in this tab.
+    pub fn is_simulated(&self) -> bool {
+        self.members().any(|member| {
+            member.address.as_ref().is_some_and(|address| address.contains(rumormill_api::demo::DOMAIN))
+        })
     }
 
     /// Returns `true` if the connected node's version records facts and a key history.
@@ -303,6 +319,13 @@ impl View {
         }
     }
 
+    /// Returns `true` if the graph draws the whole route of a write in place of this message. The connected node's own
+    /// messages would make it look like a leader. A member without an address cannot report its hop.
+    fn is_drawn_as_hop(&self, message: &Flash) -> bool {
+        let is_queryable = self.members.get(&message.to).is_some_and(|member| member.view.address.is_some());
+        message.is_payload && is_queryable && self.has_facts()
+    }
+
     fn animate(&mut self, flashes: Vec<Flash>) {
         self.flashes.extend(flashes);
         self.flashes.drain(..self.flashes.len().saturating_sub(FLASHES_MAX));
@@ -318,6 +341,13 @@ impl View {
             self.queries.reports.retain(|id, _| self.members.contains_key(id));
         }
     }
+}
+
+fn is_routine(record: &TraceRecord) -> bool {
+    matches!(
+        record.event,
+        TraceEvent::Node(Event::Round { .. } | Event::Sent { .. } | Event::Received { .. })
+    )
 }
 
 #[cfg(test)]

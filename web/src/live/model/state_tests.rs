@@ -1,9 +1,9 @@
 use super::*;
-use crate::live::fixtures::{entry, id, member, own, snapshot, status, update};
+use crate::live::fixtures::{entry, id, member, own, record, snapshot, status, update};
 use crate::live::model::requests::Outcome;
 use rumormill_api::Totals;
 use rumormill_api::exact::Command;
-use rumormill_core::Generation;
+use rumormill_core::{Generation, MessageKind};
 
 fn live() -> View {
     let mut view = View::default();
@@ -115,4 +115,16 @@ fn only_snapshots_and_updates_set_the_node_clock() {
     assert_eq!(view.age_ms(1_900), Some(200));
     view.apply(update(5_950_000, status("a", 1), vec![]), 1_900);
     assert_eq!((view.node_clock_us(1_900), view.updated_us()), (5_950_000, 5_950_000));
+}
+
+#[test]
+fn writes_that_the_connected_node_receives_are_not_animated_as_a_star() {
+    for (kind, animated) in [(MessageKind::Delta, 0), (MessageKind::Summary, 1)] {
+        let mut view = live();
+        view.status.as_mut().unwrap().version = "0.4.0".into();
+        let event = Event::Received { from: id("b"), number: 1, kind, bytes: 9, news: true };
+        view.apply(ServerMessage::Trace { records: vec![record(0, event)], dropped: 0 }, 2_000);
+        assert_eq!(view.flashes.len(), animated, "{kind:?}");
+        assert_eq!(view.changed_ms, 1_000, "messages alone leave the view idle");
+    }
 }

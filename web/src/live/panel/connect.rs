@@ -9,7 +9,7 @@ use crate::live::model::labels::short;
 use crate::live::model::state::View;
 use crate::live::msg::Msg;
 use crate::live::panel::command::ShellCommand;
-use crate::route::{Route, Section};
+use crate::live::simulated::demo_address;
 use crate::ui::{Button, ButtonKind, Choice, IconName, Select, close};
 use rumormill_core::{NodeId, sort::sort_by};
 use yew::prelude::*;
@@ -99,10 +99,9 @@ pub(in crate::live) fn welcome(live: &Live, on: &Callback<Msg>) -> Html {
             { address_form(live, on) }
             if is_alone {
                 <p>{ "To try Rumormill, start five nodes on this machine:" }</p>
-                <ShellCommand testid="live-hint-demo" text="rumormill demo" />
+                <ShellCommand testid="live-hint-demo" text="rumormill demo --scenario shop" />
                 <p class="muted">
-                    { "The " }<a href={Route::to(Section::Lab, "").to_string()}>{ "Lab" }</a>
-                    { " simulates a cluster in the browser." }
+                    { "Or " }<a href={demo_address()}>{ "run the same demo in this tab" }</a>{ "." }
                 </p>
             }
         </div>

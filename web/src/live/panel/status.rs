@@ -35,7 +35,8 @@ pub(in crate::live) fn source_bar(
     let facts = view.status.as_ref().map(|status| {
         let warning =
             if status.protection == Protection::None { " · insecure (no cluster key)" } else { "" };
-        format!("{}{warning} · {}", status.cluster, counted(view.entries.len(), "key", "keys"))
+        let name = if view.is_simulated() { "Simulated" } else { &status.cluster };
+        format!("{name}{warning} · {}", counted(view.entries.len(), "key", "keys"))
     });
     let stale =
         view.age_ms(now_ms).map(|age_ms| format!(" · data is {} old", age(age_ms))).unwrap_or_default();

@@ -23,7 +23,7 @@ const UNDETECTED_US: u64 = 30_000_000;
 
 /// Loads as many changes as the node returns in one response.
 #[hook]
-pub(super) fn use_changes(
+fn use_changes(
     screen: &Screen,
     prefix: &str,
     before_us: Option<u64>,

@@ -5,7 +5,7 @@ use crate::live::panel::cells::note;
 use crate::live::panel::command::ShellCommand;
 use crate::live::screen::{Screen, ScreenProps};
 use crate::ui::{Button, ButtonKind, use_latest};
-use rumormill_api::demo::{ActionView, DemoView, TAG};
+use rumormill_api::demo::{ActionView, DemoView, Endpoints, TAG};
 use rumormill_core::service_name;
 use yew::prelude::*;
 
@@ -20,8 +20,7 @@ struct State {
 /// Renders the addresses of the selected service, or else the actions. Renders nothing unless the node belongs to the demo.
 #[component]
 pub(super) fn Demo(ScreenProps { screen }: &ScreenProps) -> Html {
-    let is_demo = screen.view().members().any(|member| member.is_self && member.tags.contains_key(TAG));
-    let api = if is_demo { screen.api.clone() } else { None };
+    let api = if is_demo(screen) { screen.api.clone() } else { None };
     let response = use_get::<DemoView>(api, "demo".to_owned(), 0);
     let state = use_latest(State::default);
     let Some(Ok(demo)) = response.as_deref() else { return Html::default() };
@@ -53,6 +52,9 @@ pub(super) fn Demo(ScreenProps { screen }: &ScreenProps) -> Html {
         (Some(error), _) => format!("The action failed: {error}"),
         _ if *is_pending => "Working…".to_owned(),
         (_, Some(action)) => action.hint.clone(),
+        (_, None) if demo.endpoints.is_none() => {
+            "Five simulated machines run the real node logic in this tab, and serve a shop from the key shop/config. Break it, and then repair it.".to_owned()
+        }
         (_, None) => {
             "Five machines serve a shop from the key shop/config. Break it, and then repair it.".to_owned()
         }
@@ -66,6 +68,10 @@ pub(super) fn Demo(ScreenProps { screen }: &ScreenProps) -> Html {
     })
 }
 
+pub(super) fn is_demo(screen: &Screen) -> bool {
+    screen.view().members().any(|member| member.is_self && member.tags.contains_key(TAG))
+}
+
 fn addresses(screen: &Screen, demo: &DemoView, service: &str) -> Html {
     // The name comes from the URL, and only a registered one is safe in a command.
     let view = screen.view();
@@ -75,7 +81,12 @@ fn addresses(screen: &Screen, demo: &DemoView, service: &str) -> Html {
         return Html::default();
     };
     let name = &instance.name;
-    let DemoView { consul_url, dns_port, .. } = demo;
+    let Some(Endpoints { consul_url, dns_port }) = &demo.endpoints else {
+        let text = "Native nodes also publish this service through DNS and the Consul API. To try that, run:";
+        return section(
+            [note(text), command("rumormill demo --scenario shop".to_owned())].into_iter().collect(),
+        );
+    };
     let has_key = screen.api.as_ref().is_some_and(|api| api.token.is_some());
     let header = if has_key { r#"-H "X-Consul-Token: $(rumormill token)" "# } else { "" };
     let parts = [

@@ -39,7 +39,8 @@ pub(super) fn panel(screen: &Rc<Screen>, node: Option<&NodeId>) -> Html {
     }
 }
 
-/// Renders up to `limit` incidents. With `has_lead`, the first is larger and shows its possible causes.
+/// Renders up to `limit` incidents. With `has_lead`, the first is larger, and the first failure of a service
+/// shows its possible causes.
 pub(super) fn list(
     screen: &Rc<Screen>,
     is_wanted: &dyn Fn(&Group) -> bool,
@@ -47,6 +48,7 @@ pub(super) fn list(
     has_lead: bool,
 ) -> Html {
     let groups = screen.summary.groups.iter().enumerate().filter(|(_, group)| is_wanted(group));
+    let first_service_failure = screen.summary.groups.iter().position(is_service_failure);
     let mut keys = Set::new();
     let rows = groups.take(limit).map(|(index, group)| {
         let first = &group.symptoms[0];
@@ -60,7 +62,8 @@ pub(super) fn list(
             key.push('+');
         }
         let is_lead = has_lead && index == 0 && group.needs_attention();
-        html! { <Incident {key} screen={Rc::clone(screen)} {index} {is_lead} /> }
+        let shows_causes = has_lead && first_service_failure == Some(index);
+        html! { <Incident {key} screen={Rc::clone(screen)} {index} {is_lead} {shows_causes} /> }
     });
     html! { <ul class="live-list">{ for rows }</ul> }
 }
@@ -71,10 +74,11 @@ struct IncidentProps {
     /// The incident's position in the summary.
     index: usize,
     is_lead: bool,
+    shows_causes: bool,
 }
 
 #[component]
-fn Incident(IncidentProps { screen, index, is_lead }: &IncidentProps) -> Html {
+fn Incident(IncidentProps { screen, index, is_lead, shows_causes }: &IncidentProps) -> Html {
     let is_expanded = use_state(|| false);
     let toggle = is_expanded.clone();
     let groups = &screen.summary.groups;
@@ -86,9 +90,8 @@ fn Incident(IncidentProps { screen, index, is_lead }: &IncidentProps) -> Html {
     };
     let is_partition = |group: &Group| matches!(group.cause, Cause::Partition(_));
     let shows_conflicts = is_partition(group) && (*is_expanded || !groups[..*index].iter().any(is_partition));
-    let is_service_failure =
-        matches!(group.cause, Cause::Service(_) | Cause::Host(_)) && group.needs_attention();
-    let diagnosed_count = if is_service_failure && (*is_lead || *is_expanded) { NAMED_MAX } else { 0 };
+    let diagnosed_count =
+        if is_service_failure(group) && (*shows_causes || *is_expanded) { NAMED_MAX } else { 0 };
     let candidates =
         |service: &String| html! { <Candidates screen={Rc::clone(screen)} service={service.clone()} /> };
     html! {
@@ -116,6 +119,10 @@ fn Incident(IncidentProps { screen, index, is_lead }: &IncidentProps) -> Html {
             }
         </li>
     }
+}
+
+fn is_service_failure(group: &Group) -> bool {
+    matches!(group.cause, Cause::Service(_) | Cause::Host(_)) && group.needs_attention()
 }
 
 /// Renders a start time and a duration.

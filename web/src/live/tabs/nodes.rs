@@ -85,6 +85,13 @@ pub(in crate::live) fn NodesTab(ScreenProps { screen }: &ScreenProps) -> Html {
         rows.extend(screen.closed_tabs.iter().filter(is_wanted));
     }
     sort_by(&mut rows, |a, b| if is_reversed { COLUMNS[sorted].1(b, a) } else { COLUMNS[sorted].1(a, b) });
+    let has_zones = screen.rows.iter().any(|row| !row.zone.is_empty());
+    let has_tags = screen.rows.iter().any(|row| !row.tags.is_empty());
+    let columns = COLUMNS.iter().enumerate().filter(|(_, (title, ..))| match *title {
+        "Zone" => has_zones,
+        "Tags" => has_tags,
+        _ => true,
+    });
     let heading = |(at, (title, ..)): (usize, &Column)| {
         let order = order.setter();
         let onclick = Callback::from(move |_| order.set((at, at == sorted && !is_reversed)));
@@ -97,7 +104,7 @@ pub(in crate::live) fn NodesTab(ScreenProps { screen }: &ScreenProps) -> Html {
     let row = |row: &&MemberRow| {
         html! {
             <tr key={row.id.as_str()} data-testid="live-member" data-member={row.id.to_string()} data-health={row.health.as_str()}>
-                { for COLUMNS.iter().map(|(.., cell)| html! { <td>{ cell(screen, row) }</td> }) }
+                { for columns.clone().map(|(_, (.., cell))| html! { <td>{ cell(screen, row) }</td> }) }
             </tr>
         }
     };
@@ -117,7 +124,7 @@ pub(in crate::live) fn NodesTab(ScreenProps { screen }: &ScreenProps) -> Html {
             <div class="live-node-table">
                 <table class="table" data-testid="live-members-table">
                     <caption class="sr-only">{ "Nodes" }</caption>
-                    <thead><tr>{ for COLUMNS.iter().enumerate().map(heading) }</tr></thead>
+                    <thead><tr>{ for columns.clone().map(heading) }</tr></thead>
                     <tbody>{ for rows.iter().take(ROWS_MAX).map(row) }</tbody>
                 </table>
             </div>

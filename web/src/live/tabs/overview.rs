@@ -1,6 +1,6 @@
 //! The Overview tab: the open incidents by impact, the last hour, the headline figures and the animated graph.
 
-use super::demo::Demo;
+use super::demo::{Demo, is_demo};
 use super::timeline::Timeline;
 use super::{incidents, rollouts};
 use crate::draw::views::ViewKind;
@@ -31,7 +31,7 @@ const RESOLVED_MAX: usize = 3;
 const RING_MAX: usize = 40;
 
 pub(in crate::live) fn overview(screen: &Rc<Screen>) -> Html {
-    let is_broken = !screen.summary.problems.is_empty();
+    let has_small_graph = !screen.summary.problems.is_empty() || is_demo(screen);
     html! {
         <div class="live-overview">
             <div class="live-overview-main">
@@ -39,14 +39,14 @@ pub(in crate::live) fn overview(screen: &Rc<Screen>) -> Html {
                 { headline(screen) }
                 { rollouts::panel(screen, "Running rollouts", &|rollout| rollout.state == RolloutState::Running) }
                 <Timeline screen={Rc::clone(screen)} />
-                if is_broken { { service_list(screen) } } else { { graph(screen) } }
+                if has_small_graph { { service_list(screen) } } else { { graph(screen) } }
                 { resolved(screen) }
             </div>
             <div class="live-overview-side">
                 { figures(screen) }
-                if is_broken { { graph(screen) } }
+                if has_small_graph { { graph(screen) } }
                 { sample_offer(screen) }
-                if !is_broken { { service_list(screen) } }
+                if !has_small_graph { { service_list(screen) } }
                 { recent_writes(screen) }
             </div>
         </div>
@@ -57,6 +57,7 @@ fn graph(screen: &Rc<Screen>) -> Html {
     let has_discs = zones::are_several(&screen.view()) || screen.rows.len() > RING_MAX;
     html! {
         <section class="panel live-overview-graph" aria-label="Cluster graph">
+            <a class="live-more" href={screen.link.to(Tab::Topology).href()} data-testid="live-to-topology">{ "More views" }</a>
             <Graph screen={Rc::clone(screen)} view={if has_discs { ViewKind::Zones } else { ViewKind::Ring }} />
         </section>
     }

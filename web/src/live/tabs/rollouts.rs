@@ -1,14 +1,17 @@
 //! Lists of rollouts, with their progress and the button that aborts them.
 
 use crate::format::age;
+use crate::live::api::{Api, segment, use_get};
 use crate::live::model::link::Tab;
 use crate::live::model::rollouts::failure_summary;
 use crate::live::model::values::escape_direction;
 use crate::live::msg::{Modal, Msg};
 use crate::live::panel::cells::{self, key_link, note, service_link};
+use crate::live::panel::diff::Diff;
 use crate::live::panel::waves::waves;
 use crate::live::screen::Screen;
 use crate::ui::{Button, Panel, Tone};
+use rumormill_api::exact::Json;
 use rumormill_api::rollouts::{RolloutState, RolloutView};
 use yew::prelude::*;
 
@@ -68,10 +71,31 @@ fn row(screen: &Screen, rollout: &RolloutView) -> Html {
             </div>
             if rollout.state == RolloutState::Failed { <p><b>{ failure_summary(rollout, screen.view().instances()) }</b></p> }
             { failure(rollout) }
+            if is_running && screen.link.tab == Tab::Overview {
+                <StagedDiff api={screen.api.clone()} name={rollout.key.clone()} stable={screen.view().register(&rollout.key).map(|entry| entry.value.clone())} />
+            }
             if is_stalled { <p>{ "A participant is down or unreachable. The rollout waits for it, and reverts at the deadline." }</p> }
             if is_running || rollout.is_incident || screen.link.tab == Tab::Keys { { waves(rollout) } }
         </li>
     }
+}
+
+#[derive(PartialEq, Properties)]
+struct StagedDiffProps {
+    api: Option<Api>,
+    /// The key of the rollout.
+    name: String,
+    stable: Option<Json>,
+}
+
+/// Loads the value of a running rollout, which lists omit, and compares it with the stable one.
+#[component]
+fn StagedDiff(StagedDiffProps { api, name, stable }: &StagedDiffProps) -> Html {
+    let response = use_get::<RolloutView>(api.clone(), format!("rollouts/{}", segment(name)), 0);
+    let Some(Ok(RolloutView { value: Some(staged), .. })) = response.as_deref() else {
+        return Html::default();
+    };
+    html! { <Diff old={stable.clone()} new={Some(staged.clone())} testid="live-staged-diff" /> }
 }
 
 fn failure(rollout: &RolloutView) -> Html {

@@ -1,14 +1,14 @@
 //! The strip that marks the incidents and the key changes of the last hour.
 
-use super::changes::use_changes;
 use crate::format::{counted, when};
+use crate::live::api::use_get;
 use crate::live::model::link::Tab;
 use crate::live::msg::Msg;
 use crate::live::panel::cells::more;
 use crate::live::screen::{Screen, ScreenProps};
 use crate::ui::Panel;
 use rumormill_api::causes::Group;
-use rumormill_api::history::ChangeList;
+use rumormill_api::history::{ChangeCounts, ChangeList};
 use std::ops::Range;
 use yew::prelude::*;
 
@@ -22,11 +22,16 @@ struct Cell {
     text: String,
 }
 
+struct Counts {
+    minutes: ChangeCounts,
+    /// The time before which changes are missing from the counts.
+    loaded_since_us: Option<u64>,
+}
+
 #[component]
 pub(super) fn Timeline(ScreenProps { screen }: &ScreenProps) -> Html {
-    let list = use_changes(screen, "", None);
-    let list = list.as_deref().and_then(|list| list.as_ref().ok()).filter(|list| list.enabled);
     let start_us = (screen.now_us / MINUTE_US + 1).saturating_sub(MINUTES) * MINUTE_US;
+    let counts = use_counts(screen, start_us);
     // The generation of a native node is its start time in milliseconds.
     let oldest_ms = screen.view().queryable().map(|member| member.generation.0).min();
     let recorded_us = match oldest_ms {
@@ -37,7 +42,7 @@ pub(super) fn Timeline(ScreenProps { screen }: &ScreenProps) -> Html {
         <Panel title="Last hour" testid="live-timeline" actions={more("All events", &screen.link.to(Tab::Events))}>
             <div class="live-timeline">
                 { lane(screen, "Incidents", start_us, &|period| incidents(screen, recorded_us, period)) }
-                { list.map(|list| lane(screen, "Key changes", start_us, &|period| changes(list, period))) }
+                { counts.map(|counts| lane(screen, "Key changes", start_us, &|period| changes(&counts, period))) }
                 <p class="live-axis num">
                     { for [0, 20, 40].map(|minutes| html! { <span>{ clock(start_us + minutes * MINUTE_US) }</span> }) }
                     <span>{ "now" }</span>
@@ -92,12 +97,45 @@ fn incidents(screen: &Screen, recorded_us: u64, period: Range<u64>) -> Cell {
     }
 }
 
-fn changes(list: &ChangeList, period: Range<u64>) -> Cell {
-    let count = list.changes.iter().filter(|change| period.contains(&change.at_us)).count();
-    let is_cut_off = Some(period.start) < list.next_before_us;
+/// Loads the number of changes in each minute from `start_us` on.
+#[hook]
+fn use_counts(screen: &Screen, start_us: u64) -> Option<Counts> {
+    let api = screen.history_api();
+    // A node before version 0.4.0 can only list its latest changes.
+    let (counting, listing) = if screen.view().supports_diagnosis() { (api, None) } else { (None, api) };
+    let counted = use_get::<ChangeCounts>(counting, "history/minutes".to_owned(), screen.store_revision);
+    let listed =
+        use_get::<ChangeList>(listing, "history/changes?limit=1000".to_owned(), screen.store_revision);
+    match (counted.as_deref(), listed.as_deref()) {
+        (Some(Ok(minutes)), _) if minutes.enabled => {
+            Some(Counts { minutes: minutes.clone(), loaded_since_us: None })
+        }
+        (_, Some(Ok(list))) if list.enabled => Some(count_list(list, start_us)),
+        _ => None,
+    }
+}
+
+fn count_list(list: &ChangeList, start_us: u64) -> Counts {
+    let mut minutes = ChangeCounts::default();
+    minutes.since_us = list.since_us;
+    minutes.start_us = start_us;
+    for minute in (start_us / MINUTE_US..).take(MINUTES as usize) {
+        minutes
+            .counts
+            .push(list.changes.iter().filter(|change| change.at_us / MINUTE_US == minute).count() as u32);
+    }
+    Counts { minutes, loaded_since_us: list.next_before_us }
+}
+
+fn changes(Counts { minutes, loaded_since_us }: &Counts, period: Range<u64>) -> Cell {
+    let index = period.start.checked_sub(minutes.start_us).map(|offset_us| offset_us / MINUTE_US);
+    let count = index.and_then(|index| minutes.counts.get(index as usize)).map_or(0, |count| *count as usize);
+    let is_cut_off = Some(period.start) < *loaded_since_us;
     let kind = match count {
         0 if is_cut_off => return Cell { kind: "unknown", text: "not loaded".to_owned() },
-        0 if period.end <= list.since_us => return Cell { kind: "unknown", text: "not recorded".to_owned() },
+        0 if period.end <= minutes.since_us => {
+            return Cell { kind: "unknown", text: "not recorded".to_owned() };
+        }
         0 => "none",
         1..10 => "few",
         _ => "many",

@@ -12,6 +12,10 @@ use crate::ui::Tone;
 /// Returns the colour and text of the cluster status indicator. For a recording, the text only counts the
 /// nodes that have the write, because recordings do not show whether the cluster has converged.
 pub fn status(view: &Viewer) -> (Tone, String) {
+    // A converged cluster can be broken everywhere, so a failure takes precedence.
+    if let failing @ 1.. = view.failing_count() {
+        return (Tone::Bad, format!("Service failing on {failing} of {}", view.nodes()));
+    }
     let cluster_status = view.cluster_status();
     let Spread { since_us, informed, up, is_partitioned, paths_cut, .. } = view.latest.spread;
     if !view.is_recording() || up == 0 {

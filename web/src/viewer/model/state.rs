@@ -103,6 +103,11 @@ impl Default for Viewer {
 }
 
 impl Viewer {
+    /// Returns the number of nodes on which a service is failing.
+    pub fn failing_count(&self) -> usize {
+        self.latest.service.as_ref().map_or(0, |service| service.broken.len())
+    }
+
     /// Switches to another source, paused at its start. `view_kind` is used unless the cluster is too large for it,
     /// or the user has chosen a visualisation.
     pub fn open(&mut self, run: u32, source: Source, view_kind: ViewKind) {

@@ -3,11 +3,12 @@
 
 use crate::browser::canvas;
 use crate::draw::layout::Point;
+use crate::draw::uplinks::Uplinks;
 use crate::draw::views::ViewKind;
 use crate::format::nodes;
 use crate::protocol::paths::PathSymbols;
 use crate::viewer::model::keys::RING_ID;
-use crate::viewer::picture::legend::{legend, matrix_legend, path_legend, writes_legend};
+use crate::viewer::picture::legend::{legend, matrix_legend, path_legend, role_legend, writes_legend};
 use yew::prelude::*;
 
 /// A mouse or touch event.
@@ -27,6 +28,8 @@ pub struct PicturePanelProps {
     /// The kinds of network fault that the cluster diagram currently shows, so that its legend can explain
     /// them.
     pub fault_symbols: PathSymbols,
+    pub uplinks: Uplinks,
+    pub has_failing_service: bool,
     /// Whether the open recording lacks the data to tell if some node has received the highlighted write.
     pub has_unknown: bool,
     /// Whether the nodes' actual states are known. They are not in a recording of real nodes, which contains
@@ -70,6 +73,7 @@ pub fn PicturePanel(props: &PicturePanelProps) -> Html {
                 <div class="legends">
                     if props.view_kind.has_positions() {
                         { legend(false, props.has_unknown) }
+                        { role_legend(&props.uplinks, props.has_failing_service) }
                         { path_legend(props.fault_symbols) }
                     } else if props.view_kind == ViewKind::Writes {
                         { writes_legend() }

@@ -66,6 +66,7 @@ pub fn scene(
         is_still,
         broken: frame.service.as_ref().map_or_else(Vec::new, |service| service.broken.clone()),
         staged: frame.service.as_ref().map_or_else(Vec::new, |service| service.staged.clone()),
+        uplinks: frame.uplinks.clone(),
         ..Scene::default()
     }
 }

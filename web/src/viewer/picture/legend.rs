@@ -3,6 +3,7 @@
 use crate::draw::nodes::{State, WriteState};
 use crate::draw::shapes::{Color, Ink};
 use crate::draw::symbols::{self, Symbol};
+use crate::draw::uplinks::Uplinks;
 use crate::protocol::paths::PathSymbols;
 use yew::Html;
 
@@ -21,6 +22,20 @@ pub fn legend(all: bool, has_unknown: bool) -> Html {
         (true, Symbol::Lost, "lost message"),
     ];
     symbols::legend("lab-legend", &entries)
+}
+
+/// Renders the symbols of hubs and failing services, if the picture has any.
+pub fn role_legend(uplinks: &Uplinks, has_failing_service: bool) -> Option<Html> {
+    let [hubs, outbound_only] = uplinks.legend();
+    let entries = [
+        hubs,
+        outbound_only,
+        (has_failing_service, Symbol::Square(Color::Down, Ink::Fill), "service failing"),
+    ];
+    entries
+        .iter()
+        .any(|(is_shown, ..)| *is_shown)
+        .then(|| symbols::legend("lab-legend path-legend", &entries))
 }
 
 pub fn writes_legend() -> Html {

@@ -4,10 +4,11 @@ use crate::protocol::operation::split;
 use crate::protocol::paths::{Path, cut_paths};
 use crate::protocol::{NodeState, Totals};
 use crate::reserved::is_reserved;
+use rumormill_api::NOT_CHECKED;
 use rumormill_core::event::{Event, TraceEvent};
-use rumormill_core::ordered::Map;
+use rumormill_core::ordered::{Map, Set};
 use rumormill_core::store::{Key, Kind};
-use rumormill_core::{MessageKind, NodeId, Status, TraceRecord};
+use rumormill_core::{Health, MessageKind, NodeId, Status, TraceRecord};
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
@@ -89,6 +90,8 @@ pub(super) struct RecordedNode {
     /// For each key on this node, the last change to its value: the time, the kind of value, and the peer
     /// that sent the change, if any.
     pub(super) keys: BTreeMap<Key, (u64, Kind, Option<u32>)>,
+    /// The names of the node's instances that are down.
+    failing_instances: Set<String>,
     /// The time and the generation of the node's last restart with an empty store.
     pub(super) last_reset: Option<Reset>,
     /// Whether the node started with the full member list and has not restarted since.
@@ -136,6 +139,7 @@ impl Cluster {
             links: Map::new(),
             throttled_us: Map::new(),
             keys: BTreeMap::new(),
+            failing_instances: Set::new(),
             last_reset: None,
             knows_all: roster.known && roster.has_records(node),
             member_statuses: Map::new(),
@@ -216,6 +220,14 @@ impl Cluster {
     fn restore_path(&mut self, a: u32, b: u32) {
         let cut = [(a, b), (b, a)].map(|transfer| self.blocked_directions.remove(&transfer));
         self.paths_cut -= u32::from(cut != [false, false]);
+    }
+
+    /// Returns the running nodes that have an instance that is down.
+    pub(super) fn nodes_with_failing_service(&self) -> Vec<u32> {
+        let failing = (0..)
+            .zip(&self.nodes)
+            .filter(|(_, node)| node.state.is_up() && !node.failing_instances.is_empty());
+        failing.map(|(index, _)| index).collect()
     }
 
     pub(super) fn is_parted(&self) -> bool {
@@ -343,6 +355,7 @@ impl Cluster {
     fn reset_node(&mut self, node: u32, with_data: bool) {
         let now = &mut self.nodes[node as usize];
         now.knows_all = false;
+        now.failing_instances = Set::new();
         now.rounds = 0;
         now.throttled = 0;
         now.messages = [0; 2];
@@ -412,7 +425,26 @@ impl Cluster {
                 now.state = NodeState::Left;
                 now.links.clear();
             }
-            Event::NameTaken { .. } | Event::Service { .. } | Event::ClockAhead { .. } => {}
+            Event::Service { node: host, name, health, reason } => {
+                let is_failing = *health == Some(Health::Down) && **reason != *NOT_CHECKED;
+                self.set_instance_health(node, host, name.to_string(), is_failing);
+            }
+            Event::NameTaken { .. } | Event::ClockAhead { .. } => {}
+        }
+    }
+
+    fn set_instance_health(&mut self, reporter: u32, host: &NodeId, name: String, is_failing: bool) {
+        let Some(host) = self.roster.index(host) else { return };
+        // A peer reports the instances of a node that it cannot reach as down, which says nothing about the service.
+        let is_unreachable = self.member_status(reporter, host).is_some_and(|status| !status.is_active());
+        if reporter != host && (self.roster.has_records(host) || is_unreachable) {
+            return;
+        }
+        let failing = &mut self.nodes[host as usize].failing_instances;
+        if is_failing {
+            failing.insert(name);
+        } else {
+            failing.remove(&name);
         }
     }
 

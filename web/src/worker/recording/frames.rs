@@ -9,6 +9,7 @@ use crate::draw::nodes::WriteState;
 use crate::protocol::Record;
 use crate::protocol::diagnostics::{StatusGroup, group_by_status};
 use crate::protocol::paths::{NameList, NodeFaults, PATHS_MAX};
+use crate::protocol::service::ServiceFrame;
 use crate::protocol::{
     Arrival, Branch, BranchData, Detail, EntryLine, Flight, Frame, Hop, HopMessage, MATRIX_NODES_MAX,
     MEMBERS_SHOWN_MAX, Mark, Matrix, MatrixCell, MemberLine, MessageLine, MessageRef, NodeInternals,
@@ -49,6 +50,10 @@ impl Recording {
             end_us: self.end_us(),
             restored_us: self.restored_us.take(),
             branch_update,
+            service: Some(ServiceFrame {
+                broken: self.cluster.nodes_with_failing_service(),
+                ..ServiceFrame::default()
+            }),
             ..Frame::default()
         };
         if options.text {

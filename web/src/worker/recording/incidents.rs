@@ -1,14 +1,27 @@
 //! Finds the incidents in a recording: crashes, members that are suspected, have failed or have left, and service
-//! instances that are not passing. Reports of the same failure from several nodes count as one incident.
+//! instances that are not passing. Reports of the same failure from several nodes count as one incident, and so do the
+//! instances of a service that fail together.
 
 use crate::protocol::recording_summary::Incident;
 use rumormill_api::NOT_CHECKED;
 use rumormill_core::event::{Event, TraceEvent};
-use rumormill_core::ordered::Map;
+use rumormill_core::ordered::{Map, Set};
+use rumormill_core::sort::sort_by;
 use rumormill_core::{Health, Incarnation, NodeId, Status, TraceRecord};
 
 /// Maximum number of incidents that are kept. A partition of a large cluster causes two for each node.
 const INCIDENTS_MAX: usize = 200;
+
+/// The time within which failures of one service count as one incident, in microseconds: three default check intervals.
+const TOGETHER_US: u64 = 30_000_000;
+
+/// The latest incident of a service.
+struct Outage<'a> {
+    /// Its position in the list.
+    index: usize,
+    nodes: Set<&'a NodeId>,
+    first_reason: &'a str,
+}
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 enum Severity {
@@ -23,7 +36,8 @@ pub(super) fn incidents(records: &[TraceRecord]) -> Vec<Incident> {
     // The worst reported state of each member, and the incarnation that the report was about.
     let mut members: Map<&NodeId, (Severity, Incarnation)> = Map::new();
     let mut instances: Map<(&NodeId, &str), Severity> = Map::new();
-    let mut incidents = Vec::new();
+    let mut outages: Map<(&str, Severity), Outage<'_>> = Map::new();
+    let mut incidents: Vec<Incident> = Vec::new();
     for record in records {
         let (severity, text) = match (&record.event, &record.node) {
             (TraceEvent::Crashed, Some(node)) => {
@@ -75,18 +89,34 @@ pub(super) fn incidents(records: &[TraceRecord]) -> Vec<Incident> {
                 if severity <= before || is_effect {
                     continue;
                 }
-                let separator = if reason.is_empty() { "" } else { ": " };
-                (
-                    severity,
-                    format!("Service {name} {state} on {node}{separator}{}", crate::format::untimed(reason)),
-                )
+                let at_us = record.at.as_micros();
+                if let Some(outage) = outages.get_mut(&(name, severity))
+                    && at_us < incidents[outage.index].at_us + TOGETHER_US
+                    && outage.nodes.insert(node)
+                {
+                    // Replay opens at this time, so the picture must include the last failure.
+                    incidents[outage.index].at_us = at_us;
+                    let place = format!("{} nodes", outage.nodes.len());
+                    incidents[outage.index].text = describe_outage(name, state, &place, outage.first_reason);
+                    continue;
+                }
+                let outage =
+                    Outage { index: incidents.len(), nodes: Set::from_iter([node]), first_reason: reason };
+                outages.insert((name, severity), outage);
+                (severity, describe_outage(name, state, node.as_str(), reason))
             }
             _ => continue,
         };
         let is_critical = severity == Severity::Critical;
         incidents.push(Incident { at_us: record.at.as_micros(), is_critical, text });
     }
+    sort_by(&mut incidents, |a, b| a.at_us.cmp(&b.at_us));
     incidents.split_off(incidents.len().saturating_sub(INCIDENTS_MAX))
+}
+
+fn describe_outage(service: &str, state: &str, place: &str, reason: &str) -> String {
+    let separator = if reason.is_empty() { "" } else { ": " };
+    format!("Service {service} {state} on {place}{separator}{}", crate::format::untimed(reason))
 }
 
 #[cfg(test)]

@@ -2,6 +2,7 @@
 //! This does not change the simulation, but it does drain the updates that are queued for the UI. The data
 //! for particular visualisations is built in `view_data`.
 
+use crate::draw::uplinks::Uplinks;
 use crate::protocol::diagnostics;
 use crate::protocol::paths::{NameList, NodeFaults, PATHS_MAX, Path, PathState, cut_paths};
 use crate::protocol::{
@@ -62,6 +63,7 @@ pub(super) fn frame(timeline: &mut Timeline, options: &ReportOptions) -> Frame {
         restored_us: pending.restored_us,
         branch_update,
         text: None,
+        uplinks: uplinks(sim),
         service: run.service_log.as_ref().map(|log| log.frame(sim)),
     };
     if options.text {
@@ -127,6 +129,16 @@ fn state(run: &Run, view: &NodeView<'_>) -> NodeState {
 fn node_mark(run: &Run, view: &NodeView<'_>, watch: Option<&Watch>) -> Mark {
     let informed = watch.is_some_and(|watch| watch.learned(view.index).is_some());
     Mark { state: state(run, view), write: informed.into() }
+}
+
+fn uplinks(sim: &Sim) -> Uplinks {
+    let mut uplinks = Uplinks::default();
+    for view in sim.iter() {
+        if let Some(engine) = view.engine.filter(|engine| engine.is_outbound_only()) {
+            uplinks.add(view.index, engine.linked_peers().iter().filter_map(|hub| sim.index_of(hub)));
+        }
+    }
+    uplinks
 }
 
 fn active_members(sim: &Sim) -> Vec<bool> {

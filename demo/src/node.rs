@@ -1,0 +1,121 @@
+//! One running node: an agent, and the records that its driver keeps.
+
+use crate::observer::Observer;
+use crate::text::{host, node_id};
+use rumormill_agent::history::HistorySettings;
+use rumormill_agent::observe::{self, FACTS_MAX, MinuteStats, TraceBuffer};
+use rumormill_agent::rollouts::RolloutStartMarks;
+use rumormill_agent::{Agent, AgentConfig, Output, Recovered};
+use rumormill_api::demo::TAG;
+use rumormill_api::demo::shop::{OUTBOUND_ONLY, SERVICE};
+use rumormill_api::{Protection, StatusView};
+use rumormill_core::engine::{AckEvent, AckId, Notice};
+use rumormill_core::{
+    Address, Duration, Engine, EngineConfig, Generation, Instant, Output as EngineOutput, Store, Tags,
+    TraceEvent, TraceRecord,
+};
+use std::collections::BTreeMap;
+
+/// The limit of the store, and that of the history. All five nodes share the memory of one tab.
+const BYTES_MAX: u32 = 4 << 20;
+
+const HISTORY_RETENTION: Duration = Duration::from_secs(24 * 3_600);
+
+pub(crate) struct Node {
+    pub(crate) agent: Agent,
+    pub(crate) started_at: Instant,
+    pub(crate) has_been_ready: bool,
+    /// The number of acknowledgements of each wait that has ended.
+    pub(crate) finished_acks: BTreeMap<AckId, u32>,
+    pub(crate) trace: TraceBuffer,
+    pub(crate) minutes: MinuteStats,
+    /// The observers, by the ID of their socket.
+    pub(crate) observers: BTreeMap<u64, Observer>,
+    start_marks: RolloutStartMarks,
+}
+
+impl Node {
+    /// Starts a node without data.
+    pub(crate) fn start(index: usize, seeds: Vec<Address>, now: Instant) -> Self {
+        let generation = Generation(now.as_micros() / 1_000);
+        let history = HistorySettings { bytes_max: BYTES_MAX as usize, retention: HISTORY_RETENTION };
+        let recovered = Recovered::in_memory(Store::new(node_id(index), generation), history, now);
+        let agent_config = AgentConfig {
+            store_bytes_max: BYTES_MAX.into(),
+            store_memory_max: None,
+            network_checks_max: 0,
+            expects_peers: !seeds.is_empty(),
+            check_clock_behind_us: 0,
+        };
+        let engine_config = EngineConfig {
+            address: Some(address(index)),
+            generation,
+            join: seeds,
+            tracing: true,
+            ..EngineConfig::new("demo", node_id(index))
+        };
+        let new_engine = if index == OUTBOUND_ONLY { Engine::outbound_only } else { Engine::new };
+        let create_engine = |store| new_engine(engine_config, store, now.as_micros(), now);
+        let mut agent =
+            Agent::new(recovered, agent_config, create_engine, now).expect("the configuration is valid");
+        let engine = agent.engine_mut(now);
+        engine.record_facts(FACTS_MAX, now);
+        engine.set_tags(Tags::from([(TAG.to_owned(), SERVICE.to_owned())]), now).expect("the tag is valid");
+        let mut node = Self {
+            minutes: MinuteStats::new(agent.engine(), now),
+            agent,
+            started_at: now,
+            has_been_ready: false,
+            finished_acks: BTreeMap::new(),
+            trace: TraceBuffer::default(),
+            observers: BTreeMap::new(),
+            start_marks: RolloutStartMarks::default(),
+        };
+        node.record(TraceEvent::Started { generation }, now);
+        node
+    }
+
+    /// Performs the agent's outputs, and returns the next one that needs the network.
+    pub(crate) fn poll(&mut self, now: Instant) -> Option<EngineOutput> {
+        while let Some(output) = self.agent.poll(now) {
+            match output {
+                Output::Engine(EngineOutput::Event(event)) => self.record(TraceEvent::Node(event), now),
+                Output::Engine(output) => return Some(output),
+                Output::Trace(event) => self.record(event, now),
+                Output::Notice(Notice::Ack(AckEvent::Done { id, acks, .. })) => {
+                    self.finished_acks.insert(id, acks);
+                }
+                Output::SaveMark(update) => {
+                    self.start_marks = self.start_marks.clone().updated(update, None);
+                    self.agent.set_start_marks(self.start_marks.clone());
+                }
+                // The node has no log, tokens or registered checks, and its consumer polls.
+                Output::Notice(_) | Output::Revoked(_) | Output::RunChecks(_) | Output::StagedChanged(_) => {}
+            }
+        }
+        self.has_been_ready |= self.agent.engine().sync_status().is_ready;
+        self.minutes.tick(self.agent.engine(), now);
+        None
+    }
+
+    pub(crate) fn status(&self, now: Instant) -> StatusView {
+        observe::status(
+            self.agent.engine(),
+            Protection::Loopback,
+            now.since(self.started_at).as_millis(),
+            now,
+        )
+    }
+
+    fn record(&mut self, event: TraceEvent, now: Instant) {
+        let record = TraceRecord { at: now, node: Some(self.agent.engine().id().clone()), event };
+        for observer in self.observers.values_mut() {
+            observer.records.push(record.clone());
+        }
+        self.trace.push(record);
+    }
+}
+
+pub(crate) fn address(index: usize) -> Address {
+    Address::new(&format!("ws://{}:7700/gossip", host(index))).expect("the address is valid")
+}

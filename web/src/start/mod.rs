@@ -1,0 +1,26 @@
+//! The first screen on a static host: what Rumormill is, and three ways to begin.
+
+mod animation;
+
+use crate::lab::model::story;
+use crate::live::demo_address;
+use crate::route::{Route, Section};
+use animation::Animation;
+use yew::prelude::*;
+
+pub(crate) fn start_screen(is_dark: bool) -> Html {
+    let choice = |testid: &'static str, href: String, title: &'static str, text: &'static str| {
+        html! { <a {href} data-testid={testid}><b>{ title }</b><span>{ text }</span></a> }
+    };
+    html! {
+        <div class="start">
+            <h2>{ "Rumormill is a service registry and configuration store that replicates by gossip, and keeps working down to the last machine." }</h2>
+            <Animation {is_dark} />
+            <nav aria-label="Ways to begin">
+                { choice("start-demo", demo_address(), "Break and repair a cluster", "Five nodes run in this tab. There is nothing to install.") }
+                { choice("start-story", story::address(), "Learn how gossip works", "A lesson in eight short steps.") }
+                { choice("start-live", Route::to(Section::Live, "").to_string(), "Connect to your own nodes", "See their health, services and keys.") }
+            </nav>
+        </div>
+    }
+}
