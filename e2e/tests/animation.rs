@@ -7,7 +7,7 @@ use std::{fs, io::Cursor};
 
 const FILE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/screenshots/demo.png");
 const BYTES_MAX: usize = 1_000_000;
-const VIEWPORT: Viewport = Viewport { width: 1_120, height: 640, ..Viewport::DESKTOP };
+const VIEWPORT: Viewport = Viewport { width: 1_240, height: 600, ..Viewport::DESKTOP };
 
 /// How long the animation shows a result, and a button that is about to be clicked, in milliseconds.
 const RESULT_MS: u16 = 2_800;
@@ -28,18 +28,19 @@ async fn animation_fits_its_size_limit() {
     let server = FileServer::start(&settings::dist(), "/");
     let browser = Browser::start().await;
     browser.viewport(VIEWPORT).await;
+    browser.devtools("Emulation.setScrollbarsHidden", json!({ "hidden": true })).await;
     browser.open(&server.url()).await;
     browser.click("[data-testid=start-demo]").await;
     let mut recorder = Recorder { browser, frames: Vec::new() };
-    recorder.show(&["Healthy", "Push a bad value", "Key changes"]).await;
+    recorder.show(&["5 nodes in sync", "Push a bad value", "Key changes"]).await;
     recorder.click("demo-push").await;
     recorder.show(&["shop is down", "5 instances failed after the change", "Roll back"]).await;
     recorder.click("live-undo").await;
     recorder.click("live-confirm-yes").await;
     recorder.show(&["No failures", "Healthy"]).await;
     recorder.click("demo-roll-out").await;
+    recorder.show(&["shop is failing"]).await;
     recorder.show(&["Stopped on n1, where shop is now healthy", "5 of 5 passing"]).await;
-    recorder.capture(RESULT_MS).await;
 
     let bytes = encode(&recorder.frames).expect("failed to encode the animation");
     assert!(bytes.len() <= BYTES_MAX, "the animation has {} bytes", bytes.len());

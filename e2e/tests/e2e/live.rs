@@ -83,8 +83,12 @@ async fn edits_preserve_numbers_and_detect_concurrent_changes() {
     browser.client().back().await.expect("failed to navigate back");
     wait_for_tab(&browser, "keys").await;
     assert_eq!(browser.script(CONTENT, vec![]).await, "mine");
+    let button_top = "return document.querySelector('[data-testid=live-write-send]').offsetTop";
+    let top_before = browser.script(button_top, vec![]).await;
     click(&browser, "live-write-send").await;
     browser.text("[data-testid=live-write-error]", |text| text.ends_with("theirs")).await;
+    wait_for_element(&browser, &by_testid("live-replication")).await;
+    assert_eq!(browser.script(button_top, vec![]).await, top_before, "the button must not move");
     let second_click = "return document.querySelector('[data-testid=live-write-send]')
         .dispatchEvent(new MouseEvent('click', { bubbles: true, cancelable: true, detail: 2 }))";
     assert_eq!(

@@ -25,6 +25,9 @@ pub const IDS_FROM: u64 = 1 << 40;
 /// Polling interval for data of the connected node, in milliseconds.
 const FAST_MS: u64 = 1_000;
 
+/// Minimum polling interval for data that is known to have changed, in milliseconds.
+const OUTDATED_MS: u64 = 200;
+
 /// Minimum polling interval for each member's status and member list, in milliseconds.
 const REPORT_MS: u64 = 2_000;
 
@@ -137,6 +140,8 @@ pub struct Queries {
     pub reports: Map<NodeId, Report>,
     /// The instances of all members as the connected node sees them, or `None` before the first response.
     pub instances: Option<Vec<InstanceView>>,
+    /// Whether an instance has changed since the latest request for the list.
+    pub are_instances_outdated: bool,
     /// The current values of the connected node's settings that can change at run time.
     pub config: Option<serde_json::Map<String, Value>>,
     /// Each member's result for the latest configuration change, or `None` while its response is pending.
@@ -183,7 +188,8 @@ impl Queries {
             due.extend(cluster.has_facts.then_some((Query::Facts(after_us), 0)));
         }
         // The instance list can be large, and is always sent whole.
-        let instances_ms = FAST_MS.max(self.instances.as_ref().map_or(0, Vec::len) as u64);
+        let pause_ms = if self.are_instances_outdated { OUTDATED_MS } else { FAST_MS };
+        let instances_ms = pause_ms.max(self.instances.as_ref().map_or(0, Vec::len) as u64);
         due.extend([(Query::Instances, instances_ms), (Query::ZoneTag, SLOW_MS)]);
         due.push((Query::Incidents(Source::Connected, own.clone()), FAST_MS));
         let mut others: Vec<_> = members.iter().filter(|member| !member.is_self).collect();
@@ -351,7 +357,10 @@ impl Queries {
     fn request(&mut self, query: Query, own: &NodeId, now_ms: u64) -> Option<Outgoing> {
         let id = self.register(query.clone(), now_ms);
         let (at, query) = match query {
-            Query::Instances => (own.clone(), PeerQuery::Services),
+            Query::Instances => {
+                self.are_instances_outdated = false;
+                (own.clone(), PeerQuery::Services)
+            }
             Query::Config => (own.clone(), PeerQuery::Config),
             Query::ZoneTag => (own.clone(), PeerQuery::ZoneTag),
             Query::Events(after_us) => (own.clone(), PeerQuery::Trace { after_us }),

@@ -91,6 +91,9 @@ impl View {
                 if !records.iter().all(is_routine) {
                     self.changed_ms = now_ms;
                 }
+                self.queries.are_instances_outdated |= records
+                    .iter()
+                    .any(|record| matches!(record.event, TraceEvent::Node(Event::Service { .. })));
                 self.events.dropped = self.events.dropped.saturating_add(dropped);
                 self.events.add_records(records, self.has_facts());
             }
