@@ -20,6 +20,8 @@ pub(crate) enum Scheduled {
     Broken { link: u64, end: u8, why: CloseReason },
     /// A frame arrives, or would have arrived had it not been lost.
     Frame { flight: u64 },
+    /// A further part of a frame arrives over a slow uplink.
+    Progress { flight: u64 },
     /// The node at one end of a link finishes writing a frame to the network.
     Written { link: u64, end: u8 },
     /// A slow or resumed node handles those of its queued inputs that are due.

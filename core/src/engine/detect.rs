@@ -19,6 +19,7 @@ use alloc::vec::Vec;
 impl<S: State> Engine<S> {
     /// Performs the failure detector's steps that are due.
     pub(super) fn run_failure_detector(&mut self, now: Instant) {
+        self.postpone_detection_on_congested_links(now);
         for id in self.membership.take_refusing_members_to_redial(now) {
             self.dial(DialTarget::Peer(id), now);
         }
@@ -33,6 +34,7 @@ impl<S: State> Engine<S> {
                     let store = self.config.tuning.strategy.repairs();
                     self.outbox(&id)
                         .queue_summary(PendingSummary { includes_state_hash: store, cause: Cause::Silence });
+                    self.probe_other_hub(&id);
                 }
                 DetectorAction::Help(id) => self.request_indirect_probes(&id),
                 DetectorAction::Suspect(id) => {
@@ -133,14 +135,7 @@ impl<S: State> Engine<S> {
     /// A leaving node does not send the record, because two leaving nodes would exchange their records
     /// forever.
     pub(super) fn on_message_from(&mut self, peer: &NodeId, incarnation: Incarnation) {
-        self.membership.on_probe_response(peer);
-        if self.membership.detector.may_be_marked_down_by_peers(&self.config.tuning, self.now) {
-            self.membership.mark_all_deaths_unconfirmed();
-        }
-        for requester in &self.membership.detector.on_message(peer, &self.config.tuning, self.now) {
-            let reply = Message::ProbeReply { target: peer.clone(), heard: true };
-            self.send_control(requester, reply, Cause::Answer);
-        }
+        self.resolve_probe(peer);
         let was_suspected = self.membership.list().member(peer).is_some_and(|record| {
             matches!(record.status, Status::Suspect | Status::Down | Status::Left)
                 && record.incarnation >= incarnation
@@ -150,10 +145,23 @@ impl<S: State> Engine<S> {
         }
     }
 
+    /// Records that the peer is alive, and notifies the nodes that requested an indirect probe of it.
+    pub(super) fn resolve_probe(&mut self, peer: &NodeId) {
+        self.membership.on_probe_response(peer);
+        if self.membership.detector.may_be_marked_down_by_peers(&self.config.tuning, self.now) {
+            self.membership.mark_all_deaths_unconfirmed();
+        }
+        for requester in &self.membership.detector.on_message(peer, &self.config.tuning, self.now) {
+            let reply = Message::ProbeReply { target: peer.clone(), heard: true };
+            self.send_control(requester, reply, Cause::Answer);
+        }
+    }
+
     /// Handles a request to probe `target` on behalf of `from`.
     pub(super) fn on_indirect_probe_request(&mut self, from: &NodeId, target: NodeId, now: Instant) {
-        let is_self = target == self.config.id;
-        let relayed = !is_self
+        // A probe on a congested link would wait behind the data that shows that the target is alive.
+        let is_alive = target == self.config.id || self.is_congested(&target);
+        let relayed = !is_alive
             && self.membership.list().is_active(&target)
             && !self.membership.detector.has_failed_direct_probe(&target)
             && self.membership.detector.start_relayed_probe(&target, from, &self.config.tuning, now);
@@ -161,7 +169,7 @@ impl<S: State> Engine<S> {
             self.outbox(&target)
                 .queue_summary(PendingSummary { includes_state_hash: false, cause: Cause::Relay });
         } else {
-            self.send_control(from, Message::ProbeReply { target, heard: is_self }, Cause::Answer);
+            self.send_control(from, Message::ProbeReply { target, heard: is_alive }, Cause::Answer);
         }
     }
 

@@ -80,6 +80,9 @@ impl<S: State> Engine<S> {
         }
         let news = self.on_message(from, frame.message, &extensions, now)?;
         self.on_ack_extensions(from, &extensions, now);
+        if let Some(Record(details)) = extensions.site {
+            self.on_site_details(from, details);
+        }
         if matches!(
             kind,
             MessageKind::Summary | MessageKind::InSync | MessageKind::Deferred | MessageKind::Delta
@@ -244,6 +247,9 @@ impl<S: State> Engine<S> {
 
     /// Responds to a summary whose state hash differs from this node's.
     fn on_state_hash_mismatch(&mut self, from: &NodeId, hash: StateHash, mode: Mode, now: Instant) {
+        if self.must_yield_to_relay(from) {
+            return self.send_control(from, Message::Deferred, Cause::Answer);
+        }
         let is_leaving = self.membership.list().status(from) == Some(Status::Leaving);
         if !is_leaving && (!self.repairs.may_begin(from, now) || self.repairs.awaits_batch(from, now)) {
             self.repairs.defer(from, Some(hash));
@@ -283,7 +289,14 @@ impl<S: State> Engine<S> {
         } else {
             self.on_handoff_complete(from, now);
         }
-        let push = mode.pushes() && newer;
+        let must_yield = self.must_yield_to_relay(from);
+        let mut push = mode.pushes() && newer && !must_yield;
+        if push && self.has_batch_in_flight(from) {
+            // The digest is older than that batch, so a response would repeat it. Compare again once it has arrived.
+            push = false;
+            self.outbox(from)
+                .queue_summary(PendingSummary { includes_state_hash: true, cause: Cause::Missed });
+        }
         if !older {
             self.on_caught_up_with_peer(from, flag);
             self.repairs.on_empty_response(from);
@@ -292,6 +305,7 @@ impl<S: State> Engine<S> {
         // node's digest and is about to respond to it.
         let lacks = mode.pulls()
             && older
+            && !must_yield
             && self.lifecycle == Lifecycle::Running
             && !self.repairs.awaits_response_from(from, now);
         let pull = lacks && self.may_start_repair_from(from, now);

@@ -11,6 +11,7 @@ use crate::membership::member::{AHEAD_MAX, Member, Status};
 use crate::membership::{OUTBOUND_ONLY_TAG, Tags};
 use crate::state::State;
 use crate::sync::PendingSummary;
+use crate::transport::flow::Flow;
 use crate::transport::links::{DialTarget, LinkState};
 use crate::wire::{self, Cause, CloseCode, Hello, Message, MessageKind, Refusal, SyncFlag};
 
@@ -43,6 +44,7 @@ impl<S: State> Engine<S> {
                 | wire::DOWN_RECORDS
                 | wire::HUB
                 | wire::ESTIMATES
+                | wire::RECEIPTS
                 | if self.is_outbound_only() { wire::OUTBOUND_ONLY } else { 0 }
                 | if self.instance_lists.is_empty() { 0 } else { wire::INSTANCES }
                 | if self.state.uses_notes() { wire::NOTES } else { 0 }
@@ -109,6 +111,7 @@ impl<S: State> Engine<S> {
             && self.links.preferred(&peer).is_some()
         {
             self.seeds.on_node_responded(address, &peer);
+            self.seeds.on_duplicate_link(address, self.now);
         }
         self.check_peer_can_be_hub(&greeting, features)?;
         // A leaving or outbound-only node has waited for the peer's `Hello` before sending its own.
@@ -129,9 +132,16 @@ impl<S: State> Engine<S> {
         let was = self.membership.list().status(&peer);
         self.links.establish(id, &own.id, &peer, incarnation);
         self.links.set_peer_features(id, features);
+        if (is_outbound_only || self.is_outbound_only())
+            && let Some(link) = self.links.get_mut(id)
+            && link.has_receipts()
+        {
+            link.flow = Flow::for_uplink();
+        }
         self.ack_waits.discard_peer_acks(&peer, self.now);
         self.send_cluster_origin(id, &greeting, features);
         self.start_instance_sync(id, &greeting, features);
+        self.send_site_details(&peer);
         if features & wire::RANGES == 0 && greeting.address.is_some() {
             self.broadcast.restart_tree_fallback(self.now);
         }

@@ -3,14 +3,17 @@
 //! A hub probes such a peer if its link is silent or has closed. The peer's other hub performs the indirect probe, so
 //! the loss of one link causes no suspicion.
 
+use super::outbound_only::HEARTBEAT_MAX;
 use super::{Engine, Notice};
 use crate::id::{LinkId, NodeId};
 use crate::membership::{Member, Status};
+use crate::ordered::Map;
 use crate::state::State;
 use crate::sync::PendingSummary;
-use crate::time::Instant;
+use crate::time::{Duration, Instant};
 use crate::transport::links::DialTarget;
-use crate::wire::{Cause, CloseCode, Refusal};
+use crate::wire::{Cause, CloseCode, Refusal, SiteDetails};
+use alloc::string::String;
 use alloc::vec::Vec;
 
 /// The default number of outbound-only peers that a node accepts.
@@ -20,17 +23,43 @@ pub const OUTBOUND_PEERS_MAX: u32 = 512;
 /// own after at most two.
 const SILENT_PERIODS_MAX: u64 = 3;
 
+/// Maximum length of the version that a peer reports.
+const VERSION_CHARS_MAX: usize = 64;
+
+/// A connected outbound-only node, as it has described itself to this hub.
+#[non_exhaustive]
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct OutboundPeer {
+    /// The node's name.
+    pub id: NodeId,
+    /// The version of Rumormill that it runs.
+    pub version: String,
+    /// The time since it started.
+    pub uptime: Duration,
+}
+
+#[derive(Debug, Clone)]
+struct Site {
+    details: SiteDetails,
+    received_at: Instant,
+}
+
 /// The state of a node as a hub.
 #[derive(Debug, Clone)]
 pub(super) struct Hub {
     outbound_only_peers_max: u32,
+    sites: Map<NodeId, Site>,
     /// When `check_outbound_only_members` is next due. `None` while no such member is active.
     pub(super) next_liveness_check_at: Option<Instant>,
 }
 
 impl Default for Hub {
     fn default() -> Self {
-        Self { outbound_only_peers_max: OUTBOUND_PEERS_MAX, next_liveness_check_at: None }
+        Self {
+            outbound_only_peers_max: OUTBOUND_PEERS_MAX,
+            sites: Map::default(),
+            next_liveness_check_at: None,
+        }
     }
 }
 
@@ -46,12 +75,37 @@ impl<S: State> Engine<S> {
         self.links.outbound_only_link_count()
     }
 
+    /// Returns the connected outbound-only peers, except those that run version 0.3.0 and do not describe themselves.
+    pub fn outbound_peers(&self, now: Instant) -> impl Iterator<Item = OutboundPeer> {
+        let connected = self.hub.sites.iter().filter(|(id, _)| self.links.is_outbound_only(id));
+        connected.map(move |(id, site)| OutboundPeer {
+            id: id.clone(),
+            version: site.details.version.clone(),
+            uptime: Duration::from_secs(site.details.uptime_s.into()) + now.since(site.received_at),
+        })
+    }
+
+    pub(super) fn on_site_details(&mut self, peer: &NodeId, mut details: SiteDetails) {
+        if self.links.is_outbound_only(peer) {
+            details.version =
+                details.version.chars().filter(char::is_ascii_graphic).take(VERSION_CHARS_MAX).collect();
+            self.hub.sites.insert(peer.clone(), Site { details, received_at: self.now });
+        }
+    }
+
+    /// Returns the additional time for which a peer on a metered link may be silent.
+    fn heartbeat_of(&self, peer: &NodeId) -> Duration {
+        let heartbeat_ms = self.hub.sites.get(peer).map_or(0, |site| site.details.heartbeat_ms);
+        Duration::from_millis(heartbeat_ms.into()).min(HEARTBEAT_MAX)
+    }
+
     /// Makes room for the new link of an outbound-only peer, or refers the peer to other members.
     pub(super) fn admit_outbound_only(&mut self, link: LinkId, peer: &NodeId) -> Result<(), Refusal> {
         // The peer dials only if it has no link, so an earlier one was lost without notice.
         for earlier in self.links.established_to(peer).to_vec() {
             self.close(earlier, Refusal::new(CloseCode::Superseded, "a newer link replaces this one"));
         }
+        self.hub.sites.retain(|id, _| self.links.preferred(id).is_some());
         self.outboxes.clear(peer);
         self.repairs.on_peer_lost(peer);
         if self.links.outbound_only_link_count() < self.hub.outbound_only_peers_max {
@@ -90,7 +144,7 @@ impl<S: State> Engine<S> {
             let is_silent = self
                 .links
                 .time_since_received(&member.id, now)
-                .is_none_or(|silence| silence >= period * SILENT_PERIODS_MAX);
+                .is_none_or(|silence| silence >= self.heartbeat_of(&member.id) + period * SILENT_PERIODS_MAX);
             if is_silent && self.is_responsible_for_probing(member) {
                 overdue.push(member.id.clone());
             }

@@ -169,11 +169,28 @@ impl<S: State> Engine<S> {
         }
     }
 
-    /// Returns `true` if the member can be a handoff target. Client nodes cannot, because they do not pass
-    /// data on.
+    /// Returns `true` if the member can be a handoff target. An outbound-only node can only if it was selected as a last resort.
     fn can_accept_handoff(&self, peer: &NodeId) -> bool {
-        self.membership.list().member(peer).is_some_and(Member::is_in_tree)
-            && !self.links.is_browser_client(peer)
+        let Some(member) = self.membership.list().member(peer) else { return false };
+        if member.is_outbound_only() {
+            let is_selected =
+                matches!(&self.lifecycle, Lifecycle::HandingOff(handoff) if handoff.targets.contains(peer));
+            return is_selected && member.status.is_active();
+        }
+        member.is_in_tree() && !self.links.is_browser_client(peer)
+    }
+
+    /// Adds connected outbound-only peers if no other target is active. They keep the data until they find another hub.
+    fn select_outbound_only_targets(&mut self) {
+        let Lifecycle::HandingOff(handoff) = &self.lifecycle else { return };
+        if handoff.targets.iter().any(|target| self.membership.list().is_active(target)) {
+            return;
+        }
+        let mut sites = self.router().active_peers();
+        sites.retain(|peer| self.links.is_outbound_only(peer) && !handoff.requested_members.contains(peer));
+        for site in sites.iter().take(CONCURRENT_TARGETS) {
+            self.add_handoff_target(site);
+        }
     }
 
     /// Makes a member a handoff target.
@@ -221,6 +238,7 @@ impl<S: State> Engine<S> {
             self.outbox(&next).member_records.insert(own, Cause::Leave);
             self.add_handoff_target(&next);
         }
+        self.select_outbound_only_targets();
         if let Lifecycle::HandingOff(handoff) = &self.lifecycle
             && handoff.targets.is_empty()
         {
@@ -283,12 +301,19 @@ impl<S: State> Engine<S> {
 
     /// Performs the step of the leave that is due.
     pub(super) fn advance_leave(&mut self, now: Instant) {
+        let receiving = self.links.peers_by_flow(&|flow| flow.is_congested(now) && flow.is_receipt_late(now));
+        if let Lifecycle::HandingOff(handoff) = &mut self.lifecycle
+            && receiving.iter().any(|peer| handoff.targets.contains(peer))
+        {
+            handoff.progress_deadline = now + HANDOVER_MAX;
+        }
         match &mut self.lifecycle {
             Lifecycle::HandingOff(handoff) if now >= handoff.hard_deadline.min(handoff.progress_deadline) => {
                 self.finish_handoff(false, now)
             }
             Lifecycle::HandingOff(handoff) => {
-                handoff.retry_at = now + HANDOFF_RETRY;
+                // Frequent requests would only lengthen the queue of a congested link.
+                handoff.retry_at = now + if receiving.is_empty() { HANDOFF_RETRY } else { HANDOVER_MAX / 2 };
                 let targets = handoff.targets.clone();
                 targets.iter().for_each(|peer| self.request_handoff(peer));
             }

@@ -36,6 +36,7 @@ impl<S: State> Engine<S> {
     pub(super) fn dial(&mut self, target: DialTarget, now: Instant) -> bool {
         let address = match &target {
             DialTarget::Seed(address) => Some(address.clone()),
+            DialTarget::Peer(_) if self.dials_only_seeds() => None,
             DialTarget::Peer(id) => self.membership.address(id),
         };
         let Some(address) = address else { return true };
@@ -317,6 +318,7 @@ impl<S: State> Engine<S> {
                 self.on_peer_activity(id, &peer, now);
                 wire::decode_with_extensions(frame, codec).and_then(|decoded| match decoded {
                     Some(decoded) => {
+                        self.update_flow(id, &peer, &decoded, frame.len());
                         self.on_cluster_merge_extensions(id, &peer, &decoded.1);
                         self.on_frame(&peer, decoded, frame.len(), now)
                     }

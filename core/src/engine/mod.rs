@@ -6,6 +6,7 @@
 //! |---|---|
 //! | `io`, `dispatch`, `settings` | inputs and outputs, the calls of a driver, seeds and tuning |
 //! | `links`, `handshake`, `name_conflict`, `redial` | link lifecycle, handshake, name conflicts, reconnecting |
+//! | `congestion` | receipts, and timeouts on slow links |
 //! | `outbound_only`, `hub`, `undiallable` | nodes that accept no links, their hubs, members behind NAT |
 //! | `down_members`, `challenge` | replicating `Down` records, and making unreachable members refute them |
 //! | `exchange`, `members`, `merge` | received messages, member records, detecting merged clusters |
@@ -20,6 +21,7 @@ mod acks;
 mod challenge;
 mod commands;
 mod compat;
+mod congestion;
 mod leave;
 mod detect;
 mod dispatch;
@@ -56,7 +58,7 @@ pub use crate::sync::acks::{ACKS_TIMEOUT, AckEvent, AckId};
 pub use crate::sync::first_sync::{ALONE_MIN, SyncState, SyncStatus};
 #[cfg_attr(not(semver_checks), doc(hidden))]
 pub use deadline::{Due, Watchdog};
-pub use hub::OUTBOUND_PEERS_MAX;
+pub use hub::{OUTBOUND_PEERS_MAX, OutboundPeer};
 #[cfg_attr(not(semver_checks), doc(hidden))]
 pub use introspection::{Backlog, PendingProbe};
 pub use io::{Input, LinkFailure, Output};
@@ -65,6 +67,7 @@ pub use leave::{HANDOVER_MAX, LEAVE_GRACE, LeaveError};
 pub use links::PASSING_LINKS;
 pub use members::ForgetError;
 pub use notice::Notice;
+pub use outbound_only::HEARTBEAT_MAX;
 pub use readiness::Readiness;
 pub use stats::{Stats, Tally};
 

@@ -7,8 +7,11 @@
 //! The node probes only its hubs, and takes the status of all other members from them. Without a hub it knows nothing
 //! about the members, so it marks them as down until it has one again.
 
-use super::{Engine, Lifecycle, Notice};
+use super::send::OutgoingMessage;
+use super::{Engine, Lifecycle, Notice, SyncState};
+use crate::base::record::Record;
 use crate::config::{ConfigError, EngineConfig};
+use crate::hash::StateHash;
 use crate::id::{Generation, NODE_ID_BYTES_MAX, NodeId};
 use crate::membership::{DIAL_INTERVAL, InvalidMetadata, Member, Metadata, OUTBOUND_ONLY_TAG, Status, Tags};
 use crate::ordered::Map;
@@ -16,7 +19,8 @@ use crate::state::State;
 use crate::sync::PendingSummary;
 use crate::time::{Duration, Instant};
 use crate::transport::links::DialTarget;
-use crate::wire::{self, Cause, CloseCode, Refusal};
+use crate::transport::seeds::Seed;
+use crate::wire::{self, Cause, CloseCode, Extensions, Refusal, SiteDetails};
 use alloc::string::String;
 use alloc::vec::Vec;
 
@@ -32,6 +36,9 @@ const FULL_HUB_PERIODS: u64 = 16;
 
 /// How long a node that has found a hub again waits for that hub's member list. The exchange takes a few round trips.
 const LIST_EXCHANGE_MAX: Duration = Duration::from_secs(10);
+
+/// The longest interval that [`Engine::set_heartbeat`] applies.
+pub const HEARTBEAT_MAX: Duration = Duration::from_secs(3_600);
 
 /// The state of an outbound-only node.
 #[derive(Debug, Clone, Default)]
@@ -50,6 +57,15 @@ pub(super) struct Uplinks {
     next_hub_search_at: Instant,
     /// When `check_uplinks` is next due.
     pub(super) next_hub_check_at: Instant,
+    started_at: Instant,
+    dials_only_seeds: bool,
+    /// The interval at which the idle node probes each hub. Zero unless the link is metered.
+    heartbeat: Duration,
+    /// When the idle node next starts an exchange.
+    next_heartbeat_at: Instant,
+    /// The number of exchanges that rounds have started, and the hash of the state at the latest one.
+    exchange_count: u64,
+    exchanged_hash: StateHash,
 }
 
 impl<S: State> Engine<S> {
@@ -64,8 +80,12 @@ impl<S: State> Engine<S> {
         now: Instant,
     ) -> Result<Self, ConfigError> {
         let mut engine = Self::new(EngineConfig { address: None, ..config }, state, seed, now)?;
-        engine.uplinks =
-            Some(Uplinks { last_hub_lost_at: now, next_hub_check_at: now, ..Uplinks::default() });
+        engine.uplinks = Some(Uplinks {
+            last_hub_lost_at: now,
+            next_hub_check_at: now,
+            started_at: now,
+            ..Uplinks::default()
+        });
         engine.membership.metadata.allow_instance_list();
         engine.publish_hubs();
         Ok(engine)
@@ -74,6 +94,78 @@ impl<S: State> Engine<S> {
     /// Returns `true` if the engine was created with [`outbound_only`](Self::outbound_only).
     pub fn is_outbound_only(&self) -> bool {
         self.uplinks.is_some()
+    }
+
+    /// Makes an idle outbound-only node probe each hub only once per `interval`, which saves traffic on a metered link.
+    ///
+    /// Writes are still sent immediately, but both ends take up to that much longer to notice a silent failure. With zero,
+    /// which is the default, the node probes a hub in each round. Other kinds of nodes ignore the setting.
+    pub fn set_heartbeat(&mut self, interval: Duration) {
+        let Some(uplinks) = &mut self.uplinks else { return };
+        uplinks.heartbeat = interval.min(HEARTBEAT_MAX);
+        uplinks.next_heartbeat_at = self.now;
+        self.membership.detector.expected_silence = uplinks.heartbeat;
+        for peer in self.links.peers() {
+            self.send_site_details(&peer);
+        }
+    }
+
+    /// Sets whether an outbound-only node ignores the addresses of members, for example because its seeds are reverse proxies
+    /// in front of a private network. Other kinds of nodes ignore the setting.
+    pub fn set_dials_only_seeds(&mut self, dials_only_seeds: bool) {
+        if let Some(uplinks) = &mut self.uplinks {
+            uplinks.dials_only_seeds = dials_only_seeds;
+        }
+    }
+
+    pub(super) fn dials_only_seeds(&self) -> bool {
+        self.uplinks.as_ref().is_some_and(|uplinks| uplinks.dials_only_seeds)
+    }
+
+    pub(super) fn send_site_details(&mut self, hub: &NodeId) {
+        if let Some(uplinks) = &self.uplinks
+            && let Some(link) = self.links.preferred(hub)
+            && self.links.supports(hub, wire::RECEIPTS)
+        {
+            let details = SiteDetails {
+                version: env!("CARGO_PKG_VERSION").into(),
+                uptime_s: (self.now.since(uplinks.started_at).as_millis() / 1_000) as u32,
+                heartbeat_ms: uplinks.heartbeat.as_millis() as u32,
+            };
+            let extensions = Extensions { site: Some(Record(details)), ..Extensions::default() };
+            self.send_with_extensions(link, hub, OutgoingMessage::empty(Cause::Greeting), extensions);
+        }
+    }
+
+    /// Starts the exchange of a round. The hubs take turns, so that the rounds probe both links.
+    pub(super) fn sync_with_next_hub(&mut self, now: Instant) {
+        let is_synced = self.sync_status().state == SyncState::Synced && self.repair().is_none();
+        let hash = self.state.version().hash;
+        let Some(uplinks) = &mut self.uplinks else { return };
+        let is_idle = is_synced && hash == uplinks.exchanged_hash;
+        if is_idle && now < uplinks.next_heartbeat_at {
+            return;
+        }
+        uplinks.next_heartbeat_at = now + uplinks.heartbeat / HUBS as u64;
+        uplinks.exchanged_hash = hash;
+        uplinks.exchange_count += 1;
+        let mut hubs = uplinks.connected_hubs.clone();
+        if uplinks.exchange_count.is_multiple_of(2) {
+            hubs.reverse();
+        }
+        for hub in hubs.iter().take(self.config.tuning.fanout as usize) {
+            self.queue_round_summary(hub);
+        }
+    }
+
+    /// Probes the second hub when the response of one is late, because a router loses both connections together.
+    pub(super) fn probe_other_hub(&mut self, late: &NodeId) {
+        let Some(other) = self.connected_hubs().iter().find(|hub| *hub != late).cloned() else { return };
+        let is_probed = self.pending_probes().any(|probe| *probe.id == other);
+        if !is_probed {
+            self.outbox(&other)
+                .queue_summary(PendingSummary { includes_state_hash: false, cause: Cause::Silence });
+        }
     }
 
     /// Returns this node's connected hubs.
@@ -141,6 +233,9 @@ impl<S: State> Engine<S> {
                 uplinks.former_hubs.remove(0);
             }
             uplinks.last_hub_lost_at = self.now;
+            uplinks.next_hub_search_at =
+                uplinks.next_hub_search_at.min(self.now + self.config.tuning.probe_us);
+            self.seeds.forget_duplicate_links();
             uplinks.next_hub_check_at = uplinks.next_hub_check_at.min(self.now + DIAL_INTERVAL);
         }
         for peer in peers {
@@ -180,9 +275,14 @@ impl<S: State> Engine<S> {
         if isolation.is_some() {
             uplinks.last_isolated_at = now;
         }
+        let mut silence_max = tuning.probe_us + uplinks.heartbeat;
+        if tuning.interval_us <= tuning.probe_us && tuning.fanout > 0 {
+            // Each hub has its turn in every second round, plus jitter.
+            silence_max = silence_max + tuning.interval_us * 3 / 2;
+        }
         // These probes also keep the mappings of NAT routers alive.
         for hub in uplinks.connected_hubs.clone() {
-            if self.links.time_since_received(&hub, now) >= Some(tuning.probe_us) {
+            if self.links.time_since_received(&hub, now) >= Some(silence_max) {
                 self.outbox(&hub)
                     .queue_summary(PendingSummary { includes_state_hash: false, cause: Cause::Silence });
             }
@@ -198,13 +298,18 @@ impl<S: State> Engine<S> {
     /// Dials the former hubs, the seeds and, once in a probe period, a random member.
     fn dial_hubs(&mut self, now: Instant) {
         let Some(uplinks) = &mut self.uplinks else { return };
+        // On a metered link, the search for a second hub must not cost more than the heartbeats.
+        let search_pause = if uplinks.connected_hubs.is_empty() { Duration::ZERO } else { uplinks.heartbeat };
+        if !search_pause.is_zero() && now < uplinks.next_hub_search_at {
+            return;
+        }
         let members = self.membership.list();
         uplinks.members_without_hub_support.retain(|id, generation| {
             members.member(id).is_some_and(|member| member.generation == *generation)
         });
         let mut peers = uplinks.former_hubs.clone();
         if now >= uplinks.next_hub_search_at {
-            uplinks.next_hub_search_at = now + self.config.tuning.probe_us;
+            uplinks.next_hub_search_at = now + self.config.tuning.probe_us.max(search_pause);
             let is_candidate = |member: &&Member| {
                 // An isolated node has marked all members as down.
                 let may_run = member.status.is_active() || uplinks.connected_hubs.is_empty();
@@ -220,14 +325,23 @@ impl<S: State> Engine<S> {
         peers.retain(|peer| !self.links.is_linked_or_dialling(peer));
         let mut targets: Vec<DialTarget> = peers.into_iter().map(DialTarget::Peer).collect();
         for seed in self.seeds.due_for_dial(now) {
-            let is_needless = |id: &NodeId| self.links.preferred(id).is_some();
-            if !seed.last_responder.as_ref().is_some_and(is_needless) {
+            if self.may_lead_to_new_hub(seed, now) {
                 targets.push(DialTarget::Seed(seed.address.clone()));
             }
         }
         for target in targets {
             self.dial(target, now);
         }
+    }
+
+    /// Returns `true` if the seed does not lead to a connected hub, or may be a load balancer in front of further members.
+    fn may_lead_to_new_hub(&self, seed: &Seed, now: Instant) -> bool {
+        let Some(responder) = &seed.last_responder else { return true };
+        if !self.is_linked_to(responder) {
+            return true;
+        }
+        let is_own_address = self.membership.address(responder).as_ref() == Some(&seed.address);
+        !is_own_address && self.membership.list().tree_count() > 1 && now >= seed.next_duplicate_dial_at
     }
 
     /// Returns `true` if the member may be marked as down only because this node was isolated. Such a member is not

@@ -31,8 +31,11 @@ impl<S: State> Engine<S> {
         }
         self.report_rumor_loss(now);
 
-        self.sync_random_partners(tuning.fanout);
-        if !self.is_outbound_only() {
+        self.request_late_receipts(now);
+        if self.is_outbound_only() {
+            self.sync_with_next_hub(now);
+        } else {
+            self.sync_random_partners(tuning.fanout);
             self.probe_suspects();
             self.probe_next_lost_member();
             self.membership.schedule_absent_check(now);
@@ -110,12 +113,17 @@ impl<S: State> Engine<S> {
         // During a partition, links appear to be open until they time out.
         linked.retain(|id| !self.membership.detector.has_failed_direct_probe(id));
         let ids = self.membership.pick_gossip_partners(count, &linked, keeps_links, &mut self.rng);
-        // The first sync must be resumed even under a strategy without anti-entropy.
-        let store = strategy.repairs() || self.first_sync.is_overdue(self.now);
         for id in &ids {
-            self.outbox(id).queue_summary(PendingSummary { includes_state_hash: store, cause: Cause::Round });
+            self.queue_round_summary(id);
         }
         ids
+    }
+
+    pub(super) fn queue_round_summary(&mut self, peer: &NodeId) {
+        // The first sync must be resumed even under a strategy without anti-entropy.
+        let includes_state_hash =
+            self.config.tuning.strategy.repairs() || self.first_sync.is_overdue(self.now);
+        self.outbox(peer).queue_summary(PendingSummary { includes_state_hash, cause: Cause::Round });
     }
 
     /// Returns the active members that have an established link. Outbound-only peers are omitted, because they start their

@@ -11,10 +11,14 @@ use crate::state::State;
 use crate::sync::lists::take_records_for_frame;
 use crate::sync::{Outbox, PendingDelta, PendingSummary};
 use crate::time::Instant;
+use crate::transport::flow::Flow;
 use crate::transport::limiter::Purpose;
 use crate::transport::links::DialTarget;
 use crate::wire::{self, Cause, Codec, Extensions, Frame, InstanceSync, Message, MessageKind};
 use alloc::vec::Vec;
+
+/// Maximum number of bytes that the request for a receipt adds to a frame. In JSON it can add all other extensions.
+const RECEIPT_REQUEST_BYTES_MAX: usize = 512;
 
 /// A message that is about to be sent.
 pub(super) struct OutgoingMessage<S: State> {
@@ -149,6 +153,9 @@ impl<S: State> Engine<S> {
             if self.links.get(link).is_none_or(|link| link.is_busy()) {
                 return self.start_or_pause_probe_timeout(id, true, now);
             }
+            if purpose == Purpose::Eager && self.links.flow(id).is_some_and(Flow::is_window_full) {
+                return;
+            }
             let leaving = self.lifecycle != Lifecycle::Running;
             if !leaving && !self.take_limiter_token(id, purpose, now) {
                 self.start_or_pause_probe_timeout(id, false, now);
@@ -201,6 +208,7 @@ impl<S: State> Engine<S> {
         let has_notes = self.state.uses_notes()
             && self.links.supports(id, wire::NOTES)
             && !self.links.is_browser_client(id);
+        let must_yield = self.must_yield_to_relay(id);
         let outbox = self.outboxes.get_mut(id)?;
         if purpose == Purpose::Eager {
             let requests_ack = core::mem::take(&mut outbox.is_ack_request_pending);
@@ -240,6 +248,10 @@ impl<S: State> Engine<S> {
                 return Some(OutgoingMessage::new(Message::Graft { writes }, Cause::Missed));
             }
             if let Some(mode) = outbox.pending_digest_mode.take() {
+                if must_yield {
+                    self.repairs.on_peer_lost(id);
+                    return None;
+                }
                 let digest = summary(&mut self.state, None);
                 return Some(OutgoingMessage::new(Message::Digest { digest, mode }, Cause::Answer));
             }
@@ -259,7 +271,8 @@ impl<S: State> Engine<S> {
                     Cause::Answer,
                 ));
             }
-            let part = self.state.delta(&peer_digest, now);
+            let window_bytes = self.links.flow(id).map_or(usize::MAX, Flow::window_bytes);
+            let part = self.state.delta_within(&peer_digest, window_bytes, now);
             let notes = match &part {
                 Some(part) if has_notes => Some(self.state.notes(&part.delta, Some(&peer_digest))),
                 _ => None,
@@ -285,7 +298,8 @@ impl<S: State> Engine<S> {
         } else {
             Mode::PushPull
         };
-        let store = summary.includes_state_hash.then(|| self.state.version().hash);
+        let compares_state = summary.includes_state_hash && !must_yield;
+        let store = compares_state.then(|| self.state.version().hash);
         let members = self.membership.list().hash();
         Some(OutgoingMessage::new(Message::Summary { store, members, mode }, summary.cause))
     }
@@ -358,7 +372,8 @@ impl<S: State> Engine<S> {
         if self.state.has_deficit() && matches!(message, Message::Delta { delta: Some(_), .. }) {
             extensions.encoded_missing_writes = self.state.deficit();
         }
-        let Some(codec) = self.links.get(link).map(|link| link.codec) else { return };
+        let Some(state) = self.links.get_mut(link) else { return };
+        let codec = state.codec;
         let kind = message.kind();
         self.last_frame_number += 1;
         let frame = Frame { number: self.last_frame_number, message };
@@ -371,11 +386,15 @@ impl<S: State> Engine<S> {
             }
         };
         let mut frame = encode(&extensions);
-        if frame.len() > wire::FRAME_BYTES_MAX && !extensions.delta_notes.is_empty() {
+        let bytes_max = wire::FRAME_BYTES_MAX - RECEIPT_REQUEST_BYTES_MAX;
+        if frame.len() > bytes_max && !extensions.delta_notes.is_empty() {
             // Notes are optional, so they must not keep a large entry from being replicated.
-            frame = encode(&Extensions { delta_notes: Vec::new(), ..extensions });
+            extensions.delta_notes.clear();
+            frame = encode(&extensions);
         }
-        if frame.len() > wire::FRAME_BYTES_MAX {
+        let is_backlog = kind == MessageKind::Rumor && write_count > 1 && !requests_ack;
+        let would_block_link = state.flow.is_congested(self.now) && frame.len() > state.flow.window_bytes();
+        if frame.len() > bytes_max || (is_backlog && would_block_link) {
             return match kind {
                 // Anti-entropy transfers these writes in batches instead.
                 MessageKind::Rumor => self
@@ -384,6 +403,15 @@ impl<S: State> Engine<S> {
                 // Starting anti-entropy now would produce the same oversized message in an endless loop.
                 _ => self.send_control(to, Message::Deferred, Cause::Answer),
             };
+        }
+        if state.has_receipts() {
+            if state.flow.on_send(kind, frame.len() as u64) {
+                extensions.requests_receipt = true;
+                frame = encode(&extensions);
+            }
+            if extensions.requests_receipt {
+                state.flow.expect_receipt(self.last_frame_number, self.now);
+            }
         }
         self.send_frame(link, Some(to), (self.last_frame_number, kind, write_count as u32, cause), frame);
     }

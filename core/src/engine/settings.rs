@@ -34,6 +34,11 @@ impl<S: State> Engine<S> {
         self.seeds.unanswered().next().is_some()
     }
 
+    /// Returns `true` if the address is one of the seeds.
+    pub fn is_seed(&self, address: &Address) -> bool {
+        self.seeds.contains(address)
+    }
+
     /// Removes a seed.
     pub fn forget_seed(&mut self, address: &Address) {
         self.seeds.remove(address);

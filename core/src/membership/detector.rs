@@ -116,6 +116,8 @@ pub(crate) struct Detector {
     /// health.
     last_message_at: Instant,
     suspects_own_network: bool,
+    /// How long this node receives nothing while it is idle and connected. Zero unless its link is metered.
+    pub(crate) expected_silence: Duration,
 }
 
 impl Detector {
@@ -138,6 +140,15 @@ impl Detector {
             has_timed_out: false,
         };
         self.pending_probes.insert(id.clone(), probe);
+    }
+
+    /// Restarts the member's pending probe and its suspicion.
+    pub(crate) fn restart_timers(&mut self, id: &NodeId, tuning: &Tuning, now: Instant) {
+        self.suspicions.restart(id, now);
+        if self.pending_probes.get(id).is_some_and(|probe| !probe.has_timed_out) {
+            self.pending_probes.remove(id);
+            self.on_probe_sent(id, tuning, now);
+        }
     }
 
     /// Pauses the probe's timeout because this node is currently unable to send it.
@@ -183,7 +194,8 @@ impl Detector {
     /// down.
     pub(crate) fn may_be_marked_down_by_peers(&self, tuning: &Tuning, now: Instant) -> bool {
         // This is the shortest duration of a suspicion.
-        self.last_message_at > Instant::ZERO && now.since(self.last_message_at) >= tuning.probe_us * 4
+        self.last_message_at > Instant::ZERO
+            && now.since(self.last_message_at) >= self.expected_silence + tuning.probe_us * 4
     }
 
     /// Records that an indirect probe through `helper` succeeded.

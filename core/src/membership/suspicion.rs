@@ -52,6 +52,14 @@ impl Suspicions {
         }
     }
 
+    /// Restarts the timeout of a suspected member.
+    pub(super) fn restart(&mut self, id: &NodeId, now: Instant) {
+        if let Some(known) = self.by_member.get(id).copied() {
+            self.end(id);
+            self.insert(id, SuspicionTimer { since: now, ..known });
+        }
+    }
+
     /// Updates the number of accusers of a suspected member.
     pub(crate) fn set_accuser_count(&mut self, id: &NodeId, accusers: usize) {
         let confirmations = accusers.saturating_sub(1).min(ACCUSERS_MAX - 1);

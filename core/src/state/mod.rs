@@ -185,6 +185,18 @@ pub trait State: Sized {
     /// digest.
     fn delta(&self, theirs: &Self::Digest, now: Instant) -> Option<Part<Self::Delta>>;
 
+    /// Like [`delta`](Self::delta), but aims at no more than `bytes_max` bytes, so that a slow link delivers the result soon.
+    /// The default implementation ignores that limit.
+    fn delta_within(
+        &self,
+        theirs: &Self::Digest,
+        bytes_max: usize,
+        now: Instant,
+    ) -> Option<Part<Self::Delta>> {
+        let _ = bytes_max;
+        self.delta(theirs, now)
+    }
+
     /// Returns the number of keys for which the state with the digest `theirs` is missing a write, or the
     /// total number of keys if `theirs` is `None`.
     ///

@@ -494,7 +494,11 @@ impl State for Store {
     }
 
     fn delta(&self, theirs: &Question, now: Instant) -> Option<Part<Delta>> {
-        self.next_repair_batch(theirs, now)
+        self.delta_within(theirs, usize::MAX, now)
+    }
+
+    fn delta_within(&self, theirs: &Question, bytes_max: usize, now: Instant) -> Option<Part<Delta>> {
+        self.next_repair_batch(theirs, bytes_max.min(self.limits.page_bytes as usize), now)
     }
 
     fn lacking(&self, theirs: Option<&Question>, with_deletes: bool) -> u64 {

@@ -104,7 +104,12 @@ impl Store {
     ///
     /// Returns `None` if the hashes in the request are not enough to determine which writes are missing. The
     /// caller then responds with this store's own sync request, which lists the writers in question.
-    pub(super) fn next_repair_batch(&self, question: &Question, now: Instant) -> Option<Part<Delta>> {
+    pub(super) fn next_repair_batch(
+        &self,
+        question: &Question,
+        bytes_max: usize,
+        now: Instant,
+    ) -> Option<Part<Delta>> {
         let start = &*question.start_key;
         let theirs = self.requester_context(question);
         if theirs.has_unexplained_difference {
@@ -140,7 +145,10 @@ impl Store {
             restores_lost_values,
             has_unconfirmed_expiries: self.unconfirmed.awaits_expiry_confirmation(),
         };
-        self.fill_repair_batch(&mut page, start, &lacking, 32 * differing.len(), now);
+        // Every batch repeats the causal context. Allow at least four times its size for entries, so that a
+        // large causal context does not dominate the transfer.
+        let context_bytes = 32 * differing.len();
+        self.fill_repair_batch(&mut page, start, &lacking, bytes_max.max(4 * context_bytes), now);
         // Without this flag, a peer that has just started would replace its own copy with such a write.
         page.has_unconfirmed_expiries |=
             page.entries.iter().flat_map(BatchEntry::missed_writes).any(|(_, sent)| is_doubtful(sent));
@@ -165,12 +173,9 @@ impl Store {
         page: &mut RepairBatch,
         start: &str,
         lacking: &SequencesByWriter,
-        context_bytes: usize,
+        room: usize,
         now: Instant,
     ) {
-        // Every batch repeats the causal context. Allow at least four times its size for entries, so that a
-        // large causal context does not dominate the transfer.
-        let room = (self.limits.page_bytes as usize).max(4 * context_bytes);
         let few = if page.other_stored_dots.is_none() {
             self.look_up_missing_entry_keys(lacking, start)
         } else {

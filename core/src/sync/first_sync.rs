@@ -214,6 +214,13 @@ impl FirstSync {
         self.knows_synced_peer |= peer.first_sync_flag == SyncFlag::SYNCED && !peer.is_leaving;
     }
 
+    /// Records that a frame, which may be the next batch, is arriving slowly.
+    pub(crate) fn on_slow_delivery(&mut self, now: Instant) {
+        if self.status.state == SyncState::Syncing {
+            self.status.progressed_at = Some(now);
+        }
+    }
+
     /// Records that the store, which has seen `writes` writes, contains everything that the peer has.
     pub(crate) fn on_caught_up_with_peer(&mut self, peer: SyncPeer<'_>, writes: u64) {
         // An equal store does not prove completeness if the peer is itself missing data. The peer reports

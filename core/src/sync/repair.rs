@@ -117,6 +117,15 @@ impl Repairs {
         }
     }
 
+    /// Records that a frame from the peer is arriving slowly. It is the awaited batch, or delays that batch.
+    pub(crate) fn on_slow_delivery(&mut self, peer: &NodeId, now: Instant) {
+        if let Some(repair) = &mut self.in_progress
+            && repair.source_peer == *peer
+        {
+            repair.times_out_at = repair.times_out_at.max(now + PAGE_TIMEOUT);
+        }
+    }
+
     /// Records that the peer responded to this node's digest without a batch.
     pub(crate) fn on_empty_response(&mut self, peer: &NodeId) {
         self.in_progress.take_if(|repair| repair.source_peer == *peer && repair.progress.is_none());

@@ -6,6 +6,7 @@
 //! link that the node with the lesser name dialled. The other link is closed only once it is idle, so no
 //! message in flight is lost.
 
+use super::flow::Flow;
 use crate::id::{Address, Incarnation, LinkId, NodeId};
 use crate::ordered::{Map, Set};
 use crate::sort::{sort, sort_by};
@@ -78,6 +79,7 @@ pub(crate) struct Link {
     is_first_contact: bool,
     /// The link's position in the order in which links were established.
     establishment_order: u64,
+    pub(crate) flow: Flow,
 }
 
 impl Link {
@@ -85,6 +87,11 @@ impl Link {
     pub(crate) fn is_busy(&self) -> bool {
         let bytes: u32 = self.unsent_frame_sizes.iter().sum();
         self.unsent_frame_sizes.len() >= LINK_FRAMES_MAX || bytes >= LINK_BYTES_MAX
+    }
+
+    /// Returns `true` if the peer responds to requests for receipts.
+    pub(crate) fn has_receipts(&self) -> bool {
+        self.peer_feature_bits & wire::RECEIPTS != 0
     }
 
     /// Returns `true` if so many frames are unwritten that the peer is evidently not reading.
@@ -166,6 +173,21 @@ impl Links {
         self.table.get(&id)
     }
 
+    pub(crate) fn get_mut(&mut self, id: LinkId) -> Option<&mut Link> {
+        self.table.get_mut(&id)
+    }
+
+    /// Returns the flow control state of the link on which this node sends to the peer.
+    pub(crate) fn flow(&self, peer: &NodeId) -> Option<&Flow> {
+        Some(&self.table.get(&self.preferred(peer)?)?.flow)
+    }
+
+    /// Returns the peers that have a link whose flow control state satisfies the predicate.
+    pub(crate) fn peers_by_flow(&self, predicate: &dyn Fn(&Flow) -> bool) -> Vec<NodeId> {
+        let links = self.table.values().filter(|link| predicate(&link.flow));
+        links.filter_map(Link::peer).cloned().collect()
+    }
+
     /// Returns the peers that have an established link.
     pub(crate) fn peers(&self) -> Set<NodeId> {
         self.by_peer.keys().cloned().collect()
@@ -229,6 +251,7 @@ impl Links {
                 peer_feature_bits: 0,
                 is_first_contact: false,
                 establishment_order: 0,
+                flow: Flow::default(),
             },
         );
     }

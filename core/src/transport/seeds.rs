@@ -24,17 +24,29 @@ pub(crate) struct Seed {
     retry_at: Instant,
     /// Whether the address leads to this node itself.
     is_self: bool,
+    /// The number of dials that led to a node that was already connected.
+    duplicate_links: u32,
+    /// When the address may be dialled again although its last responder is connected.
+    pub(crate) next_duplicate_dial_at: Instant,
 }
 
 impl Seeds {
     pub(crate) fn add(&mut self, address: Address) {
-        if self.0.iter().all(|seed| seed.address != address) {
-            let found = None;
-            let failures = 0;
-            let retry_at = Instant::ZERO;
-            let is_self = false;
-            self.0.push(Seed { address, last_responder: found, failures, retry_at, is_self });
+        if !self.contains(&address) {
+            self.0.push(Seed {
+                address,
+                last_responder: None,
+                failures: 0,
+                retry_at: Instant::ZERO,
+                is_self: false,
+                duplicate_links: 0,
+                next_duplicate_dial_at: Instant::ZERO,
+            });
         }
+    }
+
+    pub(crate) fn contains(&self, address: &Address) -> bool {
+        self.0.iter().any(|seed| seed.address == *address)
     }
 
     pub(crate) fn remove(&mut self, address: &Address) {
@@ -67,6 +79,23 @@ impl Seeds {
         if let Some(seed) = self.find_mut(address) {
             seed.failures = 0;
             seed.last_responder = Some(node.clone());
+        }
+    }
+
+    /// Records that the address led to a connected node again. The backoff grows to 17 minutes, because a load balancer may
+    /// always choose that node.
+    pub(crate) fn on_duplicate_link(&mut self, address: &Address, now: Instant) {
+        if let Some(seed) = self.find_mut(address) {
+            seed.duplicate_links = (seed.duplicate_links + 1).min(12);
+            seed.next_duplicate_dial_at = now + Duration::from_millis(250 << seed.duplicate_links);
+        }
+    }
+
+    /// Ends the backoff of [`Self::on_duplicate_link`].
+    pub(crate) fn forget_duplicate_links(&mut self) {
+        for seed in &mut self.0 {
+            seed.duplicate_links = 0;
+            seed.next_duplicate_dial_at = Instant::ZERO;
         }
     }
 

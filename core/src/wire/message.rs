@@ -68,6 +68,9 @@ pub(crate) const OUTBOUND_ONLY: u64 = 4_096;
 /// Feature bit in a [`Hello`]: the sender marks the writes whose expiry times it has only estimated.
 pub(crate) const ESTIMATES: u64 = 8_192;
 
+/// Feature bit in a [`Hello`]: the sender responds to `Extensions::requests_receipt`, and understands [`SiteDetails`].
+pub(crate) const RECEIPTS: u64 = 16_384;
+
 /// Maximum number of writers in a [`DependencyRequest`]. It exceeds the fifty thousand node starts for which
 /// [`FRAME_BYTES_MAX`] leaves room.
 const DEPENDENCIES_MAX: usize = 1 << 16;
@@ -176,6 +179,24 @@ pub(crate) struct Extensions {
     /// Whether the sender cannot dial some live members. Set on `Announce` messages. See `engine::undiallable`.
     #[serde(rename = "has_gaps", default)]
     pub(crate) has_undiallable_members: bool,
+    /// A request to respond with `receipt` immediately. See `transport::flow`.
+    #[serde(default)]
+    pub(crate) requests_receipt: bool,
+    /// The number of the frame that requested this receipt, or 0.
+    #[serde(default)]
+    pub(crate) receipt: u64,
+    /// Sent by an outbound-only node after the handshake.
+    #[serde(default)]
+    pub(crate) site: Option<Record<SiteDetails>>,
+}
+
+/// The properties of an outbound-only node that are not in its member record.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct SiteDetails {
+    pub(crate) version: String,
+    pub(crate) uptime_s: u32,
+    /// The interval at which the idle node probes each hub, or 0 if it does so in its gossip rounds.
+    pub(crate) heartbeat_ms: u32,
 }
 
 /// Marks member records that must neither replace an active member's record nor be forwarded. See
@@ -578,6 +599,8 @@ pub enum Cause {
     Missed,
     /// The peer sent a duplicate rumor.
     Duplicate,
+    /// The message confirms that data is arriving.
+    Receipt,
 }
 
 impl Cause {
@@ -600,6 +623,7 @@ impl Cause {
             Self::News => "the peer should receive it from another node",
             Self::Missed => "an announced write has not arrived",
             Self::Duplicate => "the peer sent a duplicate",
+            Self::Receipt => "data from the peer is arriving",
         }
     }
 }

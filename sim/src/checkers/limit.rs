@@ -8,9 +8,9 @@ use rumormill_core::{Cause, Duration, Instant, LimiterConfig, MessageKind, NodeI
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Returns `true` if a message consumes a rate-limiter token. Handshakes and the member records that
-/// accompany them, probe responses, prunes and status requests are exempt.
+/// accompany them, probe responses, receipts, prunes and status requests are exempt.
 fn is_rate_limited(kind: MessageKind, cause: Cause) -> bool {
-    cause != Cause::Greeting
+    !matches!(cause, Cause::Greeting | Cause::Receipt)
         && matches!(
             kind,
             MessageKind::Summary

@@ -7,6 +7,7 @@ use crate::queue::{EventQueue, Scheduled};
 use bytes::Bytes;
 use rumormill_core::event::Fate;
 use rumormill_core::rng::Rng;
+use rumormill_core::transport::PROGRESS_INTERVAL;
 use rumormill_core::{Cause, Duration, Instant, LinkId, MessageKind};
 
 /// Number of unread bytes at which a sender is blocked. This is the initial size of a socket's receive buffer
@@ -78,11 +79,18 @@ impl Connections {
             (false, false) => None,
         };
         let (leaves_at, written_at) = self.reserve_bandwidth(link, end, frame.len() as u64, now);
+        let passage = self.uplinks.transmit(from, to, frame.len() as u64, leaves_at);
+        if passage.end.since(passage.start) > PROGRESS_INTERVAL {
+            queue.push(
+                passage.start + travel + PROGRESS_INTERVAL,
+                Scheduled::Progress { flight: self.last_frame_id + 1 },
+            );
+        }
         let arrives_at = if is_reordered {
             let network = self.network.latency;
-            leaves_at + travel + network.draw(&mut self.reorder_rng) + network.draw(&mut self.reorder_rng)
+            passage.end + travel + network.draw(&mut self.reorder_rng) + network.draw(&mut self.reorder_rng)
         } else {
-            self.reserve_in_order_arrival(link, end, leaves_at + travel, lost.is_some())
+            self.reserve_in_order_arrival(link, end, passage.end + travel, lost.is_some())
         };
         let flight = FrameInFlight {
             link,

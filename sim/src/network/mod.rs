@@ -23,6 +23,7 @@
 mod frames;
 mod nat;
 mod paths;
+mod uplinks;
 
 pub(crate) use frames::{FrameInFlight, FrameMetadata};
 
@@ -84,6 +85,7 @@ pub(crate) struct Link {
 pub(crate) struct Connections {
     pub(crate) network: Network,
     pub(crate) paths: NetworkPaths,
+    pub(crate) uplinks: uplinks::Uplinks,
     latency_rng: Rng,
     loss_rng: Rng,
     duplicate_rng: Rng,
@@ -102,6 +104,7 @@ impl Connections {
         Self {
             network,
             paths: NetworkPaths::default(),
+            uplinks: uplinks::Uplinks::default(),
             latency_rng: rng("latency"),
             loss_rng: rng("loss"),
             duplicate_rng: rng("duplicate"),

@@ -66,6 +66,23 @@ pub enum Condition {
     },
     /// Changes the modelled services, or gives a rollout command.
     Rollout(RolloutStep),
+    /// Limits the bandwidth that all links of a node share. Frames queue in a buffer without a limit, so that their sender
+    /// notices no backpressure.
+    Uplink {
+        /// The node.
+        node: u32,
+        /// The rate towards the node, or 0 for no limit.
+        down_bytes_per_s: u32,
+        /// The rate from the node, or 0 for no limit.
+        up_bytes_per_s: u32,
+    },
+    /// Sets the [heartbeat](rumormill_core::Engine::set_heartbeat) of an outbound-only node, until it restarts.
+    Heartbeat {
+        /// The node.
+        node: u32,
+        /// The interval, in microseconds.
+        interval_us: Duration,
+    },
 }
 
 impl ExtendedScenario {
@@ -151,9 +168,11 @@ impl Condition {
             Self::SharedCpu { .. } => &[],
             Self::Nat { nodes } => nodes,
             Self::Rollout(step) => step.referenced_nodes(),
-            Self::Public { node } | Self::ForgetMappings { node } | Self::OutboundOnly { node } => {
-                std::slice::from_ref(node)
-            }
+            Self::Public { node }
+            | Self::ForgetMappings { node }
+            | Self::OutboundOnly { node }
+            | Self::Uplink { node, .. }
+            | Self::Heartbeat { node, .. } => std::slice::from_ref(node),
         }
     }
 }

@@ -48,7 +48,7 @@ impl Sim {
         self.hosts[node].is_outbound_only
     }
 
-    /// Returns `true` if the conditions allow the cluster to converge: the processor is not shared, every node with an
+    /// Returns `true` if the conditions allow the cluster to converge: no processor or uplink is limited, every node with an
     /// address can be dialled, and outbound-only nodes have a running seed.
     pub(crate) fn conditions_allow_convergence(&self) -> bool {
         (0..self.nodes()).all(|node| {
@@ -59,7 +59,7 @@ impl Sim {
             } else {
                 !self.is_behind_nat(node)
             };
-            is_connected && !self.hosts[node].shares_cpu
+            is_connected && !self.hosts[node].shares_cpu && !self.connections.uplinks.is_limited(node)
         })
     }
 
@@ -70,6 +70,15 @@ impl Sim {
                 self.set_shared_cpu_costs(message_us, handshake_us)
             }
             Condition::Nat { ref nodes } => self.connections.put_behind_nat(nodes, self.now, &mut self.queue),
+            Condition::Uplink { node, down_bytes_per_s, up_bytes_per_s } => {
+                self.connections.uplinks.set_rates(node, down_bytes_per_s, up_bytes_per_s)
+            }
+            Condition::Heartbeat { node, interval_us } => {
+                if let Some(engine) = &mut self.hosts[node].engine {
+                    engine.set_heartbeat(interval_us);
+                }
+                self.execute_engine_outputs(node);
+            }
             Condition::Public { node } => self.connections.paths.remove_from_nat(node),
             Condition::ForgetMappings { node } => {
                 self.connections.drop_nat_mappings(node, self.now, &mut self.queue)

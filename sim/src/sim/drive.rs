@@ -8,6 +8,7 @@ use crate::queue::{CloseReason, Scheduled};
 use bytes::Bytes;
 use rumormill_core::engine::LinkFailure;
 use rumormill_core::event::{Event, Fate, TraceEvent};
+use rumormill_core::transport::PROGRESS_INTERVAL;
 use rumormill_core::wire::Refusal;
 use rumormill_core::{Address, Codec, Duration, Input, LinkId, Output};
 
@@ -47,6 +48,7 @@ impl Sim {
                 }
             }
             Scheduled::Frame { flight } => self.on_frame_arrived(flight),
+            Scheduled::Progress { flight } => self.on_frame_progress(flight),
             Scheduled::Written { link, end } => self.on_frame_written(link, end),
             Scheduled::Inbox { node } => self.handle_due_inputs(node),
             Scheduled::Machine { node, timer } => self.on_machine_timer(node, timer),
@@ -273,6 +275,23 @@ impl Sim {
                 None => Input::LinkFailed { link, failure, reason: reason.into() },
             },
         );
+    }
+
+    fn on_frame_progress(&mut self, id: u64) {
+        let Some(flight) = self.connections.frame_in_flight(id) else { return };
+        let Some(link) = self.connections.link(flight.link) else { return };
+        let end = link.ends[usize::from(flight.receiving_end)];
+        if flight.drop_reason.is_some() || !end.is_open {
+            return;
+        }
+        self.queue.push(self.now + PROGRESS_INTERVAL, Scheduled::Progress { flight: id });
+        let host = &mut self.hosts[end.node];
+        if host.handles_input_immediately()
+            && let Some(engine) = &mut host.engine
+        {
+            engine.on_link_progress(end.id, host.clock.process_time_at(self.now));
+            self.execute_engine_outputs(end.node);
+        }
     }
 
     fn on_frame_arrived(&mut self, id: u64) {

@@ -192,7 +192,7 @@ pub(crate) struct StuckTimer {
 
 const KINDS: usize = MessageKind::ALL.len();
 /// Number of `Cause` variants.
-const CAUSES: usize = Cause::Duplicate as usize + 1;
+const CAUSES: usize = Cause::Receipt as usize + 1;
 
 impl Sim {
     /// Creates a simulation at the start of a scenario. Returns an error if the scenario is invalid.

@@ -1,4 +1,4 @@
-//! Adds overload, NAT routers and outbound-only nodes to a generated scenario.
+//! Adds overload, NAT routers, slow uplinks and outbound-only nodes to a generated scenario.
 
 use super::picker::Picker;
 use crate::scenario::{Condition, ExtendedScenario};
@@ -18,6 +18,9 @@ pub(super) fn add_random_conditions(scenario: &mut ExtendedScenario, picker: &mu
     }
     if picker.chance(20) {
         add_outbound_only_nodes(scenario, picker, last_act);
+        if picker.chance(50) {
+            add_slow_uplink(scenario, picker, last_act);
+        }
     } else if picker.chance(10) {
         add_temporary_nat(scenario, picker, last_act);
     }
@@ -49,6 +52,18 @@ fn add_outbound_only_nodes(scenario: &mut ExtendedScenario, picker: &mut Picker,
             }
         }
     }
+}
+
+/// Temporarily limits the last node to between 64 kbit/s and 2 Mbit/s in each direction.
+fn add_slow_uplink(scenario: &mut ExtendedScenario, picker: &mut Picker, last_act: Duration) {
+    let node = scenario.base.nodes - 1;
+    let down_bytes_per_s = 8_000 << picker.between(0, 5);
+    let up_bytes_per_s = 8_000 << picker.between(0, 5);
+    scenario.schedule(
+        random_time(picker, last_act),
+        Condition::Uplink { node, down_bytes_per_s, up_bytes_per_s },
+    );
+    scenario.schedule(last_act, Condition::Uplink { node, down_bytes_per_s: 0, up_bytes_per_s: 0 });
 }
 
 /// Temporarily puts nodes that advertise an address behind routers.

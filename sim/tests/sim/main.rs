@@ -44,5 +44,7 @@ mod first_sync;
 mod overload;
 /// NAT routers and outbound-only nodes.
 mod nat;
+/// Slow and metered uplinks.
+mod uplinks;
 /// Staged rollouts, and the need for each of their rules.
 mod rollouts;

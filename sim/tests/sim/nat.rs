@@ -12,7 +12,7 @@ fn joining(nodes: u32) -> Sim {
 }
 
 /// Returns a settled cluster in which all but the first `hubs` nodes are outbound-only and behind their own routers.
-fn hubs_and_spokes(hubs: u32, spokes: u32) -> Sim {
+pub(crate) fn hubs_and_spokes(hubs: u32, spokes: u32) -> Sim {
     let mut sim = joining(hubs + spokes);
     for node in hubs..sim.nodes() {
         impose(&mut sim, Condition::Nat { nodes: vec![node] });

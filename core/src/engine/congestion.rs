@@ -1,0 +1,97 @@
+//! Connects [flow control](crate::transport::flow) to the protocol: exchanges receipts, suspends the timeouts that wait
+//! behind data on a congested link, and prevents a second transfer of data that is in flight.
+
+use super::Engine;
+use super::send::OutgoingMessage;
+use crate::id::{LinkId, NodeId};
+use crate::state::State;
+use crate::sync::PendingSummary;
+use crate::time::Instant;
+use crate::transport::flow::Flow;
+use crate::wire::{Cause, Extensions, Frame};
+
+impl<S: State> Engine<S> {
+    /// Reports that a frame is arriving slowly, which shows that the link is alive.
+    ///
+    /// Call this when further bytes of an incomplete frame arrive, if
+    /// [`PROGRESS_INTERVAL`](crate::transport::PROGRESS_INTERVAL) has passed since its first byte and since the previous call.
+    /// Otherwise a frame that takes longer than the probe timeout causes a suspicion. The call has no effect before the
+    /// handshake is complete.
+    pub fn on_link_progress(&mut self, id: LinkId, now: Instant) {
+        self.advance_time(now);
+        let Some(link) = self.links.get_mut(id) else { return };
+        let Some(peer) = link.peer().cloned() else { return };
+        link.flow.on_late_delivery(now);
+        self.links.on_received(id, now);
+        self.resolve_probe(&peer);
+        self.repairs.on_slow_delivery(&peer, now);
+        if !self.links.is_browser_client(&peer) {
+            self.first_sync.on_slow_delivery(now);
+        }
+        self.send_message(id, &peer, OutgoingMessage::empty(Cause::Receipt));
+    }
+
+    /// Updates flow control with a received frame. A receipt precedes any other response to that frame.
+    pub(super) fn update_flow(
+        &mut self,
+        id: LinkId,
+        peer: &NodeId,
+        (frame, extensions): &(Frame<S::Digest, S::Delta>, Extensions),
+        bytes: usize,
+    ) {
+        let Some(link) = self.links.get_mut(id) else { return };
+        if link.flow.is_receipt_late(self.now) {
+            link.flow.on_late_delivery(self.now);
+        }
+        let needs_keep_alive =
+            frame.message.kind().is_payload() && link.flow.on_payload(bytes as u64, self.now);
+        if extensions.receipt != 0 {
+            link.flow.on_receipt(extensions.receipt, self.now);
+            self.outboxes.schedule_flush(peer);
+        }
+        if needs_keep_alive || extensions.requests_receipt {
+            // A keep-alive requests a receipt too, whose delay shows whether more data is queued.
+            let response = Extensions {
+                receipt: frame.number,
+                requests_receipt: needs_keep_alive,
+                ..Extensions::default()
+            };
+            self.send_with_extensions(id, peer, OutgoingMessage::empty(Cause::Receipt), response);
+        }
+    }
+
+    /// Requests late receipts again, in case they were lost.
+    pub(super) fn request_late_receipts(&mut self, now: Instant) {
+        for peer in self.links.peers_by_flow(&|flow| flow.is_receipt_late(now)) {
+            self.outbox(&peer)
+                .queue_summary(PendingSummary { includes_state_hash: false, cause: Cause::Missed });
+        }
+    }
+
+    /// Restarts the probes and suspicions of the peers whose response may be queued behind data.
+    pub(super) fn postpone_detection_on_congested_links(&mut self, now: Instant) {
+        let mut peers = self.links.peers_by_flow(&|flow| flow.is_congested(now));
+        if !peers.is_empty() {
+            // The links of an outbound-only node share its uplink.
+            peers.extend_from_slice(self.connected_hubs());
+        }
+        for peer in peers {
+            self.membership.detector.restart_timers(&peer, &self.config.tuning, now);
+        }
+    }
+
+    pub(super) fn is_congested(&self, peer: &NodeId) -> bool {
+        self.links.flow(peer).is_some_and(|flow| flow.is_congested(self.now))
+    }
+
+    pub(super) fn has_batch_in_flight(&self, peer: &NodeId) -> bool {
+        self.links.flow(peer).is_some_and(Flow::has_batch_in_flight)
+    }
+
+    /// Returns `true` if the peer is this node's second hub, and a transfer through the first is in progress. Anti-entropy
+    /// with both would send the same writes over the uplink twice.
+    pub(super) fn must_yield_to_relay(&self, peer: &NodeId) -> bool {
+        let [relay, standby] = self.connected_hubs() else { return false };
+        peer == standby && (self.is_congested(relay) || self.has_batch_in_flight(relay))
+    }
+}
