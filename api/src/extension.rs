@@ -48,6 +48,41 @@ pub struct StatusExtension {
     /// The number of keys whose latest write no other node is known to have. Only the response to a leave has this field.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unreplicated_keys: Option<u64>,
+    /// The latest error for each seed or hub that the node has failed to connect to in the last two minutes.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub dial_errors: Vec<DialErrorView>,
+    /// How far the node's clock is ahead of the median of the peers that it has dialled, in milliseconds.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub clock_ahead_ms: Option<i64>,
+    /// The outbound-only nodes that are connected to this node, except those that run version 0.3.0.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub outbound_peers: Vec<OutboundPeerView>,
+}
+
+/// A failed attempt to connect to another node.
+#[non_exhaustive]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct DialErrorView {
+    /// The address that the node dialled.
+    pub address: String,
+    /// The cause of the failure.
+    pub error: String,
+    /// The time since the failure, in milliseconds.
+    pub age_ms: u64,
+}
+
+/// An outbound-only node, as its hub reports it.
+#[non_exhaustive]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct OutboundPeerView {
+    /// The node's name.
+    pub node: String,
+    /// The version of Rumormill that it runs.
+    pub version: String,
+    /// The time since it started, in milliseconds.
+    pub uptime_ms: u64,
 }
 
 /// The limits on the size of a node's store, and how much of them is used.

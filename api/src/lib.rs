@@ -34,8 +34,9 @@ pub use cluster::{ClusterView, DnsView, OwnerList};
 #[doc(hidden)]
 pub use extension::NamedCodeBody;
 pub use extension::{
-    CapacityLevel, CapacityView, EntryExtension, Extended, ExtendedIncident, ExtendedIncidentList,
-    ExtendedStatus, IncidentExtension, ProblemExtension, StatusExtension,
+    CapacityLevel, CapacityView, DialErrorView, EntryExtension, Extended, ExtendedIncident,
+    ExtendedIncidentList, ExtendedStatus, IncidentExtension, OutboundPeerView, ProblemExtension,
+    StatusExtension,
 };
 #[cfg_attr(not(semver_checks), doc(hidden))]
 pub use facts::ArrivalRequest;

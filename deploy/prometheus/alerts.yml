@@ -121,3 +121,11 @@ groups:
         annotations:
           summary: "A rollout has failed"
           description: "`rumormill rollout list` shows the cause. Check that the service has recovered. If the value was committed despite the failure, roll it back."
+
+      - alert: RumormillClockSkew
+        expr: abs(rumormill_clock_ahead_seconds) > 5
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The clock of {{ $labels.instance }} differs from those of its peers"
+          description: "The node may reject valid tokens, and its writes may win or lose conflicts wrongly. Synchronise the clocks."

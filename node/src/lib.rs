@@ -85,8 +85,10 @@ pub use cluster::Updates;
 pub use handle::{ForgetNodeError, JoinError, LogError, NodeHandle, ReadError, Stopped, TuneError};
 pub use http::{HostName, InvalidOrigin, Origin};
 pub use net::address::{InvalidAddress, OutOfReach, join_address};
+pub use net::connector::{Connector, InvalidCaFile};
 #[cfg_attr(not(semver_checks), doc(hidden))]
 pub use net::faults::Faults;
+pub use net::proxy::{InvalidProxy, Proxy};
 pub use rumormill_agent::NotReady;
 pub use runtime::disk::FlushError;
 pub use runtime::driver::ExitReason;

@@ -2,7 +2,9 @@
 
 use crate::agent::Agent;
 use crate::convert::{VERSION, format_hash};
-use rumormill_api::{ExtendedStatus, Protection, RepairView, StatusExtension, StatusView, StoreView, Totals};
+use rumormill_api::{
+    ExtendedStatus, OutboundPeerView, Protection, RepairView, StatusExtension, StatusView, StoreView, Totals,
+};
 use rumormill_core::{Duration, Engine, Instant, State, Status, Store};
 use std::collections::BTreeMap;
 
@@ -17,6 +19,13 @@ pub fn extend_status(status: StatusView, agent: &Agent, now: Instant) -> Extende
     let mut extension = StatusExtension::default();
     extension.sync = Some(agent.sync_view(now));
     extension.capacity = Some(agent.capacity().view(agent.engine().state()));
+    for peer in agent.engine().outbound_peers(now) {
+        let mut view = OutboundPeerView::default();
+        view.node = peer.id.to_string();
+        view.version = peer.version;
+        view.uptime_ms = peer.uptime.as_millis();
+        extension.outbound_peers.push(view);
+    }
     ExtendedStatus::new(status, extension)
 }
 

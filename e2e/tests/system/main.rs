@@ -5,11 +5,14 @@
 
 mod consumers;
 mod full_disk;
+mod machines;
 mod names;
 mod nat;
 mod processes;
+mod proxies;
 mod recipes;
 mod rollouts;
+mod slow_links;
 mod tutorial;
 
 use libtest_mimic::{Completion, Trial};
@@ -52,6 +55,17 @@ const NGINX_MACHINES: Requirement = Requirement {
             ip netns add a; ip link add lan type bridge; ip link add wire type veth; nsenter --version; \
             curl --version; ip netns exec a unshare --map-user=1 --map-group=1 nginx -v'",
 };
+const SHAPING: Requirement = Requirement {
+    description: "`ip`, `nft`, `tc` and permission to limit the rate in a network namespace",
+    probe: "PATH=$PATH:/usr/sbin unshare --map-root-user --mount --net sh -ec 'mount -t tmpfs none /run; \
+            ip netns add a; nft add table t; tc qdisc add dev lo root tbf rate 1mbit burst 3k latency 1s'",
+};
+const PROXIES: Requirement = Requirement {
+    description: "nginx, tinyproxy, openssl, python3, `ip`, `nft` and permission to create nested namespaces",
+    probe: "PATH=$PATH:/usr/sbin unshare --map-root-user --mount --net sh -ec 'mount -t tmpfs none /run; \
+            ip netns add a; nft add table t; tinyproxy -v; openssl version; python3 --version; \
+            ip netns exec a unshare --map-user=1 --map-group=1 nginx -v'",
+};
 const PIDS: Requirement = Requirement {
     description: "permission to create a PID namespace",
     probe: "unshare --map-root-user --pid --fork --mount-proc true",
@@ -64,7 +78,7 @@ macro_rules! trials {
 }
 
 fn main() -> ExitCode {
-    let trials = trials![
+    let mut trials = trials![
         MOUNTS: consumers::restore_works_on_a_disk_without_free_inodes,
         MOUNTS: full_disk::node_with_a_full_disk_keeps_serving_and_reports_it,
         MOUNTS: full_disk::deleting_keys_frees_a_disk_that_the_state_file_filled,
@@ -74,6 +88,12 @@ fn main() -> ExitCode {
         NETWORK: names::dns_reply_comes_from_the_queried_address,
         NAT: nat::recipe_connects_three_sites_through_two_hubs,
         NAT: nat::site_with_private_addresses_survives_the_loss_of_its_uplink,
+        SHAPING: slow_links::transfers_at_256_kbit,
+        SHAPING: slow_links::handoff_to_slow_sites_loses_nothing,
+        SHAPING: slow_links::handoff_to_slow_members_loses_nothing,
+        PROXIES: proxies::site_and_commands_work_through_both_proxies,
+        PROXIES: proxies::reverse_proxy_cannot_read_the_tunnel,
+        PROXIES: proxies::each_fault_has_its_own_message,
         MOUNTS: processes::error_for_a_mounted_output_file_names_a_remedy_that_works,
         PIDS: processes::node_as_pid_1_reaps_orphans_and_handles_signals,
         ROOT: processes::data_that_another_user_shares_with_the_group_opens,
@@ -87,6 +107,17 @@ fn main() -> ExitCode {
         NGINX_MACHINES: rollouts::deaths::machines_that_die_after_their_pass_stop_the_third_wave,
         PYTHON: tutorial::commands_print_the_documented_output,
     ];
+    // These measurements take up to ten minutes each.
+    if is_nightly() {
+        trials.extend(trials![
+            SHAPING: slow_links::transfers_at_64_kbit,
+            SHAPING: slow_links::transfers_at_64_kbit_with_deep_queues,
+            SHAPING: slow_links::transfers_at_2000_kbit,
+            SHAPING: slow_links::idle_site_uses_less_than_1_gb_a_month,
+            SHAPING: slow_links::metered_site_uses_less_than_100_mb_a_month,
+            PROXIES: proxies::metered_site_uses_less_than_100_mb_a_month,
+        ]);
+    }
     rumormill_e2e::run_trials(trials)
 }
 

@@ -73,4 +73,10 @@ pub enum StartError {
     /// The node is outbound-only, but has neither a seed nor a saved peer address.
     #[error("an outbound-only node needs the address of a hub")]
     NoHub,
+    /// The node has the named setting, but is not outbound-only.
+    #[error("only an outbound-only node can use {0}")]
+    NotOutboundOnly(&'static str),
+    /// The node has a tunnel or an `https://` seed, but no cluster key.
+    #[error("the tunnel and https:// seeds need a cluster key")]
+    TunnelWithoutKey,
 }

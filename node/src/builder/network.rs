@@ -4,7 +4,7 @@ use super::error::StartError;
 use super::settings::{DEFAULT_LISTEN, NodeBuilder};
 use crate::http::frontend::bind;
 use crate::http::{AccessRules, DashboardFiles, HostName, Origin};
-use crate::net::address::{GOSSIP_PATH, is_link_local, join_address};
+use crate::net::address::{GOSSIP_PATH, is_link_local, is_tunnel, join_address, parse_address};
 use rumormill_api::Protection;
 use rumormill_core::Address;
 use std::net::SocketAddr;
@@ -35,7 +35,20 @@ pub(super) struct BoundEndpoint {
 
 impl NodeBuilder {
     pub(super) fn parse_network_settings(&self) -> Result<NetworkSettings, StartError> {
-        let join = self.join.iter().map(|url| join_address(url)).collect::<Result<Vec<_>, _>>()?;
+        let join = self
+            .join
+            .iter()
+            .map(|url| parse_address(url, self.outbound_only))
+            .collect::<Result<Vec<_>, _>>()?;
+        if self.cluster_keys.is_none() && (self.has_tunnel || join.iter().any(is_tunnel)) {
+            return Err(StartError::TunnelWithoutKey);
+        }
+        if !self.outbound_only && self.connector.proxy.is_some() {
+            return Err(StartError::NotOutboundOnly("a proxy"));
+        }
+        if !self.outbound_only && !self.heartbeat.is_zero() {
+            return Err(StartError::NotOutboundOnly("a heartbeat"));
+        }
         let advertise = self.advertise.as_deref().map(join_address).transpose()?;
         let origins =
             self.allowed_origins.iter().map(|origin| origin.parse()).collect::<Result<Vec<Origin>, _>>()?;

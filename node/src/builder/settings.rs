@@ -2,6 +2,7 @@
 
 use crate::checks::policy::CheckNetwork;
 use crate::http::DemoControls;
+use crate::net::connector::Connector;
 use crate::net::faults::Faults;
 use crate::observability::log::LogControl;
 use crate::runtime::commit_task::CommitSchedule;
@@ -71,6 +72,9 @@ pub struct NodeBuilder {
     pub(super) require_seed: Option<bool>,
     pub(super) outbound_only: bool,
     pub(super) outbound_peers_max: Option<u32>,
+    pub(super) heartbeat: std::time::Duration,
+    pub(super) has_tunnel: bool,
+    pub(super) connector: Connector,
     pub(super) tags: Tags,
     pub(super) zone_tag: Option<String>,
     pub(super) crash_detection: CrashDetection,
@@ -206,6 +210,8 @@ impl NodeBuilder {
     ///
     /// Such a node advertises no address, and keeps links to two members that it can dial, its *hubs*. It has the whole
     /// store, but is never an owner or an acknowledger. Its service instances need explicit addresses.
+    ///
+    /// Its seeds can be the `https://` URLs of reverse proxies, if the hubs have a [tunnel](Self::tunnel). It then dials only its seeds.
     #[must_use]
     pub fn outbound_only(mut self, is_outbound_only: bool) -> Self {
         self.outbound_only = is_outbound_only;
@@ -216,6 +222,30 @@ impl NodeBuilder {
     #[must_use]
     pub fn outbound_peers_max(mut self, peers: u32) -> Self {
         self.outbound_peers_max = Some(peers);
+        self
+    }
+
+    /// Makes an idle [outbound-only](Self::outbound_only) node probe each hub only once per `interval`, of at most an hour.
+    ///
+    /// That saves traffic on a metered link, and delays the detection of a silent failure by up to the same time.
+    #[must_use]
+    pub fn heartbeat(mut self, interval: std::time::Duration) -> Self {
+        self.heartbeat = interval;
+        self
+    }
+
+    /// Sets whether the node accepts connections inside a WebSocket at `/tunnel`, so that outbound-only nodes can reach it through
+    /// a proxy that terminates TLS. The tunnel is off by default, and needs [cluster keys](Self::keys).
+    #[must_use]
+    pub fn tunnel(mut self, is_enabled: bool) -> Self {
+        self.has_tunnel = is_enabled;
+        self
+    }
+
+    /// Sets the proxy and the CA certificates with which an [outbound-only](Self::outbound_only) node reaches its hubs.
+    #[must_use]
+    pub fn connector(mut self, connector: Connector) -> Self {
+        self.connector = connector;
         self
     }
 

@@ -13,7 +13,7 @@ use crate::consul::ConsulServer;
 use crate::handle::{NodeHandle, NodeShared, acks};
 use crate::http::frontend::HttpFrontend;
 use crate::http::{self, Authenticator, KeySource};
-use crate::net::address::check_reachable_from_seeds;
+use crate::net::address::{check_reachable_from_seeds, is_tunnel};
 use crate::os::{cgroup, rlimit};
 use crate::runtime::budget::{self, MemoryBudget, UnsentResponses};
 use crate::runtime::commit_task::CommitTask;
@@ -80,7 +80,12 @@ impl NodeBuilder {
         let endpoint = self.bind_endpoint(network, adapter).await?;
         let clock = Clock::start();
         let look_up = self.resolver_override.unwrap_or(discovery::resolve_with_system);
-        let (seeds, seed_names) = discovery::resolve_seeds(endpoint.seeds.clone(), look_up).await;
+        // These seeds keep their names, because the node may have no DNS and leave the lookup to a proxy.
+        let is_proxied = |seed: &Address| is_tunnel(seed) || self.connector.proxy.is_some();
+        let (proxied_seeds, direct_seeds): (Vec<_>, Vec<_>) =
+            endpoint.seeds.iter().cloned().partition(is_proxied);
+        let (mut seeds, seed_names) = discovery::resolve_seeds(direct_seeds, look_up).await;
+        seeds.extend(proxied_seeds);
         if !self.outbound_only {
             check_reachable_from_seeds(&endpoint.advertised_address, &seeds)?;
         }
@@ -186,6 +191,7 @@ impl NodeBuilder {
         // peer.
         let seed = self.random_seed.unwrap_or_else(|| RandomState::new().hash_one(config.generation.0));
         let create_engine = if self.outbound_only { Engine::outbound_only } else { Engine::new };
+        let dials_only_seeds = config.join.iter().any(is_tunnel);
         let mut engine = create_engine(config, store, seed, now)?;
         engine.set_outbound_peers_max(self.outbound_peers_max.unwrap_or(OUTBOUND_PEERS_MAX));
         engine.set_tags(self.tags.clone(), now)?;
@@ -193,7 +199,11 @@ impl NodeBuilder {
         engine.set_crash_detection(self.crash_detection);
         engine.set_ack_limit(self.ack_limit);
         engine.set_require_seed(self.is_seed_required());
-        engine.rejoin(contacts, now);
+        engine.set_heartbeat(to_engine_duration(self.heartbeat));
+        engine.set_dials_only_seeds(dials_only_seeds);
+        if !dials_only_seeds {
+            engine.rejoin(contacts, now);
+        }
         if let Some(timeout) = self.sync_timeout {
             engine.set_sync_timeout(to_engine_duration(timeout));
         }
@@ -236,6 +246,7 @@ impl NodeBuilder {
         };
         let (mut driver, caller, acceptor) = Driver::new(machine, clock, self.faults.clone());
         driver.proofs = proofs;
+        driver.connector = self.connector.clone();
 
         let handle = NodeHandle::new(NodeShared {
             id,
@@ -293,10 +304,9 @@ impl NodeBuilder {
             metrics: Registry::new(),
             _shutdown_guard: serving.clone(),
         };
-        let acceptor = handle.0.acceptor.clone();
         let router = http::router(
             handle.clone(),
-            acceptor,
+            self.has_tunnel,
             access,
             authenticator,
             dashboard,

@@ -11,7 +11,7 @@ mod lookup;
 mod http;
 mod tls;
 
+pub use crate::trust::https::{parse_ca, reload_system_roots};
 pub use monitor::Monitor;
 pub use probe::run_declared;
 pub use rumormill_agent::checks::{HttpTarget, Outcome, Report, Schedule, Target};
-pub use tls::{parse_ca, reload_system_roots};

@@ -20,8 +20,8 @@ pub enum ClientError {
     Token,
     /// The token would be sent to another machine in plaintext.
     #[error(
-        "refusing to send a token to {url} in plain text; use the key file, or a tunnel to the node's \
-         machine"
+        "refusing to send a token to {url} in plain text; use an https:// URL, the key file, or a tunnel to \
+         the node's machine"
     )]
     Exposed {
         /// The node's URL.
@@ -54,6 +54,15 @@ pub enum ClientError {
     /// The node rejected the request with this problem description.
     #[error("{}", .0.detail)]
     Refused(Problem),
+    /// A certificate, a proxy or the node's tunnel prevents the connection. The request was not sent.
+    #[non_exhaustive]
+    #[error("cannot connect to {url}: {why}")]
+    Route {
+        /// The node's URL.
+        url: String,
+        /// The cause and a suggested fix.
+        why: String,
+    },
 }
 
 impl ClientError {

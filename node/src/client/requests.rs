@@ -3,7 +3,7 @@
 use super::error::ClientError;
 use super::pool::{Connection, ConnectionPool};
 use crate::net::address::is_loopback;
-use crate::net::resolver;
+use crate::net::connector::{ConnectError, Connector, Server};
 use crate::trust::{self, KEY, KeyProofs, Keys, NoKey, ROLE};
 use bytes::Bytes;
 use http_body_util::{BodyExt, Full, LengthLimitError, Limited};
@@ -56,8 +56,8 @@ const HEALTH_BYTES_MAX: usize = 16 * 1024;
 #[derive(Debug, Clone)]
 pub struct Client {
     url: String,
-    host: String,
-    port: u16,
+    server: Server,
+    connector: Connector,
     /// The `Authorization` header for every request.
     authorization: Option<HeaderValue>,
     /// The name of the node that requests are intended for.
@@ -75,7 +75,9 @@ pub struct Client {
 pub(crate) const NODE: HeaderName = HeaderName::from_static("rumormill-node");
 
 impl Client {
-    /// Creates a client for the node at `http://host:port`.
+    /// Creates a client for the node at `http://host:port` or `https://host:port`.
+    ///
+    /// With HTTPS, nothing is sent until the certificate has been verified. See [`Connector`] for CA certificates and proxies.
     ///
     /// # Errors
     /// Fails if the URL has another scheme, has a path, or has no host.
@@ -83,23 +85,17 @@ impl Client {
         let invalid = |why| ClientError::Url { url: url.to_owned(), why };
         let full = if url.contains("://") { url.to_owned() } else { format!("http://{url}") };
         let uri: Uri = full.parse().map_err(|_| invalid("it is not a URL"))?;
-        if uri.scheme_str() == Some("https") {
-            return Err(invalid(
-                "https:// is not supported, because TLS is used automatically if a cluster key is set",
-            ));
-        }
-        if uri.scheme_str() != Some("http") {
-            return Err(invalid("it does not start with http://"));
-        }
+        let Some(scheme @ ("http" | "https")) = uri.scheme_str() else {
+            return Err(invalid("it does not start with http:// or https://"));
+        };
         if !matches!(uri.path(), "" | "/") || uri.query().is_some() {
             return Err(invalid("it must not have a path"));
         }
-        let host = uri.host().ok_or_else(|| invalid("it has no host"))?.to_owned();
-        let port = uri.port_u16().unwrap_or(80);
+        let server = Server::of(&uri).ok_or_else(|| invalid("it has no host"))?;
         Ok(Self {
-            url: format!("http://{host}:{port}"),
-            host,
-            port,
+            url: format!("{scheme}://{}", server.host_header()),
+            server,
+            connector: Connector::default(),
             authorization: None,
             expected_node: None,
             proofs: None,
@@ -124,14 +120,24 @@ impl Client {
     /// # Errors
     /// See [`Client::new`], and [`Client::with_token`] if this client has a token.
     pub fn at_member(&self, address: &str) -> Result<Self, ClientError> {
-        let Self { url, host, port, .. } = Self::of_member(address)?;
-        let other = Self { url, host, port, idle_connections: None, ..self.clone() };
-        if other.authorization.is_some() { other.require_loopback() } else { Ok(other) }
+        let Self { url, server, .. } = Self::of_member(address)?;
+        let other = Self { url, server, idle_connections: None, ..self.clone() };
+        if other.authorization.is_some() { other.require_confidentiality() } else { Ok(other) }
     }
 
-    /// Fails unless the host is a loopback address, because tokens are sent in plaintext.
-    fn require_loopback(self) -> Result<Self, ClientError> {
-        if is_loopback(&self.host) { Ok(self) } else { Err(ClientError::Exposed { url: self.url }) }
+    /// Fails if a token would be sent to another machine in plaintext.
+    fn require_confidentiality(self) -> Result<Self, ClientError> {
+        if self.server.is_https || is_loopback(&self.server.host) {
+            Ok(self)
+        } else {
+            Err(ClientError::Exposed { url: self.url })
+        }
+    }
+
+    /// Sets the proxy and the CA certificates.
+    #[must_use]
+    pub fn with_connector(self, connector: Connector) -> Self {
+        Self { connector, idle_connections: None, ..self }
     }
 
     /// Restricts requests to the node with this name. Any other node rejects them.
@@ -141,7 +147,8 @@ impl Client {
         self
     }
 
-    /// Uses TLS, and requires the node to have one of `keys` and the cluster name `cluster`.
+    /// Uses TLS, and requires the node to have one of `keys` and the cluster name `cluster`. With an `https://` URL,
+    /// the node needs its [tunnel](crate::NodeBuilder::tunnel).
     #[must_use]
     pub fn with_keys(self, keys: &Keys, cluster: &str) -> Self {
         self.with_proofs(Some(Arc::new(KeyProofs::new(keys, cluster))), Role::Admin)
@@ -164,11 +171,11 @@ impl Client {
         Self { idle_connections: Some(ConnectionPool::default()), ..self }
     }
 
-    /// Sends a token with every request, as `Authorization: Bearer` (RFC 6750, section 2.1). The token is
-    /// sent in plaintext, so the node must be on this machine.
+    /// Sends a token with every request, as `Authorization: Bearer` (RFC 6750, section 2.1). A node on another
+    /// machine needs an `https://` URL.
     ///
     /// # Errors
-    /// Fails if the token is empty or contains invalid characters, or if the host is not a loopback address.
+    /// Fails if the token is empty or contains invalid characters, or if it would leave this machine in plaintext.
     pub fn with_token(mut self, token: &str) -> Result<Self, ClientError> {
         let is_token = |byte: u8| byte.is_ascii_alphanumeric() || b"-._~+/=".contains(&byte);
         if token.is_empty() || !token.bytes().all(is_token) {
@@ -178,7 +185,7 @@ impl Client {
         let mut value: HeaderValue = value.expect("such characters are allowed in headers");
         value.set_sensitive(true);
         self.authorization = Some(value);
-        self.require_loopback()
+        self.require_confidentiality()
     }
 
     /// Returns the node's URL.
@@ -286,7 +293,8 @@ impl Client {
         headers: &[(HeaderName, &str)],
         body: Option<Vec<u8>>,
     ) -> Result<(Response<Incoming>, Connection), ClientError> {
-        let mut request = Request::builder().method(method).uri(path).header(header::HOST, self.authority());
+        let mut request =
+            Request::builder().method(method).uri(path).header(header::HOST, self.server.host_header());
         if self.idle_connections.is_none() {
             request = request.header(header::CONNECTION, "close");
         }
@@ -314,10 +322,6 @@ impl Client {
             self.return_to_pool(connection);
         }
         Err(error)
-    }
-
-    fn authority(&self) -> String {
-        format!("{}:{}", self.host, self.port)
     }
 
     async fn send_request(
@@ -349,11 +353,16 @@ impl Client {
     }
 
     async fn connect(&self) -> Result<Connection, ClientError> {
-        let host = self.host.trim_matches(['[', ']']);
-        let stream =
-            resolver::connect(host, self.port).await.map_err(|error| self.unreachable_error(&error))?;
-        // The key proof and the request are small, so Nagle's algorithm would only delay them.
-        stream.set_nodelay(true).map_err(|error| self.unreachable_error(&error))?;
+        let route = self
+            .connector
+            .route(self.server.clone(), None)
+            .await
+            .map_err(|error| self.connect_error(error))?;
+        if self.authorization.is_some() && route.proxy.is_some() && !self.server.is_https {
+            return Err(ClientError::Exposed { url: self.url.clone() });
+        }
+        let connected = self.connector.connect(&route, self.proofs.is_some()).await;
+        let stream = connected.map_err(|error| self.connect_error(error))?.stream;
         let protocol_error = |error: hyper::Error| self.protocol_error(&error);
         let (stream, introduction) = trust::begin(stream, self.proofs.as_ref()).await.map_err(|error| {
             let no_tls = "does not use TLS, so it has no cluster key or is behind an HTTP proxy; start it with the \
@@ -366,7 +375,8 @@ impl Client {
         tokio::spawn(async move { connection.await.ok() });
         let offer = introduction.client_proof_header();
         if let Some(offer) = &offer {
-            let first = Request::get("/healthz").header(header::HOST, self.authority()).header(KEY, offer);
+            let first =
+                Request::get("/healthz").header(header::HOST, self.server.host_header()).header(KEY, offer);
             let first = first.body(Full::default()).expect("a host's name is allowed in a header");
             let answer = sender.send_request(first).await.map_err(protocol_error)?;
             let no_key = |NoKey| {
@@ -395,6 +405,10 @@ impl Client {
         };
         match serde_json::from_slice::<Problem>(&body) {
             Ok(problem) if is_problem => ClientError::Refused(problem),
+            _ if self.server.is_https && status.is_server_error() => ClientError::Unreachable {
+                url: self.url.clone(),
+                why: format!("the reverse proxy received no response from a node (HTTP {status})"),
+            },
             _ if matches!(status, StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN) => self
                 .unexpected_response_error(format!(
                     "it responded with HTTP {status}; a proxy may require a token, or a different one"
@@ -435,6 +449,15 @@ impl Client {
             let why = format!("no response within {} s", ANSWER_TIMEOUT.as_secs());
             Err(ClientError::Unreachable { url: self.url.clone(), why })
         })
+    }
+
+    fn connect_error(&self, error: ConnectError) -> ClientError {
+        let url = self.url.clone();
+        match error {
+            ConnectError::Network(error) => self.unreachable_error(&error),
+            error if error.is_persistent() => ClientError::Route { url, why: error.to_string() },
+            error => ClientError::Unreachable { url, why: error.to_string() },
+        }
     }
 
     fn unreachable_error(&self, error: &io::Error) -> ClientError {
@@ -493,7 +516,7 @@ mod tests {
         ] {
             assert_eq!(Client::new(text).expect("a valid URL").url(), expected);
         }
-        for bad in ["https://x", "ftp://x", "http://x/api", "", "http://"] {
+        for bad in ["wss://x", "ftp://x", "http://x/api", "", "http://"] {
             assert!(matches!(Client::new(bad), Err(ClientError::Url { .. })), "{bad}");
         }
     }

@@ -10,6 +10,7 @@ use super::authorization::Permissions;
 use super::codes::{CODE_PREFIX, LoginCodes};
 use super::problem::Failure;
 use super::refusal::Refusal;
+use super::requests::Tunnelled;
 use super::upgrade::WebSocketUpgrade;
 use crate::clock;
 use crate::net::address::{GOSSIP_PATH, OBSERVE_PATH};
@@ -24,7 +25,7 @@ use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
-use tokio::net::TcpStream;
+use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::time::timeout;
 
 /// Time limit for the TLS handshake. It allows several round trips on any network.
@@ -52,14 +53,23 @@ struct LocalKeys(Arc<KeyProofs>);
 /// Sets up an accepted connection, with TLS if the client starts a handshake. The returned extensions are
 /// added to each of its requests.
 pub(super) async fn set_up_connection(
-    stream: TcpStream,
+    stream: Stream,
     key_source: Option<&KeySource>,
+    tunnelled: Option<Tunnelled>,
     handshake_turns: &tokio::sync::Mutex<()>,
 ) -> io::Result<(Stream, Extensions)> {
     let opening = async {
-        let mut first = [0];
+        // The buffer only serves to look at the next byte. All other reads bypass it.
+        let mut stream = BufReader::with_capacity(1, stream);
         let mut extensions = Extensions::new();
-        if key_source.is_none() || stream.peek(&mut first).await? == 0 || first != [FIRST_BYTE] {
+        let is_tls = key_source.is_some() && stream.fill_buf().await? == [FIRST_BYTE];
+        if let Some(tunnelled) = tunnelled {
+            if !is_tls {
+                return Err(io::Error::new(io::ErrorKind::InvalidData, "the tunnel accepts only TLS"));
+            }
+            extensions.insert(tunnelled);
+        }
+        if !is_tls {
             return Ok((Box::new(stream) as Stream, extensions));
         }
         let proofs = match key_source {
@@ -175,6 +185,10 @@ impl Authenticator {
         if let Some(guest) = authenticate_by_key_proof(proofs, request) {
             return guest;
         }
+        // A proxy that forwards only the tunnel must not expose the API to tokens.
+        if request.extensions.get::<Tunnelled>().is_some() {
+            return Err(Refusal::Key);
+        }
         if request.extensions.get::<ChannelBinding>().is_none()
             && !access.is_for_loopback_or_configured_host(request)
         {
@@ -271,5 +285,7 @@ fn presented_token(request: &Parts) -> Option<&str> {
     let offered = request.headers.get_all(header::SEC_WEBSOCKET_PROTOCOL).iter();
     let mut offered =
         offered.filter_map(|value| value.to_str().ok()).flat_map(|value| value.split(',')).map(str::trim);
-    bearer.or_else(|| offered.find(|word| word.starts_with(TOKEN_PREFIX) || word.starts_with(CODE_PREFIX)))
+    let is_ours = |word: &&str| word.starts_with(TOKEN_PREFIX) || word.starts_with(CODE_PREFIX);
+    // An authenticating proxy may have added a bearer token of its own.
+    bearer.filter(is_ours).or_else(|| offered.find(is_ours)).or(bearer)
 }

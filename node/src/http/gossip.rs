@@ -52,6 +52,7 @@ async fn gossip(
     }
     let codec = Codec::ALL[upgrade.protocol_index];
     let remote = upgrade.remote();
+    let progress = upgrade.connection_state();
     let credential = upgrade.credential();
     let has_key = upgrade.permissions().has_cluster_key;
     // Browsers always send `Origin`, and nodes never do.
@@ -68,7 +69,14 @@ async fn gossip(
             return close(&mut socket, CloseCode::NameTaken, NO_BADGE).await;
         }
         acceptor
-            .accept(AcceptedConnection { socket, codec, remote_addr: remote, credential, browser_peer })
+            .accept(AcceptedConnection {
+                socket,
+                codec,
+                progress,
+                remote_addr: remote,
+                credential,
+                browser_peer,
+            })
             .await;
     });
     clock::add_clock_header(answer.headers_mut());

@@ -11,10 +11,11 @@ use super::page;
 use super::policy::{AllowedClients, RoutePolicy, ScopeRule};
 use super::problem::{BODY_BYTES_MAX, Failure, connection_limit_response, over_budget_error, problem};
 use super::refusal::Refusal;
-use super::requests::{RemoteAddr, RequestMetrics};
+use super::requests::{RemoteAddr, RequestMetrics, Tunnelled};
 use super::routes::{API_BASE, RouteTable};
 use crate::client;
 use crate::handle::NodeHandle;
+use crate::observability::log;
 use crate::read::admit_response;
 use crate::runtime::gate::SyncRequirement;
 use crate::trust::{Invalidated, KEY, invalidated, while_valid};
@@ -130,10 +131,18 @@ impl Middleware {
         next: Next,
     ) -> Response {
         let origin = request.headers().get(header::ORIGIN).cloned();
+        let node = self.node.as_ref().map(NodeHandle::id);
+        if refusal == Refusal::Key {
+            let remote = request.extensions().get().map(|RemoteAddr(remote)| remote.ip());
+            let forwarded_for =
+                request.extensions().get::<Tunnelled>().and_then(|tunnelled| tunnelled.forwarded_for);
+            log::key_rejected(node, remote, forwarded_for);
+        } else if policy.clients != AllowedClients::Any {
+            self.access.log_refusal_once(&refusal, node);
+        }
         let mut response = if policy.clients == AllowedClients::Any {
             self.serve(Permissions::NOTHING, None, request, next).await
         } else {
-            self.access.log_refusal_once(&refusal, self.node.as_ref().map(NodeHandle::id));
             self.reject(refusal.clone().into())
         };
         // A browser client may read why its credential was rejected.

@@ -54,6 +54,7 @@ pub(crate) mod quota;
 mod service_query;
 mod services;
 mod trace;
+mod tunnel;
 mod upgrade;
 mod watch;
 
@@ -96,7 +97,7 @@ use std::sync::Arc;
 /// Returns the router with all routes of a node.
 pub(crate) fn router(
     node: NodeHandle,
-    acceptor: Acceptor,
+    has_tunnel: bool,
     access: AccessRules,
     authenticator: Authenticator,
     page: DashboardFiles,
@@ -115,7 +116,8 @@ pub(crate) fn router(
         .get("/readyz", readiness::readyz, RoutePolicy::PROBE)
         .merge(demo::routes(demo_controls))
         .merge(observe::routes())
-        .merge(gossip::routes(acceptor))
+        .merge(gossip::routes(node.0.acceptor.clone()))
+        .merge(tunnel::routes(has_tunnel))
         .into_parts();
     let table = Arc::new(table);
     let state = Middleware {

@@ -8,21 +8,24 @@ use super::admission::{Admission, ConnectionLimits, ConnectionPools};
 use super::authentication::{self, KeySource};
 use super::backpressure::{BackpressureBody, FlushTrackingSocket, SendBacklog};
 use super::normalize::normalize;
-use super::requests::RemoteAddr;
+use super::requests::{RemoteAddr, Tunnelled};
 use super::routes::RouteTable;
+use crate::net::progress::ReadProgress;
 use crate::observability::log::warn_once;
 use crate::os::rlimit;
 use crate::os::sockets::limit_send_queue;
+use crate::trust::Stream;
 use axum::Router;
 use hyper::body::Incoming;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
 use std::convert::Infallible;
 use std::future::Future;
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::{Mutex, Notify, watch};
+use tokio::sync::{Mutex, Notify, mpsc, watch};
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 use tokio_io_timeout::TimeoutStream;
@@ -74,6 +77,30 @@ impl From<Router> for App {
     }
 }
 
+/// A connection from the listener or from the tunnel.
+pub(super) struct NewConnection {
+    pub(super) stream: Stream,
+    pub(super) remote: SocketAddr,
+    pub(super) progress: ReadProgress,
+    pub(super) tunnelled: Option<Tunnelled>,
+}
+
+impl NewConnection {
+    fn direct(socket: TcpStream, mut remote: SocketAddr) -> Self {
+        // A listener on `[::]` reports an IPv4 client as `::ffff:a.b.c.d`.
+        remote.set_ip(remote.ip().to_canonical());
+        // This fails only on a broken connection, which the first read reports.
+        let _ = socket.set_nodelay(true);
+        limit_send_queue(&socket);
+        let progress = ReadProgress::default();
+        Self { stream: Box::new(progress.observe(socket)), remote, progress, tunnelled: None }
+    }
+}
+
+/// Passes tunnelled connections to the accept loop. It is attached to each upgrade request.
+#[derive(Clone)]
+pub(super) struct TunnelQueue(pub(super) mpsc::Sender<NewConnection>);
+
 /// Serves connections until `stop` resolves, then drains the requests in progress. TLS is available only if
 /// `key_source` is given.
 pub(crate) async fn serve(
@@ -110,16 +137,18 @@ pub(super) async fn serve_with_limits(
     let (draining, drain) = watch::channel(false);
     let handshake_turns = Arc::new(Mutex::new(()));
     let mut connections = JoinSet::new();
+    let (tunnel_queue, mut new_tunnels) = mpsc::channel(unauthenticated_max);
     tokio::pin!(stop);
     loop {
         let accepted = tokio::select! {
-            accepted = listener.accept() => accepted,
+            accepted = listener.accept() => accepted.map(|(socket, remote)| NewConnection::direct(socket, remote)),
+            Some(connection) = new_tunnels.recv() => Ok(connection),
             () = &mut stop => break,
         };
         match accepted {
-            Ok((stream, mut remote)) => {
-                // A listener on `[::]` reports an IPv4 client as `::ffff:a.b.c.d`.
-                remote.set_ip(remote.ip().to_canonical());
+            Ok(connection) => {
+                let remote = connection.remote;
+                let tunnels = TunnelQueue(tunnel_queue.clone());
                 let admission = pools.register_connection();
                 let app = app.clone();
                 let mut drain = drain.clone();
@@ -127,7 +156,7 @@ pub(super) async fn serve_with_limits(
                 let turns = handshake_turns.clone();
                 connections.spawn(async move {
                     tokio::select! {
-                        () = serve_connection(stream, RemoteAddr(remote), app, key_source, &turns, &admission, &mut drain) => {}
+                        () = serve_connection(connection, tunnels, app, key_source, &turns, &admission, &mut drain) => {}
                         () = admission.evicted() => debug!(%remote, "evicted an unauthenticated connection"),
                     }
                 });
@@ -148,19 +177,17 @@ pub(super) async fn serve_with_limits(
 }
 
 async fn serve_connection(
-    stream: TcpStream,
-    remote: RemoteAddr,
+    connection: NewConnection,
+    tunnels: TunnelQueue,
     app: App,
     key_source: Option<KeySource>,
     handshake_turns: &Mutex<()>,
     admission: &Admission,
     drain: &mut watch::Receiver<bool>,
 ) {
-    let opening = async {
-        stream.set_nodelay(true)?;
-        limit_send_queue(&stream);
-        authentication::set_up_connection(stream, key_source.as_ref(), handshake_turns).await
-    };
+    let NewConnection { stream, remote, progress, tunnelled } = connection;
+    let remote = RemoteAddr(remote);
+    let opening = authentication::set_up_connection(stream, key_source.as_ref(), tunnelled, handshake_turns);
     let opened = tokio::select! {
         opened = opening => opened,
         _ = drain.wait_for(|drain| *drain) => return,
@@ -181,6 +208,10 @@ async fn serve_connection(
         request.extensions_mut().insert(remote);
         request.extensions_mut().insert(admission.clone());
         request.extensions_mut().extend(extensions.clone());
+        if request.headers().contains_key(hyper::header::UPGRADE) {
+            request.extensions_mut().insert(progress.clone());
+            request.extensions_mut().insert(tunnels.clone());
+        }
         let running = handlers.subscribe();
         if let Some(routes) = &app.routes {
             normalize(routes, &mut request);

@@ -4,7 +4,7 @@
 
 use super::policy::{RoutePolicy, ScopeRule};
 use super::problem::{Body, Failure, PathParams, QueryString, no_such_service, problem, unmapped_error};
-use super::requests::RemoteAddr;
+use super::requests::{RemoteAddr, Tunnelled};
 use super::routes::{Routes, endpoint};
 use super::service_query::ServiceQuery;
 use crate::checks::policy::requester_at;
@@ -167,7 +167,8 @@ async fn heartbeat(
 pub(crate) fn requester(head: &Parts) -> CheckRequester {
     let is_from_proxy =
         |name: &str| matches!(name, "forwarded" | "via" | "x-real-ip") || name.starts_with("x-forwarded-");
-    let is_forwarded = head.headers.keys().any(|name| is_from_proxy(name.as_str()));
+    let is_forwarded = head.extensions.get::<Tunnelled>().is_some()
+        || head.headers.keys().any(|name| is_from_proxy(name.as_str()));
     match head.extensions.get() {
         Some(RemoteAddr(address)) if !is_forwarded => requester_at(address.ip()),
         _ => CheckRequester::Forwarded,

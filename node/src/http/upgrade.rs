@@ -5,7 +5,7 @@ use super::authorization::Permissions;
 use super::problem::{Failure, problem};
 use super::requests::RemoteAddr;
 use crate::net::link::CLOSE_TIMEOUT;
-use crate::trust::{Credential, invalidated};
+use crate::trust::Credential;
 use axum::extract::Request;
 use axum::http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
@@ -20,6 +20,9 @@ use tokio_tungstenite::WebSocketStream;
 use tokio_tungstenite::tungstenite::handshake::derive_accept_key;
 use tokio_tungstenite::tungstenite::protocol::{CloseFrame, Role, WebSocketConfig};
 use tracing::debug;
+
+/// Maximum length of an offered subprotocol that an error repeats. All credentials are longer.
+const PROTOCOL_NAME_BYTES_MAX: usize = 24;
 
 pub(crate) type Socket = WebSocketStream<TokioIo<Upgraded>>;
 
@@ -78,7 +81,11 @@ pub(crate) fn validate_upgrade(
     let offered: Vec<&str> = header_items(headers, header::SEC_WEBSOCKET_PROTOCOL).collect();
     let chosen = offered.iter().find_map(|offer| supported.iter().position(|supported| supported == offer));
     let Some(chosen) = chosen else {
-        let offered = if offered.is_empty() { "none".to_owned() } else { offered.join(", ") };
+        let names: Vec<&str> = offered
+            .iter()
+            .map(|offer| if offer.len() <= PROTOCOL_NAME_BYTES_MAX { offer } else { "(hidden)" })
+            .collect();
+        let offered = if names.is_empty() { "none".to_owned() } else { names.join(", ") };
         let supported = supported.join(", ");
         return Err(bad(format!(
             "no supported subprotocol was offered; supported: {supported}; offered: {offered}"
@@ -90,8 +97,12 @@ pub(crate) fn validate_upgrade(
 impl WebSocketUpgrade {
     /// Returns the client's address.
     pub(crate) fn remote(&self) -> SocketAddr {
-        let remote = self.request.extensions().get::<RemoteAddr>();
-        remote.expect("the server adds it to every request").0
+        self.connection_state::<RemoteAddr>().0
+    }
+
+    /// Returns a value that the server attaches to every upgrade request.
+    pub(super) fn connection_state<T: Clone + Send + Sync + 'static>(&self) -> T {
+        self.request.extensions().get().cloned().expect("the server adds it to every upgrade request")
     }
 
     /// Returns the offered subprotocols. The list can also contain credentials, because browsers cannot set
@@ -110,7 +121,8 @@ impl WebSocketUpgrade {
         self.request.extensions().get().cloned().unwrap_or(Permissions::NOTHING)
     }
 
-    /// Returns the handshake response, and spawns a task that passes the upgraded socket to `talk`.
+    /// Returns the handshake response, and spawns a task that passes the upgraded socket to `talk`, which must close it
+    /// when the [credential](Self::credential) becomes invalid.
     pub(crate) fn open<F>(
         self,
         config: WebSocketConfig,
@@ -119,18 +131,13 @@ impl WebSocketUpgrade {
     where
         F: Future<Output = ()> + Send,
     {
-        let credential = self.credential();
         let upgrading = hyper::upgrade::on(self.request);
         tokio::spawn(async move {
             match upgrading.await {
                 Ok(raw) => {
                     let socket =
                         WebSocketStream::from_raw_socket(TokioIo::new(raw), Role::Server, Some(config));
-                    tokio::select! {
-                        biased;
-                        _ = invalidated(credential) => debug!("closed a WebSocket whose key or token is no longer valid"),
-                        () = talk(socket.await) => {}
-                    }
+                    talk(socket.await).await;
                 }
                 Err(error) => debug!(%error, "a WebSocket upgrade failed"),
             }

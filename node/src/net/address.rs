@@ -12,6 +12,9 @@ pub const GOSSIP_PATH: &str = "/gossip";
 /// The path of a node's observer WebSocket.
 pub(crate) const OBSERVE_PATH: &str = "/observe";
 
+/// The path of a node's tunnel WebSocket.
+pub(crate) const TUNNEL_PATH: &str = "/tunnel";
+
 /// An error from parsing a node address.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct InvalidAddress {
@@ -41,6 +44,14 @@ impl std::error::Error for InvalidAddress {}
 /// Fails if `text` is not a URL, has an unsupported scheme or an invalid port, or has no host that peers
 /// could dial. `https` and `wss` are rejected because the cluster key, not the scheme, enables TLS.
 pub fn join_address(text: &str) -> Result<Address, InvalidAddress> {
+    parse_address(text, false)
+}
+
+/// Like [`join_address`], but accepts an `https://` URL if `allows_https` is set. Its address starts with `wss://`.
+///
+/// This function is internal, and not covered by the compatibility promise.
+#[doc(hidden)]
+pub fn parse_address(text: &str, allows_https: bool) -> Result<Address, InvalidAddress> {
     let invalid = |why: &str| InvalidAddress { text: text.to_owned(), reason: why.to_owned() };
     let trimmed = text.trim();
     if trimmed.is_empty() {
@@ -48,16 +59,17 @@ pub fn join_address(text: &str) -> Result<Address, InvalidAddress> {
     }
     let url = if trimmed.contains("://") { trimmed.to_owned() } else { format!("http://{trimmed}") };
     let uri: Uri = url.parse().map_err(|error| invalid(&format!("it is not a URL ({error})")))?;
-    match uri.scheme_str() {
-        Some("http" | "ws") => {}
+    let is_https = match uri.scheme_str() {
+        Some("http" | "ws") => false,
+        Some("https" | "wss") if allows_https => true,
         Some("https" | "wss") => {
             return Err(invalid(
-                "https:// and wss:// are not supported, because TLS is used automatically if a cluster key \
-                 is set",
+                "https:// is only for the seeds in the settings of an outbound-only node; other connections use TLS \
+                 automatically if a cluster key is set",
             ));
         }
         _ => return Err(invalid("its scheme is not http or ws")),
-    }
+    };
     let authority = uri.authority().ok_or_else(|| invalid("it has no host"))?;
     if authority.as_str().contains('@') {
         return Err(invalid("it contains a user name"));
@@ -74,9 +86,17 @@ pub fn join_address(text: &str) -> Result<Address, InvalidAddress> {
     }
     let path = match uri.path() {
         "" | "/" => GOSSIP_PATH,
+        _ if is_https => return Err(invalid("an https:// address must not have a path")),
         path => path,
     };
-    Address::new(&format!("ws://{authority}{path}")).map_err(|error| invalid(&format!("it {error}")))
+    let url =
+        if is_https { format!("wss://{authority}{TUNNEL_PATH}") } else { format!("ws://{authority}{path}") };
+    Address::new(&url).map_err(|error| invalid(&format!("it {error}")))
+}
+
+/// Returns `true` if the address leads through a node's tunnel.
+pub(crate) fn is_tunnel(address: &Address) -> bool {
+    address.as_str().starts_with("wss://")
 }
 
 /// Returns `true` if the address needs a zone index such as `%eth0`.

@@ -1,6 +1,10 @@
-//! Connections to other nodes: addresses, name resolution and gossip links.
+//! Connections to other nodes: addresses, name resolution, proxies, tunnels and gossip links.
 
 pub mod address;
 pub mod resolver;
+pub(crate) mod progress;
+pub(crate) mod proxy;
+pub(crate) mod tunnel;
+pub(crate) mod connector;
 pub mod link;
 pub mod faults;

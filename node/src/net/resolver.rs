@@ -9,7 +9,7 @@ use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::{LazyLock, Mutex, PoisonError};
 use std::time::Duration;
-use tokio::net::{TcpStream, lookup_host};
+use tokio::net::lookup_host;
 use tokio::time::timeout;
 
 /// Time limit for a lookup. With three unresponsive name servers, the C library takes 15 s.
@@ -56,9 +56,4 @@ pub async fn look_up(host: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
         (Err(_), Some(before)) => Ok(of(before)),
         (Err(_), None) => Err(io::Error::new(io::ErrorKind::TimedOut, "the DNS lookup timed out")),
     }
-}
-
-/// Resolves `host` and connects to the first address that accepts.
-pub(crate) async fn connect(host: &str, port: u16) -> io::Result<TcpStream> {
-    TcpStream::connect(&look_up(host, port).await?[..]).await
 }

@@ -8,9 +8,11 @@ use rumormill_core::wire::Refusal;
 use rumormill_core::{Address, CloseCode, Engine, Event, Health, LinkId, NodeId, State};
 use std::collections::HashMap;
 use std::fmt;
+use std::net::IpAddr;
 use std::sync::{LazyLock, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 use tracing::{debug, error, info, warn};
+use xxhash_rust::xxh3::xxh3_64;
 
 /// Controls the process's log filter at runtime, for
 /// [`NodeHandle::set_log_filter`](crate::NodeHandle::set_log_filter) and `PATCH /api/v1/config`.
@@ -189,7 +191,7 @@ pub(crate) fn closed_by_peer(node: &NodeId, remote: &str, Refusal { code, reason
     }
 }
 
-/// Logs a link that broke or could not be established. Only a join address causes a warning.
+/// Logs a link that broke or could not be established. Only a join address or a rejection causes a warning.
 pub(crate) fn link_lost<S: State>(engine: &Engine<S>, remote: &str, reason: &str, is_refused: bool) {
     let is_member = |remote: &str| {
         let members = engine.members().iter().chain(engine.purged_members());
@@ -202,12 +204,35 @@ pub(crate) fn link_lost<S: State>(engine: &Engine<S>, remote: &str, reason: &str
             target: TARGET,
             after if is_refused { Duration::ZERO } else { UNREACHABLE_WARNING_AFTER },
             "cannot join",
-            format_args!("{node} {remote}"),
+            format_args!("{node} {remote} {}", if is_refused { reason } else { "" }),
             %node, address = remote, reason, "failed to join; retrying in the background"
+        );
+    } else if is_refused {
+        warn_once!(
+            target: TARGET,
+            "rejected by member",
+            format_args!("{node} {reason}"),
+            %node, address = remote, reason, "a member rejected the connection; retrying in the background"
         );
     } else {
         debug!(target: TARGET, %node, remote, reason, "lost a link");
     }
+}
+
+/// Logs a client that has none of the cluster keys. `forwarded_for` is its address according to a proxy.
+pub(crate) fn key_rejected(node: Option<&NodeId>, remote: Option<IpAddr>, forwarded_for: Option<IpAddr>) {
+    // Clients share a few warnings, so that many addresses cannot flood the log.
+    const WARNINGS_PER_HOUR: u64 = 64;
+    let group = xxh3_64(format!("{remote:?} {forwarded_for:?}").as_bytes()) % WARNINGS_PER_HOUR;
+    let node = node.map(NodeId::as_str);
+    let remote = remote.map(tracing::field::display);
+    let forwarded_for = forwarded_for.map(tracing::field::display);
+    warn_once!(
+        target: "rumormill_node::http::origin",
+        "rejected key",
+        format_args!("{node:?} {group}"),
+        node, remote, forwarded_for, "rejected a request: no key matched; check the client's key file and cluster name"
+    );
 }
 
 /// Logs an engine event.

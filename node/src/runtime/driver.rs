@@ -3,9 +3,14 @@
 //! The driver passes link events, calls from handles and timeouts to the machine, performs its outputs, and sleeps until
 //! the next deadline. It makes no decisions.
 
+use super::dial_errors::DialErrors;
 use crate::clock::{self, Clock, PeerClocks};
+use crate::net::connector::Connector;
 use crate::net::faults::Faults;
-use crate::net::link::{self, CloseConditions, DialError, LinkCommands, LinkEvent, OutboundConnection};
+use crate::net::link::{
+    self, CloseConditions, DialError, Dialler, LinkCommands, LinkEvent, OutboundConnection,
+};
+use crate::net::progress::ReadProgress;
 use crate::observability::floods::LogThrottle;
 use crate::observability::log;
 use crate::trust::{Credential, KeyProofs};
@@ -56,6 +61,9 @@ pub(crate) trait Machine: Send + 'static {
 
     fn handle(&mut self, input: Input, now: Instant);
 
+    /// See [`Engine::on_link_progress`].
+    fn on_link_progress(&mut self, link: LinkId, now: Instant);
+
     /// Returns the next output of the engine. The machine performs all other work itself.
     fn poll(&mut self, now: Instant) -> Option<Output>;
 
@@ -75,6 +83,7 @@ pub(crate) trait Machine: Send + 'static {
 pub(crate) struct AcceptedConnection {
     pub(crate) socket: WebSocketStream<TokioIo<hyper::upgrade::Upgraded>>,
     pub(crate) codec: Codec,
+    pub(crate) progress: ReadProgress,
     pub(crate) remote_addr: SocketAddr,
     /// The key that authenticated the connection, if authentication is required.
     pub(crate) credential: Option<Credential>,
@@ -182,6 +191,8 @@ pub(crate) struct Driver<M> {
     pub(crate) calls_after_leave: Vec<Call<M>>,
     /// The node's credentials, if the cluster has a key.
     pub(crate) proofs: Option<Arc<KeyProofs>>,
+    pub(crate) connector: Connector,
+    pub(super) dial_errors: DialErrors,
     stuck_timer_watchdog: Watchdog,
     log_throttle: LogThrottle,
     faults: Option<Faults>,
@@ -205,6 +216,8 @@ struct LinkHandle {
     commands: LinkCommands,
     /// The remote address, for logging.
     remote_addr: String,
+    /// `None` for an incoming link.
+    dialled_address: Option<Address>,
 }
 
 impl<M: Machine> Driver<M> {
@@ -229,6 +242,8 @@ impl<M: Machine> Driver<M> {
             exit_reason: watch::Sender::new(None),
             calls_after_leave: Vec::new(),
             proofs: None,
+            connector: Connector::default(),
+            dial_errors: DialErrors::default(),
             stuck_timer_watchdog: Watchdog::default(),
             log_throttle: LogThrottle::default(),
             faults,
@@ -357,6 +372,9 @@ impl<M: Machine> Driver<M> {
                 if let Some(offset) = clock_offset {
                     self.peer_clocks.record_offset(offset.remote, offset.peer_ahead_us);
                 }
+                if let Some(LinkHandle { dialled_address: Some(address), .. }) = self.links.get(&link) {
+                    self.dial_errors.remove(address);
+                }
                 self.machine.handle(Input::LinkUp { link, codec }, now);
             }
             LinkEvent::Received { link, frame } => {
@@ -364,6 +382,7 @@ impl<M: Machine> Driver<M> {
                 self.machine.handle(Input::Received { link, frame }, now);
                 self.machine.record_latency(begun.elapsed());
             }
+            LinkEvent::Progress { link } => self.machine.on_link_progress(link, now),
             LinkEvent::Broke { link, refusal } => self.machine.handle(Input::Invalid { link, refusal }, now),
             LinkEvent::Sent { link, frames } => {
                 for _ in 0..frames {
@@ -373,6 +392,7 @@ impl<M: Machine> Driver<M> {
             LinkEvent::Closed { link, refusal } => {
                 if let Some(line) = self.links.remove(&link) {
                     log::closed_by_peer(self.machine.engine().id(), &line.remote_addr, &refusal);
+                    self.record_close(&line, &refusal);
                     self.machine.handle(Input::LinkClosed { link, refusal }, now);
                 }
             }
@@ -380,6 +400,7 @@ impl<M: Machine> Driver<M> {
                 // The engine no longer knows a link that it has closed in the meantime.
                 if let Some(line) = self.links.remove(&link) {
                     log::link_lost(self.engine(), &line.remote_addr, &reason, is_refused);
+                    self.record_dial_error(&line, &reason);
                     let down = match failure {
                         Some(failure) => Input::LinkFailed { link, failure, reason },
                         None => Input::LinkDown { link, reason },
@@ -390,20 +411,36 @@ impl<M: Machine> Driver<M> {
         }
     }
 
+    fn record_close(&mut self, link: &LinkHandle, refusal: &Refusal) {
+        if !matches!(refusal.code, CloseCode::Idle | CloseCode::Superseded | CloseCode::Myself) {
+            self.record_dial_error(link, &refusal.reason);
+        }
+    }
+
+    fn record_dial_error(&mut self, link: &LinkHandle, reason: &str) {
+        if let Some(address) = &link.dialled_address {
+            self.dial_errors.record(self.machine.engine(), address, reason, self.clock.now());
+        }
+    }
+
     fn accept(
         &mut self,
-        AcceptedConnection { socket, codec, remote_addr, credential, browser_peer }: AcceptedConnection,
+        AcceptedConnection { socket, codec, progress, remote_addr, credential, browser_peer }: AcceptedConnection,
     ) {
         self.accepted_link_count += 1;
         let link = LinkId::Accepted(self.accepted_link_count);
         let (commands, inbox) = link::command_channels();
-        self.links.insert(link, LinkHandle { commands, remote_addr: remote_addr.to_string() });
+        self.links.insert(
+            link,
+            LinkHandle { commands, remote_addr: remote_addr.to_string(), dialled_address: None },
+        );
         let span = debug_span!(target: "rumormill_node::driver", "link", id = %link_label(link), remote = %remote_addr);
         debug!(target: "rumormill_node::driver", parent: &span, "accepted");
         let carried = link::run_link(
             link,
             codec,
             socket,
+            progress,
             inbox,
             self.link_events.clone(),
             CloseConditions { network_path: None, credential },
@@ -419,36 +456,38 @@ impl<M: Machine> Driver<M> {
 
     fn dial(&mut self, link: LinkId, address: Address) {
         let (commands, mut inbox) = link::command_channels();
-        self.links.insert(link, LinkHandle { commands, remote_addr: address.to_string() });
+        self.links.insert(
+            link,
+            LinkHandle { commands, remote_addr: address.to_string(), dialled_address: Some(address.clone()) },
+        );
         let network_path = self
             .faults
             .as_ref()
             .and_then(|faults| faults.network_path(self.machine.engine().id(), address.as_str()));
         let reports = self.link_events.clone();
-        let proofs = self.proofs.clone();
-        let clock = self.clock;
-        let own = self
-            .machine
-            .engine()
-            .members()
-            .member(self.machine.engine().id())
-            .and_then(|own| own.address.clone());
+        let dialler = Dialler {
+            connector: self.connector.clone(),
+            own_address: self.engine().config().address.clone(),
+            proofs: self.proofs.clone(),
+            clock: self.clock,
+        };
         let span =
             debug_span!(target: "rumormill_node::driver", "link", id = %link_label(link), remote = %address);
         let dialled = async move {
             let outcome = tokio::select! {
-                outcome = link::dial(&address, own.as_ref(), proofs.as_ref(), network_path.as_ref(), &clock) => outcome,
+                outcome = link::dial(&address, &dialler, network_path.as_ref()) => outcome,
                 () = inbox.closed() => return,
             };
             // Sending fails only if the driver has exited.
             match outcome {
-                Ok(OutboundConnection { socket, codec, credential, clock_offset }) => {
+                Ok(OutboundConnection { socket, codec, progress, credential, clock_offset }) => {
                     debug!(target: "rumormill_node::driver", "connected");
                     if reports.send(LinkEvent::Up { link, codec, clock_offset }).await.is_ok() {
                         link::run_link(
                             link,
                             codec,
                             socket,
+                            progress,
                             inbox,
                             reports,
                             CloseConditions { network_path, credential },
@@ -525,6 +564,7 @@ impl<M: Machine> Driver<M> {
     fn close(&mut self, link: LinkId, refusal: Refusal) {
         let Some(line) = self.links.remove(&link) else { return };
         log::link_closed(self.machine.engine().id(), link, &line.remote_addr, &refusal);
+        self.record_close(&line, &refusal);
         // If the task has already exited, the link is already closed.
         let _ = line.commands.close_request.send(refusal);
     }

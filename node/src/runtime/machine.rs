@@ -12,7 +12,7 @@ use rumormill_agent::services::CheckJob;
 use rumormill_agent::{Agent, Output, Stopped};
 use rumormill_api::Protection;
 use rumormill_core::engine::Notice;
-use rumormill_core::{Engine, Event, Input, Instant, Store};
+use rumormill_core::{Engine, Event, Input, Instant, LinkId, Store};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use tokio::sync::{mpsc, watch};
@@ -43,6 +43,10 @@ impl Machine for NodeMachine {
 
     fn engine(&self) -> &Engine<Store> {
         self.agent.engine()
+    }
+
+    fn on_link_progress(&mut self, link: LinkId, now: Instant) {
+        self.agent.engine_mut(now).on_link_progress(link, now);
     }
 
     fn handle(&mut self, input: Input, now: Instant) {

@@ -12,3 +12,4 @@ pub(crate) mod mark_writer;
 pub(crate) mod check_runner;
 pub(crate) mod discovery;
 pub(crate) mod budget;
+mod dial_errors;

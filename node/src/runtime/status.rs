@@ -8,7 +8,10 @@ use rumormill_api::{ExtendedStatus, StatusView};
 
 /// Returns the node's status, including the fields that were added after 0.1.1.
 pub(crate) fn extended_status(driver: &StoreDriver) -> ExtendedStatus {
-    observe::extend_status(status(driver), &driver.machine.agent, driver.now())
+    let mut status = observe::extend_status(status(driver), &driver.machine.agent, driver.now());
+    status.extension.dial_errors = driver.dial_errors.views(driver.engine(), driver.now());
+    status.extension.clock_ahead_ms = driver.clock_ahead_of_peers_s().map(|seconds| (seconds * 1e3) as i64);
+    status
 }
 
 /// Returns the node's status.

@@ -12,8 +12,8 @@ use crate::runtime::driver::{Driver, DriverHandle, Machine};
 use rumormill_core::config::INTERVAL_MAX;
 use rumormill_core::state::text::TextTooLong;
 use rumormill_core::{
-    Address, Duration, Engine, EngineConfig, Event, FirstRound, Generation, Input, Instant, Member, Members,
-    MessageKind, Mode, NodeId, Output, Status, Strategy, Text, Tuning,
+    Address, Duration, Engine, EngineConfig, Event, FirstRound, Generation, Input, Instant, LinkId, Member,
+    Members, MessageKind, Mode, NodeId, Output, Status, Strategy, Text, Tuning,
 };
 use std::collections::VecDeque;
 use std::net::SocketAddr;
@@ -81,6 +81,10 @@ impl Machine for TextMachine {
 
     fn engine(&self) -> &Engine<Text> {
         &self.engine
+    }
+
+    fn on_link_progress(&mut self, link: LinkId, now: Instant) {
+        self.engine.on_link_progress(link, now);
     }
 
     fn handle(&mut self, input: Input, now: Instant) {

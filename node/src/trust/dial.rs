@@ -2,21 +2,12 @@
 //! has the key too. It is independent of the protocol that runs on the connection.
 
 use super::proof::{Credential, KEY, KeyProofs};
+use super::stream::Stream;
 use super::tls::ChannelBinding;
 use hyper::HeaderMap;
 use hyper::header::HeaderValue;
 use std::io;
 use std::sync::Arc;
-use tokio::io::{AsyncRead, AsyncWrite};
-use tokio::net::TcpStream;
-
-/// A bidirectional byte stream.
-pub(crate) trait Connection: AsyncRead + AsyncWrite + Send + Unpin {}
-
-impl<T: AsyncRead + AsyncWrite + Send + Unpin> Connection for T {}
-
-/// A plaintext or TLS connection. It is boxed so that the code built on it is compiled only once.
-pub(crate) type Stream = Box<dyn Connection>;
 
 /// The state of the key handshake on one connection. It is empty for a plaintext connection.
 pub(crate) struct KeyHandshake(Option<(Arc<KeyProofs>, ChannelBinding)>);
@@ -27,10 +18,10 @@ pub(crate) struct NoKey;
 
 /// Starts TLS on `stream` if `proofs` is given. Otherwise the stream remains plaintext.
 pub(crate) async fn begin(
-    stream: TcpStream,
+    stream: Stream,
     proofs: Option<&Arc<KeyProofs>>,
 ) -> io::Result<(Stream, KeyHandshake)> {
-    let Some(proofs) = proofs else { return Ok((Box::new(stream), KeyHandshake(None))) };
+    let Some(proofs) = proofs else { return Ok((stream, KeyHandshake(None))) };
     let (stream, binding) = proofs.tls().connect(stream).await?;
     Ok((Box::new(stream), KeyHandshake(Some((proofs.clone(), binding)))))
 }
@@ -62,6 +53,6 @@ pub(crate) fn is_untrusted_certificate(error: &io::Error) -> bool {
     matches!(as_tls_error(error), Some(rustls::Error::InvalidCertificate(_)))
 }
 
-fn as_tls_error(error: &io::Error) -> Option<&rustls::Error> {
+pub(crate) fn as_tls_error(error: &io::Error) -> Option<&rustls::Error> {
     error.get_ref().and_then(|error| error.downcast_ref())
 }

@@ -16,16 +16,18 @@ mod certificate;
 mod claims;
 mod dial;
 pub mod file;
+pub(crate) mod https;
 mod key;
 mod proof;
 pub(crate) mod random;
+mod stream;
 mod token;
 pub(crate) mod tls;
 
 pub(crate) use certificate::Certificate;
 pub use certificate::{CertificateError, CertificateFiles, RENEW_BEFORE};
 pub use claims::{Claims, InvalidTokenName};
-pub(crate) use dial::{NoKey, Stream, begin, is_plaintext_peer, is_untrusted_certificate};
+pub(crate) use dial::{NoKey, as_tls_error, begin, is_plaintext_peer, is_untrusted_certificate};
 pub use file::KeyFileError;
 pub use key::{InvalidKey, InvalidKeys, KEY_PREFIX, KEYS_MAX, Key, Keys};
 pub use proof::ExchangeError;
@@ -35,4 +37,5 @@ pub use rumormill_agent::tokens::{
     InvalidScope, InvalidTokenId, REVOKED_PREFIX, TOKEN_LIFETIME_MAX, TOKEN_PREFIX, TokenId,
 };
 pub use rumormill_api::Role;
+pub(crate) use stream::Stream;
 pub(crate) use token::BadToken;

@@ -4,6 +4,7 @@
 //! once per process. Without a CA, any certificate is accepted, and `proof` authenticates the peer. Session
 //! resumption and early data are disabled, so no session state is stored.
 
+use super::stream::Stream;
 use futures_util::FutureExt;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::{Resumption, verify_server_cert_signed_by_trust_anchor};
@@ -22,7 +23,7 @@ use rustls::{
 use std::io;
 use std::sync::{Arc, LazyLock};
 use std::time::{Duration, SystemTime};
-use tokio::net::TcpStream;
+use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::sync::Mutex;
 use tokio::task::yield_now;
 use tokio_rustls::{LazyConfigAcceptor, TlsConnector, client, server};
@@ -224,14 +225,14 @@ impl Tls {
     /// thread would make each handshake wait for the scheduler twice, which starves a seed on an overloaded machine.
     pub(crate) async fn accept(
         &self,
-        stream: TcpStream,
+        stream: BufReader<Stream>,
         turns: &Mutex<()>,
-    ) -> io::Result<(server::TlsStream<TcpStream>, ChannelBinding)> {
-        let hello = LazyConfigAcceptor::new(Acceptor::default(), stream).await?;
+    ) -> io::Result<(server::TlsStream<BufReader<Stream>>, ChannelBinding)> {
+        let mut hello = LazyConfigAcceptor::new(Acceptor::default(), stream).await?;
         let turn = turns.lock().await;
         yield_now().await;
         // A seed that answered clients which have given up would never reach those that are still waiting.
-        if matches!(hello.io.peek(&mut [0]).now_or_never(), Some(Ok(0))) {
+        if matches!(hello.io.fill_buf().now_or_never(), Some(Ok([]))) {
             return Err(io::ErrorKind::UnexpectedEof.into());
         }
         let answered = hello.into_stream(self.server_config.clone());
@@ -244,8 +245,8 @@ impl Tls {
     /// Performs the client handshake. If a CA is configured, it must have signed the server's certificate.
     pub(crate) async fn connect(
         &self,
-        stream: TcpStream,
-    ) -> io::Result<(client::TlsStream<TcpStream>, ChannelBinding)> {
+        stream: Stream,
+    ) -> io::Result<(client::TlsStream<Stream>, ChannelBinding)> {
         let placeholder = ServerName::try_from("node.invalid").expect("the name is valid");
         let stream = self.connector.connect(placeholder, stream).await?;
         let binding = ChannelBinding::of(stream.get_ref().1, None)?;
@@ -356,6 +357,7 @@ mod tests {
     use rustls::ClientConnection;
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
     use tokio::net::TcpListener;
+    use tokio::net::TcpStream;
 
     #[tokio::test]
     async fn server_does_not_answer_a_client_that_has_given_up() {
@@ -369,7 +371,7 @@ mod tests {
         client.shutdown().await.unwrap();
 
         let (stream, _) = listener.accept().await.unwrap();
-        assert!(tls.accept(stream, &Mutex::new(())).await.is_err());
+        assert!(tls.accept(BufReader::new(Box::new(stream)), &Mutex::new(())).await.is_err());
         assert_eq!(client.read_to_end(&mut Vec::new()).await.unwrap(), 0);
     }
 }

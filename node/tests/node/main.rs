@@ -48,6 +48,8 @@ mod links;
 mod observe;
 /// Watches over WebSocket.
 mod watch_socket;
+/// The access rules of the tunnel.
+mod tunnel;
 /// The Maelstrom adapter.
 mod maelstrom;
 /// The Prometheus and Grafana files in `deploy/`.

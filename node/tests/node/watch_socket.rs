@@ -251,3 +251,39 @@ async fn close_frame_gives_the_reason() {
     let ((code, _), ()) = tokio::join!(socket.closed(), node.shutdown());
     assert_eq!(code, CloseCode::GoingAway.number());
 }
+
+#[tokio::test]
+async fn idle_watch_sends_the_requested_heartbeats() {
+    let node = start().await;
+    for path in ["watch", "watch/services"] {
+        let mut socket = open(&node, &format!("{path}?heartbeat_ms=1000")).await;
+        socket.json_where(|message| (*message == json!({ "event": "heartbeat" })).then_some(())).await;
+        let invalid = request(&node, "GET", &format!("/api/v1/{path}?heartbeat_ms=5"), &[], "").await;
+        check_problem(&invalid, 400, "invalid-query", "from 1000");
+    }
+    let client = Client::new(&node.url()).expect("a URL");
+    let mut stream = client.follow("watch?heartbeat_ms=1000", None).await.expect("a watch");
+    assert_eq!(stream.next_as().await.expect("an event"), Some(Some(json!({}))));
+}
+
+#[tokio::test]
+async fn expired_token_ends_a_watch_with_a_close_frame() {
+    let server = Server::start().await;
+    let token = server.keys.token(CLUSTER, Role::Read, Duration::from_secs(4));
+    let mut socket = open_with_token(&server.node, "watch", &token).await.expect("a watch");
+    let (_, reason) = socket.closed().await;
+    assert!(reason.contains("expired"), "{reason}");
+}
+
+#[tokio::test]
+async fn subprotocol_token_wins_over_a_foreign_bearer_and_is_never_repeated() {
+    let server = Server::start().await;
+    let token = server.keys.token(CLUSTER, Role::Read, HOUR);
+    let foreign = [("authorization", "Bearer issued-by-a-proxy")];
+    let connect =
+        async |offered: &str| Socket::try_connect(&server.node, "/api/v1/watch", offered, &foreign).await;
+    assert!(connect(&format!("{SUBPROTOCOL}, {token}")).await.is_ok());
+    let Err(Error::Http(response)) = connect(&token).await else { panic!("the handshake succeeded") };
+    let body = String::from_utf8_lossy(response.body().as_deref().unwrap_or_default());
+    assert!(body.contains("offered: (hidden)"), "{body}");
+}

@@ -134,6 +134,7 @@ fn packages(project: &Project, path: &OsStr, needs: &[Need]) -> Result<Tools> {
             ("openssl", "openssl"),
             ("ip", "iproute2"),
             ("nft", "nftables"),
+            ("tinyproxy", "tinyproxy-bin"),
         ];
         wanted.extend(
             programs

@@ -14,6 +14,7 @@ use crate::observability::subscription::Subscription;
 use crate::read::{KeyScan, ReadInterrupted, ScopedReader};
 use crate::runtime::events::WatchFrom;
 use crate::runtime::status::status;
+use crate::trust::while_valid;
 use bytes::Bytes;
 use futures_util::{FutureExt, SinkExt, StreamExt};
 use rumormill_agent::convert;
@@ -64,9 +65,10 @@ pub(super) async fn serve_observer(
         Ok(observer) => observer,
         Err(error) => return error.into(),
     };
-    let end = match observer.run(badge).await {
-        Ok(never) => match never {},
-        Err(end) => end,
+    let credential = observer.permissions.credential.clone();
+    let end = match while_valid(credential.as_ref(), observer.run(badge)).await {
+        Ok(Err(end)) => end,
+        Err(_) => CloseReason::Invalidated,
     };
     let mut socket = observer.socket;
     if let CloseReason::NodeStops = end {

@@ -2,6 +2,7 @@
 
 #![allow(unused_qualifications, reason = "the utoipa macro generates qualified paths")]
 
+use super::heartbeat::heartbeats;
 use super::socket::{self, Closed, Source, WatchSocket};
 use crate::handle::NodeHandle;
 use crate::http::admission::Admission;
@@ -23,6 +24,7 @@ use rumormill_api::{Role, WatchEvent};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use std::convert::Infallible;
+use std::task::Poll;
 use tokio_tungstenite::tungstenite::Message;
 use utoipa::IntoParams;
 
@@ -44,6 +46,9 @@ struct WatchQuery {
     /// An alternative to the `Last-Event-ID` header for clients that cannot set it. The header takes
     /// precedence.
     last_event_id: Option<String>,
+    /// Send a `heartbeat` event at this interval, in milliseconds, so that the client can detect a dead connection.
+    #[param(value_type = Option<u64>, minimum = 1000, maximum = 3600000)]
+    heartbeat_ms: Option<String>,
 }
 
 /// Streams changes to keys as server-sent events, or over a WebSocket.
@@ -72,9 +77,10 @@ async fn watch(
     reader: ScopedReader,
     Extension(permissions): Extension<Permissions>,
     Extension(admission): Extension<Admission>,
-    QueryString(WatchQuery { prefix, last_event_id }): QueryString<WatchQuery>,
+    QueryString(WatchQuery { prefix, last_event_id, heartbeat_ms }): QueryString<WatchQuery>,
     request: Request,
 ) -> Result<Response, Failure> {
+    let mut heartbeats = heartbeats(heartbeat_ms.as_deref())?;
     let selection = select_keys_in_scope(&reader, &prefix)?;
     let header = request.headers().get("last-event-id");
     let header = header.map(|id| String::from_utf8_lossy(id.as_bytes()).into_owned());
@@ -84,10 +90,16 @@ async fn watch(
     }
     let feed = WatchFeed::start(reader, selection, start).await?;
     if upgrade::is_upgrade_requested(request.headers()) {
-        return socket::respond(feed, request, admission, node);
+        return socket::respond(feed, heartbeats, request, admission, node);
     }
     let first = preamble_event(feed.preamble());
-    let events = stream::iter(first).chain(feed.into_stream().map(change_event));
+    let mut changes = stream::iter(first).chain(feed.into_stream().map(change_event)).boxed();
+    let events = stream::poll_fn(move |cx| match changes.poll_next_unpin(cx) {
+        Poll::Pending => {
+            heartbeats.poll_next_unpin(cx).map(|_| Some(Event::default().event("heartbeat").data("{}")))
+        }
+        change => change,
+    });
     Ok(sse::respond(events, permissions, &admission))
 }
 

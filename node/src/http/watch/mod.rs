@@ -1,5 +1,6 @@
 //! The watches of keys and of services. `socket` is their WebSocket transport.
 
+mod heartbeat;
 mod keys;
 mod services;
 mod socket;

@@ -2,6 +2,7 @@
 
 #![allow(unused_qualifications, reason = "the utoipa macro generates qualified paths")]
 
+use super::heartbeat::heartbeats;
 use super::socket::{self, Closed, Source, WatchSocket};
 use crate::cluster::Updates;
 use crate::http::admission::Admission;
@@ -40,6 +41,7 @@ pub(super) fn routes() -> Routes {
     ("tag" = Option<Vec<String>>, Query, description = "As for `GET services`"),
     ("select" = Option<String>, Query, pattern = "^healthiest$", description = "As for `GET services`"),
     ("last_event_id" = Option<String>, Query, description = "The ID of the last message that the client received. The current list is omitted if it still has this ID"),
+    ("heartbeat_ms" = Option<u64>, Query, minimum = 1000, maximum = 3600000, description = "As for `GET watch`"),
 ), responses(
     (status = 101, description = "The WebSocket is open"),
     (status = 426, description = "The request is not a WebSocket handshake"),
@@ -50,16 +52,22 @@ async fn watch_services(
     QueryString(mut pairs): QueryString<Vec<(String, String)>>,
     request: Request,
 ) -> Result<Response, Failure> {
-    let last_id = pairs.extract_if(.., |(name, _)| name == "last_event_id").last().map(|(_, id)| id);
+    let mut take_parameter =
+        |wanted| pairs.extract_if(.., |(name, _)| name == wanted).last().map(|(_, value)| value);
+    let last_id = take_parameter("last_event_id");
+    let heartbeats = heartbeats(take_parameter("heartbeat_ms").as_deref())?;
     let query = ServiceQuery::parse(pairs)?;
     if let Some(name) = &query.unknown_parameter {
-        let detail = format!("unknown parameter '{name}'; use name, label, tag, select or last_event_id");
+        let detail = format!(
+            "unknown parameter '{name}'; use name, label, tag, select, heartbeat_ms or last_event_id"
+        );
         return Err(problem(StatusCode::BAD_REQUEST, "invalid-query", "Invalid query", detail));
     }
     let node = reader.node().clone();
     let catalogs = node.watch_catalog().await?;
     socket::respond(
         ServiceWatch { reader, query, catalogs, last_sent_list_id: last_id },
+        heartbeats,
         request,
         admission,
         node,

@@ -3,6 +3,7 @@
 //!
 //! Only the node sends messages. It flushes each page before it reads the next, so a slow client costs one page.
 
+use super::heartbeat::Heartbeats;
 use crate::client::KEEP_ALIVE_INTERVAL;
 use crate::handle::NodeHandle;
 use crate::http::admission::Admission;
@@ -10,6 +11,7 @@ use crate::http::fragments::{FRAGMENT_BYTES_MAX, send_chunks, send_in_fragments}
 use crate::http::problem::{Failure, connection_limit_response};
 use crate::http::upgrade::{Socket, close, validate_upgrade};
 use crate::read::ReadInterrupted;
+use crate::trust::invalidated;
 use axum::extract::Request;
 use axum::response::Response;
 use bytes::Bytes;
@@ -58,6 +60,7 @@ pub(super) enum Closed {
 /// Responds to an upgrade request, and then sends the messages of `source`.
 pub(super) fn respond(
     source: impl Source,
+    heartbeats: Heartbeats,
     request: Request,
     admission: Admission,
     node: NodeHandle,
@@ -67,6 +70,7 @@ pub(super) fn respond(
         return Ok(connection_limit_response());
     }
     let remote = upgrade.remote();
+    let credential = upgrade.credential();
     let config = WebSocketConfig::default()
         .read_buffer_size(INCOMING_BYTES_MAX)
         .write_buffer_size(WRITE_BUFFER_BYTES)
@@ -77,9 +81,12 @@ pub(super) fn respond(
             socket,
             next_ping_at: Instant::now() + KEEP_ALIVE_INTERVAL,
             unanswered_pings: 0,
+            heartbeats,
             _admission: admission,
         };
         let reason = tokio::select! {
+            biased;
+            reason = invalidated(credential) => Closed::Interrupted(reason.into()),
             Err(reason) = source.send_to(&mut watch) => reason,
             () = node.shutdown_requested() => Closed::Stopping,
         };
@@ -98,6 +105,7 @@ pub(super) struct WatchSocket {
     next_ping_at: Instant,
     /// The number of pings since the client's last pong.
     unanswered_pings: u32,
+    heartbeats: Heartbeats,
     /// Keeps the socket counted as a connection and as a watch.
     _admission: Admission,
 }
@@ -128,6 +136,7 @@ impl WatchSocket {
             tokio::select! {
                 frame = self.socket.next() => self.on_frame(frame).await?,
                 () = sleep_until(self.next_ping_at) => self.ping().await?,
+                _ = self.heartbeats.next() => self.send(vec![Message::text(r#"{"event":"heartbeat"}"#)]).await?,
                 value = &mut next => return Ok(value),
             }
         }

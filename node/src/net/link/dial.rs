@@ -2,21 +2,23 @@
 
 use super::socket::{socket_config, to_link_failure};
 use crate::clock::{Clock, ClockOffset};
-use crate::net::address::{self, pin_to_ip, split_pinned_ip};
+use crate::net::address::{self, GOSSIP_PATH, pin_to_ip, split_pinned_ip};
+use crate::net::connector::{ConnectError, Connector, Route, Server, Transport};
 use crate::net::faults::NetworkPath;
-use crate::net::resolver;
+use crate::net::progress::ReadProgress;
 use crate::trust::{self, Credential, KEY, KeyProofs, NoKey, Stream};
 use hyper::{StatusCode, Uri, header};
+use rumormill_api::Problem;
 use rumormill_core::engine::LinkFailure;
 use rumormill_core::{Address, Codec};
 use std::io;
-use std::net::{IpAddr, SocketAddr};
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::net::TcpStream;
 use tokio::time::timeout;
 use tokio_tungstenite::tungstenite::Error;
 use tokio_tungstenite::tungstenite::client::IntoClientRequest;
+use tokio_tungstenite::tungstenite::error::ProtocolError;
 use tokio_tungstenite::tungstenite::handshake::client::{Request, Response};
 use tokio_tungstenite::{WebSocketStream, client_async_with_config};
 
@@ -27,6 +29,7 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 pub(crate) struct OutboundConnection {
     pub(crate) socket: WebSocketStream<Stream>,
     pub(crate) codec: Codec,
+    pub(crate) progress: ReadProgress,
     /// The cluster key that authenticated the link, if any.
     pub(crate) credential: Option<Credential>,
     /// `None` if the peer did not report its time.
@@ -48,55 +51,62 @@ impl From<String> for DialError {
     }
 }
 
-/// Opens a link to `address`. `own` is this node's advertised address.
+/// The settings with which a node opens links.
+pub(crate) struct Dialler {
+    pub(crate) connector: Connector,
+    pub(crate) own_address: Option<Address>,
+    pub(crate) proofs: Option<Arc<KeyProofs>>,
+    pub(crate) clock: Clock,
+}
+
+/// Opens a link to `address`.
 pub(crate) async fn dial(
     address: &Address,
-    own: Option<&Address>,
-    proofs: Option<&Arc<KeyProofs>>,
+    dialler: &Dialler,
     network_path: Option<&NetworkPath>,
-    clock: &Clock,
 ) -> Result<OutboundConnection, DialError> {
     if network_path.is_some_and(NetworkPath::is_partitioned) {
         return Err("blocked by an injected network partition".to_owned().into());
     }
-    let (url, number) = split_pinned_ip(address.as_str());
-    let uri: Uri = url.parse().map_err(|error| format!("not a URL: {error}"))?;
-    if uri.scheme_str() != Some("ws") {
-        let reason =
-            "wss:// is not supported; use ws://, which uses TLS automatically if a cluster key is set";
-        return Err(reason.to_owned().into());
-    }
-    let port = uri.port_u16().unwrap_or(80);
-    let candidates = match number {
-        Some(number) => vec![(number, port).into()],
-        None => resolver::look_up(address.host(), port).await.map_err(|error| describe_error(&error))?,
-    };
-    match timeout(CONNECT_TIMEOUT, connect(address, &uri, &candidates, own, proofs, clock)).await {
-        Ok(outcome) => outcome,
-        Err(_) => {
-            let reason = format!("no response within {} s", CONNECT_TIMEOUT.as_secs());
-            Err(DialError { failure: Some(LinkFailure::NoAnswer), reason, is_rejected_by_peer: false })
+    let (url, pinned_ip) = split_pinned_ip(address.as_str());
+    let mut uri: Uri = url.parse().map_err(|error| format!("not a URL: {error}"))?;
+    let server = Server::of(&uri).ok_or_else(|| "the URL has no host".to_owned())?;
+    if server.is_https {
+        if dialler.own_address.is_some() || dialler.proofs.is_none() {
+            return Err("only an outbound-only node with a cluster key can dial wss://".to_owned().into());
         }
+        uri = format!("ws://{}{GOSSIP_PATH}", server.authority())
+            .parse()
+            .expect("the authority is from a valid URL");
     }
+    let route = dialler.connector.route(server, pinned_ip).await.map_err(|error| error.to_string())?;
+    // A proxy and a tunnel double the number of round trips.
+    let limit = if route.is_direct() { CONNECT_TIMEOUT } else { 2 * CONNECT_TIMEOUT };
+    timeout(limit, connect(address, &uri, &route, dialler)).await.unwrap_or_else(|_| {
+        let via = route.proxy.map(|proxy| format!(" through the proxy {proxy}")).unwrap_or_default();
+        let reason = format!("no response{via} within {} s", limit.as_secs());
+        Err(DialError { failure: Some(LinkFailure::NoAnswer), ..reason.into() })
+    })
 }
 
 async fn connect(
     address: &Address,
     uri: &Uri,
-    candidates: &[SocketAddr],
-    own: Option<&Address>,
-    proofs: Option<&Arc<KeyProofs>>,
-    clock: &Clock,
+    route: &Route,
+    dialler: &Dialler,
 ) -> Result<OutboundConnection, DialError> {
-    let connected = TcpStream::connect(candidates).await;
-    let stream = connected
-        .map_err(|error| DialError { failure: to_link_failure(&error), ..describe_error(&error).into() })?;
-    // Gossip frames are small and latency-sensitive.
-    stream.set_nodelay(true).map_err(|error| describe_error(&error))?;
-    let remote = stream.peer_addr().map_err(|error| describe_error(&error))?;
-    check_reachable_from_peer(own, address, remote.ip())?;
+    let Dialler { connector, own_address, proofs, clock } = dialler;
+    let connected = connector.connect(route, proofs.is_some()).await;
+    let Transport { stream, first_hop: remote, progress } = connected.map_err(|error| match error {
+        // The refusal of a proxy is no evidence that the node has crashed.
+        ConnectError::Network(error) if route.is_direct() => {
+            DialError { failure: to_link_failure(&error), ..describe_error(&error).into() }
+        }
+        error => DialError { is_rejected_by_peer: error.is_persistent(), ..error.to_string().into() },
+    })?;
+    check_reachable_from_peer(own_address.as_ref(), address, remote.ip())?;
     let (stream, introduction) =
-        trust::begin(stream, proofs).await.map_err(|error| describe_error(&error))?;
+        trust::begin(stream, proofs.as_ref()).await.map_err(|error| describe_error(&error))?;
     let mut request = handshake_request(uri)?;
     let offer = introduction.client_proof_header();
     let has_key = offer.is_some();
@@ -104,7 +114,10 @@ async fn connect(
     let requested_at = clock.now();
     let opened = client_async_with_config(request, stream, Some(socket_config(false))).await;
     let (socket, response) = opened.map_err(|error| DialError {
-        is_rejected_by_peer: true,
+        is_rejected_by_peer: !matches!(
+            error,
+            Error::Io(_) | Error::Protocol(ProtocolError::HandshakeIncomplete)
+        ),
         ..describe_rejection(error, has_key).into()
     })?;
     let clock_offset = clock
@@ -115,7 +128,7 @@ async fn connect(
         ..DialError::from("the peer has none of this cluster's keys".to_owned())
     };
     let credential = introduction.verify_server_proof(response.headers()).map_err(no_key)?;
-    Ok(OutboundConnection { socket, codec: negotiated_codec(&response)?, credential, clock_offset })
+    Ok(OutboundConnection { socket, codec: negotiated_codec(&response)?, progress, credential, clock_offset })
 }
 
 /// Checks that the peer at `remote` can reach this node's advertised address. The check at startup is not
@@ -147,6 +160,8 @@ fn negotiated_codec(response: &Response) -> Result<Codec, String> {
 
 fn describe_rejection(error: Error, has_key: bool) -> String {
     match error {
+Error::Http(response) if has_key && has_passed_http_proxy(&response) => "a proxy terminates TLS in front of the peer, which invalidates the proof of the cluster key; make the proxy \
+             forward TCP, or start the peer with --tunnel and join it with https:// and --outbound-only".to_owned(),
         // A response with a key proof means that the peer accepted this node's key, so the certificate is at
         // fault.
         Error::Http(response)
@@ -162,7 +177,8 @@ fn describe_rejection(error: Error, has_key: bool) -> String {
             if has_key && response.status() == StatusCode::UNAUTHORIZED {
                 "the peer was started without a key; restart it with this cluster's key file (--key-file)"
             } else if has_key {
-                "no key matched on the peer; use the same key file and the same cluster name on all nodes"
+                "no key matched on the peer; use the same key file and the same cluster name on all nodes, and \
+                 update this node's file if the key has been rotated"
             } else {
                 "the peer requires a cluster key; start this node with the same key file (--key-file)"
             }
@@ -185,10 +201,19 @@ fn describe_rejection(error: Error, has_key: bool) -> String {
     }
 }
 
+/// Returns `true` if the response is not from a node, or if that node received the request without its TLS connection.
+fn has_passed_http_proxy(response: &Response) -> bool {
+    let server = response.headers().get(header::SERVER);
+    let is_other_server = server.is_some_and(|server| !server.as_bytes().starts_with(b"rumormill/"));
+    let problem = serde_json::from_slice::<Problem>(response.body().as_deref().unwrap_or_default());
+    let lacks_proof = problem.is_ok_and(|problem| problem.kind == "/problems/no-token");
+    !response.headers().contains_key(KEY) && (is_other_server || lacks_proof)
+}
+
 fn describe_error(error: &io::Error) -> String {
     if trust::is_plaintext_peer(error) {
-        return "the peer does not use TLS, so it has no cluster key; start it with this cluster's key file \
-             (--key-file)"
+        return "the peer does not use TLS, so it has no cluster key or is behind an HTTP proxy; start it with this \
+             cluster's key file (--key-file), or use the proxy's https:// URL"
             .to_owned();
     }
     if trust::is_untrusted_certificate(error) {

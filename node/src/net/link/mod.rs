@@ -7,10 +7,11 @@
 mod dial;
 mod socket;
 
-pub(crate) use dial::{DialError, OutboundConnection, dial};
+pub(crate) use dial::{DialError, Dialler, OutboundConnection, dial};
 pub(crate) use socket::socket_config;
 
 use super::faults::NetworkPath;
+use super::progress::ReadProgress;
 use crate::clock::ClockOffset;
 use crate::trust::{Credential, invalidated};
 use bytes::Bytes;
@@ -48,6 +49,8 @@ pub(crate) enum LinkEvent {
     Up { link: LinkId, codec: Codec, clock_offset: Option<ClockOffset> },
     /// A frame was received.
     Received { link: LinkId, frame: Bytes },
+    /// A frame is arriving slowly.
+    Progress { link: LinkId },
     /// The peer violated the transport protocol.
     Broke { link: LinkId, refusal: Refusal },
     /// The given number of frames were written to the socket.
@@ -121,6 +124,7 @@ pub(crate) async fn run_link<T: AsyncRead + AsyncWrite + Unpin>(
     link: LinkId,
     codec: Codec,
     mut socket: WebSocketStream<T>,
+    mut progress: ReadProgress,
     mut inbox: LinkInbox,
     reports: mpsc::Sender<LinkEvent>,
     close_conditions: CloseConditions,
@@ -132,7 +136,7 @@ pub(crate) async fn run_link<T: AsyncRead + AsyncWrite + Unpin>(
         let step = tokio::select! {
             biased;
             why = &mut cut => LinkStep::Termination(None, why),
-            step = poll_fn(|cx| poll_step(cx, &mut socket, codec, &mut inbox, &mut written)) => step,
+            step = poll_fn(|cx| poll_step(cx, &mut socket, &mut progress, codec, &mut inbox, &mut written)) => step,
         };
         let report = match step {
             LinkStep::Received(Ok(frame)) => LinkEvent::Received { link, frame },
@@ -145,6 +149,7 @@ pub(crate) async fn run_link<T: AsyncRead + AsyncWrite + Unpin>(
                 }
                 return;
             }
+            LinkStep::Progress => LinkEvent::Progress { link },
             LinkStep::Sent(frames) => LinkEvent::Sent { link, frames },
             LinkStep::Close(refusal) => return flush_and_close(socket, codec, inbox, Some(refusal)).await,
             LinkStep::Abandoned => return,
@@ -167,6 +172,7 @@ pub(crate) async fn run_link<T: AsyncRead + AsyncWrite + Unpin>(
 /// The result of polling a link.
 enum LinkStep {
     Received(Result<Bytes, Refusal>),
+    Progress,
     Sent(u16),
     /// The driver requested a close.
     Close(Refusal),
@@ -182,6 +188,7 @@ enum LinkStep {
 fn poll_step<T: AsyncRead + AsyncWrite + Unpin>(
     cx: &mut Context<'_>,
     socket: &mut WebSocketStream<T>,
+    progress: &mut ReadProgress,
     codec: Codec,
     inbox: &mut LinkInbox,
     written: &mut u16,
@@ -210,7 +217,14 @@ fn poll_step<T: AsyncRead + AsyncWrite + Unpin>(
         }
     }
     loop {
-        let Poll::Ready(read) = Pin::new(&mut *socket).poll_next(cx) else { return Poll::Pending };
+        let Poll::Ready(read) = Pin::new(&mut *socket).poll_next(cx) else {
+            return if progress.on_incomplete_frame() {
+                Poll::Ready(LinkStep::Progress)
+            } else {
+                Poll::Pending
+            };
+        };
+        progress.on_complete_frame();
         return Poll::Ready(match read {
             Some(Ok(Message::Binary(frame))) if codec == Codec::Postcard => LinkStep::Received(Ok(frame)),
             Some(Ok(Message::Text(frame))) if codec == Codec::Json => LinkStep::Received(Ok(frame.into())),

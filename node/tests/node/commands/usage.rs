@@ -54,7 +54,7 @@ fn usage_errors_exit_with_2_and_list_valid_input() {
     assert!(stderr_text.contains("rumormill keygen"), "{stderr_text}");
     assert!(stderr_text.contains("--insecure"), "{stderr_text}");
     fails(&["get", ""], 2, &["must not be empty"]);
-    fails(&["status", "--url", "https://x"], 2, &["--url", "TLS"]);
+    fails(&["status", "--url", "wss://x"], 2, &["--url", "https://"]);
     fails(&["incr", "hits", "many"], 2, &["many", "must be a whole number"]);
     fails(&["sim", "spread", "--loss", "1.5"], 2, &["--loss", "0 to 1"]);
     fails(&["sim", "spread", "--fanout", "100"], 2, &["fanout must be 0 to 64"]);

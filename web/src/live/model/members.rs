@@ -9,7 +9,7 @@ use crate::live::model::replicas::Replica;
 use crate::live::model::services::Counts;
 use crate::live::model::state::{SeenMember, View};
 use rumormill_api::causes::is_browser_tab;
-use rumormill_api::{CapacityLevel, MemberView};
+use rumormill_api::{CapacityLevel, MemberView, OutboundPeerView};
 use rumormill_core::engine::SyncState;
 use rumormill_core::ordered::Map;
 use rumormill_core::{NodeId, Status, sort::sort_by};
@@ -234,6 +234,7 @@ fn row(member: &SeenMember, view: &View, instances: Counts, now_ms: u64) -> Memb
     if health.is_up() {
         hubs.extend(seen.hubs().into_iter().filter_map(|name| NodeId::new(name).ok()));
     }
+    let site = hubs.iter().find_map(|hub| site_reported_by(hub, &seen.id, view, now_ms));
     MemberRow {
         id: seen.id.clone(),
         is_self: seen.is_self,
@@ -269,16 +270,27 @@ fn row(member: &SeenMember, view: &View, instances: Counts, now_ms: u64) -> Memb
         version: own
             .map(|own| &own.version)
             .or(details.map(|known| &known.version))
+            .or(site.as_ref().map(|site| &site.version))
             .cloned()
             .unwrap_or_default(),
         uptime_ms: own
             .map(|own| own.uptime_ms)
+            .or(site.map(|site| site.uptime_ms))
             .or_else(|| Some(running?.uptime_ms + now_ms.saturating_sub(report?.at_ms))),
         fanout: own.map(|own| own.tuning.fanout).or(running.map(|known| known.tuning.fanout)),
         zone: zone(seen, view).to_owned(),
         tags: labels::tags(&seen.tags).join(", "),
         warning: running.and_then(warning),
     }
+}
+
+/// Returns a hub's description of an outbound-only node, with the uptime at `now_ms`.
+fn site_reported_by(hub: &NodeId, id: &NodeId, view: &View, now_ms: u64) -> Option<OutboundPeerView> {
+    let report = view.queries.reports.get(hub)?;
+    let sites = &report.details.as_ref()?.outbound_peers;
+    let mut site = sites.iter().find(|site| site.node == id.as_str())?.clone();
+    site.uptime_ms += now_ms.saturating_sub(report.at_ms);
+    Some(site)
 }
 
 fn warning(details: &Details) -> Option<String> {

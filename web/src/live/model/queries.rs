@@ -12,7 +12,7 @@ use rumormill_api::exact::{Command, Json, Reply, Request};
 use rumormill_api::incidents::NodeMaintenance;
 use rumormill_api::{
     ArrivalRequest, CapacityView, DiskView, ExtendedIncidentList, FactList, InstanceList, InstanceView,
-    MemberView, PeerQuery, SeenView, StoreView, SyncView,
+    MemberView, OutboundPeerView, PeerQuery, SeenView, StoreView, SyncView,
 };
 use rumormill_core::ordered::{Map, Set};
 use rumormill_core::{Generation, NodeId, Status, Writer};
@@ -85,6 +85,8 @@ pub struct Details {
     pub sync: Option<SyncView>,
     pub capacity: Option<CapacityView>,
     pub disk: Option<DiskView>,
+    #[serde(default)]
+    pub outbound_peers: Vec<OutboundPeerView>,
 }
 
 /// The gossip settings of a member that the dashboard checks.

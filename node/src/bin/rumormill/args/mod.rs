@@ -296,6 +296,19 @@ pub(crate) struct RunArgs {
     /// can run behind NAT
     #[arg(long)]
     pub(crate) outbound_only: bool,
+    /// Interval at which an idle outbound-only node probes each hub, such as 30000 on a metered link [default: one hub in
+    /// each gossip round]
+    #[arg(long, value_name = "MS")]
+    pub(crate) heartbeat_ms: Option<u64>,
+    /// HTTP proxy through which an outbound-only node reaches its hubs [default: HTTPS_PROXY, for https:// seeds]
+    #[arg(long, value_name = "URL")]
+    pub(crate) proxy: Option<String>,
+    /// PEM file with the CA certificates for https:// seeds [default: those of the system]
+    #[arg(long, value_name = "FILE", value_parser = parse::path_value_parser())]
+    pub(crate) ca_file: Option<PathBuf>,
+    /// Accept outbound-only nodes at /tunnel, through a reverse proxy that terminates TLS
+    #[arg(long)]
+    pub(crate) tunnel: bool,
     /// Directory for persistent data. After a restart, the node loads its data and rejoins its cluster
     /// automatically [default: keep data in memory only]
     #[arg(long, value_name = "DIR", value_parser = parse::path_value_parser())]

@@ -4,13 +4,17 @@ use super::key::KeyArgs;
 use super::parse;
 use clap::Args as ClapArgs;
 use rumormill_node::builder::DEFAULT_CLUSTER;
+use std::path::PathBuf;
 
 /// Connection and output options shared by the client commands.
 #[derive(Debug, Clone, ClapArgs)]
 pub(crate) struct TargetNode {
-    /// URL of the node
+    /// URL of the node. An https:// URL is reached through the proxy in HTTPS_PROXY
     #[arg(long, default_value = "http://127.0.0.1:7700", env = "RUMORMILL_URL", value_parser = parse::unquoted_text)]
     pub(crate) url: String,
+    /// PEM file with the CA certificates for an https:// URL [default: those of the system]
+    #[arg(long, value_name = "FILE", env = "RUMORMILL_CA_FILE", value_parser = parse::path_value_parser())]
+    pub(crate) ca_file: Option<PathBuf>,
     #[command(flatten)]
     pub(crate) key: KeyArgs,
     /// Name of the node's cluster. The cluster key is accepted only with the matching name

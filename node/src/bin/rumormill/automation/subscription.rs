@@ -141,7 +141,7 @@ async fn watch_events<T: DeserializeOwned>(
                 }
             }
             Ok(Err(not_ready)) => not_ready,
-            Err(error @ ClientError::Untrusted { .. }) if !was_connected => {
+            Err(error @ (ClientError::Untrusted { .. } | ClientError::Route { .. })) if !was_connected => {
                 return explain_client_error(error);
             }
             Err(error) if error.status().is_some_and(|status| status.is_client_error()) => {

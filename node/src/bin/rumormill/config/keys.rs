@@ -4,7 +4,7 @@
 use crate::args::parse;
 use rumormill_core::Tuning;
 use rumormill_core::config::{ARITY_MAX, FANOUT_MAX, INDIRECT_PROBES_MAX, INTERVAL_MAX, INTERVAL_MIN};
-use rumormill_core::engine::OUTBOUND_PEERS_MAX;
+use rumormill_core::engine::{HEARTBEAT_MAX, OUTBOUND_PEERS_MAX};
 use rumormill_node::builder::{
     DEFAULT_CLUSTER, DEFAULT_LISTEN, DEFAULT_ZONE_TAG, HISTORY_RETENTION, STORE_BYTES_MAX,
 };
@@ -94,6 +94,14 @@ pub(crate) fn all_keys() -> Vec<ConfigKey> {
             AllowedValues::Number { min: 0, max: u32::MAX.into() },
             Some(OUTBOUND_PEERS_MAX.into()),
         ),
+        node(
+            "heartbeat_ms",
+            AllowedValues::Number { min: 0, max: HEARTBEAT_MAX.as_millis() },
+            Some(0.into()),
+        ),
+        node("proxy", AllowedValues::Text, None),
+        node("ca_file", AllowedValues::Path, None),
+        node("tunnel", AllowedValues::Bool, Some(false.into())),
         node("require_seed", AllowedValues::Bool, None),
         node("tags", AllowedValues::List("tags, such as zone=eu-1"), Some(json!([]))),
         node("zone_tag", AllowedValues::Text, Some(DEFAULT_ZONE_TAG.into())),

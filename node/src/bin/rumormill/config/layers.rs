@@ -7,6 +7,7 @@ use crate::args::{LogFormat, RunArgs};
 use crate::automation::exec;
 use crate::support::input;
 use config::{FileFormat, Format, Map, Source, Value, ValueKind};
+use rumormill_node::address::parse_address;
 use serde_saphyr::options;
 use std::ffi::{OsStr, OsString};
 use std::path::{Path, PathBuf};
@@ -73,7 +74,11 @@ pub(crate) fn read_file(path: &Path) -> Result<ConfigLayer, InvalidConfig> {
 }
 
 /// Reads the list of nodes in a `join_file`.
-pub(crate) fn read_join_file(path: &Path, origin: &str) -> Result<Vec<String>, InvalidConfig> {
+pub(crate) fn read_join_file(
+    path: &Path,
+    origin: &str,
+    allows_https: bool,
+) -> Result<Vec<String>, InvalidConfig> {
     let at = path.display().to_string();
     let text = input::read_text_file(path)
         .map_err(|why| InvalidConfig::new(origin, format!("'join_file': {at}: {why}")))?;
@@ -83,7 +88,7 @@ pub(crate) fn read_join_file(path: &Path, origin: &str) -> Result<Vec<String>, I
     };
     let urls = extract_node_urls(&list).map_err(|why| InvalidConfig::new(&at, why))?;
     for url in &urls {
-        rumormill_node::join_address(url).map_err(|error| InvalidConfig::new(&at, error.to_string()))?;
+        parse_address(url, allows_https).map_err(|error| InvalidConfig::new(&at, error.to_string()))?;
     }
     Ok(urls)
 }
@@ -170,6 +175,8 @@ pub(crate) fn read_flags(args: &RunArgs, paths: &mut Paths) -> ConfigLayer {
         ("advertise", "--advertise", args.advertise.clone()),
         ("dns", "--dns", args.dns.clone()),
         ("consul", "--consul", args.consul.clone()),
+        ("proxy", "--proxy", args.proxy.clone()),
+        ("ca_file", "--ca-file", path(&args.ca_file)),
         ("key_file", "--key-file", path(&args.key_file)),
         ("tls.cert", "--tls-cert", path(&args.tls_cert)),
         ("tls.key", "--tls-key", path(&args.tls_key)),
@@ -195,6 +202,7 @@ pub(crate) fn read_flags(args: &RunArgs, paths: &mut Paths) -> ConfigLayer {
         ("store_bytes_max", "--store-bytes-max", args.store_bytes_max),
         ("store_memory_max", "--store-memory-max", args.store_memory_max),
         ("history_bytes_max", "--history-bytes-max", args.history_bytes_max),
+        ("heartbeat_ms", "--heartbeat-ms", args.heartbeat_ms),
         ("drain_ms", "--drain-ms", args.drain_ms),
         ("leave_timeout_ms", "--leave-timeout-ms", args.leave_timeout_ms),
     ];
@@ -214,6 +222,9 @@ pub(crate) fn read_flags(args: &RunArgs, paths: &mut Paths) -> ConfigLayer {
         if !values.is_empty() {
             layer.put(key, flag, values.clone().into());
         }
+    }
+    if args.tunnel {
+        layer.put("tunnel", "--tunnel", true.into());
     }
     if args.outbound_only {
         layer.put("outbound_only", "--outbound-only", true.into());

@@ -21,10 +21,11 @@ use rumormill_core::config::CLUSTER_BYTES_MAX;
 use rumormill_core::config::{AckLimit, CrashDetection};
 use rumormill_core::membership::metadata::read_tag;
 use rumormill_core::{ConfigError, NodeId, Tags, Tuning};
+use rumormill_node::address::parse_address;
 use rumormill_node::builder::{DEFAULT_CLUSTER, DEFAULT_LISTEN, STORE_BYTES_MAX};
 use rumormill_node::dns::Domain;
 use rumormill_node::trust::CertificateFiles;
-use rumormill_node::{CheckNetwork, HostName, NodeBuilder, Origin, join_address};
+use rumormill_node::{CheckNetwork, HostName, NodeBuilder, Origin, Proxy, join_address};
 use services::ConfiguredInstance;
 use std::collections::BTreeMap;
 use std::ffi::{OsStr, OsString};
@@ -49,6 +50,10 @@ pub(crate) struct Settings {
     pub(crate) join: Vec<String>,
     pub(crate) require_seed: Option<bool>,
     pub(crate) outbound_only: bool,
+    pub(crate) heartbeat_ms: u64,
+    pub(crate) proxy: Option<Proxy>,
+    pub(crate) ca_file: Option<PathBuf>,
+    pub(crate) tunnel: bool,
     pub(crate) outbound_peers_max: Option<u32>,
     pub(crate) tags: Tags,
     pub(crate) services: Vec<ConfiguredInstance>,
@@ -199,7 +204,15 @@ fn build_settings(given: BTreeMap<String, Value>, paths: &Paths) -> Result<Setti
         value.into_iter().flatten().filter_map(|url| url.as_str().map(str::to_owned)).collect()
     };
     let mut join = list("join");
-    check_each("join", &join, &given, join_address)?;
+    let is_set = |key: &str| given.get(key).is_some_and(|(value, _)| value == true);
+    let outbound_only = is_set("outbound_only");
+    check_each("join", &join, &given, |url| parse_address(url, outbound_only))?;
+    check_each("proxy", text("proxy").as_slice(), &given, str::parse::<Proxy>)?;
+    let proxy: Option<Proxy> = text("proxy").and_then(|url| url.parse().ok());
+    if let Some((printed, _)) = origins.get_mut("proxy") {
+        // The printed form omits the password.
+        *printed = proxy.as_ref().map(|proxy| proxy.to_string().into());
+    }
     let pages = DashboardSettings {
         directory: path("page")?,
         allowed_origins: list("origins"),
@@ -213,7 +226,7 @@ fn build_settings(given: BTreeMap<String, Value>, paths: &Paths) -> Result<Setti
     check_each("tags", &tags, &given, read_tag)?;
     let tags: Tags = tags.iter().filter_map(|tag| read_tag(tag).ok()).collect();
     if let Some(path) = path("join_file")? {
-        join.extend(layers::read_join_file(&path, &given["join_file"].1)?);
+        join.extend(layers::read_join_file(&path, &given["join_file"].1, outbound_only)?);
     }
     check_names_and_addresses(&given)?;
     if let Some(folder) = pages.directory.as_ref().filter(|folder| !folder.join("index.html").is_file()) {
@@ -229,11 +242,15 @@ fn build_settings(given: BTreeMap<String, Value>, paths: &Paths) -> Result<Setti
         cluster: text("cluster").unwrap_or_else(|| DEFAULT_CLUSTER.to_owned()),
         key_file: path("key_file")?,
         certificate: certificate_files(&given, path)?,
-        insecure: given.get("insecure").is_some_and(|(value, _)| value == true),
+        insecure: is_set("insecure"),
         data_dir: path("data_dir")?,
         listen: text("listen").unwrap_or_else(|| DEFAULT_LISTEN.to_owned()),
         advertise,
-        outbound_only: given.get("outbound_only").is_some_and(|(value, _)| value == true),
+        outbound_only,
+        heartbeat_ms: number("heartbeat_ms").unwrap_or_default(),
+        proxy,
+        ca_file: path("ca_file")?,
+        tunnel: is_set("tunnel"),
         outbound_peers_max: number("outbound_peers_max").and_then(|peers| peers.try_into().ok()),
         require_seed: given.get("require_seed").and_then(|(value, _)| value.as_bool()),
         join,
@@ -244,7 +261,7 @@ fn build_settings(given: BTreeMap<String, Value>, paths: &Paths) -> Result<Setti
         dns_ttl_s: number("dns_ttl_s").and_then(|ttl| ttl.try_into().ok()).unwrap_or_default(),
         consul_listen: text("consul"),
         consul_datacenter: text("consul_datacenter"),
-        consul_cas: given.get("consul_cas").is_some_and(|(value, _)| value == true),
+        consul_cas: is_set("consul_cas"),
         check_networks: check_networks.iter().filter_map(|network| network.parse().ok()).collect(),
         zone_tag: text("zone_tag"),
         ack_limit: text("ack_limit").and_then(|word| word.parse().ok()).unwrap_or_default(),

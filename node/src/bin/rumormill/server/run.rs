@@ -10,6 +10,7 @@ use crate::args::RunArgs;
 use crate::config::{self, Settings, all_keys};
 use crate::os::signals::{self, Termination};
 use crate::os::systemd;
+use crate::support::connect::connector;
 use crate::support::key_file;
 use crate::support::key_file::KeyFileWatcher;
 use crate::support::logs::LogHandle;
@@ -80,6 +81,10 @@ pub(crate) async fn run(args: RunArgs, mut settings: Settings, log: Arc<LogHandl
     }
     builder = builder.crash_detection(settings.crash_detection).ack_limit(settings.ack_limit);
     builder = builder.outbound_only(settings.outbound_only);
+    builder = builder.heartbeat(Duration::from_millis(settings.heartbeat_ms));
+    builder = builder
+        .tunnel(settings.tunnel)
+        .connector(connector(settings.proxy.clone(), settings.ca_file.as_deref())?);
     if let Some(is_required) = settings.require_seed {
         builder = builder.require_seed(is_required);
     }

@@ -30,6 +30,12 @@ pub(crate) fn explain(error: StartError) -> anyhow::Error {
         StartError::OutboundOnlyAdvertises => {
             ExitError::usage(format!("{error}; remove --advertise or --outbound-only"))
         }
+        StartError::NotOutboundOnly(_) => {
+            ExitError::usage(format!("{error}; add --outbound-only, or remove the setting"))
+        }
+        StartError::TunnelWithoutKey => ExitError::usage(format!(
+            "{error}; create one with `rumormill keygen`, and copy it to all machines of the cluster"
+        )),
         StartError::NoHub => {
             ExitError::usage(format!("{error}; pass two members that it can reach with --join"))
         }

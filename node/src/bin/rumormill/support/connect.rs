@@ -8,10 +8,11 @@ use anyhow::{Context, anyhow, bail, ensure};
 use rumormill_api::exact::{EntryView, Json};
 use rumormill_api::http::KeyPage;
 use rumormill_api::{EntryExtension, ExtendedStatus};
-use rumormill_node::SyncState;
 use rumormill_node::client::{ANSWER_BYTES_MAX, Client, ClientError, query_value};
+use rumormill_node::{Connector, Proxy, SyncState};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
+use std::path::Path;
 use std::time::{Duration, Instant};
 use tokio::time::sleep;
 use tracing::warn;
@@ -38,6 +39,7 @@ pub(crate) type Method = hyper::Method;
 /// cluster key, if there is one and `--insecure` is not set.
 pub(crate) fn client(target: &TargetNode) -> anyhow::Result<Client> {
     let client = Client::new(&target.url).map_err(explain_client_error)?;
+    let client = client.with_connector(connector(None, target.ca_file.as_deref())?);
     if let Some(token) = &target.token {
         return client.with_token(token).map_err(explain_client_error);
     }
@@ -49,9 +51,21 @@ pub(crate) fn client(target: &TargetNode) -> anyhow::Result<Client> {
     })
 }
 
+pub(crate) fn connector(proxy: Option<Proxy>, ca_file: Option<&Path>) -> anyhow::Result<Connector> {
+    let mut connector = Connector::default();
+    if let Some(proxy) = proxy {
+        connector = connector.with_proxy(proxy);
+    }
+    if let Some(path) = ca_file {
+        connector = connector.with_ca_file(path).map_err(ExitError::usage)?;
+    }
+    Ok(connector)
+}
+
 /// Converts a client error into a CLI error with a suggested next step and the matching exit code.
 pub(crate) fn explain_client_error(error: ClientError) -> anyhow::Error {
     match error {
+        ClientError::Unreachable { ref url, .. } if url.starts_with("https://") => error.into(),
         ClientError::Unreachable { .. } => {
             anyhow!("{error}; start a node there with `rumormill run`, or select another node with --url")
         }

@@ -5,13 +5,16 @@ use crate::args::TargetNode;
 use crate::support::connect::{client, explain_client_error, print_json};
 use crate::support::output::print;
 use rumormill_api::{
-    CapacityLevel, CapacityView, DiskView, DnsView, ExtendedStatus, Protection, StatusView, StoreView,
-    SyncView,
+    CapacityLevel, CapacityView, DiskView, DnsView, ExtendedStatus, OutboundPeerView, Protection,
+    StatusExtension, StatusView, StoreView, SyncView,
 };
 use rumormill_node::SyncState;
 use rumormill_node::trust::RENEW_BEFORE;
 use serde::Serialize;
 use std::time::Duration;
+
+/// Difference between clocks from which a warning is shown. A slow handshake can cause a smaller one.
+const CLOCK_DIFFERENCE_MS_MAX: u64 = 5_000;
 
 pub(super) async fn print_status(target: &TargetNode) -> anyhow::Result<()> {
     #[derive(Serialize)]
@@ -66,8 +69,39 @@ pub(super) async fn print_status(target: &TargetNode) -> anyhow::Result<()> {
     ];
     let rows = rows.into_iter().chain(dns.map(|dns| ("dns", describe_dns(dns))));
     let incidents = incidents::incident_lines(&client, &status).await;
-    let rows = incidents.into_iter().map(|line| ("incident", line)).chain(rows);
+    let rows = incidents
+        .into_iter()
+        .map(|line| ("incident", line))
+        .chain(connection_warnings(&extension))
+        .chain(rows);
+    let rows = rows.chain(extension.outbound_peers.iter().map(|site| ("site", describe_site(site))));
     print(&rows.map(|(name, value)| format!("{name:9} {value}\n")).collect::<String>())
+}
+
+/// Returns the rows for unreachable seeds and hubs, and for a wrong clock.
+fn connection_warnings(status: &StatusExtension) -> Vec<(&'static str, String)> {
+    let mut rows = Vec::new();
+    for failed in &status.dial_errors {
+        rows.push((
+            "connect",
+            format!("FAILED {} s ago, {}: {}", failed.age_ms / 1_000, failed.address, failed.error),
+        ));
+    }
+    if let Some(ahead_ms) = status.clock_ahead_ms
+        && ahead_ms.unsigned_abs() >= CLOCK_DIFFERENCE_MS_MAX
+    {
+        let direction = if ahead_ms > 0 { "AHEAD OF" } else { "BEHIND" };
+        let difference = format_seconds(ahead_ms.unsigned_abs());
+        rows.push((
+            "clock",
+            format!("{difference} {direction} its peers; synchronise the clocks of all machines"),
+        ));
+    }
+    rows
+}
+
+fn describe_site(site: &OutboundPeerView) -> String {
+    format!("{}, rumormill {}, uptime {}", site.node, site.version, format_seconds(site.uptime_ms))
 }
 
 fn describe_dns(DnsView { listen, left_out }: DnsView) -> String {

@@ -1,0 +1,70 @@
+//! The latest error for each address that a node has failed to connect to, which explains why the node is alone.
+
+use crate::net::address::split_pinned_ip;
+use rumormill_api::DialErrorView;
+use rumormill_core::{Address, Duration, Engine, Instant, State};
+use std::collections::VecDeque;
+
+/// Maximum number of addresses. A node rarely has more than a few seeds.
+const ADDRESSES_MAX: usize = 16;
+
+/// Age from which an error is omitted. A seed that is still needed is dialled several times in that period.
+const AGE_MAX: Duration = Duration::from_secs(120);
+
+/// The errors, most recent first.
+#[derive(Debug, Default)]
+pub(crate) struct DialErrors(VecDeque<FailedDial>);
+
+#[derive(Debug)]
+struct FailedDial {
+    address: Address,
+    reason: String,
+    failed_at: Instant,
+}
+
+impl DialErrors {
+    /// Records the failure of an outgoing link. An ordinary node that has peers records only those of its seeds.
+    pub(super) fn record<S: State>(
+        &mut self,
+        engine: &Engine<S>,
+        address: &Address,
+        reason: &str,
+        now: Instant,
+    ) {
+        if !engine.is_seed(address) && !engine.is_outbound_only() && !engine.linked_peers().is_empty() {
+            return;
+        }
+        self.remove(address);
+        if self.0.len() == ADDRESSES_MAX {
+            let oldest_member = self.0.iter().rposition(|failed| !engine.is_seed(&failed.address));
+            self.0.remove(oldest_member.unwrap_or(ADDRESSES_MAX - 1));
+        }
+        let reason = reason.replace(char::is_control, " ");
+        self.0.push_front(FailedDial { address: address.clone(), reason, failed_at: now });
+    }
+
+    pub(super) fn remove(&mut self, address: &Address) {
+        self.0.retain(|failed| failed.address != *address);
+    }
+
+    /// Returns the recent errors, except those of the members that have connected to this node since.
+    pub(super) fn views<S: State>(&self, engine: &Engine<S>, now: Instant) -> Vec<DialErrorView> {
+        let mut views = Vec::new();
+        for failed in &self.0 {
+            let (url, _) = split_pinned_ip(failed.address.as_str());
+            let peers = engine.linked_peers();
+            let mut addresses =
+                peers.iter().filter_map(|peer| engine.members().member(peer)?.address.as_ref());
+            let age = now.since(failed.failed_at);
+            if age < AGE_MAX && !addresses.any(|address| address.as_str() == url) {
+                let mut view = DialErrorView::default();
+                view.address = failed.address.to_string();
+                view.error.clone_from(&failed.reason);
+                view.age_ms = age.as_millis();
+                views.push(view);
+            }
+        }
+        views.sort_by(|a, b| a.address.cmp(&b.address));
+        views
+    }
+}
