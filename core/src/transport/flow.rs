@@ -63,7 +63,7 @@ struct ReceiptRequest {
     unconfirmed_bytes: u64,
 }
 
-/// Data that has arrived without a pause, and since this node last sent a frame.
+/// Data that has arrived without a pause since the last keep-alive.
 #[derive(Debug, Clone, Copy)]
 struct Burst {
     started_at: Instant,
@@ -115,7 +115,6 @@ impl Flow {
 
     /// Records an outgoing frame. Returns `true` if it should request a receipt.
     pub(crate) fn on_send(&mut self, kind: MessageKind, bytes: u64) -> bool {
-        self.burst = None;
         if !kind.is_payload() {
             // The repeated request replaces one that was lost.
             return kind == MessageKind::Summary && !self.requests.is_empty();

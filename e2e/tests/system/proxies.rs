@@ -8,9 +8,11 @@ use std::fs;
 const PROXY: &str = "http://site:secret@203.0.113.3:3128";
 
 /// Servers with typical faults: no upgrades, TLS in front of an ordinary port, and no reachable node.
-const FAULTY_SERVERS: &str = "ssl_certificate cert.pem; ssl_certificate_key key.pem;
+const FAULTY_SERVERS: &str =
+    "ssl_certificate cert.pem; ssl_certificate_key key.pem; proxy_ssl_protocols TLSv1.3;
     server { listen 8001 ssl; location / { proxy_pass http://hubs; } }
-    server { listen 8002 ssl; location / { proxy_pass https://hubs; } }
+    server { listen 8002 ssl; ssl_protocols TLSv1.3; location / { proxy_pass https://hubs; } }
+    server { listen 8004 ssl; ssl_protocols TLSv1.3; location / { proxy_pass http://hubs; } }
     server { listen 8003 ssl; location / { proxy_pass http://10.0.0.11:9; } }";
 
 struct Servers {
@@ -77,7 +79,7 @@ fn start_nginx() -> Node {
         "nginx",
         "gateway",
         "",
-        "unshare --map-user=1 --map-group=1 nginx -e stderr -p . -c ../nginx.conf",
+        "unshare --map-user=1 --map-group=1 nginx -e stderr -p \"$PWD\" -c \"$PWD/../nginx.conf\"",
     );
     wait_for_port("gateway", 8003);
     nginx
@@ -137,7 +139,7 @@ pub(crate) fn site_and_commands_work_through_both_proxies() {
             token.trim()
         );
         let run_remotely = |arguments: &str| run(&format!("ip netns exec site env {remote} {arguments}"));
-        run_remotely("set shop/rules one --acks 1");
+        run_remotely("set shop/rules one");
         write("template", r#"{{ key("shop/rules") }}"#);
         run_remotely("render template rendered --once");
         assert_eq!(run("cat rendered"), "one");
@@ -150,7 +152,7 @@ pub(crate) fn site_and_commands_work_through_both_proxies() {
         for hub in &hubs {
             hub.wait_for_output("service list", "192.168.1.2", 1);
         }
-        run_remotely("rollout start shop/rules two --service shop --soak 1s --yes");
+        run_remotely("rollout start shop/rules two --service shop --unchecked --soak 1s --yes");
         assert_eq!(run("cat consumer/staged"), "two");
         watch.wait_for_log("two");
     });
@@ -215,6 +217,7 @@ pub(crate) fn each_fault_has_its_own_message() {
             ("https://gossip.example:8003", "cannot reach a node (HTTP 502"),
             ("https://gossip.example --key-file ../old-key", "no key matched"),
             ("http://203.0.113.2:443", "a proxy terminates TLS"),
+            ("http://203.0.113.2:8004", "a proxy terminates TLS"),
             (&format!("http://gossip.example:8002 --proxy {PROXY}"), "a proxy terminates TLS"),
         ];
         for (seed, message) in faults {

@@ -26,9 +26,11 @@ fn metric_names(text: &str) -> BTreeSet<&str> {
 #[tokio::test]
 #[cfg(target_os = "linux")]
 async fn dashboard_and_alerts_use_existing_metrics() {
-    // The disk metrics exist only on a node with a data directory.
-    let data = std::path::Path::new(env!("CARGO_TARGET_TMPDIR")).join("monitored");
-    let node = node("monitored").data_dir(data).start().await.expect("start");
+    // The disk metrics exist only on a node with a data directory, and the clock offset only on one with a peer.
+    let data = rumormill_testkit::testing::data_directory("monitored");
+    let peer = node("peer").start().await.expect("start");
+    let node = node("monitored").data_dir(data).join(peer.url()).start().await.expect("start");
+    ahead_s(&node).await;
     let page = request(&node, "GET", "/metrics", &[], "").await.body;
     let exported: BTreeSet<&str> = page
         .lines()

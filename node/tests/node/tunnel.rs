@@ -53,7 +53,7 @@ async fn tunnel_accepts_no_plain_http() {
 async fn client_of_the_tunnel_is_not_local() {
     let server =
         Server::start_from(node("a").tunnel(true).check_network("client".parse().expect("valid"))).await;
-    let body = json!({ "name": "shop", "check": { "tcp": server.node.local_addr().to_string() } });
+    let body = json!({ "name": "shop", "checks": [{ "tcp": server.node.local_addr().to_string() }] });
     let body: InstanceBody = serde_json::from_value(body).expect("a valid registration");
     let client = |url: &str| Client::new(url).expect("a URL").with_keys(&server.keys, CLUSTER);
     let error =

@@ -11,6 +11,7 @@ use hyper::{StatusCode, Uri, header};
 use rumormill_api::Problem;
 use rumormill_core::engine::LinkFailure;
 use rumormill_core::{Address, Codec};
+use rustls::AlertDescription;
 use std::io;
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -24,6 +25,9 @@ use tokio_tungstenite::{WebSocketStream, client_async_with_config};
 
 /// Time limit for connecting and for the handshake. It does not include name resolution.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+
+const TERMINATED_BY_PROXY: &str = "a proxy terminates TLS in front of the peer, which invalidates the proof of the cluster key; make the proxy \
+     forward TCP, or start the peer with --tunnel and join it with https:// and --outbound-only";
 
 /// An established WebSocket with a negotiated gossip subprotocol.
 pub(crate) struct OutboundConnection {
@@ -105,8 +109,10 @@ async fn connect(
         error => DialError { is_rejected_by_peer: error.is_persistent(), ..error.to_string().into() },
     })?;
     check_reachable_from_peer(own_address.as_ref(), address, remote.ip())?;
-    let (stream, introduction) =
-        trust::begin(stream, proofs.as_ref()).await.map_err(|error| describe_error(&error))?;
+    let (stream, introduction) = trust::begin(stream, proofs.as_ref()).await.map_err(|error| DialError {
+        is_rejected_by_peer: trust::as_tls_error(&error).is_some(),
+        ..describe_error(&error).into()
+    })?;
     let mut request = handshake_request(uri)?;
     let offer = introduction.client_proof_header();
     let has_key = offer.is_some();
@@ -160,8 +166,7 @@ fn negotiated_codec(response: &Response) -> Result<Codec, String> {
 
 fn describe_rejection(error: Error, has_key: bool) -> String {
     match error {
-Error::Http(response) if has_key && has_passed_http_proxy(&response) => "a proxy terminates TLS in front of the peer, which invalidates the proof of the cluster key; make the proxy \
-             forward TCP, or start the peer with --tunnel and join it with https:// and --outbound-only".to_owned(),
+Error::Http(response) if has_key && has_passed_http_proxy(&response) => TERMINATED_BY_PROXY.to_owned(),
         // A response with a key proof means that the peer accepted this node's key, so the certificate is at
         // fault.
         Error::Http(response)
@@ -215,6 +220,15 @@ fn describe_error(error: &io::Error) -> String {
         return "the peer does not use TLS, so it has no cluster key or is behind an HTTP proxy; start it with this \
              cluster's key file (--key-file), or use the proxy's https:// URL"
             .to_owned();
+    }
+    // Every node supports TLS 1.3, and none requires a server name.
+    if matches!(
+        trust::as_tls_error(error),
+        Some(rustls::Error::AlertReceived(
+            AlertDescription::ProtocolVersion | AlertDescription::UnrecognisedName
+        ))
+    ) {
+        return TERMINATED_BY_PROXY.to_owned();
     }
     if trust::is_untrusted_certificate(error) {
         return "the peer's certificate is not signed by this node's CA (--tls-ca); issue the peer a \
