@@ -86,6 +86,11 @@ pub struct ReportedHealth {
 }
 
 impl InstanceView {
+    /// Returns a check that the node has rejected without marking this instance as down.
+    pub fn ignored_check(&self) -> Option<&CheckResult> {
+        self.checks.iter().find(|result| result.kind == CheckResult::REJECTED && result.health == Health::Up)
+    }
+
     /// Describes an instance of `member`.
     pub fn new(member: &Member, instance: &Instance) -> Self {
         let Service { name, health, reason, address, port, tags, ttl_ms } = instance.service.clone();
@@ -280,6 +285,15 @@ pub struct CheckBody {
     pub timeout_ms: Option<u64>,
     /// Number of consecutive failures after which the check is down. Defaults to 1.
     pub failures: Option<u32>,
+    /// A gRPC server whose standard health method must report `SERVING`, as `HOST:PORT` or `HOST:PORT/SERVICE`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub grpc: Option<String>,
+    /// Whether a gRPC check uses TLS. Defaults to false.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub tls: Option<bool>,
+    /// Whether an HTTP check follows up to five redirects on the same scheme, host and port. Defaults to false.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub follow_redirects: Option<bool>,
 }
 
 /// Request body of `POST heartbeat`, which sets the result of a TTL check and restarts its TTL.

@@ -3,11 +3,11 @@
 use data_encoding::BASE64;
 use http::header::{self, HeaderName, HeaderValue};
 use http::{Method, Request, Uri};
-use percent_encoding::percent_decode_str;
+use percent_encoding::{AsciiSet, percent_decode_str, utf8_percent_encode};
 use rustls_pki_types::{CertificateDer, ServerName};
 use serde::{Deserialize, Serialize};
 use std::fmt;
-use std::net::IpAddr;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 /// Maximum total size of the URL and the headers of a registered check, in bytes. Common servers accept no more.
 const REQUEST_BYTES_MAX: usize = 8 * 1024;
@@ -36,7 +36,7 @@ pub enum CheckRequester {
     Forwarded,
 }
 
-/// The subject of an HTTP or TCP check. It is displayed without credentials or a query.
+/// The subject of an network check. It is displayed without credentials or a query.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Target {
     /// A host name, or an IP address without brackets.
@@ -46,7 +46,7 @@ pub struct Target {
     pub http: Option<HttpTarget>,
 }
 
-/// The request of an HTTP or HTTPS check.
+/// The request of an HTTP, HTTPS or gRPC check.
 #[non_exhaustive]
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HttpTarget {
@@ -60,6 +60,11 @@ pub struct HttpTarget {
     #[serde(rename = "is_head")]
     pub uses_head_method: bool,
     headers: Vec<Header>,
+    #[serde(default)]
+    pub follows_redirects: bool,
+    /// The service whose health a gRPC check requests, which is empty for the whole server. `None` for an HTTP check.
+    #[serde(default)]
+    pub grpc_service: Option<String>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -107,10 +112,28 @@ impl Target {
         let Some(http) = &self.http else { return Ok(()) };
         let header_bytes: usize =
             http.headers.iter().map(|header| header.name.len() + header.value.len()).sum();
-        if http.url.len() + header_bytes > REQUEST_BYTES_MAX {
+        let service_bytes = http.grpc_service.as_ref().map_or(0, String::len);
+        if http.url.len() + header_bytes + service_bytes > REQUEST_BYTES_MAX {
             return Err(format!("the URL and the headers may total at most {REQUEST_BYTES_MAX} bytes"));
         }
         Ok(())
+    }
+
+    /// Replaces an unspecified address with loopback, as a connection to it would.
+    pub fn resolve_unspecified_address(&mut self) {
+        match self.host.parse::<IpAddr>().map(|address| address.to_canonical()) {
+            Ok(IpAddr::V4(Ipv4Addr::UNSPECIFIED)) => self.host = Ipv4Addr::LOCALHOST.to_string(),
+            Ok(IpAddr::V6(Ipv6Addr::UNSPECIFIED)) => self.host = Ipv6Addr::LOCALHOST.to_string(),
+            _ => {}
+        }
+    }
+
+    pub(crate) fn protocol(&self) -> &'static str {
+        match &self.http {
+            None => "tcp",
+            Some(http) if http.grpc_service.is_some() => "grpc",
+            Some(_) => "http",
+        }
     }
 
     /// Returns `HOST:PORT`.
@@ -135,7 +158,17 @@ const INVALID_URL: &str = "it must be a URL like http://127.0.0.1:8080/health";
 impl HttpTarget {
     /// Creates a GET request. Credentials in the URL are sent with basic authentication.
     pub fn new(url: &str) -> Self {
-        Self { url: url.to_owned(), ..Self::default() }
+        Self { url: escape_url(url), ..Self::default() }
+    }
+
+    /// Creates a call of gRPC's standard health method, from `HOST:PORT` or `HOST:PORT/SERVICE`.
+    pub fn grpc(target: &str, uses_tls: bool) -> Result<Self, String> {
+        let (address, service) = target.split_once('/').unwrap_or((target, ""));
+        // Other characters in the address could select another method.
+        Target::tcp(address)?.check_limits()?;
+        let scheme = if uses_tls { "https" } else { "http" };
+        let url = format!("{scheme}://{address}/grpc.health.v1.Health/Check");
+        Ok(Self { grpc_service: Some(service.to_owned()), ..Self::new(&url) })
     }
 
     /// Returns `true` if the URL's scheme is `https`.
@@ -171,6 +204,7 @@ impl HttpTarget {
             .uri(url.path_and_query().map_or_else(|| "/".to_owned(), ToString::to_string))
             .header(header::HOST, self.host_header(&url))
             .header(header::USER_AGENT, "rumormill-check")
+            .header(header::ACCEPT, "*/*")
             .header(header::CONNECTION, "close");
         if let Some(authorization) = basic_authorization(&url) {
             builder = builder.header(header::AUTHORIZATION, authorization);
@@ -197,12 +231,18 @@ impl HttpTarget {
         }
     }
 
-    fn uri(&self) -> Result<Uri, String> {
+    pub fn uri(&self) -> Result<Uri, String> {
         match self.url.parse::<Uri>() {
             Ok(url) if matches!(url.scheme_str(), Some("http" | "https")) => Ok(url),
             _ => Err(INVALID_URL.to_owned()),
         }
     }
+}
+
+/// Percent-encodes spaces and characters outside ASCII.
+pub fn escape_url(url: &str) -> String {
+    const SPACE: &AsciiSet = &AsciiSet::EMPTY.add(b' ');
+    utf8_percent_encode(url, SPACE).to_string()
 }
 
 /// Returns the URL's authority without credentials.

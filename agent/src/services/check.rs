@@ -79,6 +79,19 @@ impl CheckDefinition {
         }
     }
 
+    /// Returns the stand-in for a check that the node cannot run. It is a fixed check with an ID, which version 0.3.0 can load.
+    pub fn rejected(id: String, reason: String, health: Health) -> Self {
+        Self {
+            notes: reason,
+            initial_health: Some(health),
+            ..Self::new(id, CheckKind::Fixed, RegistrationApi::Consul)
+        }
+    }
+
+    pub(super) fn is_rejected(&self) -> bool {
+        self.kind == CheckKind::Fixed && !self.id.is_empty()
+    }
+
     pub(super) fn ttl_ms(&self) -> Option<u64> {
         match self.kind {
             CheckKind::Ttl { ttl_ms } => Some(ttl_ms),
@@ -123,8 +136,8 @@ impl CheckDefinition {
 
     fn result(&self, health: Health, output: &str) -> CheckResult {
         let kind = match &self.kind {
-            CheckKind::Network(network) if network.target.http.is_some() => "http",
-            CheckKind::Network(_) => "tcp",
+            CheckKind::Network(network) => network.target.protocol(),
+            CheckKind::Fixed if self.is_rejected() => CheckResult::REJECTED,
             CheckKind::Ttl { .. } if !self.id.is_empty() => "ttl",
             CheckKind::Ttl { .. } | CheckKind::Fixed => CheckResult::REPORTED,
         };

@@ -3,7 +3,7 @@
 //! The registry is a state machine without I/O, and time is an argument. An operation that fails changes nothing.
 //! The engine receives only the combined instances.
 
-use super::check::{Check, CheckDefinition, OutputVersion, RegistrationApi};
+use super::check::{CHECK_PREFIX, Check, CheckDefinition, OutputVersion, RegistrationApi};
 use super::entry::InstanceEntry;
 use super::limits;
 use super::table::{InstanceTable, NodeChecks};
@@ -76,15 +76,24 @@ impl ServiceRegistry {
         if keeps_omitted_checks && let Some(mut previous) = previous.cloned() {
             previous.move_ttl_to_separate_check(now);
             entry.checks = previous.checks;
+            // This registration corrects an earlier one, whose checks may have had other default IDs.
+            entry.checks.retain(|Check { definition, .. }| {
+                !definition.is_rejected() || !definition.id.starts_with(CHECK_PREFIX)
+            });
         }
         for (position, definition) in checks.iter().enumerate() {
             if checks[..position].iter().any(|other| other.id == definition.id) {
                 return Err(InvalidMetadata::DuplicateCheck);
             }
             let check = self.upsert_check(&mut entry.checks, definition.clone(), now)?;
-            // Applications use a registration with a status as a heartbeat.
+            // Applications use a registration with a status as a heartbeat. Others repeat their initial status, which must not
+            // replace the result of a later heartbeat.
+            let is_repeated = self.find_check(&definition.id).is_some_and(|old| {
+                old.definition.initial_health == definition.initial_health && old.ttl_expires_at.is_some()
+            });
             if let Some(health) = definition.initial_health
                 && definition.ttl_ms().is_some()
+                && !is_repeated
             {
                 check.set_result(health, "", now);
             }
@@ -220,7 +229,8 @@ impl ServiceRegistry {
     ) -> Result<&'a mut Check, InvalidMetadata> {
         definition.validate()?;
         let position = check_index(checks, &definition.id).unwrap_or(checks.len());
-        let check = match checks.get(position).or_else(|| self.find_check(&definition.id)) {
+        let existing = checks.get(position).or_else(|| self.find_check(&definition.id));
+        let check = match existing.filter(|old| !old.definition.is_rejected()) {
             Some(old)
                 if definition.api == RegistrationApi::Consul || old.definition.kind == definition.kind =>
             {
@@ -231,6 +241,7 @@ impl ServiceRegistry {
                 let output = match definition.api {
                     RegistrationApi::Native if definition.as_network_check().is_some() => NOT_CHECKED,
                     RegistrationApi::Native => "no heartbeat yet",
+                    RegistrationApi::Consul if definition.is_rejected() => &definition.notes.clone(),
                     RegistrationApi::Consul => "",
                 };
                 Check::new(definition, health, output, now)
@@ -342,6 +353,9 @@ impl ServiceRegistry {
         now: Instant,
     ) -> Result<bool, InvalidMetadata> {
         let Some(mut entry) = self.table.entry(id).cloned() else { return Ok(false) };
+        if self.would_replace_working_check(&definition) {
+            return Ok(true);
+        }
         if entry.is_own_ttl_check_id(&definition.id) {
             entry.move_ttl_to_separate_check(now);
         }
@@ -356,11 +370,25 @@ impl ServiceRegistry {
         mut definition: CheckDefinition,
         now: Instant,
     ) -> Result<(), InvalidMetadata> {
+        if self.would_replace_working_check(&definition) {
+            return Ok(());
+        }
         // As in Consul, a node check deregisters nothing.
         definition.deregister_after_ms = None;
         let mut node = self.table.node_checks().clone();
         self.upsert_check(&mut node.checks, definition, now)?;
         self.store_node_checks_if_within_limits(node)
+    }
+
+    /// Returns `true` for a rejected update of a check that the node can run.
+    fn would_replace_working_check(&self, definition: &CheckDefinition) -> bool {
+        if !definition.is_rejected() {
+            return false;
+        }
+        match self.find_check(&definition.id) {
+            Some(existing) => !existing.definition.is_rejected(),
+            None => self.instance_id_of_check(&definition.id).is_some(),
+        }
     }
 
     pub(crate) fn deregister_check(&mut self, check_id: &str, now: Instant) {

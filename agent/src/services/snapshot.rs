@@ -142,7 +142,7 @@ impl SavedCheck {
             return Ok(Check::new(self.definition, Health::Down, NOT_CHECKED, now));
         }
         let mut check = Check::new(self.definition, self.health, &self.output, now);
-        if check.definition.api == RegistrationApi::Consul {
+        if check.definition.api == RegistrationApi::Consul && !check.definition.is_rejected() {
             check.ttl_expires_at =
                 Some(now + Duration::from_micros(self.ttl_remaining_us.saturating_sub(downtime_us)));
         }

@@ -42,6 +42,9 @@ impl CheckResult {
     /// The kind of the result whose output is the reason for maintenance.
     pub const MAINTENANCE: &str = "maintenance";
 
+    /// The kind of the result that stands in for a check that the node cannot run.
+    pub const REJECTED: &str = "rejected";
+
     /// Creates a result without an ID, a name or notes.
     pub fn new(kind: &str, health: Health, output: &str) -> Self {
         Self {

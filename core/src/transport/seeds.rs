@@ -2,6 +2,7 @@
 //! backoff. The engine decides whether a seed needs to be dialled.
 
 use crate::config::Tuning;
+use crate::hash;
 use crate::id::{Address, NodeId};
 use crate::rng::Rng;
 use crate::time::{Duration, Instant};
@@ -82,12 +83,15 @@ impl Seeds {
         }
     }
 
-    /// Records that the address led to a connected node again. The backoff grows to 17 minutes, because a load balancer may
+    /// Records that the address led to a connected node again. The backoff grows to half an hour, because a load balancer may
     /// always choose that node.
     pub(crate) fn on_duplicate_link(&mut self, address: &Address, now: Instant) {
         if let Some(seed) = self.find_mut(address) {
-            seed.duplicate_links = (seed.duplicate_links + 1).min(12);
-            seed.next_duplicate_dial_at = now + Duration::from_millis(250 << seed.duplicate_links);
+            seed.duplicate_links = (seed.duplicate_links + 1).min(27);
+            // With equal pauses, two sites would alternate at a round-robin balancer, and each would keep getting its first hub.
+            let pause_ms_max = 4_000 << (seed.duplicate_links / 3);
+            let pause_ms = hash::part(address.as_str(), &[now.as_micros()]) % pause_ms_max;
+            seed.next_duplicate_dial_at = now + Duration::from_millis(pause_ms);
         }
     }
 

@@ -2,12 +2,15 @@
 
 use crate::changes::{KEY, SERVICE, sees_every_change};
 use crate::node::{Node, TOKEN};
-use crate::outside::{command, run};
+use crate::outside::{command, directory, run};
+use crate::until;
+use base64::prelude::{BASE64_STANDARD, Engine};
 use rumormill_testkit::Guard;
-use serde_json::json;
-use std::env;
+use rumormill_testkit::testing::free_ports;
+use serde_json::{Value, json};
 use std::path::Path;
 use std::process::Command;
+use std::{env, fs};
 
 struct Library {
     name: &'static str,
@@ -84,4 +87,66 @@ pub(crate) fn node_js_manages_keys_and_services() {
 
 pub(crate) fn node_js_sees_every_change() {
     NODE_JS.sees_every_change();
+}
+
+pub(crate) fn grpc_server_is_up_only_while_it_is_serving() {
+    let directory = directory("grpc-server");
+    let key = rcgen::KeyPair::generate().expect("a key");
+    let certificate = rcgen::CertificateParams::new(["localhost".to_owned()])
+        .expect("a name")
+        .self_signed(&key)
+        .expect("a certificate");
+    for (file, label, der) in
+        [("key.pem", "PRIVATE KEY", key.serialized_der()), ("cert.pem", "CERTIFICATE", certificate.der())]
+    {
+        let text =
+            format!("-----BEGIN {label}-----\n{}\n-----END {label}-----\n", BASE64_STANDARD.encode(der));
+        fs::write(directory.join(file), text).expect("a file");
+    }
+    let [plain, secure] = [(); 2].map(|()| free_ports(1));
+    let mut python = command("python3");
+    python.arg(concat!(env!("CARGO_MANIFEST_DIR"), "/clients/grpc_server.py")).args([&plain, &secure]);
+    python
+        .env("PYTHONPATH", env::var_os("E2E_GRPCIO").expect("run this test with `cargo xtask test clients`"));
+    let mut server = Guard::start_in(&mut python, &directory);
+    let declared =
+        json!({ "grpc": secure, "tls": true, "ca": directory.join("cert.pem"), "interval_ms": 500 });
+    let node = Node::start(
+        "grpc",
+        json!({ "check_networks": ["client"], "services": [{ "name": "declared", "check": declared }] }),
+    );
+    let wait_for_result = |name: &str, status: &str, output: &str| {
+        until(&format!("{name} to be {status} with {output:?}"), || {
+            let checks: Value = serde_json::from_str(&node.consul.get("/v1/agent/checks")?).ok()?;
+            let check = &checks[format!("service:{name}")];
+            (check["Status"] == status && check["Output"].as_str()?.contains(output)).then_some(())
+        });
+    };
+    wait_for_result("declared", "passing", "gRPC SERVING");
+    for (name, mut check, status, output) in [
+        ("server", json!({ "GRPC": plain }), "passing", "gRPC SERVING"),
+        ("long", json!({ "GRPC": format!("{plain}/{}", "long".repeat(50)) }), "passing", "gRPC SERVING"),
+        (
+            "tls",
+            json!({ "GRPC": secure, "GRPCUseTLS": true, "TLSSkipVerify": true }),
+            "passing",
+            "gRPC SERVING",
+        ),
+        ("untrusted", json!({ "GRPC": secure, "GRPCUseTLS": true }), "critical", "certificate"),
+        ("stopped", json!({ "GRPC": format!("{plain}/stopped") }), "critical", "NOT_SERVING"),
+        ("starting", json!({ "GRPC": format!("{plain}/starting") }), "critical", "UNKNOWN"),
+        ("absent", json!({ "GRPC": format!("{plain}/absent") }), "critical", "does not know the service"),
+        (
+            "hanging",
+            json!({ "GRPC": format!("{plain}/hanging"), "Timeout": "1s" }),
+            "critical",
+            "no result within",
+        ),
+    ] {
+        check["Interval"] = "1s".into();
+        node.consul.register(&json!({ "Name": name, "Check": check }));
+        wait_for_result(name, status, output);
+    }
+    server.running.kill();
+    wait_for_result("server", "critical", "cannot connect");
 }

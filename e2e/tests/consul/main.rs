@@ -62,6 +62,7 @@ fn main() -> ExitCode {
         libraries::python_consul2_sees_every_change,
         libraries::node_js_manages_keys_and_services,
         libraries::node_js_sees_every_change,
+        libraries::grpc_server_is_up_only_while_it_is_serving,
         timing::recipe_keeps_serving_when_one_of_two_machines_fails,
         timing::change_reaches_a_client_on_another_node_within_30_ms,
         timing::thousand_blocked_queries_cost_little_memory_and_cpu_time,

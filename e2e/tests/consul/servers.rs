@@ -26,15 +26,18 @@ impl Server {
         })
     }
 
-    /// Starts an HTTP server that responds with the status in the request's path, such as `/503`.
+    /// Starts an HTTP server that responds with the status in the request's path, such as `/503`. The path `/302/503`
+    /// redirects there.
     pub(crate) fn status_echo() -> Self {
         Self::start("127.0.0.1:0", |mut stream| {
             let head = read_head(&mut stream)?;
             let head = String::from_utf8_lossy(&head);
             let path = head.split(' ').nth(1).unwrap_or_default();
-            let status = path.trim_start_matches('/');
-            let response =
-                format!("HTTP/1.1 {status} Status\r\nConnection: close\r\nContent-Length: 0\r\n\r\n");
+            let path = path.trim_start_matches('/');
+            let (status, next) = path.split_once('/').unwrap_or((path, ""));
+            let response = format!(
+                "HTTP/1.1 {status} Status\r\nLocation: /{next}\r\nConnection: close\r\nContent-Length: 0\r\n\r\n"
+            );
             stream.write_all(response.as_bytes())
         })
     }

@@ -1,8 +1,8 @@
-//! Sends the request of an HTTP check on an open connection. Redirects are never followed.
+//! Sends the request of an HTTP check on an open connection.
 
 use http_body_util::BodyExt;
 use hyper::client::conn::http1;
-use hyper::{Request, StatusCode};
+use hyper::{Request, StatusCode, header};
 use hyper_util::rt::TokioIo;
 use rumormill_core::membership::metadata::TEXT_BYTES_MAX;
 use std::io;
@@ -24,6 +24,7 @@ const BODY_BYTES_MAX: usize = 256 * 1024;
 pub(super) struct Response {
     pub(super) status: StatusCode,
     pub(super) body_start: Vec<u8>,
+    pub(super) location: Option<String>,
 }
 
 pub(super) async fn send(
@@ -53,7 +54,11 @@ pub(super) async fn send(
             }
         };
         let _ = timeout(BODY_WAIT, drain).await;
-        Ok(Response { status: response.status(), body_start })
+        let location = response
+            .headers()
+            .get(header::LOCATION)
+            .map(|value| String::from_utf8_lossy(value.as_bytes()).into_owned());
+        Ok(Response { status: response.status(), body_start, location })
     };
     // The connection closes when the response is dropped. Connection errors surface through the response.
     tokio::join!(exchange, connection).0

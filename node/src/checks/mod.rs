@@ -1,4 +1,4 @@
-//! Runs HTTP and TCP health checks, for instances that are declared in a configuration or registered through an API.
+//! Runs HTTP, gRPC and TCP health checks, for instances that are declared in a configuration or registered through an API.
 //!
 //! A [`Monitor`] repeats a check and reports the changes of its result. Nothing here can start a program: the binary
 //! supplies command checks itself.
@@ -8,10 +8,14 @@ pub(crate) mod request;
 pub(crate) mod monitor;
 pub(crate) mod probe;
 mod lookup;
+#[cfg(feature = "grpc")]
+mod grpc;
 mod http;
+mod redirect;
 mod tls;
 
 pub use crate::trust::https::{parse_ca, reload_system_roots};
 pub use monitor::Monitor;
 pub use probe::run_declared;
+pub use request::parse_http_options;
 pub use rumormill_agent::checks::{HttpTarget, Outcome, Report, Schedule, Target};

@@ -1,9 +1,10 @@
-//! Runs an HTTP or TCP check once. No connection outlives the run, even if it times out.
+//! Runs a network check once. No connection outlives the run, even if it times out.
 
 use super::http::{self, Response};
 use super::policy::{CheckPolicy, Forbidden};
-use super::{lookup, tls};
+use super::{lookup, redirect, tls};
 use crate::net::resolver;
+use crate::trust::Stream;
 use rumormill_agent::checks::{CheckRequester, Outcome, Target};
 use rumormill_core::Health;
 use std::error::Error;
@@ -11,6 +12,8 @@ use std::net::SocketAddr;
 use std::time::Duration;
 use tokio::net::TcpStream;
 use tokio::time::timeout;
+
+const REDIRECTS_MAX: u32 = 5;
 
 /// The source of a check, which determines its restrictions.
 #[derive(Clone, Copy)]
@@ -75,24 +78,54 @@ async fn connect_and_probe(
     addresses: &[SocketAddr],
     source: CheckOrigin<'_>,
 ) -> Result<Outcome, String> {
+    let mut stream = connect(target, addresses, source).await?;
+    let Some(http) = &target.http else { return Ok(Outcome::new(Health::Up, "connected".to_owned())) };
+    match &http.grpc_service {
+        #[cfg(feature = "grpc")]
+        Some(service) => {
+            Box::pin(super::grpc::check(http.uri()?, service, stream))
+                .await
+                .map_err(|error| error.to_string())?;
+            return Ok(Outcome::new(Health::Up, "gRPC SERVING".to_owned()));
+        }
+        #[cfg(not(feature = "grpc"))]
+        Some(_) => return Err("this program was built without the feature `grpc`".to_owned()),
+        None => {}
+    }
+    let mut request = http.build_request()?;
+    let mut redirects = 0;
+    loop {
+        let response = http::send(request.clone(), stream).await.map_err(|error| {
+            error.source().map_or_else(|| error.to_string(), |cause| format!("{error}: {cause}"))
+        })?;
+        if !http.follows_redirects || !response.status.is_redirection() {
+            return Ok(outcome_of_response(&response, source));
+        }
+        let status = response.status.as_u16();
+        let (301 | 302 | 303 | 307 | 308, Some(location)) = (status, &response.location) else {
+            return Err(format!("HTTP {status}"));
+        };
+        redirects += 1;
+        if redirects > REDIRECTS_MAX {
+            return Err(format!("HTTP {status}: more than {REDIRECTS_MAX} redirects"));
+        }
+        let next = redirect::next_path(&http.uri()?, &request, location);
+        *request.uri_mut() = next.ok_or_else(|| format!("HTTP {status}: redirects to another scheme, host or port are not followed; check the final URL"))?;
+        stream = connect(target, addresses, source).await?;
+    }
+}
+
+async fn connect(
+    target: &Target,
+    addresses: &[SocketAddr],
+    source: CheckOrigin<'_>,
+) -> Result<Stream, String> {
     let connected = TcpStream::connect(addresses).await;
     let stream = connected.map_err(|error| format!("cannot connect to {}: {error}", target.address()))?;
-    let Some(http) = &target.http else { return Ok(Outcome::new(Health::Up, "connected".to_owned())) };
-    let request = http.build_request()?;
-    let response = if http.is_tls() {
-        let is_declared = matches!(source, CheckOrigin::Declared { .. });
-        // The state of a TLS connection is large, and most checks do not need it.
-        let stream = Box::pin(tls::connect(stream, &target.host, http, is_declared)).await?;
-        Box::pin(http::send(request, stream)).await
-    } else {
-        http::send(request, stream).await
-    };
-    match response {
-        Ok(response) => Ok(outcome_of_response(&response, source)),
-        Err(error) => {
-            Err(error.source().map_or_else(|| error.to_string(), |cause| format!("{error}: {cause}")))
-        }
-    }
+    let Some(http) = target.http.as_ref().filter(|http| http.is_tls()) else { return Ok(Box::new(stream)) };
+    let is_declared = matches!(source, CheckOrigin::Declared { .. });
+    // The state of a TLS connection is large, and most checks do not need it.
+    Ok(Box::new(Box::pin(tls::connect(stream, &target.host, http, is_declared)).await?))
 }
 
 fn outcome_of_response(response: &Response, source: CheckOrigin<'_>) -> Outcome {
@@ -100,7 +133,7 @@ fn outcome_of_response(response: &Response, source: CheckOrigin<'_>) -> Outcome 
     let cause = format!("HTTP {status}");
     let outcome = match (status, source) {
         (200..300, _) | (300..400, CheckOrigin::Declared { .. }) => return Outcome::new(Health::Up, cause),
-        // A client of Consul expects the health of the redirect's destination, which is unknown.
+        // The health of the redirect's destination is unknown.
         (300..400, CheckOrigin::Registered { .. }) => {
             Outcome::new(Health::Down, format!("{cause}: redirects are not followed; register the final URL"))
         }

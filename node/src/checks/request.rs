@@ -33,8 +33,15 @@ pub(crate) struct CheckRegistrant<'a> {
 
 impl CheckRegistrant<'_> {
     /// Creates a network check. The addresses of a host name are verified at each connection instead of here.
-    pub(crate) fn network_check(self, target: Target, schedule: Schedule) -> Result<CheckKind, CheckError> {
+    pub(crate) fn network_check(
+        self,
+        mut target: Target,
+        schedule: Schedule,
+    ) -> Result<CheckKind, CheckError> {
         target.check_limits()?;
+        if self.requester == CheckRequester::Local {
+            target.resolve_unspecified_address();
+        }
         if let Err(cause) = self.policy.check_host(&target.host, self.requester) {
             return Err(CheckError::Forbidden { address: target.address(), cause });
         }
@@ -62,29 +69,45 @@ impl CheckRegistrant<'_> {
 
     fn parse_native_check_kind(self, body: &CheckBody) -> Result<CheckKind, CheckError> {
         let invalid = |why: &str| Err(CheckError::Invalid(why.to_owned()));
-        if body.http.is_none() && (body.server_name.is_some() || body.skip_verify.is_some()) {
-            return invalid("'server_name' and 'skip_verify' require 'http'");
-        }
+        let http = parse_http_options(body)?;
         let has_schedule = body.interval_ms.is_some() || body.timeout_ms.is_some() || body.failures.is_some();
-        let target = match (&body.http, &body.tcp, body.ttl_ms) {
-            (Some(url), None, None) => {
-                let mut http = HttpTarget::new(url);
-                http.server_name.clone_from(&body.server_name);
-                http.skip_verify = body.skip_verify.unwrap_or(false);
-                Target::http(http).map_err(|why| format!("'http': {why}"))?
-            }
+        let target = match (http, &body.tcp, body.ttl_ms) {
+            (Some(http), None, None) => Target::http(http).map_err(|why| format!("'http': {why}"))?,
             (None, Some(address), None) => Target::tcp(address).map_err(|why| format!("'tcp': {why}"))?,
             (None, None, Some(_)) if has_schedule => {
                 return invalid("'interval_ms', 'timeout_ms' and 'failures' require 'http' or 'tcp'");
             }
             (None, None, Some(ttl_ms)) => return Ok(CheckKind::Ttl { ttl_ms }),
-            _ => return invalid("a check needs exactly one of 'http', 'tcp' and 'ttl_ms'"),
+            _ => return invalid("a check needs exactly one of 'http', 'grpc', 'tcp' and 'ttl_ms'"),
         };
         if body.interval_ms.is_some_and(|interval_ms| interval_ms < INTERVAL_MS_MIN) {
             return invalid(&format!("'interval_ms' must be at least {INTERVAL_MS_MIN}"));
         }
         self.network_check(target, Schedule::new(body.interval_ms, body.timeout_ms, body.failures)?)
     }
+}
+
+/// Returns the request of an HTTP or gRPC check, or `None` for another kind.
+pub fn parse_http_options(body: &CheckBody) -> Result<Option<HttpTarget>, String> {
+    if body.follow_redirects.is_some() && body.http.is_none() {
+        return Err("'follow_redirects' requires 'http'".to_owned());
+    }
+    if body.tls.is_some() && body.grpc.is_none() {
+        return Err("'tls' requires 'grpc'".to_owned());
+    }
+    let mut http = match (&body.http, &body.grpc) {
+        (Some(url), None) => HttpTarget::new(url),
+        (None, Some(target)) => {
+            HttpTarget::grpc(target, body.tls.unwrap_or(false)).map_err(|why| format!("'grpc': {why}"))?
+        }
+        (Some(_), Some(_)) => return Err("a check cannot have both 'http' and 'grpc'".to_owned()),
+        (None, None) if body.server_name.is_none() && body.skip_verify.is_none() => return Ok(None),
+        (None, None) => return Err("'server_name' and 'skip_verify' require 'http' or 'grpc'".to_owned()),
+    };
+    http.server_name.clone_from(&body.server_name);
+    http.skip_verify = body.skip_verify.unwrap_or(false);
+    http.follows_redirects = body.follow_redirects.unwrap_or(false);
+    Ok(Some(http))
 }
 
 /// Rejects the IDs of the checks that the node maintains itself.

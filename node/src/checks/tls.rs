@@ -16,9 +16,12 @@ pub(super) async fn connect(
     target: &HttpTarget,
     is_declared: bool,
 ) -> Result<TlsStream<TcpStream>, String> {
-    let config = https::client_config(target.ca.as_deref(), target.skip_verify).map_err(|NoRoots| {
+    let mut config = https::client_config(target.ca.as_deref(), target.skip_verify).map_err(|NoRoots| {
         format!("the system has no CA certificates; {}", untrusted_certificate_hint(is_declared))
     })?;
+    if target.grpc_service.is_some() {
+        config.alpn_protocols = vec![b"h2".to_vec()];
+    }
     let handshake = TlsConnector::from(Arc::new(config)).connect(target.tls_name(host)?, stream);
     handshake.await.map_err(|error| explain_handshake_error(&error, is_declared))
 }

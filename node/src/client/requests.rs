@@ -405,6 +405,10 @@ impl Client {
         };
         match serde_json::from_slice::<Problem>(&body) {
             Ok(problem) if is_problem => ClientError::Refused(problem),
+            _ if self.server.is_https && status == StatusCode::NOT_FOUND => ClientError::Unreachable {
+                url: self.url.clone(),
+                why: "HTTP 404; check that the reverse proxy forwards /api and /readyz to a node".to_owned(),
+            },
             _ if self.server.is_https && status.is_server_error() => ClientError::Unreachable {
                 url: self.url.clone(),
                 why: format!("the reverse proxy received no response from a node (HTTP {status})"),

@@ -42,7 +42,7 @@ fn respond(
     params: &Params,
     headers: &HeaderMap,
 ) -> Result<Response, Error> {
-    let filter = CatalogFilter::default();
+    let filter = CatalogFilter::for_agent();
     let cluster = FilteredCatalog::new(context, catalog, &filter);
     let own = cluster.node(context.node.id().as_str()).ok_or(Stopped)?;
     let instances = cluster.instances(|_| true);
@@ -85,7 +85,12 @@ async fn local_catalog(context: &ConsulContext, view: AgentView) -> Result<Arc<C
                 .collect(),
         };
         let own = agent.engine().members().member(agent.engine().id())?;
-        let views = instances.iter().map(|instance| InstanceView::new(own, instance));
+        let views = instances.iter().map(|instance| {
+            let mut view = InstanceView::new(own, instance);
+            // Nomad registers a service again whenever its address differs from the one that it sent.
+            view.address.clone_from(&instance.service.address);
+            view
+        });
         let mut catalog = Catalog::new(members, views.collect());
         catalog.node_checks.insert(own.id.clone(), registry.node_checks());
         Some(Arc::new(catalog))
@@ -109,11 +114,12 @@ fn checks_by_id(node: &Node<'_>, instances: &[Instance<'_>]) -> Value {
 /// Responds to `agent/service/ID`. A watch sends the hash back, receives the rejection and backs off. Without a
 /// hash, it would poll without a pause.
 fn service_response(instance: &Instance<'_>, params: &Params) -> Result<Response, Error> {
-    let service = instance.service_json();
+    let mut service = instance.service_json();
     let hash = service["ModifyIndex"].to_string();
     if params.get("hash") == Some(&hash) {
         return Err(unsupported::content_hash_error());
     }
+    service["ContentHash"] = hash.clone().into();
     Ok(([("x-consul-contenthash", hash)], Json(service)).into_response())
 }
 
@@ -170,6 +176,7 @@ fn agent_self_json(context: &ConsulContext, node: &Node<'_>) -> Value {
             "NodeID": node.uuid(),
             "Server": false,
             "Version": CONSUL_VERSION,
+            "Revision": "rumormill",
         },
         "Member": member_json(context, node),
         "Meta": node.member().tags,
@@ -196,6 +203,9 @@ fn member_json(context: &ConsulContext, node: &Node<'_>) -> Value {
         "Port": node.address().map_or(0, port),
         "Tags": tags,
         "Status": status,
+        // Some clients require the versions of Consul's gossip protocol.
+        "ProtocolMin": 1, "ProtocolMax": 5, "ProtocolCur": 2,
+        "DelegateMin": 2, "DelegateMax": 5, "DelegateCur": 4,
     })
 }
 

@@ -6,7 +6,7 @@ use super::error::Error;
 use super::filter::ExpressionFilter;
 use super::params::Params;
 use super::query::Query;
-use super::route::Route;
+use super::route::{AgentWrite, Route};
 use super::{agent, keys, registration, unsupported};
 use crate::http::frontend::{AffectedKeys, HttpFrontend};
 use crate::http::requester;
@@ -44,7 +44,8 @@ pub(super) struct Handler {
 impl Handler {
     pub(super) async fn handle(&self, request: Request) -> Response {
         let (mut head, body) = request.into_parts();
-        let outcome = self.dispatch(&mut head, body).await;
+        let mut agent_body = Bytes::new();
+        let outcome = self.dispatch(&mut head, body, &mut agent_body).await;
         // Log only the path, because the query string can contain a token.
         let metrics = &self.context.metrics;
         let method = &head.method;
@@ -53,6 +54,15 @@ impl Handler {
             metrics.unsupported_requests.with_label_values(&[feature]).inc();
             warn_once!(target: "rumormill_node::consul", "consul", feature, feature, %method, path, "rejected a Consul API request: {text}");
         }
+        if let Err(error) = &outcome
+            && matches!(
+                Route::parse(path),
+                Ok(Route::AgentWrite(AgentWrite::Register | AgentWrite::RegisterCheck))
+            )
+        {
+            metrics.rejected_registrations.inc();
+            registration::log_rejection(&agent_body, error);
+        }
         let mut response = outcome.into_response();
         response.headers_mut().insert(header::CACHE_CONTROL, HeaderValue::from_static("no-cache"));
         metrics.requests.with_label_values(&[response.status().as_str()]).inc();
@@ -60,7 +70,13 @@ impl Handler {
         response
     }
 
-    async fn dispatch(&self, head: &mut Parts, body: Body) -> Result<Response, Error> {
+    /// Serves a request. The body of a write under `agent/` is left in `agent_body`, for the log.
+    async fn dispatch(
+        &self,
+        head: &mut Parts,
+        body: Body,
+        agent_body: &mut Bytes,
+    ) -> Result<Response, Error> {
         let context = &*self.context;
         let route = Route::parse(head.uri.path());
         let params = Params::parse(&head.uri)?;
@@ -103,8 +119,8 @@ impl Handler {
             Route::Leader => Json(agent::leader_address(node).unwrap_or_default()).into_response(),
             Route::Peers => Json(agent::leader_address(node).as_slice()).into_response(),
             Route::AgentWrite(change) => {
-                let body = receive_body(body, credential).await?;
-                registration::apply_agent_write(node, change, &params, &body, requester(head))
+                *agent_body = receive_body(body, credential).await?;
+                registration::apply_agent_write(node, change, &params, agent_body, requester(head))
                     .await?
                     .into_response()
             }

@@ -7,6 +7,7 @@ pub(super) struct Metrics {
     pub(super) requests: IntCounterVec,
     pub(super) unsupported_requests: IntCounterVec,
     pub(super) consistent_read_requests: IntCounter,
+    pub(super) rejected_registrations: IntCounter,
     pub(super) blocked_requests: IntGauge,
     pub(super) blocking_query_wakeups: IntCounter,
 }
@@ -21,6 +22,10 @@ impl Metrics {
             "consistent_reads_total",
             "Reads that requested strong consistency and were served from the local replica.",
         );
+        let rejected = opts(
+            "rejected_registrations_total",
+            "Registrations of services and checks that were rejected for any reason.",
+        );
         let blocked = opts("blocked_queries", "Blocking queries that are waiting for a change.");
         let wakeups = opts(
             "wakeups_total",
@@ -30,6 +35,7 @@ impl Metrics {
             requests: register_metric(registry, IntCounterVec::new(requests, &["code"])),
             unsupported_requests: register_metric(registry, IntCounterVec::new(unsupported, &["feature"])),
             consistent_read_requests: register_metric(registry, IntCounter::with_opts(consistent)),
+            rejected_registrations: register_metric(registry, IntCounter::with_opts(rejected)),
             blocked_requests: register_metric(registry, IntGauge::with_opts(blocked)),
             blocking_query_wakeups: register_metric(registry, IntCounter::with_opts(wakeups)),
         }

@@ -21,6 +21,8 @@ pub(super) struct CatalogFilter {
     tags: BTreeSet<String>,
     node_meta: BTreeSet<(String, String)>,
     pub(super) only_passing: bool,
+    /// Whether instances without an address are listed.
+    keeps_missing_addresses: bool,
 }
 
 /// A view of the catalog without browser clients, members that have left, and instances without a valid address.
@@ -45,6 +47,11 @@ pub(super) struct Instance<'a> {
 }
 
 impl CatalogFilter {
+    /// Returns the filter for the endpoints under `agent/`.
+    pub(super) fn for_agent() -> Self {
+        Self { keeps_missing_addresses: true, ..Self::default() }
+    }
+
     pub(super) fn parse(params: &Params) -> Result<Self, Error> {
         let pair = |text: &str| {
             let (name, value) = text.split_once(':').unwrap_or((text, ""));
@@ -54,6 +61,7 @@ impl CatalogFilter {
             tags: params.all("tag").map(str::to_lowercase).collect(),
             node_meta: params.all("node-meta").map(pair).collect(),
             only_passing: params.boolean("passing")?.unwrap_or(params.has("passing")),
+            keeps_missing_addresses: false,
         })
     }
 }
@@ -85,7 +93,10 @@ impl<'a> FilteredCatalog<'a> {
     /// Returns the instances that satisfy `is_wanted` and whose nodes match `node-meta`, ordered by node and ID.
     pub(super) fn instances(&self, is_wanted: impl Fn(&InstanceView) -> bool) -> Vec<Instance<'a>> {
         let present = |view: &'a InstanceView| {
-            let address = cluster::host(view.address.as_deref()?)?;
+            let address = match view.address.as_deref() {
+                None if self.filter.keeps_missing_addresses => "",
+                address => cluster::host(address?)?,
+            };
             Some(Instance { node: self.node(view.node.as_str())?, view, address })
         };
         let wanted = self.catalog.instances.iter().filter(|view| is_wanted(view));
@@ -192,7 +203,7 @@ impl Instance<'_> {
             "ID": self.view.id,
             "Service": self.view.name,
             "Tags": self.tags(),
-            // Consul leaves this empty if it is the node's address, but not all clients fall back to that.
+            // Consul's catalog leaves this empty if it is the node's address, but not all clients fall back to that.
             "Address": self.address,
             "Port": self.view.port.unwrap_or(0),
             "Meta": self.view.tags,

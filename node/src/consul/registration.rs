@@ -5,13 +5,15 @@ use super::fields::{BodyFields, to_single_line};
 use super::params::Params;
 use super::route::AgentWrite;
 use super::{check_body, service_body};
-use crate::checks::request::CheckRegistrant;
+use crate::checks::request::{CheckRegistrant, reject_reserved_check_id};
 use crate::handle::NodeHandle;
+use crate::observability::log::warn_once;
 use crate::services::InstanceError;
 use axum::http::StatusCode;
 use rumormill_agent::checks::CheckRequester;
 use rumormill_agent::request::{DeregisterCheck, Heartbeat, Register, RegisterCheck, SetNodeMaintenance};
-use rumormill_agent::services::{CHECK_PREFIX, MAINTENANCE_PREFIX, Registration};
+use rumormill_agent::services::{CHECK_PREFIX, CheckDefinition, MAINTENANCE_PREFIX, Registration};
+use rumormill_core::Health;
 
 pub(super) async fn apply_agent_write(
     node: &NodeHandle,
@@ -59,7 +61,10 @@ async fn register_service(
     registrant: CheckRegistrant<'_>,
 ) -> Result<(), Error> {
     let instance = service_body::parse_instance(fields)?;
-    let checks = service_body::parse_checks(fields, &instance.id, registrant)?;
+    let mut checks = Vec::new();
+    for (id, check) in service_body::embedded_checks(fields, &instance.id)? {
+        checks.push(parse_or_record_check(node, &check, id, Some(&instance.id), registrant).await?);
+    }
     let parameter = "replace-existing-checks";
     let replaces_checks = params.boolean(parameter)?.unwrap_or(params.has(parameter));
     node.check_unreserved(&instance.id)?;
@@ -76,12 +81,45 @@ async fn register_check(
     let name =
         fields.text("Name")?.ok_or_else(|| Error::invalid("the field Name is missing; name the check"))?;
     let id = fields.text("ID")?.or(fields.text("CheckID")?).unwrap_or(name);
-    let definition = check_body::parse_definition(fields, id, registrant)?;
     let instance_id = fields.text("ServiceID")?;
+    let definition = parse_or_record_check(node, fields, id, instance_id.as_deref(), registrant).await?;
     if let Some(id) = &instance_id {
         node.check_unreserved(id)?;
     }
     Ok(node.request(RegisterCheck { instance_id, definition }).await?)
+}
+
+/// Reads a check. If the node cannot run it, a stand-in takes its place, because some clients ignore the rejection.
+async fn parse_or_record_check(
+    node: &NodeHandle,
+    fields: &BodyFields,
+    id: String,
+    instance_id: Option<&str>,
+    registrant: CheckRegistrant<'_>,
+) -> Result<CheckDefinition, Error> {
+    let error = match check_body::parse_definition(fields, id.clone(), registrant) {
+        Err(error) if error.unsupported_feature.is_some() => error,
+        result => return result,
+    };
+    let is_declared = instance_id.is_some_and(|id| node.check_unreserved(id).is_err());
+    if is_declared || reject_reserved_check_id(&id).is_err() {
+        return Err(error);
+    }
+    // Without `check_networks`, all network checks are rejected, so an upgrade would take their instances out of service.
+    let health = if registrant.policy.0.is_empty() { Health::Up } else { Health::Down };
+    let mut definition = CheckDefinition::rejected(id, to_single_line(&error.text), health);
+    definition.name = to_single_line(&fields.get::<String>("Name").unwrap_or_default());
+    // This fails if the instance does not exist or has no room. The original error is more useful to the client.
+    let _ = node.request(RegisterCheck { instance_id: instance_id.map(str::to_owned), definition }).await;
+    Err(error)
+}
+
+/// Logs a rejected registration with the name of its service, once an hour for each name.
+pub(super) fn log_rejection(body: &[u8], error: &Error) {
+    let fields = BodyFields::parse(body).ok();
+    let name = ["ServiceID", "Name"].into_iter().find_map(|field| fields.as_ref()?.text(field).ok()?);
+    let service = to_single_line(&name.unwrap_or_default());
+    warn_once!(target: "rumormill_node::consul", "registration", &service, service, "rejected a registration: {}", error.text);
 }
 
 async fn deregister_check(node: &NodeHandle, id: String) -> Result<(), InstanceError> {

@@ -3,9 +3,8 @@
 use super::error::Error;
 use super::fields::BodyFields;
 use super::{check_body, unsupported};
-use crate::checks::request::CheckRegistrant;
 use crate::cluster;
-use rumormill_agent::services::{CHECK_PREFIX, CheckDefinition};
+use rumormill_agent::services::CHECK_PREFIX;
 use rumormill_core::{Instance, Service, TaggedAddress, Weights};
 use serde_json::{Map, Value};
 use std::collections::BTreeMap;
@@ -77,12 +76,11 @@ pub(super) fn parse_instance(fields: &BodyFields) -> Result<Instance, Error> {
     Ok(instance)
 }
 
-/// Reads the checks of a registration, and gives them Consul's default IDs.
-pub(super) fn parse_checks(
+/// Returns the ID and the fields of each check of a registration. The default IDs are those of Consul.
+pub(super) fn embedded_checks(
     fields: &BodyFields,
     instance_id: &str,
-    registrant: CheckRegistrant<'_>,
-) -> Result<Vec<CheckDefinition>, Error> {
+) -> Result<Vec<(String, BodyFields)>, Error> {
     let list: Vec<Option<Map<String, Value>>> = fields.get("Checks")?;
     let mut checks = Vec::new();
     for object in [fields.get("Check")?].into_iter().chain(list).flatten().filter(|object| !object.is_empty())
@@ -93,13 +91,14 @@ pub(super) fn parse_checks(
         }
     }
     let mut definitions = Vec::new();
-    for (check, number) in checks.iter().zip(1..) {
+    let count = checks.len();
+    for (check, number) in checks.into_iter().zip(1..) {
         let id = match check.text("CheckID")? {
             Some(id) => id,
-            None if checks.len() == 1 => format!("{CHECK_PREFIX}{instance_id}"),
+            None if count == 1 => format!("{CHECK_PREFIX}{instance_id}"),
             None => format!("{CHECK_PREFIX}{instance_id}:{number}"),
         };
-        definitions.push(check_body::parse_definition(check, id, registrant)?);
+        definitions.push((id, check));
     }
     Ok(definitions)
 }

@@ -160,7 +160,7 @@ pub(super) fn address_field_error(name: &str) -> Error {
 
 pub(super) fn health_check_protocol_error(field: &str) -> Error {
     let text = format!(
-        "Rumormill has no checks with {field}: it implements only HTTP, HTTPS and plain TCP. Use one of those, or a \
+        "Rumormill has no checks with {field}: it implements only HTTP, HTTPS, gRPC and plain TCP. Use one of those, or a \
          TTL check."
     );
     bad_request_error("check-protocols", &text)

@@ -68,6 +68,7 @@ pub(super) fn respond(bytes: &[u8], transport: Transport, source: &RecordSource<
         {
             source.answer(query, zone, &mut response)
         }
+        [query] if is_supported_query(query) => source.answer_reverse_lookup(query, &mut response),
         [_] => ResponseCode::Refused,
         _ => ResponseCode::FormErr,
     };
@@ -98,6 +99,18 @@ impl RecordSource<'_> {
     fn zone_of(&self, name: &Name) -> Option<&Zone> {
         let zones = self.zones.iter().filter(|zone| zone.apex().zone_of(name));
         zones.max_by_key(|zone| zone.apex().num_labels())
+    }
+
+    /// Answers for the addresses of nodes and instances. Other names are refused, because another server may know them.
+    fn answer_reverse_lookup(&self, query: &Query, response: &mut Message) -> ResponseCode {
+        let Some(pointer) = self.zones.iter().find_map(|zone| zone.pointers.get(&query.name)) else {
+            return ResponseCode::Refused;
+        };
+        response.metadata.authoritative = true;
+        if matches!(query.query_type, RecordType::PTR | RecordType::ANY) {
+            response.answers.push(Record::from_rdata(query.name.clone(), self.ttl_s, pointer.clone()));
+        }
+        ResponseCode::NoError
     }
 
     fn answer<'a>(&'a self, query: &Query, mut zone: &'a Zone, response: &mut Message) -> ResponseCode {

@@ -3,7 +3,7 @@
 use super::domain::{Domain, parse_name};
 use crate::cluster::{self, is_dns_label, is_eligible_for_traffic, retain_healthiest, usable_instance};
 use data_encoding::HEXLOWER;
-use hickory_proto::rr::rdata::{CNAME, SRV};
+use hickory_proto::rr::rdata::{CNAME, PTR, SRV, TXT};
 use hickory_proto::rr::{Name, RData};
 use rumormill_api::{Catalog, InstanceView, MemberView};
 use rumormill_core::{Address, Health, NodeId, Status, service_name};
@@ -17,6 +17,8 @@ pub(super) struct Zone {
     datacenter: String,
     /// The address records under `node` and `addr`. Empty non-terminals are included (RFC 8020).
     address_records: HashMap<Name, Vec<RData>>,
+    /// The PTR record for the reverse name of each address. A node takes precedence over a service.
+    pub(super) pointers: HashMap<Name, RData>,
     /// The eligible instances of each service, by its name in lower case.
     services: HashMap<String, Vec<InstanceRecords>>,
     /// Descriptions of the nodes, services and addresses that DNS cannot represent.
@@ -26,6 +28,8 @@ pub(super) struct Zone {
 /// The records of an instance, and the attributes by which a query selects it.
 struct InstanceRecords {
     host_record: RData,
+    /// The tagged LAN address of the other IP version.
+    other_family_record: Option<RData>,
     /// `None` if the instance has no port.
     srv: Option<RData>,
     health: Health,
@@ -40,6 +44,7 @@ impl Zone {
             datacenter: datacenter.to_ascii_lowercase(),
             address_records: HashMap::new(),
             services: HashMap::new(),
+            pointers: HashMap::new(),
             unrepresentable_names: BTreeSet::new(),
         };
         for member in &catalog.members {
@@ -70,7 +75,7 @@ impl Zone {
             {
                 let tag = if matches!(protocol, "_tcp" | "_udp") { None } else { Some(&protocol[1..]) };
                 let mut records = self.service_records(&service[1..], tag)?;
-                records.retain(|record| matches!(record, RData::SRV(_)));
+                records.retain(|record| !matches!(record, RData::CNAME(_)));
                 Some(records)
             }
             [service, "service"] => self.service_records(service, None),
@@ -107,6 +112,11 @@ impl Zone {
         let count = name.iter().len() - self.apex().iter().len();
         let lower_case = |label| String::from_utf8_lossy(label).to_ascii_lowercase();
         let mut labels: Vec<String> = name.iter().take(count).map(lower_case).collect();
+        // Consul also accepts `dc1.dc` for `dc1`.
+        if matches!(&labels[..], [.., datacenter, suffix] if suffix == "dc" && !matches!(datacenter.as_str(), "service" | "node" | "addr"))
+        {
+            labels.pop();
+        }
         // A datacenter with one of these names would hide the names that omit it.
         labels
             .pop_if(|last| *last == self.datacenter && !matches!(last.as_str(), "service" | "node" | "addr"));
@@ -128,6 +138,7 @@ impl Zone {
             return None;
         }
         let mut records: HashSet<&RData> = endpoints.iter().map(|endpoint| &endpoint.host_record).collect();
+        records.extend(endpoints.iter().filter_map(|endpoint| endpoint.other_family_record.as_ref()));
         // A name has either address records or a CNAME, never both.
         if records.iter().any(|host| host.ip_addr().is_some()) {
             records.retain(|host| host.ip_addr().is_some());
@@ -139,7 +150,16 @@ impl Zone {
     fn add_node(&mut self, member: &MemberView) {
         let Some(address) = member.address.as_deref().and_then(|url| Address::new(url).ok()) else { return };
         match self.node_name(&member.id).zip(host_record(address.host())) {
-            Some((name, host)) => self.add_host(name, member.status.is_active().then_some(host)),
+            Some((name, host)) if member.status.is_active() => {
+                self.add_pointer(&host, &name);
+                if self.domain.uses_consul_conventions() && host.ip_addr().is_some() {
+                    for (tag, value) in &member.tags {
+                        self.add_host(name.clone(), tag_record(tag, value));
+                    }
+                }
+                self.add_host(name, Some(host));
+            }
+            Some((name, _)) => self.add_host(name, None),
             None => drop(self.unrepresentable_names.insert(format!("node '{}'", member.id))),
         }
     }
@@ -165,7 +185,17 @@ impl Zone {
         let srv =
             instance.port.zip(target).map(|(port, target)| SRV::new(1, srv_weight(instance), port, target));
         let labels = cluster::labels(instance).into_owned();
-        Some(InstanceRecords { host_record: host, srv: srv.map(RData::SRV), health: instance.health, labels })
+        let other_family_record = other_family_record(instance, &host);
+        if let Some(name) = self.domain.subdomain(&[&instance.name, "service"]) {
+            self.add_pointer(&host, &name);
+        }
+        Some(InstanceRecords {
+            host_record: host,
+            other_family_record,
+            srv: srv.map(RData::SRV),
+            health: instance.health,
+            labels,
+        })
     }
 
     /// Returns the target of an SRV record, which must not be an alias. It is the instance's host name, the
@@ -175,7 +205,9 @@ impl Zone {
             return Some(name.clone());
         }
         if let Some(node) = self.node_name(&instance.node)
-            && self.address_records.get(&node).is_some_and(|records| records.iter().eq([host]))
+            && self.address_records.get(&node).is_some_and(|records| {
+                records.iter().filter(|record| !matches!(record, RData::TXT(_))).eq([host])
+            })
         {
             return Some(node);
         }
@@ -186,6 +218,12 @@ impl Zone {
         let name = self.domain.subdomain(&[&digits, "addr"])?;
         self.add_host(name.clone(), Some(host.clone()));
         Some(name)
+    }
+
+    fn add_pointer(&mut self, host: &RData, name: &Name) {
+        if let Some(address) = host.ip_addr() {
+            self.pointers.entry(address.into()).or_insert_with(|| RData::PTR(PTR(name.clone())));
+        }
     }
 
     fn add_host(&mut self, name: Name, record: Option<RData>) {
@@ -219,6 +257,23 @@ fn catalog_before_leaving(catalog: &Catalog) -> Cow<'_, Catalog> {
         }
     }
     catalog
+}
+
+fn other_family_record(instance: &InstanceView, host: &RData) -> Option<RData> {
+    let tag = if host.ip_addr()?.is_ipv4() { "lan_ipv6" } else { "lan_ipv4" };
+    let tagged = instance.tagged_addresses.iter().find(|tagged| tagged.tag == tag)?;
+    let record = RData::from(tagged.address.parse::<IpAddr>().ok()?);
+    (record.record_type() != host.record_type()).then_some(record)
+}
+
+/// Returns the TXT record of a node's tag. As in Consul, a name that starts with `rfc1035-` is omitted.
+fn tag_record(name: &str, value: &str) -> Option<RData> {
+    let text = if name.starts_with("rfc1035-") && !value.is_empty() {
+        value.to_owned()
+    } else {
+        format!("{name}={value}")
+    };
+    TXT::try_new(text.as_bytes().chunks(u8::MAX.into())).ok().map(RData::TXT)
 }
 
 /// Returns the weight of an instance's SRV record.

@@ -75,9 +75,9 @@ impl fmt::Display for Refusal {
             ),
             Self::Plain => f.write_str(
                 "this cluster has a key, so plain HTTP is allowed only from the node's own machine and for \
-                 /healthz and /readyz; run nodes and commands with the cluster's key file (--key-file), or \
-                 open the dashboard through a tunnel to the node's machine; if a proxy terminates TLS, add \
-                 its name to the node's setting `hosts`",
+                 /healthz and /readyz; if a proxy terminates TLS, add its name to the node's setting `hosts`; \
+                 otherwise run nodes and commands with the cluster's key file (--key-file), or open the \
+                 dashboard through a tunnel to the node's machine",
             ),
         }
     }

@@ -64,7 +64,7 @@ pub fn parse_address(text: &str, allows_https: bool) -> Result<Address, InvalidA
         Some("https" | "wss") if allows_https => true,
         Some("https" | "wss") => {
             return Err(invalid(
-                "https:// is only for the seeds in the settings of an outbound-only node; other connections use TLS \
+                "https:// is only for the seeds of a node that starts with --outbound-only; other connections use TLS \
                  automatically if a cluster key is set",
             ));
         }

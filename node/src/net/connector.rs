@@ -146,7 +146,7 @@ impl Connector {
     ) -> Result<Route, ConnectError> {
         let proxy = match &self.proxy {
             None if !server.is_https => None,
-            _ if proxy::is_exempt(&server.host) => None,
+            _ if proxy::is_exempt(&server.host, server.port) => None,
             None => Proxy::from_environment(&server.host)?,
             Some(proxy) => Some(proxy.clone()),
         };

@@ -3,13 +3,16 @@
 use super::address::is_loopback;
 use crate::trust::Stream;
 use bytes::Bytes;
+use data_encoding::BASE64;
 use http_body_util::Full;
 use hyper::client::conn::http1;
 use hyper::header::{self, HeaderValue};
 use hyper::{Request, StatusCode, Uri};
-use hyper_util::client::proxy::matcher::Matcher;
 use hyper_util::rt::TokioIo;
+use ipnet::IpNet;
+use percent_encoding::percent_decode_str;
 use std::fmt;
+use std::net::IpAddr;
 use std::str::FromStr;
 
 /// An HTTP proxy, parsed from `http://[USER:PASSWORD@]HOST:PORT`. It is displayed without its credentials.
@@ -24,7 +27,7 @@ pub struct Proxy {
 #[non_exhaustive]
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "invalid proxy URL; use the form http://USER:PASSWORD@HOST:PORT, and percent-encode special characters in the credentials"
+    "invalid or unsupported proxy URL; use the form http://USER:PASSWORD@HOST:PORT, and percent-encode special characters in the credentials"
 )]
 pub struct InvalidProxy;
 
@@ -52,16 +55,33 @@ impl FromStr for Proxy {
         if !matches!(parsed.path(), "" | "/") || url.contains(['?', '#']) {
             return Err(InvalidProxy);
         }
-        let matcher = Matcher::builder().all(url).build();
-        let proxy = matcher.intercept(&Uri::from_static("https://any.invalid")).ok_or(InvalidProxy)?;
-        let authority = proxy.uri().authority().ok_or(InvalidProxy)?;
-        if proxy.uri().scheme_str() != Some("http") || authority.as_str().contains('@') {
+        if !matches!(parsed.scheme_str(), None | Some("http")) {
             return Err(InvalidProxy);
         }
-        let has_port = authority.as_str() != authority.host();
+        let authority = parsed.authority().ok_or(InvalidProxy)?;
+        let (authorization, address) = match authority.as_str().split_once('@') {
+            Some((credentials, address)) => (Some(basic_authorization(credentials)), address),
+            None => (None, authority.as_str()),
+        };
+        if address.contains('@') || authority.host().is_empty() {
+            return Err(InvalidProxy);
+        }
+        let has_port = address != authority.host();
         let port = if has_port { authority.port_u16().ok_or(InvalidProxy)? } else { 80 };
-        Ok(Self { host: authority.host().to_owned(), port, authorization: proxy.basic_auth().cloned() })
+        Ok(Self { host: authority.host().to_owned(), port, authorization })
     }
+}
+
+/// Converts the percent-encoded `USER:PASSWORD` of a URL to a header value (RFC 7617).
+fn basic_authorization(credentials: &str) -> HeaderValue {
+    let mut decoded: Vec<u8> = percent_decode_str(credentials).collect();
+    if !credentials.contains(':') {
+        decoded.push(b':');
+    }
+    let text = format!("Basic {}", BASE64.encode(&decoded));
+    let mut value = HeaderValue::try_from(text).expect("Base64 is valid in a header");
+    value.set_sensitive(true);
+    value
 }
 
 impl fmt::Display for Proxy {
@@ -105,13 +125,28 @@ impl Proxy {
 }
 
 /// Returns `true` if `NO_PROXY` contains the host.
-pub(super) fn is_exempt(host: &str) -> bool {
-    read_variable("NO_PROXY").is_some_and(|list| is_listed(host, &list))
+pub(super) fn is_exempt(host: &str, port: u16) -> bool {
+    read_variable("NO_PROXY").is_some_and(|list| is_listed(host, port, &list))
 }
 
-fn is_listed(host: &str, list: &str) -> bool {
-    let matcher = Matcher::builder().all("http://any.invalid").no(list).build();
-    list.trim() == "*" || format!("https://{host}").parse().is_ok_and(|url| matcher.intercept(&url).is_none())
+fn is_listed(host: &str, port: u16, list: &str) -> bool {
+    let host = host.to_lowercase();
+    let port_suffix = format!(":{port}");
+    list.to_lowercase().split(',').map(str::trim).any(|entry| {
+        let pattern = entry.strip_suffix(&port_suffix).unwrap_or(entry);
+        pattern == "*" || matches_host(pattern, &host)
+    })
+}
+
+/// Matches an address against an address or network, and a name against a domain and its subdomains.
+fn matches_host(pattern: &str, host: &str) -> bool {
+    let parse_address = |text: &str| text.trim_matches(['[', ']']).parse::<IpAddr>().ok();
+    if let Some(address) = parse_address(host) {
+        let is_in_network = pattern.parse::<IpNet>().is_ok_and(|network| network.contains(&address));
+        return is_in_network || parse_address(pattern) == Some(address);
+    }
+    let domain = pattern.trim_start_matches(['*', '.']);
+    !domain.is_empty() && (host == domain || host.ends_with(&format!(".{domain}")))
 }
 
 /// Reads an environment variable in upper or lower case.
@@ -149,9 +184,13 @@ mod tests {
     #[test]
     fn exemptions_match_domains_and_networks() {
         let list = "corp.test, 10.0.0.0/8";
-        assert!(is_listed("hub.corp.test", list));
-        assert!(is_listed("10.1.2.3", list));
-        assert!(!is_listed("notcorp.test", list));
-        assert!(is_listed("192.0.2.1", "*"));
+        assert!(is_listed("hub.corp.test", 443, list));
+        assert!(is_listed("10.1.2.3", 443, list));
+        assert!(!is_listed("notcorp.test", 443, list));
+        assert!(is_listed("192.0.2.1", 443, "*"));
+        assert!(is_listed("[2001:db8::1]", 443, "2001:db8::1"));
+        assert!(!is_listed("192.0.2.1", 443, "2.1,"));
+        assert!(is_listed("hub.corp.test", 443, "*.corp.test:443"));
+        assert!(!is_listed("hub.corp.test", 443, "corp.test:8443"));
     }
 }

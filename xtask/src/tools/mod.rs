@@ -22,7 +22,7 @@ pub(crate) use need::Need;
 
 use crate::{process, project::Project};
 use anyhow::{Context, Result};
-use python::{MATURIN, PY_CONSUL, PYTHON_CONSUL2, WASMTIME};
+use python::{GRPCIO, MATURIN, PY_CONSUL, PYTHON_CONSUL2, WASMTIME};
 use std::{
     collections::BTreeMap,
     env,
@@ -104,8 +104,9 @@ fn packages(project: &Project, path: &OsStr, needs: &[Need]) -> Result<Tools> {
         wanted.extend(WASMTIME.missing_packages(project));
     }
     if has_clients {
-        wanted
-            .extend([PY_CONSUL, PYTHON_CONSUL2].iter().flat_map(|package| package.missing_packages(project)));
+        wanted.extend(
+            [GRPCIO, PY_CONSUL, PYTHON_CONSUL2].iter().flat_map(|package| package.missing_packages(project)),
+        );
         wanted.extend((!has("node")).then_some("nodejs"));
     }
     if needs.contains(&Need::Interop) {
@@ -161,6 +162,7 @@ fn clients(project: &Project, path: &OsStr) -> Result<BTreeMap<&'static str, Pat
     process::find("node", Some(path))
         .context("the client tests need Node.js; install it with npm included")?;
     Ok(BTreeMap::from([
+        ("E2E_GRPCIO", GRPCIO.ensure(project, path)?),
         ("E2E_PY_CONSUL", PY_CONSUL.ensure(project, path)?),
         ("E2E_PYTHON_CONSUL2", PYTHON_CONSUL2.ensure(project, path)?),
         ("E2E_NODE_CONSUL", npm::CONSUL.ensure(project, path)?),

@@ -64,6 +64,14 @@ pub(super) const PYTHON_CONSUL2: Package = Package {
     install_hint: CLIENTS_HINT,
 };
 
+/// A gRPC server with the standard health service.
+pub(super) const GRPCIO: Package = Package {
+    name: "grpcio",
+    version: "1.86.1",
+    extra_packages: &["grpcio-health-checking==1.86.0", "protobuf==7.37.1", "typing-extensions==4.16.0"],
+    install_hint: CLIENTS_HINT,
+};
+
 impl Package {
     /// Returns the directory for `PYTHONPATH` if the required version is installed.
     fn installed(&self, project: &Project) -> Option<PathBuf> {

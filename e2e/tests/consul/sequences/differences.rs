@@ -29,6 +29,11 @@ pub(super) fn adjust_node(response: &mut Value, detail: Detail) {
             Value::Object(map) => map.retain(|_, element| !is_placeholder_check(element)),
             _ => {}
         }
+        // The stand-in for a rejected check must have the status of Consul's failing check, and explains itself.
+        if value["Type"] == "rejected" {
+            value["Type"] = "http".into();
+            value["Notes"] = "".into();
+        }
         mask_results(value, detail);
     });
 }
@@ -36,11 +41,8 @@ pub(super) fn adjust_node(response: &mut Value, detail: Detail) {
 /// Adjusts a response of Consul. `services` maps IDs to the services that Consul currently has.
 pub(super) fn adjust_consul(response: &mut Value, detail: Detail, services: &Value) {
     visit(response, &|value| {
-        // A node fills in its own address.
-        for field in ["Address", "ServiceAddress"] {
-            if value[field] == "" {
-                value[field] = "127.0.0.1".into();
-            }
+        if detail == Detail::Catalog {
+            fill_in_address(value);
         }
         // In Consul, a check can keep the name and tags that its service had before it was registered again.
         if value["CheckID"].is_string()
@@ -55,6 +57,15 @@ pub(super) fn adjust_consul(response: &mut Value, detail: Detail, services: &Val
         }
         mask_results(value, detail);
     });
+}
+
+/// Adds the node's address, as the catalog of a node does.
+fn fill_in_address(value: &mut Value) {
+    for field in ["Address", "ServiceAddress"] {
+        if value[field] == "" {
+            value[field] = "127.0.0.1".into();
+        }
+    }
 }
 
 pub(super) fn is_network_check(value: &Value) -> bool {

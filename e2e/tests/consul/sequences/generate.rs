@@ -11,6 +11,7 @@ const SERVICE_NAMES: [&str; 2] = ["web", "db"];
 const SERVICE_IDS: [&str; 3] = ["web", "db", "web:1"];
 /// The IDs of TTL checks. `service:web:1` is a default ID for both `web` and `web:1`.
 const CHECK_IDS: [&str; 6] = ["disk", "load", "service:web", "service:db", "service:web:1", "service:db:2"];
+pub(super) const UNRUNNABLE_CHECK: &str = "unrunnable";
 const STATUSES: [&str; 3] = ["passing", "warning", "critical"];
 const KEYS: [&str; 5] = ["a", "ab", "a/", "a/b", "a/b%20c/d"];
 
@@ -41,7 +42,12 @@ pub(super) fn sequence(seed: u64, targets: &Targets) -> Vec<Request> {
     // Consul delays the first run of a network check by up to a second, so only some sequences have them.
     let has_network_checks = seed.is_multiple_of(3);
     let mut generator = Generator { random: Random::new(seed), targets, has_network_checks };
-    (0..SEQUENCE_LENGTH).map(|_| generator.request()).collect()
+    let mut requests: Vec<Request> = Vec::new();
+    for _ in 0..SEQUENCE_LENGTH {
+        let repeats = !requests.is_empty() && generator.random.one_in(6);
+        requests.push(if repeats { generator.random.pick(&requests) } else { generator.request() });
+    }
+    requests
 }
 
 impl Request {
@@ -56,13 +62,14 @@ impl Request {
 
 impl Generator<'_> {
     fn request(&mut self) -> Request {
-        match self.random.below(24) {
+        match self.random.below(25) {
             0..6 => self.register_service(),
             6..10 => self.register_check(),
             10..15 => self.heartbeat(),
             15..18 => self.maintenance(),
             18..20 => self.deregister(),
             20..23 => self.key_operation(),
+            23 => self.unrunnable_check(),
             _ => self.unsupported(),
         }
     }
@@ -132,10 +139,17 @@ impl Generator<'_> {
     fn network_check(&mut self, id_field: &str) -> Value {
         let Targets { open, closed } = self.targets;
         let status = self.random.pick(&[200, 204, 404, 429, 503]);
-        let mut check = match self.random.below(6) {
+        let mut check = match self.random.below(9) {
             0 => json!({ id_field: "tcp-open", "TCP": open }),
             1 => json!({ id_field: "tcp-closed", "TCP": closed }),
             2 => json!({ id_field: "http-closed", "HTTP": format!("http://{closed}") }),
+            3 => json!({ id_field: "tcp-unspecified", "TCP": format!("0.0.0.0:{}", open.port()) }),
+            4 => {
+                json!({ id_field: format!("any-{status}"), "HTTP": format!("http://0.0.0.0:{}/{status}", open.port()) })
+            }
+            5 => {
+                json!({ id_field: format!("moved-{status}"), "HTTP": format!("http://{open}/301/307/{status}") })
+            }
             _ => json!({ id_field: format!("http-{status}"), "HTTP": format!("http://{open}/{status}") }),
         };
         check["Interval"] = "1s".into();
@@ -168,7 +182,7 @@ impl Generator<'_> {
     }
 
     fn deregister(&mut self) -> Request {
-        let other_checks = ["_node_maintenance", "_service_maintenance:web", "tcp-closed"];
+        let other_checks = ["_node_maintenance", "_service_maintenance:web", "tcp-closed", UNRUNNABLE_CHECK];
         let path = match self.random.below(5) {
             0..2 => format!("agent/service/deregister/{}", self.random.pick(&SERVICE_IDS)),
             2..4 => format!("agent/check/deregister/{}", self.random.pick(&CHECK_IDS)),
@@ -188,15 +202,17 @@ impl Generator<'_> {
         Request::put(format!("kv/{key}{query}"), value.to_owned())
     }
 
+    /// Returns the registration of a check that a node rejects, and that fails in Consul.
+    fn unrunnable_check(&mut self) -> Request {
+        let url = format!("http://{}/503", self.targets.open);
+        let mut check = json!({ "Name": UNRUNNABLE_CHECK, "HTTP": url, "Method": "POST", "Interval": "1s" });
+        check["ServiceID"] = self.random.pick(&SERVICE_IDS).into();
+        Request::put("agent/check/register".to_owned(), check.to_string())
+    }
+
     fn unsupported(&mut self) -> Request {
-        let open = self.targets.open;
-        let mut service = self.random.pick(&[
-            json!({ "Checks": [{ "TTL": "1h" }, { "GRPC": open, "Interval": "1s" }] }),
-            json!({ "Check": { "HTTP": format!("http://{open}/200"), "Method": "POST", "Interval": "1s" } }),
-            json!({ "Check": { "AliasService": "db" } }),
-            json!({ "Connect": { "Native": true } }),
-            json!({ "Port": 70_000 }),
-        ]);
+        let mut service =
+            self.random.pick(&[json!({ "Connect": { "Native": true } }), json!({ "Port": 70_000 })]);
         service["Name"] = self.random.pick(&SERVICE_NAMES).into();
         Request {
             is_unsupported: true,

@@ -13,11 +13,12 @@ use crate::reference::{normalize, start_consul};
 use crate::servers::Server;
 use crate::until;
 use differences::{Detail, is_network_check};
-use generate::{Request, Targets};
+use generate::{Request, Targets, UNRUNNABLE_CHECK};
 use serde_json::{Value, json};
 use std::thread;
 use std::time::{Duration, Instant};
 use tokio::net::TcpSocket;
+use translate::InitialStatuses;
 
 const SEQUENCES: u64 = 200;
 
@@ -80,8 +81,9 @@ impl Pair<'_> {
     fn run(&self, requests: &[Request]) -> Result<(), String> {
         clear(self.node);
         clear(self.consul);
+        let mut statuses = InitialStatuses::new();
         for request in requests {
-            self.send(request)?;
+            self.send(request, &mut statuses)?;
             self.compare("agent/services", Detail::Agent)?;
             self.compare("agent/checks", Detail::Agent)?;
         }
@@ -96,18 +98,25 @@ impl Pair<'_> {
         }
     }
 
-    fn send(&self, request: &Request) -> Result<(), String> {
+    fn send(&self, request: &Request, statuses: &mut InitialStatuses) -> Result<(), String> {
         let actual = request.send_to(self.node);
-        if translate::must_be_rejected(request) {
+        let is_unrunnable = request.body.contains(UNRUNNABLE_CHECK);
+        if is_unrunnable {
+            request.send_to(self.consul);
+        }
+        if is_unrunnable || translate::must_be_rejected(request) {
             return match actual.status {
                 400 => Ok(()),
                 _ => Err(format!("expected 400, but got {actual:?}")),
             };
         }
         let equivalents = match actual.status {
-            200 | 404 => translate::for_consul(request, &read(self.consul, "agent/checks")["body"]),
+            200 | 404 => translate::for_consul(request, &read(self.consul, "agent/checks")["body"], statuses),
             _ => vec![request.clone()],
         };
+        if actual.status == 200 {
+            translate::record_statuses(request, statuses);
+        }
         for equivalent in equivalents {
             let expected = equivalent.send_to(self.consul);
             if !differences::is_same_outcome(&actual, &expected) {

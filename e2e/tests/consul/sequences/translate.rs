@@ -4,9 +4,12 @@
 
 use super::generate::Request;
 use serde_json::{Value, json};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 const REGISTER: &str = "agent/service/register";
+
+/// The `Status` with which each check was last registered, by its ID.
+pub(super) type InitialStatuses = BTreeMap<String, Value>;
 
 struct EmbeddedCheck<'a> {
     id: String,
@@ -32,10 +35,10 @@ fn repeats_a_check_id(request: &Request) -> bool {
 }
 
 /// Returns the equivalent for Consul of a well-formed request. `checks` are Consul's current checks.
-pub(super) fn for_consul(request: &Request, checks: &Value) -> Vec<Request> {
+pub(super) fn for_consul(request: &Request, checks: &Value, statuses: &InitialStatuses) -> Vec<Request> {
     let mut body: Value = serde_json::from_str(&request.body).unwrap_or_default();
     if request.path.starts_with(REGISTER) {
-        return registration(&request.path, body, checks);
+        return registration(&request.path, body, checks, statuses);
     }
     // A node ignores unknown fields in a heartbeat.
     if request.path.starts_with("agent/check/update/") {
@@ -49,7 +52,17 @@ pub(super) fn for_consul(request: &Request, checks: &Value) -> Vec<Request> {
     vec![request.clone()]
 }
 
-fn registration(path: &str, mut service: Value, checks: &Value) -> Vec<Request> {
+/// Records the statuses in a request that has succeeded.
+pub(super) fn record_statuses(request: &Request, statuses: &mut InitialStatuses) {
+    let body: Value = serde_json::from_str(&request.body).unwrap_or_default();
+    let mut checks = embedded_checks(&body);
+    if request.path == "agent/check/register" {
+        checks.push(EmbeddedCheck { id: id_or_name(&body).to_owned(), definition: &body });
+    }
+    statuses.extend(checks.into_iter().map(|check| (check.id, field(check.definition, "Status").clone())));
+}
+
+fn registration(path: &str, mut service: Value, checks: &Value, statuses: &InitialStatuses) -> Vec<Request> {
     // A node ignores an empty object in the list of checks.
     for name in ["Checks", "checks"] {
         if let Some(Value::Array(list)) = service.get_mut(name) {
@@ -61,10 +74,11 @@ fn registration(path: &str, mut service: Value, checks: &Value) -> Vec<Request> 
         service["EnableTagOverride"] = true.into();
     }
     let mut requests = vec![Request::put(path.to_owned(), service.to_string())];
-    // The status of an embedded TTL check also applies if the check exists.
+    // A changed status of an embedded TTL check also applies if the check exists.
     for EmbeddedCheck { id, definition } in embedded_checks(&service) {
         let status = field(definition, "Status");
-        if checks.get(&id).is_some() && field(definition, "TTL").is_string() && status.is_string() {
+        let has_changed = checks.get(&id).is_some() && statuses.get(&id) != Some(status);
+        if has_changed && field(definition, "TTL").is_string() && status.is_string() {
             requests.push(Request::put(
                 format!("agent/check/update/{id}"),
                 json!({ "Status": status }).to_string(),
@@ -72,7 +86,7 @@ fn registration(path: &str, mut service: Value, checks: &Value) -> Vec<Request> 
         }
     }
     // Replacing the checks does not end maintenance.
-    let id = service_id(&service);
+    let id = id_or_name(&service);
     if path.ends_with("replace-existing-checks=true")
         && let Some(reason) = checks[format!("_service_maintenance:{id}")]["Notes"].as_str()
     {
@@ -90,15 +104,15 @@ fn embedded_checks(service: &Value) -> Vec<EmbeddedCheck<'_>> {
     for (position, definition) in definitions.iter().enumerate() {
         let id = match field(definition, "CheckID").as_str() {
             Some(id) => id.to_owned(),
-            None if definitions.len() == 1 => format!("service:{}", service_id(service)),
-            None => format!("service:{}:{}", service_id(service), position + 1),
+            None if definitions.len() == 1 => format!("service:{}", id_or_name(service)),
+            None => format!("service:{}:{}", id_or_name(service), position + 1),
         };
         checks.push(EmbeddedCheck { id, definition });
     }
     checks
 }
 
-fn service_id(service: &Value) -> &str {
+fn id_or_name(service: &Value) -> &str {
     field(service, "ID").as_str().or(field(service, "Name").as_str()).unwrap_or_default()
 }
 

@@ -72,6 +72,11 @@ fn names_resolve_to_healthiest_instances() {
         ("service.rumormill.", "A", NoError, ""),
         ("a.b.service.rumormill.", "A", NXDomain, ""),
         ("rumormill.example.", "A", Refused, ""),
+        ("shop.service.dc1.dc.rumormill.", "A", NoError, "10.0.0.0"),
+        ("_shop._tcp.service.rumormill.", "A", NoError, "10.0.0.0"),
+        ("0.0.0.10.in-addr.arpa.", "PTR", NoError, "n00.node.rumormill."),
+        ("3.0.1.10.in-addr.arpa.", "PTR", NoError, "sick.service.rumormill."),
+        ("9.9.9.10.in-addr.arpa.", "PTR", Refused, ""),
         ("rumormill.", "AXFR", Refused, ""),
     ] {
         let response = ask(&query(name, kind), Transport::Udp, &zone);
@@ -236,5 +241,23 @@ fn tags_datacenter_and_domain_select_the_instances() {
         assert_eq!(answers.join(", "), expected, "{name}");
         let unready_code = if name.contains(".node.") { NoError } else { ServFail };
         assert_eq!(resolve(false).metadata.response_code, unready_code, "{name}");
+    }
+}
+
+#[test]
+fn consul_domain_has_node_tags_and_tagged_ipv6_addresses() {
+    let member = json!({ "id": "a", "status": "alive", "generation": 1, "incarnation": 1, "tags": { "zone": "eu" },
+        "address": "ws://10.0.0.1:7700/gossip", "is_self": false, "linked": false });
+    let service = json!({ "node": "a", "name": "web", "health": "up", "reason": "", "address": "10.0.0.1", "port": 80,
+        "tags": {}, "tagged_addresses": [{ "tag": "lan_ipv6", "address": "fd00::1", "port": 80 }] });
+    let catalog =
+        serde_json::from_value(json!({ "members": [member], "services": [service] })).expect("a view");
+    let zone = Zone::new("consul".parse().expect("a domain"), "dc1", &catalog);
+    for (name, kind, expected) in [
+        ("a.node.consul.", "TXT", "zone=eu"),
+        ("web.service.consul.", "AAAA", "fd00::1"),
+        ("web.service.consul.", "SRV", "1 1 80 a.node.consul."),
+    ] {
+        assert_eq!(ask(&query(name, kind), Transport::Udp, &zone).answers[0].data.to_string(), expected);
     }
 }

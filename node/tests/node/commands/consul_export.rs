@@ -77,13 +77,75 @@ fn malformed_export_writes_nothing_even_if_keys_may_be_skipped() {
     let fixture = Fixture::new("consul-export-malformed", "");
     for (rest, error) in [
         (r#"{"key": "b", "flags": 0, "value": "plain text"}]"#, "not Base64"),
-        (r#"{"key": "b", "flags": 0}]"#, "missing field `value`"),
-        (r#"{"key": "b", "flags": 0, "value": "", "ttl": 1}]"#, "unknown field `ttl`"),
-        (r#"{"key": "a", "flags": 0, "value": ""}]"#, "more than once"),
+        (r#"{"flags": 0, "value": ""}]"#, "missing field `key`"),
         (r#"{"key": "b", "fla"#, "not valid JSON"),
     ] {
         fixture.write("kv.json", &format!("[{}, {rest}", entry("a", b"1")));
         fixture.fails("rumormill restore kv.json --skip-unsupported", 2, error);
     }
     assert_eq!(fixture.run("rumormill backup"), "");
+}
+
+#[test]
+fn files_that_consul_imports_are_accepted_with_warnings() {
+    let fixture = Fixture::new("consul-export-lenient", "");
+    let entries = json!([
+        { "Key": "a", "Value": "MQ==", "ModifyIndex": 7 },
+        { "key": "a", "value": "Ymx1\nZR==", "flags": null },
+        { "key": "b", "vlaue": "MQ==" },
+        { "key": "c", "value": "true" },
+    ]);
+    fixture.write("kv.json", &entries.to_string());
+    let output = fixture.run("rumormill restore kv.json 2>&1");
+    for part in
+        ["more than once", "unknown field \"vlaue\"", "has no value", "decodes to binary", "3 keys written"]
+    {
+        assert!(output.contains(part), "{output}");
+    }
+    assert_eq!(fixture.run("rumormill get a"), "blue\n");
+}
+
+#[test]
+fn errors_never_repeat_a_value() {
+    let fixture = Fixture::new("secret-errors", "");
+    for (command, input) in [
+        ("restore", r#""hunter2""#),
+        ("restore", r#"[{"key": "a", "flags": "hunter2"}]"#),
+        ("restore", r#"[{"key": "a", "value": "hunter2"}]"#),
+        ("restore", r#"{"key": "a", "kind": "hunter2", "value": 1}"#),
+        ("set a - --value-json", "hunter2"),
+        ("set a --file input --value-json", "hunter2"),
+    ] {
+        fixture.write("input", input);
+        let output = fixture.run(&format!("rumormill {command} < input 2>&1 || echo status $?"));
+        assert!(output.ends_with("status 2\n"), "{output}");
+        assert!(!output.contains("hunter2"), "{output}");
+    }
+}
+
+#[test]
+fn prune_deletes_only_surplus_keys_and_only_after_all_writes() {
+    let fixture = Fixture::new("restore-prune", "");
+    fixture.run("for key in app/large app/surplus other; do rumormill set $key 1; done");
+    fixture.run(r#"echo '{"key": "app/a", "kind": "counter", "value": 1}' | rumormill restore"#);
+    fixture.write(
+        "kv.json",
+        &json!([entry("app/a", b"1"), entry("app/large", &vec![b'x'; 70_000])]).to_string(),
+    );
+    let restore = "rumormill restore kv.json --skip-unsupported --prune";
+    let before = fixture.run("rumormill backup");
+    for (arguments, status, part) in [
+        ("'' --yes", 2, "empty"),
+        ("other --yes", 2, "no key with"),
+        ("app/", 2, "--yes"),
+        ("app/ --yes --force", 2, "--force"),
+    ] {
+        fixture.fails(&format!("{restore} {arguments}"), status, part);
+    }
+    fixture.fails(&format!("{restore} app/ --yes > /dev/null"), 1, "no key was deleted");
+    let preview = fixture.run(&format!("{restore} app/ --overwrite --dry-run 2>&1"));
+    assert!(preview.contains("would replace app/a\nwould delete app/surplus\n"), "{preview}");
+    assert_eq!(fixture.run("rumormill backup"), before);
+    fixture.run(&format!("{restore} app/ --overwrite --yes"));
+    assert_eq!(fixture.run("rumormill backup | cut -d '\"' -f 4"), "app/a\napp/large\nother\n");
 }

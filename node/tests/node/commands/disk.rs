@@ -272,7 +272,10 @@ fn backup_of_every_kind_restores_into_another_cluster() {
     new.request(&["incr", "visits", "8"]);
     new.request(&["del", "tags"]);
     new.request(&["set", "tags", "another kind"]);
-    assert_eq!(new.request(&[&forced[..], &["--dry-run"]].concat()), replaced);
+    let mut preview = new.request(&[&forced[..], &["--dry-run"]].concat());
+    let keys = preview.as_object_mut().and_then(|fields| fields.remove("keys")).expect("the names");
+    assert_eq!(replaced["replaced"], keys["replaced"].as_array().map_or(0, Vec::len));
+    assert_eq!(preview, replaced);
     assert_eq!(new.request(&["get", "visits"])["value"], 50, "nothing was written");
     assert_eq!(new.request(&forced), replaced);
     assert_eq!((read(&new), new.request(&["get", "colour"])["value"].clone()), (read(&old), json!("blue")));

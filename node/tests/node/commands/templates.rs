@@ -121,3 +121,68 @@ fn filters_quote_for_shells_urls_and_html() {
     fixture.write("t", r"{{ '\u0000' | shellquote }}");
     fixture.fails("rumormill render t -", 2, "NUL");
 }
+
+#[test]
+fn text_can_be_parsed_and_its_misuse_causes_a_warning() {
+    let fixture = Fixture::new("template-text", "");
+    fixture.run(r#"rumormill set web '{"port": 81, "host": "a"}'; rumormill set flag false; rumormill set n 8; rumormill set cfg/ ''"#);
+    // The first command may log that it waits for the node.
+    render(&fixture, "{{ key('n') }}");
+    for (template, text, warning) in [
+        (
+            "{{ (key('web') | fromjson).port }} {{ key('flag') | fromjson | bool }} {{ key('n') | int > 100 }}",
+            "81 false false",
+            "",
+        ),
+        ("{{ key('web') }} {{ key('n') | tojson }}", r#"{"port": 81, "host": "a"} "8""#, ""),
+        ("{{ key('no') | fromjson | default(1) }} {{ 'Ymx1ZQ==' | b64decode }}", "1 blue", ""),
+        ("{{ env('NO_SUCH_NAME') | default('x') }} {{ env('PATH') is string }}", "x true", ""),
+        ("{{ key('flag') == 'false' }}", "true", ""),
+        ("{{ key('web').port | default(80) }}", "80", "fromjson"),
+        ("{{ key('flag') | bool }}", "true", "fromjson"),
+        ("{{ key('n') > 100 }}", "true", "fromjson"),
+        ("{{ service('tag.web') }}", "[]", "labels"),
+        ("{{ keys('cfg/') | length }}", "1", "empty name"),
+    ] {
+        assert_eq!(render(&fixture, template), text, "{template}");
+        let log = fixture.read("log");
+        assert!(log.contains(warning), "{template}: {log}");
+        assert_eq!(log.is_empty(), warning.is_empty(), "{template}: {log}");
+    }
+    for (template, error) in [
+        ("{{ env('NO_SUCH_NAME') }}", "undefined"),
+        ("{{ 'x' | fromjson }}", "not JSON"),
+        ("{{ key \"n\" }}", "Go template"),
+    ] {
+        fixture.write("t", template);
+        fixture.fails("rumormill render t -", 2, error);
+    }
+}
+
+#[test]
+fn removed_file_returns_with_its_permissions() {
+    let fixture = Fixture::new("template-mode", "");
+    let mode = || fixture.run("ls -l out | cut -c 1-10");
+    fixture.write("t", "{{ key('k') | default(0) }}");
+    fixture.run("umask 077; rumormill render t out --once --mode 640");
+    assert_eq!(mode(), "-rw-r-----\n");
+    fixture.run("rumormill render t out --once --mode 644; rumormill set k 1");
+    assert_eq!(mode(), "-rw-r--r--\n");
+    let _render = fixture.spawn("exec rumormill render t out --exec cp out copy");
+    fixture.holds("copy", "1");
+    fixture.run("chmod 600 out; rm out; rumormill set k 2");
+    fixture.holds("out", "2");
+    assert_eq!(mode(), "-rw-------\n");
+}
+
+#[test]
+fn quiet_period_combines_writes_and_its_maximum_limits_the_delay() {
+    let fixture = Fixture::new("template-wait", "");
+    fixture.write("t", "{{ key('a') | default(0) }} {{ key('b') | default(0) }}\n");
+    let _render = fixture.spawn("exec rumormill render t out --wait 5s:10s --exec sh -c 'cat out >> runs'");
+    fixture.holds("runs", "0 0\n");
+    fixture.run("rumormill set a 1; sleep 0.2; rumormill set b 1");
+    fixture.holds("runs", "0 0\n1 1\n");
+    let _writer = fixture.spawn("for number in $(seq 100); do rumormill set a busy$number; sleep 0.5; done");
+    fixture.wait_for_text("runs", "busy");
+}

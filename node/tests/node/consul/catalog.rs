@@ -61,8 +61,14 @@ async fn native_service_is_presented_in_consuls_format() {
     let port = agent.node.local_addr().port();
     let member = json!({
         "Name": "a", "Addr": "127.0.0.1", "Port": port, "Status": 1,
+        "ProtocolMin": 1, "ProtocolMax": 5, "ProtocolCur": 2, "DelegateMin": 2, "DelegateMax": 5, "DelegateCur": 4,
         "Tags": { "zone": "east", "dc": "lab", "role": "node", "build": "1.8.0:rumormill" },
     });
+    // The agent returns the address as it was registered.
+    let mut registered = service.clone();
+    registered["Address"] = json!("");
+    let mut hashed = registered.clone();
+    hashed["ContentHash"] = json!(agent.json("agent/service/web").await["ModifyIndex"].to_string());
     for (path, expected) in [
         ("catalog/datacenters", json!(["lab"])),
         ("catalog/nodes?dc=lab", json!([node])),
@@ -79,8 +85,8 @@ async fn native_service_is_presented_in_consuls_format() {
         ("health/state/warning", json!([check])),
         ("health/state/critical", json!([])),
         ("agent/members?segment=_all", json!([member])),
-        ("agent/services", json!({ "web": service })),
-        ("agent/service/web", service.clone()),
+        ("agent/services", json!({ "web": registered })),
+        ("agent/service/web", hashed),
         ("agent/checks", json!({ "service:web": check })),
         ("status/leader", json!(format!("127.0.0.1:{port}"))),
         ("status/peers", json!([format!("127.0.0.1:{port}")])),

@@ -181,3 +181,24 @@ async fn reported_failure_is_on_disk_before_the_response() {
     let saved = std::fs::read_to_string(directory.join("instances.json")).expect("read the file");
     assert!(saved.contains("overheated"), "{saved}");
 }
+
+#[tokio::test]
+async fn redirects_are_followed_five_times_unless_they_are_disabled() {
+    let agent = Agent::start(node_with_check_network("client")).await;
+    for (is_disabled, output, request_count) in
+        [(false, "more than 5 redirects", 6), (true, "not followed", 1)]
+    {
+        let site = Site::start(302);
+        let url = format!("http://0.0.0.0:{}/a é", site.address.port());
+        register_check(
+            &agent,
+            json!({ "Name": "c", "HTTP": url, "DisableRedirects": is_disabled, "Interval": "1h" }),
+        )
+        .await;
+        until(output, async || agent.get("agent/checks").await.body.contains(output).then_some(())).await;
+        let requests = site.requests();
+        assert_eq!(requests.len(), request_count);
+        assert!(requests[0].starts_with("GET /a%20%C3%A9 "), "{requests:?}");
+        assert!(requests[0].contains("accept: */*"), "{requests:?}");
+    }
+}

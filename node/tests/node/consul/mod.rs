@@ -18,6 +18,8 @@ mod rejections;
 mod registration;
 /// Network checks, separately registered checks, and checks of a whole node.
 mod checks;
+/// Checks that the node cannot run.
+mod rejected_checks;
 /// Tokens that are limited to key prefixes.
 mod scopes;
 /// The settings of the binary.

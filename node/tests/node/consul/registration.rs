@@ -23,7 +23,8 @@ async fn registration_reads_back_on_another_node_as_it_was_sent() {
     }))
     .await;
     b.wait_for_field("health/service/web?passing", "/Service/ID", json!(["host:web/1:80"])).await;
-    let service = b.json("health/service/web").await[0]["Service"].take();
+    let mut service = b.json("health/service/web").await[0]["Service"].take();
+    service["ContentHash"] = json!(service["ModifyIndex"].to_string());
     assert_eq!(service, a.json("agent/service/host%3Aweb%2F1%3A80").await);
     assert_eq!(
         json!([service["Tags"], service["Address"], service["Port"], service["Meta"], service["Weights"]]),

@@ -13,7 +13,10 @@ async fn start() -> Agent {
 }
 
 async fn state(agent: &Agent) -> [Value; 2] {
-    [agent.json("kv/?recurse").await, agent.json("health/state/any").await]
+    let mut checks = agent.json("health/state/any").await;
+    // The module `rejected_checks` covers the stand-ins.
+    checks.as_array_mut().expect("a list").retain(|check| check["Type"] != "rejected");
+    [agent.json("kv/?recurse").await, checks]
 }
 
 /// Asserts that a request fails and changes nothing.
@@ -116,7 +119,7 @@ async fn check_that_is_not_fully_understood_gets_400() {
         (json!({ "HTTP": url, "Header": { "A": ["b\r\nC: d"] } }), "invalid name or value"),
         (json!({ "TCP": address, "TCPUseTLS": true }), "no checks with TCPUseTLS"),
         (json!({ "UDP": address }), "no checks with UDP"),
-        (json!({ "grpc": address }), "no checks with GRPC"),
+        (json!({ "grpc": "localhost" }), "invalid field GRPC"),
         (json!({ "H2PING": address }), "no checks with H2PING"),
         (json!({ "AliasService": "db" }), "no alias checks"),
         (json!({ "TTL": "1s", "Namespace": "team" }), "no namespaces"),

@@ -60,6 +60,11 @@ impl Summary {
             .rollouts
             .incidents()
             .map(|rollout| Problem { severity: Severity::Warning, text: rollout_headline(rollout) });
+        let unchecked = view.instances().iter().find(|instance| instance.ignored_check().is_some());
+        let unchecked = unchecked.map(|instance| Problem {
+            severity: Severity::Warning,
+            text: format!("{} has a rejected check", instance.name),
+        });
         // Only the affected node knows about these problems, so they have no incident.
         let warnings = [
             nodes(Severity::Warning, "with a storage problem", &|row| row.warning.is_some()),
@@ -73,7 +78,11 @@ impl Summary {
             nodes_in_sync: expected().filter(|row| row.sync.is_in_sync()).count(),
             instances,
             failed_rollouts: view.queries.rollouts.incidents().count(),
-            problems: failures.chain(rollouts).chain(warnings.into_iter().flatten()).collect(),
+            problems: failures
+                .chain(rollouts)
+                .chain(unchecked)
+                .chain(warnings.into_iter().flatten())
+                .collect(),
             groups,
         }
     }

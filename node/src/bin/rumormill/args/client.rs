@@ -8,7 +8,9 @@ use rumormill_core::store::{InvalidKey, Key};
 use rumormill_node::prefix::Prefix;
 use rumormill_node::write::OWN_PREFIX;
 use std::ffi::OsString;
+use std::ops::RangeInclusive;
 use std::path::PathBuf;
+use std::time::Duration;
 
 /// A command that sends requests to a running node.
 #[derive(Debug, Subcommand)]
@@ -188,7 +190,13 @@ pub(crate) struct RestoreArgs {
     /// Also overwrite existing keys with the values in the backup, and abort their running rollouts
     #[arg(long)]
     pub(crate) overwrite: bool,
-    /// Report what would be written without writing anything
+    /// Also delete the keys with this prefix that the file lacks, and abort their running rollouts
+    #[arg(long, value_name = "PREFIX", value_parser = parse_prefix_to_delete, conflicts_with = "force")]
+    pub(crate) prune: Option<Prefix>,
+    /// Delete those keys without asking for confirmation
+    #[arg(long, requires = "prune")]
+    pub(crate) yes: bool,
+    /// List the keys that would change, without changing anything
     #[arg(long)]
     pub(crate) dry_run: bool,
     /// Skip the keys of a Consul export that cannot be stored, such as those with values over 64 KiB. By default,
@@ -270,6 +278,13 @@ pub(crate) struct RenderArgs {
     /// Render once and exit
     #[arg(long)]
     pub(crate) once: bool,
+    /// After a change, render once the data has been unchanged for MIN, and at the latest after MAX, such as 200ms:2s.
+    /// MAX defaults to four times MIN
+    #[arg(long, value_name = "MIN:MAX", value_parser = parse_quiet_period)]
+    pub(crate) wait: Option<RangeInclusive<Duration>>,
+    /// Permissions of the output file in octal, such as 600 [default: those of the existing file]
+    #[arg(long, value_parser = parse_mode)]
+    pub(crate) mode: Option<u32>,
     /// Participate in the rollouts of this service: render a staged value, and restore the stable output if the rollout
     /// fails
     #[arg(id = "staged", long = "staged", value_name = "SERVICE", conflicts_with = "once")]
@@ -311,6 +326,25 @@ pub(super) fn parse_writable_prefix(text: &str) -> Result<Prefix, String> {
         return Err(format!("keys that start with '{OWN_PREFIX}' are reserved"));
     }
     Prefix::new(text).map_err(|error| error.to_string())
+}
+
+fn parse_quiet_period(text: &str) -> Result<RangeInclusive<Duration>, &'static str> {
+    let parse = |text| parse::duration_ms(text).map(Duration::from_millis);
+    let period = match text.split_once(':') {
+        Some((min, max)) => parse(min)?..=parse(max)?,
+        None => parse(text)?..=4 * parse(text)?,
+    };
+    if period.is_empty() || *period.end() > Duration::from_secs(86_400) {
+        return Err("MAX must be between MIN and 24h");
+    }
+    Ok(period)
+}
+
+fn parse_mode(text: &str) -> Result<u32, &'static str> {
+    match u32::from_str_radix(text, 8) {
+        Ok(mode @ 0o400..=0o777) => Ok(mode),
+        _ => Err("must be octal permissions that let the owner read, such as 600 or 0644"),
+    }
 }
 
 fn parse_integer(text: &str) -> Result<i64, String> {

@@ -69,6 +69,7 @@ pub(crate) enum ServiceCommand {
 // The options apply to all checks of the instance.
 #[derive(Debug, Args)]
 #[command(group = ArgGroup::new("check").multiple(true))]
+#[command(group = ArgGroup::new("check_request").multiple(true).args(["check_http", "check_grpc"]))]
 pub(crate) struct CheckArgs {
     /// Health check that requests this HTTP or HTTPS URL; can be repeated
     #[arg(long, value_name = "URL", group = "check")]
@@ -76,6 +77,15 @@ pub(crate) struct CheckArgs {
     /// Health check that connects to this address; can be repeated
     #[arg(long, value_name = "HOST:PORT", group = "check")]
     check_tcp: Vec<String>,
+    /// Health check that calls the standard gRPC health method; can be repeated
+    #[arg(long, value_name = "HOST:PORT[/SERVICE]", group = "check")]
+    check_grpc: Vec<String>,
+    /// Use TLS in gRPC checks
+    #[arg(long, requires = "check_grpc")]
+    check_tls: bool,
+    /// Follow redirects on the same scheme, host and port in HTTP checks
+    #[arg(long, requires = "check_http")]
+    check_follow_redirects: bool,
     /// Time between the runs of each check [default: 10000]
     #[arg(long, value_name = "MS", requires = "check")]
     check_interval_ms: Option<u64>,
@@ -86,10 +96,10 @@ pub(crate) struct CheckArgs {
     #[arg(long, value_name = "COUNT", requires = "check")]
     check_failures: Option<u32>,
     /// Name to send as Host and to expect in the certificate [default: the URL's host]
-    #[arg(long, value_name = "NAME", requires = "check_http")]
+    #[arg(long, value_name = "NAME", requires = "check_request")]
     check_server_name: Option<String>,
-    /// Accept any certificate in HTTPS checks
-    #[arg(long, requires = "check_http")]
+    /// Accept any certificate in HTTPS and gRPC checks
+    #[arg(long, requires = "check_request")]
     check_skip_verify: bool,
 }
 
@@ -101,11 +111,20 @@ impl CheckArgs {
         common.timeout_ms = self.check_timeout_ms;
         common.failures = self.check_failures;
         let mut bodies = Vec::new();
+        let mut with_tls_options = common.clone();
+        with_tls_options.server_name.clone_from(&self.check_server_name);
+        with_tls_options.skip_verify = Some(self.check_skip_verify);
         for url in &self.check_http {
-            let mut body = common.clone();
+            let mut body = with_tls_options.clone();
             body.http = Some(url.clone());
-            body.server_name.clone_from(&self.check_server_name);
-            body.skip_verify = Some(self.check_skip_verify);
+            // Nodes before 0.4.0 reject the field.
+            body.follow_redirects = self.check_follow_redirects.then_some(true);
+            bodies.push(body);
+        }
+        for target in &self.check_grpc {
+            let mut body = with_tls_options.clone();
+            body.grpc = Some(target.clone());
+            body.tls = Some(self.check_tls);
             bodies.push(body);
         }
         for address in &self.check_tcp {

@@ -1,11 +1,10 @@
 //! The commands that send requests to a running node. They print a table or, with `--json`, the node's JSON
 //! response.
 
-mod delete;
 mod incidents;
 mod status;
 
-use super::{backup, keyring, owners, revoke, service};
+use super::{backup, delete, keyring, owners, revoke, service};
 use crate::args::{ClientCommand, TargetNode, WatchArgs};
 use crate::automation::{exec, render, subscription};
 use crate::os::files::stdout_closed;
@@ -216,7 +215,7 @@ async fn set(
     let looks_typed = serde_json::from_str::<Value>(value).is_ok_and(|parsed| !parsed.is_string());
     let value = if value_json {
         let why = |error| {
-            ExitError::usage(format!("'{value}' is not JSON ({error}); omit --value-json to store a string"))
+            ExitError::usage(format!("the value is not JSON ({error}); omit --value-json to store a string"))
         };
         serde_json::from_str(value).map_err(why)?
     } else {

@@ -4,6 +4,7 @@ pub(crate) mod client;
 mod aborts;
 mod backup;
 pub(crate) mod dashboard;
+mod delete;
 pub(crate) mod history;
 pub(crate) mod rollback;
 pub(crate) mod rollout;

@@ -271,8 +271,11 @@ fn parse_file(form: &FileSyntax, origin: &str, text: &str) -> Result<serde_json:
     let parsed = match form {
         FileSyntax::Json => serde_json::from_str(text).map_err(|error| format!("is not JSON: {error}")),
         // The additional booleans of YAML 1.1 are read as strings, so that `log: off` and `name: n` work.
-        _ => serde_saphyr::from_str_with_options(text, options! { strict_booleans: true })
-            .map_err(|error| format!("is not YAML: {error}")),
+        // A snippet in an error could show a password.
+        _ => {
+            serde_saphyr::from_str_with_options(text, options! { strict_booleans: true, with_snippet: false })
+                .map_err(|error| format!("is not YAML: {error}"))
+        }
     };
     parsed.map_err(|why| InvalidConfig::new(origin, why))
 }

@@ -124,13 +124,24 @@ impl std::error::Error for InvalidConfig {}
 
 impl InvalidConfig {
     fn new(origin: impl Into<String>, why: impl Into<String>) -> Self {
-        Self { origin: origin.into(), reason: why.into() }
+        Self { origin: origin.into(), reason: hide_credentials(&why.into()) }
     }
 
     /// Converts this to a usage error. Its exit status of 2 tells a supervisor that a restart would not help.
     pub(crate) fn into_error(self) -> anyhow::Error {
         ExitError::usage(self)
     }
+}
+
+/// Removes the user name and the password from each URL in a message.
+fn hide_credentials(message: &str) -> String {
+    let hide = |word: &str| match (word.split_once("://"), word.rsplit_once('@')) {
+        (Some((start, _)), Some((_, host))) if !word.contains("USER:PASSWORD@") => {
+            format!("{start}://***@{host}")
+        }
+        _ => word.to_owned(),
+    };
+    message.split_inclusive(char::is_whitespace).map(hide).collect()
 }
 
 /// Reads the settings that the nodes of a demo take from the environment and from flags.

@@ -7,10 +7,11 @@ use super::keys::AllowedValues;
 use crate::args::parse;
 use crate::support::input;
 use anyhow::anyhow;
+use rumormill_api::CheckBody;
 use rumormill_core::membership::instance::INSTANCES_MAX;
 use rumormill_core::membership::metadata::read_tag;
 use rumormill_core::{Instance, Service};
-use rumormill_node::checks::{HttpTarget, Schedule, Target, parse_ca};
+use rumormill_node::checks::{HttpTarget, Schedule, Target, parse_ca, parse_http_options};
 use serde::de::Error;
 use serde::{Deserialize, Deserializer};
 use serde_json::Value;
@@ -52,6 +53,9 @@ struct ServiceFields {
 struct CheckFields {
     http: Option<String>,
     tcp: Option<String>,
+    grpc: Option<String>,
+    tls: Option<bool>,
+    follow_redirects: Option<bool>,
     command: Option<CommandLine>,
     ca: Option<String>,
     server_name: Option<String>,
@@ -123,8 +127,19 @@ fn parse_instance(id: &str, fields: ServiceFields) -> anyhow::Result<ConfiguredI
 
 fn parse_check(fields: CheckFields) -> Result<ConfiguredCheck, String> {
     let shows_body = fields.shows_response_body.unwrap_or(false);
-    let probe = match (&fields.http, &fields.tcp, &fields.command) {
-        (Some(url), None, None) => Probe::Network { target: parse_http_target(url, &fields)?, shows_body },
+    let has_http_fields =
+        fields.ca.is_some() || fields.server_name.is_some() || fields.shows_response_body.is_some();
+    if has_http_fields && fields.http.is_none() && fields.grpc.is_none() {
+        return Err("'ca', 'server_name' and 'output' require 'http' or 'grpc'".to_owned());
+    }
+    let mut options = CheckBody::default();
+    options.http.clone_from(&fields.http);
+    options.grpc.clone_from(&fields.grpc);
+    options.server_name.clone_from(&fields.server_name);
+    options.tls = fields.tls;
+    options.follow_redirects = fields.follow_redirects;
+    let probe = match (parse_http_options(&options)?, &fields.tcp, &fields.command) {
+        (Some(http), None, None) => Probe::Network { target: parse_http_target(http, &fields)?, shows_body },
         (None, Some(address), None) => {
             let target = Target::tcp(address).map_err(|why| format!("'tcp': {why}"))?;
             Probe::Network { target, shows_body }
@@ -135,25 +150,18 @@ fn parse_check(fields: CheckFields) -> Result<ConfiguredCheck, String> {
         (None, None, Some(CommandLine::List(words))) if !words.is_empty() => {
             Probe::Command(parse::expand_home_in_words(words)?)
         }
-        _ => return Err("a check needs exactly one of 'http', 'tcp' and 'command'".to_owned()),
+        _ => return Err("a check needs exactly one of 'http', 'grpc', 'tcp' and 'command'".to_owned()),
     };
-    let has_http_fields =
-        fields.ca.is_some() || fields.server_name.is_some() || fields.shows_response_body.is_some();
-    if has_http_fields && fields.http.is_none() {
-        return Err("'ca', 'server_name' and 'output' require 'http'".to_owned());
-    }
     let interval_ms = fields.interval_ms.map(|ms| ms.0);
     let timeout_ms = fields.timeout_ms.map(|ms| ms.0);
     let failures = fields.failures_until_down.map(|count| count.0 as u32);
     Ok(ConfiguredCheck { probe, schedule: Schedule::new(interval_ms, timeout_ms, failures)? })
 }
 
-fn parse_http_target(url: &str, fields: &CheckFields) -> Result<Target, String> {
-    let mut http = HttpTarget::new(url);
-    http.server_name.clone_from(&fields.server_name);
+fn parse_http_target(mut http: HttpTarget, fields: &CheckFields) -> Result<Target, String> {
     if let Some(path) = &fields.ca {
         if !http.is_tls() {
-            return Err("'ca' requires an https:// URL in 'http'".to_owned());
+            return Err("'ca' requires an https:// URL in 'http', or 'tls'".to_owned());
         }
         let path = parse::path_with_home_expanded(path.as_ref()).map_err(|why| format!("'ca': {why}"))?;
         let certificates = input::read_text_file(&path).and_then(|text| parse_ca(&text));

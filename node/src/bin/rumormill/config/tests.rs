@@ -189,6 +189,7 @@ fn errors_name_the_origin_the_key_and_the_allowed_values() {
     check("a.yaml", "name: [\n", &["is not YAML"]);
     check("a.yaml", "name: a\nname: b\n", &["is not YAML", "name"]);
     check("a.yaml", "just text\n", &["a map of settings"]);
+    check("a.yaml", "proxy: [http://user:secret@proxy]\n", &["http://***@proxy"]);
     check("a.json", "{", &["is not JSON"]);
     check("a.json", "[1]", &["1 is not a node"]);
     check("a.toml", "name = \n", &["TOML"]);

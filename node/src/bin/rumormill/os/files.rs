@@ -1,16 +1,28 @@
 //! Operations on files and pipes that only Unix provides.
 
-use std::fs::{File, Metadata};
+use std::fs::{File, Metadata, Permissions};
 use std::io;
+use std::path::Path;
 
-pub(crate) use system::{hard_link_count, share_lock_with_children, stdout_closed};
+pub(crate) use system::{
+    hard_link_count, open_for_metadata, permissions_from_mode, share_lock_with_children, stdout_closed,
+};
 
 #[cfg(unix)]
 mod system {
-    use super::{File, Metadata, io};
+    use super::{File, Metadata, Path, Permissions, io};
     use rustix::event::{PollFd, PollFlags, poll};
     use rustix::io::{FdFlags, fcntl_setfd};
-    use std::os::unix::fs::MetadataExt;
+    use std::os::unix::fs::{MetadataExt, PermissionsExt};
+
+    pub(crate) fn permissions_from_mode(mode: u32) -> io::Result<Permissions> {
+        Ok(Permissions::from_mode(mode))
+    }
+
+    /// Returns a handle from which a file's metadata can be read after its removal.
+    pub(crate) fn open_for_metadata(path: &Path) -> Option<File> {
+        File::open(path).ok()
+    }
 
     /// Returns the number of names that a file has, if it is known.
     pub(crate) fn hard_link_count(file: &Metadata) -> Option<u64> {
@@ -38,7 +50,16 @@ mod system {
 
 #[cfg(not(unix))]
 mod system {
-    use super::{File, Metadata, io};
+    use super::{File, Metadata, Path, Permissions, io};
+
+    pub(crate) fn permissions_from_mode(_mode: u32) -> io::Result<Permissions> {
+        Err(io::Error::new(io::ErrorKind::Unsupported, "--mode needs Unix"))
+    }
+
+    /// Returns `None`, because an open handle can prevent the replacement of a file on Windows.
+    pub(crate) fn open_for_metadata(_path: &Path) -> Option<File> {
+        None
+    }
 
     pub(crate) fn hard_link_count(_file: &Metadata) -> Option<u64> {
         None

@@ -1,5 +1,6 @@
 //! Reads user-supplied files and stdin. The path `-` means stdin.
 
+use data_encoding::BASE64_MIME_PERMISSIVE;
 use rumormill_api::{decode_text, read_text};
 use rumormill_core::store::VALUE_BYTES_MAX;
 use std::io::{self, Read};
@@ -42,6 +43,21 @@ pub(crate) fn read_binary_value(path: &Path) -> Result<Vec<u8>, String> {
     Ok(bytes)
 }
 
+/// Decodes Base64 as leniently as Go does, which ignores line breaks and unused bits.
+pub(crate) fn decode_base64(text: &str) -> Option<Vec<u8>> {
+    BASE64_MIME_PERMISSIVE.decode(text.as_bytes()).ok()
+}
+
+/// Describes an error in the structure of a JSON value, without its position or its content, which may be secret.
+pub(crate) fn describe_json_error(error: &serde_json::Error) -> String {
+    let text = error.to_string();
+    let text = text.rsplit_once(" at line ").map_or(&*text, |(text, _)| text);
+    match text.rsplit_once(", expected ") {
+        Some((found, expected)) if !found.starts_with("unknown field") => format!("expected {expected}"),
+        _ => text.to_owned(),
+    }
+}
+
 fn read_up_to(path: &Path, bytes_max: u64) -> Result<Vec<u8>, String> {
     let mut bytes = Vec::new();
     let read = if path == Path::new("-") {
@@ -53,7 +69,7 @@ fn read_up_to(path: &Path, bytes_max: u64) -> Result<Vec<u8>, String> {
     Ok(bytes)
 }
 
-fn display_name(path: &Path) -> String {
+pub(crate) fn display_name(path: &Path) -> String {
     if path == Path::new("-") { "stdin".to_owned() } else { path.display().to_string() }
 }
 

@@ -107,3 +107,19 @@ fn revoke_and_rollback_end_with_the_stable_value() {
     fixture.fails("rumormill rollback app/mode", 1, "still has its stable value");
     fixture.holds("file", "stable\n");
 }
+
+#[test]
+fn prune_aborts_the_rollout_of_a_surplus_key() {
+    let (fixture, _consumer) = during_rollout("prune");
+    fixture.run("rumormill set app/other 1; rumormill backup app/other > other");
+    assert_prints(&fixture, "rumormill restore other --prune app/ --yes", "aborted the rollout of app/mode");
+}
+
+#[test]
+fn quiet_period_delays_neither_a_staged_value_nor_a_restore() {
+    let fixture = machine("quiet-period");
+    let _consumer = spawn_consumer(&fixture, &format!("{} --wait 1h", RENDER));
+    stage(&fixture, "new");
+    fixture.run("rumormill rollout abort app/mode");
+    fixture.holds("file", "old\n");
+}

@@ -36,6 +36,27 @@ async fn nomad_and_its_job_become_healthy() {
 }
 
 #[tokio::test]
+async fn nomad_with_default_addresses_passes_only_while_it_runs() {
+    let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
+    let port = listener.local_addr().expect("an address").port().to_string();
+    let routes = Router::new().route("/v1/agent/health", get("ok"));
+    let nomad = tokio::spawn(axum::serve(listener, routes).into_future());
+    let agent = Agent::start(node("a").check_network("client".parse().expect("a network"))).await;
+    let script = include_str!("nomad-default-addresses.txt").replace("PORT", &port);
+    replay(&agent, &script.replace(r#""Interval":"10s""#, r#""Interval":"1s""#)).await;
+
+    nomad.abort();
+    replay(&agent, r#"EXPECT nomad ["critical", "critical", "critical"]"#).await;
+    replay(&agent, r#"EXPECT nomad-client ["critical"]"#).await;
+}
+
+#[tokio::test]
+async fn nomad_job_without_a_port_keeps_its_health() {
+    let agent = Agent::start(node("a")).await;
+    replay(&agent, include_str!("nomad-job-without-port.txt")).await;
+}
+
+#[tokio::test]
 async fn haproxy_receives_the_port_and_address_of_passing_instances() {
     let agent = Agent::start(node("a")).await;
     let check = json!({ "TTL": "1h", "Status": "passing" });

@@ -1,6 +1,7 @@
 //! Converts template values to text. The built-in filters are wrapped, so that none of them drops a missing key.
 
 use super::number::LongNumber;
+use crate::support::input::decode_base64;
 use minijinja::value::{Kwargs, Rest, StringInput, ValueKind, ValueOrKwargs};
 use minijinja::{Environment, Error, ErrorKind, State, Value, escape_formatter, filters};
 use std::hash::{BuildHasher, RandomState};
@@ -56,6 +57,13 @@ pub(super) fn add_to_environment(environment: &mut Environment<'_>) {
     environment.add_filter("shellquote", |state: &State, value: &Value| {
         require_defined(state, value)?;
         shell_quote(&as_json(value)?.unwrap_or_else(|| value.to_string()))
+    });
+    environment.add_filter("b64decode", |state: &State, value: &Value| {
+        require_defined(state, value)?;
+        let invalid = |reason| Error::new(ErrorKind::InvalidOperation, format!("b64decode: {reason}"));
+        let bytes =
+            value.as_str().and_then(decode_base64).ok_or_else(|| invalid("the value is not Base64"))?;
+        String::from_utf8(bytes).map_err(|_| invalid("the result is not UTF-8"))
     });
     for name in [&TEXT[..], &AGGREGATE, &NUMERIC, &COLLECTION].concat() {
         environment.add_filter(name, move |state: &State, arguments: Rest<ValueOrKwargs>| {

@@ -5,6 +5,7 @@
 
 mod filters;
 mod missing;
+mod hints;
 mod number;
 mod output;
 mod renderer;
@@ -57,6 +58,9 @@ fn check_output_path(args: &RenderArgs, is_stdout: bool) -> anyhow::Result<()> {
     }
     if is_stdout && (args.check_command.is_some() || !args.exec.is_empty()) {
         return Err(ExitError::usage("--check and --exec require an output file; pass a path instead of -"));
+    }
+    if is_stdout && args.mode.is_some() {
+        return Err(ExitError::usage("--mode requires an output file; pass a path instead of -"));
     }
     if args.template.canonicalize().is_ok_and(|path| args.out.canonicalize().is_ok_and(|out| out == path)) {
         return Err(ExitError::usage(

@@ -6,14 +6,15 @@
 
 use crate::args::RenderArgs;
 use crate::automation::staged::{RolloutConsumer, stable_copy};
-use crate::os::files::hard_link_count;
+use crate::os::files::{hard_link_count, open_for_metadata, permissions_from_mode};
 use crate::support::locked_file::LockedFile;
 use crate::support::process::Program;
 use crate::support::runner::CommandRunner;
 use anyhow::Context;
-use rumormill_node::draft::Draft;
-use std::fs;
-use std::io::ErrorKind;
+use rumormill_node::draft::{Draft, PRIVATE};
+use std::ffi::OsStr;
+use std::fs::{self, File, Permissions};
+use std::io::{self, ErrorKind};
 use std::path::Path;
 use std::rc::Rc;
 use std::time::Duration;
@@ -34,6 +35,10 @@ pub(super) struct OutputFile<'a> {
     is_command_pending: bool,
     /// The latest output for which the `--check` command failed.
     rejected_text: Option<String>,
+    /// The permissions from `--mode`.
+    permissions: Option<Permissions>,
+    /// The latest output, which keeps its permissions if another program removes it.
+    installed: Option<File>,
 }
 
 impl<'a> OutputFile<'a> {
@@ -47,7 +52,18 @@ impl<'a> OutputFile<'a> {
             stable_copy::stable_copy_path(&file).exists() || (is_consumer && is_command_pending);
         let consumer =
             Rc::new(RolloutConsumer::start(args.staged_service.as_deref(), needs_restore, &args.target));
-        Ok(Self { args, consumer, file, runner, is_command_pending, rejected_text: None })
+        let permissions = args.mode.map(permissions_from_mode).transpose()?;
+        let installed = open_for_metadata(file.path());
+        Ok(Self {
+            args,
+            permissions,
+            installed,
+            consumer,
+            file,
+            runner,
+            is_command_pending,
+            rejected_text: None,
+        })
     }
 
     /// Completes the restore that an earlier process left outstanding. This needs neither the node nor the template.
@@ -103,7 +119,9 @@ impl<'a> OutputFile<'a> {
         }
         let marked = self.create_marker();
         self.is_command_pending = true;
+        self.installed = None;
         stable_copy::restore_stable_copy(&self.file)?;
+        self.remember_installed_file();
         warn!(target: "rumormill::render::output", file = %self.args.out.display(), "restored the stable output");
         // On a full disk, the rename has freed an inode.
         if let Err(error) = marked.or_else(|_| self.create_marker()) {
@@ -114,6 +132,9 @@ impl<'a> OutputFile<'a> {
 
     /// Replaces the file with `text` if the content differs and passes the `--check` command.
     pub(super) async fn replace_if_changed(&mut self, text: &str) -> anyhow::Result<()> {
+        self.remember_installed_file();
+        self.apply_mode()
+            .with_context(|| format!("failed to set the permissions of {}", self.args.out.display()))?;
         if self.contains(text.as_bytes()) {
             return Ok(());
         }
@@ -128,6 +149,7 @@ impl<'a> OutputFile<'a> {
         let replaced = draft
             .replace(file.path())
             .inspect(|()| info!(target: "rumormill::render::output", file = %out, "written"));
+        self.remember_installed_file();
         // The rename may have succeeded although the directory could not be synced.
         self.is_command_pending |= replaced.is_ok() || self.contains(text.as_bytes());
         self.remove_unneeded_marker()?;
@@ -150,6 +172,35 @@ impl<'a> OutputFile<'a> {
         self.runner.run(Program::new(&self.args.exec), "", None, &*self.consumer).await?;
         self.is_command_pending = false;
         self.remove_unneeded_marker()
+    }
+
+    fn remember_installed_file(&mut self) {
+        if let Some(file) = open_for_metadata(self.file.path()) {
+            self.installed = Some(file);
+        }
+    }
+
+    /// Applies `--mode` to the existing file, from which its replacement takes its permissions.
+    fn apply_mode(&self) -> io::Result<()> {
+        match (&self.installed, &self.permissions) {
+            (Some(file), Some(permissions)) => file.set_permissions(permissions.clone()),
+            _ => Ok(()),
+        }
+    }
+
+    fn write_draft(&self, text: &str, extension: Option<&OsStr>) -> io::Result<Draft> {
+        let permissions = match &self.installed {
+            Some(file) => Some(file.metadata()?.permissions()),
+            None => self.permissions.clone(),
+        };
+        let Some(permissions) = permissions else {
+            return self.file.write_temporary(text, extension, NEW_FILE);
+        };
+        let draft = self.file.write_temporary(text, extension, PRIVATE)?;
+        if !self.file.path().exists() {
+            fs::set_permissions(draft.path(), permissions)?;
+        }
+        Ok(draft)
     }
 
     fn contains(&self, bytes: &[u8]) -> bool {
@@ -183,10 +234,7 @@ impl<'a> OutputFile<'a> {
         // The check command may need the extension to detect the format. Without a check, omit it so that
         // programs that scan the directory do not pick up the temporary file.
         let extension = if args.check_command.is_some() { args.out.extension() } else { None };
-        let draft = self
-            .file
-            .write_temporary(text, extension, NEW_FILE)
-            .with_context(|| format!("failed to write {out}"))?;
+        let draft = self.write_draft(text, extension).with_context(|| format!("failed to write {out}"))?;
         let Some(check) = &args.check_command else { return Ok(draft) };
         let program = Program::new(&substitute_path_placeholder(check, draft.path()));
         if let Err(error) = self.runner.run(program, text, time_limit, &*self.consumer).await {

@@ -14,7 +14,7 @@ use std::path::Path;
 use std::pin::pin;
 use std::rc::Rc;
 use std::time::Duration;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout_at};
 use tracing::{info, warn};
 
 /// Minimum time between renders, which limits how often dependent programs are reloaded.
@@ -196,17 +196,39 @@ impl<'a> Renderer<'a> {
 
     async fn wait_for_change(&mut self, retry_at: Option<Instant>) -> anyhow::Result<()> {
         let wait = async {
-            sleep(INTERVAL_MIN).await;
+            // A quiet period limits the rate too, and its maximum must count from the first change.
+            if self.args.wait.as_ref().is_none_or(|period| *period.start() < INTERVAL_MIN) {
+                sleep(INTERVAL_MIN).await;
+            }
             tokio::select! {
-                changed = self.sources.changed() => changed?,
+                changed = wait_for_settled_data(&mut self.sources, self.args, retry_at) => changed?,
                 due = self.consumer.wait_for_step() => due?,
-                () = sleep_until_some(retry_at) => {}
                 () = self.hangups.next() => reload_template(&mut self.template, self.args, &self.sources),
             }
             Ok(())
         };
         self.output.runner.unless_stopped(wait).await.unwrap_or(Ok(()))
     }
+}
+
+/// Waits for a change or for `retry_at`, and then for the quiet period of `--wait`.
+async fn wait_for_settled_data(
+    sources: &mut TemplateSources,
+    args: &RenderArgs,
+    retry_at: Option<Instant>,
+) -> anyhow::Result<()> {
+    tokio::select! {
+        changed = sources.changed() => changed?,
+        () = sleep_until_some(retry_at) => {}
+    }
+    let Some(period) = &args.wait else { return Ok(()) };
+    let deadline = Instant::now() + *period.end();
+    while Instant::now() < deadline {
+        let quiet_at = deadline.min(Instant::now() + *period.start());
+        let Ok(changed) = timeout_at(quiet_at, sources.changed()).await else { break };
+        changed?;
+    }
+    Ok(())
 }
 
 /// Registers the consumer. While it restores a broken value, also reports when the file `out` becomes outdated.

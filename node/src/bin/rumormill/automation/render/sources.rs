@@ -47,6 +47,14 @@ impl SharedTemplateData {
         self.data.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// Calls `render`, and forgets its reads, so that they start no watch.
+    pub(super) fn without_recording<T>(&self, render: impl FnOnce() -> T) -> T {
+        let reads = std::mem::take(&mut self.lock().reads);
+        let result = render();
+        self.lock().reads = reads;
+        result
+    }
+
     fn modify_and_notify(&self, change: impl FnOnce(&mut TemplateData)) {
         change(&mut self.lock());
         self.changed.notify_one();

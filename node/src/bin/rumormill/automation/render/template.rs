@@ -4,15 +4,15 @@
 //! The engine cannot represent long numbers, and its operators overlook some uses of a missing key. A template that
 //! reads either is rendered more than once, so template functions must give the same result in each pass.
 
-use super::filters;
 use super::missing::{self, MissingKey};
 use super::number::{self, LongNumber};
 use super::sources::SharedTemplateData;
+use super::{filters, hints};
 use crate::support::exit::ExitError;
 use crate::support::input;
 use minijinja::syntax::SyntaxConfig;
 use minijinja::value::{Rest, Serde, from_args};
-use minijinja::{AutoEscape, Environment, Error, State, UndefinedBehavior, Value};
+use minijinja::{AutoEscape, Environment, Error, ErrorKind, State, UndefinedBehavior, Value};
 use rumormill_api::exact::EntryView;
 use rumormill_api::{Catalog, InstanceView, MemberView};
 use rumormill_core::Address;
@@ -21,6 +21,7 @@ use rumormill_node::cluster::select;
 use rumormill_node::owners::owners;
 use rumormill_node::prefix::Prefix;
 use serde_json::json;
+use serde_json::value::RawValue;
 use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, Once, OnceLock, PoisonError};
@@ -35,6 +36,8 @@ pub(super) struct Template {
     name: String,
     pass: SharedRenderPass,
     rounding_warning: Once,
+    text_warning: Once,
+    data: SharedTemplateData,
 }
 
 /// How one rendering pass represents the values for which the engine has no suitable type. A template that reads no
@@ -51,6 +54,9 @@ enum ValueRepresentation {
     Rounded,
     /// A long number is a [`LongNumber`] object that prints every digit.
     Exact,
+    /// Text that contains JSON is parsed. If the output differs from the first pass, the template lacks `fromjson`.
+    /// Text that is a literal in this source is not parsed, because the template may compare the two.
+    Parsed(String),
 }
 
 #[derive(Default)]
@@ -58,6 +64,7 @@ struct RenderPass {
     representation: ValueRepresentation,
     has_missing_key: bool,
     has_long_number: bool,
+    has_json_text: bool,
 }
 
 #[derive(Clone, Default)]
@@ -81,13 +88,29 @@ impl Template {
         missing::override_undefined_tests(&mut environment);
         let pass = SharedRenderPass::default();
         add_functions(&mut environment, data, &pass);
-        environment.add_template_owned(name.clone(), source).map_err(template_error)?;
-        Ok(Self { environment, name, pass, rounding_warning: Once::new() })
+        let is_go_template = hints::is_go_template(&source);
+        match environment.add_template_owned(name.clone(), source).map_err(template_error) {
+            Err(error) if is_go_template => {
+                return Err(ExitError::usage(format!("{error}; {}", hints::GO_TEMPLATE)));
+            }
+            result => result?,
+        }
+        Ok(Self {
+            environment,
+            name,
+            pass,
+            rounding_warning: Once::new(),
+            text_warning: Once::new(),
+            data: data.clone(),
+        })
     }
 
     pub(super) fn render(&self) -> anyhow::Result<String> {
         let text = self.render_as(ValueRepresentation::Native).map_err(template_error)?;
-        let RenderPass { has_missing_key, has_long_number, .. } = *self.pass.lock();
+        let RenderPass { has_missing_key, has_long_number, has_json_text, .. } = *self.pass.lock();
+        if has_json_text && !self.text_warning.is_completed() {
+            self.warn_if_text_is_used_as_data(&text);
+        }
         if has_missing_key {
             self.check_missing_keys(&text)?;
         }
@@ -106,6 +129,17 @@ impl Template {
             );
         });
         Ok(text)
+    }
+
+    fn warn_if_text_is_used_as_data(&self, text: &str) {
+        let Ok(template) = self.environment.get_template(&self.name) else { return };
+        let source = template.source().to_owned();
+        let parsed = self.data.without_recording(|| self.render_as(ValueRepresentation::Parsed(source)));
+        if parsed.is_ok_and(|parsed| hints::differ_in_content(text, &parsed)) {
+            self.text_warning.call_once(
+                || warn!(target: "rumormill::render", template = self.name, "{}", hints::TEXT_AS_DATA),
+            );
+        }
     }
 
     fn render_as(&self, mode: ValueRepresentation) -> Result<String, Error> {
@@ -151,10 +185,24 @@ impl Warnings {
 
 impl RenderPass {
     fn entry_to_value(&mut self, entry: &EntryView) -> Value {
-        number::json_to_template_value(&entry.value.0, &mut |long| {
+        let value = self.json_to_value(&entry.value.0);
+        let Some(json) = value.as_str().and_then(hints::json_in_text) else { return value };
+        self.has_json_text = true;
+        match &self.representation {
+            ValueRepresentation::Parsed(source) if !hints::has_literal(source, json.get()) => {
+                self.json_to_value(json)
+            }
+            _ => value,
+        }
+    }
+
+    fn json_to_value(&mut self, json: &RawValue) -> Value {
+        number::json_to_template_value(json, &mut |long| {
             self.has_long_number = true;
             match self.representation {
-                ValueRepresentation::Native | ValueRepresentation::Missing(_) => long.nearest_float.into(),
+                ValueRepresentation::Native
+                | ValueRepresentation::Missing(_)
+                | ValueRepresentation::Parsed(_) => long.nearest_float.into(),
                 ValueRepresentation::Rounded => Value::from_object(LongNumber { exact_text: None, ..long }),
                 ValueRepresentation::Exact => Value::from_object(long),
             }
@@ -199,11 +247,38 @@ fn add_functions(
         let mut data = data.lock();
         let mut pass = pass.lock();
         let entries = data.entries(prefix).into_iter();
+ if entries.as_slice().first().is_some_and(|entry| entry.key == prefix) {
+  warnings.log_once(&format!("keys({prefix:?}) has an entry with an empty name, such as a folder from Consul; skip it with `if name`"));
+ }
         Value::from_pairs(entries.map(|entry| (&entry.key[prefix.len()..], pass.entry_to_value(entry))))
     });
     let data = shared.clone();
+    let warnings = Warnings::default();
     environment.add_function("service", move |name: &str| {
-        read_catalog(&data, |catalog| select(name, catalog).iter().map(instance_to_json).collect())
+  read_catalog(&data, |catalog| {
+   let instances = select(name, catalog);
+   if instances.is_empty() && name.contains(['.', '@', '|']) {
+    warnings.log_once(&format!("no service is named {name:?}; service() takes only a name, so filter its result by `labels`"));
+   }
+   instances.iter().map(instance_to_json).collect()
+  })
+ });
+    let pass = shared_pass.clone();
+    environment.add_function("env", move |name: &str| match std::env::var(name) {
+        Ok(value) => value.into(),
+        Err(_) => pass.lock().missing_key_value(&format!("${name}")),
+    });
+    let pass = shared_pass.clone();
+    environment.add_filter("fromjson", move |value: Value| {
+        // A value that was stored as JSON is parsed already, and a missing key stays missing.
+        let Some(text) = value.as_str() else { return Ok(value) };
+        match serde_json::from_str(text) {
+            Ok(json) => Ok(pass.lock().json_to_value(json)),
+            Err(error) => Err(Error::new(
+                ErrorKind::InvalidOperation,
+                format!("fromjson: the text is not JSON ({error})"),
+            )),
+        }
     });
     let data = shared.clone();
     environment.add_function("services", move || {

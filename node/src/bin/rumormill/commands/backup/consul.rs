@@ -4,53 +4,61 @@
 
 use super::file::BackupLine;
 use crate::support::connect::count_with_noun;
-use data_encoding::BASE64;
+use crate::support::input::{decode_base64, describe_json_error};
 use rumormill_api::exact::Json;
 use rumormill_core::Kind;
 use rumormill_core::store::{Key, Value};
 use rumormill_node::write::OWN_PREFIX;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use tracing::warn;
 
 /// The converted content of an export.
 #[derive(Debug, Default)]
 pub(super) struct ConsulExport {
     pub(super) lines: Vec<BackupLine>,
-    /// The name of each key that cannot be stored, with the reason.
-    pub(super) unsupported_keys: Vec<String>,
-    /// The keys in `lines` whose flags are not 0.
-    keys_with_flags: Vec<String>,
+    pub(super) unsupported_keys: Vec<UnsupportedKey>,
+    warnings: Vec<String>,
 }
 
+/// A key that cannot be stored.
+#[derive(Debug, thiserror::Error)]
+#[error("{key:?}: {reason}")]
+pub(super) struct UnsupportedKey {
+    pub(super) key: String,
+    reason: String,
+}
+
+type Fields = serde_json::Map<String, serde_json::Value>;
+
 #[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
 struct ConsulEntry {
     key: String,
-    #[serde(default)]
-    flags: u64,
+    flags: Option<u64>,
     #[serde(rename = "value")]
-    value_base64: String,
+    value_base64: Option<String>,
     /// Only Consul Enterprise exports a namespace and a partition.
     #[serde(default)]
     namespace: String,
     #[serde(default)]
     partition: String,
+    #[serde(flatten)]
+    unknown_fields: BTreeMap<String, IgnoredAny>,
 }
 
-/// Returns `true` if `text` is an array with an entry that has `flags` and, unlike a backup entry, no `kind`.
+/// The further fields in the response to `GET /v1/kv/?recurse`, which Consul imports too.
+const LISTING_FIELDS: [&str; 4] = ["createindex", "modifyindex", "lockindex", "session"];
+
+/// Returns `true` if `text` is an array whose entries, unlike those of a backup, have no `kind`. Go writes no entries as `null`.
 pub(super) fn is_export(text: &str) -> bool {
-    #[derive(Deserialize)]
-    struct FormatMarkers {
-        flags: Option<IgnoredAny>,
-        kind: Option<IgnoredAny>,
-    }
-    let Ok(entries) = serde_json::from_str::<Vec<FormatMarkers>>(text) else { return false };
-    entries.iter().any(|entry| entry.flags.is_some() && entry.kind.is_none())
+    let Ok(entries) = serde_json::from_str::<Option<Vec<BTreeMap<String, IgnoredAny>>>>(text) else {
+        return false;
+    };
+    entries.iter().flatten().all(|entry| entry.contains_key("flags") || !entry.contains_key("kind"))
 }
 
-/// Converts an export, and logs a warning for each key that is skipped or loses its flags.
+/// Converts an export, and logs a warning for each key that is skipped or doubtful.
 ///
 /// Fails if the export is malformed. Without `skip_unsupported`, also fails if a key cannot be stored.
 pub(super) fn read_export(text: &str, skip_unsupported: bool) -> Result<ConsulExport, String> {
@@ -60,42 +68,78 @@ pub(super) fn read_export(text: &str, skip_unsupported: bool) -> Result<ConsulEx
             "{} of the Consul export cannot be stored:\n  {}\nchange the export, or pass --skip-unsupported to \
              restore only the other keys",
             count_with_noun(export.unsupported_keys.len() as u64, "key"),
-            export.unsupported_keys.join("\n  ")
+            export.unsupported_keys.iter().map(ToString::to_string).collect::<Vec<_>>().join("\n  ")
         ));
     }
     for unsupported in &export.unsupported_keys {
         warn!(target: "rumormill::backup", "skipping {unsupported}");
     }
-    for key in &export.keys_with_flags {
-        warn!(target: "rumormill::backup", "dropping the flags of {key:?}; Consul clients will read them as 0");
+    for warning in &export.warnings {
+        warn!(target: "rumormill::backup", "{warning}");
     }
     Ok(export)
 }
 
 fn parse(text: &str) -> Result<ConsulExport, String> {
-    let entries: Vec<ConsulEntry> = serde_json::from_str(text).map_err(|error| error.to_string())?;
+    let entries: Option<Vec<Fields>> =
+        serde_json::from_str(text).map_err(|error| describe_json_error(&error))?;
     let mut export = ConsulExport::default();
-    let mut converted_keys = BTreeSet::new();
-    for entry in &entries {
+    let mut lines = BTreeMap::new();
+    for (fields, number) in entries.into_iter().flatten().zip(1..) {
+        let entry = parse_entry(fields)
+            .map_err(|error| format!("entry {number}: {}", describe_json_error(&error)))?;
         let key = &entry.key;
-        let bytes = BASE64.decode(entry.value_base64.as_bytes());
-        let bytes = bytes.map_err(|error| format!("the value of {key:?} is not Base64 ({error})"))?;
-        let line = match to_backup_line(entry, &bytes) {
-            Ok(line) => line,
+        let bytes = decode_base64(entry.value_base64.as_deref().unwrap_or_default());
+        let bytes = bytes.ok_or_else(|| format!("the value of {key:?} is not Base64"))?;
+        let earlier = match to_backup_line(&entry, &bytes) {
+            Ok(line) => {
+                export.warnings.extend(entry.warnings(&bytes));
+                lines.insert(key.clone(), line)
+            }
             Err(reason) => {
-                export.unsupported_keys.push(format!("{key:?}: {reason}"));
+                export.unsupported_keys.push(UnsupportedKey { key: key.clone(), reason });
                 continue;
             }
         };
-        if !converted_keys.insert(key) {
-            return Err(format!("the key {key:?} occurs more than once"));
+        if earlier.is_some() {
+            export.warnings.push(format!("the key {key:?} occurs more than once; using its last value"));
         }
-        if entry.flags != 0 {
-            export.keys_with_flags.push(key.clone());
-        }
-        export.lines.push(line);
     }
+    export.lines = lines.into_values().collect();
     Ok(export)
+}
+
+/// Reads an entry as Go does: names ignore case, and `null` means absent.
+fn parse_entry(fields: Fields) -> serde_json::Result<ConsulEntry> {
+    let present = fields.into_iter().filter(|(_, value)| !value.is_null());
+    serde_json::from_value(present.map(|(name, value)| (name.to_lowercase(), value)).collect())
+}
+
+impl ConsulEntry {
+    /// Describes the parts of the entry that are dropped, or that are probably mistakes.
+    fn warnings(&self, bytes: &[u8]) -> Vec<String> {
+        let key = &self.key;
+        let mut warnings = Vec::new();
+        if self.flags.is_some_and(|flags| flags != 0) {
+            warnings.push(format!("dropping the flags of {key:?}; Consul clients will read them as 0"));
+        }
+        for name in self.unknown_fields.keys().filter(|name| !LISTING_FIELDS.contains(&name.as_str())) {
+            warnings.push(format!("ignoring the unknown field {name:?} of {key:?}"));
+        }
+        match &self.value_base64 {
+            None if !key.ends_with('/') => {
+                warnings.push(format!("{key:?} has no value; storing an empty one"))
+            }
+            // Words such as `true` are valid Base64.
+            Some(text) if text.chars().all(char::is_alphanumeric) && str::from_utf8(bytes).is_err() => {
+                warnings.push(format!(
+                    "the value of {key:?} decodes to binary data; if it is plain text, encode it as Base64"
+                ))
+            }
+            _ => {}
+        }
+        warnings
+    }
 }
 
 /// Returns the register that a write through the Consul API would create, or the reason that there is none.

@@ -1,5 +1,6 @@
 //! The format of a backup file.
 
+use crate::support::input::describe_json_error;
 use rumormill_api::exact::Json;
 use rumormill_core::Kind;
 use rumormill_core::store::{self, Key};
@@ -22,6 +23,19 @@ pub(super) struct BackupLine {
     pub(super) expires_us: Option<u64>,
     /// Whether `value` lists the raw bytes of a register.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) binary: bool,
+}
+
+/// The fields of an API entry that a backup or a restore needs.
+#[derive(Debug, Clone, Deserialize)]
+pub(super) struct EntryView {
+    pub(super) key: String,
+    pub(super) kind: Kind,
+    pub(super) value: Json,
+    pub(super) expires_us: Option<u64>,
+    #[serde(default)]
+    pub(super) version: String,
+    #[serde(default)]
     pub(super) binary: bool,
 }
 
@@ -53,8 +67,7 @@ pub(super) fn parse_backup(text: &str) -> Result<Vec<BackupLine>, String> {
         };
         for key in keys {
             match serde_json::from_str::<BackupLine>(key.0.get())
-                // serde reports the position within the entry, not within the file.
-                .map_err(|error| error.to_string().split(" at line").next().unwrap_or_default().to_owned())
+                .map_err(|error| describe_json_error(&error))
                 .and_then(validate_line)
             {
                 Ok(line) => lines.push(line),

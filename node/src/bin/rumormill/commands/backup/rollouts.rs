@@ -1,21 +1,21 @@
 //! Aborts the rollouts of the keys in a backup. A write would cancel them too, but a restore does not write a key that
 //! already has the value.
 
-use super::file::BackupLine;
 use crate::commands::aborts::{if_found, is_running};
 use crate::commands::history::has_problem_type;
 use crate::support::connect::explain_client_error;
 use anyhow::bail;
 use rumormill_api::rollouts::{AbortedRollouts, RolloutView};
 use rumormill_node::client::Client;
+use std::collections::BTreeSet;
 
-/// Aborts the running rollouts of the keys in `lines`. A dry run only lists them.
+/// Aborts the running rollouts of the keys. A dry run only lists them.
 pub(super) async fn abort(
     client: &Client,
-    lines: &[BackupLine],
+    keys: &BTreeSet<String>,
     is_dry_run: bool,
 ) -> anyhow::Result<AbortedRollouts> {
-    let mut running = find_running(client, lines).await?;
+    let mut running = find_running(client, keys).await?;
     running.sort_by(|a, b| a.key.cmp(&b.key));
     let mut aborted = AbortedRollouts::default();
     if is_dry_run {
@@ -32,7 +32,7 @@ pub(super) async fn abort(
             Err(error) if has_problem_type(&error, "rollout-ended") => {}
             Err(error) => {
                 bail!(
-                    "failed to abort the rollout of '{key}': {}; no key was written",
+                    "failed to abort the rollout of '{key}': {}; that key was not changed",
                     explain_client_error(error)
                 )
             }
@@ -41,18 +41,17 @@ pub(super) async fn abort(
     Ok(aborted)
 }
 
-async fn find_running(client: &Client, lines: &[BackupLine]) -> anyhow::Result<Vec<RolloutView>> {
+async fn find_running(client: &Client, keys: &BTreeSet<String>) -> anyhow::Result<Vec<RolloutView>> {
     let mut list = if_found(client.rollouts().await)?.unwrap_or_default();
     // The list is bounded, and begins with the running rollouts.
     let may_omit_running = list.omitted > 0 && list.rollouts.iter().all(is_running);
     if !may_omit_running {
-        list.rollouts
-            .retain(|rollout| is_running(rollout) && lines.iter().any(|line| line.key == rollout.key));
+        list.rollouts.retain(|rollout| is_running(rollout) && keys.contains(&rollout.key));
         return Ok(list.rollouts);
     }
     let mut running = Vec::new();
-    for line in lines {
-        if let Some(mut rollout) = if_found(client.rollout(&line.key).await)?.filter(is_running) {
+    for key in keys {
+        if let Some(mut rollout) = if_found(client.rollout(key).await)?.filter(is_running) {
             rollout.value = None;
             running.push(rollout);
         }

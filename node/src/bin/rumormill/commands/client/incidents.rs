@@ -2,7 +2,7 @@
 
 use rumormill_api::causes::{self, Group, Input, Record};
 use rumormill_api::rollouts::{RolloutState, RolloutView};
-use rumormill_api::{ExtendedIncidentList, MemberList, StatusView};
+use rumormill_api::{ExtendedIncidentList, InstanceView, MemberList, StatusView};
 use rumormill_core::Status;
 use rumormill_node::client::{Client, ClientError};
 use rumormill_node::history::format_time;
@@ -26,7 +26,7 @@ pub(super) async fn incident_lines(client: &Client, status: &StatusView) -> Vec<
     if status.status == Status::Joining {
         lines.insert(
             0,
-            "unknown: the node has not reached another member; its log shows the cause".to_owned(),
+            "unknown: the node has not reached another member; the `connect` lines and its log show the cause".to_owned(),
         );
     }
     if lines.is_empty() {
@@ -41,8 +41,13 @@ pub(super) async fn incident_lines(client: &Client, status: &StatusView) -> Vec<
 }
 
 async fn describe_open_incidents(client: &Client, status: &StatusView) -> Result<Vec<String>, ClientError> {
-    let mut lines: Vec<String> =
-        fetch_open_incident_groups(client, status).await?.iter().map(describe_incident_group).collect();
+    let instances = client.instances().await?;
+    let mut lines: Vec<String> = fetch_open_incident_groups(client, status, &instances)
+        .await?
+        .iter()
+        .map(describe_incident_group)
+        .collect();
+    lines.extend(instances.iter().filter_map(describe_ignored_check));
     // A node that is not ready would delay the request for its rollouts.
     if client.readiness().await?.is_err() {
         lines.push("unknown: a node that is not ready does not list its rollouts".to_owned());
@@ -59,6 +64,14 @@ async fn describe_open_incidents(client: &Client, status: &StatusView) -> Result
     Ok(lines)
 }
 
+fn describe_ignored_check(instance: &InstanceView) -> Option<String> {
+    let reason = &instance.ignored_check()?.output;
+    Some(format!(
+        "[warning] a check of {} on {} was rejected, so its health may be wrong; {reason}",
+        instance.id, instance.node
+    ))
+}
+
 fn describe_rollout(rollout: &RolloutView) -> String {
     let key = &rollout.key;
     let cause = rollout.failure.as_ref().map_or("the cause is unknown", |failure| &failure.detail);
@@ -67,10 +80,13 @@ fn describe_rollout(rollout: &RolloutView) -> String {
     format!("[warning] the rollout of {key} {outcome}; {cause}; see `rumormill rollout status {key}`")
 }
 
-async fn fetch_open_incident_groups(client: &Client, status: &StatusView) -> Result<Vec<Group>, ClientError> {
+async fn fetch_open_incident_groups(
+    client: &Client,
+    status: &StatusView,
+    instances: &[InstanceView],
+) -> Result<Vec<Group>, ClientError> {
     let members: MemberList = client.get("members").await?;
     let members: Vec<_> = members.members.iter().collect();
-    let instances = client.instances().await?;
     // Version 0.1.0 records no incidents, so its failures have no start time.
     let list = if status.version == "0.1.0" {
         ExtendedIncidentList::default()
@@ -81,7 +97,7 @@ async fn fetch_open_incident_groups(client: &Client, status: &StatusView) -> Res
         list.incidents.into_iter().map(|incident| Record::new(incident, status.node.clone())).collect();
     let mut groups = causes::group(&Input {
         members: &members,
-        instances: &instances,
+        instances,
         maintenance: &list.maintenance,
         records: &records,
         reconnections: &[],

@@ -42,16 +42,32 @@ pub(super) async fn delete_prefix(
 ) -> anyhow::Result<()> {
     let client = client(target)?;
     let keys = list_keys(&client, prefix, force).await?;
-    if !keys.is_empty() && !yes {
+    if !yes {
+        confirm_deletion(&keys, prefix)?;
+    }
+    let deleted = delete_keys(&client, &keys).await?;
+    if target.json {
+        return print_json(&json!({ "prefix": prefix, "deleted": deleted }));
+    }
+    print(&format!("{} deleted\n", count_with_noun(deleted as u64, "key")))
+}
+
+pub(super) fn confirm_deletion(keys: &[String], prefix: &str) -> anyhow::Result<()> {
+    if !keys.is_empty() {
         keys.iter().take(SHOWN_MAX).for_each(|key| eprintln!("  {key}"));
         if keys.len() > SHOWN_MAX {
             eprintln!("  and {} more", keys.len() - SHOWN_MAX);
         }
         confirm(&format!("delete {} with the prefix '{prefix}'", count_with_noun(keys.len() as u64, "key")))?;
     }
-    let client = client.reusing_connections();
+    Ok(())
+}
+
+/// Deletes the keys, and returns how many of them existed.
+pub(super) async fn delete_keys(client: &Client, keys: &[String]) -> anyhow::Result<usize> {
+    let client = client.clone().reusing_connections();
     let progress = Progress::start_counter("deleting", Some(keys.len()));
-    let mut results = stream::iter(&keys).map(|key| send_delete(&client, key)).buffer_unordered(CONCURRENCY);
+    let mut results = stream::iter(keys).map(|key| send_delete(&client, key)).buffer_unordered(CONCURRENCY);
     let mut deleted = 0;
     while let Some(result) = results.next().await {
         match result {
@@ -65,15 +81,11 @@ pub(super) async fn delete_prefix(
         }
         progress.advance(1);
     }
-    drop(progress);
-    if target.json {
-        return print_json(&json!({ "prefix": prefix, "deleted": deleted }));
-    }
-    print(&format!("{} deleted\n", count_with_noun(deleted as u64, "key")))
+    Ok(deleted)
 }
 
 /// Returns the keys with the prefix, except the reserved ones.
-async fn list_keys(client: &Client, prefix: &str, force: bool) -> anyhow::Result<Vec<String>> {
+pub(super) async fn list_keys(client: &Client, prefix: &str, force: bool) -> anyhow::Result<Vec<String>> {
     #[derive(Deserialize)]
     struct ListedKey {
         key: String,
