@@ -143,6 +143,7 @@ fn text_can_be_parsed_and_its_misuse_causes_a_warning() {
         ("{{ key('n') > 100 }}", "true", "fromjson"),
         ("{{ service('tag.web') }}", "[]", "labels"),
         ("{{ keys('cfg/') | length }}", "1", "empty name"),
+        ("{% for name, value in keys('cfg/') | items if name %}{{ name }}{% endfor %}end", "end", ""),
     ] {
         assert_eq!(render(&fixture, template), text, "{template}");
         let log = fixture.read("log");
@@ -153,6 +154,7 @@ fn text_can_be_parsed_and_its_misuse_causes_a_warning() {
         ("{{ env('NO_SUCH_NAME') }}", "undefined"),
         ("{{ 'x' | fromjson }}", "not JSON"),
         ("{{ key \"n\" }}", "Go template"),
+        ("{{/* comment */}}", "Go template"),
     ] {
         fixture.write("t", template);
         fixture.fails("rumormill render t -", 2, error);

@@ -263,7 +263,7 @@ pub(crate) struct OwnersArgs {
 
 #[derive(Debug, Clone, ClapArgs)]
 #[command(mut_arg("json", |json| json.hide(true)), after_help = "\
-Templates use Jinja syntax. Functions: key(KEY), keys(PREFIX), service(NAME), services(), members(), node(), owners(KEY, N).
+Templates use Jinja syntax. Functions: key(KEY), keys(PREFIX), service(NAME), services(), members(), node(), owners(KEY, N), env(NAME).
 
 Examples:
   rumormill render app.conf.j2 -

@@ -8,13 +8,18 @@ pub(super) const GO_TEMPLATE: &str = "this looks like a Go template, but `render
 pub(super) const TEXT_AS_DATA: &str = "the template seems to use stored text as a boolean, a number or an object; \
      the text \"false\" is true, and text has no fields and no numeric order; add `| fromjson` where it reads that value";
 
+pub(super) const EMPTY_NAME: &str =
+    "has an entry with an empty name, such as a folder from Consul; skip it with `if name`";
+
+pub(super) const SERVICE_QUERY: &str = "service() takes only a name, so filter its result by `labels`";
+
 /// Returns `true` if an action in `source` starts like one of Go's.
 pub(super) fn is_go_template(source: &str) -> bool {
     source.split("{{").skip(1).any(|action| {
         let action = action.trim_start_matches(['-', ' ']);
         let (word, rest) = action.split_once([' ', '}']).unwrap_or_default();
         let is_call = word.chars().all(char::is_alphanumeric) && rest.starts_with(['"', '$']);
-        action.starts_with(['.', '$']) || matches!(word, "range" | "with" | "end") || is_call
+        action.starts_with(['.', '$', '/']) || matches!(word, "range" | "with" | "end") || is_call
     })
 }
 

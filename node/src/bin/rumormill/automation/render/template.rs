@@ -87,7 +87,7 @@ impl Template {
         filters::add_to_environment(&mut environment);
         missing::override_undefined_tests(&mut environment);
         let pass = SharedRenderPass::default();
-        add_functions(&mut environment, data, &pass);
+        add_functions(&mut environment, data, &pass, &source);
         let is_go_template = hints::is_go_template(&source);
         match environment.add_template_owned(name.clone(), source).map_err(template_error) {
             Err(error) if is_go_template => {
@@ -224,6 +224,7 @@ fn add_functions(
     environment: &mut Environment<'_>,
     shared: &SharedTemplateData,
     shared_pass: &SharedRenderPass,
+    source: &str,
 ) {
     let data = shared.clone();
     let pass = shared_pass.clone();
@@ -240,6 +241,7 @@ fn add_functions(
     let data = shared.clone();
     let pass = shared_pass.clone();
     let warnings = Warnings::default();
+    let filters_entries = source.contains("items if ");
     environment.add_function("keys", move |prefix: &str| {
         if let Err(error) = Prefix::new(prefix) {
             warnings.log_once(&error.to_string());
@@ -247,22 +249,23 @@ fn add_functions(
         let mut data = data.lock();
         let mut pass = pass.lock();
         let entries = data.entries(prefix).into_iter();
- if entries.as_slice().first().is_some_and(|entry| entry.key == prefix) {
-  warnings.log_once(&format!("keys({prefix:?}) has an entry with an empty name, such as a folder from Consul; skip it with `if name`"));
- }
+        let has_empty_name = entries.as_slice().first().is_some_and(|entry| entry.key == prefix);
+        if has_empty_name && !filters_entries {
+            warnings.log_once(&format!("keys({prefix:?}) {}", hints::EMPTY_NAME));
+        }
         Value::from_pairs(entries.map(|entry| (&entry.key[prefix.len()..], pass.entry_to_value(entry))))
     });
     let data = shared.clone();
     let warnings = Warnings::default();
     environment.add_function("service", move |name: &str| {
-  read_catalog(&data, |catalog| {
-   let instances = select(name, catalog);
-   if instances.is_empty() && name.contains(['.', '@', '|']) {
-    warnings.log_once(&format!("no service is named {name:?}; service() takes only a name, so filter its result by `labels`"));
-   }
-   instances.iter().map(instance_to_json).collect()
-  })
- });
+        read_catalog(&data, |catalog| {
+            let instances = select(name, catalog);
+            if instances.is_empty() && name.contains(['.', '@', '|']) {
+                warnings.log_once(&format!("no service is named {name:?}; {}", hints::SERVICE_QUERY));
+            }
+            instances.iter().map(instance_to_json).collect()
+        })
+    });
     let pass = shared_pass.clone();
     environment.add_function("env", move |name: &str| match std::env::var(name) {
         Ok(value) => value.into(),

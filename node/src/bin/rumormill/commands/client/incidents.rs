@@ -67,7 +67,7 @@ async fn describe_open_incidents(client: &Client, status: &StatusView) -> Result
 fn describe_ignored_check(instance: &InstanceView) -> Option<String> {
     let reason = &instance.ignored_check()?.output;
     Some(format!(
-        "[warning] a check of {} on {} was rejected, so its health may be wrong; {reason}",
+        "[warning] a check of {} on {} was rejected, so its health may be wrong until it is registered again; {reason}",
         instance.id, instance.node
     ))
 }
