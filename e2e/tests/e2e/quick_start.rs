@@ -53,16 +53,16 @@ impl Setup {
         shell(&format!("set -e; export {variables}; {script}"))
     }
 
-    fn save_example(&self, language: &str, file: &str) -> PathBuf {
-        let code = example(language).replace("127.0.0.1:7700", &self.address);
+    fn save_example(&self, code: &str, file: &str) -> PathBuf {
+        let code = code.replace("127.0.0.1:7700", &self.address);
         let code = code.replace("\"TOKEN\"", &format!("\"{}\"", self.token));
         let path = self.directory.join(file);
         fs::write(&path, code).expect("failed to write the example");
         path
     }
 
-    fn serve_page(&self) -> FileServer {
-        self.save_example("html", "index.html");
+    fn serve_page(&self, page: &str) -> FileServer {
+        self.save_example(page, "index.html");
         FileServer::start(&self.directory, "/")
     }
 }
@@ -79,7 +79,7 @@ async fn check_program(interpreter: &str, language: &str, file: &str) {
         "rumormill service add shop --id failing --port 1 --health down; rumormill service add db --port 2",
     );
     let mut command = Command::new(interpreter);
-    command.arg(setup.save_example(language, file)).env("APP_TOKEN", &setup.token);
+    command.arg(setup.save_example(example(language), file)).env("APP_TOKEN", &setup.token);
     let program = Guard::start(interpreter, command.env("no_proxy", "*").env("NODE_NO_WARNINGS", "1"));
     let mut expected = vec![SHOP];
     let mut wait_for_line = async |line| {
@@ -105,8 +105,19 @@ async fn node_example_finds_the_service_and_tracks_the_flag() {
 
 #[tokio::test]
 async fn browser_example_tracks_the_service_and_the_flag_across_a_restart() {
-    let mut setup = Setup::start("html").await;
-    let server = setup.serve_page();
+    check_page("html", example("html")).await;
+}
+
+#[tokio::test]
+async fn browser_example_also_works_with_heartbeats() {
+    let (head, rest) = example("html").split_once("function watch").expect("the page defines `watch`");
+    let (_, tail) = rest.split_once("\n  }\n").expect("the function ends");
+    check_page("heartbeats", &[head, example("javascript"), tail].concat()).await;
+}
+
+async fn check_page(name: &str, page: &str) {
+    let mut setup = Setup::start(name).await;
+    let server = setup.serve_page(page);
     let browser = Browser::start().await;
     browser.open(&server.url()).await;
     browser.text("#shop", |text| text == SHOP).await;
@@ -127,7 +138,7 @@ async fn write_from_one_of_twenty_watching_tabs_reaches_all() {
     const TABS: usize = 20;
     let mut setup = Setup::start("tabs").await;
     setup.token = setup.run("rumormill token --role write --prefix flags/");
-    let server = setup.serve_page();
+    let server = setup.serve_page(example("html"));
     let browser = Browser::start().await;
     browser.open(&server.url()).await;
     browser.script("window.tabs = [window]", vec![]).await;
