@@ -12,6 +12,7 @@ pub mod cluster;
 mod compat;
 #[doc(hidden)]
 pub mod demo;
+pub mod deployments;
 #[doc(hidden)]
 pub mod diff;
 mod extension;
@@ -19,8 +20,11 @@ mod facts;
 pub mod history;
 pub mod incidents;
 mod instances;
+pub mod inventory;
 #[cfg_attr(not(semver_checks), doc(hidden))]
 pub mod observe;
+#[doc(hidden)]
+pub mod reports;
 pub mod role;
 pub mod rollouts;
 #[cfg_attr(not(semver_checks), doc(hidden))]

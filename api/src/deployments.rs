@@ -1,0 +1,122 @@
+//! Deployments of directories.
+//!
+//! An *archive* is a directory as a gzip-compressed tar file, in standard Base64. A *bundle* is the JSON value that contains
+//! an archive, together with its revision and the settings of its trials.
+
+use crate::rollouts::RolloutView;
+use rumormill_core::NodeId;
+use serde::{Deserialize, Serialize};
+
+/// Body of `POST deployments/{key}`.
+#[non_exhaustive]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct DeployRequest {
+    /// The directory as a gzip-compressed tar file, in Base64.
+    pub archive: String,
+    /// The service whose health decides.
+    pub service: String,
+    /// A label of at most 64 bytes, such as a commit ID. Defaults to a hash of the files.
+    pub revision: Option<String>,
+    /// The sizes of the canary waves, as counts or as percentages of the eligible machines. Defaults to `1`.
+    pub canaries: Option<String>,
+    /// A tag that each canary's node must have, as `NAME=VALUE`.
+    pub canary_tag: Option<String>,
+    /// Nodes that must not be canaries.
+    #[serde(default)]
+    #[cfg_attr(feature = "openapi", schema(value_type = Vec<String>))]
+    pub without: Vec<NodeId>,
+    /// How long each machine must stay healthy with the bundle, in milliseconds. Defaults to 30 seconds.
+    pub soak_ms: Option<u64>,
+    /// How long each machine ignores its health checks before the soak, in milliseconds.
+    pub warm_up_ms: Option<u64>,
+    /// The time over which the machines after the canaries spread their trials, in milliseconds. Defaults to the soak time.
+    pub spread_ms: Option<u64>,
+    /// Whether a machine whose service has no health check can pass.
+    #[serde(default)]
+    pub unchecked: bool,
+    /// Whether to create the key, without canaries, if it does not exist.
+    #[serde(default)]
+    pub create: bool,
+    /// Whether to skip the canaries and all trials.
+    #[serde(default)]
+    pub force: bool,
+    /// Whether to deploy unchanged files as a new version.
+    #[serde(default)]
+    pub retry: bool,
+    /// Whether to return the result without deploying.
+    #[serde(default)]
+    pub dry_run: bool,
+    /// The `plan` of a dry run. The request fails if the key has changed since then.
+    pub plan: Option<String>,
+}
+
+/// Response to `POST deployments/{key}`.
+#[non_exhaustive]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct DeployStart {
+    /// The action that the node took, or would take after a dry run.
+    pub action: DeployAction,
+    /// The version of the bundle. A dry run does not predict the version of a new bundle.
+    pub version: String,
+    /// The revision of the bundle. If the files are unchanged, this is the existing revision.
+    pub revision: String,
+    /// Identifies the value that the bundle replaces.
+    pub plan: String,
+    /// The rollout among the canaries, without its value.
+    pub rollout: Option<RolloutView>,
+}
+
+/// The way in which a bundle reaches its key.
+#[non_exhaustive]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[serde(rename_all = "kebab-case")]
+pub enum DeployAction {
+    /// The key already has these files, and is not written.
+    Unchanged,
+    /// The key is written immediately, because of `create` or `force`.
+    Write,
+    /// The key is written after the canaries have passed.
+    Rollout,
+    /// An action that this version does not know.
+    #[default]
+    #[serde(other)]
+    Unknown,
+}
+
+/// Body of `POST diffs/{key}`.
+#[non_exhaustive]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct DiffRequest {
+    /// The new directory as a gzip-compressed tar file, in Base64.
+    pub archive: String,
+    /// The old directory in the same form, or an empty string for no files. Defaults to the key's bundle.
+    pub base: Option<String>,
+}
+
+/// Response to `POST diffs/{key}`.
+#[non_exhaustive]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct BundleDiff {
+    /// The files that differ, sorted by path.
+    pub files: Vec<FileDiff>,
+}
+
+/// The change of one file or link.
+#[non_exhaustive]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct FileDiff {
+    /// The path within the bundle.
+    pub path: String,
+    /// One of `added`, `removed` and `changed`.
+    pub change: String,
+    /// A unified diff with git's headers. It omits the contents of binary files.
+    pub diff: String,
+}

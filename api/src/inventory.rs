@@ -1,0 +1,138 @@
+//! The inventory: the version of a key that each machine runs, as `sync` and `render --staged` report it.
+
+use serde::{Deserialize, Serialize};
+
+/// Response to `GET deployments`.
+#[non_exhaustive]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct DeploymentList {
+    /// The keys that machines have reported, in ascending order.
+    pub deployments: Vec<DeploymentView>,
+}
+
+/// The machines that use a key.
+#[non_exhaustive]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct DeploymentView {
+    /// The key.
+    pub key: String,
+    /// Whether the value is a bundle.
+    pub is_bundle: bool,
+    /// Identifies the value. Null if the key has none.
+    pub version: Option<String>,
+    /// The revision of the bundle, or the time at which another value was written.
+    pub revision: Option<String>,
+    /// The machines, sorted by node. A node has one entry for each of its directories and files.
+    pub machines: Vec<MachineView>,
+}
+
+/// One directory or file on one machine.
+#[non_exhaustive]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct MachineView {
+    /// Name of the node.
+    pub node: String,
+    /// The service that uses the files.
+    pub service: String,
+    /// The path on the machine. Empty if the machine has never reported.
+    pub path: String,
+    /// The state with regard to the key's present value.
+    pub state: MachineState,
+    /// The reason for the state `rejected` or `failing`.
+    pub cause: Option<MachineCause>,
+    /// A phrase that explains the state. Empty for a confirmed machine.
+    pub detail: String,
+    /// The version of the files. Null if there are none, or if it is unknown.
+    pub version: Option<String>,
+    /// The revision of that version.
+    pub revision: Option<String>,
+    /// When the report last changed, in microseconds since the Unix epoch.
+    pub reported_us: Option<u64>,
+    /// Whether the node is reachable. Otherwise, the other fields show its last report.
+    pub is_online: bool,
+    /// Whether the machine is online and `current`, and none of the service's instances on it is unhealthy.
+    pub is_confirmed: bool,
+    /// Whether the machine is `rejected`, `failing` or `modified`, or is online and has `no-consumer`.
+    pub is_drift: bool,
+}
+
+/// The state of a machine with regard to a key.
+// Reports store the position of a variant, so a new one goes directly before `Unknown`.
+#[non_exhaustive]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[serde(rename_all = "kebab-case")]
+pub enum MachineState {
+    /// The machine runs the key's value.
+    Current,
+    /// The machine has not yet tried the key's value.
+    Pending,
+    /// The machine is testing a version.
+    Trying,
+    /// The key's bundle failed on this machine, which does not try it again.
+    Rejected,
+    /// The machine has failed to apply the value, and may still succeed.
+    Failing,
+    /// Another program has changed the files.
+    Modified,
+    /// `sync` or `render` has stopped.
+    NoConsumer,
+    /// The node offers the service but has never reported, or this version does not know its state.
+    #[default]
+    #[serde(other)]
+    Unknown,
+}
+
+impl MachineState {
+    /// Returns the state as it appears in JSON.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Current => "current",
+            Self::Pending => "pending",
+            Self::Trying => "trying",
+            Self::Rejected => "rejected",
+            Self::Failing => "failing",
+            Self::Modified => "modified",
+            Self::NoConsumer => "no-consumer",
+            Self::Unknown => "unknown",
+        }
+    }
+}
+
+/// The reason that a machine does not run a value. Only the consumer's log has the details, because they can be secret.
+// Reports store the position of a variant, so a new one goes directly before `Unknown`.
+#[non_exhaustive]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[serde(rename_all = "kebab-case")]
+pub enum MachineCause {
+    /// The `--check` command failed.
+    Check,
+    /// The `--exec` command failed.
+    Command,
+    /// The service did not pass its health checks.
+    Health,
+    /// No other node acknowledged the trial.
+    Uplink,
+    /// The consumer, its node or the machine stopped during the trial, or the key changed.
+    Interrupted,
+    /// The service has no health check.
+    Unchecked,
+    /// A template could not be rendered.
+    Template,
+    /// The files could not be written.
+    Disk,
+    /// The value is not a bundle, has an unknown format, or contains an unsafe path.
+    Invalid,
+    /// The key has been deleted.
+    Deleted,
+    /// `render` could not update its file or its service.
+    Render,
+    /// A cause that this version does not know.
+    #[default]
+    #[serde(other)]
+    Unknown,
+}

@@ -1,0 +1,90 @@
+//! The requests with which `sync` and `render --staged` report to their node.
+//!
+//! These Rust types are internal, and are not covered by the compatibility promise.
+
+use crate::exact::Json;
+use crate::inventory::{MachineCause, MachineState};
+use serde::{Deserialize, Serialize};
+
+/// Body of `PUT inventory`.
+#[non_exhaustive]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct ReportBody {
+    /// The consumer's state.
+    pub report: MachineReport,
+    /// The `stamp` of the previous response, or an empty string at first. Null if the consumer needs no value.
+    pub known_stamp: Option<String>,
+}
+
+/// The state of one directory or file.
+// Nodes store this struct as an extensible record, so a new field goes at the end.
+#[non_exhaustive]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct MachineReport {
+    /// The service that uses the files.
+    pub service: String,
+    /// The path, of at most 256 bytes. Together with the service, it identifies the consumer on its node.
+    pub path: String,
+    /// The keys from which the files were made, at most 32.
+    pub keys: Vec<InstalledKey>,
+    /// The state of the files.
+    pub state: MachineState,
+    /// The reason for the state `rejected` or `failing`.
+    pub cause: Option<MachineCause>,
+    /// The version that has failed, if the state concerns only that one.
+    pub failed_version: Option<String>,
+    /// Whether the machine has a good bundle to restore, so that it can be a canary.
+    pub has_fallback: bool,
+    /// Whether the node must wait, for up to two seconds, until another node acknowledges this report.
+    pub needs_ack: bool,
+}
+
+/// The version of a key from which files were made.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct InstalledKey {
+    /// The key.
+    pub key: String,
+    /// The version of a bundle, or the `stamp_us` of another value.
+    pub version: Option<String>,
+    /// The revision of a bundle.
+    pub revision: Option<String>,
+}
+
+/// Response to `PUT inventory`.
+#[non_exhaustive]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct ReportResponse {
+    /// Identifies the present value of the report's first key.
+    pub stamp: String,
+    /// That value. Null if the key has none, or if `known_stamp` is null or up to date.
+    pub value: Option<Json>,
+    /// The node's observations.
+    pub evidence: Evidence,
+}
+
+/// The observations on which a trial depends. Times are in microseconds, on the node's monotonic clock.
+#[non_exhaustive]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct Evidence {
+    /// The generation of the node. Times of different generations cannot be compared.
+    pub generation: u64,
+    /// The present time.
+    pub now_us: u64,
+    /// Whether the node has instances of the service, and all of them are up.
+    pub is_healthy: bool,
+    /// Whether each instance has a health check.
+    pub has_checks: bool,
+    /// Every check has passed in a run that started at or after this time.
+    pub passed_since_us: Option<u64>,
+    /// A check has reached its number of failures in runs that started at or after this time.
+    pub failed_since_us: Option<u64>,
+    /// Whether the node is in contact with another node, or the cluster has no other.
+    pub is_connected: bool,
+    /// With `needs_ack`, whether another node has acknowledged the report, or the cluster has no other.
+    pub is_acknowledged: bool,
+}
