@@ -23,6 +23,8 @@ pub mod checks;
 pub mod services;
 pub mod history;
 pub mod rollouts;
+pub mod deploy;
+pub mod sync;
 mod incidents;
 mod diagnosis;
 mod recovery;

@@ -47,6 +47,9 @@ pub mod rollouts;
 pub mod services;
 #[doc(hidden)]
 pub mod checks;
+#[cfg(feature = "deploy")]
+#[doc(hidden)]
+pub mod archive;
 pub mod cluster;
 pub mod owners;
 #[cfg(feature = "consul")]

@@ -36,6 +36,9 @@ pub(crate) enum Scheduled {
     Cpu,
     /// A timer of a modelled machine fires.
     Machine { node: u32, timer: Timer },
+    /// The product swarm advances the `sync` process of a machine.
+    #[cfg(test)]
+    Site { node: u32 },
 }
 
 /// A timer of a machine.

@@ -42,6 +42,9 @@ impl Agent {
             return;
         }
         self.rollouts.on_timeout(now);
+        if self.report_leases.deadline().is_some_and(|at| at <= now) {
+            self.report_leases.expire(&mut self.engine, now);
+        }
         if self.registry_deadline().is_some_and(|at| at <= now) {
             self.registry_timers_ran_at = now;
             self.change_registry(|registry| registry.table.handle_timeout(now), now);
@@ -50,10 +53,15 @@ impl Agent {
 
     /// Returns the time at which the agent needs [`Input::Timeout`].
     pub fn deadline(&self) -> Option<Instant> {
-        [self.engine.deadline(), self.rollouts.deadline(), self.registry_deadline()]
-            .into_iter()
-            .flatten()
-            .min()
+        [
+            self.engine.deadline(),
+            self.rollouts.deadline(),
+            self.report_leases.deadline(),
+            self.registry_deadline(),
+        ]
+        .into_iter()
+        .flatten()
+        .min()
     }
 
     /// Returns the next output.
@@ -151,6 +159,7 @@ impl Agent {
         self.incidents.on_event(event, self.engine.members(), self.engine.state().unix(now));
         if matches!(event, Event::Round { .. }) {
             self.incidents.classify_service_incidents(self.engine.instances());
+            self.report_leases.expire(&mut self.engine, now);
         }
     }
 

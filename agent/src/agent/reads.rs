@@ -2,6 +2,7 @@
 
 use super::state::Agent;
 use crate::capacity::StoreCapacity;
+use crate::deploy::inventory::Inventory;
 use crate::diagnosis::diagnose;
 use crate::history::retention::HistoryLimits;
 use crate::history::state::HistoryState;
@@ -10,6 +11,7 @@ use crate::rollouts::{RolloutCounts, RolloutError, view};
 use crate::services::ServiceRegistry;
 use crate::tokens::{Scope, TokenId};
 use rumormill_api::history::{ChangeCounts, ChangeList, Diagnosis, KeyHistory};
+use rumormill_api::inventory::{DeploymentList, DeploymentView};
 use rumormill_api::rollouts::{RolloutList, RolloutView};
 use rumormill_api::{ExtendedIncidentList, SyncView};
 use rumormill_core::engine::Readiness;
@@ -130,6 +132,24 @@ impl Agent {
             list.rollouts.push(rollout);
         }
         list
+    }
+
+    /// Returns the inventory of each key in `scope` that a machine has reported.
+    pub fn deployments(&self, scope: &Scope) -> DeploymentList {
+        Inventory::read(&self.engine).list(scope)
+    }
+
+    /// Returns the inventory of a key.
+    pub fn deployment(&self, key: &Key) -> DeploymentView {
+        Inventory::read(&self.engine).deployment(key)
+    }
+
+    /// Returns the number of nodes that have drifted from any key.
+    pub fn drifted_machine_count(&self) -> usize {
+        let machines = self.deployments(&Scope::ALL).deployments.into_iter().flat_map(|view| view.machines);
+        let nodes: BTreeSet<String> =
+            machines.filter(|machine| machine.is_drift).map(|machine| machine.node).collect();
+        nodes.len()
     }
 
     pub fn rollout_counts(&mut self, now: Instant) -> RolloutCounts {

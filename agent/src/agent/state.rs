@@ -2,6 +2,7 @@
 
 use super::output::Output;
 use crate::capacity::StoreCapacity;
+use crate::deploy::leases::ReportLeases;
 use crate::history::recorder::History;
 use crate::incidents::Incidents;
 use crate::recovery::{InputTime, Recovered};
@@ -36,6 +37,7 @@ pub struct Agent {
     pub(crate) history: Option<Arc<History>>,
     pub(crate) registry: ServiceRegistry,
     pub(crate) rollouts: LocalRollouts,
+    pub(crate) report_leases: ReportLeases,
     /// Whether the node reports itself as not ready because it is about to leave. It still serves requests.
     pub(crate) is_draining: bool,
     pub(crate) survey_count: u64,
@@ -81,6 +83,7 @@ impl Agent {
             history,
             registry,
             rollouts,
+            report_leases: ReportLeases::default(),
             is_draining: false,
             survey_count: 0,
             input_time,

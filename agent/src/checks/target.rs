@@ -36,7 +36,7 @@ pub enum CheckRequester {
     Forwarded,
 }
 
-/// The subject of an network check. It is displayed without credentials or a query.
+/// The subject of a network check. It is displayed without credentials or a query.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Target {
     /// A host name, or an IP address without brackets.
@@ -251,7 +251,8 @@ fn host_and_port(url: &Uri) -> &str {
     authority.rsplit_once('@').map_or(authority, |(_, rest)| rest)
 }
 
-fn basic_authorization(url: &Uri) -> Option<String> {
+/// Converts the percent-encoded `USER:PASSWORD` of a URL to a header value (RFC 7617).
+pub fn basic_authorization(url: &Uri) -> Option<String> {
     let (credentials, _) = url.authority()?.as_str().rsplit_once('@')?;
     let mut decoded: Vec<u8> = percent_decode_str(credentials).collect();
     if !credentials.contains(':') {

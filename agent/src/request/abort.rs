@@ -38,7 +38,7 @@ impl Request for AbortRollout {
             agent.rollout(&key, now)
         });
         let mut rollout = abort.await??;
-        rollout.abort_confirmed = Some(confirm_abort(&session).await?);
+        rollout.abort_confirmed = Some(confirm_writes(&session).await?);
         Ok(rollout)
     }
 }
@@ -96,13 +96,13 @@ pub(super) async fn confirm_aborts(
     session: &impl Session,
 ) -> Result<AbortedRollouts, Stopped> {
     let mut aborted = AbortedRollouts::default();
-    aborted.unconfirmed = !rollouts.is_empty() && !confirm_abort(session).await?;
+    aborted.unconfirmed = !rollouts.is_empty() && !confirm_writes(session).await?;
     aborted.rollouts = rollouts;
     Ok(aborted)
 }
 
 /// Returns `true` if another node acknowledges this node's writes within two seconds, or if there is no other node.
-async fn confirm_abort(session: &impl Session) -> Result<bool, Stopped> {
+pub(super) async fn confirm_writes(session: &impl Session) -> Result<bool, Stopped> {
     let connectivity = call(session, |agent, _| agent.rollouts.connectivity(&agent.engine)).await?;
     if connectivity == Connectivity::Alone {
         return Ok(true);

@@ -2,9 +2,10 @@
 
 use super::session::{Request, Session, call};
 use crate::agent::Agent;
+use crate::deploy::registers::remove_machine;
 use crate::error::{ForgetNodeError, Stopped};
 use crate::services::PublishError;
-use rumormill_core::engine::LEAVE_GRACE;
+use rumormill_core::engine::{ForgetError, LEAVE_GRACE};
 use rumormill_core::{Duration, Instant, NodeId, Tags};
 use tracing::warn;
 
@@ -53,7 +54,7 @@ impl Request for Leave {
     }
 }
 
-/// Removes a member that is permanently down from the member lists of all nodes.
+/// Removes a member that is permanently down from the member lists of all nodes, and from the inventory.
 #[derive(Debug, Clone)]
 pub struct Forget {
     pub node: NodeId,
@@ -64,8 +65,18 @@ impl Request for Forget {
     type Error = ForgetNodeError;
 
     async fn run<S: Session>(self, session: S) -> Result<(), ForgetNodeError> {
-        Ok(call(&session, move |agent, now| agent.engine.forget(&self.node, now)).await??)
+        Ok(call(&session, move |agent, now| forget(&self.node, agent, now)).await??)
     }
+}
+
+fn forget(node: &NodeId, agent: &mut Agent, now: Instant) -> Result<(), ForgetError> {
+    let result = agent.engine.forget(node, now);
+    if !matches!(result, Ok(()) | Err(ForgetError::Unknown)) || agent.require_member().is_err() {
+        return result;
+    }
+    // Reports outlast the member's record.
+    let was_listed = remove_machine(node, None, &mut agent.engine, now);
+    if was_listed { Ok(()) } else { result }
 }
 
 /// Marks the node as synced if it is incomplete.

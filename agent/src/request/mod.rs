@@ -10,15 +10,19 @@ mod abort;
 mod rollback;
 mod purge;
 mod start_rollout;
+mod deploy;
+mod inventory;
 mod revoke;
 mod instances;
 mod membership;
 
 pub use abort::AbortRollout;
+pub use deploy::Deploy;
 pub use instances::{
     Deregister, DeregisterCheck, Heartbeat, Publish, Register, RegisterCheck, SetHealth, SetMaintenance,
     SetNodeMaintenance, Withdraw,
 };
+pub use inventory::{ForgetMachine, ReportMachine};
 pub use membership::{AcceptDataLoss, Drain, Forget, Leave, SetTags};
 pub use purge::{PurgeKey, PurgePrefix};
 pub use revoke::Revoke;
@@ -52,6 +56,9 @@ list_requests! {
     PurgePrefix,
     StartRollout,
     AbortRollout,
+    Deploy,
+    ReportMachine,
+    ForgetMachine,
     Revoke,
     Register,
     Deregister,

@@ -26,7 +26,7 @@ use xxhash_rust::xxh3::xxh3_64;
 
 const DEFAULT_WAVES: &str = "1,10%,100%";
 
-const DEFAULT_SOAK_MS: u64 = 30_000;
+pub(super) const DEFAULT_SOAK_MS: u64 = 30_000;
 
 const DEFAULT_DEADLINE_MS: u64 = 15 * 60_000;
 
@@ -35,6 +35,9 @@ const SURVEY_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// How long a preview waits for the nodes that do not participate. Those that run 0.3.0 never respond.
 const BYSTANDER_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Maximum number of participants that a survey names. With more, all nodes of the service respond.
+const NAMED_NODES_MAX: usize = 100;
 
 const SURVEY_POLL_INTERVAL: time::Duration = time::Duration::from_millis(25);
 
@@ -47,8 +50,8 @@ struct StartRequest {
     allows_cut_off: bool,
 }
 
-struct SurveyResult {
-    obstacles: Vec<Obstacle>,
+pub(super) struct SurveyResult {
+    pub(super) obstacles: Vec<Obstacle>,
     outdated_nodes: Vec<NodeId>,
 }
 
@@ -107,7 +110,7 @@ impl Request for StartRollout {
     }
 }
 
-async fn survey_nodes(
+pub(super) async fn survey_nodes(
     session: &impl Session,
     plan: Plan,
     includes_bystanders: bool,
@@ -146,8 +149,15 @@ fn begin_survey(plan: &Plan, includes_bystanders: bool, agent: &mut Agent, now: 
     agent.survey_count += 1;
     let writer = agent.engine.state().writer();
     let id = hash::part(writer.node.as_str(), &[writer.generation.0, agent.survey_count]);
-    let survey =
-        ReadinessSurvey { id, service: plan.service.clone(), key: plan.key.clone(), includes_bystanders };
+    let participants = (!includes_bystanders && plan.participants().count() <= NAMED_NODES_MAX)
+        .then(|| plan.participants().cloned().collect());
+    let survey = ReadinessSurvey {
+        id,
+        service: plan.service.clone(),
+        key: plan.key.clone(),
+        includes_bystanders,
+        participants,
+    };
     local::apply_write(survey.request_write(), &mut agent.engine, now);
     survey
 }
@@ -183,25 +193,16 @@ impl StartRequest {
 
     /// Returns the plan for the current members and the current value, and the writes that would start it.
     fn plan(&self, agent: &mut Agent, now: Instant) -> Result<(Plan, [Write; 2]), RolloutError> {
-        let engine = &agent.engine;
-        agent.require_member()?;
-        if engine.sync_status().state != SyncState::Synced {
-            return Err(RolloutError::Refused(
-                "this node is missing data; use a node that is synced".to_owned(),
-            ));
-        }
-        if agent.rollouts.connectivity(engine) == Connectivity::CutOff && !self.allows_cut_off {
+        require_synced(agent)?;
+        if agent.rollouts.connectivity(&agent.engine) == Connectivity::CutOff && !self.allows_cut_off {
             return Err(RolloutError::Refused(
                 "this node is cut off from its cluster, whose machines would all receive the value without trying \
                  it; use a connected node, or pass --alone if the other nodes no longer exist".to_owned(),
             ));
         }
-        agent.capacity.admit_write(engine.state(), || Growth::Data).map_err(ExceededLimit::into_error)?;
-        let waves = self.waves.assign(&self.participants(engine)?);
-        let mut proposal = Proposal { waves, ..self.proposal.clone() };
-        let limits = HistoryLimits::new(agent.history.as_deref(), engine.state());
-        proposal.options.known_purge_us = Some(limits.purged_until_us(&proposal.key));
-        rollout::start(proposal, engine.state(), now).map_err(|error| self.explain_start_error(&error))
+        admit_plan(agent)?;
+        let waves = self.waves.assign(&self.participants(&agent.engine)?);
+        propose(Proposal { waves, ..self.proposal.clone() }, agent, now)
     }
 
     /// Returns the members that offer the service and are not excluded, in the order of their names.
@@ -230,41 +231,6 @@ impl StartRequest {
         Ok(nodes)
     }
 
-    fn explain_start_error(&self, error: &StartError) -> RolloutError {
-        match error {
-            StartError::Running(other) => RolloutError::Refused(self.describe_blocking_rollout(other)),
-            StartError::NoParticipants => RolloutError::Refused(format!(
-                "every node that offers '{}' is excluded; exclude fewer nodes",
-                self.proposal.service
-            )),
-            StartError::KeyTooLong | StartError::TooLarge | StartError::Deadline(_) => invalid_request(error),
-            _ => RolloutError::Refused(error.to_string()),
-        }
-    }
-
-    fn describe_blocking_rollout(&self, other: &Plan) -> String {
-        let starter = match (other.token.as_str(), &other.options.starter) {
-            ("", Starter::Token(id)) => format!("the token with the ID {id}"),
-            ("", _) => "a client without a named token".to_owned(),
-            (name, Starter::Token(id)) => format!("the token '{name}' (ID {id})"),
-            (name, _) => format!("the token '{name}'"),
-        };
-        let deadline = format_time(other.deadline_at().as_micros());
-        let origin = format!("started by {starter}, with its deadline at {deadline}");
-        if other.key == self.proposal.key {
-            return format!(
-                "a rollout of '{}' is running, {origin}; wait until it ends, or abort it",
-                other.key
-            );
-        }
-        // The other key may be outside the client's scope.
-        format!(
-            "a rollout of another key is running for '{}', {origin}; wait until it ends, or have a client with \
-             access to that key find it with `rumormill rollout list` and abort it",
-            other.service
-        )
-    }
-
     fn build_response(&self, plan: Plan, engine: &Engine<Store>, now: Instant) -> RolloutStart {
         let store = engine.state();
         let stable = store.register(&plan.key);
@@ -276,6 +242,63 @@ impl StartRequest {
         response.rollout = view::rollout(&status, engine, now);
         response
     }
+}
+
+pub(super) fn require_synced(agent: &Agent) -> Result<(), RolloutError> {
+    agent.require_member()?;
+    if agent.engine.sync_status().state != SyncState::Synced {
+        return Err(RolloutError::Refused("this node is missing data; use a node that is synced".to_owned()));
+    }
+    Ok(())
+}
+
+/// Fails if the store is full.
+pub(super) fn admit_plan(agent: &mut Agent) -> Result<(), ChangeError> {
+    agent.capacity.admit_write(agent.engine.state(), || Growth::Data).map_err(ExceededLimit::into_error)
+}
+
+/// Returns the plan for a proposal, and the writes that would start it.
+pub(super) fn propose(
+    mut proposal: Proposal,
+    agent: &Agent,
+    now: Instant,
+) -> Result<(Plan, [Write; 2]), RolloutError> {
+    let store = agent.engine.state();
+    let limits = HistoryLimits::new(agent.history.as_deref(), store);
+    proposal.options.known_purge_us = Some(limits.purged_until_us(&proposal.key));
+    rollout::start(proposal.clone(), store, now).map_err(|error| explain_start_error(&error, &proposal))
+}
+
+fn explain_start_error(error: &StartError, proposal: &Proposal) -> RolloutError {
+    match error {
+        StartError::Running(other) => RolloutError::Refused(describe_blocking_rollout(other, proposal)),
+        StartError::NoParticipants => RolloutError::Refused(format!(
+            "every node that offers '{}' is excluded; exclude fewer nodes",
+            proposal.service
+        )),
+        StartError::KeyTooLong | StartError::TooLarge | StartError::Deadline(_) => invalid_request(error),
+        _ => RolloutError::Refused(error.to_string()),
+    }
+}
+
+fn describe_blocking_rollout(other: &Plan, proposal: &Proposal) -> String {
+    let starter = match (other.token.as_str(), &other.options.starter) {
+        ("", Starter::Token(id)) => format!("the token with the ID {id}"),
+        ("", _) => "a client without a named token".to_owned(),
+        (name, Starter::Token(id)) => format!("the token '{name}' (ID {id})"),
+        (name, _) => format!("the token '{name}'"),
+    };
+    let deadline = format_time(other.deadline_at().as_micros());
+    let origin = format!("started by {starter}, with its deadline at {deadline}");
+    if other.key == proposal.key {
+        return format!("a rollout of '{}' is running, {origin}; wait until it ends, or abort it", other.key);
+    }
+    // The other key may be outside the client's scope.
+    format!(
+        "a rollout of another key is running for '{}', {origin}; wait until it ends, or have a client with \
+         access to that key find it with `rumormill rollout list` and abort it",
+        other.service
+    )
 }
 
 fn parse_value(value: &Json, is_binary: bool) -> Result<Value, RolloutError> {
@@ -291,6 +314,6 @@ fn plan_hash(plan: &Plan) -> String {
     convert::format_hash(xxh3_64(&record::encode(&(plan.base, &plan.waves))))
 }
 
-fn invalid_request(reason: impl ToString) -> RolloutError {
+pub(super) fn invalid_request(reason: impl ToString) -> RolloutError {
     RolloutError::Invalid(reason.to_string())
 }

@@ -3,7 +3,7 @@
 use super::consumed::ConsumedKeys;
 use crate::tokens::{Scope, TokenId};
 use rumormill_api::rollouts::ConsumerBody;
-use rumormill_core::rollout::{Consumer, OUTPUT_BYTES_MAX, Rejection, RolloutId};
+use rumormill_core::rollout::{Consumer, OUTPUT_BYTES_MAX, Rejection, RolloutId, consumer};
 use rumormill_core::store::Key;
 use rumormill_core::{Duration, Instant, Service, service_name};
 
@@ -76,6 +76,19 @@ impl ConsumerDeclaration {
             && self.scope.contains(key)
             && (is_named || is_under_prefix)
     }
+}
+
+/// Returns the body of a consumer's request, without its keys.
+pub fn consumer_body(request: consumer::Request, service: &str) -> ConsumerBody {
+    let mut body = ConsumerBody::default();
+    body.service = service.to_owned();
+    body.received = request.received.map(|id| id.to_string());
+    body.applied = request.applied.map(|id| id.to_string());
+    if let Some(rejection) = request.rejection {
+        body.failed = Some(rejection.id.to_string());
+        body.output = rejection.output;
+    }
+    body
 }
 
 fn parse_rollout_id(field: &str, text: Option<String>) -> Result<Option<RolloutId>, String> {

@@ -26,6 +26,9 @@ pub(crate) struct ReadinessSurvey {
     /// Whether nodes without the service respond too, which shows that they are upgraded.
     #[serde(default)]
     pub(crate) includes_bystanders: bool,
+    /// The only nodes that need to respond. Nodes of 0.3.0 ignore this field.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) participants: Option<Vec<NodeId>>,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -50,6 +53,9 @@ impl ReadinessSurvey {
     /// Returns this node's response to the request that is stored at `key`, if the request concerns it.
     pub(crate) fn respond(key: &Key, engine: &Engine<Store>, machine: &dyn Machine) -> Option<Write> {
         let survey: Self = read_json(engine.state(), key)?;
+        if survey.participants.as_ref().is_some_and(|nodes| !nodes.contains(engine.id())) {
+            return None;
+        }
         let instances: Vec<_> = engine
             .own_instances()
             .filter(|instance| service_name::is_same(&instance.service.name, &survey.service))

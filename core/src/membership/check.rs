@@ -42,7 +42,7 @@ impl CheckResult {
     /// The kind of the result whose output is the reason for maintenance.
     pub const MAINTENANCE: &str = "maintenance";
 
-    /// The kind of the result that stands in for a check that the node cannot run.
+    /// The kind of the result that replaces a check that the node cannot run.
     pub const REJECTED: &str = "rejected";
 
     /// Creates a result without an ID, a name or notes.

@@ -41,6 +41,13 @@ impl WaveSize {
 }
 
 impl Waves {
+    /// Like [`assign`](Self::assign), but omits the remaining nodes.
+    pub fn select(&self, candidates: &[NodeId]) -> Vec<Vec<NodeId>> {
+        let mut waves = self.assign(candidates);
+        waves.truncate(self.0.len());
+        waves
+    }
+
     /// Fills the waves in order. The remaining participants form a last wave, and no wave is empty.
     pub fn assign(&self, participants: &[NodeId]) -> Vec<Vec<NodeId>> {
         let mut waves = Vec::new();

@@ -58,6 +58,7 @@ pub(super) fn routes() -> Routes {
         .merge(keys::routes())
         .merge(super::history::routes())
         .merge(super::rollouts::routes())
+        .merge(super::inventory::routes())
         .merge(super::watch::routes())
         .merge(cluster::routes())
         .merge(config::routes())
@@ -148,7 +149,7 @@ async fn leave_member(
         .map_err(|why| problem(StatusCode::BAD_GATEWAY, "member-failed", "Member request failed", why))
 }
 
-fn parse_member_name(text: &str) -> Result<NodeId, Failure> {
+pub(super) fn parse_member_name(text: &str) -> Result<NodeId, Failure> {
     NodeId::new(text)
         .map_err(|error| problem(StatusCode::BAD_REQUEST, "invalid-path", "Invalid path", error.to_string()))
 }

@@ -255,6 +255,8 @@ impl ScrapeRegistry {
         let help =
             "Rollouts that are running, are running without progress, or have failed in the last hour.";
         self.add_labelled_gauges("rollouts", help, ["state"], states)?;
+        let help = "Machines that rejected or failed to apply a value, were edited, or lost their consumer.";
+        self.add_gauge("drifted_machines", help, driver.machine.agent.drifted_machine_count() as u64)?;
         let consumers = driver.machine.agent.consumer_count() as u64;
         self.add_gauge("rollout_consumers", "Programs that receive staged values from this node.", consumers)
     }

@@ -25,6 +25,9 @@ mod fragments;
 mod gossip;
 mod history;
 mod rollouts;
+mod inventory;
+#[cfg(feature = "deploy")]
+mod deploy;
 mod authorization;
 mod keys;
 mod cluster;

@@ -79,7 +79,7 @@ impl From<PollError> for Failure {
 }
 
 /// Returns `data` unless the client's credential has become invalid during the request.
-fn respond_if_still_authorized<T>(reader: &ScopedReader, data: T) -> Result<Json<T>, Failure> {
+pub(super) fn respond_if_still_authorized<T>(reader: &ScopedReader, data: T) -> Result<Json<T>, Failure> {
     reader.check_credential().map_err(ReadInterrupted::from)?;
     Ok(Json(data))
 }

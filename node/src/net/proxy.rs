@@ -3,14 +3,13 @@
 use super::address::is_loopback;
 use crate::trust::Stream;
 use bytes::Bytes;
-use data_encoding::BASE64;
 use http_body_util::Full;
 use hyper::client::conn::http1;
 use hyper::header::{self, HeaderValue};
 use hyper::{Request, StatusCode, Uri};
 use hyper_util::rt::TokioIo;
 use ipnet::IpNet;
-use percent_encoding::percent_decode_str;
+use rumormill_agent::checks::basic_authorization;
 use std::fmt;
 use std::net::IpAddr;
 use std::str::FromStr;
@@ -59,10 +58,8 @@ impl FromStr for Proxy {
             return Err(InvalidProxy);
         }
         let authority = parsed.authority().ok_or(InvalidProxy)?;
-        let (authorization, address) = match authority.as_str().split_once('@') {
-            Some((credentials, address)) => (Some(basic_authorization(credentials)), address),
-            None => (None, authority.as_str()),
-        };
+        let address = authority.as_str().split_once('@').map_or(authority.as_str(), |(_, address)| address);
+        let authorization = basic_authorization(&parsed).map(sensitive_header);
         if address.contains('@') || authority.host().is_empty() {
             return Err(InvalidProxy);
         }
@@ -72,13 +69,7 @@ impl FromStr for Proxy {
     }
 }
 
-/// Converts the percent-encoded `USER:PASSWORD` of a URL to a header value (RFC 7617).
-fn basic_authorization(credentials: &str) -> HeaderValue {
-    let mut decoded: Vec<u8> = percent_decode_str(credentials).collect();
-    if !credentials.contains(':') {
-        decoded.push(b':');
-    }
-    let text = format!("Basic {}", BASE64.encode(&decoded));
+fn sensitive_header(text: String) -> HeaderValue {
     let mut value = HeaderValue::try_from(text).expect("Base64 is valid in a header");
     value.set_sensitive(true);
     value

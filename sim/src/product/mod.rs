@@ -9,6 +9,8 @@
 mod support;
 mod truth;
 mod rollout_observer;
+mod site;
+mod deploy_observer;
 mod cluster;
 mod checks;
 mod operator;

@@ -10,6 +10,12 @@ pub(super) const SHOP: &str = "shop";
 /// The key that the consumers load.
 pub(super) const CONFIG: &str = "app/config";
 
+/// The service that `sync` configures.
+pub(super) const SITE: &str = "site";
+
+/// The key that `sync` loads.
+pub(super) const BUNDLE: &str = "site/bundle";
+
 pub(super) fn node_id(node: usize) -> NodeId {
     NodeId::new(&format!("n{node}")).expect("a valid name")
 }

@@ -52,6 +52,8 @@ impl Sim {
             Scheduled::Written { link, end } => self.on_frame_written(link, end),
             Scheduled::Inbox { node } => self.handle_due_inputs(node),
             Scheduled::Machine { node, timer } => self.on_machine_timer(node, timer),
+            #[cfg(test)]
+            Scheduled::Site { .. } => unreachable!("only the product swarm has sites"),
             Scheduled::Cpu => self.run_next_cpu_turn(),
             Scheduled::Condition { index } => {
                 let condition = self.conditions[index as usize].condition.clone();

@@ -40,8 +40,11 @@ fn main() -> ExitCode {
     match Args::from_arg_matches(&args).map_or_else(|error| error.exit(), run) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
-            // If stderr is closed, the exit code still reports the failure.
-            let _ = writeln!(std::io::stderr(), "error: {}", format_error(&error));
+            let message = format_error(&error);
+            if !message.is_empty() {
+                // If stderr is closed, the exit code still reports the failure.
+                let _ = writeln!(std::io::stderr(), "error: {message}");
+            }
             error.downcast_ref().map_or(ExitCode::FAILURE, |exit: &exit::ExitError| ExitCode::from(exit.code))
         }
     }
@@ -116,6 +119,8 @@ fn run(args: Args) -> anyhow::Result<()> {
         Command::History(args) => block_on(Threads::One, commands::history::history(args)),
         Command::Rollback(args) => block_on(Threads::One, commands::rollback::rollback(args)),
         Command::Rollout(command) => block_on(Threads::One, commands::rollout::run(command)),
+        Command::Deploy(command) => block_on(Threads::One, commands::deploy::run(command)),
+        Command::Sync(args) => block_on(Threads::One, automation::sync::run(&args)),
         Command::Keygen(args) => commands::keygen::run(args),
         Command::Token(args) => commands::token::run(args),
         Command::Dashboard(args) => block_on(Threads::One, commands::dashboard::run(args)),

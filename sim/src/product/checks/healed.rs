@@ -36,6 +36,7 @@ impl Cluster {
         self.check_members(node)?;
         self.check_keys(node)?;
         self.check_service(node)?;
+        self.check_inventory(node)?;
         self.check_purged_rollouts(node)?;
         self.check_incidents(node)
     }

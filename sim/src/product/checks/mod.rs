@@ -4,6 +4,7 @@ mod writes;
 mod rollbacks;
 mod purges;
 mod rollouts;
+mod inventory;
 mod healed;
 
 pub(super) use rollbacks::Verdict;

@@ -1,7 +1,7 @@
 //! Starts and aborts rollouts, and revokes the tokens that start them.
 
 use crate::product::cluster::Cluster;
-use crate::product::support::{CONFIG, key};
+use crate::product::support::{BUNDLE, CONFIG, key};
 use rumormill_agent::request::{AbortRollout, Revoke, StartRollout};
 use rumormill_agent::tokens::TokenId;
 use rumormill_api::rollouts::{RolloutRequest, RolloutState, RolloutView};
@@ -14,6 +14,20 @@ impl Cluster {
 
     pub(crate) fn running_rollout(&self, node: usize) -> Option<RolloutView> {
         self.rollout(node).filter(|rollout| rollout.state == RolloutState::Running)
+    }
+
+    pub(crate) fn running_deployment(&self, node: usize) -> Option<RolloutView> {
+        let rollout = self.agent(node).rollout(&key(BUNDLE), self.engine_time(node)).ok()?;
+        (rollout.state == RolloutState::Running).then_some(rollout)
+    }
+
+    /// Aborts the rollouts of bundles, which would wait minutes for a lost canary.
+    pub(crate) fn abort_deployments(&mut self) {
+        for node in self.running() {
+            if self.running_deployment(node).is_some() {
+                self.submit(node, AbortRollout { key: BUNDLE.into(), id: None }, None, |_, _| ());
+            }
+        }
     }
 
     /// Requests a rollout. The name of a token is its ID.
@@ -43,7 +57,8 @@ impl Cluster {
     /// The node must accept requests.
     pub(crate) fn revoke(&mut self, node: usize, token: &TokenId) {
         let running = self.running_rollout(node).filter(|rollout| rollout.token == token.to_string());
-        let count = running.iter().count();
+        let deployment = self.running_deployment(node).filter(|rollout| rollout.token == token.to_string());
+        let count = running.iter().chain(&deployment).count();
         self.submit(
             node,
             Revoke { token: token.clone(), confirms_aborts: true },

@@ -50,6 +50,7 @@ impl Cluster {
         match event {
             Scheduled::Timer { node, .. } => self.on_timer(node as usize, at),
             Scheduled::Machine { node, timer } => self.on_machine_timer(node as usize, timer, at),
+            Scheduled::Site { node } => self.advance_site(node as usize),
             _ => self.on_network_event(event),
         }
         self.resume_requests();

@@ -113,6 +113,8 @@ pub(super) struct DriverTasks {
     pub(super) mark_updates: Vec<MarkUpdate>,
     /// The only network check is that of the service.
     pub(super) check: Option<RunningCheck>,
+    /// The declared check of the service that `sync` configures.
+    pub(super) site_check: Option<CheckTracker>,
 }
 
 pub(super) struct RunningCheck {

@@ -6,6 +6,7 @@ mod state;
 mod drive;
 mod links;
 mod services;
+mod sites;
 mod requests;
 
 pub(super) use host::{Options, Release, Stop};

@@ -4,7 +4,7 @@ use super::host::{Release, RunningCheck, Stop};
 use super::state::Cluster;
 use crate::machine::{Consumer, Machine, MachineContext, MachineEvent, Timer};
 use crate::product::rollout_observer::running_members;
-use crate::product::support::{CONFIG, SHOP, json_text, key, shifted};
+use crate::product::support::{BUNDLE, CONFIG, SHOP, json_text, key, shifted};
 use rumormill_agent::CheckReport;
 use rumormill_agent::checks::{CheckRequester, CheckTracker, Outcome, Schedule, Target};
 use rumormill_agent::request::Register;
@@ -95,7 +95,8 @@ impl Cluster {
     }
 
     pub(super) fn on_staged_changed(&mut self, node: usize, staged: &[RolloutId]) {
-        for id in staged {
+        let deployment = rollout::Status::read(self.store(node), &key(BUNDLE)).map(|status| status.plan.id);
+        for id in staged.iter().filter(|id| Some(**id) != deployment) {
             let event = MachineEvent::Staged {
                 id: *id,
                 consumers: vec![0],

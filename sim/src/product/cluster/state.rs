@@ -5,13 +5,16 @@ use super::session::SimSession;
 use crate::latency::Latency;
 use crate::machine::MachineEnvironment;
 use crate::network::Connections;
+use crate::product::deploy_observer::DeployObserver;
 use crate::product::rollout_observer::RolloutObserver;
+use crate::product::site::Site;
 use crate::product::support::{key, shifted};
 use crate::product::truth::Truth;
 use crate::queue::EventQueue;
 use crate::scenario::{Act, Network};
 use rumormill_agent::{Agent, history};
 use rumormill_core::{Duration, Instant, Store};
+use std::collections::BTreeMap;
 use std::pin::Pin;
 
 /// The time at which every cluster starts.
@@ -36,6 +39,9 @@ pub(crate) struct Cluster {
     pub(crate) environment: MachineEnvironment,
     pub(crate) truth: Truth,
     pub(crate) observer: RolloutObserver,
+    /// The machines that run `sync`, by node.
+    pub(crate) sites: BTreeMap<usize, Site>,
+    pub(crate) deploy_observer: DeployObserver,
     pub(crate) has_run_older_release: bool,
     /// A hash of all frames and responses, with their times.
     pub(crate) trace_hash: u64,
@@ -62,6 +68,8 @@ impl Cluster {
             truth: Truth::new(size, keys.iter().map(|name| key(name)).collect()),
             observer: RolloutObserver::new(options.command_duration),
             has_run_older_release: false,
+            sites: BTreeMap::new(),
+            deploy_observer: DeployObserver::default(),
             trace_hash: 0,
             is_verbose: false,
             queue: EventQueue::default(),
@@ -102,6 +110,7 @@ impl Cluster {
         self.requests.retain(|request| request.node != node);
         self.truth.on_stop(node, self.hosts[node].disk.history_saved_until, self.now);
         self.disconnect_service(node, stop);
+        self.disconnect_site(node, stop);
     }
 
     /// Sets the offset of a machine's wall clock from true time.
@@ -120,6 +129,7 @@ impl Cluster {
         self.connections.restore_all_paths(self.now, &mut self.queue);
         let partition = Act::Partition { groups: vec![nodes.to_vec()] };
         self.connections.cut_paths(&partition, self.hosts.len() as u32, self.now, &mut self.queue);
+        self.cut_broken_uplinks();
     }
 
     pub(crate) fn running(&self) -> Vec<usize> {

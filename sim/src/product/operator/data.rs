@@ -126,10 +126,12 @@ impl Operator {
                 body.without.push(node_id(other));
             }
         }
-        // A client keeps using a token until its node rejects it.
-        let mut tokens = (0..).map(token_id);
-        let token = tokens.find(|token| !self.cluster.agent(node).revoked_tokens().contains(token));
-        self.cluster.start_rollout(node, body, token);
+        self.cluster.start_rollout(node, body, self.valid_token(node));
+    }
+
+    /// A client keeps using a token until its node rejects it.
+    pub(super) fn valid_token(&self, node: usize) -> Option<TokenId> {
+        (0..).map(token_id).find(|token| !self.cluster.agent(node).revoked_tokens().contains(token))
     }
 
     pub(super) fn revoke(&mut self, node: usize) {

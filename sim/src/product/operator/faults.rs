@@ -64,6 +64,7 @@ impl Operator {
                 cluster.set_consumer_running(node, false);
                 cluster.set_consumer_running(node, picker.chance(75));
             }
+            Fault::Site => self.disturb_site(node),
             Fault::Hubs | Fault::Purge => self.send_request(node),
         }
     }

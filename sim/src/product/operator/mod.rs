@@ -5,6 +5,7 @@ mod run;
 mod faults;
 mod requests;
 mod data;
+mod deployments;
 mod instances;
 
 pub(super) use run::run_seed;

@@ -21,6 +21,7 @@ impl Operator {
             RequestKind::WriteKey => 130,
             RequestKind::StartRollout => 24,
             RequestKind::Register => 5,
+            RequestKind::Deploy => 12,
             // The checks of the other requests need their effect to be immediate.
             _ if !self.cluster.accepts_requests(node) => 0,
             RequestKind::PurgeKey | RequestKind::PurgePrefix => 5 * u64::from(self.has(Fault::Purge)),
@@ -47,6 +48,10 @@ impl Operator {
             }
             RequestKind::StartRollout => self.start_rollout(node),
             RequestKind::AbortRollout => return self.cluster.abort_rollout(node),
+            RequestKind::Deploy => self.change_bundle(node),
+            // Each site reports continuously, so the operator changes the subject of the reports.
+            RequestKind::ReportMachine => return self.change_files(node),
+            RequestKind::ForgetMachine => return self.forget_machine(node),
             RequestKind::Revoke => self.revoke(node),
             RequestKind::Register => return self.register(node),
             RequestKind::Deregister => return self.deregister(node),

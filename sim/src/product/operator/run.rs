@@ -27,6 +27,7 @@ pub(crate) struct Outcome {
 pub(crate) fn run_seed(seed: u64, is_verbose: bool) -> Outcome {
     let mut operator = Operator::new(seed, is_verbose);
     operator.set(0, &key(CONFIG));
+    operator.deploy(0);
     for number in 1..=ACTIONS {
         operator.act();
         let pause_max_ms = operator.picker.pick(&[1, 10, 10, 100, 100, 1_000, 1_000, 4_000]);
@@ -36,12 +37,14 @@ pub(crate) fn run_seed(seed: u64, is_verbose: bool) -> Outcome {
         }
     }
     operator.heal();
+    operator.settle_sites();
     operator.check_healed();
     operator.check_rollbacks();
     for rollout in operator.cluster.observer.rollouts.values() {
         let name = if rollout.is_committed { "rollout: committed" } else { "rollout: stopped" };
         *operator.counts.entry(name.into()).or_default() += 1;
     }
+    operator.count_trials();
     if operator.picker.chance(50) {
         operator.check_good_rollout()
     } else {
@@ -99,6 +102,7 @@ impl Operator {
         // Without a note from its writer, only the timestamp shows that a write preceded a purge.
         let are_purges_exact = !(self.has(Fault::Upgrade) && self.has(Fault::WrongClock));
         self.cluster.run_until_all_pass(|cluster, node| {
+            cluster.abort_deployments();
             cluster.check_healed(node)?;
             if are_purges_exact && cluster.process(node).is_synced() {
                 cluster.check_purges(node)?;
@@ -142,6 +146,7 @@ impl Operator {
             "G7: {:?}",
             self.cluster.rollout(0)
         );
+        self.check_good_deployment();
     }
 
     fn check_lasting_crash(&mut self) {

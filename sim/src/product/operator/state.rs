@@ -32,9 +32,11 @@ pub(super) enum Fault {
     Retention,
     Purge,
     StoppedConsumer,
+    /// `sync` stops, its disk fills up, or its service fails.
+    Site,
 }
 
-pub(super) const FAULTS: [Fault; 14] = [
+pub(super) const FAULTS: [Fault; 15] = [
     Fault::Partition,
     Fault::Stall,
     Fault::Loss,
@@ -49,6 +51,7 @@ pub(super) const FAULTS: [Fault; 14] = [
     Fault::Retention,
     Fault::Purge,
     Fault::StoppedConsumer,
+    Fault::Site,
 ];
 
 /// How often each kind of request had an effect, and each outcome occurred.
@@ -101,6 +104,7 @@ impl Operator {
         cluster.environment.service.failures = picker.pick(&[1, 1, 2]);
         for node in usize::from(picker.chance(30))..size {
             cluster.deploy(node);
+            cluster.install_site(node, Duration::from_millis(picker.pick(&[300, 1_000, 3_000])));
         }
         cluster.start_first(if faults.contains(&Fault::Join) { 1 } else { size });
         Self {

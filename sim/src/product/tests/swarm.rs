@@ -47,7 +47,14 @@ fn check_coverage(totals: &Counts, seed_count: u64) {
     let plans: u64 =
         totals.iter().filter(|(name, _)| name.starts_with("plan: ")).map(|(_, count)| count).sum();
     assert!(totals["plan: accepted"] > plans / 2, "most plans were refused");
-    for name in ["rollout: committed", "rollout: stopped", "restore"] {
+    for name in [
+        "rollout: committed",
+        "rollout: stopped",
+        "restore",
+        "trial: passed",
+        "trial: failed",
+        "deployment: canaries",
+    ] {
         assert!(totals[name] > seed_count / 4, "too few of {name}");
     }
 }

@@ -340,7 +340,7 @@ fn parse_quiet_period(text: &str) -> Result<RangeInclusive<Duration>, &'static s
     Ok(period)
 }
 
-fn parse_mode(text: &str) -> Result<u32, &'static str> {
+pub(super) fn parse_mode(text: &str) -> Result<u32, &'static str> {
     match u32::from_str_radix(text, 8) {
         Ok(mode @ 0o400..=0o777) => Ok(mode),
         _ => Err("must be octal permissions that let the owner read, such as 600 or 0644"),

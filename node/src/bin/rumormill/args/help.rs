@@ -13,7 +13,7 @@ pub(crate) const WIDTH: usize = 100;
 const NAME_WIDTH: usize = 14;
 
 /// The headings of the command list. A command that is not named here is listed under the last heading.
-const GROUPS: [(&str, &[&str]); 7] = [
+const GROUPS: [(&str, &[&str]); 8] = [
     ("Node commands", &["demo", "run", "dashboard"]),
     (
         "Data commands",
@@ -22,6 +22,7 @@ const GROUPS: [(&str, &[&str]); 7] = [
             "restore",
         ],
     ),
+    ("Deployment commands", &["deploy", "sync"]),
     ("Service discovery commands", &["service", "render", "owners"]),
     ("Cluster commands", &["status", "members", "join", "leave", "forget", "report", "accept-loss"]),
     ("Security commands", &["keygen", "keyring", "token", "revoke"]),

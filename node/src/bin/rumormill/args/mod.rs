@@ -7,6 +7,7 @@ mod history;
 mod key;
 pub(crate) mod parse;
 mod rollout;
+mod deploy;
 mod service;
 #[cfg(feature = "program")]
 pub(crate) mod sim;
@@ -14,6 +15,7 @@ mod target;
 mod token;
 
 pub(crate) use client::{BackupArgs, ClientCommand, OwnersArgs, RenderArgs, RestoreArgs, WatchArgs};
+pub(crate) use deploy::{DeployApplyArgs, DeployCommand, Quorum, SyncArgs};
 pub(crate) use history::{HistoryArgs, RollbackArgs, Time, parse_prefix_to_purge};
 pub(crate) use key::KeyArgs;
 pub(crate) use rollout::{RolloutCommand, RolloutStartArgs};
@@ -89,6 +91,11 @@ pub(crate) enum Command {
     /// Roll out a value in waves, and revert it automatically if a service fails
     #[command(subcommand)]
     Rollout(RolloutCommand),
+    /// Deploy a directory to machines that may be offline, and show what each one runs
+    #[command(subcommand)]
+    Deploy(DeployCommand),
+    /// Keep a directory up to date with a bundle, and revert a version that fails here
+    Sync(SyncArgs),
     /// Generate a cluster key
     Keygen(KeygenArgs),
     /// Create an access token for a client that should not have the cluster key

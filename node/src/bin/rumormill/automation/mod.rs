@@ -1,4 +1,4 @@
-//! `rumormill watch --exec` and `rumormill render`: clients that act on changes.
+//! `rumormill watch --exec`, `render` and `sync`: clients that act on changes.
 //!
 //! `subscription` supplies them with complete snapshots from a ready node, `support::runner` runs one command at a
 //! time, and `os::atomic_file` replaces files atomically. With `--staged`, `staged` adds the values of rollouts.
@@ -6,4 +6,6 @@
 pub(crate) mod exec;
 pub(crate) mod render;
 mod staged;
+mod inventory;
+pub(crate) mod sync;
 pub(crate) mod subscription;

@@ -13,7 +13,7 @@ use crate::support::connect::{
 };
 use crate::support::exit::ExitError;
 use crate::support::input;
-use crate::support::output::{print, print_bytes, table};
+use crate::support::output::{format_age, print, print_bytes, table};
 use anyhow::{Context, anyhow};
 use futures_util::{StreamExt, stream};
 use rumormill_api::exact::{EntryView, Json, SetBody, WatchEvent};
@@ -22,8 +22,8 @@ use rumormill_api::{
     CounterBody, CounterView, EntryExtension, Extended, ExtendedStatus, JoinBody, JoiningView, MemberList,
     MemberView, SetKind, StatusView, SyncView,
 };
+use rumormill_core::Kind;
 use rumormill_core::membership::OUTBOUND_ONLY_TAG;
-use rumormill_core::{Generation, Kind};
 use rumormill_node::client::{Client, ClientError, key_path, query_value};
 use rumormill_node::prefix::Prefix;
 use serde::Deserialize;
@@ -32,7 +32,7 @@ use serde_json::{Value, json};
 use status::format_seconds;
 use std::io::{IsTerminal, stderr};
 use std::path::PathBuf;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 use tokio::time::sleep;
 use tracing::warn;
 
@@ -137,7 +137,8 @@ async fn print_members(target: &TargetNode) -> anyhow::Result<()> {
                 .map(|(name, value)| format!("{name}={value}"));
             let note = note.into_iter().chain(tags).collect::<Vec<_>>().join(", ");
             let address = describe_address(member);
-            [member.id.to_string(), member.status.to_string(), address, format_age(member.generation), note]
+            // The generation of a native node is its start time.
+            [member.id.to_string(), member.status.to_string(), address, format_age(member.generation.0), note]
         })
         .collect();
     print(&table(["NODE", "STATUS", "ADDRESS", "STARTED", "NOTE"], &rows))
@@ -386,18 +387,6 @@ async fn join(other: String, target: &TargetNode) -> anyhow::Result<()> {
             "joined through {found}; `rumormill members --url {}` lists the members\n",
             target.url
         )),
-    }
-}
-
-/// Formats the time since a node started. The generation of a native node is its start time in milliseconds.
-fn format_age(generation: Generation) -> String {
-    let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_millis();
-    let ago = u64::try_from(now).unwrap_or(u64::MAX).saturating_sub(generation.0) / 1_000;
-    match ago {
-        0..60 => format!("{ago} s ago"),
-        60..3_600 => format!("{} min ago", ago / 60),
-        3_600..172_800 => format!("{} h ago", ago / 3_600),
-        _ => format!("{} days ago", ago / 86_400),
     }
 }
 

@@ -8,6 +8,7 @@ mod delete;
 pub(crate) mod history;
 pub(crate) mod rollback;
 pub(crate) mod rollout;
+pub(crate) mod deploy;
 pub(crate) mod keygen;
 mod keyring;
 mod owners;

@@ -5,7 +5,8 @@ use std::io;
 use std::path::Path;
 
 pub(crate) use system::{
-    hard_link_count, open_for_metadata, permissions_from_mode, share_lock_with_children, stdout_closed,
+    create_symlink, hard_link_count, mode_of, open_for_metadata, permissions_from_mode,
+    share_lock_with_children, stdout_closed,
 };
 
 #[cfg(unix)]
@@ -17,6 +18,14 @@ mod system {
 
     pub(crate) fn permissions_from_mode(mode: u32) -> io::Result<Permissions> {
         Ok(Permissions::from_mode(mode))
+    }
+
+    pub(crate) fn mode_of(file: &Metadata) -> u32 {
+        file.mode() & 0o7777
+    }
+
+    pub(crate) fn create_symlink(target: &Path, link: &Path) -> io::Result<()> {
+        std::os::unix::fs::symlink(target, link)
     }
 
     /// Returns a handle from which a file's metadata can be read after its removal.
@@ -54,6 +63,15 @@ mod system {
 
     pub(crate) fn permissions_from_mode(_mode: u32) -> io::Result<Permissions> {
         Err(io::Error::new(io::ErrorKind::Unsupported, "--mode needs Unix"))
+    }
+
+    /// Returns the mode of an ordinary file, because Windows has no executable bit.
+    pub(crate) fn mode_of(_file: &Metadata) -> u32 {
+        0o644
+    }
+
+    pub(crate) fn create_symlink(_target: &Path, _link: &Path) -> io::Result<()> {
+        Err(io::ErrorKind::Unsupported.into())
     }
 
     /// Returns `None`, because an open handle can prevent the replacement of a file on Windows.

@@ -5,6 +5,7 @@ use super::key_file;
 use super::output::print;
 use crate::args::TargetNode;
 use anyhow::{Context, anyhow, bail, ensure};
+use rumormill_agent::deploy::Bundle;
 use rumormill_api::exact::{EntryView, Json};
 use rumormill_api::http::KeyPage;
 use rumormill_api::{EntryExtension, ExtendedStatus};
@@ -88,6 +89,19 @@ pub(crate) fn explain_rollout_error(error: ClientError) -> anyhow::Error {
         ClientError::Refused(problem) if problem.status == 404 && problem.kind != "/problems/no-rollout" => {
             anyhow!("this node has no rollouts, because it runs a release before 0.3.0; upgrade it")
         }
+        _ => explain_client_error(error),
+    }
+}
+
+/// Like [`explain_client_error`], for the routes of deployments and of the inventory.
+pub(crate) fn explain_deploy_error(error: ClientError) -> anyhow::Error {
+    match &error {
+        ClientError::Refused(problem)
+            if problem.status == 404 && problem.kind != "/problems/no-deployment" =>
+        {
+            anyhow!("this node does not support deployments; upgrade it to 0.4.0 or later")
+        }
+        ClientError::Refused(problem) if problem.status == 400 => ExitError::usage(error),
         _ => explain_client_error(error),
     }
 }
@@ -177,9 +191,12 @@ pub(crate) fn print_json(value: &impl Serialize) -> anyhow::Result<()> {
     print(&format!("{}\n", serde_json::to_string(value)?))
 }
 
-/// Returns the start of a value's JSON text, or the size of a binary value.
+/// Returns the start of a value's JSON text, the revision of a bundle, or the size of a binary value.
 pub(crate) fn preview_value(value: &Json, is_binary: bool) -> String {
     let text = value.0.get();
+    if let Some(bundle) = Bundle::parse(text) {
+        return format!("(bundle, revision {})", bundle.fields.revision);
+    }
     if is_binary {
         let len = serde_json::from_str::<Vec<u8>>(text).map_or(0, |bytes| bytes.len());
         return format!("(binary, {})", count_with_noun(len as u64, "byte"));

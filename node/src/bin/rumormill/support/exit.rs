@@ -12,6 +12,11 @@ pub(crate) struct ExitError {
 }
 
 impl ExitError {
+    /// Creates an error with a status that one command documents. An empty message is not printed.
+    pub(crate) fn with_code(code: u8, why: impl fmt::Display) -> anyhow::Error {
+        Self { code, message: why.to_string() }.into()
+    }
+
     /// Creates a usage error, which exits with status 2 like clap's own errors. The message should state
     /// which input is valid.
     pub(crate) fn usage(why: impl fmt::Display) -> anyhow::Error {

@@ -78,7 +78,7 @@ pub(crate) fn try_lock(path: &Path) -> io::Result<Option<File>> {
     }
 }
 
-fn hidden_sibling(path: &Path, extension: &str) -> PathBuf {
+pub(crate) fn hidden_sibling(path: &Path, extension: &str) -> PathBuf {
     let mut name = OsString::from(".");
     name.push(path.file_name().unwrap_or_default());
     path.with_file_name(name).with_added_extension(extension)

@@ -6,6 +6,7 @@ use anstream::{AutoStream, ColorChoice};
 use anstyle::{AnsiColor, Style};
 use anyhow::Context;
 use std::io::{self, Write, stdout};
+use std::time::{SystemTime, UNIX_EPOCH};
 
 /// Headings of the columns whose values are coloured.
 const COLOURED: [&str; 2] = ["STATUS", "HEALTH"];
@@ -67,13 +68,25 @@ fn format_table<const N: usize>(heading: [&str; N], rows: &[[String; N]], colour
     text
 }
 
+/// Formats the time since a Unix time in milliseconds.
+pub(crate) fn format_age(at_ms: u64) -> String {
+    let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_millis();
+    let ago = u64::try_from(now).unwrap_or(u64::MAX).saturating_sub(at_ms) / 1_000;
+    match ago {
+        0..60 => format!("{ago} s ago"),
+        60..3_600 => format!("{} min ago", ago / 60),
+        3_600..172_800 => format!("{} h ago", ago / 3_600),
+        _ => format!("{} days ago", ago / 86_400),
+    }
+}
+
 /// Returns the style for a member status or service health.
 fn status_style(word: &str) -> Style {
     let of = |colour: AnsiColor| colour.on_default();
     match word {
-        "alive" | "up" | "passed" | "committed" => of(AnsiColor::Green),
+        "alive" | "up" | "passed" | "committed" | "current" => of(AnsiColor::Green),
         "joining" | "suspect" | "leaving" | "degraded" | "started" | "running" => of(AnsiColor::Yellow),
-        "down" | "failed" => of(AnsiColor::Red),
+        "down" | "failed" | "rejected" | "failing" | "modified" | "no-consumer" => of(AnsiColor::Red),
         "left" => Style::new().dimmed(),
         _ => Style::new(),
     }

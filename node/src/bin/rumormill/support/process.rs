@@ -9,6 +9,7 @@ use crate::os::process_group::{self, ProcessGroupGuard};
 use anyhow::Context;
 use std::ffi::OsStr;
 use std::future::pending;
+use std::path::Path;
 use std::pin::pin;
 use std::process::{ExitStatus, Stdio};
 use std::time::Duration;
@@ -184,4 +185,16 @@ async fn capture_output_start(
         io::copy(&mut pipe, &mut io::sink()).await?;
     }
     Ok(())
+}
+
+/// Substitutes `path` for `{}` in `words`, or appends it if there is no placeholder. A check without the path
+/// would silently validate the old file.
+pub(crate) fn substitute_path_placeholder(words: &[String], path: &Path) -> Vec<String> {
+    let last = words.iter().all(|word| !word.contains("{}")).then_some("{}");
+    words
+        .iter()
+        .map(String::as_str)
+        .chain(last)
+        .map(|word| word.replace("{}", &path.to_string_lossy()))
+        .collect()
 }

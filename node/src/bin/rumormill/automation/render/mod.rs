@@ -9,8 +9,9 @@ mod hints;
 mod number;
 mod output;
 mod renderer;
-mod sources;
-mod template;
+mod reporter;
+pub(super) mod sources;
+pub(crate) mod template;
 
 use crate::args::RenderArgs;
 use crate::support::connect::{client, explain_client_error};
@@ -45,7 +46,7 @@ pub(crate) async fn run(args: &RenderArgs) -> anyhow::Result<()> {
         let _ready = client(&args.target)?.readiness().await.map_err(explain_client_error)?;
     }
     if is_stdout {
-        return print(&sources.load_and_render(|| template.render()).await?.text?);
+        return print(&sources.load_and_render(|| template.render()).await?.output?);
     }
     Renderer::new(template, sources, args)?.run().await
 }

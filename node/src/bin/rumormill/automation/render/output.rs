@@ -8,14 +8,13 @@ use crate::args::RenderArgs;
 use crate::automation::staged::{RolloutConsumer, stable_copy};
 use crate::os::files::{hard_link_count, open_for_metadata, permissions_from_mode};
 use crate::support::locked_file::LockedFile;
-use crate::support::process::Program;
+use crate::support::process::{Program, substitute_path_placeholder};
 use crate::support::runner::CommandRunner;
 use anyhow::Context;
 use rumormill_node::draft::{Draft, PRIVATE};
 use std::ffi::OsStr;
 use std::fs::{self, File, Permissions};
 use std::io::{self, ErrorKind};
-use std::path::Path;
 use std::rc::Rc;
 use std::time::Duration;
 use tracing::{info, warn};
@@ -262,16 +261,4 @@ impl<'a> OutputFile<'a> {
         }
         fs::remove_file(&marker).with_context(|| format!("failed to remove {}", marker.display()))
     }
-}
-
-/// Substitutes `path` for `{}` in `words`, or appends it if there is no placeholder. A check without the path
-/// would silently validate the old file.
-fn substitute_path_placeholder(words: &[String], path: &Path) -> Vec<String> {
-    let last = words.iter().all(|word| !word.contains("{}")).then_some("{}");
-    words
-        .iter()
-        .map(String::as_str)
-        .chain(last)
-        .map(|word| word.replace("{}", &path.to_string_lossy()))
-        .collect()
 }

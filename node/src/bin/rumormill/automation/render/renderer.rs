@@ -1,6 +1,7 @@
 //! The loop of `render`. Each pass performs the consumer's next step, or renders the template and installs the output.
 
 use super::output::OutputFile;
+use super::reporter::Reporter;
 use super::sources::{Rendered, TemplateSources};
 use super::template::Template;
 use crate::args::RenderArgs;
@@ -8,7 +9,9 @@ use crate::automation::staged::RolloutConsumer;
 use crate::os::signals::Hangups;
 use crate::support::runner::sleep_until_some;
 use anyhow::ensure;
+use rumormill_agent::deploy::KEYS_MAX;
 use rumormill_core::rollout::consumer::{GRACE, Step};
+use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 use std::pin::pin;
@@ -16,6 +19,7 @@ use std::rc::Rc;
 use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout_at};
 use tracing::{info, warn};
+use xxhash_rust::xxh3::xxh3_64;
 
 /// Minimum time between renders, which limits how often dependent programs are reloaded.
 const INTERVAL_MIN: Duration = Duration::from_millis(100);
@@ -27,6 +31,7 @@ pub(super) struct Renderer<'a> {
     sources: TemplateSources,
     output: OutputFile<'a>,
     hangups: Hangups,
+    reporter: Reporter,
 }
 
 /// The result of one pass.
@@ -47,7 +52,7 @@ impl<'a> Renderer<'a> {
         let output = OutputFile::open(args)?;
         let consumer = Rc::clone(&output.consumer);
         let hangups = Hangups::new()?;
-        Ok(Self { args, consumer, template, sources, output, hangups })
+        Ok(Self { args, consumer, template, sources, output, hangups, reporter: Reporter::start(args) })
     }
 
     /// Runs until a signal or a permanent error, and then removes any staged value.
@@ -74,6 +79,7 @@ impl<'a> Renderer<'a> {
                 }
                 PassOutcome::Failed(error) => {
                     let Some(delay) = self.consumer.report_failure(&error) else { continue };
+                    self.reporter.record_failure();
                     warn!(target: "rumormill::render", "{error:#}; retrying in {delay:?} or on the next change");
                     Some(Instant::now() + delay)
                 }
@@ -115,22 +121,29 @@ impl<'a> Renderer<'a> {
             None => {}
         }
         let Some(rendered) = self.render().await? else { return Ok(PassOutcome::Interrupted) };
+        let stamps = self.sources.stable_stamps(&rendered.used_keys, KEYS_MAX);
+        let output_hash = rendered.output.as_ref().ok().map(|text| xxh3_64(text.as_bytes()));
+        self.reporter.begin_update(&stamps);
         self.consumer.declare_used_keys(rendered.used_keys);
         // After a crash, `--restore` has only this copy, so it must not be older than the output.
         self.refresh_stable_copy(None).await;
-        let mut result = self.install(rendered.text).await;
+        let mut result = self.install(rendered.output).await;
         // The command may still be pending for earlier output, but it must not delay the failure of a staged value.
         if result.is_ok() || !self.consumer.is_staged() {
             result = result.and(self.output.run_pending_command().await);
         }
         match result {
-            Ok(()) => Ok(PassOutcome::UpToDate),
+            Ok(()) => {
+                self.reporter.record_success(&stamps, output_hash, self.consumer.is_staged());
+                Ok(PassOutcome::UpToDate)
+            }
             Err(error) => Ok(PassOutcome::Failed(error)),
         }
     }
 
     /// Makes one attempt to restore, without waiting for the node. An error is permanent.
     async fn restore(&mut self) -> anyhow::Result<PassOutcome> {
+        self.reporter.begin_update(&BTreeMap::new());
         let is_retry = !self.output.has_stable_copy();
         if let Err(error) = self.restore_file().await {
             return Ok(PassOutcome::Failed(error));
@@ -138,7 +151,7 @@ impl<'a> Renderer<'a> {
         // If the command has failed with the restored output, newer data may be the remedy.
         if is_retry
             && let Some(rendered) = self.sources.render_if_loaded(|| self.template.render())
-            && let Err(error) = self.install(rendered.text).await
+            && let Err(error) = self.install(rendered.output).await
         {
             warn!(target: "rumormill::render", "{error:#}; keeping the restored output");
         }
@@ -244,7 +257,7 @@ async fn follow_data_during_restore(
         if !consumer.is_restoring_broken_value() {
             return Ok(());
         }
-        if let Ok(text) = rendered.text
+        if let Ok(text) = rendered.output
             && fs::read_to_string(out).is_ok_and(|restored| restored != text)
         {
             consumer.report_stable_change();

@@ -8,6 +8,8 @@ use crate::automation::staged::UsedKeys;
 use crate::automation::subscription::{self, KeyMirror};
 use rumormill_api::Catalog;
 use rumormill_api::exact::EntryView;
+use rumormill_core::Kind;
+use rumormill_core::store::RESERVED_PREFIX;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::sync::Notify;
@@ -20,7 +22,7 @@ const WATCHES_MAX: usize = 16;
 /// State that the watch tasks write and the template reads. Everything runs on one thread, so the state
 /// cannot change during a render.
 #[derive(Clone, Default)]
-pub(super) struct SharedTemplateData {
+pub(crate) struct SharedTemplateData {
     data: Arc<Mutex<TemplateData>>,
     changed: Arc<Notify>,
 }
@@ -103,13 +105,13 @@ impl TemplateData {
 }
 
 /// The result of a render for which all data was loaded.
-pub(super) struct Rendered {
+pub(crate) struct Rendered<T = String> {
     /// The output, or an error in the template.
-    pub(super) text: anyhow::Result<String>,
+    pub(crate) output: anyhow::Result<T>,
     pub(super) used_keys: UsedKeys,
 }
 
-pub(super) struct TemplateSources {
+pub(crate) struct TemplateSources {
     target: TargetNode,
     data: SharedTemplateData,
     watch_tasks: JoinSet<anyhow::Error>,
@@ -120,7 +122,7 @@ pub(super) struct TemplateSources {
 }
 
 impl TemplateSources {
-    pub(super) fn new(target: &TargetNode) -> Self {
+    pub(crate) fn new(target: &TargetNode) -> Self {
         Self {
             target: target.clone(),
             data: SharedTemplateData::default(),
@@ -131,15 +133,15 @@ impl TemplateSources {
         }
     }
 
-    pub(super) fn data(&self) -> &SharedTemplateData {
+    pub(crate) fn data(&self) -> &SharedTemplateData {
         &self.data
     }
 
     /// Calls `render` repeatedly, loading missing data in between, until it reads only loaded data.
-    pub(super) async fn load_and_render(
+    pub(crate) async fn load_and_render<T>(
         &mut self,
-        render: impl Fn() -> anyhow::Result<String>,
-    ) -> anyhow::Result<Rendered> {
+        render: impl Fn() -> anyhow::Result<T>,
+    ) -> anyhow::Result<Rendered<T>> {
         loop {
             if let Some(rendered) = self.render_if_loaded(&render) {
                 self.stop_unused_watches(&rendered.used_keys);
@@ -150,15 +152,15 @@ impl TemplateSources {
     }
 
     /// Calls `render` once. If it reads data that is not loaded, starts to load that and returns `None`.
-    pub(super) fn render_if_loaded(
+    pub(crate) fn render_if_loaded<T>(
         &mut self,
-        render: impl Fn() -> anyhow::Result<String>,
-    ) -> Option<Rendered> {
-        let text = render();
+        render: impl Fn() -> anyhow::Result<T>,
+    ) -> Option<Rendered<T>> {
+        let output = render();
         let TemplateReads { used_keys, has_read_cluster, has_read_unloaded_data } =
             std::mem::take(&mut self.data.lock().reads);
         if !has_read_unloaded_data {
-            return Some(Rendered { text, used_keys });
+            return Some(Rendered { output, used_keys });
         }
         let mut prefixes = &used_keys.keys | &used_keys.prefixes;
         prefixes.extend(self.watches_by_prefix.keys().cloned());
@@ -193,7 +195,7 @@ impl TemplateSources {
         let mut outputs = Vec::new();
         for entry in [None, self.replaced_entry.clone()] {
             self.data.lock().staged_entry = entry;
-            if let Some(Rendered { text: Ok(text), .. }) = self.render_if_loaded(&render) {
+            if let Some(Rendered { output: Ok(text), .. }) = self.render_if_loaded(&render) {
                 outputs.push(text);
             }
         }
@@ -202,13 +204,29 @@ impl TemplateSources {
         outputs
     }
 
+    /// Returns the first of the used keys that could be rolled out, each with the timestamp of its stable value.
+    pub(super) fn stable_stamps(&self, used_keys: &UsedKeys, count_max: usize) -> BTreeMap<String, u64> {
+        let data = self.data.lock();
+        let named = used_keys.keys.iter().filter_map(|key| data.mirror_covering(key)?.entry(key));
+        let listed = used_keys
+            .prefixes
+            .iter()
+            .filter_map(|prefix| Some(data.mirror_covering(prefix)?.entries(prefix)));
+        let registers = named.chain(listed.flatten()).filter(|entry| {
+            entry.kind == Kind::Register
+                && entry.expires_us.is_none()
+                && !entry.key.starts_with(RESERVED_PREFIX)
+        });
+        registers.filter_map(|entry| Some((entry.key.clone(), entry.stamp_us?))).take(count_max).collect()
+    }
+
     /// Discards the loaded keys, so that the next render sees every write that the node has applied by now.
     pub(super) fn discard_keys(&mut self) {
         self.watch_prefixes(Vec::new());
     }
 
     /// Waits for the data to change. Returns an error if a watch has failed permanently.
-    pub(super) async fn changed(&mut self) -> anyhow::Result<()> {
+    pub(crate) async fn changed(&mut self) -> anyhow::Result<()> {
         loop {
             tokio::select! {
                 () = self.data.changed.notified() => return Ok(()),

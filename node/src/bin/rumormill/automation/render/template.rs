@@ -10,6 +10,7 @@ use super::sources::SharedTemplateData;
 use super::{filters, hints};
 use crate::support::exit::ExitError;
 use crate::support::input;
+use anyhow::Context;
 use minijinja::syntax::SyntaxConfig;
 use minijinja::value::{Rest, Serde, from_args};
 use minijinja::{AutoEscape, Environment, Error, ErrorKind, State, UndefinedBehavior, Value};
@@ -23,6 +24,7 @@ use rumormill_node::prefix::Prefix;
 use serde_json::json;
 use serde_json::value::RawValue;
 use std::collections::BTreeSet;
+use std::io;
 use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, Once, OnceLock, PoisonError};
 use tracing::warn;
@@ -31,7 +33,14 @@ use tracing::warn;
 /// stored values, so their number has no other limit.
 const WARNINGS_MAX: usize = 64;
 
-pub(super) struct Template {
+/// Maximum number of instructions in one pass over a template from a bundle.
+const BUNDLED_FUEL: u64 = 10_000_000;
+
+/// Maximum output of the templates of a bundle.
+pub(crate) const BUNDLED_OUTPUT_BYTES_MAX: usize = 8 << 20;
+
+pub(crate) struct Template {
+    output_bytes_max: usize,
     environment: Environment<'static>,
     name: String,
     pass: SharedRenderPass,
@@ -78,6 +87,29 @@ impl Template {
     pub(super) fn read(path: &Path, data: &SharedTemplateData) -> anyhow::Result<Self> {
         let name = path.display().to_string();
         let source = input::read_verbatim(path).map_err(|why| ExitError::usage(format!("{name}: {why}")))?;
+        Self::compile(name, source, None, data)
+    }
+
+    /// Compiles a template from a bundle. It has limits, and can read only the named environment variables.
+    pub(crate) fn from_bundle(
+        name: &str,
+        source: &[u8],
+        variables: &[String],
+        data: &SharedTemplateData,
+    ) -> anyhow::Result<Self> {
+        let source = str::from_utf8(source).with_context(|| format!("the template {name} is not UTF-8"))?;
+        let mut template = Self::compile(name.to_owned(), source.to_owned(), Some(variables.to_vec()), data)?;
+        template.environment.set_fuel(Some(BUNDLED_FUEL));
+        template.output_bytes_max = BUNDLED_OUTPUT_BYTES_MAX;
+        Ok(template)
+    }
+
+    fn compile(
+        name: String,
+        source: String,
+        variables: Option<Vec<String>>,
+        data: &SharedTemplateData,
+    ) -> anyhow::Result<Self> {
         let mut environment = Environment::new();
         environment.set_syntax(SyntaxConfig::builder().keep_trailing_newline(true).build()?);
         // Printing a missing key must fail, instead of leaving a gap in a configuration file.
@@ -88,6 +120,7 @@ impl Template {
         missing::override_undefined_tests(&mut environment);
         let pass = SharedRenderPass::default();
         add_functions(&mut environment, data, &pass, &source);
+        add_env_function(&mut environment, variables, pass.clone());
         let is_go_template = hints::is_go_template(&source);
         match environment.add_template_owned(name.clone(), source).map_err(template_error) {
             Err(error) if is_go_template => {
@@ -96,6 +129,7 @@ impl Template {
             result => result?,
         }
         Ok(Self {
+            output_bytes_max: usize::MAX,
             environment,
             name,
             pass,
@@ -105,7 +139,7 @@ impl Template {
         })
     }
 
-    pub(super) fn render(&self) -> anyhow::Result<String> {
+    pub(crate) fn render(&self) -> anyhow::Result<String> {
         let text = self.render_as(ValueRepresentation::Native).map_err(template_error)?;
         let RenderPass { has_missing_key, has_long_number, has_json_text, .. } = *self.pass.lock();
         if has_json_text && !self.text_warning.is_completed() {
@@ -144,7 +178,16 @@ impl Template {
 
     fn render_as(&self, mode: ValueRepresentation) -> Result<String, Error> {
         *self.pass.lock() = RenderPass { representation: mode, ..RenderPass::default() };
-        self.environment.get_template(&self.name)?.render(())
+        let mut output = LimitedOutput { bytes: Vec::new(), bytes_max: self.output_bytes_max };
+        self.environment.get_template(&self.name)?.render_captured_to((), &mut output).map_err(|error| {
+            match error.kind() {
+                ErrorKind::WriteFailure => {
+                    Error::new(error.kind(), format!("{} exceeds {} bytes", self.name, self.output_bytes_max))
+                }
+                _ => error,
+            }
+        })?;
+        Ok(String::from_utf8(output.bytes).expect("the engine writes strings"))
     }
 
     /// Fails if a missing key has contributed to `text`, the output of the first pass.
@@ -165,6 +208,29 @@ impl Template {
             // The passes also differ in harmless ways. For example, an object does not select a macro's default.
             _ => Ok(()),
         }
+    }
+}
+
+/// Fails if a template from a bundle does not compile.
+pub(crate) fn check_syntax(name: &str, source: &[u8]) -> anyhow::Result<()> {
+    Template::from_bundle(name, source, &[], &SharedTemplateData::default()).map(drop)
+}
+
+struct LimitedOutput {
+    bytes: Vec<u8>,
+    bytes_max: usize,
+}
+
+impl io::Write for LimitedOutput {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        if bytes.len() > self.bytes_max - self.bytes.len() {
+            return Err(io::ErrorKind::FileTooLarge.into());
+        }
+        self.bytes.write(bytes)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
     }
 }
 
@@ -267,11 +333,6 @@ fn add_functions(
         })
     });
     let pass = shared_pass.clone();
-    environment.add_function("env", move |name: &str| match std::env::var(name) {
-        Ok(value) => value.into(),
-        Err(_) => pass.lock().missing_key_value(&format!("${name}")),
-    });
-    let pass = shared_pass.clone();
     environment.add_filter("fromjson", move |value: Value| {
         // A value that was stored as JSON is parsed already, and a missing key stays missing.
         let Some(text) = value.as_str() else { return Ok(value) };
@@ -308,6 +369,23 @@ fn add_functions(
         Ok::<_, Error>(read_catalog(&data, |catalog| {
             json!(owners(key, count.unwrap_or(1), &catalog.members))
         }))
+    });
+}
+
+/// Adds `env()`. With a list of `variables`, reading any other is an error, so that a default cannot hide the omission.
+fn add_env_function(
+    environment: &mut Environment<'_>,
+    variables: Option<Vec<String>>,
+    pass: SharedRenderPass,
+) {
+    environment.add_function("env", move |name: &str| {
+        if variables.as_ref().is_some_and(|variables| variables.iter().all(|allowed| allowed != name)) {
+            return Err(Error::new(ErrorKind::InvalidOperation, format!("`sync` needs --env {name}")));
+        }
+        match std::env::var(name) {
+            Ok(value) => Ok(value.into()),
+            Err(_) => Ok(pass.lock().missing_key_value(&format!("${name}"))),
+        }
     });
 }
 

@@ -4,6 +4,7 @@ use super::shared::SharedState;
 use crate::args::TargetNode;
 use crate::automation::subscription::{RECONNECT_PAUSE, log_outage, log_recovery};
 use crate::support::connect::{client, explain_rollout_error};
+use rumormill_agent::rollouts::consumer_body;
 use rumormill_api::exact::EntryView;
 use rumormill_api::rollouts::{ConsumerBody, StagedValue};
 use rumormill_core::Kind;
@@ -17,7 +18,7 @@ use tokio::sync::{mpsc, watch};
 use tokio::time::{sleep, timeout};
 
 /// Time limit for removing the consumer at exit. If that fails, the consumer's lease expires.
-const REMOVAL_TIMEOUT: Duration = Duration::from_secs(1);
+pub(crate) const REMOVAL_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The node's limit for the total size of a consumer's keys and prefixes.
 const INTEREST_BYTES_MAX: usize = 64 * 1_024;
@@ -128,15 +129,7 @@ impl RolloutPoller {
     }
 
     fn request_body(&self) -> ConsumerBody {
-        let request = self.state.read().request();
-        let mut body = ConsumerBody::default();
-        body.service = self.service.clone();
-        body.received = request.received.map(|id| id.to_string());
-        body.applied = request.applied.map(|id| id.to_string());
-        if let Some(rejection) = request.rejection {
-            body.failed = Some(rejection.id.to_string());
-            body.output = rejection.output;
-        }
+        let mut body = consumer_body(self.state.read().request(), &self.service);
         let UsedKeys { keys, prefixes } = self.used_keys.borrow().clone().unwrap_or_default();
         let bytes: usize = keys.iter().chain(&prefixes).map(|text| text.len().max(1)).sum();
         if bytes > INTEREST_BYTES_MAX {
@@ -149,7 +142,7 @@ impl RolloutPoller {
     }
 }
 
-fn is_permanent(error: &ClientError) -> bool {
+pub(crate) fn is_permanent(error: &ClientError) -> bool {
     // 409 means that the node has too many consumers, some of which may be about to expire.
     error
         .status()

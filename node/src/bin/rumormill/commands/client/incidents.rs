@@ -1,16 +1,21 @@
 //! The open incidents that `rumormill status` prints, grouped as in the dashboard.
 
 use rumormill_api::causes::{self, Group, Input, Record};
+use rumormill_api::inventory::DeploymentList;
 use rumormill_api::rollouts::{RolloutState, RolloutView};
 use rumormill_api::{ExtendedIncidentList, InstanceView, MemberList, StatusView};
 use rumormill_core::Status;
 use rumormill_node::client::{Client, ClientError};
 use rumormill_node::history::format_time;
+use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::time::timeout;
 
 /// Maximum number of incidents that are printed.
 const LINES_MAX: usize = 10;
+
+/// Maximum number of keys, and of machines, that one line names.
+const NAMES_MAX: usize = 5;
 
 /// Time limit for the additional requests, so that they cannot hold back the rest of the status.
 const TIME_LIMIT: Duration = Duration::from_secs(3);
@@ -61,7 +66,38 @@ async fn describe_open_incidents(client: &Client, status: &StatusView) -> Result
         Err(ClientError::Refused(problem)) if matches!(problem.status, 403 | 404) => {}
         Err(error) => lines.push(format!("unknown: failed to list the rollouts: {error}")),
     }
+    match client.get::<DeploymentList>("deployments").await {
+        Ok(list) => lines.extend(describe_drift(&list)),
+        // Releases before 0.4.0 lack the route.
+        Err(ClientError::Refused(problem)) if matches!(problem.status, 403 | 404) => {}
+        Err(error) => lines.push(format!("unknown: failed to list the deployments: {error}")),
+    }
     Ok(lines)
+}
+
+/// Returns one line for each key whose machines have drifted. Keys of the same template share a line.
+fn describe_drift(list: &DeploymentList) -> Vec<String> {
+    let mut keys_by_machines: BTreeMap<Vec<String>, Vec<String>> = BTreeMap::new();
+    for view in &list.deployments {
+        let drifted = view.machines.iter().filter(|machine| machine.is_drift);
+        let machines: Vec<_> =
+            drifted.map(|machine| format!("{} ({})", machine.node, machine.state.as_str())).collect();
+        if !machines.is_empty() {
+            keys_by_machines.entry(machines).or_default().push(view.key.clone());
+        }
+    }
+    let lines = keys_by_machines.iter().map(|(machines, keys)| {
+        let subject = format!("drift of {} on {}", abbreviate(keys), abbreviate(machines));
+        format!("[warning] {subject}; see `rumormill deploy status {}`", keys[0])
+    });
+    lines.collect()
+}
+
+fn abbreviate(names: &[String]) -> String {
+    if names.len() <= NAMES_MAX {
+        return names.join(", ");
+    }
+    format!("{} and {} more", names[..NAMES_MAX].join(", "), names.len() - NAMES_MAX)
 }
 
 fn describe_ignored_check(instance: &InstanceView) -> Option<String> {

@@ -6,7 +6,7 @@ use rumormill_api::rollouts::{ParticipantState, RolloutState, RolloutView};
 use rumormill_node::history::format_time;
 
 /// Returns the settings and the waves of a rollout that has not started.
-pub(super) fn format_plan(rollout: &RolloutView) -> String {
+pub(crate) fn format_plan(rollout: &RolloutView) -> String {
     let mut text = format_settings(rollout);
     for (wave, number) in rollout.waves.iter().zip(1..) {
         let nodes: Vec<_> = wave.iter().map(|participant| participant.node.as_str()).collect();

@@ -18,9 +18,22 @@ const POLL_INTERVAL: Duration = Duration::from_millis(250);
 const OUTAGE_MAX: Duration = Duration::from_secs(60);
 
 pub(super) async fn print_progress_until_end(
-    mut rollout: RolloutView,
+    rollout: RolloutView,
     target: &TargetNode,
 ) -> anyhow::Result<()> {
+    let rollout = wait_for_end(rollout, target).await?;
+    if target.json {
+        print_json(&rollout)?;
+    }
+    require_commit(&rollout, target)?;
+    if target.json { Ok(()) } else { print(&format!("committed {}\n", rollout.key)) }
+}
+
+/// Prints the progress of a rollout, and returns its final state.
+pub(crate) async fn wait_for_end(
+    mut rollout: RolloutView,
+    target: &TargetNode,
+) -> anyhow::Result<RolloutView> {
     let client = client(target)?.reusing_connections();
     let key = rollout.key.clone();
     let mut printed_states = BTreeMap::new();
@@ -30,17 +43,18 @@ pub(super) async fn print_progress_until_end(
             print_progress(&rollout, &mut printed_states);
         }
         if rollout.state != RolloutState::Running {
-            break;
+            return Ok(rollout);
         }
         print_outages(&rollout, &mut down_nodes);
         rollout = refresh(&rollout, &client).await.with_context(|| {
             format!("the outcome is unknown (see `rumormill rollout status {key}` on any node)")
         })?;
     }
-    if target.json {
-        print_json(&rollout)?;
-    }
-    if let Some(advice) = advice(&rollout)
+}
+
+pub(crate) fn require_commit(rollout: &RolloutView, target: &TargetNode) -> anyhow::Result<()> {
+    let key = &rollout.key;
+    if let Some(advice) = advice(rollout)
         && !target.json
     {
         eprintln!("note: {advice}");
@@ -48,12 +62,12 @@ pub(super) async fn print_progress_until_end(
     ensure!(
         rollout.state == RolloutState::Committed,
         "{key} was not committed: {}",
-        describe::format_failure(&rollout)
+        describe::format_failure(rollout)
     );
     if rollout.failure.is_some() {
-        eprintln!("warning: concurrently with the commit, {}", describe::format_failure(&rollout));
+        eprintln!("warning: concurrently with the commit, {}", describe::format_failure(rollout));
     }
-    if target.json { Ok(()) } else { print(&format!("committed {key}\n")) }
+    Ok(())
 }
 
 fn advice(rollout: &RolloutView) -> Option<&'static str> {

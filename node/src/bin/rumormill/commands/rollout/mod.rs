@@ -1,8 +1,8 @@
 //! `rumormill rollout`: starts, shows and aborts staged rollouts. The nodes run a rollout without this command.
 
-mod describe;
+pub(super) mod describe;
 mod diff;
-mod follow;
+pub(super) mod follow;
 mod start;
 
 use crate::args::{RolloutCommand, TargetNode};

@@ -1,0 +1,104 @@
+//! The value that contains a directory. The agent treats its archive as opaque text.
+
+use crate::convert::format_hash;
+use rumormill_core::store::{Key, Value};
+use rumormill_core::{Duration, Store, record};
+use serde::{Deserialize, Serialize};
+use std::sync::Arc;
+use xxhash_rust::xxh3::xxh3_64;
+
+pub(crate) const FORMAT: u32 = 1;
+
+/// Maximum size of a compressed archive. In Base64, it leaves 4 kB of a rollout's plan for the other fields and the canaries.
+pub const ARCHIVE_BYTES_MAX: usize = 44_000;
+
+/// Maximum length of a revision. A SHA-256 commit ID fits.
+pub(crate) const REVISION_BYTES_MAX: usize = 64;
+
+/// The time that a trial has in addition to its warm-up and soak, for its command and two runs of the health checks.
+const TRIAL_SLACK: Duration = Duration::from_secs(5 * 60);
+
+/// Maximum soak, warm-up and spread time, which is one day.
+const TIME_MS_MAX: u64 = 24 * 3_600_000;
+
+/// The stored form of a bundle. The version depends on the order of the fields.
+#[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct BundleFields {
+    #[serde(rename = "bundle")]
+    pub format: u32,
+    pub revision: String,
+    pub service: String,
+    /// Distinguishes two deployments of the same files.
+    pub created_us: u64,
+    pub soak_ms: u64,
+    pub warm_up_ms: u64,
+    pub spread_ms: u64,
+    pub unchecked: bool,
+    pub force: bool,
+    /// A hash of the files, which does not depend on their compression.
+    pub digest: String,
+    pub archive: String,
+}
+
+/// A bundle whose fields are valid.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Bundle {
+    pub version: String,
+    pub fields: Arc<BundleFields>,
+}
+
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum InvalidBundle {
+    #[error("the format of the bundle is unknown")]
+    Format,
+    #[error("the revision must have 1 to {REVISION_BYTES_MAX} bytes, and no control characters")]
+    Revision,
+    #[error("the soak, warm-up and spread times can each be at most one day")]
+    Time,
+}
+
+impl Bundle {
+    pub(crate) fn new(fields: BundleFields) -> Result<Self, InvalidBundle> {
+        if fields.format != FORMAT {
+            return Err(InvalidBundle::Format);
+        }
+        if !(1..=REVISION_BYTES_MAX).contains(&fields.revision.len())
+            || fields.revision.contains(char::is_control)
+        {
+            return Err(InvalidBundle::Revision);
+        }
+        if fields.soak_ms.max(fields.warm_up_ms).max(fields.spread_ms) > TIME_MS_MAX {
+            return Err(InvalidBundle::Time);
+        }
+        let version = format_hash(xxh3_64(&record::encode(&fields)));
+        Ok(Self { version, fields: Arc::new(fields) })
+    }
+
+    /// Returns `None` unless `json` is a bundle in a known format.
+    pub fn parse(json: &str) -> Option<Self> {
+        Self::new(serde_json::from_str(json).ok()?).ok()
+    }
+
+    /// Returns the bundle that is stored at `key`.
+    pub fn read(key: &Key, store: &Store) -> Option<Self> {
+        let Value::Json(json) = store.register(key)? else { return None };
+        Self::parse(json)
+    }
+
+    pub fn to_json(&self) -> String {
+        serde_json::to_string(&self.fields).expect("the fields always encode")
+    }
+
+    pub fn soak(&self) -> Duration {
+        Duration::from_millis(self.fields.soak_ms)
+    }
+
+    pub fn warm_up(&self) -> Duration {
+        Duration::from_millis(self.fields.warm_up_ms)
+    }
+
+    /// Returns the time limit of one trial, and of one wave of canaries.
+    pub fn trial_limit(&self) -> Duration {
+        self.warm_up() + self.soak() + TRIAL_SLACK
+    }
+}

@@ -1,0 +1,202 @@
+//! Compares the reports of all machines with the present values of their keys.
+
+use super::bundle::Bundle;
+use super::registers::{StoredReport, read_reports};
+use crate::history::format_time;
+use crate::tokens::Scope;
+use rumormill_api::inventory::{DeploymentList, DeploymentView, MachineCause, MachineState, MachineView};
+use rumormill_api::reports::InstalledKey;
+use rumormill_core::rollout::{ValueVersion, running_generation};
+use rumormill_core::store::Key;
+use rumormill_core::{Engine, Health, NodeId, Status, Store, service_name};
+use std::collections::{BTreeMap, BTreeSet};
+
+pub(crate) struct Inventory<'a> {
+    engine: &'a Engine<Store>,
+    reports: Vec<StoredReport>,
+    /// For each normalised service name, the nodes that offer it, and whether all of their instances are up.
+    health: BTreeMap<String, BTreeMap<NodeId, bool>>,
+}
+
+/// The present value of a key.
+struct PresentValue {
+    bundle: Option<Bundle>,
+    stamp_us: Option<u64>,
+}
+
+impl<'a> Inventory<'a> {
+    pub(crate) fn read(engine: &'a Engine<Store>) -> Self {
+        let mut health: BTreeMap<String, BTreeMap<NodeId, bool>> = BTreeMap::new();
+        for (member, instance) in engine.instances().filter(|(member, _)| member.status != Status::Left) {
+            let nodes = health.entry(service_name::normalize(&instance.service.name)).or_default();
+            let is_up = instance.service.health == Health::Up && instance.maintenance.is_none();
+            *nodes.entry(member.id.clone()).or_insert(true) &= is_up;
+        }
+        Self { engine, reports: read_reports(None, engine.state()), health }
+    }
+
+    pub(crate) fn list(&self, scope: &Scope) -> DeploymentList {
+        let installed = self.reports.iter().flat_map(|stored| &stored.report.keys);
+        let keys: BTreeSet<&str> = installed.map(|installed| installed.key.as_str()).collect();
+        let mut list = DeploymentList::default();
+        for key in keys.into_iter().filter(|key| scope.contains(key)).filter_map(|key| Key::new(key).ok()) {
+            list.deployments.push(self.deployment(&key));
+        }
+        list
+    }
+
+    pub(crate) fn deployment(&self, key: &Key) -> DeploymentView {
+        let present = PresentValue::read(key, self.engine.state());
+        let mut view = DeploymentView::default();
+        view.key = key.to_string();
+        view.version = present.stamp_us.map(|stamp_us| stamp_us.to_string());
+        view.revision = present.stamp_us.map(format_time);
+        view.machines = self
+            .reports_of(key)
+            .map(|(stored, installed)| self.machine(stored, installed, &present))
+            .collect();
+        if let Some(bundle) = present.bundle {
+            view.machines.extend(self.unreported_machines(key, &bundle.fields.service));
+            view.is_bundle = true;
+            view.revision = Some(bundle.fields.revision.clone());
+            view.version = Some(bundle.version);
+        }
+        view.machines.sort_by(|a, b| a.node.cmp(&b.node).then_with(|| a.path.cmp(&b.path)));
+        view
+    }
+
+    /// Returns the nodes that can be canaries, in the order of their names.
+    pub(crate) fn canary_candidates(
+        &self,
+        key: &Key,
+        service: &str,
+        is_allowed: impl Fn(&NodeId) -> bool,
+    ) -> Vec<NodeId> {
+        let present = PresentValue::read(key, self.engine.state());
+        let mut current = BTreeSet::new();
+        let mut others = BTreeSet::new();
+        for (stored, installed) in self.reports_of(key) {
+            let StoredReport { node, report, .. } = stored;
+            let machine = self.machine(stored, installed, &present);
+            let is_usable =
+                machine.is_online && report.has_fallback && self.is_healthy(node, service) == Some(true);
+            if !is_usable || !service_name::is_same(&report.service, service) || !is_allowed(node) {
+                continue;
+            }
+            match machine.state {
+                MachineState::Current => current.insert(node.clone()),
+                MachineState::NoConsumer | MachineState::Unknown => continue,
+                _ => others.insert(node.clone()),
+            };
+        }
+        // A machine with a problem of its own would stop the deployment for all others.
+        let candidates = if current.is_empty() { others } else { current };
+        candidates.into_iter().collect()
+    }
+
+    fn reports_of(&self, key: &Key) -> impl Iterator<Item = (&StoredReport, &InstalledKey)> {
+        self.reports.iter().filter_map(move |stored| {
+            let installed = stored.report.keys.iter().find(|installed| installed.key == key.as_str())?;
+            Some((stored, installed))
+        })
+    }
+
+    /// Returns `None` if the node does not offer the service.
+    fn is_healthy(&self, node: &NodeId, service: &str) -> Option<bool> {
+        self.health.get(&service_name::normalize(service))?.get(node).copied()
+    }
+
+    fn machine(
+        &self,
+        stored: &StoredReport,
+        installed: &InstalledKey,
+        present: &PresentValue,
+    ) -> MachineView {
+        let StoredReport { node, report, .. } = stored;
+        let is_outdated = match report.state {
+            MachineState::Current => !present.has_version(installed.version.as_deref()),
+            _ => report.failed_version.is_some() && !present.has_version(report.failed_version.as_deref()),
+        };
+        let mut machine = self.unreported_machine(node, &report.service);
+        machine.path.clone_from(&report.path);
+        machine.state = if is_outdated { MachineState::Pending } else { report.state };
+        machine.cause = if is_outdated { None } else { report.cause };
+        machine.version.clone_from(&installed.version);
+        let written_at = || installed.version.as_ref()?.parse().ok().map(format_time);
+        machine.revision = installed.revision.clone().or_else(written_at);
+        machine.reported_us = Some(stored.written_us);
+        let is_unhealthy = self.is_healthy(node, &report.service) == Some(false);
+        machine.is_confirmed = machine.is_online && machine.state == MachineState::Current && !is_unhealthy;
+        machine.is_drift = match machine.state {
+            MachineState::Rejected | MachineState::Failing | MachineState::Modified => true,
+            // A machine that shuts down may stop its consumer first.
+            MachineState::NoConsumer => machine.is_online,
+            _ => false,
+        };
+        machine.detail = describe(&machine).to_owned();
+        machine
+    }
+
+    fn unreported_machines(&self, key: &Key, service: &str) -> Vec<MachineView> {
+        let Some(nodes) = self.health.get(&service_name::normalize(service)) else { return Vec::new() };
+        let reported: BTreeSet<&NodeId> = self.reports_of(key).map(|(stored, _)| &stored.node).collect();
+        nodes
+            .keys()
+            .filter(|node| !reported.contains(node))
+            .map(|node| self.unreported_machine(node, service))
+            .collect()
+    }
+
+    fn unreported_machine(&self, node: &NodeId, service: &str) -> MachineView {
+        let mut machine = MachineView::default();
+        machine.node = node.to_string();
+        machine.service = service.to_owned();
+        machine.is_online = running_generation(self.engine, node).is_some();
+        machine.detail = "the node offers the service, but has never reported".to_owned();
+        machine
+    }
+}
+
+impl PresentValue {
+    fn read(key: &Key, store: &Store) -> Self {
+        let stamp_us = ValueVersion::current(store, key).map(|version| version.stamp.0);
+        Self { bundle: Bundle::read(key, store), stamp_us }
+    }
+
+    fn has_version(&self, version: Option<&str>) -> bool {
+        let Some(version) = version else { return self.stamp_us.is_none() };
+        self.bundle.as_ref().is_some_and(|bundle| bundle.version == version)
+            || self.stamp_us.is_some_and(|stamp_us| version.parse() == Ok(stamp_us))
+    }
+}
+
+fn describe(machine: &MachineView) -> &'static str {
+    match (machine.state, machine.cause) {
+        _ if machine.is_confirmed => "",
+        (_, Some(cause)) => describe_cause(cause),
+        (MachineState::Current, _) if machine.is_online => "the service is unhealthy",
+        (MachineState::Current, _) => "the machine had this version at its last report",
+        (MachineState::Pending, _) => "the machine has not reported the latest version",
+        (MachineState::Trying, _) => "the machine is testing a version",
+        (MachineState::Modified, _) => "another program has changed the files",
+        (MachineState::NoConsumer, _) => "the consumer has stopped",
+        _ => "see the log of the consumer",
+    }
+}
+
+pub(crate) fn describe_cause(cause: MachineCause) -> &'static str {
+    match cause {
+        MachineCause::Check => "the --check command failed",
+        MachineCause::Command => "the --exec command failed",
+        MachineCause::Health => "the service did not pass its health checks",
+        MachineCause::Uplink => "the machine lost its connection during the trial",
+        MachineCause::Interrupted => "the trial was interrupted",
+        MachineCause::Unchecked => "the service has no health check; add one, or deploy with --unchecked",
+        MachineCause::Template => "a template could not be rendered",
+        MachineCause::Disk => "the files could not be written",
+        MachineCause::Invalid => "the value is not a valid bundle",
+        MachineCause::Deleted => "the key has been deleted",
+        MachineCause::Render => "the template or a command of `render` fails or hangs",
+        _ => "see the log of the consumer",
+    }
+}

@@ -1,0 +1,10 @@
+//! A node's part in deployments: the format of bundles, and the inventory. [`sync`](crate::sync) has the consumer's part.
+
+mod bundle;
+pub(crate) mod registers;
+pub(crate) mod leases;
+pub(crate) mod inventory;
+
+pub use bundle::{ARCHIVE_BYTES_MAX, Bundle, BundleFields};
+pub(crate) use bundle::{FORMAT, REVISION_BYTES_MAX};
+pub use registers::{KEYS_MAX, PATH_BYTES_MAX};

@@ -1,0 +1,91 @@
+//! The reserved registers that store the reports of consumers, one for each directory or file.
+//!
+//! They have no TTL, so a machine stays in the inventory after its node has been removed from the member list. Their prefix
+//! belongs to rollouts, which makes 0.3.0 relay them and omit them from listings.
+
+use crate::rollouts::local::apply_write;
+use rumormill_api::reports::MachineReport;
+use rumormill_core::rollout::{ValueVersion, Write};
+use rumormill_core::store::{Key, Reading, Value};
+use rumormill_core::{Engine, Instant, NodeId, Store, hash, record, service_name};
+use std::convert::Infallible;
+
+const PREFIX: &str = "rumormill:rollout:applied:";
+
+/// Maximum number of keys in one report.
+pub const KEYS_MAX: usize = 32;
+
+pub const PATH_BYTES_MAX: usize = 256;
+
+pub(crate) struct StoredReport {
+    pub(crate) register: Key,
+    pub(crate) node: NodeId,
+    pub(crate) written_us: u64,
+    pub(crate) report: MachineReport,
+}
+
+/// Returns the register of a report. It depends on the service, so that a token for one service cannot replace the reports
+/// of another.
+pub(crate) fn register_of(report: &MachineReport, node: &NodeId) -> Key {
+    let service = hash::part(&service_name::normalize(&report.service), &[]);
+    let consumer = hash::part(&report.path, &[service]);
+    Key::new(&format!("{PREFIX}{node}:{consumer:x}")).expect("a node name is valid in a key")
+}
+
+/// Returns the reports of one node, or of all nodes.
+pub(crate) fn read_reports(node: Option<&NodeId>, store: &Store) -> Vec<StoredReport> {
+    let prefix = node.map_or(PREFIX.to_owned(), |node| format!("{PREFIX}{node}:"));
+    let mut reports = Vec::new();
+    for (register, reading) in
+        store.scan_from(&prefix).take_while(|(key, _)| key.as_str().starts_with(&prefix))
+    {
+        if let Some(Reading::Register { value: Value::Bytes(bytes), stamp, .. }) = reading
+            && let Some((name, _)) = register.as_str()[PREFIX.len()..].split_once(':')
+            && let Ok(node) = NodeId::new(name)
+            && let Ok(report) = record::decode(bytes)
+        {
+            reports.push(StoredReport { register, node, written_us: stamp.0, report });
+        }
+    }
+    reports
+}
+
+/// Stores a report if it has changed. A report without keys is deleted.
+pub(crate) fn write_report(report: &MachineReport, register: Key, engine: &mut Engine<Store>, now: Instant) {
+    let stored = engine.state().register(&register);
+    let value = Value::bytes(&record::encode(report)).expect("the fields of a report are bounded");
+    if report.keys.is_empty() {
+        if stored.is_some() {
+            let Ok(_) = engine.write(now, |store| Ok::<_, Infallible>(store.delete(&register, now)));
+        }
+    } else if stored != Some(&value) {
+        apply_write(Write { key: register, value, ttl: None, stamp: None }, engine, now);
+    }
+}
+
+/// Removes `node` from the inventory of one key, or of all keys. Returns `true` if it was listed.
+pub(crate) fn remove_machine(
+    node: &NodeId,
+    key: Option<&str>,
+    engine: &mut Engine<Store>,
+    now: Instant,
+) -> bool {
+    let mut was_listed = false;
+    for StoredReport { register, mut report, .. } in read_reports(Some(node), engine.state()) {
+        let count = report.keys.len();
+        report.keys.retain(|installed| key.is_some_and(|key| installed.key != key));
+        if report.keys.len() < count {
+            was_listed = true;
+            write_report(&report, register, engine, now);
+        }
+    }
+    was_listed
+}
+
+/// Returns a string that changes whenever the value of `key` does.
+pub(crate) fn value_stamp(key: &Key, store: &Store) -> String {
+    match ValueVersion::current(store, key) {
+        Some(version) => format!("{:x}-{:x}", version.stamp.0, version.fingerprint),
+        None => "absent".to_owned(),
+    }
+}

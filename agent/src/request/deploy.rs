@@ -1,0 +1,258 @@
+//! Deploys a bundle: writes it directly, or selects canaries and starts a rollout among them.
+
+use super::session::{Request, Session, call, require_ready};
+use super::start_rollout::{
+    DEFAULT_SOAK_MS, admit_plan, invalid_request, propose, require_synced, survey_nodes,
+};
+use crate::agent::Agent;
+use crate::deploy::inventory::Inventory;
+use crate::deploy::registers::value_stamp;
+use crate::deploy::{Bundle, BundleFields, FORMAT};
+use crate::rollouts::{RolloutError, local, view};
+use crate::tokens::TokenId;
+use crate::write::{ValidatedChange, parse_client_key};
+use rumormill_api::deployments::{DeployAction, DeployRequest, DeployStart};
+use rumormill_api::rollouts::Obstacle;
+use rumormill_core::rollout::{Connectivity, DEADLINE_MAX, Options, Plan, Proposal, Starter, Status, Waves};
+use rumormill_core::store::{Key, Value};
+use rumormill_core::{Instant, NodeId, Service};
+use std::sync::Arc;
+use tracing::info;
+
+/// Number of further candidates that are surveyed, to replace canaries that have just gone offline.
+const SPARE_CANARIES: usize = 16;
+
+/// Deploys an archive that the driver has validated, or previews that.
+#[derive(Debug, Clone)]
+pub struct Deploy {
+    pub key: String,
+    pub body: DeployRequest,
+    /// A hash of the files in the archive.
+    pub digest: String,
+    /// The token whose revocation aborts the rollout.
+    pub token: Option<TokenId>,
+}
+
+/// A validated request.
+struct Deployment {
+    key: Key,
+    body: DeployRequest,
+    bundle: Bundle,
+    waves: Waves,
+    starter: Starter,
+    token_name: Option<Arc<str>>,
+}
+
+/// The machines from which the canaries are taken.
+struct Shortlist {
+    /// A plan in which all of them participate.
+    plan: Plan,
+    wave_sizes: Vec<usize>,
+}
+
+impl Request for Deploy {
+    type Response = DeployStart;
+    type Error = RolloutError;
+
+    async fn run<S: Session>(self, session: S) -> Result<DeployStart, RolloutError> {
+        require_ready(&session).await?;
+        let created_us = call(&session, |agent, now| agent.engine.state().unix(now).as_micros()).await?;
+        let deployment = Arc::new(Deployment::parse(self, created_us, session.token_name())?);
+        let shared = deployment.clone();
+        let start = call(&session, move |agent, now| shared.begin(agent, now)).await??;
+        if start.action != DeployAction::Rollout {
+            return Ok(start);
+        }
+        let shared = deployment.clone();
+        let shortlist = call(&session, move |agent, now| shared.shortlist(agent, now)).await??;
+        let survey = survey_nodes(&session, shortlist.plan.clone(), false).await?;
+        let waves = shortlist.select(survey.obstacles)?;
+        call(&session, move |agent, now| deployment.start_rollout(start, waves, agent, now)).await?
+    }
+}
+
+impl Deployment {
+    fn parse(request: Deploy, created_us: u64, token_name: Option<Arc<str>>) -> Result<Self, RolloutError> {
+        let Deploy { key, body, digest, token } = request;
+        Service::new(&body.service).check().map_err(invalid_request)?;
+        if body.canary_tag.as_ref().is_some_and(|tag| !tag.contains('=')) {
+            return Err(invalid_request("the tag of the canaries must have the form NAME=VALUE"));
+        }
+        let soak_ms = body.soak_ms.unwrap_or(DEFAULT_SOAK_MS);
+        let fields = BundleFields {
+            format: FORMAT,
+            revision: body.revision.clone().unwrap_or_else(|| digest.chars().take(12).collect()),
+            service: body.service.clone(),
+            created_us,
+            soak_ms,
+            warm_up_ms: body.warm_up_ms.unwrap_or_default(),
+            spread_ms: body.spread_ms.unwrap_or(soak_ms),
+            unchecked: body.unchecked,
+            force: body.force,
+            digest,
+            archive: body.archive.clone(),
+        };
+        Ok(Self {
+            key: parse_client_key(&key)?,
+            bundle: Bundle::new(fields).map_err(invalid_request)?,
+            waves: body.canaries.as_deref().unwrap_or("1").parse::<Waves>().map_err(invalid_request)?,
+            starter: token.map_or(Starter::NoToken, |id| Starter::Token(id.to_string())),
+            body,
+            token_name,
+        })
+    }
+
+    /// Chooses the action, and performs it unless it is a rollout.
+    fn begin(&self, agent: &mut Agent, now: Instant) -> Result<DeployStart, RolloutError> {
+        require_synced(agent)?;
+        let mut start = DeployStart::default();
+        start.plan = value_stamp(&self.key, agent.engine.state());
+        if self.body.plan.as_ref().is_some_and(|expected| *expected != start.plan) {
+            return Err(RolloutError::PlanChanged);
+        }
+        let existing = Bundle::read(&self.key, agent.engine.state());
+        start.action = self.choose_action(existing.as_ref(), agent)?;
+        let bundle = match &existing {
+            Some(existing) if start.action == DeployAction::Unchanged => existing,
+            _ => &self.bundle,
+        };
+        start.version.clone_from(&bundle.version);
+        start.revision.clone_from(&bundle.fields.revision);
+        if start.action == DeployAction::Write && !self.body.dry_run {
+            agent.apply_change(
+                &self.key,
+                ValidatedChange::Set(self.value(), None),
+                self.token_name.clone(),
+                now,
+            )?;
+        }
+        Ok(start)
+    }
+
+    fn choose_action(&self, existing: Option<&Bundle>, agent: &Agent) -> Result<DeployAction, RolloutError> {
+        let Self { key, body, .. } = self;
+        if body.force {
+            return Ok(DeployAction::Write);
+        }
+        let store = agent.engine.state();
+        let refusal = match existing {
+            _ if agent.rollouts.connectivity(&agent.engine) == Connectivity::CutOff => {
+                "this node is cut off from its cluster; use a connected node".to_owned()
+            }
+            _ if Status::read(store, key).is_some_and(|status| status.is_running()) => {
+                format!("a rollout of '{key}' is running; wait until it ends, or abort it")
+            }
+            Some(existing) if existing.fields.digest == self.bundle.fields.digest && !body.retry => {
+                return Ok(DeployAction::Unchanged);
+            }
+            Some(_) => return Ok(DeployAction::Rollout),
+            None if store.get(key).next().is_some() => {
+                format!("the value of '{key}' is not a bundle; use another key, or replace it with --force")
+            }
+            None if body.create => return Ok(DeployAction::Write),
+            None => format!("'{key}' does not exist; pass --create for the first deployment"),
+        };
+        Err(RolloutError::Refused(refusal))
+    }
+
+    fn shortlist(&self, agent: &Agent, now: Instant) -> Result<Shortlist, RolloutError> {
+        let Self { key, body, .. } = self;
+        let inventory = Inventory::read(&agent.engine);
+        let machines = inventory.deployment(key).machines;
+        // A misspelt name would leave the intended node among the canaries.
+        if let Some(unknown) =
+            body.without.iter().find(|node| machines.iter().all(|machine| machine.node != node.as_str()))
+        {
+            return Err(invalid_request(format!(
+                "cannot exclude '{unknown}', because it is not in the inventory"
+            )));
+        }
+        let is_allowed = |node: &NodeId| !body.without.contains(node) && self.has_canary_tag(node, agent);
+        let mut candidates = inventory.canary_candidates(key, &body.service, is_allowed);
+        if candidates.is_empty() {
+            return Err(RolloutError::Refused(format!(
+                "no selected machine can be a canary, which must be online, have a good bundle from `sync`, \
+                 and have a healthy service '{}'; see `rumormill deploy status {key}`, and then use \
+                 `rumormill rollback {key}`, or skip all trials with --force",
+                body.service
+            )));
+        }
+        let wave_sizes: Vec<usize> = self.waves.select(&candidates).iter().map(Vec::len).collect();
+        candidates.truncate(wave_sizes.iter().sum::<usize>() + SPARE_CANARIES);
+        let (plan, _) = propose(self.proposal(vec![candidates]), agent, now)?;
+        Ok(Shortlist { plan, wave_sizes })
+    }
+
+    fn has_canary_tag(&self, node: &NodeId, agent: &Agent) -> bool {
+        let Some((name, value)) = self.body.canary_tag.as_ref().and_then(|tag| tag.split_once('=')) else {
+            return true;
+        };
+        let actual = agent.engine.members().member(node).and_then(|member| member.tags()?.get(name));
+        actual.is_some_and(|actual| actual == value)
+    }
+
+    fn start_rollout(
+        &self,
+        mut start: DeployStart,
+        waves: Vec<Vec<NodeId>>,
+        agent: &mut Agent,
+        now: Instant,
+    ) -> Result<DeployStart, RolloutError> {
+        // The key and the node's connections may have changed during the survey.
+        if value_stamp(&self.key, agent.engine.state()) != start.plan {
+            return Err(RolloutError::PlanChanged);
+        }
+        self.begin(agent, now)?;
+        admit_plan(agent)?;
+        let (plan, writes) = propose(self.proposal(waves), agent, now)?;
+        let status = Status::initial(agent.engine.state(), plan, self.value());
+        let rollout = start.rollout.insert(view::rollout_without_value(&status, &agent.engine, now));
+        if self.body.dry_run {
+            rollout.id.clear();
+            return Ok(start);
+        }
+        for write in writes {
+            local::apply_write(write, &mut agent.engine, now);
+        }
+        info!(target: "rumormill_node::deploy", node = %agent.engine.id(), key = %self.key, rollout = %rollout.id, "started a deployment");
+        Ok(start)
+    }
+
+    fn proposal(&self, waves: Vec<Vec<NodeId>>) -> Proposal {
+        Proposal {
+            key: self.key.clone(),
+            value: self.value(),
+            service: self.body.service.clone(),
+            soak: self.bundle.soak(),
+            deadline: DEADLINE_MAX.min(self.bundle.trial_limit() * waves.len() as u64),
+            waves,
+            allows_unchecked: self.body.unchecked,
+            token: self.token_name.as_deref().unwrap_or_default().to_owned(),
+            options: Options {
+                starter: self.starter.clone(),
+                warm_up: self.body.warm_up_ms.map(|_| self.bundle.warm_up()),
+                repairs: false,
+                known_purge_us: None,
+            },
+        }
+    }
+
+    fn value(&self) -> Value {
+        Value::Json(self.bundle.to_json().into())
+    }
+}
+
+impl Shortlist {
+    /// Fills the waves with the machines that are ready.
+    fn select(&self, obstacles: Vec<Obstacle>) -> Result<Vec<Vec<NodeId>>, RolloutError> {
+        let is_ready = |node: &&NodeId| obstacles.iter().all(|obstacle| obstacle.node != node.as_str());
+        let mut ready = self.plan.participants().filter(is_ready).cloned();
+        let mut waves: Vec<Vec<NodeId>> =
+            self.wave_sizes.iter().map(|size| ready.by_ref().take(*size).collect()).collect();
+        waves.retain(|wave| !wave.is_empty());
+        if waves.is_empty() {
+            return Err(RolloutError::Obstacles(obstacles));
+        }
+        Ok(waves)
+    }
+}

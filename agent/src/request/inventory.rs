@@ -1,0 +1,125 @@
+//! Adds the reports of consumers to the inventory, and removes them.
+
+use super::abort::confirm_writes;
+use super::session::{Request, Session, call, require_ready};
+use crate::agent::Agent;
+use crate::deploy::{KEYS_MAX, PATH_BYTES_MAX, REVISION_BYTES_MAX, registers};
+use crate::rollouts::RolloutError;
+use crate::services::evidence::{require_healthy, summarize_checks};
+use crate::write::{ChangeError, parse_client_key};
+use rumormill_api::exact::Json;
+use rumormill_api::reports::{Evidence, MachineReport, ReportBody, ReportResponse};
+use rumormill_core::rollout::Connectivity;
+use rumormill_core::store::Key;
+use rumormill_core::{Instant, NodeId, Service};
+
+/// Maximum number of reports of one node. The store's limits do not apply to them.
+const REPORTS_MAX: usize = 64;
+
+/// Stores the report of a local consumer, and returns the evidence for its trial.
+#[derive(Debug, Clone)]
+pub struct ReportMachine {
+    pub body: ReportBody,
+}
+
+impl Request for ReportMachine {
+    type Response = ReportResponse;
+    type Error = RolloutError;
+
+    async fn run<S: Session>(self, session: S) -> Result<ReportResponse, RolloutError> {
+        let ReportBody { report, known_stamp, .. } = self.body;
+        validate(&report)?;
+        require_ready(&session).await?;
+        let stored = report.clone();
+        call(&session, move |agent, now| store_report(&stored, agent, now)).await??;
+        // Setting `needs_ack` changes the report, so no earlier acknowledgement includes its write.
+        let is_acknowledged = report.needs_ack && confirm_writes(&session).await?;
+        call(&session, move |agent, now| {
+            let mut response = ReportResponse::default();
+            response.evidence = collect_evidence(&report.service, agent, now);
+            response.evidence.is_acknowledged = is_acknowledged;
+            if let Some(known_stamp) = known_stamp
+                && let Some(installed) = report.keys.first()
+            {
+                let key = Key::new(&installed.key)?;
+                let store = agent.engine.state();
+                response.stamp = registers::value_stamp(&key, store);
+                if response.stamp != known_stamp {
+                    response.value = store.register(&key).map(|value| Json(value.to_raw()));
+                }
+            }
+            Ok(response)
+        })
+        .await?
+    }
+}
+
+/// Removes a node from the inventory of a key.
+#[derive(Debug, Clone)]
+pub struct ForgetMachine {
+    pub key: String,
+    pub node: NodeId,
+}
+
+impl Request for ForgetMachine {
+    /// Whether the node had reported the key.
+    type Response = bool;
+    type Error = ChangeError;
+
+    async fn run<S: Session>(self, session: S) -> Result<bool, ChangeError> {
+        require_ready(&session).await?;
+        call(&session, move |agent, now| {
+            agent.require_member()?;
+            Ok(registers::remove_machine(&self.node, Some(&self.key), &mut agent.engine, now))
+        })
+        .await?
+    }
+}
+
+fn validate(report: &MachineReport) -> Result<(), RolloutError> {
+    Service::new(&report.service).check().map_err(|error| RolloutError::Invalid(error.to_string()))?;
+    for installed in &report.keys {
+        parse_client_key(&installed.key)?;
+    }
+    let labels = report.keys.iter().flat_map(|installed| [&installed.version, &installed.revision]);
+    let has_long_label =
+        labels.chain([&report.failed_version]).flatten().any(|label| label.len() > REVISION_BYTES_MAX);
+    if report.keys.len() > KEYS_MAX || report.path.len() > PATH_BYTES_MAX || has_long_label {
+        return Err(RolloutError::Invalid(format!(
+            "a report can have {KEYS_MAX} keys, a path of {PATH_BYTES_MAX} bytes, \
+             and versions of {REVISION_BYTES_MAX} bytes"
+        )));
+    }
+    Ok(())
+}
+
+fn store_report(report: &MachineReport, agent: &mut Agent, now: Instant) -> Result<(), RolloutError> {
+    agent.require_member()?;
+    let engine = &mut agent.engine;
+    let register = registers::register_of(report, engine.id());
+    let is_new = engine.state().register(&register).is_none();
+    if is_new && report.keys.is_empty() {
+        return Ok(());
+    }
+    if is_new && registers::read_reports(Some(engine.id()), engine.state()).len() >= REPORTS_MAX {
+        return Err(RolloutError::Refused(format!(
+            "a node can have {REPORTS_MAX} reports; remove unused ones with `rumormill deploy forget`"
+        )));
+    }
+    agent.report_leases.renew(register.clone(), now);
+    registers::write_report(report, register, engine, now);
+    Ok(())
+}
+
+fn collect_evidence(service: &str, agent: &Agent, now: Instant) -> Evidence {
+    let checks = summarize_checks(&agent.registry, service, now);
+    let mut evidence = Evidence::default();
+    evidence.generation = agent.engine.state().writer().generation.0;
+    evidence.now_us = now.as_micros();
+    evidence.is_healthy = require_healthy(&agent.registry, service).is_ok();
+    evidence.has_checks = checks.covers_all_instances;
+    evidence.passed_since_us = checks.passed_since.map(Instant::as_micros);
+    evidence.failed_since_us = checks.failed.map(|failed| failed.since.as_micros());
+    evidence.is_connected = agent.rollouts.connectivity(&agent.engine) != Connectivity::CutOff;
+    evidence
+}

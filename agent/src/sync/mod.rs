@@ -1,0 +1,19 @@
+//! The decisions of `rumormill sync`, which the binary and the simulator share.
+//!
+//! A driver has two concurrent parts, as for any consumer of rollouts. Its *poller* exchanges requests with the node, and
+//! its *worker* performs one [`Step`] at a time.
+//!
+//! A *release* is a directory with the rendered files of one bundle. The link must point to the release that is on trial,
+//! or else to the good one. A trial therefore ends by being dropped, and a new process, which has no trial, first restores.
+
+mod journal;
+mod backoff;
+mod trial;
+mod state;
+mod steps;
+mod inputs;
+mod report;
+
+pub use journal::Journal;
+pub use state::{Release, SyncConfig, SyncState};
+pub use steps::{Step, StepError};

@@ -1,0 +1,157 @@
+//! A set of files that is safe to write below a directory.
+
+use data_encoding::HEXLOWER;
+use ring::digest::{Context, SHA256};
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
+/// Maximum total size of the files.
+pub const CONTENT_BYTES_MAX: u64 = 2 << 20;
+
+pub(super) const FILES_MAX: usize = 1_000;
+
+const PATH_BYTES_MAX: usize = 255;
+
+/// Number of files that an error about the size names.
+const LARGEST_FILES_SHOWN: usize = 5;
+
+pub const TEMPLATE_SUFFIX: &str = ".j2";
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Entry {
+    File { bytes: Vec<u8>, is_executable: bool },
+    Link { target: String },
+}
+
+/// Files and links by their relative paths, with `/` as the separator.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Contents(BTreeMap<String, Entry>);
+
+#[derive(Debug, thiserror::Error)]
+pub enum ArchiveError {
+    #[error("the archive is not a gzip-compressed tar file in Base64: {0}")]
+    Malformed(#[from] std::io::Error),
+    #[error("a bundle cannot contain {path:?}: {problem}")]
+    Entry { path: String, problem: &'static str },
+    #[error("a bundle can have at most {FILES_MAX} files")]
+    TooManyFiles,
+    #[error("the files have {size} bytes {form}, but the limit is {limit}; the largest are {largest}")]
+    TooLarge { size: u64, form: &'static str, limit: u64, largest: String },
+}
+
+impl Entry {
+    /// Returns the content of a file, or the target of a link.
+    pub fn bytes(&self) -> &[u8] {
+        match self {
+            Self::File { bytes, .. } => bytes,
+            Self::Link { target } => target.as_bytes(),
+        }
+    }
+
+    pub(super) fn git_mode(&self) -> &'static str {
+        match self {
+            Self::File { is_executable: false, .. } => "100644",
+            Self::File { is_executable: true, .. } => "100755",
+            Self::Link { .. } => "120000",
+        }
+    }
+}
+
+impl Contents {
+    /// Validates the paths and the links.
+    pub fn new(entries: BTreeMap<String, Entry>) -> Result<Self, ArchiveError> {
+        for (path, entry) in &entries {
+            check_entry(path, entry, &entries)
+                .map_err(|problem| ArchiveError::Entry { path: path.clone(), problem })?;
+        }
+        Ok(Self(entries))
+    }
+
+    pub fn entries(&self) -> &BTreeMap<String, Entry> {
+        &self.0
+    }
+
+    /// Returns a hash of the paths, the contents and the executable bits.
+    pub fn digest(&self) -> String {
+        let mut hash = Context::new(&SHA256);
+        for (path, entry) in &self.0 {
+            hash.update(format!("{} {} {path}\n", entry.git_mode(), entry.bytes().len()).as_bytes());
+            hash.update(entry.bytes());
+        }
+        HEXLOWER.encode(hash.finish().as_ref())
+    }
+}
+
+/// Checks the number and the sizes of files, before they are read.
+pub fn check_sizes(sizes: &BTreeMap<String, u64>) -> Result<(), ArchiveError> {
+    if sizes.len() > FILES_MAX {
+        return Err(ArchiveError::TooManyFiles);
+    }
+    let size = sizes.values().copied().fold(0, u64::saturating_add);
+    if size > CONTENT_BYTES_MAX {
+        let largest = describe_largest(sizes);
+        return Err(ArchiveError::TooLarge {
+            size,
+            form: "before compression",
+            limit: CONTENT_BYTES_MAX,
+            largest,
+        });
+    }
+    Ok(())
+}
+
+pub(super) fn describe_largest(sizes: &BTreeMap<String, u64>) -> String {
+    let mut sizes: Vec<_> = sizes.iter().collect();
+    sizes.sort_by_key(|(_, size)| Reverse(**size));
+    let largest: Vec<_> = sizes
+        .iter()
+        .take(LARGEST_FILES_SHOWN)
+        .map(|(path, size)| format!("{path:?} ({size} bytes)"))
+        .collect();
+    largest.join(", ")
+}
+
+fn check_entry(path: &str, entry: &Entry, all: &BTreeMap<String, Entry>) -> Result<(), &'static str> {
+    check_characters(path)?;
+    let installed = if matches!(entry, Entry::File { .. }) {
+        path.strip_suffix(TEMPLATE_SUFFIX).unwrap_or(path)
+    } else {
+        path
+    };
+    if installed.split('/').any(|name| matches!(name, "" | "." | "..")) {
+        return Err("a path must be relative, and must not contain `.`, `..` or an empty name");
+    }
+    let is_output = |path: &str| all.contains_key(&format!("{path}{TEMPLATE_SUFFIX}"));
+    let parents: Vec<&str> = path.match_indices('/').map(|(end, _)| &path[..end]).collect();
+    if parents.iter().any(|parent| all.contains_key(*parent) || is_output(parent)) {
+        return Err("its directory is also a file or a link");
+    }
+    if is_output(path) {
+        return Err("a template has the same name; remove one of them");
+    }
+    match entry {
+        Entry::Link { .. } if path.ends_with(TEMPLATE_SUFFIX) => {
+            Err("a template must be a regular file; link to its output instead")
+        }
+        Entry::Link { target } => check_link(target, parents.len()),
+        Entry::File { .. } => Ok(()),
+    }
+}
+
+fn check_link(target: &str, depth: usize) -> Result<(), &'static str> {
+    check_characters(target)?;
+    let names: Vec<&str> = target.split('/').filter(|name| *name != ".").collect();
+    let ascents = names.iter().take_while(|name| **name == "..").count();
+    // A later `..` could follow another link, and so reach any directory.
+    if target.is_empty() || target.starts_with('/') || ascents > depth || names[ascents..].contains(&"..") {
+        return Err("a link must be relative and stay within the bundle, with `..` only at its start");
+    }
+    Ok(())
+}
+
+fn check_characters(path: &str) -> Result<(), &'static str> {
+    if path.len() > PATH_BYTES_MAX || path.contains(|c: char| c == '\\' || c.is_control()) {
+        return Err("a path can have 255 bytes, and no backslash or control character");
+    }
+    Ok(())
+}

@@ -1,0 +1,57 @@
+//! Compares two sets of files, in the format of `git diff`.
+
+use super::contents::{Contents, Entry};
+use rumormill_api::deployments::{BundleDiff, FileDiff};
+use similar::TextDiff;
+use std::collections::BTreeSet;
+use std::time::{Duration, Instant};
+
+/// After this time, the remaining diffs are still correct, but no longer minimal.
+const SEARCH_TIME: Duration = Duration::from_secs(1);
+
+impl Contents {
+    /// Returns the changes that turn `base` into these files.
+    pub fn diff_from(&self, base: &Self) -> BundleDiff {
+        let deadline = Instant::now() + SEARCH_TIME;
+        let paths: BTreeSet<&String> = base.entries().keys().chain(self.entries().keys()).collect();
+        let mut diff = BundleDiff::default();
+        for path in paths {
+            let old = base.entries().get(path);
+            let new = self.entries().get(path);
+            if old != new {
+                diff.files.push(diff_file(path, old, new, deadline));
+            }
+        }
+        diff
+    }
+}
+
+fn diff_file(path: &str, old: Option<&Entry>, new: Option<&Entry>, deadline: Instant) -> FileDiff {
+    let (change, modes) = match (old.map(Entry::git_mode), new.map(Entry::git_mode)) {
+        (None, Some(mode)) => ("added", format!("new file mode {mode}\n")),
+        (Some(mode), None) => ("removed", format!("deleted file mode {mode}\n")),
+        (Some(old), Some(new)) if old != new => ("changed", format!("old mode {old}\nnew mode {new}\n")),
+        _ => ("changed", String::new()),
+    };
+    let old_name = old.map_or("/dev/null".to_owned(), |_| format!("a/{path}"));
+    let new_name = new.map_or("/dev/null".to_owned(), |_| format!("b/{path}"));
+    let hunks = match (text_of(old), text_of(new)) {
+        (Some(old), Some(new)) => {
+            let lines = TextDiff::configure().deadline(deadline).diff_lines(old, new);
+            lines.unified_diff().header(&old_name, &new_name).to_string()
+        }
+        _ if old.map(Entry::bytes) == new.map(Entry::bytes) => String::new(),
+        _ => format!("Binary files {old_name} and {new_name} differ\n"),
+    };
+    let mut file = FileDiff::default();
+    file.path = path.to_owned();
+    file.change = change.to_owned();
+    file.diff = format!("diff --git a/{path} b/{path}\n{modes}{hunks}");
+    file
+}
+
+/// Returns `None` for a binary file. A missing file is empty.
+fn text_of(entry: Option<&Entry>) -> Option<&str> {
+    let text = str::from_utf8(entry.map(Entry::bytes).unwrap_or_default()).ok()?;
+    (!text.contains('\0')).then_some(text)
+}

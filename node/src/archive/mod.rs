@@ -1,0 +1,11 @@
+//! The files of a bundle: their validation, their compressed form, and their differences.
+//!
+//! This module is internal, and is not covered by the compatibility promise.
+
+mod contents;
+mod tar_gz;
+mod diff;
+#[cfg(test)]
+mod tests;
+
+pub use contents::{ArchiveError, CONTENT_BYTES_MAX, Contents, Entry, TEMPLATE_SUFFIX, check_sizes};

@@ -1,0 +1,111 @@
+use super::*;
+use data_encoding::BASE64;
+use flate2::Compression;
+use flate2::write::GzEncoder;
+use tar::{Builder, EntryType, Header};
+
+/// Builds an archive without validation. The last field is a file's content or a link's target.
+fn archive(members: &[(&str, EntryType, &str)]) -> String {
+    let mut builder = Builder::new(GzEncoder::new(Vec::new(), Compression::fast()));
+    for (path, kind, text) in members {
+        let mut header = Header::new_gnu();
+        header.as_old_mut().name[..path.len()].copy_from_slice(path.as_bytes());
+        header.set_entry_type(*kind);
+        header.set_mode(0o6777);
+        let (content, target) = if kind.is_file() { (*text, "") } else { ("", *text) };
+        header.set_link_name_literal(target).unwrap();
+        header.set_size(content.len() as u64);
+        header.set_cksum();
+        builder.append(&header, content.as_bytes()).unwrap();
+    }
+    BASE64.encode(&builder.into_inner().unwrap().finish().unwrap())
+}
+
+fn files(files: &[(&str, &str)]) -> Result<Contents, ArchiveError> {
+    let members: Vec<_> = files.iter().map(|(path, text)| (*path, EntryType::Regular, *text)).collect();
+    Contents::unpack(&archive(&members))
+}
+
+#[test]
+fn packing_keeps_bytes_executable_bits_and_links() {
+    let entries = [
+        ("ä/".repeat(80) + "long", Entry::File { bytes: b"\xff\0\r\n".to_vec(), is_executable: false }),
+        ("run".to_owned(), Entry::File { bytes: Vec::new(), is_executable: true }),
+        ("enabled/run".to_owned(), Entry::Link { target: "../run".to_owned() }),
+    ];
+    let contents = Contents::new(entries.into()).unwrap();
+    assert_eq!(Contents::unpack(&contents.pack().unwrap()).unwrap(), contents);
+}
+
+#[test]
+fn order_and_spelling_of_an_archive_do_not_change_its_contents() {
+    let first = files(&[("a", "1"), ("b/c", "2")]).unwrap();
+    let second = files(&[("./b/c", "2"), ("./.git/HEAD", "main"), ("./a", "1")]).unwrap();
+    assert_eq!(first.pack().unwrap(), second.pack().unwrap());
+    assert_eq!(first.digest(), "a567a5ccf5e25c888065fa14f3e50ac2ee6b054c7958e635e5824e5c51b6e4f9");
+}
+
+#[test]
+fn entries_that_could_leave_the_directory_are_refused() {
+    use EntryType::{Fifo, Link, Regular, Symlink};
+    let cases: [&[_]; 14] = [
+        &[("/etc/a", Regular, "")],
+        &[("../a", Regular, "")],
+        &[("a/../../b", Regular, "")],
+        &[("...j2", Regular, "")],
+        &[("..\\a", Regular, "")],
+        &[("a", Symlink, "/etc")],
+        &[("a/b", Symlink, "../..")],
+        &[("a", Symlink, "."), ("b", Symlink, "a/..")],
+        &[("a", Symlink, "."), ("a/b", Symlink, "..")],
+        &[("a", Symlink, "b"), ("a.j2", Regular, "")],
+        &[("a/b", Regular, ""), ("a.j2", Regular, "")],
+        &[("a", Regular, ""), ("a", Regular, "")],
+        &[("a", Link, "b")],
+        &[("a", Fifo, "")],
+    ];
+    for members in cases {
+        let result = Contents::unpack(&archive(members));
+        assert!(matches!(result, Err(ArchiveError::Entry { .. })), "{members:?}: {result:?}");
+    }
+}
+
+#[test]
+fn contents_above_the_limits_are_refused() {
+    let error = files(&[("small", "x"), ("large", &"0".repeat(2 << 20))]).unwrap_err().to_string();
+    assert!(error.contains(r#"the limit is 2097152; the largest are "large""#), "{error}");
+    let names: Vec<_> = (0..1_001).map(|number| number.to_string()).collect();
+    let many: Vec<_> = names.iter().map(|name| (name.as_str(), "")).collect();
+    assert!(matches!(files(&many), Err(ArchiveError::TooManyFiles)));
+    files(&many[1..]).unwrap().pack().unwrap();
+}
+
+#[test]
+fn truncated_archive_is_refused() {
+    let complete = files(&[("a", "1"), ("b", "2")]).unwrap().pack().unwrap();
+    for length in 0..complete.len() {
+        assert!(Contents::unpack(&complete[..length]).is_err(), "{length}");
+    }
+}
+
+#[test]
+fn diff_has_one_entry_for_each_changed_file() {
+    let old = files(&[("changed", "a\nb\n"), ("equal", "x"), ("removed", "\0")]).unwrap();
+    let new = files(&[("added", ""), ("changed", "a\nb"), ("equal", "x")]).unwrap();
+    let text: String = new.diff_from(&old).files.into_iter().map(|file| file.diff).collect();
+    let expected = r"diff --git a/added b/added
+new file mode 100755
+diff --git a/changed b/changed
+--- a/changed
++++ b/changed
+@@ -1,2 +1,2 @@
+ a
+-b
++b
+\ No newline at end of file
+diff --git a/removed b/removed
+deleted file mode 100755
+Binary files a/removed and /dev/null differ
+";
+    assert_eq!(text, expected);
+}

@@ -1,0 +1,119 @@
+//! Renders the templates of one bundle, all from the same data.
+
+use crate::args::SyncArgs;
+use crate::automation::render::sources::TemplateSources;
+use crate::automation::render::template::{BUNDLED_OUTPUT_BYTES_MAX, Template};
+use anyhow::{anyhow, ensure};
+use futures_util::FutureExt;
+use rumormill_agent::deploy::Bundle;
+use rumormill_node::archive::{Contents, Entry, TEMPLATE_SUFFIX};
+use std::collections::BTreeMap;
+use std::sync::{Arc, mpsc};
+use std::thread;
+use std::time::Duration;
+use tokio::time::timeout;
+
+/// Time limit of one render. The poller waits meanwhile, so it is well below the time after which a rollout fails.
+const RENDER_TIME_MAX: Duration = Duration::from_secs(2);
+
+/// Time limit for loading the data that the templates read.
+const LOAD_TIME_MAX: Duration = Duration::from_secs(10);
+
+/// The usual stack of a main thread, so that a template can recurse as deeply as in `render`.
+const STACK_BYTES: usize = 8 << 20;
+
+pub(super) struct BundleRenderer {
+    compiled: Arc<CompiledBundle>,
+    sources: TemplateSources,
+    /// Whether the node has refused a watch, so that the data is no longer updated.
+    pub(super) has_failed_watch: bool,
+}
+
+struct CompiledBundle {
+    contents: Contents,
+    templates: BTreeMap<String, Template>,
+}
+
+impl BundleRenderer {
+    pub(super) fn new(bundle: &Bundle, args: &SyncArgs) -> anyhow::Result<Self> {
+        let contents = Contents::unpack(&bundle.fields.archive)?;
+        let sources = TemplateSources::new(&args.target);
+        let mut templates = BTreeMap::new();
+        for (path, entry) in contents.entries().iter().filter(|(path, _)| path.ends_with(TEMPLATE_SUFFIX)) {
+            templates.insert(
+                path.clone(),
+                Template::from_bundle(path, entry.bytes(), &args.variables, sources.data())?,
+            );
+        }
+        Ok(Self {
+            compiled: Arc::new(CompiledBundle { contents, templates }),
+            sources,
+            has_failed_watch: false,
+        })
+    }
+
+    /// Returns the files to install, once their data has been loaded.
+    pub(super) async fn render(&mut self) -> anyhow::Result<Contents> {
+        let loaded =
+            timeout(LOAD_TIME_MAX, self.sources.load_and_render(|| self.compiled.render_in_time())).await;
+        let rendered =
+            loaded.map_err(|_| anyhow!("the node did not send the data that the templates read"))?;
+        self.has_failed_watch |= rendered.is_err();
+        rendered?.output
+    }
+
+    /// Like [`render`](Self::render), but returns `None` instead of waiting.
+    pub(super) fn render_if_loaded(&mut self) -> Option<anyhow::Result<Contents>> {
+        if self.has_failed_watch {
+            return Some(Err(anyhow!("a watch has failed")));
+        }
+        Some(self.sources.render_if_loaded(|| self.compiled.render_in_time())?.output)
+    }
+
+    /// Returns `true` if the data has changed since the previous call.
+    pub(super) fn take_change(&mut self) -> bool {
+        let Some(changed) = self.sources.changed().now_or_never() else { return false };
+        self.has_failed_watch |= changed.is_err();
+        true
+    }
+}
+
+impl CompiledBundle {
+    /// Renders on another thread, because the engine cannot be interrupted. An abandoned thread ends when its fuel does.
+    ///
+    /// This thread blocks, so that no watch changes the data between two templates.
+    fn render_in_time(self: &Arc<Self>) -> anyhow::Result<Contents> {
+        if self.templates.is_empty() {
+            return Ok(self.contents.clone());
+        }
+        let too_slow = || anyhow!("the templates did not finish within {RENDER_TIME_MAX:?}");
+        // An abandoned thread still has its reference.
+        if Arc::strong_count(self) > 1 {
+            return Err(too_slow());
+        }
+        let (sender, receiver) = mpsc::sync_channel(1);
+        let compiled = Arc::clone(self);
+        thread::Builder::new().stack_size(STACK_BYTES).spawn(move || {
+            let result = compiled.render();
+            drop(compiled);
+            let _ = sender.send(result);
+        })?;
+        receiver.recv_timeout(RENDER_TIME_MAX).map_err(|_| too_slow())?
+    }
+
+    fn render(&self) -> anyhow::Result<Contents> {
+        let mut entries = self.contents.entries().clone();
+        let mut size = 0;
+        for (path, template) in &self.templates {
+            let bytes = template.render()?.into_bytes();
+            size += bytes.len();
+            ensure!(size <= BUNDLED_OUTPUT_BYTES_MAX, "the output exceeds {BUNDLED_OUTPUT_BYTES_MAX} bytes");
+            let is_executable = matches!(entries.remove(path), Some(Entry::File { is_executable: true, .. }));
+            entries.insert(
+                path[..path.len() - TEMPLATE_SUFFIX.len()].to_owned(),
+                Entry::File { bytes, is_executable },
+            );
+        }
+        Ok(Contents::new(entries)?)
+    }
+}

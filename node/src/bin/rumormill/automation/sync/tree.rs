@@ -1,0 +1,107 @@
+//! Writes the files of a release, and detects later changes to them.
+
+use crate::os::files::{create_symlink, mode_of, permissions_from_mode};
+use rumormill_disk::sync_directory;
+use rumormill_node::archive::{Contents, Entry};
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs::{self, File};
+use std::io::{self, Write};
+use std::path::{Path, PathBuf};
+use xxhash_rust::xxh3::xxh3_64;
+
+/// The expected state of each file and link, by its relative path.
+#[derive(PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Manifest(BTreeMap<PathBuf, Expected>);
+
+#[derive(PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+enum Expected {
+    File { mode: u32, size: u64, hash: u64 },
+    Link { target: PathBuf },
+}
+
+impl Manifest {
+    pub(super) fn new(contents: &Contents, mode: u32) -> Self {
+        let mut files = BTreeMap::new();
+        for (path, entry) in contents.entries() {
+            let expected = match entry {
+                Entry::File { bytes, is_executable } => Expected::File {
+                    mode: file_mode(mode, *is_executable),
+                    size: bytes.len() as u64,
+                    hash: xxh3_64(bytes),
+                },
+                Entry::Link { target } => Expected::Link { target: target.into() },
+            };
+            files.insert(path.into(), expected);
+        }
+        Self(files)
+    }
+
+    /// Returns the relative path of a file below `root` that has been added, changed or removed.
+    pub(super) fn find_change(&self, root: &Path) -> io::Result<Option<PathBuf>> {
+        let mut directories = vec![PathBuf::new()];
+        while let Some(directory) = directories.pop() {
+            for entry in fs::read_dir(root.join(&directory))? {
+                let entry = entry?;
+                let path = directory.join(entry.file_name());
+                if entry.file_type()?.is_dir() {
+                    directories.push(path);
+                } else if !self.0.contains_key(&path) {
+                    return Ok(Some(path));
+                }
+            }
+        }
+        let changed =
+            self.0.iter().find(|(path, expected)| !expected.matches(&root.join(path)).unwrap_or(false));
+        Ok(changed.map(|(path, _)| path.clone()))
+    }
+}
+
+impl Expected {
+    fn matches(&self, path: &Path) -> io::Result<bool> {
+        match self {
+            Self::Link { target } => Ok(fs::read_link(path)? == *target),
+            Self::File { mode, size, hash } => {
+                let metadata = path.symlink_metadata()?;
+                let is_similar = metadata.is_file() && mode_of(&metadata) == *mode && metadata.len() == *size;
+                Ok(is_similar && xxh3_64(&fs::read(path)?) == *hash)
+            }
+        }
+    }
+}
+
+/// Creates `root` with `contents`, durably.
+pub(super) fn write_tree(contents: &Contents, mode: u32, root: &Path) -> io::Result<()> {
+    let parents = contents.entries().keys().flat_map(|path| Path::new(path).ancestors().skip(1));
+    let directories: BTreeSet<PathBuf> =
+        parents.map(|parent| root.join(parent)).chain([root.to_owned()]).collect();
+    // All directories precede all links, so no path leads through a link, even if the file system ignores case.
+    for directory in &directories {
+        create_directory(directory, mode)?;
+    }
+    for (path, entry) in contents.entries() {
+        match entry {
+            Entry::Link { target } => create_symlink(Path::new(target), &root.join(path))?,
+            Entry::File { bytes, is_executable } => {
+                let mut file = File::create_new(root.join(path))?;
+                file.set_permissions(permissions_from_mode(file_mode(mode, *is_executable))?)?;
+                file.write_all(bytes)?;
+                file.sync_all()?;
+            }
+        }
+    }
+    directories.iter().try_for_each(|directory| sync_directory(directory))
+}
+
+/// Creates a directory that the readers of a file with `mode` can enter, and that only its owner can change.
+pub(super) fn create_directory(path: &Path, mode: u32) -> io::Result<()> {
+    fs::create_dir(path)?;
+    // An inherited setgid bit passes the parent's group on to the files.
+    let inherited = mode_of(&path.metadata()?) & 0o2000;
+    fs::set_permissions(path, permissions_from_mode(inherited | 0o700 | (file_mode(mode, true) & 0o055))?)
+}
+
+fn file_mode(mode: u32, is_executable: bool) -> u32 {
+    if is_executable { mode | ((mode & 0o444) >> 2) } else { mode }
+}

@@ -1,0 +1,153 @@
+//! `rumormill deploy apply`: previews a deployment, starts it, and follows first the canaries and then the fleet.
+
+use super::status::{deployment_path, format_count, format_machines};
+use super::{diff, directory, wait};
+use crate::args::DeployApplyArgs;
+use crate::commands::rollout::{describe, follow};
+use crate::support::connect::{client, explain_deploy_error, print_json};
+use crate::support::exit::ExitError;
+use crate::support::output::print;
+use crate::support::terminal::{Progress, confirm};
+use anyhow::{Context, anyhow};
+use hyper::Method;
+use rumormill_api::deployments::{DeployAction, DeployRequest, DeployStart, DiffRequest, FileDiff};
+use rumormill_api::inventory::{DeploymentView, MachineView};
+use rumormill_node::client::{Client, ClientError};
+use serde::Serialize;
+
+const EXIT_UNCONFIRMED: u8 = 5;
+
+/// The output of `--json`.
+#[derive(Serialize)]
+struct Outcome {
+    #[serde(flatten)]
+    start: DeployStart,
+    /// Whether the key has received the files. Null if that is unknown.
+    committed: Option<bool>,
+    files: Vec<String>,
+    machines: Vec<MachineView>,
+}
+
+pub(super) async fn run(args: &DeployApplyArgs) -> anyhow::Result<()> {
+    let DeployApplyArgs { key, target, .. } = args;
+    let mut request = dry_run_request(args)?;
+    let client = client(target)?;
+    let start = send(key, &request, &client).await?;
+    let files = changed_files(key, &request, &client).await?;
+    let preview = format_preview(&start, &files, args);
+    let files = files.into_iter().map(|file| file.path).collect();
+    let mut outcome = Outcome { start, committed: Some(false), files, machines: Vec::new() };
+    if args.dry_run {
+        return if target.json { print_json(&outcome) } else { print(&preview) };
+    }
+    if !(target.json && args.yes) {
+        eprintln!("{preview}");
+    }
+    if outcome.start.action != DeployAction::Unchanged {
+        if !args.yes {
+            confirm(&format!("deploy revision {} to {key}", outcome.start.revision))?;
+        }
+        request.plan = Some(outcome.start.plan);
+        request.dry_run = false;
+        outcome.start = send(key, &request, &client).await?;
+    }
+    let result = follow_deployment(&mut outcome, args, &client.reusing_connections()).await;
+    if target.json {
+        print_json(&outcome)?;
+    } else if outcome.committed == Some(true) {
+        let unconfirmed = format_machines(outcome.machines.iter().filter(|machine| !machine.is_confirmed));
+        print(&format!("{}\n{unconfirmed}", format_count(&outcome.machines)))?;
+    }
+    result
+}
+
+async fn follow_deployment(
+    outcome: &mut Outcome,
+    args: &DeployApplyArgs,
+    client: &Client,
+) -> anyhow::Result<()> {
+    let DeployApplyArgs { key, target, .. } = args;
+    let DeployStart { action, version, revision, rollout, .. } = &mut outcome.start;
+    if !matches!(action, DeployAction::Unchanged | DeployAction::Write) {
+        outcome.committed = None;
+        let rollout = rollout.as_mut().context("the node's action is unknown; upgrade this command")?;
+        if !target.json {
+            eprintln!("Ctrl-C leaves the canaries running, and `rumormill rollout abort {key}` stops them");
+        }
+        *rollout = follow::wait_for_end(rollout.clone(), target).await?;
+        outcome.committed = Some(false);
+        follow::require_commit(rollout, target)?;
+    }
+    outcome.committed = Some(true);
+    if *action != DeployAction::Unchanged && !target.json {
+        print(&format!("committed revision {revision} of {key}\n"))?;
+    }
+    let Some(quorum) = args.wait else {
+        match client.get::<DeploymentView>(&deployment_path(key)).await {
+            Ok(view) if view.version.as_ref() == Some(version) => outcome.machines = view.machines,
+            _ => eprintln!("warning: the inventory is unknown; see `rumormill deploy status {key}`"),
+        }
+        return Ok(());
+    };
+    let Err(error) = wait::wait_for_quorum(quorum, version, &mut outcome.machines, args, client).await else {
+        return Ok(());
+    };
+    let advice = format!("see `rumormill deploy status {key}`, or undo it with `rumormill rollback {key}`");
+    Err(ExitError::with_code(EXIT_UNCONFIRMED, format!("the bundle was committed, but {error:#}; {advice}")))
+}
+
+fn dry_run_request(args: &DeployApplyArgs) -> anyhow::Result<DeployRequest> {
+    let mut request = DeployRequest::default();
+    request.archive = directory::pack(&args.directory)?;
+    request.service = args.service.clone();
+    request.revision = args.revision.clone();
+    request.canaries = args.canaries.clone();
+    request.canary_tag = args.canary_tag.clone();
+    request.without = args.without.clone();
+    request.soak_ms = args.soak_ms;
+    request.warm_up_ms = args.warm_up_ms;
+    request.spread_ms = args.spread_ms;
+    request.unchecked = args.unchecked;
+    request.create = args.create;
+    request.force = args.force;
+    request.retry = args.retry;
+    request.dry_run = true;
+    Ok(request)
+}
+
+async fn send(key: &str, request: &DeployRequest, client: &Client) -> anyhow::Result<DeployStart> {
+    let _progress = Progress::start_timer("checking the canaries");
+    client.send(Method::POST, &deployment_path(key), Some(request)).await.map_err(|error| match &error {
+        ClientError::Refused(problem) if problem.status != 504 => explain_deploy_error(error),
+        _ if request.dry_run => explain_deploy_error(error),
+        _ => anyhow!("{error}; the deployment may have started, so check `rumormill deploy status {key}`"),
+    })
+}
+
+async fn changed_files(key: &str, deploy: &DeployRequest, client: &Client) -> anyhow::Result<Vec<FileDiff>> {
+    let mut request = DiffRequest::default();
+    request.archive = deploy.archive.clone();
+    let mut result = diff::fetch(key, &request, client).await;
+    // The dry run has accepted the replacement of this value.
+    if matches!(&result, Err(ClientError::Refused(problem)) if problem.kind == "/problems/not-a-bundle") {
+        request.base = Some(String::new());
+        result = diff::fetch(key, &request, client).await;
+    }
+    Ok(result.map_err(explain_deploy_error)?.files)
+}
+
+fn format_preview(start: &DeployStart, files: &[FileDiff], args: &DeployApplyArgs) -> String {
+    let mut text = format!("{}, revision {}\n", args.key, start.revision);
+    for file in files {
+        text += &format!("  {:8} {}\n", file.change, file.path);
+    }
+    match &start.rollout {
+        Some(rollout) => text += &describe::format_plan(rollout),
+        None if start.action == DeployAction::Unchanged => {
+            text += "the files are unchanged; --retry deploys them again\n"
+        }
+        None if args.force => text += "every machine installs the bundle immediately, without a trial\n",
+        None => text += "the first deployment has no canaries\n",
+    }
+    text
+}

@@ -1,0 +1,75 @@
+//! `rumormill deploy status` and `forget`.
+
+use crate::args::TargetNode;
+use crate::support::connect::{client, count_with_noun, explain_deploy_error, print_json};
+use crate::support::output::{format_age, print, table};
+use hyper::Method;
+use rumormill_api::inventory::{DeploymentList, DeploymentView, MachineView};
+use rumormill_core::NodeId;
+use rumormill_node::client::key_path;
+
+pub(super) async fn print_inventory(key: Option<&str>, target: &TargetNode) -> anyhow::Result<()> {
+    let client = client(target)?;
+    if let Some(key) = key {
+        let view = client.get(&deployment_path(key)).await.map_err(explain_deploy_error)?;
+        return if target.json { print_json(&view) } else { print(&format_deployment(&view)) };
+    }
+    let list: DeploymentList = client.get("deployments").await.map_err(explain_deploy_error)?;
+    if target.json {
+        return print_json(&list);
+    }
+    if list.deployments.is_empty() {
+        eprintln!("note: no machine has reported; run `rumormill sync` or `render --staged` on each one");
+    }
+    let sections: Vec<_> = list.deployments.iter().map(format_deployment).collect();
+    print(&sections.join("\n"))
+}
+
+pub(super) async fn forget(key: &str, node: &NodeId, target: &TargetNode) -> anyhow::Result<()> {
+    let path = format!("{}?node={node}", deployment_path(key));
+    let view: DeploymentView =
+        client(target)?.send(Method::DELETE, &path, None::<&()>).await.map_err(explain_deploy_error)?;
+    if target.json { print_json(&view) } else { print(&format!("removed the reports of {node} for {key}\n")) }
+}
+
+pub(super) fn deployment_path(key: &str) -> String {
+    format!("deployments/{}", key_path(key))
+}
+
+pub(super) fn format_count(machines: &[MachineView]) -> String {
+    let confirmed = machines.iter().filter(|machine| machine.is_confirmed).count();
+    format!("{confirmed} of {} confirmed", count_with_noun(machines.len() as u64, "machine"))
+}
+
+/// Returns a table, or nothing if there is no machine.
+pub(super) fn format_machines<'a>(machines: impl Iterator<Item = &'a MachineView>) -> String {
+    let rows: Vec<_> = machines.map(format_row).collect();
+    if rows.is_empty() {
+        return String::new();
+    }
+    table(["NODE", "STATUS", "REVISION", "REPORTED", "PATH", "DETAIL"], &rows)
+}
+
+fn format_deployment(view: &DeploymentView) -> String {
+    let value =
+        view.revision.as_ref().map_or("no value".to_owned(), |revision| format!("revision {revision}"));
+    format!(
+        "{}: {value}; {}\n{}",
+        view.key,
+        format_count(&view.machines),
+        format_machines(view.machines.iter())
+    )
+}
+
+fn format_row(machine: &MachineView) -> [String; 6] {
+    let state = machine.state.as_str();
+    let cells = [
+        machine.node.clone(),
+        if machine.is_online { state.to_owned() } else { format!("offline ({state})") },
+        machine.revision.clone().unwrap_or("-".to_owned()),
+        machine.reported_us.map_or("-".to_owned(), |at_us| format_age(at_us / 1_000)),
+        machine.path.clone(),
+        machine.detail.clone(),
+    ];
+    cells.map(|cell| cell.replace(char::is_control, "\u{fffd}"))
+}

@@ -1,0 +1,51 @@
+//! D5: after the faults, every report matches the files of its machine.
+
+use crate::product::cluster::Cluster;
+use crate::product::site::Site;
+use crate::product::support::{BUNDLE, key, node_id};
+use rumormill_agent::deploy::Bundle;
+use rumormill_api::inventory::{MachineState, MachineView};
+
+impl Cluster {
+    pub(super) fn check_inventory(&self, node: usize) -> Result<(), String> {
+        let machines = self.agent(node).deployment(&key(BUNDLE)).machines;
+        if machines.len() != self.sites.len() {
+            return Err(format!("D5: n{node} lists {machines:?}"));
+        }
+        let target = Bundle::read(&key(BUNDLE), self.store(node));
+        for (machine, site) in machines.iter().zip(self.sites.values()) {
+            if !self.is_true_report(machine, site, target.as_ref()) {
+                return Err(format!(
+                    "D5: n{node} lists {machine:?}, which has {:?} for {target:?}",
+                    site.linked()
+                ));
+            }
+        }
+        Ok(())
+    }
+
+    fn is_true_report(&self, machine: &MachineView, site: &Site, target: Option<&Bundle>) -> bool {
+        let linked = site.linked().map(|release| &release.bundle);
+        let is_loaded = site.loaded.as_ref().map(|loaded| &loaded.bundle) == linked;
+        let is_good = site.good().is_none_or(|good| Some(&good.bundle) == linked);
+        let has_passed_target = target.is_some_and(|target| {
+            self.deploy_observer.versions[&target.version].accepted_on.contains(&site.node)
+        });
+        let is_state_true = match machine.state {
+            MachineState::Current => linked == target && !site.is_edited(),
+            MachineState::Modified => linked == target && site.is_edited(),
+            MachineState::Pending => linked.is_none() && target.is_none(),
+            MachineState::Rejected => linked != target && !has_passed_target,
+            // Another feature, such as maintenance, can keep a sound service unhealthy.
+            MachineState::Failing => {
+                let has_flaw =
+                    [linked, target].into_iter().flatten().any(|bundle| site.flaw_of(bundle).is_some());
+                let has_node_check = !self.agent(site.node).registry().node_checks().is_empty();
+                (target.is_none() || has_flaw || has_node_check) && (linked == target || !has_passed_target)
+            }
+            _ => false,
+        };
+        let has_version = machine.version.as_ref() == linked.map(|bundle| &bundle.version);
+        machine.node == node_id(site.node).as_str() && has_version && is_loaded && is_good && is_state_true
+    }
+}
