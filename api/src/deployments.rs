@@ -93,9 +93,9 @@ pub enum DeployAction {
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct DiffRequest {
-    /// The new directory as a gzip-compressed tar file, in Base64.
+    /// The new directory as a gzip-compressed tar file in Base64, or an empty string for no files.
     pub archive: String,
-    /// The old directory in the same form, or an empty string for no files. Defaults to the key's bundle.
+    /// The old directory in the same form. Defaults to the key's bundle.
     pub base: Option<String>,
 }
 

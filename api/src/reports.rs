@@ -77,6 +77,8 @@ pub struct Evidence {
     pub now_us: u64,
     /// Whether the node has instances of the service, and all of them are up.
     pub is_healthy: bool,
+    /// Whether the node or one of these instances is in maintenance.
+    pub is_in_maintenance: bool,
     /// Whether each instance has a health check.
     pub has_checks: bool,
     /// Every check has passed in a run that started at or after this time.

@@ -122,6 +122,14 @@ groups:
           summary: "A rollout has failed"
           description: "`rumormill rollout list` shows the cause. Check that the service has recovered. If the value was committed despite the failure, roll it back."
 
+      - alert: RumormillDrift
+        expr: max by (job) (rumormill_drifted_machines) > 0
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: "Machines do not run the deployed configuration"
+          description: "`rumormill deploy status` shows each machine's revision and state. The log of its consumer has the details."
+
       - alert: RumormillClockSkew
         expr: abs(rumormill_clock_ahead_seconds) > 5
         for: 5m

@@ -125,6 +125,7 @@ tests:
       - { series: 'rumormill_rollouts{job="rumormill",instance="a",state="stalled"}', values: "0x2 1x2 0x5" }
       - { series: 'rumormill_rollouts{job="rumormill",instance="b",state="stalled"}', values: "0x2 1x2 0x5" }
       - { series: 'rumormill_rollouts{job="rumormill",instance="a",state="failed"}', values: "0x5 1x2 0x2" }
+      - { series: 'rumormill_drifted_machines{job="rumormill",instance="a"}', values: "0x2 3x4 0x3" }
     alert_rule_test:
       - { alertname: RumormillRolloutStalled, eval_time: 2m, exp_alerts: [] }
       - alertname: RumormillRolloutStalled
@@ -144,3 +145,12 @@ tests:
               summary: "A rollout has failed"
               description: "`rumormill rollout list` shows the cause. Check that the service has recovered. If the value was committed despite the failure, roll it back."
       - { alertname: RumormillRolloutFailed, eval_time: 10m, exp_alerts: [] }
+      - { alertname: RumormillDrift, eval_time: 4m, exp_alerts: [] }
+      - alertname: RumormillDrift
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: rumormill }
+            exp_annotations:
+              summary: "Machines do not run the deployed configuration"
+              description: "`rumormill deploy status` shows each machine's revision and state. The log of its consumer has the details."
+      - { alertname: RumormillDrift, eval_time: 10m, exp_alerts: [] }

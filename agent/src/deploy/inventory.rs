@@ -10,10 +10,11 @@ use rumormill_core::rollout::{ValueVersion, running_generation};
 use rumormill_core::store::Key;
 use rumormill_core::{Engine, Health, NodeId, Status, Store, service_name};
 use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
 
 pub(crate) struct Inventory<'a> {
     engine: &'a Engine<Store>,
-    reports: Vec<StoredReport>,
+    reports_by_key: BTreeMap<String, Vec<Rc<StoredReport>>>,
     /// For each normalised service name, the nodes that offer it, and whether all of their instances are up.
     health: BTreeMap<String, BTreeMap<NodeId, bool>>,
 }
@@ -32,14 +33,20 @@ impl<'a> Inventory<'a> {
             let is_up = instance.service.health == Health::Up && instance.maintenance.is_none();
             *nodes.entry(member.id.clone()).or_insert(true) &= is_up;
         }
-        Self { engine, reports: read_reports(None, engine.state()), health }
+        let mut reports_by_key: BTreeMap<String, Vec<_>> = BTreeMap::new();
+        for stored in read_reports(None, engine.state()).into_iter().map(Rc::new) {
+            for installed in &stored.report.keys {
+                reports_by_key.entry(installed.key.clone()).or_default().push(stored.clone());
+            }
+        }
+        Self { engine, reports_by_key, health }
     }
 
     pub(crate) fn list(&self, scope: &Scope) -> DeploymentList {
-        let installed = self.reports.iter().flat_map(|stored| &stored.report.keys);
-        let keys: BTreeSet<&str> = installed.map(|installed| installed.key.as_str()).collect();
         let mut list = DeploymentList::default();
-        for key in keys.into_iter().filter(|key| scope.contains(key)).filter_map(|key| Key::new(key).ok()) {
+        for key in
+            self.reports_by_key.keys().filter(|key| scope.contains(key)).filter_map(|key| Key::new(key).ok())
+        {
             list.deployments.push(self.deployment(&key));
         }
         list
@@ -95,9 +102,9 @@ impl<'a> Inventory<'a> {
     }
 
     fn reports_of(&self, key: &Key) -> impl Iterator<Item = (&StoredReport, &InstalledKey)> {
-        self.reports.iter().filter_map(move |stored| {
+        self.reports_by_key.get(key.as_str()).into_iter().flatten().filter_map(move |stored| {
             let installed = stored.report.keys.iter().find(|installed| installed.key == key.as_str())?;
-            Some((stored, installed))
+            Some((stored.as_ref(), installed))
         })
     }
 

@@ -5,7 +5,7 @@ use super::session::{Request, Session, call, require_ready};
 use crate::agent::Agent;
 use crate::deploy::{KEYS_MAX, PATH_BYTES_MAX, REVISION_BYTES_MAX, registers};
 use crate::rollouts::RolloutError;
-use crate::services::evidence::{require_healthy, summarize_checks};
+use crate::services::evidence::{is_in_maintenance, require_healthy, summarize_checks};
 use crate::write::{ChangeError, parse_client_key};
 use rumormill_api::exact::Json;
 use rumormill_api::reports::{Evidence, MachineReport, ReportBody, ReportResponse};
@@ -117,6 +117,7 @@ fn collect_evidence(service: &str, agent: &Agent, now: Instant) -> Evidence {
     evidence.generation = agent.engine.state().writer().generation.0;
     evidence.now_us = now.as_micros();
     evidence.is_healthy = require_healthy(&agent.registry, service).is_ok();
+    evidence.is_in_maintenance = is_in_maintenance(&agent.registry, service);
     evidence.has_checks = checks.covers_all_instances;
     evidence.passed_since_us = checks.passed_since.map(Instant::as_micros);
     evidence.failed_since_us = checks.failed.map(|failed| failed.since.as_micros());

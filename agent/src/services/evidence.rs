@@ -31,6 +31,15 @@ pub(crate) fn require_healthy(registry: &ServiceRegistry, service: &str) -> Resu
     Ok(())
 }
 
+/// Returns `true` if the node or one of its instances of `service` is in maintenance.
+pub(crate) fn is_in_maintenance(registry: &ServiceRegistry, service: &str) -> bool {
+    let mut instances = registry.table.entries().map(|entry| &entry.instance);
+    registry.table.node_checks().maintenance_reason.is_some()
+        || instances.any(|instance| {
+            instance.maintenance.is_some() && service_name::is_same(&instance.service.name, service)
+        })
+}
+
 /// Summarises the checks of the instances of `service`.
 pub(crate) fn summarize_checks(registry: &ServiceRegistry, service: &str, now: Instant) -> Checks {
     let mut summary = Checks { covers_all_instances: true, passed_since: Some(now), failed: None };

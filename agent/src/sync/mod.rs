@@ -13,6 +13,8 @@ mod state;
 mod steps;
 mod inputs;
 mod report;
+#[cfg(test)]
+mod tests;
 
 pub use journal::Journal;
 pub use state::{Release, SyncConfig, SyncState};

@@ -162,7 +162,7 @@ impl SyncState {
         }
         let evidence = &self.evidence;
         let is_connected = evidence.is_connected && now < self.responded_at + RESPONSE_TIMEOUT;
-        if !is_connected || !(evidence.has_checks || bundle.fields.unchecked) {
+        if !is_connected || evidence.is_in_maintenance || !(evidence.has_checks || bundle.fields.unchecked) {
             return false;
         }
         let delay = match record.failure {

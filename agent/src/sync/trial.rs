@@ -112,6 +112,9 @@ impl Trial {
         if !evidence.has_checks && !self.bundle.fields.unchecked {
             return Err(MachineCause::Unchecked);
         }
+        if evidence.is_in_maintenance {
+            return Err(MachineCause::Interrupted);
+        }
         let tolerance = if self.was_healthy { DEFAULT_WARM_UP_MAX } else { REPAIR_TIME };
         let counted_since_us = match self.stage {
             Stage::Loading | Stage::Passed => return Ok(()),

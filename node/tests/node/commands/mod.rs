@@ -71,6 +71,9 @@ mod rollback_kills;
 /// Staged rollouts and their consumers.
 #[cfg(unix)]
 mod rollouts;
+/// `deploy`, `sync` and the inventory.
+#[cfg(unix)]
+mod bundles;
 /// The code blocks in `docs/recipes.md`.
 #[cfg(unix)]
 mod recipes;

@@ -73,7 +73,10 @@ fn required_role(method: &str, path: &str) -> Option<Role> {
         | ("POST", "/api/v1/rollback" | "/api/v1/rollback/keys/secret") => Role::Admin,
         ("GET", "/api/v1/rollouts" | "/api/v1/rollouts/secret")
         | ("PUT" | "DELETE", "/api/v1/consumers/secret") => Role::Read,
-        ("POST" | "DELETE", "/api/v1/rollouts/secret") => Role::Write,
+        ("GET", "/api/v1/deployments" | "/api/v1/deployments/secret")
+        | ("POST", "/api/v1/diffs/secret")
+        | ("PUT", "/api/v1/inventory") => Role::Read,
+        ("POST" | "DELETE", "/api/v1/rollouts/secret" | "/api/v1/deployments/secret") => Role::Write,
         other => panic!("{other:?} is a new route: add its required role here"),
     })
 }

@@ -5,6 +5,7 @@ use crate::product::site::Site;
 use crate::product::support::{BUNDLE, key, node_id};
 use rumormill_agent::deploy::Bundle;
 use rumormill_api::inventory::{MachineState, MachineView};
+use rumormill_core::{CheckResult, Health};
 
 impl Cluster {
     pub(super) fn check_inventory(&self, node: usize) -> Result<(), String> {
@@ -31,16 +32,19 @@ impl Cluster {
         let has_passed_target = target.is_some_and(|target| {
             self.deploy_observer.versions[&target.version].accepted_on.contains(&site.node)
         });
+        let node_checks = self.agent(site.node).registry().node_checks();
+        let awaits_trial =
+            !has_passed_target && node_checks.iter().any(|check| check.kind == CheckResult::MAINTENANCE);
         let is_state_true = match machine.state {
             MachineState::Current => linked == target && !site.is_edited(),
-            MachineState::Modified => linked == target && site.is_edited(),
-            MachineState::Pending => linked.is_none() && target.is_none(),
+            MachineState::Modified => (linked == target || awaits_trial) && site.is_edited(),
+            MachineState::Pending => (linked.is_none() && target.is_none()) || awaits_trial,
             MachineState::Rejected => linked != target && !has_passed_target,
             // Another feature, such as maintenance, can keep a sound service unhealthy.
             MachineState::Failing => {
                 let has_flaw =
                     [linked, target].into_iter().flatten().any(|bundle| site.flaw_of(bundle).is_some());
-                let has_node_check = !self.agent(site.node).registry().node_checks().is_empty();
+                let has_node_check = node_checks.iter().any(|check| check.health != Health::Up);
                 (target.is_none() || has_flaw || has_node_check) && (linked == target || !has_passed_target)
             }
             _ => false,

@@ -9,6 +9,7 @@ use rumormill_agent::rollouts::{MarkUpdate, RolloutStartMarks};
 use rumormill_agent::services::network_checks_max;
 use rumormill_agent::{Agent, AgentConfig, Recovered, Savers};
 use rumormill_core::engine::{AckId, SyncState};
+use rumormill_core::rollout::RolloutId;
 use rumormill_core::store::{Limits, Saved};
 use rumormill_core::{Address, Duration, Engine, EngineConfig, Generation, Instant, LinkId, Store, Writer};
 use std::collections::{BTreeMap, BTreeSet};
@@ -111,6 +112,7 @@ pub(super) struct DriverTasks {
     pending_rewrite: Option<FileRewrite>,
     pub(super) last_rewrite: RewriteResult,
     pub(super) mark_updates: Vec<MarkUpdate>,
+    pub(super) staged: Vec<RolloutId>,
     /// The only network check is that of the service.
     pub(super) check: Option<RunningCheck>,
     /// The declared check of the service that `sync` configures.

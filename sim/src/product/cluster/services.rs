@@ -96,7 +96,8 @@ impl Cluster {
 
     pub(super) fn on_staged_changed(&mut self, node: usize, staged: &[RolloutId]) {
         let deployment = rollout::Status::read(self.store(node), &key(BUNDLE)).map(|status| status.plan.id);
-        for id in staged.iter().filter(|id| Some(**id) != deployment) {
+        let previous = std::mem::replace(&mut self.process_mut(node).tasks.staged, staged.to_vec());
+        for id in staged.iter().filter(|id| Some(**id) != deployment && !previous.contains(id)) {
             let event = MachineEvent::Staged {
                 id: *id,
                 consumers: vec![0],

@@ -7,7 +7,7 @@ use rumormill_agent::request::{Deploy, ForgetMachine, PurgeKey};
 use rumormill_agent::tokens::TokenId;
 use rumormill_api::deployments::DeployRequest;
 use rumormill_api::inventory::{MachineCause, MachineState};
-use rumormill_core::Duration;
+use rumormill_core::{Duration, Health};
 
 /// The time in which a machine can make four attempts that each lose the uplink, in seconds.
 const ATTEMPTS_SECONDS: u32 = 200;
@@ -148,6 +148,16 @@ impl Operator {
                 if is_done { Ok(()) } else { Err(format!("n{node} shows {view:?} instead of {revision}")) }
             });
         }
+        if self.faults.is_empty() {
+            self.check_idle_fleet();
+        }
+    }
+
+    /// An idle fleet writes no reports, also after the time of a lease.
+    fn check_idle_fleet(&mut self) {
+        let before = self.cluster.agent(0).deployment(&key(BUNDLE));
+        self.cluster.run(Duration::from_secs(25));
+        assert_eq!(self.cluster.agent(0).deployment(&key(BUNDLE)), before);
     }
 
     fn has_trial_ahead(&self, node: usize) -> bool {
@@ -159,7 +169,10 @@ impl Operator {
             }
             state => matches!(state, MachineState::Pending | MachineState::Trying),
         });
-        is_open && self.cluster.sites[&node].good().is_some()
+        let node_checks = self.cluster.agent(node).registry().node_checks();
+        is_open
+            && node_checks.iter().all(|check| check.health == Health::Up)
+            && self.cluster.sites[&node].good().is_some()
     }
 
     /// Returns the revision.
