@@ -2,6 +2,7 @@
 
 mod audience;
 mod causes;
+mod deployments;
 mod editor;
 mod export;
 mod history;

@@ -1,6 +1,7 @@
 //! Sample statuses, members, entries and server messages for Live's tests.
 
 use rumormill_api::exact::{EntryView, ServerMessage};
+use rumormill_api::inventory::{DeploymentView, MachineState, MachineView};
 use rumormill_api::rollouts::{RolloutState, RolloutView};
 use rumormill_api::{
     InstanceView, MemberView, Protection, ReportView, ServiceView, StatusView, StoreView, Totals,
@@ -136,4 +137,27 @@ pub(super) fn failed_rollouts(key: &str) -> String {
     rollout.state = RolloutState::Failed;
     rollout.is_incident = true;
     serde_json::json!({ "rollouts": [rollout], "omitted": 0 }).to_string()
+}
+
+/// Returns a response to `GET deployments` with one key, on which n4 and n5 have drifted.
+pub(super) fn drifted_inventory(key: &str) -> String {
+    let mut deployment = DeploymentView::default();
+    deployment.key = key.to_owned();
+    for (node, revision, state) in [
+        ("n10", "v2", MachineState::Current),
+        ("n2", "v2", MachineState::Current),
+        ("n3", "v1", MachineState::Pending),
+        ("n4", "v1", MachineState::Rejected),
+        ("n5", "v2", MachineState::Modified),
+    ] {
+        let mut machine = MachineView::default();
+        machine.node = node.to_owned();
+        machine.revision = Some(revision.to_owned());
+        machine.state = state;
+        machine.is_online = true;
+        machine.is_confirmed = state == MachineState::Current;
+        machine.is_drift = matches!(state, MachineState::Rejected | MachineState::Modified);
+        deployment.machines.push(machine);
+    }
+    serde_json::json!({ "deployments": [deployment] }).to_string()
 }

@@ -66,6 +66,11 @@ impl Screen {
         if is_supported && self.claims.role >= Role::Write { self.api.as_ref() } else { None }
     }
 
+    /// Returns the API if the connected node can compare bundles.
+    pub(super) fn bundle_api(&self) -> Option<Api> {
+        if self.view().supports_deployments() { self.api.clone() } else { None }
+    }
+
     /// Returns a callback that stores its text in a field of the link.
     pub(super) fn filter(&self, field: fn(&mut Link) -> &mut String) -> Callback<String> {
         self.on.reform(move |text| Msg::Filter(field, text))

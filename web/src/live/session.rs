@@ -39,6 +39,8 @@ pub enum SessionEvent {
     Probed(Probe),
     /// The body of the response to `GET rollouts`, or an error message.
     Rollouts(Result<String, String>),
+    /// The body of the response to `GET deployments`, or an error message.
+    Inventory(Result<String, String>),
 }
 
 impl From<ServerEvent> for SessionEvent {
@@ -175,7 +177,7 @@ impl Session {
     pub(super) fn poll(&mut self, demand: Demand<'_>) {
         let due = self.connection.is_live().then(|| self.model.borrow_mut().due_queries(demand, clock_ms()));
         self.send(due.unwrap_or_default());
-        self.poll_rollouts();
+        self.poll_http();
     }
 
     /// Queries the connected node's configuration.
@@ -209,6 +211,9 @@ impl Session {
             _ if attempt != self.attempt => {}
             SessionEvent::Rollouts(response) => {
                 self.model.borrow_mut().queries.rollouts.on_response(response, clock_ms())
+            }
+            SessionEvent::Inventory(response) => {
+                self.model.borrow_mut().queries.inventory.on_response(response, clock_ms())
             }
             SessionEvent::Stopped(reason) => self.handle(Input::Shutdown(reason)),
             SessionEvent::Probed(probe) => self.on_probe(probe),
@@ -265,19 +270,24 @@ impl Session {
         }
     }
 
-    fn poll_rollouts(&self) {
+    fn poll_http(&self) {
         let mut view = self.model.borrow_mut();
-        if !view.is_current() || !view.supports_rollouts() {
+        if !view.is_current() {
             return;
         }
         let writes = view.writes_at(u64::MAX);
-        if view.queries.rollouts.start_request(writes, clock_ms())
-            && let Some(api) = self.api()
-        {
-            let attempt = self.attempt;
-            let done = self.on_event.reform(move |response| (attempt, SessionEvent::Rollouts(response)));
-            api.send("GET", "rollouts", None, done);
+        if view.supports_rollouts() && view.queries.rollouts.start_request(writes, clock_ms()) {
+            self.fetch("rollouts", SessionEvent::Rollouts);
         }
+        if view.supports_deployments() && view.queries.inventory.start_request(writes, clock_ms()) {
+            self.fetch("deployments", SessionEvent::Inventory);
+        }
+    }
+
+    fn fetch(&self, route: &str, to_event: fn(Result<String, String>) -> SessionEvent) {
+        let Some(api) = self.api() else { return };
+        let attempt = self.attempt;
+        api.send("GET", route, None, self.on_event.reform(move |response| (attempt, to_event(response))));
     }
 
     fn on_probe(&mut self, probe: Probe) {

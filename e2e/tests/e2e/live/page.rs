@@ -298,6 +298,7 @@ pub(super) async fn assert_quiet_console_except(browser: &Browser, refusing: &[S
         text.contains(&format!("'ws://{at}/observe' failed"))
             || text.starts_with(&format!("http://{at}/api/v1/status - Failed to load resource"))
             || text.starts_with(&format!("http://{at}/api/v1/rollouts - Failed to load resource"))
+            || text.starts_with(&format!("http://{at}/api/v1/deployments - Failed to load resource"))
             || text.contains(&format!("fetch at 'http://{at}/api/v1/status' from origin"))
     };
     messages.retain(|message| !refusing.iter().any(|at| is_about(&message.text, at)));

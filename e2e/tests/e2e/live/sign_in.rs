@@ -27,14 +27,14 @@ async fn submit(browser: &Browser, credential: &str) {
 }
 
 /// Signs in, and checks that the page shows `role` and that the URL contains no credential.
-async fn sign_in(browser: &Browser, credential: &str, role: &str) {
+pub(super) async fn sign_in(browser: &Browser, credential: &str, role: &str) {
     submit(browser, credential).await;
     wait_for_state(browser, "live").await;
     wait_for_text(browser, "live-role", &[role]).await;
     assert_url_has_no_credential(browser).await;
 }
 
-async fn sign_out(browser: &Browser) {
+pub(super) async fn sign_out(browser: &Browser) {
     click(browser, "live-sign-out").await;
     wait_for_state(browser, "sign-in").await;
     assert_eq!(count(browser, &by_testid("live-content-area")).await, 0, "the data is no longer shown");

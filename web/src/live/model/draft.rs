@@ -5,7 +5,7 @@ use crate::live::model::labels;
 use crate::live::model::requests::WriteRequest;
 use crate::live::model::state::View;
 use crate::live::model::text_format::Format;
-use crate::live::model::values::{JsonType, array_elements, display_text, json_type, value_from};
+use crate::live::model::values::{JsonType, array_elements, json_type, summary_text, value_from};
 use rumormill_api::exact::{Command, EntryView, Json};
 use rumormill_core::Kind;
 use serde_json::Value;
@@ -254,12 +254,12 @@ impl Draft {
                     let change = match &now.reading {
                         None => "It was deleted or has expired.".to_owned(),
                         Some((value, true)) => {
-                            format!("It now has a TTL, and this value:\n{}", display_text(value))
+                            format!("It now has a TTL, and this value:\n{}", summary_text(value))
                         }
                         Some((value, _)) if expired => {
-                            format!("It now has no TTL, and this value:\n{}", display_text(value))
+                            format!("It now has no TTL, and this value:\n{}", summary_text(value))
                         }
-                        Some((value, _)) => format!("It now has this value:\n{}", display_text(value)),
+                        Some((value, _)) => format!("It now has this value:\n{}", summary_text(value)),
                     };
                     *known_values = vec![now];
                     return Err(format!(

@@ -3,7 +3,7 @@
 use super::lost_writes::{LostWrites, Tracked, Write};
 use crate::format::{counted, listed};
 use crate::live::model::state::View;
-use crate::live::model::values::display_text;
+use crate::live::model::values::summary_text;
 use rumormill_core::{Status, Writer};
 
 /// Time for which the connected node may be missing writes before a warning appears, in milliseconds. Three
@@ -63,7 +63,7 @@ impl LostWrites {
 impl Write {
     fn describe(&self) -> String {
         let Some(entry) = &self.entry else { return format!("the delete of “{}”", self.key) };
-        let mut value = display_text(&entry.value);
+        let mut value = summary_text(&entry.value);
         if let Some((end, _)) = value.char_indices().nth(VALUE_CHARS_MAX) {
             value.replace_range(end.., "…");
         }

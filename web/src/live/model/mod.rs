@@ -1,12 +1,14 @@
 //! The dashboard's model of a live cluster, and the data derived from it. These modules perform no I/O:
 //! callers pass in the node's messages and the current time.
 
+pub mod bundle;
 pub mod changes;
 pub mod draft;
 pub mod events;
 pub mod flash;
 pub mod incident_log;
 pub mod incidents;
+pub mod inventory;
 pub mod key_tree;
 pub mod lab_copy;
 pub mod labels;

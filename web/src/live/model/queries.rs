@@ -3,6 +3,7 @@
 
 use crate::live::model::events::{EventLog, WriteId};
 use crate::live::model::incident_log::{IncidentLog, Source};
+use crate::live::model::inventory::Inventory;
 use crate::live::model::lost_writes::LostWrites;
 use crate::live::model::propagation::Propagation;
 use crate::live::model::replay::Gathering;
@@ -161,6 +162,7 @@ pub struct Queries {
     pub maintenance: Vec<NodeMaintenance>,
     pub lost_writes: LostWrites,
     pub rollouts: Rollouts,
+    pub inventory: Inventory,
     /// The time after which the connected node's earlier events must be fetched, in microseconds on its clock.
     pub backfill_after_us: Option<u64>,
     pending: Map<u64, Query>,
@@ -349,6 +351,7 @@ impl Queries {
     pub fn interrupt(&mut self) {
         self.abandon(&|_| true);
         self.rollouts.interrupt();
+        self.inventory.interrupt();
         self.recording = None;
         for result in self.config_results.values_mut().filter(|result| result.is_none()) {
             *result =

@@ -186,6 +186,11 @@ impl View {
             && self.status.as_ref().is_some_and(|status| !status.version.starts_with("0.3."))
     }
 
+    /// Returns `true` if the connected node has the routes for the inventory and for the diffs of bundles.
+    pub fn supports_deployments(&self) -> bool {
+        self.supports_diagnosis() && !self.is_simulated()
+    }
+
     /// Returns all members, sorted by name.
     pub fn members(&self) -> impl Iterator<Item = &MemberView> + Clone {
         self.members.iter().map(|(_, member)| &member.view)

@@ -10,6 +10,9 @@ use rumormill_api::causes::{self, Cause, Group, Input};
 use rumormill_api::rollouts::{RolloutState, RolloutView};
 use rumormill_core::NodeId;
 
+/// The longest key that fits in the status line of a phone.
+const KEY_BYTES_MAX: usize = 24;
+
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Summary {
     /// The number of members that are expected to be up.
@@ -21,6 +24,8 @@ pub struct Summary {
     pub groups: Vec<Group>,
     /// The number of failed rollouts that are open incidents. They are not among the groups.
     pub failed_rollouts: usize,
+    /// The number of keys that have drift. Each is an open incident that is not among the groups.
+    pub drifted_keys: usize,
     /// The problems, worst first.
     pub problems: Vec<Problem>,
 }
@@ -60,6 +65,10 @@ impl Summary {
             .rollouts
             .incidents()
             .map(|rollout| Problem { severity: Severity::Warning, text: rollout_headline(rollout) });
+        let inventory = &view.queries.inventory;
+        let drift = inventory.incidents(None).map(|deployment| drift_headline(&deployment.key));
+        let unknown_drift = inventory.error.as_ref().map(|_| "Drift is unknown".to_owned());
+        let drift = drift.chain(unknown_drift).map(|text| Problem { severity: Severity::Warning, text });
         let unchecked = view.instances().iter().find(|instance| instance.ignored_check().is_some());
         let unchecked = unchecked.map(|instance| Problem {
             severity: Severity::Warning,
@@ -78,8 +87,10 @@ impl Summary {
             nodes_in_sync: expected().filter(|row| row.sync.is_in_sync()).count(),
             instances,
             failed_rollouts: view.queries.rollouts.incidents().count(),
+            drifted_keys: inventory.incidents(None).count(),
             problems: failures
                 .chain(rollouts)
+                .chain(drift)
                 .chain(unchecked)
                 .chain(warnings.into_iter().flatten())
                 .collect(),
@@ -94,13 +105,13 @@ impl Summary {
 
     /// Returns the number of open incidents, without maintenance.
     pub fn failure_count(&self) -> usize {
-        self.open().filter(|group| group.needs_attention()).count() + self.failed_rollouts
+        self.open().filter(|group| group.needs_attention()).count() + self.failed_rollouts + self.drifted_keys
     }
 
-    /// Returns the severity of the worst open incident. A failed rollout is a warning, because it reverts itself.
+    /// Returns the severity of the worst open incident. Failed rollouts and drift are warnings.
     pub fn worst_severity(&self) -> Severity {
         let severity = self.severity(&|_| true);
-        if self.failed_rollouts > 0 { severity.min(Severity::Warning) } else { severity }
+        if self.failed_rollouts + self.drifted_keys > 0 { severity.min(Severity::Warning) } else { severity }
     }
 
     /// Returns the severity of the worst open incident that `is_wanted` selects.
@@ -144,13 +155,16 @@ impl Summary {
 }
 
 fn rollout_headline(rollout: &RolloutView) -> String {
-    /// The longest key that fits in the status line of a phone.
-    const KEY_BYTES_MAX: usize = 24;
     if rollout.state == RolloutState::Committed {
         return "A rollout committed despite a failure".to_owned();
     }
     let key = shown_key(&rollout.key);
     if key.len() > KEY_BYTES_MAX { "A rollout failed".to_owned() } else { format!("Rollout of {key} failed") }
+}
+
+fn drift_headline(key: &str) -> String {
+    let key = shown_key(key);
+    if key.len() > KEY_BYTES_MAX { "A key has drifted".to_owned() } else { format!("{key} has drifted") }
 }
 
 /// Returns the title and text of a warning if the connected node considers at least half of the nodes down,
@@ -172,7 +186,9 @@ pub fn partition_warning(rows: &[MemberRow]) -> Option<(String, String)> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::live::fixtures::{failed_rollouts, id, instance, member, own, reported, snapshot, status};
+    use crate::live::fixtures::{
+        drifted_inventory, failed_rollouts, id, instance, member, own, reported, snapshot, status,
+    };
     use crate::live::model::members::rows;
     use crate::live::model::queries::Report;
     use rumormill_api::{InstanceView, MemberView};
@@ -243,6 +259,24 @@ mod tests {
         assert_eq!(title(&[("b", down), ("c", down), ("d", alive), ("e", alive)]), None);
         let half = title(&[("b", down), ("c", down), ("d", alive), ("e", Status::Left)]);
         assert_eq!(half.as_deref(), Some("a cannot reach 2 of 4 nodes"));
+    }
+
+    #[test]
+    fn drift_is_one_incident_for_each_key() {
+        let mut view = view(&[], vec![]);
+        view.queries.inventory.on_response(Ok(drifted_inventory("shop/conf")), 0);
+        let summary = Summary::new(&view, &rows(&view, 1_000));
+        assert_eq!(summary.status(), (Severity::Warning, "shop/conf has drifted".to_owned()));
+        assert_eq!(summary.worst_severity(), Severity::Warning);
+        assert_eq!(summary.failure_count(), 1);
+    }
+
+    #[test]
+    fn cluster_is_not_healthy_if_its_inventory_fails_to_load() {
+        let mut view = view(&[], vec![]);
+        view.queries.inventory.on_response(Err("HTTP status 502".to_owned()), 0);
+        let summary = Summary::new(&view, &rows(&view, 1_000));
+        assert_eq!(summary.status(), (Severity::Warning, "Drift is unknown".to_owned()));
     }
 
     #[test]

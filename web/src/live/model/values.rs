@@ -1,6 +1,7 @@
 //! Converts values to and from the text that users type and read. Values stay in the JSON text form that the
 //! node sent and are never converted to floating point, so numbers keep every digit.
 
+use crate::live::model::bundle::Bundle;
 use rumormill_api::exact::Json;
 use serde_json::{Value, value::RawValue};
 
@@ -65,11 +66,19 @@ pub fn display_text(value: &Json) -> String {
     shown_key(&input_text(value))
 }
 
+/// Like `display_text`, but formats a bundle as its revision.
+pub fn summary_text(value: &Json) -> String {
+    match Bundle::parse(value) {
+        Some(bundle) => format!("Bundle {}", shown_key(&bundle.revision)),
+        None => display_text(value),
+    }
+}
+
 /// Returns the forms of a value that a search matches against: as displayed, indented, and with escape
 /// sequences resolved. The iterator is lazy, so a form is built only if the previous ones did not match.
 pub fn searchable(value: &Json) -> impl Iterator<Item = String> {
     let forms: [fn(&Json) -> Option<String>; 3] = [
-        |value| Some(display_text(value)),
+        |value| Some(summary_text(value)),
         indented,
         |value| {
             let unescaped =
@@ -77,7 +86,9 @@ pub fn searchable(value: &Json) -> impl Iterator<Item = String> {
             value.0.get().contains('\\').then(unescaped)
         },
     ];
-    forms.into_iter().filter_map(move |form| form(value))
+    // The Base64 of a bundle would match most short words.
+    let count = if Bundle::parse(value).is_some() { 1 } else { forms.len() };
+    forms.into_iter().take(count).filter_map(move |form| form(value))
 }
 
 /// Formats a key for display. It is quoted if it is empty, or starts or ends with whitespace other than a

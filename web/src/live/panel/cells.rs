@@ -5,7 +5,7 @@ use crate::live::model::labels::Severity;
 use crate::live::model::link::Link;
 use crate::live::model::services::Counts;
 use crate::live::model::values::{
-    JsonType, as_text, direction, display_text, is_sensitive, json_type, shown_key,
+    JsonType, as_text, direction, is_sensitive, json_type, shown_key, summary_text,
 };
 use crate::live::screen::Screen;
 use crate::ui::{Column, Table, Tone, isolate_bidi};
@@ -96,7 +96,7 @@ pub(in crate::live) fn preview(key: &str, json: &Json) -> Html {
     }
     let text = match as_text(json) {
         Some(text) if text.contains('\n') => shown_key(&text),
-        _ => display_text(json),
+        _ => summary_text(json),
     };
     value(json, &first_line(&text))
 }

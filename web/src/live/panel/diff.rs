@@ -1,7 +1,11 @@
-//! Renders the differences between two values, line by line.
+//! Renders the differences between two values, line by line, or between two bundles, file by file.
 
 use crate::format::counted;
-use crate::live::model::values::{as_text, document, escape_direction};
+use crate::live::api::Api;
+use crate::live::model::bundle::Bundle;
+use crate::live::model::values::{as_text, document, escape_direction, shown_key};
+use crate::live::panel::bundle_files::BundleFiles;
+use crate::live::screen::Screen;
 use rumormill_api::diff::{self, Edit};
 use rumormill_api::exact::Json;
 use rumormill_api::history::VersionView;
@@ -23,14 +27,48 @@ pub(in crate::live) struct DiffProps {
 }
 
 /// Renders the differences between two versions of a key.
-pub(in crate::live) fn between(old: Option<&VersionView>, new: Option<&VersionView>) -> Html {
+pub(in crate::live) fn between(
+    screen: &Screen,
+    old: Option<&VersionView>,
+    new: Option<&VersionView>,
+) -> Html {
+    let key = new.or(old).map_or("", |version| &version.key);
     let value = |version: Option<&VersionView>| version?.value.clone();
     html! {
         <>
             if old.is_some_and(|old| old.binary) { <p class="muted">{ "The old value is binary." }</p> }
             if new.is_some_and(|new| new.binary) { <p class="muted">{ "The new value is binary." }</p> }
-            <Diff old={value(old)} new={value(new)} />
+            { of_key(screen.bundle_api(), key, value(old), value(new)) }
         </>
+    }
+}
+
+/// Renders the differences between two values of `key`, each of which can be a bundle.
+pub(in crate::live) fn of_key(
+    bundle_api: Option<Api>,
+    key: &str,
+    old: Option<Json>,
+    new: Option<Json>,
+) -> Html {
+    let old_bundle = old.as_ref().and_then(Bundle::parse);
+    let new_bundle = new.as_ref().and_then(Bundle::parse);
+    let title = match (&old_bundle, &new_bundle) {
+        (None, None) => return html! { <Diff {old} {new} /> },
+        (Some(old), Some(new)) => {
+            format!("Bundle {} replaces {}", shown_key(&new.revision), shown_key(&old.revision))
+        }
+        (None, Some(new)) => format!("Bundle {} is added", shown_key(&new.revision)),
+        (Some(old), None) => format!("Bundle {} is removed", shown_key(&old.revision)),
+    };
+    let old = if old_bundle.is_some() { None } else { old };
+    let new = if new_bundle.is_some() { None } else { new };
+    let base = old_bundle.map(|bundle| bundle.archive).unwrap_or_default();
+    html! {
+        <div class="live-bundle-diff" data-testid="live-bundle-diff">
+            <p class="live-label">{ title }</p>
+            if let Some(Bundle { archive, .. }) = new_bundle { <BundleFiles api={bundle_api} name={key.to_owned()} {archive} {base} /> }
+            if old.is_some() || new.is_some() { <Diff {old} {new} /> }
+        </div>
     }
 }
 

@@ -1,6 +1,7 @@
 //! Dialogs, forms and table cells that several tabs share or that are outside the tabs.
 
 pub(super) mod browser_node;
+pub(super) mod bundle_files;
 pub(super) mod cells;
 pub(super) mod configure;
 pub(super) mod confirm;

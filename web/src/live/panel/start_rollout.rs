@@ -5,7 +5,7 @@ use crate::live::model::rollout_form::RolloutForm;
 use crate::live::model::services;
 use crate::live::model::values::shown_key;
 use crate::live::panel::cells::note;
-use crate::live::panel::diff::Diff;
+use crate::live::panel::diff;
 use crate::live::panel::waves::waves;
 use crate::live::screen::Screen;
 use crate::ui::{Button, ButtonKind, Check, Choice, Dialog, Latest, SelectField, TextField, use_latest};
@@ -132,7 +132,7 @@ fn preview_details(preview: &RolloutStart, props: &StartRolloutProps) -> Html {
             } else if preview.stable != props.original {
                 <b>{ "The key has changed since you began editing." }</b>
             }
-            <Diff old={preview.stable.clone()} new={Some(props.value.clone())} />
+            { diff::of_key(props.screen.bundle_api(), &props.name, preview.stable.clone(), Some(props.value.clone())) }
             { waves(&preview.rollout) }
         </>
     }

@@ -8,7 +8,7 @@ use crate::live::model::values::shown_key;
 use crate::live::msg::Msg;
 use crate::live::panel::cells::{note, some_of};
 use crate::live::panel::confirm::{ConfirmDialog, Done};
-use crate::live::panel::diff::{self, Diff};
+use crate::live::panel::diff;
 use crate::live::screen::Screen;
 use rumormill_api::history::{KeyHistory, RollbackChange, RollbackView};
 use serde_json::{Value, json};
@@ -103,7 +103,7 @@ fn UndoChange(VersionProps { screen, name, id }: &VersionProps) -> Html {
             <p>{ effect }</p>
             if current.id != *id { <p><b>{ "The key has changed again since. Those changes are undone too." }</b></p> }
             { running_rollout_notice(screen, name) }
-            { diff::between(Some(current), target) }
+            { diff::between(screen, Some(current), target) }
         </>
     };
     dialog(screen, question, preview, action, &current.id)
@@ -173,7 +173,8 @@ fn preview(screen: &Screen, plan: &RollbackView) -> Html {
     );
     let item = |change: &RollbackChange| {
         let old = screen.view().register(&change.key).map(|entry| entry.value.clone());
-        html! { <li><p class="mono">{ shown_key(&change.key) }</p><Diff {old} new={change.value.clone()} /></li> }
+        let diff = diff::of_key(screen.bundle_api(), &change.key, old, change.value.clone());
+        html! { <li><p class="mono">{ shown_key(&change.key) }</p>{ diff }</li> }
     };
     let others = plan.changes.iter().skip(DIFFS_MAX).map(|change| shown_key(&change.key).into());
     let aborted = aborted_keys(plan);

@@ -162,7 +162,7 @@ fn ChangeDiff(VersionProps { screen, name, id }: &VersionProps) -> Html {
     };
     let change = versions.iter().find(|version| version.id == *id);
     match replaced(versions, id) {
-        Ok(previous) => diff::between(previous, change),
-        Err(why) => html! { <>{ note(why) }{ diff::between(None, change) }</> },
+        Ok(previous) => diff::between(screen, previous, change),
+        Err(why) => html! { <>{ note(why) }{ diff::between(screen, None, change) }</> },
     }
 }

@@ -8,7 +8,7 @@ use crate::live::model::requests::{Outcome, WriteRequest};
 use crate::live::model::shortcuts::KEY_FIELD_ID;
 use crate::live::model::state::View;
 use crate::live::model::text_format::Format;
-use crate::live::model::values::{display_text, shown_key};
+use crate::live::model::values::{shown_key, summary_text};
 use crate::live::msg::Msg;
 use crate::live::panel::cells::{self, first_line};
 use crate::live::panel::code_field::LineNumbers;
@@ -182,7 +182,7 @@ pub(super) fn Editor(ScreenProps { screen }: &ScreenProps) -> Html {
                 } else {
                     <p class="field-hint" id="live-write-help">
                         { match screen.can_write {
-                            true if let Some(entry) = replaced => format!("This key exists, with the value {}", first_line(&display_text(&entry.value))),
+                            true if let Some(entry) = replaced => format!("This key exists, with the value {}", first_line(&summary_text(&entry.value))),
                             true => hint(draft, &view),
                             false if screen.claims.role < Role::Write => "Writing needs the role write or admin.".to_owned(),
                             false => "Writing needs a connection.".to_owned(),
@@ -322,7 +322,7 @@ fn follow_selection(state: &Latest<State>, screen: &Screen) {
 
 fn outcome(request: &WriteRequest, view: &View) -> Html {
     let key = isolate_bidi(&shown_key(request.command.key()));
-    let value = |value: &Json| cells::value(value, &first_line(&display_text(value)));
+    let value = |value: &Json| cells::value(value, &first_line(&summary_text(value)));
     let what = match &request.command {
         Command::Set { value: new, .. } | Command::Put { value: new, .. } => {
             html! { <>{ key }{ " = " }{ value(new) }</> }

@@ -1,6 +1,7 @@
 //! The Events tab: incidents, recent key changes, and the connected node's events.
 
 use super::changes::RecentChanges;
+use super::deployments;
 use super::filters::search_field;
 use super::incidents;
 use super::rollouts;
@@ -24,7 +25,8 @@ pub(in crate::live) fn EventsTab(ScreenProps { screen }: &ScreenProps) -> Html {
     let (first, last) =
         if screen.link.before_us.is_some() { (Some(changes), None) } else { (None, Some(changes)) };
     let rollouts = rollouts::panel(screen, "Rollouts", &|rollout| !rollout.is_incident);
-    html! { <>{ first }{ incidents::panel(screen, None) }{ rollouts }{ last }<EventTable screen={Rc::clone(screen)} /></> }
+    let deployments = deployments::panel(screen, usize::MAX);
+    html! { <>{ first }{ incidents::panel(screen, None) }{ rollouts }{ deployments }{ last }<EventTable screen={Rc::clone(screen)} /></> }
 }
 
 #[component]

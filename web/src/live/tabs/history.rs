@@ -55,7 +55,7 @@ pub(super) fn KeyVersions(ScreenProps { screen }: &ScreenProps) -> Html {
                                 if version.state != VersionState::Current { { rollback(screen, version, &versions[0], at) } }
                             </td>
                         </tr>
-                        if at == shown_at { <tr><td colspan="6" class="live-detail">{ diff::between(previous(versions, at), Some(version)) }</td></tr> }
+                        if at == shown_at { <tr><td colspan="6" class="live-detail">{ diff::between(screen, previous(versions, at), Some(version)) }</td></tr> }
                         if version.gap_before { <tr><td colspan="6" class="muted live-detail">{ "Versions may be missing here." }</td></tr> }
                     </>
                 }
@@ -107,7 +107,7 @@ fn rollback(screen: &Screen, version: &VersionView, current: &VersionView, at: u
             find_warning={find_abort_warning()}>
             { running_rollout_notice(screen, &version.key) }
             <p>{ format!("The rollback writes version {} again, which makes these changes on all nodes:", version.id) }</p>
-            { diff::between(Some(current), Some(version)) }
+            { diff::between(screen, Some(current), Some(version)) }
         </Confirm>
     }
 }

@@ -1,7 +1,7 @@
 //! Renders incidents. Each row is one cause, and expands to its symptoms.
 
 use super::changes::{Candidates, Conflicts};
-use super::rollouts;
+use super::{deployments, rollouts};
 use crate::format::{age, at_least, natural_order};
 use crate::live::model::values::escape_direction;
 use crate::live::panel::cells::{self, instance_link, node_link, note, service_link, some_of, tone};
@@ -28,11 +28,15 @@ pub(super) fn panel(screen: &Rc<Screen>, node: Option<&NodeId>) -> Html {
     };
     let count = screen.summary.groups.iter().filter(|group| is_wanted(group)).count();
     let has_rollouts = node.is_none() && screen.summary.failed_rollouts > 0;
+    let inventory = &screen.view().queries.inventory;
+    let node_name = node.map(NodeId::as_str);
+    let may_have_drift = inventory.error.is_some() || inventory.incidents(node_name).next().is_some();
     let is_loaded = screen.view().queries.incidents.is_loaded();
     html! {
         <Panel title="Incidents" testid="live-incidents">
             if has_rollouts { { rollouts::list(screen, &|rollout| rollout.is_incident, ROWS_MAX) } }
-            if count == 0 && !has_rollouts { { note(if is_loaded { "No incidents." } else { "The node has not reported its incidents." }) } }
+            { deployments::incidents(screen, node_name, ROWS_MAX) }
+            if count == 0 && !has_rollouts && !may_have_drift { { note(if is_loaded { "No incidents." } else { "The node has not reported its incidents." }) } }
             { list(screen, &is_wanted, ROWS_MAX, false) }
             if count > ROWS_MAX { { note(format!("{} more are not shown.", count - ROWS_MAX)) } }
         </Panel>

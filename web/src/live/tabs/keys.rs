@@ -1,5 +1,6 @@
 //! The Key/Value tab: the key tree, and the selected key's editor, history and replication.
 
+use super::deployments;
 use super::editor::Editor;
 use super::history::KeyVersions;
 use super::key_list::KeyList;
@@ -7,10 +8,12 @@ use super::overview::sample_offer;
 use super::replication::replication;
 use super::rollouts;
 use crate::format::age;
+use crate::live::model::bundle::Bundle;
 use crate::live::model::labels;
 use crate::live::model::link::Tab;
 use crate::live::model::values::{array_elements, display_text, shown_key};
 use crate::live::msg::Msg;
+use crate::live::panel::bundle_files::BundleFiles;
 use crate::live::panel::cells::{self, node_link, note};
 use crate::live::panel::confirm::{Confirm, Done};
 use crate::live::screen::{Screen, ScreenProps};
@@ -50,6 +53,7 @@ pub(in crate::live) fn KeysTab(ScreenProps { screen }: &ScreenProps) -> Html {
                     <div hidden={is_hidden}><Editor screen={Rc::clone(screen)} /></div>
                 </section>
                 if let Some(key) = key && !is_hidden {
+                    { deployments::machines(screen, key) }
                     { rollouts::panel(screen, "Latest rollout", &|rollout| rollout.key == key) }
                     <KeyVersions screen={Rc::clone(screen)} />
                     { replication(screen, key) }
@@ -123,6 +127,13 @@ fn contents(screen: &Screen, entry: &EntryView) -> Html {
                 if let Some(author) = &entry.author { { " on " }{ node_link(screen, author) } }
                 { expiry }
             </p>
+            if let Some(Bundle { revision, archive }) = Bundle::parse(&entry.value) {
+                <div class="live-bundle" data-testid="live-bundle">
+                    <b>{ format!("Bundle {}", shown_key(&revision)) }</b>
+                    <BundleFiles api={screen.bundle_api()} name={entry.key.clone()} {archive} base="" />
+                    { note("To change these files, use the command rumormill deploy apply.") }
+                </div>
+            }
             if entry.kind == Kind::Counter {
                 <p class="live-row">
                     <b class="live-counter num">{ display_text(&entry.value) }</b>

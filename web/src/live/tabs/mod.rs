@@ -11,6 +11,7 @@ pub(super) mod topology;
 mod change_row;
 mod changes;
 mod demo;
+mod deployments;
 mod editor;
 mod filters;
 mod history;

@@ -2,7 +2,7 @@
 
 use super::demo::{Demo, is_demo};
 use super::timeline::Timeline;
-use super::{incidents, rollouts};
+use super::{deployments, incidents, rollouts};
 use crate::draw::views::ViewKind;
 use crate::format::{counted, group};
 use crate::live::graph::canvas::Graph;
@@ -39,6 +39,7 @@ pub(in crate::live) fn overview(screen: &Rc<Screen>) -> Html {
                 { headline(screen) }
                 { rollouts::panel(screen, "Running rollouts", &|rollout| rollout.state == RolloutState::Running) }
                 <Timeline screen={Rc::clone(screen)} />
+                { deployments::panel(screen, ITEMS_MAX) }
                 if has_small_graph { { service_list(screen) } } else { { graph(screen) } }
                 { resolved(screen) }
             </div>
@@ -112,8 +113,9 @@ pub(super) fn sample_offer(screen: &Screen) -> Html {
 /// Renders the open incidents and the nodes' warnings, or states that there are none.
 fn headline(screen: &Rc<Screen>) -> Html {
     let summary = &screen.summary;
-    let hidden =
-        summary.open().count().saturating_sub(OPEN_MAX) + summary.failed_rollouts.saturating_sub(OPEN_MAX);
+    let hidden = summary.open().count().saturating_sub(OPEN_MAX)
+        + summary.failed_rollouts.saturating_sub(OPEN_MAX)
+        + summary.drifted_keys.saturating_sub(OPEN_MAX);
     let warnings = screen.rows.iter().filter_map(|row| warning(screen, row)).take(ITEMS_MAX);
     let severity = summary.problems.first().map(|problem| problem.severity.as_str());
     html! {
@@ -130,6 +132,7 @@ fn headline(screen: &Rc<Screen>) -> Html {
             if severity.is_none() { { last_incident(screen) } }
             { incidents::list(screen, &Group::is_open, OPEN_MAX, true) }
             { rollouts::list(screen, &|rollout| rollout.is_incident, OPEN_MAX) }
+            { deployments::incidents(screen, None, OPEN_MAX) }
             <ul class="live-list">{ for warnings }</ul>
             if hidden > 0 {
                 <a class="live-more" href={screen.link.to(Tab::Events).href()}>{ counted(hidden, "more open incident", "more open incidents") }</a>

@@ -7,7 +7,7 @@ use crate::live::model::rollouts::failure_summary;
 use crate::live::model::values::escape_direction;
 use crate::live::msg::{Modal, Msg};
 use crate::live::panel::cells::{self, key_link, note, service_link};
-use crate::live::panel::diff::Diff;
+use crate::live::panel::diff;
 use crate::live::panel::waves::waves;
 use crate::live::screen::Screen;
 use crate::ui::{Button, Panel, Tone};
@@ -72,7 +72,8 @@ fn row(screen: &Screen, rollout: &RolloutView) -> Html {
             if rollout.state == RolloutState::Failed { <p><b>{ failure_summary(rollout, screen.view().instances()) }</b></p> }
             { failure(rollout) }
             if is_running && screen.link.tab == Tab::Overview {
-                <StagedDiff api={screen.api.clone()} name={rollout.key.clone()} stable={screen.view().register(&rollout.key).map(|entry| entry.value.clone())} />
+                <StagedDiff api={screen.api.clone()} bundle_api={screen.bundle_api()} name={rollout.key.clone()}
+                    stable={screen.view().register(&rollout.key).map(|entry| entry.value.clone())} />
             }
             if is_stalled { <p>{ "A participant is down or unreachable. The rollout waits for it, and reverts at the deadline." }</p> }
             if is_running || rollout.is_incident || screen.link.tab == Tab::Keys { { waves(rollout) } }
@@ -83,6 +84,7 @@ fn row(screen: &Screen, rollout: &RolloutView) -> Html {
 #[derive(PartialEq, Properties)]
 struct StagedDiffProps {
     api: Option<Api>,
+    bundle_api: Option<Api>,
     /// The key of the rollout.
     name: String,
     stable: Option<Json>,
@@ -90,12 +92,12 @@ struct StagedDiffProps {
 
 /// Loads the value of a running rollout, which lists omit, and compares it with the stable one.
 #[component]
-fn StagedDiff(StagedDiffProps { api, name, stable }: &StagedDiffProps) -> Html {
+fn StagedDiff(StagedDiffProps { api, bundle_api, name, stable }: &StagedDiffProps) -> Html {
     let response = use_get::<RolloutView>(api.clone(), format!("rollouts/{}", segment(name)), 0);
     let Some(Ok(RolloutView { value: Some(staged), .. })) = response.as_deref() else {
         return Html::default();
     };
-    html! { <Diff old={stable.clone()} new={Some(staged.clone())} testid="live-staged-diff" /> }
+    html! { <div data-testid="live-staged-diff">{ diff::of_key(bundle_api.clone(), name, stable.clone(), Some(staged.clone())) }</div> }
 }
 
 fn failure(rollout: &RolloutView) -> Html {

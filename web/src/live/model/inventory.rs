@@ -1,0 +1,167 @@
+//! The revision of each key that each machine runs, and the schedule on which this inventory is polled.
+
+use crate::format::natural_order;
+use rumormill_api::inventory::{DeploymentList, DeploymentView, MachineView};
+use rumormill_core::sort::sort_by;
+
+/// Minimum time between a response and the next request, in milliseconds.
+const INTERVAL_MIN_MS: u64 = 2_000;
+
+/// Time after which a request without a response has failed, in milliseconds.
+const TIMEOUT_MS: u64 = 15_000;
+
+/// Maximum average rate at which the inventory is polled, in bytes per millisecond.
+const BYTES_PER_MS: u64 = 250;
+
+#[derive(Debug, Clone, Default)]
+pub struct Inventory {
+    /// The keys of the latest valid response. The machines of each key are sorted with problems first.
+    pub deployments: Vec<DeploymentView>,
+    /// The error of the latest request, if it failed.
+    pub error: Option<String>,
+    /// The node's write count at the latest request.
+    requested_writes: Option<u64>,
+    is_pending: bool,
+    /// The earliest time of the next request, in milliseconds.
+    next_ms: u64,
+}
+
+impl Inventory {
+    /// Returns `true` if the caller must request the inventory now.
+    pub fn start_request(&mut self, writes: u64, now_ms: u64) -> bool {
+        if now_ms < self.next_ms {
+            return false;
+        }
+        if self.is_pending {
+            self.error = Some("the node did not respond".to_owned());
+        }
+        // The first report is a write. Later, a machine can go offline without one.
+        if self.deployments.is_empty() && self.error.is_none() && self.requested_writes == Some(writes) {
+            return false;
+        }
+        self.requested_writes = Some(writes);
+        self.is_pending = true;
+        self.next_ms = now_ms + TIMEOUT_MS;
+        true
+    }
+
+    /// Applies the body of a response, or records the error and keeps the previous inventory.
+    pub fn on_response(&mut self, response: Result<String, String>, now_ms: u64) {
+        let bytes = response.as_ref().map_or(0, String::len) as u64;
+        self.is_pending = false;
+        self.next_ms = now_ms + INTERVAL_MIN_MS.max(bytes / BYTES_PER_MS);
+        self.error = response.and_then(|body| self.replace(&body)).err();
+    }
+
+    /// Abandons the pending request, because the connection to the node has ended.
+    pub fn interrupt(&mut self) {
+        self.requested_writes = None;
+        self.is_pending = false;
+        self.next_ms = 0;
+    }
+
+    /// Returns the keys that have drift, on `node` or on any machine. Each is one incident.
+    pub fn incidents(&self, node: Option<&str>) -> impl Iterator<Item = &DeploymentView> {
+        self.deployments.iter().filter(move |deployment| drifted(deployment, node).next().is_some())
+    }
+
+    fn replace(&mut self, body: &str) -> Result<(), String> {
+        let list: DeploymentList = serde_json::from_str(body).map_err(|error| error.to_string())?;
+        self.deployments = list.deployments;
+        let rank = |machine: &MachineView| (!machine.is_drift, machine.is_confirmed, !machine.is_online);
+        for deployment in &mut self.deployments {
+            sort_by(&mut deployment.machines, |a, b| {
+                rank(a).cmp(&rank(b)).then_with(|| natural_order(&a.node, &b.node))
+            });
+        }
+        Ok(())
+    }
+}
+
+/// Returns the machines that have drifted, or only those of `node`. [`Inventory`] has sorted them first.
+pub fn drifted<'a>(
+    deployment: &'a DeploymentView,
+    node: Option<&str>,
+) -> impl Iterator<Item = &'a MachineView> {
+    let machines = deployment.machines.iter().take_while(|machine| machine.is_drift);
+    machines.filter(move |machine| node.is_none_or(|node| node == machine.node))
+}
+
+/// Groups the machines by revision, in the order of each group's first machine. No group is empty.
+pub fn by_revision(deployment: &DeploymentView) -> Vec<Vec<&MachineView>> {
+    let mut groups: Vec<Vec<&MachineView>> = Vec::new();
+    for machine in &deployment.machines {
+        match groups.iter_mut().find(|group| group[0].revision == machine.revision) {
+            Some(group) => group.push(machine),
+            None => groups.push(vec![machine]),
+        }
+    }
+    groups
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::live::fixtures::{drifted_inventory, own, snapshot, status};
+    use crate::live::model::state::View;
+
+    fn loaded() -> Inventory {
+        let mut inventory = Inventory::default();
+        assert!(inventory.start_request(1, 0));
+        inventory.on_response(Ok(drifted_inventory("shop/conf")), 0);
+        inventory
+    }
+
+    #[test]
+    fn machines_are_grouped_by_revision_with_problems_first() {
+        let inventory = loaded();
+        let groups = by_revision(&inventory.deployments[0]);
+        let nodes: Vec<Vec<_>> =
+            groups.iter().map(|group| group.iter().map(|machine| machine.node.as_str()).collect()).collect();
+        assert_eq!(nodes, [vec!["n4", "n3"], vec!["n5", "n2", "n10"]]);
+    }
+
+    #[test]
+    fn node_has_an_incident_only_if_it_has_drifted() {
+        assert_eq!(loaded().incidents(Some("n4")).count(), 1);
+        assert_eq!(loaded().incidents(Some("n3")).count(), 0);
+    }
+
+    #[test]
+    fn empty_inventory_is_requested_again_only_after_a_write_or_a_reconnection() {
+        let mut inventory = Inventory::default();
+        assert!(inventory.start_request(1, 0));
+        inventory.on_response(Ok(r#"{"deployments": []}"#.to_owned()), 0);
+        assert!(!inventory.start_request(1, 60_000));
+        assert!(inventory.start_request(2, 60_000));
+        inventory.interrupt();
+        assert!(inventory.start_request(2, 60_001));
+        assert_eq!(inventory.error, None);
+    }
+
+    #[test]
+    fn failed_request_keeps_the_incident_and_is_retried() {
+        for response in [Some(Err("HTTP status 502".to_owned())), Some(Ok("<html>".to_owned())), None] {
+            let mut inventory = loaded();
+            assert!(!inventory.start_request(1, INTERVAL_MIN_MS - 1));
+            assert!(inventory.start_request(1, INTERVAL_MIN_MS));
+            if let Some(response) = response {
+                inventory.on_response(response, INTERVAL_MIN_MS);
+            }
+            assert!(inventory.start_request(1, INTERVAL_MIN_MS + TIMEOUT_MS));
+            assert!(inventory.error.is_some());
+            assert_eq!(inventory.incidents(None).count(), 1);
+        }
+    }
+
+    #[test]
+    fn older_nodes_are_not_queried() {
+        for (version, expected) in [("0.1.1", false), ("0.2.0", false), ("0.3.0", false), ("0.4.0", true)] {
+            let mut status = status("a", 1);
+            status.version = version.to_owned();
+            let mut view = View::default();
+            view.apply(snapshot(1, status, vec![own("a")]), 0);
+            assert_eq!(view.supports_deployments(), expected, "{version}");
+        }
+    }
+}

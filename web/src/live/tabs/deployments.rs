@@ -1,0 +1,154 @@
+//! The inventory: the revisions of each key, the machines that run them, and drift as an incident.
+
+use crate::format::{age, counted};
+use crate::live::model::inventory::{by_revision, drifted};
+use crate::live::model::labels::Severity;
+use crate::live::model::link::Tab;
+use crate::live::model::values::{escape_direction, shown_key};
+use crate::live::panel::cells::{self, chip, key_link, more, node_link, note, some_of};
+use crate::live::screen::Screen;
+use crate::ui::{Panel, Tone};
+use rumormill_api::inventory::{DeploymentView, MachineState, MachineView};
+use rumormill_core::NodeId;
+use yew::prelude::*;
+
+/// Maximum number of machines in an incident, and of revisions in the summary of a key.
+const NAMED_MAX: usize = 3;
+
+/// Maximum number of machines of one revision that are listed before the user expands the others.
+const EXPANDED_MAX: usize = 5;
+
+/// Renders a summary of up to `limit` keys, or nothing if no machine has reported.
+pub(super) fn panel(screen: &Screen, limit: usize) -> Html {
+    let deployments = &screen.view().queries.inventory.deployments;
+    if deployments.is_empty() {
+        return Html::default();
+    }
+    let row = |deployment: &DeploymentView| {
+        let groups = by_revision(deployment);
+        let revisions = groups.iter().map(|group| revision_title(deployment, group).into());
+        let machines: Vec<_> = deployment.machines.iter().collect();
+        html! {
+            <li class="live-deployment">
+                { heading(key_link(screen, &deployment.key), &machines) }
+                <p class="muted">{ some_of(revisions, NAMED_MAX) }</p>
+            </li>
+        }
+    };
+    html! {
+        <Panel title="Deployments" testid="live-deployments">
+            <ul class="live-list">{ for deployments.iter().take(limit).map(row) }</ul>
+            if deployments.len() > limit { { more("All deployments", &screen.link.to(Tab::Events)) } }
+        </Panel>
+    }
+}
+
+/// Renders the machines that use `key` by revision, or nothing if there are none.
+pub(super) fn machines(screen: &Screen, key: &str) -> Html {
+    let deployments = &screen.view().queries.inventory.deployments;
+    let Some(deployment) = deployments.iter().find(|deployment| deployment.key == key) else {
+        return Html::default();
+    };
+    let row = |group: Vec<&MachineView>| {
+        let (first, others) = group.split_at(group.len().min(EXPANDED_MAX));
+        html! {
+            <li key={format!("{:?}", group[0].revision)} class="live-deployment" data-testid="live-revision">
+                { heading(revision_title(deployment, &group).into(), &group) }
+                { machine_list(screen, first) }
+                if !others.is_empty() {
+                    <details><summary>{ counted(others.len(), "more machine", "more machines") }</summary>{ machine_list(screen, others) }</details>
+                }
+            </li>
+        }
+    };
+    html! {
+        <Panel title="Machines by revision" testid="live-machines">
+            { load_error(screen) }
+            <ul class="live-list">{ for by_revision(deployment).into_iter().map(row) }</ul>
+        </Panel>
+    }
+}
+
+/// Renders up to `limit` keys that have drift, on `node` or on any machine.
+pub(super) fn incidents(screen: &Screen, node: Option<&str>, limit: usize) -> Html {
+    let inventory = &screen.view().queries.inventory;
+    let row = |deployment: &DeploymentView| {
+        let named: Vec<_> = drifted(deployment, node).take(NAMED_MAX).collect();
+        let count = drifted(deployment, None).count();
+        let total = counted(deployment.machines.len(), "machine", "machines");
+        html! {
+            <li class="live-deployment" data-testid="live-drift">
+                <div class="live-incident-head">
+                    <h3>{ format!("{} has drifted: {count} of {total}", shown_key(&deployment.key)) }</h3>
+                    { cells::severity(Severity::Warning) }
+                </div>
+                { machine_list(screen, &named) }
+                { more("All machines", &screen.link.to_key(&deployment.key)) }
+            </li>
+        }
+    };
+    let rows: Vec<_> = inventory.incidents(node).take(limit).map(row).collect();
+    html! { <>if !rows.is_empty() { <ul class="live-list">{ for rows }</ul> }{ load_error(screen) }</> }
+}
+
+fn load_error(screen: &Screen) -> Html {
+    match &screen.view().queries.inventory.error {
+        Some(error) => {
+            note(format!("Failed to load the inventory, so the present drift is unknown: {error}"))
+        }
+        None => Html::default(),
+    }
+}
+
+fn revision_title(deployment: &DeploymentView, group: &[&MachineView]) -> String {
+    let machines = counted(group.len(), "machine", "machines");
+    let Some(revision) = &group[0].revision else { return format!("No known revision on {machines}") };
+    let marker = if group[0].revision == deployment.revision { " (deployed)" } else { "" };
+    format!("{}{marker} on {machines}", shown_key(revision))
+}
+
+/// Renders a title, and counts the machines that have drifted, are offline or are confirmed.
+fn heading(title: Html, machines: &[&MachineView]) -> Html {
+    let count = |tone, label: &str, is_counted: fn(&MachineView) -> bool| {
+        let count = machines.iter().filter(|machine| is_counted(machine)).count();
+        (count > 0).then(|| chip(tone, format!("{count} {label}")))
+    };
+    html! {
+        <div class="live-row">
+            <h3>{ title }</h3>
+            { count(Tone::Warn, "drifted", |machine| machine.is_drift) }
+            { count(Tone::Still, "offline", |machine| !machine.is_online) }
+            { count(Tone::Good, "confirmed", |machine| machine.is_confirmed) }
+        </div>
+    }
+}
+
+fn machine_list(screen: &Screen, machines: &[&MachineView]) -> Html {
+    html! { <ul class="live-machines">{ for machines.iter().map(|machine| machine_row(screen, machine)) }</ul> }
+}
+
+fn machine_row(screen: &Screen, machine: &MachineView) -> Html {
+    let tone = match machine.state {
+        _ if machine.is_drift => Tone::Warn,
+        _ if machine.is_confirmed => Tone::Good,
+        MachineState::Trying if machine.is_online => Tone::Busy,
+        _ => Tone::Still,
+    };
+    let offline = if machine.is_online { "" } else { ", offline" };
+    // The inventory also lists machines that are no longer members, and thus have no page.
+    let node = match NodeId::new(&machine.node) {
+        Ok(id) if screen.view().members.contains_key(&id) => node_link(screen, &id),
+        _ => shown_key(&machine.node).into(),
+    };
+    let report = machine.reported_us.map(|at_us| {
+        let age = age(screen.now_us.saturating_sub(at_us) / 1_000);
+        format!("{} · reported {age} ago", escape_direction(&machine.path))
+    });
+    html! {
+        <li data-testid="live-machine">
+            <b>{ node }</b>
+            { chip(tone, format!("{}{offline}", machine.state.as_str())) }
+            <p>{ escape_direction(&machine.detail) }<span class="muted">{ report }</span></p>
+        </li>
+    }
+}
