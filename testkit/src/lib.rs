@@ -15,6 +15,8 @@ mod wait;
 pub mod http;
 #[cfg(unix)]
 pub mod usage;
+#[cfg(unix)]
+pub mod nginx;
 pub mod testing;
 pub mod fixture;
 

@@ -11,6 +11,7 @@ use crate::{
     process,
     project::{PACKAGE_PROFILE, Project},
     testkit,
+    tools::{self, Need},
 };
 use anyhow::{Context, Result, ensure};
 use clap::ValueEnum;
@@ -50,6 +51,8 @@ enum Section {
     Spread,
     /// Up to 1,000 processes that start together
     Formation,
+    /// Time and traffic of a deployment to 30 and to 300 sites
+    Deploy,
     /// Memory and sync time of a large store
     Store,
     /// The cost of the history
@@ -94,6 +97,9 @@ pub(crate) fn run(project: &Project, options: &Options) -> Result<()> {
 fn measure(project: &Project, section: Section, options: &Options) -> Result<Measurement> {
     if section == Section::Paths {
         return Measurement::taken_now(source_version(project), criterion::run(project, options.quick)?);
+    }
+    if section == Section::Deploy {
+        tools::ensure(project, &[Need::System])?;
     }
     if let Some(binary) = &options.binary {
         let version = binary_version(binary)?;

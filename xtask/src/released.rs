@@ -151,6 +151,8 @@ fn build_binary_and_example(cargo: &mut Command) -> &mut Command {
 
 /// Runs `testkit versions` with the released binary and the current one.
 fn check_mixed_versions(project: &Project, released: &Path) -> Result<()> {
+    // The check of deployments needs OpenSSL and the configuration of nginx.
+    tools::ensure(project, &[tools::Need::System])?;
     process::run(build_binary_and_example(&mut project.cargo()))?;
     let current = demo::node_program(project);
     process::run(testkit::debug_build(project)?.arg("versions").arg(released).arg(current))

@@ -4,10 +4,12 @@
 //! that at run time, so the tests are listed here.
 
 mod consumers;
+mod deployments;
 mod full_disk;
 mod machines;
 mod names;
 mod nat;
+mod network;
 mod processes;
 mod proxies;
 mod recipes;
@@ -105,6 +107,14 @@ fn main() -> ExitCode {
         NGINX_MACHINES: rollouts::restarts::background_restart_contains_bad_values_and_crash_loops,
         NGINX_MACHINES: rollouts::restarts::restart_below_the_threshold_needs_no_warm_up,
         NGINX_MACHINES: rollouts::deaths::machines_that_die_after_their_pass_stop_the_third_wave,
+        NGINX_MACHINES: deployments::bad_version_reaches_only_the_canary,
+        NGINX_MACHINES: deployments::disconnected_site_rejects_a_version_that_it_missed,
+        NGINX_MACHINES: deployments::switched_off_site_rejects_a_version_that_it_missed,
+        NGINX_MACHINES: deployments::version_that_disables_the_uplink_is_rejected_after_three_attempts,
+        NGINX_MACHINES: deployments::good_version_survives_a_crash_during_its_trial,
+        NGINX_MACHINES: deployments::hand_edit_is_reported_until_a_deployment_replaces_it,
+        NGINX_MACHINES: deployments::rollback_returns_the_fleet_while_every_nginx_is_down,
+        NGINX_MACHINES: deployments::guide::commands_lead_from_git_to_nginx,
         PYTHON: tutorial::commands_print_the_documented_output,
     ];
     // These measurements take up to ten minutes each.

@@ -132,6 +132,7 @@ fn packages(project: &Project, path: &OsStr, needs: &[Need]) -> Result<Tools> {
         let programs = [
             ("nginx", "nginx"),
             ("curl", "curl"),
+            ("git", "git"),
             ("openssl", "openssl"),
             ("ip", "iproute2"),
             ("nft", "nftables"),

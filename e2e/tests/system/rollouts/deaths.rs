@@ -1,7 +1,7 @@
 //! A value that kills each machine shortly after the machine has passed.
 
-use super::network::Network;
 use super::shop::{RELOAD, START, Shop};
+use crate::network::Network;
 use crate::{LIMIT, until_within};
 use std::thread::sleep;
 use std::time::{Duration, Instant};

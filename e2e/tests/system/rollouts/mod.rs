@@ -3,13 +3,12 @@
 //! The test prints its recovery times, but does not assert them.
 
 pub(crate) mod deaths;
-mod network;
 pub(crate) mod restarts;
 mod shop;
 
 use crate::fixture::Group;
+use crate::network::{Machine, Network};
 use crate::{LIMIT, until, until_within};
-use network::{Machine, Network};
 use std::time::{Duration, SystemTime};
 
 const GUIDE: &str = include_str!("../../../../docs/rollouts.md");

@@ -1,8 +1,8 @@
 //! A good value, a bad value and a crash loop, with three commands that apply them to nginx.
 
 use super::SUCCESS;
-use super::network::Network;
 use super::shop::{FETCH, RELOAD, START, Shop};
+use crate::network::Network;
 
 /// Stops nginx, which its supervisor starts again.
 const RESTART: &str = "nginx -p . -c nginx.conf -s stop || true; while [ -e nginx.pid ]; do sleep 0.05; done";

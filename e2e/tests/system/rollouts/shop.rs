@@ -1,8 +1,8 @@
 //! Three machines on which a supervisor runs nginx, and a fourth that runs the operator's commands.
 
-use super::network::{Machine, Network};
 use super::{SUCCESS, recipe, start_node};
 use crate::fixture::Group;
+use crate::network::{Machine, Network};
 use crate::{LIMIT, until_within};
 
 pub(super) const START: &str = "rumormill rollout start shop/rules --service shop --waves 1,1,1 --yes";

@@ -2,6 +2,7 @@
 
 mod bench;
 mod connection;
+mod fleet;
 mod platforms;
 mod soak;
 mod versions;

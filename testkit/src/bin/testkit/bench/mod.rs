@@ -3,6 +3,7 @@
 // Benchmarks
 mod busy;
 mod checks;
+mod deploy;
 mod formation;
 mod memory;
 mod paired;
@@ -50,6 +51,12 @@ enum Benchmark {
         #[arg(long, value_enum, default_value = "flat", requires = "nodes")]
         layout: Layout,
     },
+    /// Time and traffic of a deployment
+    Deploy {
+        /// The size of each fleet
+        #[arg(long, value_delimiter = ',', default_value = "30,300", value_parser = clap::value_parser!(u16).range(5..=500))]
+        sites: Vec<u16>,
+    },
     /// Peak memory during large reads
     Memory,
     /// The longest time for which a read delays gossip
@@ -79,6 +86,8 @@ pub(crate) async fn run(options: &Options) -> Result<()> {
         }
         Benchmark::Formation { .. } if quick => formation::run(program, &formation::QUICK_CASES).await?,
         Benchmark::Formation { .. } => formation::run(program, &formation::CASES).await?,
+        Benchmark::Deploy { .. } if quick => deploy::run(program, &[6], quick)?,
+        Benchmark::Deploy { sites } => deploy::run(program, sites, quick)?,
         Benchmark::Memory => memory::run(program, quick).await?,
         Benchmark::Stalls => stalls::run(program, quick).await?,
         Benchmark::Busy => busy::run(program, quick).await?,

@@ -6,6 +6,7 @@
 
 mod acks;
 mod commands;
+mod deployments;
 mod instances;
 mod nodes;
 mod outbound_only;
@@ -53,6 +54,9 @@ fn check_all(released: &Binary, current: &Binary) -> anyhow::Result<()> {
         })?;
     } else {
         check("rollouts during an upgrade", || rollout_upgrade::check_upgrade(released, current))?;
+        check("deployments through released hubs", || {
+            deployments::released_hubs_relay_deployments(released, current)
+        })?;
     }
     check("acknowledgements between versions", || acks::versions_acknowledge_each_other(released, current))?;
     check("service instances in a mixed cluster", || {

@@ -5,23 +5,26 @@ use crate::{Running, data_directory, shell_command, text, until};
 use std::fs::{self, File};
 use std::os::unix::process::CommandExt;
 use std::path::PathBuf;
-use std::process::{Command, Stdio};
+use std::process::{Command, Output, Stdio};
 
-pub(super) struct Network {
+/// Runs a command as an ordinary user. As root, nginx would switch to a user that does not exist in the namespace.
+const UNPRIVILEGED: &[&str] = &["unshare", "--map-user=1", "--map-group=1"];
+
+pub(crate) struct Network {
     directory: PathBuf,
     /// A process that keeps the namespaces alive until its stdin closes.
     owner: Running,
 }
 
-pub(super) struct Machine<'a> {
+pub(crate) struct Machine<'a> {
     network: &'a Network,
-    pub(super) name: String,
-    pub(super) address: String,
-    pub(super) directory: PathBuf,
+    pub(crate) name: String,
+    pub(crate) address: String,
+    pub(crate) directory: PathBuf,
 }
 
 impl Network {
-    pub(super) fn new(name: &str) -> Self {
+    pub(crate) fn new(name: &str) -> Self {
         let directory = data_directory(name);
         fs::create_dir_all(&directory).expect("create the directory");
         let mut command = shell_command();
@@ -33,7 +36,7 @@ impl Network {
         network
     }
 
-    pub(super) fn add_machine(&self, number: u8) -> Machine<'_> {
+    pub(crate) fn add_machine(&self, number: u8) -> Machine<'_> {
         let name = format!("web{number:02}");
         let address = format!("203.0.113.{number}");
         self.configure(&format!(
@@ -50,7 +53,7 @@ impl Network {
     }
 
     #[track_caller]
-    pub(super) fn configure(&self, script: &str) {
+    pub(crate) fn configure(&self, script: &str) {
         let output = self.enter().args(["sh", "-ec", script]).output().expect("a shell");
         assert!(output.status.success(), "{script}: {}", text(&output.stderr));
     }
@@ -70,41 +73,61 @@ impl Network {
 
 impl Machine<'_> {
     /// Runs a script, and returns its stdout and stderr, followed by a line such as `exit status: 0`.
-    pub(super) fn run(&self, script: &str) -> String {
-        let output = self.shell(script).output().expect("a shell");
+    pub(crate) fn run(&self, script: &str) -> String {
+        let output = self.output(script);
         format!("{}{}{}", text(&output.stdout), text(&output.stderr), output.status)
+    }
+
+    pub(crate) fn output(&self, script: &str) -> Output {
+        self.shell(UNPRIVILEGED, script).output().expect("a shell")
     }
 
     /// Repeats a script until the result of [`Self::run`] contains `part`.
     #[track_caller]
-    pub(super) fn wait_for(&self, script: &str, part: &str) {
+    pub(crate) fn wait_for(&self, script: &str, part: &str) {
         until(&format!("{part:?} from `{script}` in {}", self.directory.display()), || {
             self.run(script).contains(part).then_some(())
         });
     }
 
     /// Starts a script in the background, and appends its output to the file `log`.
-    pub(super) fn spawn(&self, script: &str) -> Group {
+    pub(crate) fn spawn(&self, script: &str) -> Group {
+        self.spawn_with_log(self.shell(UNPRIVILEGED, script))
+    }
+
+    /// Like [`Self::spawn`], with permission to configure the machine's network.
+    pub(crate) fn spawn_as_root(&self, script: &str) -> Group {
+        self.spawn_with_log(self.shell(&[], script))
+    }
+
+    /// Starts the first node of a cluster, and waits until it responds.
+    pub(crate) fn start_seed(&self) -> Group {
+        let address = &self.address;
+        let node = self.spawn(&format!(
+            "exec rumormill run --name seed --data-dir data --listen 0.0.0.0:7700 --advertise http://{address}:7700"
+        ));
+        self.wait_for("rumormill keys", "exit status: 0");
+        node
+    }
+
+    fn spawn_with_log(&self, mut command: Command) -> Group {
         let log =
             File::options().append(true).create(true).open(self.directory.join("log")).expect("open the log");
-        let mut command = self.shell(script);
         command.stdout(log.try_clone().expect("share the log")).stderr(log).process_group(0);
         Group(Running(command.spawn().expect("a shell")))
     }
 
-    pub(super) fn write(&self, file: &str, text: &str) {
+    pub(crate) fn write(&self, file: &str, text: &str) {
         fs::write(self.directory.join(file), text).expect("write the file");
     }
 
-    pub(super) fn read(&self, file: &str) -> String {
+    pub(crate) fn read(&self, file: &str) -> String {
         fs::read_to_string(self.directory.join(file)).unwrap_or_default()
     }
 
-    fn shell(&self, script: &str) -> Command {
+    fn shell(&self, wrapper: &[&str], script: &str) -> Command {
         let mut command = self.network.enter();
-        command.args(["ip", "netns", "exec", &self.name]);
-        // As root, nginx would switch to a user that does not exist in the namespace.
-        command.args(["unshare", "--map-user=1", "--map-group=1"]);
+        command.args(["ip", "netns", "exec", &self.name]).args(wrapper);
         command.args(["sh", "-ec", &format!("cd \"$0\"\n{script}")]).arg(&self.directory);
         command
     }
