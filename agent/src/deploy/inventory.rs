@@ -140,7 +140,16 @@ impl<'a> Inventory<'a> {
             MachineState::NoConsumer => machine.is_online,
             _ => false,
         };
-        machine.detail = describe(&machine).to_owned();
+        machine.detail = match (machine.state, &present.bundle) {
+            (MachineState::Pending, _) if present.stamp_us.is_none() => "the key does not exist".to_owned(),
+            (MachineState::Pending, _) if machine.is_online && is_unhealthy => {
+                "the service is unhealthy or in maintenance".to_owned()
+            }
+            (_, Some(bundle)) if report.failed_version.as_ref() == Some(&bundle.version) => {
+                format!("with revision {}, {}", bundle.fields.revision, describe(&machine))
+            }
+            _ => describe(&machine).to_owned(),
+        };
         machine
     }
 
@@ -181,7 +190,7 @@ fn describe(machine: &MachineView) -> &'static str {
     match (machine.state, machine.cause) {
         _ if machine.is_confirmed => "",
         (_, Some(cause)) => describe_cause(cause),
-        (MachineState::Current, _) if machine.is_online => "the service is unhealthy",
+        (MachineState::Current, _) if machine.is_online => "the service is unhealthy or in maintenance",
         (MachineState::Current, _) => "the machine had this version at its last report",
         (MachineState::Pending, _) => "the machine has not reported the latest version",
         (MachineState::Trying, _) => "the machine is testing a version",

@@ -15,7 +15,7 @@ use rumormill_api::deployments::{DeployAction, DeployRequest, DeployStart};
 use rumormill_api::rollouts::Obstacle;
 use rumormill_core::rollout::{Connectivity, DEADLINE_MAX, Options, Plan, Proposal, Starter, Status, Waves};
 use rumormill_core::store::{Key, Value};
-use rumormill_core::{Instant, NodeId, Service};
+use rumormill_core::{Instant, NodeId, Service, service_name};
 use std::sync::Arc;
 use tracing::info;
 
@@ -142,7 +142,7 @@ impl Deployment {
             _ if Status::read(store, key).is_some_and(|status| status.is_running()) => {
                 format!("a rollout of '{key}' is running; wait until it ends, or abort it")
             }
-            Some(existing) if existing.fields.digest == self.bundle.fields.digest && !body.retry => {
+            Some(existing) if self.repeats(existing) => {
                 return Ok(DeployAction::Unchanged);
             }
             Some(_) => return Ok(DeployAction::Rollout),
@@ -153,6 +153,13 @@ impl Deployment {
             None => format!("'{key}' does not exist; pass --create for the first deployment"),
         };
         Err(RolloutError::Refused(refusal))
+    }
+
+    fn repeats(&self, existing: &Bundle) -> bool {
+        let has_same_files = existing.fields.digest == self.bundle.fields.digest;
+        has_same_files
+            && service_name::is_same(&existing.fields.service, &self.body.service)
+            && !self.body.retry
     }
 
     fn shortlist(&self, agent: &Agent, now: Instant) -> Result<Shortlist, RolloutError> {
@@ -170,12 +177,18 @@ impl Deployment {
         let is_allowed = |node: &NodeId| !body.without.contains(node) && self.has_canary_tag(node, agent);
         let mut candidates = inventory.canary_candidates(key, &body.service, is_allowed);
         if candidates.is_empty() {
-            return Err(RolloutError::Refused(format!(
-                "no selected machine can be a canary, which must be online, have a good bundle from `sync`, \
-                 and have a healthy service '{}'; see `rumormill deploy status {key}`, and then use \
-                 `rumormill rollback {key}`, or skip all trials with --force",
-                body.service
-            )));
+            let service = &body.service;
+            let reason = if !machines.iter().any(|machine| service_name::is_same(&machine.service, service)) {
+                format!("none reports '{key}' for the service '{service}'; check both names")
+            } else if !inventory.canary_candidates(key, service, |_| true).is_empty() {
+                "--canary-tag or --without excludes all eligible ones".to_owned()
+            } else {
+                format!(
+                    "none is online, is healthy and has already passed a bundle; see `rumormill deploy status {key}`; \
+                     if the present bundle is broken, roll it back, or skip all trials with --force"
+                )
+            };
+            return Err(RolloutError::Refused(format!("no machine can be a canary: {reason}")));
         }
         let wave_sizes: Vec<usize> = self.waves.select(&candidates).iter().map(Vec::len).collect();
         candidates.truncate(wave_sizes.iter().sum::<usize>() + SPARE_CANARIES);

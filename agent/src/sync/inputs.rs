@@ -30,7 +30,7 @@ impl SyncState {
             );
         }
         if self.is_request_fresh {
-            self.judge_recovery();
+            self.judge_loaded_release();
             self.judge_trial(now);
         }
         let offer = view.staged.and_then(|staged| {
@@ -168,15 +168,17 @@ impl SyncState {
         }
     }
 
-    fn judge_recovery(&mut self) {
-        let Some(recovery) = &mut self.recovery else { return };
+    fn judge_loaded_release(&mut self) {
         let evidence = &self.evidence;
-        recovery.baseline.take_if(|baseline| baseline.generation != evidence.generation);
-        let baseline = recovery.baseline.get_or_insert_with(|| evidence.clone());
-        if evidence.is_healthy && evidence.passed_since_us >= Some(baseline.now_us) {
+        self.baseline.take_if(|baseline| baseline.generation != evidence.generation);
+        let baseline = self.baseline.get_or_insert_with(|| evidence.clone());
+        let has_passed_check = evidence.is_healthy && evidence.passed_since_us >= Some(baseline.now_us);
+        if has_passed_check || !evidence.is_healthy {
+            self.awaits_check = false;
+        }
+        if has_passed_check && let Some(recovery) = self.recovery.take() {
             warn!(target: "rumormill::sync", version = recovery.version, "rejected the bundle, because the restore cured the service");
             self.journal.record_mut(&recovery.version).is_rejected = true;
-            self.recovery = None;
         }
     }
 }

@@ -56,7 +56,7 @@ impl SyncState {
             MachineState::Failing
         } else if self.is_modified {
             MachineState::Modified
-        } else if self.candidate.is_some() {
+        } else if self.candidate.is_some() || self.awaits_check {
             MachineState::Trying
         } else if self.active.is_none() || !self.is_loaded() {
             MachineState::Pending

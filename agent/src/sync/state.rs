@@ -55,6 +55,10 @@ pub struct SyncState {
     pub(super) responded_at: Instant,
     /// Whether the service had loaded the desired release when the latest request was sent.
     pub(super) is_request_fresh: bool,
+    /// The first evidence after the service had loaded the active release.
+    pub(super) baseline: Option<Evidence>,
+    /// Whether a bundle was installed without a trial, and the published health may still be that of its predecessor.
+    pub(super) awaits_check: bool,
 
     pub(super) running_step: Option<Step>,
     pub(super) cancel_step_at: Option<Instant>,
@@ -93,8 +97,6 @@ pub(super) enum Purpose {
 #[derive(Debug)]
 pub(super) struct Recovery {
     pub(super) version: String,
-    /// The first evidence after the restore.
-    pub(super) baseline: Option<Evidence>,
     pub(super) ends_at: Instant,
 }
 
@@ -130,6 +132,7 @@ impl SyncState {
                 .max(active.as_ref().map(|release| release.number))
                 .unwrap_or(0),
             needs_reload: journal.needs_reload && active.is_some(),
+            awaits_check: journal.needs_reload && active.is_some(),
             saved_journal: journal.clone(),
             journal,
             good,
@@ -145,6 +148,7 @@ impl SyncState {
             evidence: Evidence::default(),
             responded_at: now,
             is_request_fresh: false,
+            baseline: None,
             running_step: None,
             cancel_step_at: None,
             backoffs: Backoffs::default(),
@@ -227,7 +231,7 @@ impl SyncState {
             self.fail_offer(output, now);
         } else if candidate.trial.was_healthy && matches!(cause, MachineCause::Health | MachineCause::Command)
         {
-            self.recovery = Some(Recovery { version, baseline: None, ends_at: now + RECOVERY_TIME });
+            self.recovery = Some(Recovery { version, ends_at: now + RECOVERY_TIME });
         }
     }
 

@@ -80,6 +80,7 @@ impl SyncState {
                 if result.is_ok() {
                     self.active = Some(release);
                     self.needs_reload = true;
+                    self.baseline = None;
                     self.is_modified = false;
                     self.set_outdated(false);
                     self.backoffs.reload = Backoff::default();
@@ -192,7 +193,10 @@ impl SyncState {
                 let trial = Trial::new(release.bundle.clone(), kind, self.evidence.is_healthy, now);
                 self.candidate = Some(Candidate { release, trial });
             }
-            (Purpose::Trusted, _) => self.accept(release),
+            (Purpose::Trusted, _) => {
+                self.awaits_check = true;
+                self.accept(release);
+            }
             (Purpose::Refresh, Some(candidate)) => candidate.release = release,
             (Purpose::Refresh, None) => self.good = Some(release),
         }

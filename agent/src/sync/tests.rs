@@ -95,3 +95,21 @@ fn inconclusive_trial_ends_at_its_time_limit_and_runs_three_times() {
     assert_eq!(trial_durations(|evidence, _| evidence.is_acknowledged = false), [62; 3]);
     assert_eq!(trial_durations(|evidence, _| evidence.passed_since_us = None), [330; 3]);
 }
+
+#[test]
+fn forced_bundle_is_current_only_after_a_new_health_check() {
+    let mut state = machine(0);
+    let mut response = ReportResponse::default();
+    response.stamp = "new".into();
+    response.value = serde_json::from_str(&BUNDLE.replace("false", "true")).unwrap();
+    response.evidence.is_healthy = true;
+    response.evidence.now_us = 2;
+    for (checked_us, expected) in [(1, "trying"), (1, "trying"), (2, "current")] {
+        response.evidence.passed_since_us = Some(checked_us);
+        state.handle_responses(ConsumerView::default(), response.clone(), Instant::ZERO);
+        while state.next_step(Instant::ZERO).is_some() {
+            state.finish_step(Ok(()), Instant::ZERO);
+        }
+        assert_eq!(state.report_body().report.state.as_str(), expected);
+    }
+}

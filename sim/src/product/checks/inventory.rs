@@ -28,13 +28,15 @@ impl Cluster {
     fn is_true_report(&self, machine: &MachineView, site: &Site, target: Option<&Bundle>) -> bool {
         let linked = site.linked().map(|release| &release.bundle);
         let is_loaded = site.loaded.as_ref().map(|loaded| &loaded.bundle) == linked;
-        let is_good = site.good().is_none_or(|good| Some(&good.bundle) == linked);
+        let is_good = machine.state == MachineState::Trying
+            || site.good().is_none_or(|good| Some(&good.bundle) == linked);
         let has_passed_target = target.is_some_and(|target| {
             self.deploy_observer.versions[&target.version].accepted_on.contains(&site.node)
         });
         let node_checks = self.agent(site.node).registry().node_checks();
         let awaits_trial =
             !has_passed_target && node_checks.iter().any(|check| check.kind == CheckResult::MAINTENANCE);
+        let has_node_check = node_checks.iter().any(|check| check.health != Health::Up);
         let is_state_true = match machine.state {
             MachineState::Current => linked == target && !site.is_edited(),
             MachineState::Modified => (linked == target || awaits_trial) && site.is_edited(),
@@ -44,9 +46,10 @@ impl Cluster {
             MachineState::Failing => {
                 let has_flaw =
                     [linked, target].into_iter().flatten().any(|bundle| site.flaw_of(bundle).is_some());
-                let has_node_check = node_checks.iter().any(|check| check.health != Health::Up);
                 (target.is_none() || has_flaw || has_node_check) && (linked == target || !has_passed_target)
             }
+            // A failed TTL check gives no new results, so the trial lasts until its time limit, which D3 covers.
+            MachineState::Trying => linked == target && has_node_check,
             _ => false,
         };
         let has_version = machine.version.as_ref() == linked.map(|bundle| &bundle.version);

@@ -6,6 +6,7 @@ fn files_keep_their_bytes_and_executable_bits_and_ignored_ones_are_omitted() {
     fixture.write(".gitignore", "*.key\n");
     fixture.run("mkdir src/.git-like src/sub src/sub/.git; touch src/a.key src/sub/.git/HEAD src/.hidden");
     fixture.run(r"printf '\377\r\n' > src/sub/run; chmod 6755 src/sub/run; ln -s sub/run src/link");
+    fixture.run("mkdir .git/info; echo local > .git/info/exclude; touch src/local");
     let _sync = start_sync(&fixture, "--mode 640");
     assert_eq!(
         fixture.run("ls -A live/ live/sub | LC_ALL=C sort | xargs"),

@@ -65,6 +65,7 @@ impl<'a> Worker<'a> {
                 self.observe().await;
                 continue;
             };
+            let is_switch = matches!(step, Step::Switch(_));
             let result = self.perform(step).await;
             match &result {
                 Err(error) if is_stopping => {
@@ -76,6 +77,11 @@ impl<'a> Worker<'a> {
             // A check that a signal has interrupted is no verdict.
             self.notice_stop_signal();
             self.state.modify(|state, now| state.finish_step(result, now));
+            // A restored release may have been edited. The inspection also postpones the removal of the replaced release,
+            // which a program may still be reading.
+            if is_switch {
+                self.inspect_files().await;
+            }
         }
     }
 
@@ -138,8 +144,6 @@ impl<'a> Worker<'a> {
                 let switched = self.on_disk(move |releases| releases.switch(number)).await;
                 switched.context("failed to switch the link").map_err(failure(MachineCause::Disk))?;
                 info!(target: "rumormill::sync", revision = bundle.fields.revision, "switched the directory");
-                // A program may still be reading the replaced release.
-                self.inspected_at = Instant::now();
                 Ok(())
             }
             Step::Reload if self.args.exec.is_empty() => Ok(()),

@@ -56,7 +56,12 @@ pub(super) async fn run(args: &DeployApplyArgs) -> anyhow::Result<()> {
         print_json(&outcome)?;
     } else if outcome.committed == Some(true) {
         let unconfirmed = format_machines(outcome.machines.iter().filter(|machine| !machine.is_confirmed));
-        print(&format!("{}\n{unconfirmed}", format_count(&outcome.machines)))?;
+        let outlook = if args.wait.is_none() && !unconfirmed.is_empty() {
+            " so far; --wait waits for more"
+        } else {
+            ""
+        };
+        print(&format!("{}{outlook}\n{unconfirmed}", format_count(&outcome.machines)))?;
     }
     result
 }

@@ -9,6 +9,7 @@ use rumormill_node::archive::{Contents, Entry, TEMPLATE_SUFFIX, check_sizes};
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{MAIN_SEPARATOR, Path};
+use std::process::Command;
 
 /// Returns the archive of a directory.
 pub(super) fn pack(directory: &Path) -> anyhow::Result<String> {
@@ -23,6 +24,7 @@ fn read_contents(directory: &Path) -> anyhow::Result<Contents> {
     let sizes = list_files(&root)?;
     ensure!(!sizes.is_empty(), "it has no files, or all of them are ignored");
     check_sizes(&sizes)?;
+    warn_of_omitted_tracked_files(&root, &sizes);
     for path in sizes.into_keys() {
         let entry = read_entry(&root.join(&path)).with_context(|| format!("failed to read {path:?}"))?;
         if path.ends_with(TEMPLATE_SUFFIX) {
@@ -38,7 +40,11 @@ fn list_files(root: &Path) -> anyhow::Result<BTreeMap<String, u64>> {
     let is_in_repository = root.ancestors().any(|directory| directory.join(".git").exists());
     let mut walk = WalkBuilder::new(root);
     // Ignore rules from outside the repository would differ between machines.
-    walk.standard_filters(false).git_ignore(true).parents(is_in_repository).require_git(is_in_repository);
+    walk.standard_filters(false)
+        .git_ignore(true)
+        .git_exclude(true)
+        .parents(is_in_repository)
+        .require_git(is_in_repository);
     walk.filter_entry(|entry| entry.file_name() != ".git");
     let mut sizes = BTreeMap::new();
     for entry in walk.build() {
@@ -53,6 +59,18 @@ fn list_files(root: &Path) -> anyhow::Result<BTreeMap<String, u64>> {
         }
     }
     Ok(sizes)
+}
+
+/// Without git or a repository, no file is tracked.
+fn warn_of_omitted_tracked_files(root: &Path, included: &BTreeMap<String, u64>) {
+    let Ok(listing) = Command::new("git").args(["ls-files", "-z"]).current_dir(root).output() else { return };
+    for path in String::from_utf8_lossy(&listing.stdout).split_terminator('\0') {
+        if !included.contains_key(path) && root.join(path).is_file() {
+            eprintln!(
+                "warning: the bundle omits the tracked file {path:?}, because an ignore rule matches it"
+            );
+        }
+    }
 }
 
 fn read_entry(path: &Path) -> anyhow::Result<Entry> {

@@ -53,7 +53,11 @@ pub(super) async fn wait_for_quorum(
             Err(error) => log_outage(&error.to_string()),
         }
         let limit = limit.unwrap_or(PROVISIONAL_LIMIT);
-        ensure!(started.elapsed() < limit, "only {} it within {limit:?}", format_count(machines));
+        ensure!(
+            started.elapsed() < limit,
+            "--wait was not reached within {limit:?}: {}",
+            format_count(machines)
+        );
         sleep(POLL_INTERVAL).await;
     }
 }
