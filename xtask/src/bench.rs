@@ -113,7 +113,10 @@ fn measure(project: &Project, section: Section, options: &Options) -> Result<Mea
 }
 
 fn run_testkit(project: &Project, section: Section, binary: &Path, quick: bool) -> Result<Table> {
-    let mut command = if quick { testkit::debug_build(project)? } else { testkit::release_build(project)? };
+    // The benchmark of deployments generates no load itself.
+    let needs_speed = !quick && section != Section::Deploy;
+    let mut command =
+        if needs_speed { testkit::release_build(project)? } else { testkit::debug_build(project)? };
     command.arg("bench").arg(binary).arg(section.name());
     if quick {
         command.arg("--quick");

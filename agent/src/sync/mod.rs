@@ -17,5 +17,5 @@ mod report;
 mod tests;
 
 pub use journal::Journal;
-pub use state::{Release, SyncConfig, SyncState};
-pub use steps::{Step, StepError};
+pub use state::{Release, Step, SyncConfig, SyncState};
+pub use steps::StepError;

@@ -2,7 +2,6 @@
 
 use super::backoff::Backoff;
 use super::journal::Journal;
-use super::steps::Step;
 use super::trial::{Trial, TrialKind};
 use crate::deploy::Bundle;
 use rumormill_api::inventory::MachineCause;
@@ -28,6 +27,18 @@ pub struct SyncConfig {
 pub struct Release {
     pub number: u64,
     pub bundle: Bundle,
+}
+
+/// An instruction for the worker. Each effect on the disk must be durable before the worker reports it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Step {
+    Save(Journal),
+    /// Write the directory, replacing any with the same number, and run the check command.
+    Prepare(Release),
+    /// Point the link to the directory.
+    Switch(Release),
+    /// Run the user's command.
+    Reload,
 }
 
 /// The state machine of one process.

@@ -1,8 +1,7 @@
 //! Selects the worker's next step, and handles its result.
 
 use super::backoff::Backoff;
-use super::journal::Journal;
-use super::state::{Candidate, Job, Purpose, Release, SyncState};
+use super::state::{Candidate, Job, Purpose, Release, Step, SyncState};
 use super::trial::{Trial, TrialKind};
 use crate::deploy::Bundle;
 use rumormill_api::inventory::MachineCause;
@@ -14,18 +13,6 @@ const RETRY_DELAY: Duration = Duration::from_secs(10);
 
 /// The delay before a trial while the service is unhealthy. After a boot, it lets the first health check finish.
 const UNHEALTHY_DELAY: Duration = Duration::from_secs(5);
-
-/// An instruction for the worker. Each effect on the disk must be durable before the worker reports it.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Step {
-    Save(Journal),
-    /// Write the directory, replacing any with the same number, and run the check command.
-    Prepare(Release),
-    /// Point the link to the directory.
-    Switch(Release),
-    /// Run the user's command.
-    Reload,
-}
 
 #[derive(Debug, Clone)]
 pub struct StepError {

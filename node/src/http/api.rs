@@ -149,7 +149,7 @@ async fn leave_member(
         .map_err(|why| problem(StatusCode::BAD_GATEWAY, "member-failed", "Member request failed", why))
 }
 
-pub(super) fn parse_member_name(text: &str) -> Result<NodeId, Failure> {
+fn parse_member_name(text: &str) -> Result<NodeId, Failure> {
     NodeId::new(text)
         .map_err(|error| problem(StatusCode::BAD_REQUEST, "invalid-path", "Invalid path", error.to_string()))
 }

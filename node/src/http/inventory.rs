@@ -2,7 +2,6 @@
 
 #![allow(unused_qualifications, reason = "the utoipa macro generates qualified paths")]
 
-use super::api::parse_member_name;
 use super::authorization::{AffectedKeys, Permissions};
 use super::policy::{AllowedClients, RoutePolicy, ScopeRule};
 use super::problem::{Body, Failure, PathParams, QueryString, problem};
@@ -17,6 +16,7 @@ use rumormill_agent::write::parse_client_key;
 use rumormill_api::Role;
 use rumormill_api::inventory::{DeploymentList, DeploymentView};
 use rumormill_api::reports::{ReportBody, ReportResponse};
+use rumormill_core::NodeId;
 use serde::Deserialize;
 use utoipa::IntoParams;
 
@@ -37,7 +37,8 @@ pub(super) fn routes() -> Routes {
 #[into_params(parameter_in = Query)]
 struct ForgetQuery {
     /// The name of the machine's node.
-    node: String,
+    #[param(value_type = String)]
+    node: NodeId,
 }
 
 /// Lists the machines of each key that `sync` or `render --staged` has reported.
@@ -83,7 +84,7 @@ async fn forget_machine(
     PathParams(key): PathParams,
     QueryString(ForgetQuery { node }): QueryString<ForgetQuery>,
 ) -> Result<Json<DeploymentView>, Failure> {
-    let request = ForgetMachine { key: key.clone(), node: parse_member_name(&node)? };
+    let request = ForgetMachine { key: key.clone(), node: node.clone() };
     if !reader.node().request(request).await? {
         return Err(not_listed(format!("{node} has not reported '{key}'")));
     }
