@@ -168,8 +168,15 @@ mod memory {
         let nodes = [&first, &second].map(|node| (node, anonymous_memory(node)));
 
         let mut connection = Connection::open(&first);
-        let responses =
-            (0..200).flat_map(|batch| send_all(&mut connection, "PUT", batch * 100..(batch + 1) * 100));
+        let responses = (0..200).flat_map(|batch| {
+            // A peer that falls far behind needs buffers for the repair, which the allocator keeps.
+            if batch % 5 == 0 {
+                until("the peer to catch up", || {
+                    (status(&second)["store"]["keys"] == batch * 100).then_some(())
+                });
+            }
+            send_all(&mut connection, "PUT", batch * 100..(batch + 1) * 100)
+        });
         let (keys, (code, body)) =
             responses.enumerate().find(|(_, (code, _))| *code != 200).expect("a rejected write");
         assert_eq!(code, 507, "{code}: {body}");
