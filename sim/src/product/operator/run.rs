@@ -147,7 +147,11 @@ impl Operator {
             self.cluster.rollout(0)
         );
         // A flaw can kill `sync` after the healing, and its node must first drop that consumer.
-        let starts = self.cluster.sites.values().filter_map(|site| Some(site.process.as_ref()?.started_at));
+        let starts = self
+            .cluster
+            .sites
+            .values()
+            .map(|site| site.process.as_ref().map_or(site.restart_at, |process| process.started_at));
         let quiet_at = starts.max().expect("a machine runs sync") + QUIET_TIME;
         self.cluster.run(quiet_at.since(self.cluster.now));
         self.check_good_deployment();
