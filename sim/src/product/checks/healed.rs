@@ -12,6 +12,9 @@ use std::collections::BTreeSet;
 /// The time within which a condition must hold. It allows for the longest redial backoff and rollout.
 const SETTLING_TIME_MAX: Duration = Duration::from_secs(180);
 
+/// If no synced node remains, a first sync waits this long. Each new peer that supplies data restarts the wait.
+const FIRST_SYNC_TIMEOUT: Duration = Duration::from_secs(120);
+
 /// A member, or an instance of it.
 type Subject = (NodeId, Option<String>);
 
@@ -21,8 +24,14 @@ impl Cluster {
         &mut self,
         mut check: impl FnMut(&mut Self, usize) -> Result<(), String>,
     ) {
-        let deadline = self.now + SETTLING_TIME_MAX;
+        let mut deadline = self.now + SETTLING_TIME_MAX;
+        let ready_by = self.now + FIRST_SYNC_TIMEOUT * self.hosts.len() as u64;
         while let Err(problem) = self.running().into_iter().try_for_each(|node| check(self, node)) {
+            if self.now < ready_by
+                && self.running().into_iter().any(|node| !self.agent(node).engine().sync_status().is_ready)
+            {
+                deadline = self.now + SETTLING_TIME_MAX;
+            }
             assert!(self.now < deadline, "after healing, {problem}");
             self.run(Duration::from_secs(1));
         }
