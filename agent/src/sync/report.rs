@@ -7,7 +7,7 @@ use rumormill_api::reports::{InstalledKey, MachineReport, ReportBody};
 use rumormill_api::rollouts::ConsumerBody;
 
 impl SyncState {
-    /// Returns the request with which the process takes part in rollouts.
+    /// Returns the request that registers the process as a consumer of rollouts.
     pub fn consumer_body(&self) -> ConsumerBody {
         let mut body = consumer_body(self.consumer.request(), &self.config.service);
         body.keys.push(self.config.key.clone());
