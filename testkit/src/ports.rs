@@ -1,4 +1,4 @@
-//! Finds free ports on loopback.
+//! Finds free ports on loopback. A test that restarts a server, or relies on a closed port, must use these instead of port 0.
 
 use std::net::{Ipv4Addr, TcpListener};
 use std::sync::atomic::{AtomicU32, Ordering};

@@ -1,6 +1,7 @@
 use crate::support::{LIMIT, all_equal, all_read, cluster, count_of, holds, node, quick, request, until};
 use rumormill_core::{Duration, Health, NodeId, Service, Status, Strategy, Tuning};
 use rumormill_node::{ChangeError, Faults, JoinError, NodeHandle};
+use rumormill_testkit::testing::free_ports;
 use serde_json::json;
 use tokio::time::timeout;
 
@@ -68,7 +69,8 @@ async fn writes_on_both_sides_of_a_partition_converge() {
 
 #[tokio::test]
 async fn stopped_node_is_down_and_alive_again_after_restart() {
-    let mut nodes = cluster(3, |builder| builder).await;
+    // While the node is stopped, the kernel could assign an ephemeral port to another test.
+    let mut nodes = cluster(3, |builder| builder.listen(free_ports(1))).await;
     nodes[0].set("kept", true).await.expect("set");
     nodes[2].increment("hits", 3).await.expect("increment");
     all_read(&nodes, "hits", &json!(3)).await;
@@ -143,11 +145,9 @@ async fn join_resolves_host_names() {
     third.join(&name).await.expect("an address");
     holds(&first, third.id(), Status::Alive).await;
     // A node whose seed name resolves only to itself is alive as a cluster of one.
-    let alone = node("alone").start().await.expect("start");
-    let port = alone.local_addr().port();
-    alone.shutdown().await;
-    let own = format!("http://localhost:{port}");
-    let alone = node("alone").listen(format!("127.0.0.1:{port}")).join(own).start().await.expect("start");
+    let address = free_ports(1);
+    let own = format!("http://{}", address.replace("127.0.0.1", "localhost"));
+    let alone = node("alone").listen(address).join(own).start().await.expect("start");
     holds(&alone, alone.id(), Status::Alive).await;
 }
 
@@ -180,13 +180,10 @@ async fn request_for_another_node_is_rejected() {
 
 #[tokio::test]
 async fn join_waits_for_a_late_seed_and_connects_existing_clusters() {
-    // Reserve an address for a node that starts later.
-    let placeholder = node("later").start().await.expect("start");
-    let address = placeholder.local_addr();
-    placeholder.shutdown().await;
-    let early = node("early").join(address.to_string()).start().await.expect("a node starts alone");
+    let address = free_ports(1);
+    let early = node("early").join(&address).start().await.expect("a node starts alone");
     assert_eq!(early.status().await.expect("the node is running").status, Status::Joining);
-    let later = node("later").listen(address.to_string()).start().await.expect("start");
+    let later = node("later").listen(address).start().await.expect("start");
     holds(&early, later.id(), Status::Alive).await;
     assert_eq!(early.status().await.expect("the node is running").status, Status::Alive);
 

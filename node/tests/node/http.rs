@@ -5,6 +5,7 @@ use rumormill_core::{Status, Strategy, Tuning};
 use rumormill_node::client::{Client, ClientError};
 use rumormill_node::trust::Key;
 use rumormill_node::{Node, NodeBuilder, StartError};
+use rumormill_testkit::testing::free_ports;
 use serde_json::{Value, json};
 use std::io::ErrorKind;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -284,9 +285,7 @@ async fn port_in_use_or_invalid_settings_fail_startup() {
 
 #[tokio::test]
 async fn client_detects_servers_that_are_not_nodes() {
-    let nobody = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
-    let address = nobody.local_addr().expect("bound");
-    drop(nobody);
+    let address = free_ports(1);
     let client = Client::new(&format!("http://{address}")).expect("a URL");
     let error = client.get::<StatusView>("status").await.expect_err("nothing is listening");
     assert!(matches!(error, ClientError::Unreachable { .. }), "{error}");

@@ -9,6 +9,7 @@ use rumormill_api::{
 use rumormill_core::{
     Event, Generation, Incarnation, Instant, Kind, NodeId, Status, TraceEvent, TraceRecord, Tuning,
 };
+use rumormill_testkit::testing::free_ports;
 use std::{
     collections::BTreeMap,
     net::SocketAddr,
@@ -82,7 +83,7 @@ pub(super) struct MockNode {
 impl MockNode {
     /// Starts a mock on a free port.
     pub(super) async fn start(behaviour: Behaviour) -> Self {
-        Self::start_at("127.0.0.1:0".parse().expect("a valid address"), behaviour).await
+        Self::start_at(free_ports(1).parse().expect("a valid address"), behaviour).await
     }
 
     /// Starts a mock on the given address.

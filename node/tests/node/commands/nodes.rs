@@ -11,7 +11,7 @@ use std::process::Stdio;
 #[test]
 fn cli_drives_nodes_through_crash_restart_and_leave() {
     let first = Process::start("first", "127.0.0.1:0", &[]);
-    let second = Process::start("second", "127.0.0.1:0", &["--join", &first.url]);
+    let second = Process::start("second", &free_ports(1), &["--join", &first.url]);
     first.holds("second", "alive");
 
     let set = first.request(&["set", "colour", "blue"]);

@@ -276,7 +276,7 @@ fn forget_removes_only_down_members() {
 /// See hashicorp/consul-template #103.
 #[test]
 fn watch_resumes_after_node_restart() {
-    let node = Process::start("watched", "127.0.0.1:0", &[]);
+    let node = Process::start("watched", &free_ports(1), &[]);
     let mut command = rumormill(&["watch", "app/", "--json", "--url", &node.url]);
     let mut watching = Running(command.stdout(Stdio::piped()).spawn().expect("run rumormill"));
     let mut lines = BufReader::new(watching.0.stdout.take().expect("piped")).lines();
