@@ -9,15 +9,19 @@ use rumormill_api::reports::InstalledKey;
 use rumormill_core::rollout::{ValueVersion, running_generation};
 use rumormill_core::store::Key;
 use rumormill_core::{Engine, Health, NodeId, Status, Store, service_name};
+use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
 pub(crate) struct Inventory<'a> {
     engine: &'a Engine<Store>,
     reports_by_key: BTreeMap<String, Vec<Rc<StoredReport>>>,
-    /// For each normalised service name, the nodes that offer it, and whether all of their instances are up.
-    health: BTreeMap<String, BTreeMap<NodeId, bool>>,
+    /// Computed on demand, because it visits every instance, and most clusters have no reports.
+    health: OnceCell<BTreeMap<String, HealthByNode>>,
 }
+
+/// The nodes that offer a service, and whether all of their instances are up.
+type HealthByNode = BTreeMap<NodeId, bool>;
 
 /// The present value of a key.
 struct PresentValue {
@@ -27,19 +31,13 @@ struct PresentValue {
 
 impl<'a> Inventory<'a> {
     pub(crate) fn read(engine: &'a Engine<Store>) -> Self {
-        let mut health: BTreeMap<String, BTreeMap<NodeId, bool>> = BTreeMap::new();
-        for (member, instance) in engine.instances().filter(|(member, _)| member.status != Status::Left) {
-            let nodes = health.entry(service_name::normalize(&instance.service.name)).or_default();
-            let is_up = instance.service.health == Health::Up && instance.maintenance.is_none();
-            *nodes.entry(member.id.clone()).or_insert(true) &= is_up;
-        }
         let mut reports_by_key: BTreeMap<String, Vec<_>> = BTreeMap::new();
         for stored in read_reports(None, engine.state()).into_iter().map(Rc::new) {
             for installed in &stored.report.keys {
                 reports_by_key.entry(installed.key.clone()).or_default().push(stored.clone());
             }
         }
-        Self { engine, reports_by_key, health }
+        Self { engine, reports_by_key, health: OnceCell::new() }
     }
 
     pub(crate) fn list(&self, scope: &Scope) -> DeploymentList {
@@ -110,7 +108,12 @@ impl<'a> Inventory<'a> {
 
     /// Returns `None` if the node does not offer the service.
     fn is_healthy(&self, node: &NodeId, service: &str) -> Option<bool> {
-        self.health.get(&service_name::normalize(service))?.get(node).copied()
+        self.health_of(service)?.get(node).copied()
+    }
+
+    fn health_of(&self, service: &str) -> Option<&HealthByNode> {
+        let health = self.health.get_or_init(|| health_by_service(self.engine));
+        health.get(&service_name::normalize(service))
     }
 
     fn machine(
@@ -154,7 +157,7 @@ impl<'a> Inventory<'a> {
     }
 
     fn unreported_machines(&self, key: &Key, service: &str) -> Vec<MachineView> {
-        let Some(nodes) = self.health.get(&service_name::normalize(service)) else { return Vec::new() };
+        let Some(nodes) = self.health_of(service) else { return Vec::new() };
         let reported: BTreeSet<&NodeId> = self.reports_of(key).map(|(stored, _)| &stored.node).collect();
         nodes
             .keys()
@@ -184,6 +187,17 @@ impl PresentValue {
         self.bundle.as_ref().is_some_and(|bundle| bundle.version == version)
             || self.stamp_us.is_some_and(|stamp_us| version.parse() == Ok(stamp_us))
     }
+}
+
+/// Returns the health of each service, by its normalised name.
+fn health_by_service(engine: &Engine<Store>) -> BTreeMap<String, HealthByNode> {
+    let mut health: BTreeMap<String, HealthByNode> = BTreeMap::new();
+    for (member, instance) in engine.instances().filter(|(member, _)| member.status != Status::Left) {
+        let nodes = health.entry(service_name::normalize(&instance.service.name)).or_default();
+        let is_up = instance.service.health == Health::Up && instance.maintenance.is_none();
+        *nodes.entry(member.id.clone()).or_insert(true) &= is_up;
+    }
+    health
 }
 
 fn describe(machine: &MachineView) -> &'static str {

@@ -134,14 +134,9 @@ impl Deployment {
         if body.force {
             return Ok(DeployAction::Write);
         }
+        self.require_no_conflict(agent)?;
         let store = agent.engine.state();
         let refusal = match existing {
-            _ if agent.rollouts.connectivity(&agent.engine) == Connectivity::CutOff => {
-                "this node is cut off from its cluster; use a connected node".to_owned()
-            }
-            _ if Status::read(store, key).is_some_and(|status| status.is_running()) => {
-                format!("a rollout of '{key}' is running; wait until it ends, or abort it")
-            }
             Some(existing) if self.repeats(existing) => {
                 return Ok(DeployAction::Unchanged);
             }
@@ -153,6 +148,20 @@ impl Deployment {
             None => format!("'{key}' does not exist; pass --create for the first deployment"),
         };
         Err(RolloutError::Refused(refusal))
+    }
+
+    /// Fails if a rollout of the key is running, or if this node would not know of one.
+    fn require_no_conflict(&self, agent: &Agent) -> Result<(), RolloutError> {
+        let key = &self.key;
+        if agent.rollouts.connectivity(&agent.engine) == Connectivity::CutOff {
+            let refusal = "this node is cut off from its cluster; use a connected node".to_owned();
+            return Err(RolloutError::Refused(refusal));
+        }
+        if Status::read(agent.engine.state(), key).is_some_and(|status| status.is_running()) {
+            let refusal = format!("a rollout of '{key}' is running; wait until it ends, or abort it");
+            return Err(RolloutError::Refused(refusal));
+        }
+        Ok(())
     }
 
     fn repeats(&self, existing: &Bundle) -> bool {
@@ -215,7 +224,8 @@ impl Deployment {
         if value_stamp(&self.key, agent.engine.state()) != start.plan {
             return Err(RolloutError::PlanChanged);
         }
-        self.begin(agent, now)?;
+        require_synced(agent)?;
+        self.require_no_conflict(agent)?;
         admit_plan(agent)?;
         let (plan, writes) = propose(self.proposal(waves), agent, now)?;
         let status = Status::initial(agent.engine.state(), plan, self.value());
