@@ -2,8 +2,9 @@
 
 use super::consumed::ConsumedKeys;
 use crate::tokens::{Scope, TokenId};
-use rumormill_api::rollouts::ConsumerBody;
-use rumormill_core::rollout::{Consumer, OUTPUT_BYTES_MAX, Rejection, RolloutId, consumer};
+use rumormill_api::rollouts::{ConsumerBody, StagedValue};
+use rumormill_core::rollout::consumer::Offer;
+use rumormill_core::rollout::{Consumer, DEADLINE_MAX, OUTPUT_BYTES_MAX, Rejection, RolloutId, consumer};
 use rumormill_core::store::Key;
 use rumormill_core::{Duration, Instant, Service, service_name};
 
@@ -89,6 +90,18 @@ pub fn consumer_body(request: consumer::Request, service: &str) -> ConsumerBody 
         body.output = rejection.output;
     }
     body
+}
+
+/// Converts the staged value in a node's response. Returns `None` if the ID of its rollout is invalid.
+pub fn parse_offer<V>(
+    staged: StagedValue,
+    parse_value: impl FnOnce(StagedValue) -> V,
+    now: Instant,
+) -> Option<Offer<V>> {
+    let id = RolloutId::parse(&staged.rollout)?;
+    let remaining = Duration::from_millis(staged.remaining_ms.min(DEADLINE_MAX.as_millis()));
+    let is_repair = staged.repair;
+    Some(Offer { id, value: parse_value(staged), expires_at: now + remaining, is_repair })
 }
 
 fn parse_rollout_id(field: &str, text: Option<String>) -> Result<Option<RolloutId>, String> {

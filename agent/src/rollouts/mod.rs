@@ -11,7 +11,7 @@ pub(crate) mod survey;
 pub(crate) mod warnings;
 pub(crate) mod local;
 
-pub use consumers::{ConsumerDeclaration, ConsumerId, TooManyConsumers, consumer_body};
+pub use consumers::{ConsumerDeclaration, ConsumerId, TooManyConsumers, consumer_body, parse_offer};
 pub use counts::RolloutCounts;
 pub use error::RolloutError;
 pub use marks::{MarkUpdate, RolloutStartMarks};

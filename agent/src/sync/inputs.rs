@@ -5,12 +5,12 @@ use super::state::{Purpose, SyncState};
 use super::trial::{SILENCE_MAX, TrialKind};
 use crate::deploy::Bundle;
 use crate::deploy::inventory::describe_cause;
+use crate::rollouts::parse_offer;
 use rumormill_api::inventory::MachineCause;
 use rumormill_api::reports::ReportResponse;
-use rumormill_api::rollouts::ConsumerView;
-use rumormill_core::rollout::consumer::{self, Offer, Reconnect, Response};
-use rumormill_core::rollout::{DEADLINE_MAX, RolloutId};
-use rumormill_core::{Duration, Instant};
+use rumormill_api::rollouts::{ConsumerView, StagedValue};
+use rumormill_core::Instant;
+use rumormill_core::rollout::consumer::{self, Reconnect, Response};
 use tracing::warn;
 
 impl SyncState {
@@ -33,14 +33,8 @@ impl SyncState {
             self.judge_loaded_release();
             self.judge_trial(now);
         }
-        let offer = view.staged.and_then(|staged| {
-            Some(Offer {
-                id: RolloutId::parse(&staged.rollout)?,
-                value: Bundle::parse(staged.value.0.get()),
-                expires_at: now + Duration::from_millis(staged.remaining_ms.min(DEADLINE_MAX.as_millis())),
-                is_repair: staged.repair,
-            })
-        });
+        let parse_bundle = |staged: StagedValue| Bundle::parse(staged.value.0.get());
+        let offer = view.staged.and_then(|staged| parse_offer(staged, parse_bundle, now));
         self.consumer.handle_response(Response { offer, is_committed: view.committed }, now);
         self.handle_time(now);
     }

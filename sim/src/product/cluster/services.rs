@@ -8,13 +8,13 @@ use crate::product::support::{BUNDLE, CONFIG, SHOP, json_text, key, shifted};
 use rumormill_agent::CheckReport;
 use rumormill_agent::checks::{CheckRequester, CheckTracker, Outcome, Schedule, Target};
 use rumormill_agent::request::Register;
-use rumormill_agent::rollouts::{ConsumerDeclaration, ConsumerId, MarkUpdate};
+use rumormill_agent::rollouts::{ConsumerDeclaration, ConsumerId, MarkUpdate, parse_offer};
 use rumormill_agent::services::{
     CheckDefinition, CheckJob, CheckKind, MonitorOwner, NetworkCheck, Registration, RegistrationApi,
 };
 use rumormill_agent::tokens::Scope;
-use rumormill_api::rollouts::ConsumerBody;
-use rumormill_core::rollout::consumer::{Offer, Response};
+use rumormill_api::rollouts::{ConsumerBody, StagedValue};
+use rumormill_core::rollout::consumer::Response;
 use rumormill_core::rollout::{self, RolloutId};
 use rumormill_core::store::{Key, Value};
 use rumormill_core::{Duration, Generation, Health, Instance, Instant, Service};
@@ -207,12 +207,8 @@ impl Cluster {
         let number =
             self.step(node, |agent, now| agent.renew_consumer(declaration, now)).expect("few consumers");
         let view = self.step(node, |agent, now| agent.consumer_view(number, received, now));
-        let offer = view.staged.map(|staged| Offer {
-            id: RolloutId::parse(&staged.rollout).expect("a valid ID"),
-            value: Value::raw(&staged.value.0).expect("a valid value"),
-            expires_at: self.now + Duration::from_millis(staged.remaining_ms),
-            is_repair: staged.repair,
-        });
+        let parse_value = |staged: StagedValue| Value::raw(&staged.value.0).expect("a valid value");
+        let offer = view.staged.map(|staged| parse_offer(staged, parse_value, self.now).expect("a valid ID"));
         if let Some(offer) = &offer {
             self.record(node, self.observer.observe_delivery(offer.id, self.agent(node)));
         }

@@ -5,6 +5,7 @@
 
 pub(crate) mod exec;
 pub(crate) mod render;
+mod polling;
 mod staged;
 mod inventory;
 pub(crate) mod sync;

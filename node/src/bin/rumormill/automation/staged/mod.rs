@@ -7,7 +7,7 @@ mod shared;
 mod poll;
 pub(super) mod stable_copy;
 
-pub(super) use poll::{REMOVAL_TIMEOUT, UsedKeys, is_permanent};
+pub(super) use poll::UsedKeys;
 
 use crate::args::TargetNode;
 use crate::support::runner::Supervisor;

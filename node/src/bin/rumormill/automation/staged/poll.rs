@@ -2,23 +2,19 @@
 
 use super::shared::SharedState;
 use crate::args::TargetNode;
-use crate::automation::subscription::{RECONNECT_PAUSE, log_outage, log_recovery};
+use crate::automation::polling::{Poller, REMOVAL_TIMEOUT, poll_and_reconnect};
 use crate::support::connect::{client, explain_rollout_error};
-use rumormill_agent::rollouts::consumer_body;
+use rumormill_agent::rollouts::{consumer_body, parse_offer};
 use rumormill_api::exact::EntryView;
 use rumormill_api::rollouts::{ConsumerBody, StagedValue};
 use rumormill_core::Kind;
 use rumormill_core::rollout::consumer::{ConsumerState, Offer, RESPONSE_TIMEOUT, Reconnect, Response};
-use rumormill_core::rollout::{DEADLINE_MAX, RolloutId};
 use rumormill_node::client::{Client, ClientError};
 use std::collections::BTreeSet;
 use std::convert::Infallible;
 use std::time::Duration;
 use tokio::sync::{mpsc, watch};
-use tokio::time::{sleep, timeout};
-
-/// Time limit for removing the consumer at exit. If that fails, the consumer's lease expires.
-pub(crate) const REMOVAL_TIMEOUT: Duration = Duration::from_secs(1);
+use tokio::time::timeout;
 
 /// The node's limit for the total size of a consumer's keys and prefixes.
 const INTEREST_BYTES_MAX: usize = 64 * 1_024;
@@ -44,9 +40,9 @@ impl RolloutPoller {
     /// Polls until an error occurs that retrying cannot fix, and sends that to `fatal_error`.
     pub(super) async fn run(self, fatal_error: mpsc::Sender<anyhow::Error>) {
         let _ = self.used_keys.subscribe().wait_for(Option::is_some).await;
-        let Err(error) = tokio::select! {
-            result = self.poll_and_reconnect() => result,
-            never = self.handle_timeouts() => Ok(never),
+        let error = tokio::select! {
+            error = poll_and_reconnect(&self, &self.target) => error,
+            never = self.handle_timeouts() => match never {},
         };
         // The worker receives the error only between commands, and its command may hang.
         self.state.modify(ConsumerState::handle_stop);
@@ -66,57 +62,8 @@ impl RolloutPoller {
         }
     }
 
-    async fn poll_and_reconnect(&self) -> anyhow::Result<Infallible> {
-        loop {
-            // Reread the key file for every connection, because the cluster key may have been rotated.
-            let client = client(&self.target)?.reusing_connections();
-            let error = match self.poll(&client).await {
-                Ok(()) => {
-                    log_recovery();
-                    self.poll_until_error(&client).await
-                }
-                Err(error) if is_permanent(&error) => return Err(explain_rollout_error(error)),
-                Err(error) => error,
-            };
-            let error = error.to_string();
-            let reconnect = self.state.modify(|state, now| state.handle_request_failure(&error, now));
-            if reconnect == Reconnect::AfterPause {
-                log_outage(&error);
-                sleep(RECONNECT_PAUSE).await;
-            }
-        }
-    }
-
-    async fn poll_until_error(&self, client: &Client) -> ClientError {
-        loop {
-            if let Err(error) = self.poll(client).await {
-                return error;
-            }
-        }
-    }
-
-    async fn poll(&self, client: &Client) -> Result<(), ClientError> {
-        let body = self.request_body();
-        let time_limit = Duration::from_micros(RESPONSE_TIMEOUT.as_micros());
-        let Ok(result) = timeout(time_limit, client.poll_consumer(&self.consumer_id, &body)).await else {
-            let why = format!("no response within {} s", time_limit.as_secs());
-            return Err(ClientError::Unreachable { url: client.url().to_owned(), why });
-        };
-        let view = result?;
-        let offer = view.staged.map(|staged| self.parse_offer(staged)).transpose()?;
-        let response = Response { offer, is_committed: view.committed };
-        self.state.modify(|state, now| state.handle_response(response, now));
-        Ok(())
-    }
-
     fn parse_offer(&self, staged: StagedValue) -> Result<Offer<EntryView>, ClientError> {
-        let Some(id) = RolloutId::parse(&staged.rollout) else {
-            let why = "the ID of the rollout is invalid".to_owned();
-            return Err(ClientError::UnexpectedResponse { url: self.target.url.clone(), why });
-        };
-        let remaining_ms = staged.remaining_ms.min(DEADLINE_MAX.as_millis());
-        let expires_at = self.state.now() + rumormill_core::Duration::from_millis(remaining_ms);
-        let value = EntryView {
+        let to_entry = |staged: StagedValue| EntryView {
             key: staged.key,
             kind: Kind::Register,
             value: staged.value,
@@ -125,7 +72,10 @@ impl RolloutPoller {
             expires_us: None,
             version: String::new(),
         };
-        Ok(Offer { id, value, expires_at, is_repair: staged.repair })
+        parse_offer(staged, to_entry, self.state.now()).ok_or_else(|| ClientError::UnexpectedResponse {
+            url: self.target.url.clone(),
+            why: "the ID of the rollout is invalid".to_owned(),
+        })
     }
 
     fn request_body(&self) -> ConsumerBody {
@@ -142,9 +92,26 @@ impl RolloutPoller {
     }
 }
 
-pub(crate) fn is_permanent(error: &ClientError) -> bool {
-    // 409 means that the node has too many consumers, some of which may be about to expire.
-    error
-        .status()
-        .is_some_and(|status| status.is_client_error() && !matches!(status.as_u16(), 408 | 409 | 429))
+impl Poller for RolloutPoller {
+    async fn poll(&self, client: &Client) -> Result<(), ClientError> {
+        let body = self.request_body();
+        let time_limit = Duration::from_micros(RESPONSE_TIMEOUT.as_micros());
+        let Ok(result) = timeout(time_limit, client.poll_consumer(&self.consumer_id, &body)).await else {
+            let why = format!("no response within {} s", time_limit.as_secs());
+            return Err(ClientError::Unreachable { url: client.url().to_owned(), why });
+        };
+        let view = result?;
+        let offer = view.staged.map(|staged| self.parse_offer(staged)).transpose()?;
+        let response = Response { offer, is_committed: view.committed };
+        self.state.modify(|state, now| state.handle_response(response, now));
+        Ok(())
+    }
+
+    fn handle_request_failure(&self, error: &str) -> Reconnect {
+        self.state.modify(|state, now| state.handle_request_failure(error, now))
+    }
+
+    fn explain(error: ClientError) -> anyhow::Error {
+        explain_rollout_error(error)
+    }
 }

@@ -12,7 +12,7 @@ mod worker;
 use super::inventory::reported_path;
 use crate::args::SyncArgs;
 use crate::support::exit::ExitError;
-use poll::Poller;
+use poll::SyncPoller;
 use releases::Releases;
 use rumormill_agent::sync::{SyncConfig, SyncState};
 use rumormill_core::Instant;
@@ -37,7 +37,7 @@ pub(crate) async fn run(args: &SyncArgs) -> anyhow::Result<()> {
     let mut worker = Worker::new(releases, &state, args)?;
     // The first report must not hide an edit that was made while no process was running.
     worker.inspect_files().await;
-    let poller = Poller::new(&state, &args.target);
+    let poller = SyncPoller::new(&state, &args.target);
     let (polled, worked) = tokio::join!(poller.run(), worker.run());
     poller.sign_off().await;
     polled.and(worked)

@@ -3,20 +3,19 @@
 use super::shared::SharedState;
 use crate::args::TargetNode;
 use crate::automation::inventory::send_report;
-use crate::automation::staged::{REMOVAL_TIMEOUT, is_permanent};
-use crate::automation::subscription::{RECONNECT_PAUSE, log_outage, log_recovery};
+use crate::automation::polling::{Poller, REMOVAL_TIMEOUT, poll_and_reconnect};
 use crate::support::connect::{client, explain_deploy_error};
 use rumormill_core::rollout::consumer::Reconnect;
 use rumormill_node::client::{Client, ClientError};
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 
-pub(super) struct Poller<'a> {
+pub(super) struct SyncPoller<'a> {
     consumer_id: String,
     state: &'a SharedState,
     target: &'a TargetNode,
 }
 
-impl<'a> Poller<'a> {
+impl<'a> SyncPoller<'a> {
     pub(super) fn new(state: &'a SharedState, target: &'a TargetNode) -> Self {
         Self { consumer_id: format!("{:032x}", rand::random::<u128>()), state, target }
     }
@@ -26,7 +25,7 @@ impl<'a> Poller<'a> {
         tokio::select! {
             biased;
             () = self.state.stopped() => Ok(()),
-            error = self.poll_and_reconnect() => {
+            error = poll_and_reconnect(self, self.target) => {
                 self.state.stop();
                 Err(error)
             }
@@ -40,37 +39,9 @@ impl<'a> Poller<'a> {
         let _ = timeout(REMOVAL_TIMEOUT, client.remove_consumer(&self.consumer_id)).await;
         let _ = timeout(REMOVAL_TIMEOUT, send_report(&body, &client)).await;
     }
+}
 
-    async fn poll_and_reconnect(&self) -> anyhow::Error {
-        loop {
-            // Reread the key file for every connection, because the cluster key may have been rotated.
-            let client = match client(self.target) {
-                Ok(client) => client.reusing_connections(),
-                Err(error) => return error,
-            };
-            let error = match self.poll(&client).await {
-                Ok(()) => self.poll_until_error(&client).await.to_string(),
-                Err(error) if is_permanent(&error) => return explain_deploy_error(error),
-                Err(error) => error.to_string(),
-            };
-            if self.state.modify(|state, now| state.handle_request_failure(&error, now))
-                == Reconnect::AfterPause
-            {
-                log_outage(&error);
-                sleep(RECONNECT_PAUSE).await;
-            }
-        }
-    }
-
-    async fn poll_until_error(&self, client: &Client) -> ClientError {
-        log_recovery();
-        loop {
-            if let Err(error) = self.poll(client).await {
-                return error;
-            }
-        }
-    }
-
+impl Poller for SyncPoller<'_> {
     async fn poll(&self, client: &Client) -> Result<(), ClientError> {
         let body = self.state.read().consumer_body();
         let view = client.poll_consumer(&self.consumer_id, &body).await?;
@@ -79,5 +50,13 @@ impl<'a> Poller<'a> {
         self.state.modify(|state, now| state.handle_responses(view, response, now));
         self.state.notify();
         Ok(())
+    }
+
+    fn handle_request_failure(&self, error: &str) -> Reconnect {
+        self.state.modify(|state, now| state.handle_request_failure(error, now))
+    }
+
+    fn explain(error: ClientError) -> anyhow::Error {
+        explain_deploy_error(error)
     }
 }
