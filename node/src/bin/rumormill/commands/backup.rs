@@ -13,7 +13,7 @@ use crate::args::BackupArgs;
 use crate::support::connect::{
     client, explain_client_error, for_each_entry_page, scope_hiding_part_of_prefix, wait_for_sync,
 };
-use crate::support::output::print;
+use crate::support::output::print_streaming;
 use crate::support::terminal::Progress;
 use anyhow::ensure;
 use file::{BackupLine, EntryView};
@@ -39,7 +39,7 @@ pub(crate) async fn backup(args: &BackupArgs) -> anyhow::Result<()> {
         for EntryView { key, kind, value, expires_us, binary, .. } in keys {
             lines += &(serde_json::to_string(&BackupLine { key, kind, value, expires_us, binary })? + "\n");
         }
-        print(&lines)
+        print_streaming(&lines)
     };
     let mut revocations = Vec::new();
     // A scoped token cannot read revocations.

@@ -13,7 +13,7 @@ use crate::support::connect::{
 };
 use crate::support::exit::ExitError;
 use crate::support::input;
-use crate::support::output::{format_age, print, print_bytes, table};
+use crate::support::output::{format_age, print, print_bytes, print_streaming, table};
 use anyhow::{Context, anyhow};
 use futures_util::{StreamExt, stream};
 use rumormill_api::exact::{EntryView, Json, SetBody, WatchEvent};
@@ -261,11 +261,12 @@ async fn watch(prefix: &str, target: &TargetNode) -> anyhow::Result<()> {
     loop {
         let why = match changes.next_as::<Json>().await {
             Ok(Some(Some(change))) => {
-                if target.json {
-                    print_json(&change)?
+                let line = if target.json {
+                    serde_json::to_string(&change)? + "\n"
                 } else {
-                    print(&format_change(&change)?)?
-                }
+                    format_change(&change)?
+                };
+                print_streaming(&line)?;
                 continue;
             }
             Ok(Some(None)) => {
@@ -274,7 +275,7 @@ async fn watch(prefix: &str, target: &TargetNode) -> anyhow::Result<()> {
                     "the watch could not be resumed; all current keys follow, and any other key no longer exists"
                 );
                 if target.json {
-                    print_json(&json!({ "reset": true }))?;
+                    print_streaming(&format!("{}\n", json!({ "reset": true })))?;
                 }
                 continue;
             }

@@ -327,7 +327,7 @@ impl BenchCluster {
             let key = if args.one_key { KEY.to_owned() } else { format!("{KEY}{}", self.names[at]) };
             let update = self.measure_update(number, at, &key, &mut arrivals).await?;
             if args.json {
-                output::print(&format!("{}\n", serde_json::to_string(&update)?))?;
+                output::print_streaming(&format!("{}\n", serde_json::to_string(&update)?))?;
             } else {
                 show_progress(&format!("update {} of {}", number + 1, args.updates));
             }

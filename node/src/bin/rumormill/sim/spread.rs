@@ -3,7 +3,7 @@
 
 use crate::args::sim::SpreadArgs;
 use crate::support::exit::ExitError;
-use crate::support::output::print;
+use crate::support::output::print_streaming;
 use rumormill_core::Duration;
 use rumormill_sim::{Act, Latency, ScenarioError, SpreadConfig, SpreadResult, spread};
 use std::collections::BTreeMap;
@@ -21,9 +21,9 @@ pub(crate) fn run(args: SpreadArgs) -> anyhow::Result<()> {
     run_in_order(&config, &topology, |result| {
         let result = result.map_err(ExitError::usage)?;
         if results.is_empty() && !args.json {
-            print(&table_heading())?;
+            print_streaming(&table_heading())?;
         }
-        print(&if args.json {
+        print_streaming(&if args.json {
             format!("{}\n", serde_json::to_string(&result)?)
         } else {
             format_result_row(&result)
@@ -31,7 +31,7 @@ pub(crate) fn run(args: SpreadArgs) -> anyhow::Result<()> {
         results.push(result);
         Ok(())
     })?;
-    if args.json { Ok(()) } else { print(&format_summary(&results)) }
+    if args.json { Ok(()) } else { print_streaming(&format_summary(&results)) }
 }
 
 fn config(args: &SpreadArgs) -> SpreadConfig {

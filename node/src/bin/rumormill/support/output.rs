@@ -68,6 +68,11 @@ fn format_table<const N: usize>(heading: [&str; N], rows: &[[String; N]], colour
     text
 }
 
+/// Replaces the characters that would control a terminal, except for line feeds and tabs.
+pub(crate) fn replace_control_characters(text: &str) -> String {
+    text.replace(|c: char| c.is_control() && c != '\n' && c != '\t', "\u{fffd}")
+}
+
 /// Formats the time since a Unix time in milliseconds.
 pub(crate) fn format_age(at_ms: u64) -> String {
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_millis();
@@ -92,18 +97,36 @@ fn status_style(word: &str) -> Style {
     }
 }
 
-/// Writes `text` to stdout and flushes it. Exits with status 0 if the reader has closed the pipe, as `head`
-/// does.
+/// Writes `text` to stdout and flushes it. If the reader has closed the pipe, as `head` does, the text is discarded, so
+/// that the command still finishes and reports its own exit status.
 pub(crate) fn print(text: &str) -> anyhow::Result<()> {
     print_bytes(text.as_bytes())
 }
 
 /// Like [`print`](fn@print), but for binary data.
 pub(crate) fn print_bytes(bytes: &[u8]) -> anyhow::Result<()> {
+    write_to_stdout(bytes).map(drop)
+}
+
+/// Writes a part of a stream, whose only purpose is its output. Exits with status 0 if the reader has closed the pipe.
+pub(crate) fn print_streaming(text: &str) -> anyhow::Result<()> {
+    match write_to_stdout(text.as_bytes())? {
+        Reader::Open => Ok(()),
+        Reader::Closed => std::process::exit(0),
+    }
+}
+
+enum Reader {
+    Open,
+    Closed,
+}
+
+fn write_to_stdout(bytes: &[u8]) -> anyhow::Result<Reader> {
     let mut out = stdout().lock();
     match out.write_all(bytes).and_then(|()| out.flush()) {
-        Err(error) if error.kind() == io::ErrorKind::BrokenPipe => std::process::exit(0),
-        outcome => outcome.context("failed to write to stdout"),
+        Ok(()) => Ok(Reader::Open),
+        Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(Reader::Closed),
+        Err(error) => Err(error).context("failed to write to stdout"),
     }
 }
 
@@ -124,7 +147,7 @@ macro_rules! eprintln {
 }
 
 pub(crate) fn print_or_exit(text: &str) {
-    if let Err(error) = print(text) {
+    if let Err(error) = print_streaming(text) {
         eprintln!("error: {error:#}");
         std::process::exit(1);
     }

@@ -1,5 +1,5 @@
 use super::{APPLY, SERVICE, SYNC, deploy, machine, start_sync, wait_for};
-use crate::commands::until;
+use crate::commands::{rumormill, text, until};
 
 const DIFF: &str = "rumormill deploy diff shop/conf src";
 
@@ -21,6 +21,22 @@ fn diff_has_distinct_exit_codes_and_unchanged_files_cause_no_write() {
     fixture.run("rumormill set shop/conf text");
     fixture.fails(DIFF, 1, "not a valid bundle");
     fixture.fails(APPLY, 1, "not a bundle");
+}
+
+#[test]
+fn closed_pipe_does_not_change_the_exit_status() {
+    let fixture = machine("closed-pipe");
+    let unconfirmed = format!("{APPLY} --force --wait 1 --timeout 1s");
+    for (line, status) in [(DIFF, 4), (unconfirmed.as_str(), 5)] {
+        for format in [None, Some("--json")] {
+            let (reader, writer) = std::io::pipe().expect("a pipe");
+            drop(reader);
+            let mut command = rumormill(&[]);
+            command.args(line.split(' ').skip(1)).args(format).args(["--url", &fixture.node.url]);
+            let output = command.current_dir(&fixture.folder).stdout(writer).output().expect("run rumormill");
+            assert_eq!(output.status.code(), Some(status), "{line} {format:?}: {}", text(&output.stderr));
+        }
+    }
 }
 
 #[test]

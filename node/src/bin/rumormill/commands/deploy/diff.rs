@@ -4,7 +4,7 @@ use super::directory;
 use crate::args::TargetNode;
 use crate::support::connect::{client, explain_deploy_error, print_json};
 use crate::support::exit::ExitError;
-use crate::support::output::print;
+use crate::support::output::{print, replace_control_characters};
 use hyper::Method;
 use rumormill_api::deployments::{BundleDiff, DiffRequest};
 use rumormill_node::client::{Client, ClientError, key_path};
@@ -21,7 +21,7 @@ pub(super) async fn run(key: &str, directory: &Path, target: &TargetNode) -> any
     if target.json {
         print_json(&diff)?;
     } else if stdout().is_terminal() {
-        print(&text.replace(|c: char| c.is_control() && c != '\n' && c != '\t', "\u{fffd}"))?;
+        print(&replace_control_characters(&text))?;
     } else {
         print(&text)?;
     }

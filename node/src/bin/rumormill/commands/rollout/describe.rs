@@ -1,7 +1,7 @@
 //! Formats rollouts for a terminal.
 
 use crate::support::connect::preview_value;
-use crate::support::output::table;
+use crate::support::output::{replace_control_characters, table};
 use rumormill_api::rollouts::{ParticipantState, RolloutState, RolloutView};
 use rumormill_node::history::format_time;
 
@@ -64,7 +64,7 @@ pub(super) fn format_failure(rollout: &RolloutView) -> String {
 /// Indents each line, and replaces the characters that would control the terminal.
 pub(super) fn indent(text: &str) -> String {
     let lines: Vec<_> = text.lines().map(|line| format!("  {line}")).collect();
-    lines.join("\n").replace(|c: char| c.is_control() && c != '\n' && c != '\t', "\u{fffd}")
+    replace_control_characters(&lines.join("\n"))
 }
 
 /// Describes a participant's latest report. After a rollout has stopped, no participant is waiting or soaking.
