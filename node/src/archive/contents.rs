@@ -118,6 +118,9 @@ fn check_entry(path: &str, entry: &Entry, all: &BTreeMap<String, Entry>) -> Resu
     } else {
         path
     };
+    if installed != path && (installed.is_empty() || installed.ends_with('/')) {
+        return Err("a template needs a name before `.j2`");
+    }
     if installed.split('/').any(|name| matches!(name, "" | "." | "..")) {
         return Err("a path must be relative, and must not contain `.`, `..` or an empty name");
     }

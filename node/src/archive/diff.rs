@@ -4,6 +4,7 @@ use super::contents::{Contents, Entry};
 use rumormill_api::deployments::{BundleDiff, FileDiff};
 use similar::TextDiff;
 use std::collections::BTreeSet;
+use std::mem::discriminant;
 use std::time::{Duration, Instant};
 
 /// After this time, the remaining diffs are still correct, but no longer minimal.
@@ -27,11 +28,30 @@ impl Contents {
 }
 
 fn diff_file(path: &str, old: Option<&Entry>, new: Option<&Entry>, deadline: Instant) -> FileDiff {
-    let (change, modes) = match (old.map(Entry::git_mode), new.map(Entry::git_mode)) {
-        (None, Some(mode)) => ("added", format!("new file mode {mode}\n")),
-        (Some(mode), None) => ("removed", format!("deleted file mode {mode}\n")),
-        (Some(old), Some(new)) if old != new => ("changed", format!("old mode {old}\nnew mode {new}\n")),
-        _ => ("changed", String::new()),
+    let change = match (old, new) {
+        (None, _) => "added",
+        (_, None) => "removed",
+        _ => "changed",
+    };
+    let mut file = FileDiff::default();
+    file.path = path.to_owned();
+    file.change = change.to_owned();
+    file.diff = match (old, new) {
+        // A patch cannot change the type of a file, so git removes the file and creates it again.
+        (Some(old), Some(new)) if discriminant(old) != discriminant(new) => {
+            format_patch(path, Some(old), None, deadline) + &format_patch(path, None, Some(new), deadline)
+        }
+        _ => format_patch(path, old, new, deadline),
+    };
+    file
+}
+
+fn format_patch(path: &str, old: Option<&Entry>, new: Option<&Entry>, deadline: Instant) -> String {
+    let modes = match (old.map(Entry::git_mode), new.map(Entry::git_mode)) {
+        (None, Some(mode)) => format!("new file mode {mode}\n"),
+        (Some(mode), None) => format!("deleted file mode {mode}\n"),
+        (Some(old), Some(new)) if old != new => format!("old mode {old}\nnew mode {new}\n"),
+        _ => String::new(),
     };
     let old_name = old.map_or("/dev/null".to_owned(), |_| format!("a/{path}"));
     let new_name = new.map_or("/dev/null".to_owned(), |_| format!("b/{path}"));
@@ -43,11 +63,7 @@ fn diff_file(path: &str, old: Option<&Entry>, new: Option<&Entry>, deadline: Ins
         _ if old.map(Entry::bytes) == new.map(Entry::bytes) => String::new(),
         _ => format!("Binary files {old_name} and {new_name} differ\n"),
     };
-    let mut file = FileDiff::default();
-    file.path = path.to_owned();
-    file.change = change.to_owned();
-    file.diff = format!("diff --git a/{path} b/{path}\n{modes}{hunks}");
-    file
+    format!("diff --git a/{path} b/{path}\n{modes}{hunks}")
 }
 
 /// Returns `None` for a binary file. A missing file is empty.

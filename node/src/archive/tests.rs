@@ -109,3 +109,24 @@ Binary files a/removed and /dev/null differ
 ";
     assert_eq!(text, expected);
 }
+
+#[test]
+fn diff_removes_and_creates_a_file_that_becomes_a_link() {
+    let old = files(&[("a", "text\n")]).unwrap();
+    let new = Contents::unpack(&archive(&[("a", EntryType::Symlink, "b")])).unwrap();
+    let expected = r"diff --git a/a b/a
+deleted file mode 100755
+--- a/a
++++ /dev/null
+@@ -1 +0,0 @@
+-text
+diff --git a/a b/a
+new file mode 120000
+--- /dev/null
++++ b/a
+@@ -0,0 +1 @@
++b
+\ No newline at end of file
+";
+    assert_eq!(new.diff_from(&old).files[0].diff, expected);
+}
