@@ -30,6 +30,10 @@ pub(super) struct VersionRecord {
 }
 
 impl VersionRecord {
+    pub(super) fn was_tried(&self) -> bool {
+        self.attempts > 0 || self.failure.is_some()
+    }
+
     pub(super) fn may_retry(&self) -> bool {
         !self.is_rejected && self.attempts < ATTEMPTS_MAX
     }
@@ -38,6 +42,15 @@ impl VersionRecord {
 impl Journal {
     pub(super) fn record(&self, version: &str) -> VersionRecord {
         self.versions.iter().find(|record| record.version == version).cloned().unwrap_or_default()
+    }
+
+    /// Allows another attempt of each version that `--check` has rejected.
+    pub(super) fn clear_check_rejections(&mut self) {
+        for record in &mut self.versions {
+            if record.failure == Some(MachineCause::Check) {
+                record.is_rejected = false;
+            }
+        }
     }
 
     /// Returns the record of a version, and makes it the newest.

@@ -83,7 +83,7 @@ impl SyncState {
             report.cause = self.backoffs.prepare.cause;
         } else if is_preparing || self.is_trusted(bundle) {
             return None;
-        } else if record.attempts > 0 {
+        } else if record.was_tried() {
             report.cause = Some(record.failure.unwrap_or(MachineCause::Interrupted));
             if !record.may_retry() && self.is_loaded() {
                 report.state = MachineState::Rejected;

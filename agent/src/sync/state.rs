@@ -124,11 +124,13 @@ impl SyncState {
     /// Creates the state of a new process from the journal, the release that it names, and the target of the link.
     pub fn new(
         config: SyncConfig,
-        journal: Journal,
+        mut journal: Journal,
         good: Option<Release>,
         active: Option<Release>,
         now: Instant,
     ) -> Self {
+        // The operator may have corrected the command or the machine, and a check does not affect the service.
+        journal.clear_check_rejections();
         let mut candidate = None;
         if good.is_none()
             && let Some(release) = active.clone()

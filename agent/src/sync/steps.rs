@@ -156,7 +156,7 @@ impl SyncState {
         let delay = match record.failure {
             // The version has not repaired the service, so only a healthy service can give a verdict.
             Some(MachineCause::Health | MachineCause::Command) if !evidence.is_healthy => return false,
-            _ if record.attempts > 0 => RETRY_DELAY,
+            _ if record.was_tried() => RETRY_DELAY,
             _ if !evidence.is_healthy => UNHEALTHY_DELAY,
             _ => Duration::from_millis(
                 hash::part(&bundle.version, &[self.config.seed]) % (bundle.fields.spread_ms + 1),
@@ -195,16 +195,23 @@ impl SyncState {
             Purpose::Refresh => self.backoffs.refresh.record(failure, now),
             Purpose::Trusted => self.backoffs.prepare.record(failure, now),
             Purpose::Trial(TrialKind::Staged) => self.fail_offer(&error.output, now),
-            Purpose::Trial(_) if matches!(error.cause, MachineCause::Check | MachineCause::Invalid) => {
-                let record = self.journal.record_mut(version);
-                record.failure = failure;
-                record.is_rejected = true;
-                self.backoffs.prepare = Backoff::default();
-            }
             Purpose::Trial(_) => {
-                // No command has seen the files.
-                self.journal.record_mut(version).attempts -= 1;
-                self.backoffs.prepare.record(failure, now);
+                // The service has not seen the files.
+                let record = self.journal.record_mut(version);
+                record.attempts -= 1;
+                let is_verdict = match error.cause {
+                    MachineCause::Invalid => true,
+                    // On a new machine, the check can fail because the service has not been installed yet.
+                    MachineCause::Check => self.good.is_some(),
+                    _ => false,
+                };
+                if is_verdict {
+                    record.failure = failure;
+                    record.is_rejected = true;
+                    self.backoffs.prepare = Backoff::default();
+                } else {
+                    self.backoffs.prepare.record(failure, now);
+                }
             }
         }
     }

@@ -3,6 +3,7 @@
 use super::*;
 use crate::deploy::Bundle;
 use rumormill_api::exact::Json;
+use rumormill_api::inventory::MachineCause;
 use rumormill_api::reports::{Evidence, ReportResponse};
 use rumormill_api::rollouts::ConsumerView;
 use rumormill_core::{Duration, Instant, record};
@@ -112,4 +113,65 @@ fn forced_bundle_is_current_only_after_a_new_health_check() {
         }
         assert_eq!(state.report_body().report.state.as_str(), expected);
     }
+}
+
+/// Offers a new bundle for ten minutes, during which `--check` has this result. Returns the number of checks, and stores the
+/// journal in `journal`.
+fn count_checks(state: &mut SyncState, check_passes: bool, journal: &mut Journal) -> usize {
+    let mut response = ReportResponse::default();
+    response.stamp = "new".into();
+    response.value = serde_json::from_str(&BUNDLE.replace("old", "new")).unwrap();
+    response.evidence.is_healthy = true;
+    response.evidence.has_checks = true;
+    response.evidence.is_connected = true;
+    let mut checks = 0;
+    for second in 0..600 {
+        let now = Instant::ZERO + Duration::from_secs(second);
+        response.evidence.now_us = now.as_micros();
+        response.evidence.passed_since_us = Some(now.as_micros());
+        response.evidence.is_acknowledged = state.report_body().report.needs_ack;
+        state.handle_responses(ConsumerView::default(), response.clone(), now);
+        while let Some(step) = state.next_step(now) {
+            let mut result = Ok(());
+            match step {
+                Step::Save(saved) => *journal = saved,
+                Step::Prepare(_) => {
+                    checks += 1;
+                    if !check_passes {
+                        result = Err(StepError { cause: MachineCause::Check, output: "failed".into() });
+                    }
+                }
+                Step::Switch(_) | Step::Reload => {}
+            }
+            state.finish_step(result, now);
+        }
+    }
+    checks
+}
+
+#[test]
+fn each_new_process_repeats_a_failed_check_once() {
+    let good = machine(0).good;
+    let mut journal: Journal = serde_json::from_str(JOURNAL).unwrap();
+    let start = |journal: &Journal| {
+        SyncState::new(machine(0).config, journal.clone(), good.clone(), good.clone(), Instant::ZERO)
+    };
+    for _ in 0..5 {
+        let mut state = start(&journal);
+        assert_eq!(count_checks(&mut state, false, &mut journal), 1);
+        assert_eq!(state.report_body().report.state.as_str(), "rejected");
+    }
+    let mut state = start(&journal);
+    assert_eq!(count_checks(&mut state, true, &mut journal), 1);
+    assert_eq!(state.active().unwrap().bundle.fields.revision, "new");
+    assert_eq!(state.report_body().report.state.as_str(), "current");
+}
+
+#[test]
+fn machine_without_a_good_bundle_keeps_repeating_a_failed_check() {
+    let mut journal = Journal::default();
+    let mut state = SyncState::new(machine(0).config, journal.clone(), None, None, Instant::ZERO);
+    let checks = count_checks(&mut state, false, &mut journal);
+    assert!((4..40).contains(&checks), "{checks}");
+    assert_eq!(state.report_body().report.state.as_str(), "failing");
 }
