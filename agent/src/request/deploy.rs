@@ -112,6 +112,9 @@ impl Deployment {
         }
         let existing = Bundle::read(&self.key, agent.engine.state());
         start.action = self.choose_action(existing.as_ref(), agent)?;
+        if start.action == DeployAction::Write {
+            self.require_reported_service(agent)?;
+        }
         let bundle = match &existing {
             Some(existing) if start.action == DeployAction::Unchanged => existing,
             _ => &self.bundle,
@@ -162,6 +165,21 @@ impl Deployment {
             return Err(RolloutError::Refused(refusal));
         }
         Ok(())
+    }
+
+    /// Fails if machines report the key, but none for this service. Without canaries, nothing else detects a misspelt name.
+    fn require_reported_service(&self, agent: &Agent) -> Result<(), RolloutError> {
+        let Self { key, body, .. } = self;
+        let mut machines = Inventory::read(&agent.engine).deployment(key).machines;
+        machines.retain(|machine| machine.reported_us.is_some());
+        let Some(first) = machines.first() else { return Ok(()) };
+        if machines.iter().any(|machine| service_name::is_same(&machine.service, &body.service)) {
+            return Ok(());
+        }
+        Err(RolloutError::Refused(format!(
+            "no machine reports '{key}' for the service '{}', but {} does for '{}'; check both names",
+            body.service, first.node, first.service
+        )))
     }
 
     fn repeats(&self, existing: &Bundle) -> bool {

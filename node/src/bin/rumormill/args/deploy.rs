@@ -51,7 +51,8 @@ The exit status is 0 even if machines have drifted. It is 3 if KEY has neither a
 #[derive(Debug, ClapArgs)]
 #[command(after_help = "\
 Each machine needs `rumormill sync` and a health check. The exit status is 0 on success, 1 if the deployment is refused or a canary \
-fails, 2 for invalid input, and 5 if the bundle was committed but --wait failed. Interrupting the command does not stop the deployment.
+fails, 2 for invalid input, 5 if the bundle was committed but --wait failed, and 6 if the files were unchanged and --wait failed. \
+Interrupting the command does not stop the deployment.
 
 Examples:
   rumormill deploy apply shop/conf ./shop --service shop --create

@@ -18,6 +18,7 @@ fn diff_has_distinct_exit_codes_and_unchanged_files_cause_no_write() {
     fixture.fails(&format!("{DIFF} >&2"), 4, "--- a/conf\n+++ b/conf\n@@ -1 +1 @@\n-one\n+two\n");
     fixture.fails(APPLY, 1, "can be a canary");
     fixture.fails(&format!("{APPLY} --force --wait 1 --timeout 1s"), 5, "was committed");
+    fixture.fails(&format!("{APPLY} --wait 1 --timeout 1s"), 6, "already had these files");
     fixture.run("rumormill set shop/conf text");
     fixture.fails(DIFF, 1, "not a valid bundle");
     fixture.fails(APPLY, 1, "not a bundle");
@@ -50,12 +51,34 @@ fn invalid_directory_is_refused_with_its_cause() {
         ("ln -s ../node.yaml src/bad", "stay within the bundle"),
         ("mkfifo src/bad", "neither a regular file"),
         ("echo '{% if' > src/bad.j2", "bad.j2:"),
+        ("touch src/.j2", "needs a name"),
         ("echo '*' > src/.gitignore", "no files"),
     ];
     for (script, cause) in cases {
-        fixture.fails(&format!("rm -f src/bad*; {script}; {APPLY}"), 2, cause);
+        fixture.fails(&format!("rm -f src/bad* src/.j2; {script}; {APPLY}"), 2, cause);
     }
     fixture.fails("rumormill get shop/conf", 3, "");
+}
+
+#[test]
+fn deployment_without_canaries_refuses_a_service_that_no_machine_reports() {
+    let fixture = machine("misspelt");
+    let misspelt = APPLY.replace("--service shop", "--service shpo");
+    let _sync = fixture.spawn(SYNC);
+    wait_for(&fixture, "state", "pending");
+    fixture.fails(&misspelt, 1, "for 'shop'");
+    deploy(&fixture, "");
+    fixture.fails(&format!("{misspelt} --force"), 1, "for 'shop'");
+}
+
+#[test]
+fn machine_installs_a_bundle_once_its_check_has_been_corrected() {
+    let fixture = machine("wrong-check");
+    fixture.run(APPLY);
+    let _sync = fixture.spawn(&format!("{SYNC} --check ./check"));
+    wait_for(&fixture, "state", "failing");
+    fixture.run("echo '#!/bin/sh' > draft; chmod +x draft; mv draft check");
+    fixture.holds("live/conf", "one\n");
 }
 
 #[test]

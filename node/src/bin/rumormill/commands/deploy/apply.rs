@@ -17,12 +17,15 @@ use serde::Serialize;
 
 const EXIT_UNCONFIRMED: u8 = 5;
 
+/// Differs from [`EXIT_UNCONFIRMED`], because a rollback would undo an earlier deployment.
+const EXIT_UNCHANGED_AND_UNCONFIRMED: u8 = 6;
+
 /// The output of `--json`.
 #[derive(Serialize)]
 struct Outcome {
     #[serde(flatten)]
     start: DeployStart,
-    /// Whether the key has received the files. Null if that is unknown.
+    /// Whether the key contains the files. Null if that is unknown.
     committed: Option<bool>,
     files: Vec<String>,
     machines: Vec<MachineView>,
@@ -97,6 +100,13 @@ async fn follow_deployment(
     let Err(error) = wait::wait_for_quorum(quorum, version, &mut outcome.machines, args, client).await else {
         return Ok(());
     };
+    if *action == DeployAction::Unchanged {
+        let message = format!(
+            "the key already had these files, but {error:#}; see `rumormill deploy status {key}`, or deploy them \
+             again with --retry"
+        );
+        return Err(ExitError::with_code(EXIT_UNCHANGED_AND_UNCONFIRMED, message));
+    }
     let advice = format!("see `rumormill deploy status {key}`, or undo it with `rumormill rollback {key}`");
     Err(ExitError::with_code(EXIT_UNCONFIRMED, format!("the bundle was committed, but {error:#}; {advice}")))
 }
