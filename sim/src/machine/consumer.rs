@@ -205,10 +205,15 @@ impl Consumer {
     }
 
     /// Takes the next step, and returns the output that the service must load.
-    fn next_output(&mut self, context: &MachineContext<'_>) -> Option<ConsumerOutput> {
+    fn next_output(&mut self, context: &mut MachineContext<'_>) -> Option<ConsumerOutput> {
         let process = self.process.as_mut()?;
+        let was_restore_due = process.state.needs_restore();
         let value = match process.state.next_step(context.now) {
             Some(Step::Stage(offer)) => {
+                if was_restore_due && offer.is_repair {
+                    context
+                        .record(MachineEvent::RestoreInterrupted { consumer: self.index, repair: offer.id });
+                }
                 return Some(ConsumerOutput { value: Some(offer.value), staged_by: Some(offer.id) });
             }
             Some(Step::Commit) => self.loaded_output.value.clone(),

@@ -57,6 +57,11 @@ pub(crate) enum MachineEvent {
         value: Option<Value>,
         rollout: Option<RolloutId>,
     },
+    /// The consumer killed the command of a restore, to apply the value of a repair.
+    RestoreInterrupted {
+        consumer: u32,
+        repair: RolloutId,
+    },
     /// The value from this consumer broke the service.
     Broke {
         consumer: u32,

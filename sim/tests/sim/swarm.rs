@@ -6,7 +6,7 @@ use rumormill_sim::{
 
 /// Scenarios that used to violate a property. Each comment describes the bug in the engine, simulator or
 /// checker that the scenarios below it exposed.
-const REGRESSIONS: [&str; 45] = [
+const REGRESSIONS: [&str; 46] = [
     // Two replicas that had both purged tombstones each requested a full resynchronisation of the other, and
     // both lost writes.
     include_str!("regressions/both-outdated.json"),
@@ -107,6 +107,8 @@ const REGRESSIONS: [&str; 45] = [
     // Restarting nodes lost the address of a stopped member, which then returned without data or seeds.
     include_str!("regressions/contact-lost-in-a-second-restart.json"),
     include_str!("regressions/contact-lost-after-a-leave.json"),
+    // Two rejected repairs interrupted the restore after an earlier rollout.
+    include_str!("regressions/repair-interrupted-a-restore.json"),
 ];
 
 #[test]

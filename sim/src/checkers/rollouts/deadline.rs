@@ -1,4 +1,6 @@
 //! G3: while its consumer runs, a machine uses an uncommitted value for at most the deadline.
+//!
+//! A repair interrupts a restore, because that may hang with the broken stable value. The repair's deadline then applies.
 
 use super::record_checker::RecordChecker;
 use crate::machine::{MachineEvent, MachineRecord};
@@ -83,6 +85,13 @@ impl RecordChecker for RolloutDeadlineChecker {
                     ),
                     None => self.staged_uses_by_node_and_consumer.remove(&(record.node, consumer)),
                 };
+            }
+            MachineEvent::RestoreInterrupted { consumer, repair } => {
+                if let Some(staged) = self.staged_uses_by_node_and_consumer.get_mut(&(record.node, consumer))
+                {
+                    staged.id = repair;
+                    staged.since = record.at;
+                }
             }
             MachineEvent::ConsumerStopped { consumer } => {
                 self.staged_uses_by_node_and_consumer.remove(&(record.node, consumer));

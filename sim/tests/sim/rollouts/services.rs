@@ -1,10 +1,10 @@
 use super::{
     CHECK_MS, DEADLINE_MS, KEY, SOAK_MS, all_use, check_rule, cluster, cluster_with, defect, deploy,
-    is_committed, rollout, stage, step, timed_rollout, users_during,
+    is_committed, rollout, stage, step, timed_rollout, users_during, users_of,
 };
-use crate::support::{ms, run_for, set, within};
+use crate::support::{ms, run_for, set, start, within};
 use rumormill_core::rollout::{Cause, Stage};
-use rumormill_sim::{RolloutRule, RolloutStep, ServiceBehaviour, StartOptions, Symptom};
+use rumormill_sim::{RolloutRule, RolloutStep, Scenario, ServiceBehaviour, StartOptions, Symptom};
 
 fn restarting_service(startup_ms: u64, failures: u32) -> RolloutStep {
     let mut service = ServiceBehaviour::default();
@@ -80,4 +80,26 @@ fn repair_commits_only_a_value_that_makes_the_service_healthy() {
     assert_eq!(stage(&sim, 2), Some(Stage::Stopped(Cause::Check)));
     step(&mut sim, rollout("new"));
     within(&mut sim, DEADLINE_MS, "committed", is_committed);
+}
+
+/// A consumer cannot distinguish a slow restore from one that hangs with the broken value, so a repair interrupts both.
+#[test]
+fn repair_that_interrupts_a_restore_and_fails_is_followed_by_another_restore() {
+    let mut sim = start(Scenario { nodes: 3, until_us: ms(3_600_000), ..Scenario::default() });
+    step(&mut sim, deploy(10_000, CHECK_MS));
+    set(&mut sim, 0, KEY, "old");
+    within(&mut sim, 15_000, "loaded", |sim| all_use(sim, "old"));
+    step(&mut sim, defect(Symptom::Rejected, 0));
+    step(&mut sim, timed_rollout("new", SOAK_MS, 15_000));
+    run_for(&mut sim, 16_000);
+    assert_eq!(users_of(&sim, "new"), [0]);
+
+    let mut options = StartOptions::default();
+    options.repair = true;
+    step(&mut sim, RolloutStep::Options(options));
+    step(&mut sim, rollout("bad"));
+    within(&mut sim, 15_000, "rejected", |sim| stage(sim, 2) == Some(Stage::Stopped(Cause::Command)));
+    assert_eq!(users_of(&sim, "new"), [0], "the repair must have interrupted the first restore");
+    within(&mut sim, 10_000, "restored", |sim| all_use(sim, "old"));
+    check_rule(&sim, RolloutRule::Restore, 3);
 }
