@@ -99,6 +99,15 @@ impl<'a> Inventory<'a> {
         candidates.into_iter().collect()
     }
 
+    /// Returns `true` if a machine reports the key for this service.
+    pub(crate) fn is_reported_for(&self, key: &Key, service: &str) -> bool {
+        self.reports_of(key).any(|(stored, _)| service_name::is_same(&stored.report.service, service))
+    }
+
+    pub(crate) fn first_report(&self, key: &Key) -> Option<&StoredReport> {
+        self.reports_by_key.get(key.as_str())?.first().map(Rc::as_ref)
+    }
+
     fn reports_of(&self, key: &Key) -> impl Iterator<Item = (&StoredReport, &InstalledKey)> {
         self.reports_by_key.get(key.as_str()).into_iter().flatten().filter_map(move |stored| {
             let installed = stored.report.keys.iter().find(|installed| installed.key == key.as_str())?;

@@ -170,15 +170,14 @@ impl Deployment {
     /// Fails if machines report the key, but none for this service. Without canaries, nothing else detects a misspelt name.
     fn require_reported_service(&self, agent: &Agent) -> Result<(), RolloutError> {
         let Self { key, body, .. } = self;
-        let mut machines = Inventory::read(&agent.engine).deployment(key).machines;
-        machines.retain(|machine| machine.reported_us.is_some());
-        let Some(first) = machines.first() else { return Ok(()) };
-        if machines.iter().any(|machine| service_name::is_same(&machine.service, &body.service)) {
+        let inventory = Inventory::read(&agent.engine);
+        let Some(first) = inventory.first_report(key) else { return Ok(()) };
+        if inventory.is_reported_for(key, &body.service) {
             return Ok(());
         }
         Err(RolloutError::Refused(format!(
             "no machine reports '{key}' for the service '{}', but {} does for '{}'; check both names",
-            body.service, first.node, first.service
+            body.service, first.node, first.report.service
         )))
     }
 
@@ -205,7 +204,7 @@ impl Deployment {
         let mut candidates = inventory.canary_candidates(key, &body.service, is_allowed);
         if candidates.is_empty() {
             let service = &body.service;
-            let reason = if !machines.iter().any(|machine| service_name::is_same(&machine.service, service)) {
+            let reason = if !inventory.is_reported_for(key, service) {
                 format!("none reports '{key}' for the service '{service}'; check both names")
             } else if !inventory.canary_candidates(key, service, |_| true).is_empty() {
                 "--canary-tag or --without excludes all eligible ones".to_owned()
