@@ -2,6 +2,7 @@
 //! properties are counted.
 
 use super::bounds::{Bounds, suspicion_timeout_max};
+use super::met_members::MetMembers;
 use crate::latency::Latency;
 use crate::scenario::{Act, Condition, Network, Scenario, TimedCondition};
 use crate::sim::Sim;
@@ -38,6 +39,7 @@ pub(crate) struct FaultHistory {
     /// Whether the running nodes ever formed a connected graph, in which two nodes are adjacent if each lists
     /// the other as a member.
     were_members_ever_connected: Cell<bool>,
+    met_members: MetMembers,
 }
 
 impl FaultHistory {
@@ -58,6 +60,7 @@ impl FaultHistory {
             input_delay_by_node: BTreeMap::new(),
             delayed_links: BTreeMap::new(),
             were_members_ever_connected: Cell::new(false),
+            met_members: MetMembers::default(),
         }
     }
 
@@ -216,6 +219,7 @@ impl FaultHistory {
     /// Records disturbances that have no action of their own, such as the crashes and restarts caused by
     /// churn.
     pub(crate) fn on_trace_record(&mut self, record: &TraceRecord) {
+        self.met_members.on_trace_record(record);
         if matches!(
             record.event,
             TraceEvent::Crashed
@@ -241,6 +245,10 @@ impl FaultHistory {
             if !self.were_members_ever_connected.get() && sim.has_mutually_unknown_groups() {
                 return None;
             }
+        }
+        // The same holds if all running nodes have lost their data, and have not met since.
+        if !sim.can_nodes_find_each_other(|node, other| self.met_members.could_remember(node, other)) {
+            return None;
         }
         let disturbed = self.last_disturbed_at.since(Instant::ZERO);
         // No deadline applies if nodes may have removed each other from their member lists, because only an

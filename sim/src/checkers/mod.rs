@@ -10,6 +10,7 @@ pub mod limit;
 mod bits;
 mod fault_history;
 mod ledger;
+mod met_members;
 mod expected;
 mod acknowledged;
 mod backwards;

@@ -380,8 +380,14 @@ impl Sim {
     /// Returns `true` if the running nodes fall into groups that cannot find each other through member lists,
     /// seed nodes or saved peer addresses. Such a cluster cannot merge without an operator.
     pub(crate) fn has_mutually_unknown_groups(&self) -> bool {
-        !self.is_connected_by(|one, other| {
-            lists_member(one, other)
+        !self.can_nodes_find_each_other(|_, _| false)
+    }
+
+    /// Returns `true` if member lists, seed nodes, saved peer addresses and `remembers` together connect all running nodes.
+    pub(crate) fn can_nodes_find_each_other(&self, remembers: impl Fn(&NodeId, &NodeId) -> bool) -> bool {
+        self.is_connected_by(|one, other| {
+            remembers(one.id, other.id)
+                || lists_member(one, other)
                 || self.seed_nodes(one.index).contains(&other.index)
                 || self.hosts[one.index].saved_peer_addresses.contains(&self.hosts[other.index].address)
         })

@@ -6,7 +6,7 @@ use rumormill_sim::{
 
 /// Scenarios that used to violate a property. Each comment describes the bug in the engine, simulator or
 /// checker that the scenarios below it exposed.
-const REGRESSIONS: [&str; 46] = [
+const REGRESSIONS: [&str; 47] = [
     // Two replicas that had both purged tombstones each requested a full resynchronisation of the other, and
     // both lost writes.
     include_str!("regressions/both-outdated.json"),
@@ -109,6 +109,8 @@ const REGRESSIONS: [&str; 46] = [
     include_str!("regressions/contact-lost-after-a-leave.json"),
     // Two rejected repairs interrupted the restore after an earlier rollout.
     include_str!("regressions/repair-interrupted-a-restore.json"),
+    // Two nodes without seeds had lost their data, and the only member that knew both had crashed.
+    include_str!("regressions/never-met-after-both-lost-their-data.json"),
 ];
 
 #[test]
