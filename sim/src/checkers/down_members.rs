@@ -4,6 +4,7 @@
 //! Nodes purge a member at slightly different times, so a member is no longer compared once its purge is near.
 
 use super::{CheckContext, Checker, Property};
+use crate::scenario::Act;
 use rumormill_core::event::{Event, TraceEvent, TraceRecord};
 use rumormill_core::{Engine, Instance, Instant, NodeId, Status, Store};
 use std::collections::BTreeMap;
@@ -13,11 +14,18 @@ use std::sync::Arc;
 pub(super) struct DownMemberChecker {
     /// When each member was first marked as inactive by any node.
     first_marked_inactive_at: BTreeMap<NodeId, Instant>,
+    last_clock_jump_at: Instant,
 }
 
 impl Checker for DownMemberChecker {
     fn property(&self) -> Property {
         Property::Dead
+    }
+
+    fn on_act(&mut self, act: &Act, context: &CheckContext<'_>) {
+        if matches!(act, Act::Clock { .. }) {
+            self.last_clock_jump_at = context.sim.now();
+        }
     }
 
     fn on_trace_record(&mut self, record: &TraceRecord) -> Result<(), String> {
@@ -36,8 +44,12 @@ impl Checker for DownMemberChecker {
         let engines: Vec<&Engine<Store>> = context.sim.iter().filter_map(|node| node.engine).collect();
         for stopped in context.sim.iter().filter(|node| !node.up) {
             let Some(since) = self.first_marked_inactive_at.get(stopped.id) else { continue };
-            // The factor allows for clocks that run fast.
-            if context.sim.now().since(*since) * 2 < context.fault_history.inactive_member_retention() {
+            let mut inactive_for = context.sim.now().since(*since);
+            if self.last_clock_jump_at >= *since {
+                inactive_for = inactive_for + context.fault_history.clock_skew_max();
+            }
+            // The factor allows for clocks that run fast, or that jump from a negative offset to a positive one.
+            if inactive_for * 2 < context.fault_history.inactive_member_retention() {
                 check_agreement_on_down_member(stopped.id, &engines)?;
             }
         }

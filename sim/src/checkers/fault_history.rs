@@ -69,6 +69,10 @@ impl FaultHistory {
         self.highest_link_limit
     }
 
+    pub(crate) fn clock_skew_max(&self) -> Duration {
+        self.clock_skew_max
+    }
+
     /// Returns the maximum difference between the expected expiry time of a value and its expiry time on any
     /// node.
     ///

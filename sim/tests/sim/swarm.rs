@@ -6,7 +6,7 @@ use rumormill_sim::{
 
 /// Scenarios that used to violate a property. Each comment describes the bug in the engine, simulator or
 /// checker that the scenarios below it exposed.
-const REGRESSIONS: [&str; 47] = [
+const REGRESSIONS: [&str; 48] = [
     // Two replicas that had both purged tombstones each requested a full resynchronisation of the other, and
     // both lost writes.
     include_str!("regressions/both-outdated.json"),
@@ -111,6 +111,8 @@ const REGRESSIONS: [&str; 47] = [
     include_str!("regressions/repair-interrupted-a-restore.json"),
     // Two nodes without seeds had lost their data, and the only member that knew both had crashed.
     include_str!("regressions/never-met-after-both-lost-their-data.json"),
+    // A node's clock jumped by more than `forget_us`, so it purged a member before its peer did.
+    include_str!("regressions/purged-early-after-a-clock-jump.json"),
 ];
 
 #[test]
