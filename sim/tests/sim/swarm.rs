@@ -107,7 +107,7 @@ const REGRESSIONS: [&str; 48] = [
     // Restarting nodes lost the address of a stopped member, which then returned without data or seeds.
     include_str!("regressions/contact-lost-in-a-second-restart.json"),
     include_str!("regressions/contact-lost-after-a-leave.json"),
-    // Two rejected repairs interrupted the restore after an earlier rollout.
+    // Two repairs, of which the first was rejected, followed a failed rollout and delayed its restore.
     include_str!("regressions/repair-interrupted-a-restore.json"),
     // Two nodes without seeds had lost their data, and the only member that knew both had crashed.
     include_str!("regressions/never-met-after-both-lost-their-data.json"),
