@@ -58,8 +58,9 @@ pub(crate) enum Command {
     Released,
     /// Test the Consul-compatible API with Consul, Traefik and Prometheus (a few minutes)
     ///
-    /// Programs that are not on PATH are installed from conda-forge, which needs micromamba. VictoriaMetrics is
-    /// included if it is on PATH. The last tests measure time, so keep the machine idle.
+    /// Programs that are not on PATH are installed from conda-forge, which needs micromamba. VictoriaMetrics
+    /// comes from Debian's package, which needs root on Debian; its test is skipped if it is unavailable. The last
+    /// tests measure time, so keep the machine idle.
     Interop,
     /// Type-check for macOS and Windows, and run nodes under Wine and on emulated ARM processors
     ///

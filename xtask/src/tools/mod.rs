@@ -32,6 +32,9 @@ use std::{
     thread,
 };
 
+/// The name of the program and of its Debian package. conda-forge has no such package.
+const VICTORIA_METRICS: &str = "victoria-metrics";
+
 /// The locations of the installed tools.
 #[derive(Debug)]
 pub(crate) struct Tools {
@@ -111,6 +114,10 @@ fn packages(project: &Project, path: &OsStr, needs: &[Need]) -> Result<Tools> {
     }
     if needs.contains(&Need::Interop) {
         conda::ensure(project, path, &conda::INTEROP)?;
+        if !has(VICTORIA_METRICS) {
+            // An installation of the package would also add a system service.
+            apt::unpack(path, VICTORIA_METRICS, &project.tools().join(VICTORIA_METRICS))?;
+        }
         wanted.extend((!has("curl")).then_some("curl"));
     }
     let needs_smoke = needs.contains(&Need::Smoke);
@@ -191,13 +198,14 @@ pub(crate) fn cargo_deny(project: &Project) -> Result<PathBuf> {
 }
 
 /// Returns the search path for tools: the project's tools, the user's `PATH`, cargo's `bin` directory, which is not
-/// on every `PATH`, and the programs from conda-forge.
+/// on every `PATH`, the programs from conda-forge, and the unpacked VictoriaMetrics.
 fn search_path(project: &Project) -> Result<OsString> {
     let tools = project.tools();
     let mut folders = vec![tools.join("bin"), tools.join("node_modules").join(".bin")];
     folders.extend(env::split_paths(&env::var_os("PATH").unwrap_or_default()));
     folders.push(installed::cargo_home()?.join("bin"));
     folders.extend(conda::directories(project));
+    folders.push(tools.join(VICTORIA_METRICS).join("usr/bin"));
     env::join_paths(folders).context("a tool directory's name is not valid in PATH")
 }
 
