@@ -39,6 +39,9 @@ pub struct MachineReport {
     pub has_fallback: bool,
     /// Whether the node must wait, for up to two seconds, until another node acknowledges this report.
     pub needs_ack: bool,
+    /// Whether the consumer knows the options and the bundle format that 0.5.0 added.
+    #[serde(default)]
+    pub knows_options: bool,
 }
 
 /// The version of a key from which files were made.

@@ -4,6 +4,7 @@ use crate::convert::format_hash;
 use rumormill_core::store::{Key, Value};
 use rumormill_core::{Duration, Store, record};
 use serde::{Deserialize, Serialize};
+use std::num::NonZeroU32;
 use std::sync::Arc;
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -40,11 +41,31 @@ pub struct BundleFields {
     pub archive: String,
 }
 
+/// The settings that 0.4.0 ignores. They are not part of the version, which is therefore the same in every release.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct BundleOptions {
+    /// Whether a change of a register that a template reads gets a trial.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub try_keys: bool,
+    /// The number of rejections after which no further machine starts a trial.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub max_failures: Option<NonZeroU32>,
+}
+
+#[derive(Serialize)]
+struct StoredBundle<'a> {
+    #[serde(flatten)]
+    fields: &'a BundleFields,
+    #[serde(flatten)]
+    options: BundleOptions,
+}
+
 /// A bundle whose fields are valid.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Bundle {
     pub version: String,
     pub fields: Arc<BundleFields>,
+    pub options: BundleOptions,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -58,7 +79,7 @@ pub(crate) enum InvalidBundle {
 }
 
 impl Bundle {
-    pub(crate) fn new(fields: BundleFields) -> Result<Self, InvalidBundle> {
+    pub(crate) fn new(fields: BundleFields, options: BundleOptions) -> Result<Self, InvalidBundle> {
         if fields.format != FORMAT {
             return Err(InvalidBundle::Format);
         }
@@ -71,12 +92,14 @@ impl Bundle {
             return Err(InvalidBundle::Time);
         }
         let version = format_hash(xxh3_64(&record::encode(&fields)));
-        Ok(Self { version, fields: Arc::new(fields) })
+        Ok(Self { version, fields: Arc::new(fields), options })
     }
 
     /// Returns `None` unless `json` is a bundle in a known format.
     pub fn parse(json: &str) -> Option<Self> {
-        Self::new(serde_json::from_str(json).ok()?).ok()
+        let fields = serde_json::from_str(json).ok()?;
+        let options = serde_json::from_str(json).ok()?;
+        Self::new(fields, options).ok()
     }
 
     /// Returns the bundle that is stored at `key`.
@@ -86,7 +109,8 @@ impl Bundle {
     }
 
     pub fn to_json(&self) -> String {
-        serde_json::to_string(&self.fields).expect("the fields always encode")
+        let stored = StoredBundle { fields: &self.fields, options: self.options };
+        serde_json::to_string(&stored).expect("the fields always encode")
     }
 
     pub fn soak(&self) -> Duration {

@@ -14,7 +14,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
 pub(crate) struct Inventory<'a> {
-    engine: &'a Engine<Store>,
+    pub(super) engine: &'a Engine<Store>,
     reports_by_key: BTreeMap<String, Vec<Rc<StoredReport>>>,
     /// Computed on demand, because it visits every instance, and most clusters have no reports.
     health: OnceCell<BTreeMap<String, HealthByNode>>,
@@ -24,7 +24,7 @@ pub(crate) struct Inventory<'a> {
 type HealthByNode = BTreeMap<NodeId, bool>;
 
 /// The present value of a key.
-struct PresentValue {
+pub(super) struct PresentValue {
     bundle: Option<Bundle>,
     stamp_us: Option<u64>,
 }
@@ -70,45 +70,7 @@ impl<'a> Inventory<'a> {
         view
     }
 
-    /// Returns the nodes that can be canaries, in the order of their names.
-    pub(crate) fn canary_candidates(
-        &self,
-        key: &Key,
-        service: &str,
-        is_allowed: impl Fn(&NodeId) -> bool,
-    ) -> Vec<NodeId> {
-        let present = PresentValue::read(key, self.engine.state());
-        let mut current = BTreeSet::new();
-        let mut others = BTreeSet::new();
-        for (stored, installed) in self.reports_of(key) {
-            let StoredReport { node, report, .. } = stored;
-            let machine = self.machine(stored, installed, &present);
-            let is_usable =
-                machine.is_online && report.has_fallback && self.is_healthy(node, service) == Some(true);
-            if !is_usable || !service_name::is_same(&report.service, service) || !is_allowed(node) {
-                continue;
-            }
-            match machine.state {
-                MachineState::Current => current.insert(node.clone()),
-                MachineState::NoConsumer | MachineState::Unknown => continue,
-                _ => others.insert(node.clone()),
-            };
-        }
-        // A machine with a problem of its own would stop the deployment for all others.
-        let candidates = if current.is_empty() { others } else { current };
-        candidates.into_iter().collect()
-    }
-
-    /// Returns `true` if a machine reports the key for this service.
-    pub(crate) fn is_reported_for(&self, key: &Key, service: &str) -> bool {
-        self.reports_of(key).any(|(stored, _)| service_name::is_same(&stored.report.service, service))
-    }
-
-    pub(crate) fn first_report(&self, key: &Key) -> Option<&StoredReport> {
-        self.reports_by_key.get(key.as_str())?.first().map(Rc::as_ref)
-    }
-
-    fn reports_of(&self, key: &Key) -> impl Iterator<Item = (&StoredReport, &InstalledKey)> {
+    pub(super) fn reports_of(&self, key: &Key) -> impl Iterator<Item = (&StoredReport, &InstalledKey)> {
         self.reports_by_key.get(key.as_str()).into_iter().flatten().filter_map(move |stored| {
             let installed = stored.report.keys.iter().find(|installed| installed.key == key.as_str())?;
             Some((stored.as_ref(), installed))
@@ -116,7 +78,7 @@ impl<'a> Inventory<'a> {
     }
 
     /// Returns `None` if the node does not offer the service.
-    fn is_healthy(&self, node: &NodeId, service: &str) -> Option<bool> {
+    pub(super) fn is_healthy(&self, node: &NodeId, service: &str) -> Option<bool> {
         self.health_of(service)?.get(node).copied()
     }
 
@@ -125,7 +87,7 @@ impl<'a> Inventory<'a> {
         health.get(&service_name::normalize(service))
     }
 
-    fn machine(
+    pub(super) fn machine(
         &self,
         stored: &StoredReport,
         installed: &InstalledKey,
@@ -186,7 +148,7 @@ impl<'a> Inventory<'a> {
 }
 
 impl PresentValue {
-    fn read(key: &Key, store: &Store) -> Self {
+    pub(super) fn read(key: &Key, store: &Store) -> Self {
         let stamp_us = ValueVersion::current(store, key).map(|version| version.stamp.0);
         Self { bundle: Bundle::read(key, store), stamp_us }
     }

@@ -4,7 +4,7 @@ mod bundle;
 pub(crate) mod registers;
 pub(crate) mod leases;
 pub(crate) mod inventory;
+mod canaries;
 
-pub use bundle::{ARCHIVE_BYTES_MAX, Bundle, BundleFields};
-pub(crate) use bundle::{FORMAT, REVISION_BYTES_MAX};
+pub use bundle::*;
 pub use registers::{KEYS_MAX, PATH_BYTES_MAX};

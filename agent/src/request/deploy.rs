@@ -7,7 +7,7 @@ use super::start_rollout::{
 use crate::agent::Agent;
 use crate::deploy::inventory::Inventory;
 use crate::deploy::registers::value_stamp;
-use crate::deploy::{Bundle, BundleFields, FORMAT};
+use crate::deploy::{Bundle, BundleFields, BundleOptions, FORMAT};
 use crate::rollouts::{RolloutError, local, view};
 use crate::tokens::TokenId;
 use crate::write::{ValidatedChange, parse_client_key};
@@ -94,7 +94,7 @@ impl Deployment {
         };
         Ok(Self {
             key: parse_client_key(&key)?,
-            bundle: Bundle::new(fields).map_err(invalid_request)?,
+            bundle: Bundle::new(fields, BundleOptions::default()).map_err(invalid_request)?,
             waves: body.canaries.as_deref().unwrap_or("1").parse::<Waves>().map_err(invalid_request)?,
             starter: token.map_or(Starter::NoToken, |id| Starter::Token(id.to_string())),
             body,

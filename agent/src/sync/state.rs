@@ -233,7 +233,7 @@ impl SyncState {
             self.candidate = Some(candidate);
             return;
         }
-        let Bundle { version, fields } = candidate.release.bundle;
+        let Bundle { version, fields, .. } = candidate.release.bundle;
         warn!(target: "rumormill::sync", revision = fields.revision, "{output}; restoring the last good bundle");
         self.journal.record_mut(&version).failure = Some(cause);
         self.waiting_since = now;

@@ -2,6 +2,7 @@
 
 use data_encoding::HEXLOWER;
 use ring::digest::{Context, SHA256};
+use rumormill_agent::deploy::Bundle;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
@@ -69,6 +70,29 @@ impl Contents {
 
     pub fn entries(&self) -> &BTreeMap<String, Entry> {
         &self.0
+    }
+
+    /// Unpacks the files of a bundle.
+    pub fn of_bundle(bundle: &Bundle) -> Result<Self, ArchiveError> {
+        Self::unpack(&bundle.fields.archive)
+    }
+
+    /// Returns the path and the source of each template.
+    pub fn templates(&self) -> impl Iterator<Item = (&str, &[u8])> {
+        let templates = self.0.iter().filter(|(path, _)| path.ends_with(TEMPLATE_SUFFIX));
+        templates.map(|(path, entry)| (path.as_str(), entry.bytes()))
+    }
+
+    /// Returns the files to install. `outputs` contains the output of each template, by the template's path.
+    pub fn with_outputs(&self, outputs: BTreeMap<String, Vec<u8>>) -> Result<Self, ArchiveError> {
+        let mut entries = self.0.clone();
+        for (path, bytes) in outputs {
+            let is_executable =
+                matches!(entries.remove(&path), Some(Entry::File { is_executable: true, .. }));
+            let installed = path.strip_suffix(TEMPLATE_SUFFIX).unwrap_or(&path);
+            entries.insert(installed.to_owned(), Entry::File { bytes, is_executable });
+        }
+        Self::new(entries)
     }
 
     /// Returns a hash of the paths, the contents and the executable bits.

@@ -1,28 +1,15 @@
-//! The arguments of `rumormill deploy` and `rumormill sync`.
+//! The subcommands of `rumormill deploy`.
 
-use super::client::{parse_key, parse_mode};
-use super::parse;
+use super::client::parse_key;
+use super::deploy_apply::{DeployApplyArgs, DeployDiffArgs};
 use super::target::TargetNode;
-use clap::{Args as ClapArgs, Subcommand};
+use clap::Subcommand;
 use rumormill_core::NodeId;
-use std::ffi::OsString;
-use std::path::PathBuf;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum DeployCommand {
     /// Print a unified diff between the key's bundle and a directory
-    #[command(after_help = "\
-A read token is enough. The exit status is 0 if the files are equal, 4 if they differ, and 1 or 2 after an error.")]
-    Diff {
-        /// Key of the bundle
-        #[arg(value_parser = parse_key)]
-        key: String,
-        /// Directory to compare
-        #[arg(value_parser = parse::path_value_parser())]
-        directory: PathBuf,
-        #[command(flatten)]
-        target: TargetNode,
-    },
+    Diff(DeployDiffArgs),
     /// Test a directory on the canaries, and then commit it for all machines
     Apply(Box<DeployApplyArgs>),
     /// Show the revision and the state of each machine
@@ -46,133 +33,4 @@ The exit status is 0 even if machines have drifted. It is 3 if KEY has neither a
         #[command(flatten)]
         target: TargetNode,
     },
-}
-
-#[derive(Debug, ClapArgs)]
-#[command(after_help = "\
-Each machine needs `rumormill sync` and a health check. The exit status is 0 on success, 1 if the deployment is refused or a canary \
-fails, 2 for invalid input, 5 if the bundle was committed but --wait failed, and 6 if the files were unchanged and --wait failed. \
-Interrupting the command does not stop the deployment.
-
-Examples:
-  rumormill deploy apply shop/conf ./shop --service shop --create
-  rumormill deploy apply shop/conf ./shop --service shop --canaries 1,4 --wait 90% --yes")]
-pub(crate) struct DeployApplyArgs {
-    /// Key of the bundle
-    #[arg(value_parser = parse_key)]
-    pub(crate) key: String,
-    /// Directory to deploy. `.git` and the files that `.gitignore` names are omitted
-    #[arg(value_parser = parse::path_value_parser())]
-    pub(crate) directory: PathBuf,
-    /// Service whose health decides
-    #[arg(long, value_parser = parse::validated_service_name)]
-    pub(crate) service: String,
-    /// Label that machines report, such as a commit ID [default: a hash of the files]
-    #[arg(long)]
-    pub(crate) revision: Option<String>,
-    /// Size of each wave of canaries, as a count or a percentage of the eligible machines [default: 1]
-    #[arg(long, value_name = "SIZES")]
-    pub(crate) canaries: Option<String>,
-    /// Select the canaries among the nodes with this tag
-    #[arg(long, value_name = "NAME=VALUE")]
-    pub(crate) canary_tag: Option<String>,
-    /// Do not select this node as a canary; can be repeated
-    #[arg(long, value_name = "NODE", value_delimiter = ',', value_parser = |name: &str| NodeId::new(name))]
-    pub(crate) without: Vec<NodeId>,
-    /// How long each machine must stay healthy with the bundle [default: 30s]
-    #[arg(long = "soak", value_name = "TIME", value_parser = parse::duration_ms)]
-    pub(crate) soak_ms: Option<u64>,
-    /// Ignore the health checks for this long before the soak, for a service that restarts slowly
-    #[arg(long = "warm-up", value_name = "TIME", value_parser = parse::duration_ms)]
-    pub(crate) warm_up_ms: Option<u64>,
-    /// Time over which the machines after the canaries spread the starts of their trials [default: the soak time]
-    #[arg(long = "spread", value_name = "TIME", value_parser = parse::duration_ms)]
-    pub(crate) spread_ms: Option<u64>,
-    /// After the commit, wait until this many machines have confirmed the bundle: a count, or a percentage of the
-    /// inventory, including offline machines
-    #[arg(long, value_name = "MACHINES", value_parser = parse_quorum)]
-    pub(crate) wait: Option<Quorum>,
-    /// Time limit of --wait [default: the spread, warm-up and soak times, plus 5m]
-    #[arg(long = "timeout", value_name = "TIME", requires = "wait", value_parser = parse::duration_ms)]
-    pub(crate) timeout_ms: Option<u64>,
-    /// Accept machines whose service has no health check
-    #[arg(long)]
-    pub(crate) unchecked: bool,
-    /// Create the key, without canaries, if it does not exist
-    #[arg(long)]
-    pub(crate) create: bool,
-    /// Skip the canaries and all trials, so that every machine installs the bundle immediately and keeps it
-    #[arg(long)]
-    pub(crate) force: bool,
-    /// Deploy unchanged files as a new version, which machines try even if they have rejected the present one
-    #[arg(long)]
-    pub(crate) retry: bool,
-    /// Show the changed files and the canaries, without deploying
-    #[arg(long)]
-    pub(crate) dry_run: bool,
-    /// Do not ask for confirmation
-    #[arg(short, long)]
-    pub(crate) yes: bool,
-    #[command(flatten)]
-    pub(crate) target: TargetNode,
-}
-
-/// The machines that must confirm a bundle.
-#[derive(Debug, Clone, Copy)]
-pub(crate) enum Quorum {
-    Count(usize),
-    Percent(usize),
-}
-
-#[derive(Debug, ClapArgs)]
-#[command(mut_arg("json", |json| json.hide(true)), after_help = "\
-DIRECTORY becomes a symbolic link into `.NAME.sync` next to it. A client that can write KEY can read what this command's token can, \
-and can run code as this command or its service.
-
-Example:
-  rumormill sync shop/conf /etc/shop --service shop --check 'shop -t {}' --exec systemctl reload shop")]
-pub(crate) struct SyncArgs {
-    /// Key of the bundle
-    #[arg(value_parser = parse_key)]
-    pub(crate) key: String,
-    /// Directory to maintain. It must not exist before the first start
-    #[arg(value_parser = parse::path_value_parser())]
-    pub(crate) directory: PathBuf,
-    /// Service whose health decides whether a bundle is kept
-    #[arg(long, value_parser = parse::validated_service_name)]
-    pub(crate) service: String,
-    /// Environment variable that the bundle's templates may read; can be repeated
-    #[arg(long = "env", value_name = "NAME", value_delimiter = ',', value_parser = parse_variable_name)]
-    pub(crate) variables: Vec<String>,
-    /// Permissions of the files in octal. Directories and executable files add `x` to each `r`
-    #[arg(long, default_value = "644", value_parser = parse_mode)]
-    pub(crate) mode: u32,
-    /// Command, as one quoted string, that validates a new directory before the switch. Its path is substituted for {},
-    /// or appended if there is no {}
-    #[arg(id = "check", long = "check", value_name = "CMD", value_parser = parse::split_command_line)]
-    pub(crate) check_command: Option<Box<[String]>>,
-    /// Kill a --check or --exec command that runs for longer than this, which counts as a failure
-    #[arg(long, value_name = "MS", default_value_t = 60_000, value_parser = clap::value_parser!(u64).range(1..))]
-    pub(crate) command_timeout_ms: u64,
-    /// Run a command, without a shell, after each switch. All remaining arguments form the command
-    #[arg(long, value_name = "CMD", num_args = 1.., allow_hyphen_values = true)]
-    pub(crate) exec: Vec<OsString>,
-    #[command(flatten)]
-    pub(crate) target: TargetNode,
-}
-
-fn parse_quorum(text: &str) -> Result<Quorum, &'static str> {
-    let percent = text.strip_suffix('%');
-    match percent.unwrap_or(text).parse() {
-        Ok(share @ 1..=100) if percent.is_some() => Ok(Quorum::Percent(share)),
-        Ok(count @ 1..) if percent.is_none() => Ok(Quorum::Count(count)),
-        _ => Err("expected a count from 1, or a percentage from 1% to 100%"),
-    }
-}
-
-fn parse_variable_name(text: &str) -> Result<String, &'static str> {
-    if text.is_empty() || text.contains('=') {
-        return Err("pass only the name, and set the variable in the environment");
-    }
-    Ok(text.to_owned())
 }

@@ -8,6 +8,8 @@ mod key;
 pub(crate) mod parse;
 mod rollout;
 mod deploy;
+mod deploy_apply;
+mod sync;
 mod service;
 #[cfg(feature = "program")]
 pub(crate) mod sim;
@@ -15,11 +17,13 @@ mod target;
 mod token;
 
 pub(crate) use client::{BackupArgs, ClientCommand, OwnersArgs, RenderArgs, RestoreArgs, WatchArgs};
-pub(crate) use deploy::{DeployApplyArgs, DeployCommand, Quorum, SyncArgs};
+pub(crate) use deploy::*;
+pub(crate) use deploy_apply::*;
 pub(crate) use history::{HistoryArgs, RollbackArgs, Time, parse_prefix_to_purge};
 pub(crate) use key::KeyArgs;
 pub(crate) use rollout::{RolloutCommand, RolloutStartArgs};
 pub(crate) use service::ServiceCommand;
+pub(crate) use sync::*;
 pub(crate) use target::TargetNode;
 pub(crate) use token::TokenArgs;
 

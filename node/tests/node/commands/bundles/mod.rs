@@ -6,6 +6,14 @@ mod files;
 mod inventory;
 /// Random kills of `sync`.
 mod kills;
+/// The files that `apply` packs, and its warnings.
+mod packing;
+/// The refusals of `apply`, and the options that overcome them.
+mod refusals;
+/// `deploy history` and `deploy rollback`.
+mod revisions;
+/// The limits and filters of a bundle's templates.
+mod templates;
 
 use super::fixture::{Fixture, Group};
 use super::until_within;

@@ -6,7 +6,7 @@ use crate::automation::render::template::{BUNDLED_OUTPUT_BYTES_MAX, Template};
 use anyhow::{anyhow, ensure};
 use futures_util::FutureExt;
 use rumormill_agent::deploy::Bundle;
-use rumormill_node::archive::{Contents, Entry, TEMPLATE_SUFFIX};
+use rumormill_node::archive::Contents;
 use std::collections::BTreeMap;
 use std::sync::{Arc, mpsc};
 use std::thread;
@@ -36,13 +36,13 @@ struct CompiledBundle {
 
 impl BundleRenderer {
     pub(super) fn new(bundle: &Bundle, args: &SyncArgs) -> anyhow::Result<Self> {
-        let contents = Contents::unpack(&bundle.fields.archive)?;
+        let contents = Contents::of_bundle(bundle)?;
         let sources = TemplateSources::new(&args.target);
         let mut templates = BTreeMap::new();
-        for (path, entry) in contents.entries().iter().filter(|(path, _)| path.ends_with(TEMPLATE_SUFFIX)) {
+        for (path, source) in contents.templates() {
             templates.insert(
-                path.clone(),
-                Template::from_bundle(path, entry.bytes(), &args.variables, sources.data())?,
+                path.to_owned(),
+                Template::from_bundle(path, source, &args.variables, sources.data())?,
             );
         }
         Ok(Self {
@@ -102,18 +102,14 @@ impl CompiledBundle {
     }
 
     fn render(&self) -> anyhow::Result<Contents> {
-        let mut entries = self.contents.entries().clone();
+        let mut outputs = BTreeMap::new();
         let mut size = 0;
         for (path, template) in &self.templates {
             let bytes = template.render()?.into_bytes();
             size += bytes.len();
             ensure!(size <= BUNDLED_OUTPUT_BYTES_MAX, "the output exceeds {BUNDLED_OUTPUT_BYTES_MAX} bytes");
-            let is_executable = matches!(entries.remove(path), Some(Entry::File { is_executable: true, .. }));
-            entries.insert(
-                path[..path.len() - TEMPLATE_SUFFIX.len()].to_owned(),
-                Entry::File { bytes, is_executable },
-            );
+            outputs.insert(path.clone(), bytes);
         }
-        Ok(Contents::new(entries)?)
+        Ok(self.contents.with_outputs(outputs)?)
     }
 }

@@ -1,7 +1,7 @@
 //! `rumormill deploy diff`.
 
 use super::directory;
-use crate::args::TargetNode;
+use crate::args::DeployDiffArgs;
 use crate::support::connect::{client, explain_deploy_error, print_json};
 use crate::support::exit::ExitError;
 use crate::support::output::{print, replace_control_characters};
@@ -9,11 +9,11 @@ use hyper::Method;
 use rumormill_api::deployments::{BundleDiff, DiffRequest};
 use rumormill_node::client::{Client, ClientError, key_path};
 use std::io::{IsTerminal, stdout};
-use std::path::Path;
 
 const EXIT_DIFFERENT: u8 = 4;
 
-pub(super) async fn run(key: &str, directory: &Path, target: &TargetNode) -> anyhow::Result<()> {
+pub(super) async fn run(args: &DeployDiffArgs) -> anyhow::Result<()> {
+    let DeployDiffArgs { key, directory, target } = args;
     let mut request = DiffRequest::default();
     request.archive = directory::pack(directory)?;
     let diff = fetch(key, &request, &client(target)?).await.map_err(explain_deploy_error)?;

@@ -10,7 +10,7 @@ use crate::args::DeployCommand;
 
 pub(crate) async fn run(command: DeployCommand) -> anyhow::Result<()> {
     match command {
-        DeployCommand::Diff { key, directory, target } => diff::run(&key, &directory, &target).await,
+        DeployCommand::Diff(args) => diff::run(&args).await,
         DeployCommand::Apply(args) => apply::run(&args).await,
         DeployCommand::Status { key, target } => status::print_inventory(key.as_deref(), &target).await,
         DeployCommand::Forget { key, node, target } => status::forget(&key, &node, &target).await,

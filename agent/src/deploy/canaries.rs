@@ -1,0 +1,48 @@
+//! The questions that a new deployment asks of the inventory.
+
+use super::inventory::{Inventory, PresentValue};
+use super::registers::StoredReport;
+use rumormill_api::inventory::MachineState;
+use rumormill_core::store::Key;
+use rumormill_core::{NodeId, service_name};
+use std::collections::BTreeSet;
+
+impl Inventory<'_> {
+    /// Returns the nodes that can be canaries, in the order of their names.
+    pub(crate) fn canary_candidates(
+        &self,
+        key: &Key,
+        service: &str,
+        is_allowed: impl Fn(&NodeId) -> bool,
+    ) -> Vec<NodeId> {
+        let present = PresentValue::read(key, self.engine.state());
+        let mut current = BTreeSet::new();
+        let mut others = BTreeSet::new();
+        for (stored, installed) in self.reports_of(key) {
+            let StoredReport { node, report, .. } = stored;
+            let machine = self.machine(stored, installed, &present);
+            let is_usable =
+                machine.is_online && report.has_fallback && self.is_healthy(node, service) == Some(true);
+            if !is_usable || !service_name::is_same(&report.service, service) || !is_allowed(node) {
+                continue;
+            }
+            match machine.state {
+                MachineState::Current => current.insert(node.clone()),
+                MachineState::NoConsumer | MachineState::Unknown => continue,
+                _ => others.insert(node.clone()),
+            };
+        }
+        // A machine with a problem of its own would stop the deployment for all others.
+        let candidates = if current.is_empty() { others } else { current };
+        candidates.into_iter().collect()
+    }
+
+    /// Returns `true` if a machine reports the key for this service.
+    pub(crate) fn is_reported_for(&self, key: &Key, service: &str) -> bool {
+        self.reports_of(key).any(|(stored, _)| service_name::is_same(&stored.report.service, service))
+    }
+
+    pub(crate) fn first_report(&self, key: &Key) -> Option<&StoredReport> {
+        self.reports_of(key).next().map(|(stored, _)| stored)
+    }
+}
