@@ -131,6 +131,12 @@ pub enum MachineCause {
     Deleted,
     /// `render` could not update its file or its service.
     Render,
+    /// The service failed its health checks when the files of the previous bundle were removed.
+    OldFiles,
+    /// The machine could no longer open a connection to a seed or hub.
+    NewConnection,
+    /// The new values of the registers that the templates read failed their trial.
+    Data,
     /// A cause that this version does not know.
     #[default]
     #[serde(other)]

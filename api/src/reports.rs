@@ -15,6 +15,46 @@ pub struct ReportBody {
     pub report: MachineReport,
     /// The `stamp` of the previous response, or an empty string at first. Null if the consumer needs no value.
     pub known_stamp: Option<String>,
+    /// The progress of `sync`. Null for other consumers.
+    #[serde(default)]
+    pub trial: Option<TrialProgress>,
+}
+
+/// The state of a consumer's trial, and its requests to the node. The node does not store it.
+#[non_exhaustive]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[serde(default)]
+pub struct TrialProgress {
+    /// The phase of the trial.
+    pub phase: TrialPhase,
+    /// How long the consumer may keep its turn while others wait, in milliseconds.
+    pub turn_limit_ms: u64,
+    /// Only checks that started at or after this time can fail a rollout of the key. Null if none can.
+    pub failures_count_from_us: Option<u64>,
+    /// Whether the node must test new connections to its seeds or hubs.
+    pub needs_dial: bool,
+    /// Whether the node must compare its store with that of a peer.
+    pub needs_catch_up: bool,
+}
+
+/// The phase of a trial. The trials of one service take turns on a machine.
+#[non_exhaustive]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[serde(rename_all = "kebab-case")]
+pub enum TrialPhase {
+    /// The consumer needs no turn.
+    #[default]
+    Idle,
+    /// The consumer waits for its turn.
+    Waiting,
+    /// The consumer uses its turn.
+    Running,
+    /// The consumer uses its turn, and tests the service without the old files.
+    WithoutOldFiles,
+    /// The staged bundle has passed, so the rollout can pass on this machine.
+    Passed,
 }
 
 /// The state of one directory or file.
@@ -65,6 +105,9 @@ pub struct ReportResponse {
     pub stamp: String,
     /// That value. Null if the key has none, or if `known_stamp` is null or up to date.
     pub value: Option<Json>,
+    /// The time up to which the history of that key has been purged, in microseconds since the Unix epoch, or 0.
+    #[serde(default)]
+    pub purged_until_us: u64,
     /// The node's observations.
     pub evidence: Evidence,
 }
@@ -90,6 +133,31 @@ pub struct Evidence {
     pub failed_since_us: Option<u64>,
     /// Whether the node is in contact with another node, or the cluster has no other.
     pub is_connected: bool,
+    /// The node's response to `trial`. Null if the request has none, or if the node runs 0.4.0.
+    #[serde(default)]
+    pub trial: Option<TrialEvidence>,
     /// With `needs_ack`, whether another node has acknowledged the report, or the cluster has no other.
     pub is_acknowledged: bool,
+    /// Whether the bundle of the report's first key is halted, so that no further machine may start its trial.
+    #[serde(default)]
+    pub is_halted: bool,
+    /// If that bundle has `max_failures`, the part of the spread for which this machine waits, in millionths. The positions of
+    /// a key's machines are evenly spaced, from 0 to below 1,000,000.
+    #[serde(default)]
+    pub spread_position_ppm: Option<u32>,
+}
+
+/// The observations that a consumer has requested for its trial. Times are as in `Evidence`.
+#[non_exhaustive]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct TrialEvidence {
+    /// When the consumer received its turn. Null unless it has the turn.
+    pub turn_since_us: Option<u64>,
+    /// A connection that was opened at this time reached a seed or hub.
+    pub dial_passed_since_us: Option<u64>,
+    /// The connections that were opened at this time reached no seed or hub.
+    pub dial_failed_since_us: Option<u64>,
+    /// When the node last had all writes of a peer. This is the present time if the cluster has no other node.
+    pub caught_up_us: Option<u64>,
 }

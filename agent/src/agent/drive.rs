@@ -36,6 +36,9 @@ pub struct UncommittedChanges {
 impl Agent {
     /// Handles an event of a link, or the passing of the deadline.
     pub fn handle(&mut self, input: Input, now: Instant) {
+        if self.dial_test.handle(&input, &self.engine, now) {
+            return;
+        }
         let is_timeout = matches!(input, Input::Timeout);
         self.engine_mut(now).handle(input, now);
         if !is_timeout {
@@ -57,6 +60,7 @@ impl Agent {
             self.engine.deadline(),
             self.rollouts.deadline(),
             self.report_leases.deadline(),
+            self.dial_test.deadline(),
             self.registry_deadline(),
         ]
         .into_iter()
@@ -67,6 +71,7 @@ impl Agent {
     /// Returns the next output.
     pub fn poll(&mut self, now: Instant) -> Option<Output> {
         self.input_time.set(now);
+        self.outputs.extend(self.dial_test.outputs.drain(..).map(Output::Engine));
         while self.outputs.is_empty() {
             if let Some(output) = self.engine.poll() {
                 // A revocation must precede its event, which wakes watchers.

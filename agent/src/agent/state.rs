@@ -2,6 +2,7 @@
 
 use super::output::Output;
 use crate::capacity::StoreCapacity;
+use crate::deploy::dial_test::DialTest;
 use crate::deploy::leases::ReportLeases;
 use crate::history::recorder::History;
 use crate::incidents::Incidents;
@@ -38,6 +39,7 @@ pub struct Agent {
     pub(crate) registry: ServiceRegistry,
     pub(crate) rollouts: LocalRollouts,
     pub(crate) report_leases: ReportLeases,
+    pub(crate) dial_test: DialTest,
     /// Whether the node reports itself as not ready because it is about to leave. It still serves requests.
     pub(crate) is_draining: bool,
     pub(crate) survey_count: u64,
@@ -84,6 +86,7 @@ impl Agent {
             registry,
             rollouts,
             report_leases: ReportLeases::default(),
+            dial_test: DialTest::default(),
             is_draining: false,
             survey_count: 0,
             input_time,

@@ -19,6 +19,9 @@ pub(crate) const REVISION_BYTES_MAX: usize = 64;
 /// The time that a trial has in addition to its warm-up and soak, for its command and two runs of the health checks.
 const TRIAL_SLACK: Duration = Duration::from_secs(5 * 60);
 
+/// The time that a trial has for its final checks, which need one more run of the health checks.
+pub(crate) const FINAL_CHECKS_LIMIT: Duration = Duration::from_secs(3 * 60);
+
 /// Maximum soak, warm-up and spread time, which is one day.
 const TIME_MS_MAX: u64 = 24 * 3_600_000;
 
@@ -123,6 +126,11 @@ impl Bundle {
 
     /// Returns the time limit of one trial, and of one wave of canaries.
     pub fn trial_limit(&self) -> Duration {
+        self.soak_limit() + FINAL_CHECKS_LIMIT
+    }
+
+    /// Returns the time within which a trial must finish its soak.
+    pub(crate) fn soak_limit(&self) -> Duration {
         self.warm_up() + self.soak() + TRIAL_SLACK
     }
 }

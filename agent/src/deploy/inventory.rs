@@ -191,6 +191,11 @@ pub(crate) fn describe_cause(cause: MachineCause) -> &'static str {
         MachineCause::Command => "the --exec command failed",
         MachineCause::Health => "the service did not pass its health checks",
         MachineCause::Uplink => "the machine lost its connection during the trial",
+        MachineCause::OldFiles => super::turns::OLD_FILES_ADVICE,
+        MachineCause::NewConnection => "the machine could no longer open a connection to a seed or hub",
+        MachineCause::Data => {
+            "new values of keys that the templates read have failed; the machine keeps the earlier ones"
+        }
         MachineCause::Interrupted => "the trial was interrupted",
         MachineCause::Unchecked => "the service has no health check; add one, or deploy with --unchecked",
         MachineCause::Template => "a template could not be rendered",

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use std::mem;
 
 /// How long a report stays valid without a request. It allows for a restart of the consumer.
-const LEASE: Duration = Duration::from_secs(20);
+pub(super) const LEASE: Duration = Duration::from_secs(20);
 
 /// The expiry times of this node's reports, by register.
 #[derive(Debug, Default)]

@@ -3,6 +3,8 @@
 mod bundle;
 pub(crate) mod registers;
 pub(crate) mod leases;
+pub(crate) mod turns;
+pub(crate) mod dial_test;
 pub(crate) mod inventory;
 mod canaries;
 

@@ -3,15 +3,19 @@
 use super::abort::confirm_writes;
 use super::session::{Request, Session, call, require_ready};
 use crate::agent::Agent;
+use crate::deploy::turns::ConsumerName;
 use crate::deploy::{KEYS_MAX, PATH_BYTES_MAX, REVISION_BYTES_MAX, registers};
+use crate::history::retention::HistoryLimits;
 use crate::rollouts::RolloutError;
 use crate::services::evidence::{is_in_maintenance, require_healthy, summarize_checks};
 use crate::write::{ChangeError, parse_client_key};
 use rumormill_api::exact::Json;
-use rumormill_api::reports::{Evidence, MachineReport, ReportBody, ReportResponse};
+use rumormill_api::reports::{
+    Evidence, MachineReport, ReportBody, ReportResponse, TrialEvidence, TrialPhase, TrialProgress,
+};
 use rumormill_core::rollout::Connectivity;
 use rumormill_core::store::Key;
-use rumormill_core::{Instant, NodeId, Service};
+use rumormill_core::{Instant, NodeId, Service, service_name};
 
 /// Maximum number of reports of one node. The store's limits do not apply to them.
 const REPORTS_MAX: usize = 64;
@@ -27,7 +31,7 @@ impl Request for ReportMachine {
     type Error = RolloutError;
 
     async fn run<S: Session>(self, session: S) -> Result<ReportResponse, RolloutError> {
-        let ReportBody { report, known_stamp, .. } = self.body;
+        let ReportBody { report, known_stamp, trial, .. } = self.body;
         validate(&report)?;
         require_ready(&session).await?;
         let stored = report.clone();
@@ -38,12 +42,17 @@ impl Request for ReportMachine {
             let mut response = ReportResponse::default();
             response.evidence = collect_evidence(&report.service, agent, now);
             response.evidence.is_acknowledged = is_acknowledged;
+            if let Some(progress) = trial {
+                response.evidence.trial = assist_trial(&report, progress, agent, now);
+            }
             if let Some(known_stamp) = known_stamp
                 && let Some(installed) = report.keys.first()
             {
                 let key = Key::new(&installed.key)?;
                 let store = agent.engine.state();
                 response.stamp = registers::value_stamp(&key, store);
+                response.purged_until_us =
+                    HistoryLimits::new(agent.history.as_deref(), store).purged_until_us(&key);
                 if response.stamp != known_stamp {
                     response.value = store.register(&key).map(|value| Json(value.to_raw()));
                 }
@@ -123,4 +132,35 @@ fn collect_evidence(service: &str, agent: &Agent, now: Instant) -> Evidence {
     evidence.failed_since_us = checks.failed.map(|failed| failed.since.as_micros());
     evidence.is_connected = agent.rollouts.connectivity(&agent.engine) != Connectivity::CutOff;
     evidence
+}
+
+/// Grants a turn, and starts the tests that the consumer has requested.
+fn assist_trial(
+    report: &MachineReport,
+    progress: TrialProgress,
+    agent: &mut Agent,
+    now: Instant,
+) -> Option<TrialEvidence> {
+    let name = ConsumerName {
+        service: service_name::normalize(&report.service),
+        key: report.keys.first()?.key.clone(),
+        path: report.path.clone(),
+    };
+    let turn_since = agent.rollouts.turns.handle_report(name, progress.clone(), now);
+    // A result from before the turn could show the effects of another trial.
+    let is_queued = progress.phase == TrialPhase::Waiting && turn_since.is_none();
+    if progress.needs_dial && !is_queued {
+        agent.dial_test.start(&agent.engine, now);
+    }
+    if progress.needs_catch_up && !is_queued {
+        agent.engine.gossip_once(now);
+    }
+    let is_alone = agent.rollouts.connectivity(&agent.engine) == Connectivity::Alone;
+    let caught_up_at = if is_alone { Some(now) } else { agent.engine.caught_up_at() };
+    let mut evidence = TrialEvidence::default();
+    evidence.turn_since_us = turn_since.map(Instant::as_micros);
+    evidence.dial_passed_since_us = agent.dial_test.passed_since.map(Instant::as_micros);
+    evidence.dial_failed_since_us = agent.dial_test.failed_since.map(Instant::as_micros);
+    evidence.caught_up_us = caught_up_at.map(Instant::as_micros);
+    Some(evidence)
 }

@@ -8,6 +8,7 @@ use super::counts::RolloutCounter;
 use super::marks::{MarkUpdate, RolloutStartMarks};
 use super::survey::{self, ReadinessSurvey};
 use super::view;
+use crate::deploy::turns::Turns;
 use crate::history::recorder::History;
 use crate::history::retention::HistoryLimits;
 use crate::services::{ServiceRegistry, evidence};
@@ -31,6 +32,7 @@ pub(crate) struct LocalRollouts {
     eraser: Eraser,
     pub(crate) counter: RolloutCounter,
     consumers: Consumers,
+    pub(crate) turns: Turns,
     start_marks: RolloutStartMarks,
     /// The marks to save. Each service has at most one pending.
     pub(crate) mark_updates: Vec<MarkUpdate>,
@@ -169,6 +171,7 @@ impl LocalRollouts {
                 revoked_tokens,
                 registry,
                 consumers: &self.consumers,
+                turns: &self.turns,
                 start_marks: &self.start_marks,
                 now,
             };
@@ -294,17 +297,18 @@ struct LocalMachine<'a> {
     revoked_tokens: &'a BTreeSet<TokenId>,
     registry: &'a ServiceRegistry,
     consumers: &'a Consumers,
+    turns: &'a Turns,
     start_marks: &'a RolloutStartMarks,
     now: Instant,
 }
 
 impl Machine for LocalMachine<'_> {
     fn service_state(&self, service: &str, key: &Key) -> ServiceState {
-        ServiceState {
-            health: evidence::require_healthy(self.registry, service),
-            checks: evidence::summarize_checks(self.registry, service, self.now),
-            consumers: self.consumers.using_key(service, key),
-        }
+        let consumers = self.consumers.using_key(service, key);
+        let is_applied = consumers.iter().any(|consumer| consumer.applied.is_some());
+        let mut checks = evidence::summarize_checks(self.registry, service, self.now);
+        self.turns.adjust_rollout_checks(&mut checks, is_applied, service, key.as_str(), self.now);
+        ServiceState { health: evidence::require_healthy(self.registry, service), checks, consumers }
     }
 
     fn running_generation(&self, node: &NodeId) -> Option<Generation> {

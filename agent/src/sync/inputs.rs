@@ -1,17 +1,16 @@
 //! Handles the responses of the node, the passing of time, and the driver's observations of the files.
 
 use super::backoff::Backoff;
-use super::state::{Purpose, SyncState};
+use super::state::SyncState;
 use super::trial::{SILENCE_MAX, TrialKind};
 use crate::deploy::Bundle;
 use crate::deploy::inventory::describe_cause;
 use crate::rollouts::parse_offer;
 use rumormill_api::inventory::MachineCause;
-use rumormill_api::reports::ReportResponse;
+use rumormill_api::reports::{ReportResponse, TrialPhase};
 use rumormill_api::rollouts::{ConsumerView, StagedValue};
 use rumormill_core::Instant;
 use rumormill_core::rollout::consumer::{self, Reconnect, Response};
-use tracing::warn;
 
 impl SyncState {
     /// Handles the responses to [`Self::consumer_body`] and [`Self::report_body`]. The poller sends them in that order, so the
@@ -19,160 +18,208 @@ impl SyncState {
     pub fn handle_responses(&mut self, view: ConsumerView, response: ReportResponse, now: Instant) {
         // A process that was suspended must not pass a trial whose time has expired.
         self.handle_time(now);
-        self.responded_at = now;
-        self.evidence = response.evidence;
-        if response.stamp != self.target_stamp {
-            self.target_stamp = response.stamp;
+        self.node.responded_at = now;
+        self.node.evidence = response.evidence;
+        if response.stamp != self.node.target_stamp {
+            self.node.target_stamp = response.stamp;
             let value = response.value.ok_or(MachineCause::Deleted);
             self.set_target(
                 value.and_then(|value| Bundle::parse(value.0.get()).ok_or(MachineCause::Invalid)),
                 now,
             );
         }
-        if self.is_request_fresh {
-            self.judge_loaded_release();
+        self.releases
+            .previous
+            .take_if(|previous| previous.bundle.fields.created_us <= response.purged_until_us);
+        self.check_turn(now);
+        if self.node.is_request_fresh {
+            self.verdict.handle_evidence(&self.node.evidence, &mut self.journal);
             self.judge_trial(now);
         }
         let parse_bundle = |staged: StagedValue| Bundle::parse(staged.value.0.get());
         let offer = view.staged.and_then(|staged| parse_offer(staged, parse_bundle, now));
-        self.consumer.handle_response(Response { offer, is_committed: view.committed }, now);
+        self.canary.consumer.handle_response(Response { offer, is_committed: view.committed }, now);
         self.handle_time(now);
+        self.use_turn(now);
     }
 
     pub fn handle_request_failure(&mut self, error: &str, now: Instant) -> Reconnect {
-        self.evidence.is_connected = false;
-        self.consumer.handle_request_failure(error, now)
+        self.node.evidence.is_connected = false;
+        self.canary.consumer.handle_request_failure(error, now)
     }
 
     /// Applies the time limits. The driver calls this at least once per second, also while a step runs.
     pub fn handle_time(&mut self, now: Instant) {
-        self.consumer.handle_timeout(now);
-        while let Some(step) = self.consumer.next_step(now) {
+        self.canary.consumer.handle_timeout(now);
+        while let Some(step) = self.canary.consumer.next_step(now) {
             self.on_rollout_step(step, now);
         }
-        self.recovery.take_if(|recovery| now >= recovery.ends_at);
-        if self
-            .job
-            .as_ref()
-            .is_some_and(|job| job.purpose != Purpose::Refresh && !self.is_wanted(&job.bundle))
-        {
+        self.verdict.recovery.take_if(|recovery| now >= recovery.ends_at);
+        if self.work.new_change().is_some_and(|change| !self.is_wanted(change)) {
             self.cancel_job(now);
         }
-        let Some(candidate) = &self.candidate else { return };
-        if let Err(cause) = candidate.trial.check_time(now) {
+        let Some(trial) = self.releases.trial() else { return };
+        let can_restore = self.releases.good.is_some();
+        if let Err(cause) = trial.check_time(now) {
             self.fail_trial(cause, describe_cause(cause), now);
-        } else if self.good.is_some() && !self.is_wanted(&candidate.release.bundle) {
+        } else if can_restore && !self.is_wanted(&trial.change) {
             self.fail_trial(MachineCause::Interrupted, "the bundle was withdrawn", now);
-        } else if self.good.is_some() && now >= self.responded_at + SILENCE_MAX {
+        } else if can_restore && now >= self.node.responded_at + SILENCE_MAX {
             self.fail_trial(MachineCause::Interrupted, "the node does not respond", now);
         }
     }
 
     /// Prepares the exit of the process, after the poller has stopped. The worker must perform the remaining steps.
     pub fn handle_stop(&mut self, now: Instant) {
-        self.is_stopping = true;
-        self.consumer.handle_stop(now);
+        self.work.is_stopping = true;
+        self.canary.consumer.handle_stop(now);
         self.cancel_job(now);
         self.fail_trial(MachineCause::Interrupted, "the consumer is stopping", now);
+        self.verdict.recovery = None;
     }
 
     /// Records whether another program has changed the link or the active release.
     pub fn set_modified(&mut self, is_modified: bool) {
-        self.is_modified = is_modified;
+        self.releases.observed.is_modified = is_modified;
     }
 
-    /// Records whether the templates of the active release now fail or give another output.
+    /// Records whether the templates of the active release now fail or give another output. If the release
+    /// [pins its registers](Self::pins_registers), this refers to the pinned values.
     pub fn set_outdated(&mut self, is_outdated: bool) {
-        self.is_outdated = is_outdated;
-        if !is_outdated {
-            self.backoffs.refresh = Backoff::default();
+        self.releases.observed.is_outdated = is_outdated;
+        if !is_outdated && self.releases.observed.new_data.is_none() {
+            self.work.backoffs.refresh = Backoff::default();
         }
+    }
+
+    /// Records whether the latest register values would change the output of the active release. `data` identifies them.
+    pub fn set_new_data(&mut self, data: Option<String>, now: Instant) {
+        let is_good_release_active = self.releases.candidate.is_none() && self.releases.is_switched();
+        if !is_good_release_active || self.releases.observed.new_data == data {
+            return;
+        }
+        let has_verdict = self.journal.data.take().is_some();
+        if has_verdict || self.releases.observed.new_data.is_none() {
+            self.schedule.data_since = now;
+        }
+        self.verdict.recovery.take_if(|recovery| recovery.change.data.is_some());
+        self.releases.observed.new_data = data;
+        self.work.backoffs.refresh = Backoff::default();
     }
 
     /// Records that data which a template reads has changed, so that a failed render may now succeed.
     pub fn handle_data_change(&mut self) {
-        self.backoffs.refresh.skip();
-        self.backoffs.prepare.skip();
+        self.work.backoffs.refresh.skip();
+        self.work.backoffs.prepare.skip();
+    }
+
+    /// Records that another program has removed the link.
+    pub fn handle_missing_link(&mut self) {
+        self.releases.active = None;
+    }
+
+    /// Records that another program has removed the journal.
+    pub fn handle_missing_journal(&mut self) {
+        self.saved_journal = None;
+    }
+
+    /// Records that another program has removed a release, or one of the files that describe it.
+    pub fn handle_incomplete_release(&mut self, number: u64) {
+        let used = self.used_releases();
+        let incomplete = &mut self.releases.observed.incomplete;
+        incomplete.insert(number);
+        incomplete.retain(|number| used.contains(number));
     }
 
     fn set_target(&mut self, target: Result<Bundle, MachineCause>, now: Instant) {
-        if self.target.as_ref() == Some(&target) {
+        if self.node.target.as_ref() == Some(&target) {
             return;
         }
         // The command may hang with the files that a rollback replaces.
         if let Ok(bundle) = &target
             && self.is_trusted(bundle)
-            && self.desired().is_some_and(|release| release.bundle.version != bundle.version)
+            && self.releases.desired().is_some_and(|release| release.bundle.version != bundle.version)
         {
-            self.cancel_step(now);
+            self.work.cancel_step(now);
         }
-        self.target = Some(target);
-        self.waiting_since = now;
-        self.backoffs.prepare = Backoff::default();
+        self.node.target = Some(target);
+        self.schedule.target_since = now;
+        self.work.backoffs.prepare = Backoff::default();
     }
 
-    fn cancel_job(&mut self, now: Instant) {
-        if self.job.take().is_some() {
-            self.cancel_step(now);
+    /// Ends the trial if the node has given its turn to another consumer.
+    fn check_turn(&mut self, now: Instant) {
+        let has_claimed_turn =
+            matches!(self.node.reported_phase, TrialPhase::Running | TrialPhase::WithoutOldFiles);
+        let is_refused = self.node.evidence.trial.is_some_and(|trial| trial.turn_since_us.is_none());
+        if !(has_claimed_turn && is_refused) {
+            return;
         }
+        self.schedule.turn = None;
+        self.verdict.recovery = None;
+        if self.work.prepared_trial().is_some() {
+            self.cancel_job(now);
+        }
+        self.fail_trial(MachineCause::Interrupted, "another trial of the service has taken the turn", now);
     }
 
     fn on_rollout_step(&mut self, step: consumer::Step<Option<Bundle>>, now: Instant) {
-        let kind = match step {
+        let is_committed = match step {
             consumer::Step::Stage(offer) => return self.stage(offer.value, now),
-            consumer::Step::Commit => TrialKind::Committed,
-            // If the consumer has only missed the commit, a local trial follows. Otherwise the bundle is no longer wanted.
-            consumer::Step::Restore { .. } => TrialKind::Local,
+            consumer::Step::Commit => true,
+            consumer::Step::Restore { .. } => false,
         };
-        self.consumer.handle_success();
-        self.staged = None;
-        if self.job.as_ref().is_some_and(|job| job.purpose == Purpose::Trial(TrialKind::Staged)) {
+        self.canary.consumer.handle_success();
+        self.canary.staged = None;
+        if self.work.prepared_trial() == Some(TrialKind::Staged) {
             self.cancel_job(now);
         }
-        if let Some(candidate) = &mut self.candidate
-            && candidate.trial.kind == TrialKind::Staged
-        {
-            candidate.trial.restart(kind, now);
-            self.is_request_fresh = false;
+        let Some(candidate) = &mut self.releases.candidate else { return };
+        if candidate.trial.kind != TrialKind::Staged {
+            return;
+        }
+        self.node.is_request_fresh = false;
+        if is_committed {
+            candidate.trial.handle_commit(now);
+        } else if self.schedule.turn.is_none() && self.node.evidence.trial.is_some() {
+            self.fail_trial(MachineCause::Interrupted, "the rollout has ended without a commit", now);
+        } else {
+            // If the consumer has only missed the commit, a local trial follows. Otherwise the bundle is no longer wanted.
+            candidate.trial.restart_locally(now);
         }
     }
 
     fn stage(&mut self, bundle: Option<Bundle>, now: Instant) {
+        let consumer = &mut self.canary.consumer;
         if bundle.is_none() {
-            self.consumer.handle_failure(describe_cause(MachineCause::Invalid), now);
-        } else if self.good.is_none() {
-            self.consumer.handle_failure("the machine has no good bundle that it could restore", now);
+            consumer.handle_failure(describe_cause(MachineCause::Invalid), now);
+        } else if self.releases.good.is_none() {
+            consumer.handle_failure("the machine has no good bundle that it could restore", now);
         } else {
             self.cancel_job(now);
             self.fail_trial(MachineCause::Interrupted, "a rollout of another bundle has started", now);
-            self.staged = bundle;
+            self.canary.staged = bundle;
+            self.canary.started_us = None;
         }
     }
 
     fn judge_trial(&mut self, now: Instant) {
-        let Some(candidate) = &mut self.candidate else { return };
-        match candidate.trial.handle_evidence(&self.evidence, now) {
-            Err(cause) => self.fail_trial(cause, describe_cause(cause), now),
-            Ok(()) if !candidate.trial.has_passed() => {}
-            Ok(()) if candidate.trial.kind == TrialKind::Staged => self.consumer.handle_success(),
-            Ok(()) => {
-                let release = candidate.release.clone();
-                self.accept(release);
+        let Some(candidate) = &mut self.releases.candidate else { return };
+        if let Err(cause) = candidate.trial.handle_evidence(&self.node.evidence, now) {
+            return self.fail_trial(cause, describe_cause(cause), now);
+        }
+        let trial = &candidate.trial;
+        if trial.kind == TrialKind::Staged {
+            if trial.warm_up_end_us().is_some() {
+                self.canary.consumer.handle_success();
             }
-        }
-    }
-
-    fn judge_loaded_release(&mut self) {
-        let evidence = &self.evidence;
-        self.baseline.take_if(|baseline| baseline.generation != evidence.generation);
-        let baseline = self.baseline.get_or_insert_with(|| evidence.clone());
-        let has_passed_check = evidence.is_healthy && evidence.passed_since_us >= Some(baseline.now_us);
-        if has_passed_check || !evidence.is_healthy {
-            self.awaits_check = false;
-        }
-        if has_passed_check && let Some(recovery) = self.recovery.take() {
-            warn!(target: "rumormill::sync", version = recovery.version, "rejected the bundle, because the restore cured the service");
-            self.journal.record_mut(&recovery.version).is_rejected = true;
+            if trial.has_passed() {
+                // The rollout may wait for other canaries, which may in turn wait for a trial that needs this turn.
+                self.schedule.turn = None;
+            }
+        } else if trial.has_passed() {
+            let release = candidate.release.clone();
+            self.accept(release);
         }
     }
 }

@@ -1,5 +1,6 @@
 //! The state that `sync` keeps on disk.
 
+use crate::deploy::Bundle;
 use rumormill_api::inventory::MachineCause;
 use serde::{Deserialize, Serialize};
 
@@ -9,24 +10,49 @@ const ATTEMPTS_MAX: u32 = 3;
 /// Maximum number of versions whose results are kept.
 const VERSIONS_MAX: usize = 256;
 
+/// The subject of a trial: a bundle, or new values of the registers that its templates read.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct Change {
+    pub(super) bundle: Bundle,
+    /// Identifies the new values. `None` for a trial of the bundle itself.
+    pub(super) data: Option<String>,
+}
+
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Journal {
     /// The number of the release that a failed trial restores.
     pub good_release: Option<u64>,
+    /// The number of the release that was good before, which a rollback can reuse.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub previous_release: Option<u64>,
     /// Whether the service may use other files than those of the good release.
     pub(super) needs_reload: bool,
     /// The oldest comes first.
     versions: Vec<VersionRecord>,
+    /// The trials of the latest register values. Its `version` identifies those values.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) data: Option<VersionRecord>,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct VersionRecord {
-    version: String,
+    pub(super) version: String,
     pub(super) attempts: u32,
     /// The end of the latest attempt. `None` while it runs, and after a crash.
     pub(super) failure: Option<MachineCause>,
     pub(super) has_passed: bool,
     pub(super) is_rejected: bool,
+}
+
+impl Change {
+    pub(super) fn of_bundle(bundle: &Bundle) -> Self {
+        Self { bundle: bundle.clone(), data: None }
+    }
+
+    /// Returns the name of the change in the journal.
+    pub(super) fn id(&self) -> &str {
+        self.data.as_deref().unwrap_or(&self.bundle.version)
+    }
 }
 
 impl VersionRecord {
@@ -37,26 +63,36 @@ impl VersionRecord {
     pub(super) fn may_retry(&self) -> bool {
         !self.is_rejected && self.attempts < ATTEMPTS_MAX
     }
+
+    /// Takes back an attempt that gave no evidence against the version.
+    pub(super) fn refund_attempt(&mut self) {
+        self.attempts = self.attempts.saturating_sub(1);
+    }
 }
 
 impl Journal {
-    pub(super) fn record(&self, version: &str) -> VersionRecord {
-        self.versions.iter().find(|record| record.version == version).cloned().unwrap_or_default()
+    pub(super) fn record(&self, id: &str) -> VersionRecord {
+        let mut records = self.data.iter().chain(&self.versions);
+        records.find(|record| record.version == id).cloned().unwrap_or_default()
     }
 
-    /// Allows another attempt of each version that `--check` has rejected.
+    /// Allows another attempt of each change that `--check` has rejected.
     pub(super) fn clear_check_rejections(&mut self) {
-        for record in &mut self.versions {
+        for record in self.versions.iter_mut().chain(&mut self.data) {
             if record.failure == Some(MachineCause::Check) {
                 record.is_rejected = false;
             }
         }
     }
 
-    /// Returns the record of a version, and makes it the newest.
-    pub(super) fn record_mut(&mut self, version: &str) -> &mut VersionRecord {
-        let record = VersionRecord { version: version.to_owned(), ..self.record(version) };
-        self.versions.retain(|record| record.version != version);
+    /// Returns the record of a change, and makes it the newest.
+    pub(super) fn record_mut(&mut self, change: &Change) -> &mut VersionRecord {
+        let id = change.id();
+        let record = VersionRecord { version: id.to_owned(), ..self.record(id) };
+        if change.data.is_some() {
+            return self.data.insert(record);
+        }
+        self.versions.retain(|record| record.version != id);
         if self.versions.len() >= VERSIONS_MAX {
             self.versions.remove(0);
         }

@@ -9,7 +9,12 @@
 mod journal;
 mod backoff;
 mod trial;
+mod releases;
+mod node_view;
+mod work;
+mod verdict;
 mod state;
+mod schedule;
 mod steps;
 mod inputs;
 mod report;
@@ -17,5 +22,6 @@ mod report;
 mod tests;
 
 pub use journal::Journal;
-pub use state::{Release, Step, SyncConfig, SyncState};
-pub use steps::StepError;
+pub use releases::{Release, StoredReleases};
+pub use state::{SyncConfig, SyncState};
+pub use work::{Step, StepError};

@@ -1,25 +1,32 @@
 //! Builds the poller's requests.
 
-use super::state::{Purpose, SyncState};
+use super::journal::Change;
+use super::schedule::Turn;
+use super::state::SyncState;
+use super::trial::{Trial, TrialKind};
 use crate::rollouts::consumer_body;
 use rumormill_api::inventory::{MachineCause, MachineState};
-use rumormill_api::reports::{InstalledKey, MachineReport, ReportBody};
+use rumormill_api::reports::{InstalledKey, MachineReport, ReportBody, TrialPhase, TrialProgress};
 use rumormill_api::rollouts::ConsumerBody;
+use rumormill_core::rollout::DEFAULT_WARM_UP_MAX;
 
 impl SyncState {
     /// Returns the request that registers the process as a consumer of rollouts.
     pub fn consumer_body(&self) -> ConsumerBody {
-        let mut body = consumer_body(self.consumer.request(), &self.config.service);
+        let mut body = consumer_body(self.canary.consumer.request(), &self.config.service);
         body.keys.push(self.config.key.clone());
         body
     }
 
     /// Returns the request for the inventory, which the poller must send immediately.
     pub fn report_body(&mut self) -> ReportBody {
-        self.is_request_fresh = self.is_loaded();
+        let progress = self.progress();
+        self.node.is_request_fresh = self.releases.is_loaded();
+        self.node.reported_phase = progress.phase;
         let bundle = self.active().map(|release| &release.bundle);
         let mut body = ReportBody::default();
-        body.known_stamp = Some(self.target_stamp.clone());
+        body.known_stamp = Some(self.node.target_stamp.clone());
+        body.trial = Some(progress);
         body.report = self.condition();
         let report = &mut body.report;
         report.service.clone_from(&self.config.service);
@@ -29,36 +36,74 @@ impl SyncState {
             version: bundle.map(|bundle| bundle.version.clone()),
             revision: bundle.map(|bundle| bundle.fields.revision.clone()),
         });
-        report.has_fallback = self.good.is_some();
-        report.needs_ack = self.candidate.as_ref().is_some_and(|candidate| candidate.trial.needs_ack());
+        report.has_fallback = self.releases.good.is_some();
+        report.needs_ack = self.releases.trial().is_some_and(Trial::needs_ack);
+        report.knows_options = true;
         body
+    }
+
+    fn progress(&self) -> TrialProgress {
+        let trial = self.releases.trial();
+        let turn = self.schedule.turn.as_ref();
+        let mut progress = TrialProgress::default();
+        progress.phase = match turn {
+            _ if trial.is_some_and(|trial| trial.kind == TrialKind::Staged && trial.has_passed()) => {
+                TrialPhase::Passed
+            }
+            None => TrialPhase::Idle,
+            Some(turn) if !turn.is_in_use => TrialPhase::Waiting,
+            Some(_) if trial.is_some_and(Trial::is_without_old_files) => TrialPhase::WithoutOldFiles,
+            Some(_) => TrialPhase::Running,
+        };
+        progress.turn_limit_ms = turn.map_or(0, |turn| turn.limit().as_millis());
+        progress.failures_count_from_us = self.rollout_failures_count_from_us();
+        progress.needs_dial = progress.phase == TrialPhase::Waiting
+            || trial.is_some_and(Trial::needs_dial)
+            || self.verdict.needs_dial();
+        progress.needs_catch_up = turn.is_some_and(Turn::needs_catch_up);
+        progress
+    }
+
+    /// Returns the end of a canary's warm-up. The rollout's own warm-up also covers the wait for the turn, and so ends too early.
+    fn rollout_failures_count_from_us(&self) -> Option<u64> {
+        let warm_up = self.canary.staged.as_ref()?.warm_up();
+        let limit = if warm_up.is_zero() { DEFAULT_WARM_UP_MAX } else { warm_up };
+        let latest_us = self.canary.started_us? + limit.as_micros();
+        let healthy_trial = self.releases.trial().filter(|trial| trial.before.was_healthy);
+        let loaded_us = healthy_trial.and_then(Trial::warm_up_end_us);
+        Some(loaded_us.map_or(latest_us, |loaded_us| loaded_us.min(latest_us)))
     }
 
     /// Returns a report that has only the state and its cause.
     fn condition(&self) -> MachineReport {
-        let backoffs = &self.backoffs;
+        let backoffs = &self.work.backoffs;
         let cause = backoffs.save.cause.or(backoffs.switch.cause).or(backoffs.reload.cause);
         if cause.is_none()
             && let Some(report) = self.target_failure()
         {
             return report;
         }
-        let trial_failure = self.candidate.as_ref().and_then(|candidate| candidate.trial.earlier_failure);
-        let key_failure = match self.target {
+        let trial = self.releases.trial();
+        let trial_failure = trial.and_then(|trial| trial.earlier_failure);
+        let key_failure = match self.node.target {
             // A new machine waits for the first deployment.
-            Some(Err(MachineCause::Deleted)) if self.active.is_none() => None,
+            Some(Err(MachineCause::Deleted)) if self.active().is_none() => None,
             Some(Err(cause)) => Some(cause),
             _ => None,
         };
+        let wanted_data = self.wanted_data().filter(|_| trial.is_none());
+        let has_failed_data =
+            wanted_data.as_ref().is_some_and(|change| self.journal.record(change.id()).failure.is_some());
+        let data_failure = has_failed_data.then_some(MachineCause::Data);
         let mut report = MachineReport::default();
-        report.cause = cause.or(key_failure).or(trial_failure).or(backoffs.refresh.cause);
+        report.cause = cause.or(key_failure).or(trial_failure).or(backoffs.refresh.cause).or(data_failure);
         report.state = if report.cause.is_some() {
             MachineState::Failing
-        } else if self.is_modified {
+        } else if self.releases.observed.is_modified {
             MachineState::Modified
-        } else if self.candidate.is_some() || self.awaits_check {
+        } else if trial.is_some() || self.verdict.awaits_check {
             MachineState::Trying
-        } else if self.active.is_none() || !self.is_loaded() {
+        } else if self.active().is_none() || !self.releases.is_loaded() || wanted_data.is_some() {
             MachineState::Pending
         } else {
             // Readers compare the version with their key, so a machine that waits for its turn needs no write.
@@ -70,25 +115,27 @@ impl SyncState {
     /// Returns the reason that the wanted bundle is not installed, unless the machine only waits for its turn.
     fn target_failure(&self) -> Option<MachineReport> {
         let bundle = self.wanted()?;
-        if self.is_staged() || self.desired().is_some_and(|release| release.bundle.version == bundle.version)
-        {
+        if self.is_staged() || self.releases.is_installed(bundle) {
             return None;
         }
         let record = self.journal.record(&bundle.version);
-        let is_preparing = self.job.as_ref().is_some_and(|job| job.purpose != Purpose::Refresh);
+        let is_preparing = self.work.new_change().is_some_and(|change| change.data.is_none());
         let mut report = MachineReport::default();
         report.failed_version = Some(bundle.version.clone());
         report.state = MachineState::Failing;
-        if self.backoffs.prepare.cause.is_some() {
-            report.cause = self.backoffs.prepare.cause;
+        if self.work.backoffs.prepare.cause.is_some() {
+            report.cause = self.work.backoffs.prepare.cause;
         } else if is_preparing || self.is_trusted(bundle) {
             return None;
         } else if record.was_tried() {
             report.cause = Some(record.failure.unwrap_or(MachineCause::Interrupted));
-            if !record.may_retry() && self.is_loaded() {
+            // The last attempt may still be refunded.
+            let is_open =
+                self.verdict.needs_dial() && self.verdict.is_pending_for(&Change::of_bundle(bundle));
+            if !record.may_retry() && !is_open && self.releases.is_loaded() {
                 report.state = MachineState::Rejected;
             }
-        } else if !self.evidence.has_checks && !bundle.fields.unchecked {
+        } else if !self.node.evidence.has_checks && !bundle.fields.unchecked {
             report.cause = Some(MachineCause::Unchecked);
         } else {
             return None;

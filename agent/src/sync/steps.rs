@@ -1,218 +1,197 @@
 //! Selects the worker's next step, and handles its result.
 
 use super::backoff::Backoff;
-use super::state::{Candidate, Job, Purpose, Release, Step, SyncState};
+use super::journal::Change;
+use super::releases::{Candidate, Release, number_of};
+use super::state::SyncState;
 use super::trial::{Trial, TrialKind};
-use crate::deploy::Bundle;
+use super::work::{Job, Purpose, Step, StepError};
 use rumormill_api::inventory::MachineCause;
-use rumormill_core::rollout::consumer::RESPONSE_TIMEOUT;
-use rumormill_core::{Duration, Instant, hash};
-
-/// The delay before another trial of the same version.
-const RETRY_DELAY: Duration = Duration::from_secs(10);
-
-/// The delay before a trial while the service is unhealthy. After a boot, it lets the first health check finish.
-const UNHEALTHY_DELAY: Duration = Duration::from_secs(5);
-
-#[derive(Debug, Clone)]
-pub struct StepError {
-    pub cause: MachineCause,
-    /// The explanation for the log and for a rollout. It never enters the inventory.
-    pub output: String,
-}
+use rumormill_core::Instant;
 
 impl SyncState {
     /// Takes the step that is due. The driver calls this after each input, and passes the result to [`Self::finish_step`].
     pub fn next_step(&mut self, now: Instant) -> Option<Step> {
         self.handle_time(now);
-        if self.running_step.is_some() {
+        if self.work.running_step.is_some() {
             return None;
         }
-        // If the command fails with the present files, the next ones may be the remedy.
-        let is_settled = self.is_loaded() || self.backoffs.reload.cause.is_some() && self.is_switched();
-        if is_settled && self.job.is_none() && !self.is_stopping {
-            self.start_job(now);
-        }
-        self.journal.good_release = self.good.as_ref().map(|release| release.number);
-        self.journal.needs_reload = self.job.is_some() || self.candidate.is_some() || !self.is_loaded();
-        self.running_step = self.select_step(now);
-        self.running_step.clone()
+        self.update_schedule(now);
+        let releases = &self.releases;
+        self.journal.good_release = number_of(releases.good.as_ref());
+        self.journal.previous_release = number_of(releases.previous.as_ref());
+        self.journal.needs_reload =
+            self.work.job.is_some() || releases.candidate.is_some() || !releases.is_loaded();
+        self.work.running_step = self.select_step(now);
+        self.work.running_step.clone()
     }
 
     /// Returns `true` if the worker must kill its command, and report a failure.
     pub fn must_cancel_step(&self, now: Instant) -> bool {
-        self.cancel_step_at.is_some_and(|at| at <= now)
+        self.work.cancel_step_at.is_some_and(|at| at <= now)
     }
 
     /// Returns `true` if a failed command must include its output in the error.
     pub fn is_staged(&self) -> bool {
-        self.staged.is_some()
+        self.canary.staged.is_some()
     }
 
     pub fn finish_step(&mut self, result: Result<(), StepError>, now: Instant) {
         let failure = result.as_ref().err().map(|error| error.cause);
-        self.cancel_step_at = None;
-        match self.running_step.take().expect("the worker has taken a step") {
-            Step::Prepare(release) => return self.finish_job(release, result, now),
+        let was_cancelled = self.work.cancel_step_at.take().is_some();
+        let backoffs = &mut self.work.backoffs;
+        match self.work.running_step.take().expect("the worker has taken a step") {
+            // The job of a cancelled step has ended, and another one may have started since.
+            Step::Prepare { .. } | Step::Reuse(_) if was_cancelled => return,
+            Step::Reuse(_) if failure.is_some_and(|cause| cause != MachineCause::Check) => {
+                self.releases.previous = None;
+                return;
+            }
+            Step::Prepare { release, .. } | Step::Reuse(release) => {
+                return self.finish_job(release, result, now);
+            }
             Step::Save(journal) => {
-                self.backoffs.save.record(failure, now);
+                backoffs.save.record(failure, now);
                 match result {
-                    Ok(()) => self.saved_journal = journal,
-                    Err(error) => self.fail_offer(&error.output, now),
+                    Ok(()) => self.saved_journal = Some(journal),
+                    Err(error) => self.canary.fail_offer(&error.output, now),
                 }
                 return;
             }
-            Step::Switch(release) => {
-                self.backoffs.switch.record(failure, now);
+            Step::Complete(release) => {
+                backoffs.switch.record(failure, now);
                 if result.is_ok() {
-                    self.active = Some(release);
-                    self.needs_reload = true;
-                    self.baseline = None;
-                    self.is_modified = false;
-                    self.set_outdated(false);
-                    self.backoffs.reload = Backoff::default();
+                    self.releases.observed.incomplete.remove(&release.number);
+                    self.releases.active.take_if(|active| active.number == release.number);
+                }
+            }
+            Step::Switch(release) => {
+                backoffs.switch.record(failure, now);
+                if result.is_ok() {
+                    self.on_switched(release);
                 }
             }
             Step::Reload => {
-                self.backoffs.reload.record(failure, now);
-                self.needs_reload = result.is_err();
+                backoffs.reload.record(failure, now);
+                self.releases.needs_reload = result.is_err();
+            }
+            Step::RetireAllBut(_) => {
+                backoffs.switch.record(failure, now);
+                if result.is_ok()
+                    && let Some(candidate) = &mut self.releases.candidate
+                {
+                    candidate.trial.handle_retired();
+                    self.node.is_request_fresh = false;
+                }
             }
         }
         // Without a good release, the backoff reports the failure and repeats the step.
         if let Err(error) = result
-            && self.good.is_some()
+            && self.releases.good.is_some()
         {
             self.fail_trial(error.cause, &error.output, now);
         }
     }
 
     fn select_step(&mut self, now: Instant) -> Option<Step> {
-        let is_saved = self.journal == self.saved_journal;
-        if !is_saved && self.backoffs.save.is_over(now) {
+        let backoffs = &self.work.backoffs;
+        let is_saved = self.saved_journal.as_ref() == Some(&self.journal);
+        if !is_saved && backoffs.save.is_over(now) {
             return Some(Step::Save(self.journal.clone()));
         }
-        // A restore does not wait for the journal, because the disk may be full.
-        if !self.is_switched() {
-            let release = self.desired()?.clone();
-            return self.backoffs.switch.is_over(now).then_some(Step::Switch(release));
-        }
-        if is_saved && let Some(job) = &self.job {
-            self.last_release_number += 1;
-            return Some(Step::Prepare(Release {
-                number: self.last_release_number,
-                bundle: job.bundle.clone(),
-            }));
-        }
-        (self.needs_reload && self.backoffs.reload.is_over(now)).then_some(Step::Reload)
-    }
-
-    fn start_job(&mut self, now: Instant) {
-        if let Some(bundle) = self.wanted().cloned()
-            && let Some(purpose) = self.due_purpose(&bundle, now)
-        {
-            if purpose != Purpose::Trusted {
-                let record = self.journal.record_mut(&bundle.version);
-                record.attempts += 1;
-                record.failure = None;
+        // Neither a restore nor a rollback waits for the journal, because the disk may be full.
+        if let Some(desired) = self.releases.desired() {
+            if self.releases.observed.incomplete.contains(&desired.number) {
+                return backoffs.switch.is_over(now).then(|| Step::Complete(desired.clone()));
             }
-            self.recovery = None;
-            self.job = Some(Job { bundle, purpose });
-        } else if self.is_outdated && self.backoffs.refresh.is_over(now) {
-            self.job =
-                self.active().map(|active| Job { bundle: active.bundle.clone(), purpose: Purpose::Refresh });
+            if !self.releases.is_switched() {
+                return backoffs.switch.is_over(now).then(|| Step::Switch(desired.clone()));
+            }
         }
+        if let Some(Job { change, purpose }) = &self.work.job {
+            if matches!(purpose, Purpose::Trusted)
+                && let Some(previous) = self.releases.previous_of(&change.bundle)
+            {
+                return Some(Step::Reuse(Release { number: previous.number, bundle: change.bundle.clone() }));
+            }
+            if is_saved {
+                let keeps_registers = matches!(purpose, Purpose::Refresh) && self.pins_registers();
+                let registers_of = if keeps_registers { number_of(self.active()) } else { None };
+                self.releases.last_number += 1;
+                let release = Release { number: self.releases.last_number, bundle: change.bundle.clone() };
+                return Some(Step::Prepare { release, registers_of });
+            }
+        }
+        if self.releases.needs_reload {
+            return (self.active().is_some() && backoffs.reload.is_over(now)).then_some(Step::Reload);
+        }
+        let Candidate { release, trial } = self.releases.candidate.as_ref()?;
+        (trial.must_retire() && backoffs.switch.is_over(now)).then_some(Step::RetireAllBut(release.number))
     }
 
-    /// Returns the way to install the wanted bundle, if that is due.
-    fn due_purpose(&self, bundle: &Bundle, now: Instant) -> Option<Purpose> {
-        if self.is_staged() {
-            return self.candidate.is_none().then_some(Purpose::Trial(TrialKind::Staged));
-        }
-        let is_installed = self.desired().is_some_and(|release| release.bundle.version == bundle.version);
-        if is_installed || !self.backoffs.prepare.is_over(now) {
-            return None;
-        }
-        if self.is_trusted(bundle) {
-            return Some(Purpose::Trusted);
-        }
-        self.may_try(bundle, now).then_some(Purpose::Trial(TrialKind::Local))
-    }
-
-    fn may_try(&self, bundle: &Bundle, now: Instant) -> bool {
-        let record = self.journal.record(&bundle.version);
-        if !record.may_retry()
-            || self.recovery.as_ref().is_some_and(|recovery| recovery.version == bundle.version)
-        {
-            return false;
-        }
-        if self.good.is_none() {
-            return true;
-        }
-        let evidence = &self.evidence;
-        let is_connected = evidence.is_connected && now < self.responded_at + RESPONSE_TIMEOUT;
-        if !is_connected || evidence.is_in_maintenance || !(evidence.has_checks || bundle.fields.unchecked) {
-            return false;
-        }
-        let delay = match record.failure {
-            // The version has not repaired the service, so only a healthy service can give a verdict.
-            Some(MachineCause::Health | MachineCause::Command) if !evidence.is_healthy => return false,
-            _ if record.was_tried() => RETRY_DELAY,
-            _ if !evidence.is_healthy => UNHEALTHY_DELAY,
-            _ => Duration::from_millis(
-                hash::part(&bundle.version, &[self.config.seed]) % (bundle.fields.spread_ms + 1),
-            ),
-        };
-        now >= self.waiting_since + delay
+    fn on_switched(&mut self, release: Release) {
+        self.releases.active = Some(release);
+        self.releases.needs_reload = true;
+        self.releases.observed.is_modified = false;
+        self.set_outdated(false);
+        self.verdict.baseline = None;
+        self.work.backoffs.reload = Backoff::default();
     }
 
     fn finish_job(&mut self, release: Release, result: Result<(), StepError>, now: Instant) {
-        // The job may have been cancelled while its step was running.
-        let Some(Job { purpose, .. }) = self.job.take() else { return };
+        let Some(Job { change, purpose }) = self.work.job.take() else { return };
         if let Err(error) = result {
-            return self.fail_job(&release.bundle.version, purpose, &error, now);
+            return self.fail_job(&change, purpose, &error, now);
         }
-        if purpose != Purpose::Refresh {
-            self.backoffs.prepare = Backoff::default();
-            self.is_request_fresh = false;
+        if !matches!(purpose, Purpose::Refresh) {
+            *self.prepare_backoff(&change) = Backoff::default();
+            self.node.is_request_fresh = false;
         }
-        match (purpose, &mut self.candidate) {
-            (Purpose::Trial(kind), _) => {
-                let trial = Trial::new(release.bundle.clone(), kind, self.evidence.is_healthy, now);
-                self.candidate = Some(Candidate { release, trial });
+        match (purpose, &mut self.releases.candidate) {
+            (Purpose::Trial(kind, before), _) => {
+                self.releases.candidate =
+                    Some(Candidate { release, trial: Trial::new(change, kind, before, now) });
             }
             (Purpose::Trusted, _) => {
-                self.awaits_check = true;
+                self.verdict.awaits_check = true;
                 self.accept(release);
             }
             (Purpose::Refresh, Some(candidate)) => candidate.release = release,
-            (Purpose::Refresh, None) => self.good = Some(release),
+            (Purpose::Refresh, None) => self.releases.good = Some(release),
         }
     }
 
-    fn fail_job(&mut self, version: &str, purpose: Purpose, error: &StepError, now: Instant) {
+    fn fail_job(&mut self, change: &Change, purpose: Purpose, error: &StepError, now: Instant) {
         let failure = Some(error.cause);
-        match purpose {
-            Purpose::Refresh => self.backoffs.refresh.record(failure, now),
-            Purpose::Trusted => self.backoffs.prepare.record(failure, now),
-            Purpose::Trial(TrialKind::Staged) => self.fail_offer(&error.output, now),
-            Purpose::Trial(_) => {
-                // The service has not seen the files.
-                let record = self.journal.record_mut(version);
-                record.attempts -= 1;
-                let is_verdict = match error.cause {
-                    MachineCause::Invalid => true,
-                    // On a new machine, the check can fail because the service has not been installed yet.
-                    MachineCause::Check => self.good.is_some(),
-                    _ => false,
-                };
-                if is_verdict {
-                    record.failure = failure;
-                    record.is_rejected = true;
-                    self.backoffs.prepare = Backoff::default();
-                } else {
-                    self.backoffs.prepare.record(failure, now);
-                }
-            }
+        let kind = match purpose {
+            Purpose::Refresh => return self.work.backoffs.refresh.record(failure, now),
+            Purpose::Trusted => return self.work.backoffs.prepare.record(failure, now),
+            Purpose::Trial(kind, _) => kind,
+        };
+        // The service has not seen the files.
+        let record = self.journal.record_mut(change);
+        record.refund_attempt();
+        if kind == TrialKind::Staged {
+            return self.canary.fail_offer(&error.output, now);
         }
+        let is_verdict = match error.cause {
+            MachineCause::Invalid => true,
+            // On a new machine, the check can fail because the service has not been installed yet.
+            MachineCause::Check => self.releases.good.is_some(),
+            _ => false,
+        };
+        if is_verdict {
+            record.failure = failure;
+            record.is_rejected = true;
+            self.schedule.failed_at = now;
+            *self.prepare_backoff(change) = Backoff::default();
+        } else {
+            self.prepare_backoff(change).record(failure, now);
+        }
+    }
+
+    fn prepare_backoff(&mut self, change: &Change) -> &mut Backoff {
+        let backoffs = &mut self.work.backoffs;
+        if change.data.is_some() { &mut backoffs.refresh } else { &mut backoffs.prepare }
     }
 }

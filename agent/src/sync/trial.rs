@@ -1,6 +1,8 @@
-//! Judges one release by the health checks of its service and by an acknowledgement from another node.
+//! Judges one release: by the health checks of its service, with and without the old files, and by the machine's
+//! connection to its cluster.
 
-use crate::deploy::Bundle;
+use super::journal::Change;
+use crate::deploy::FINAL_CHECKS_LIMIT;
 use rumormill_api::inventory::MachineCause;
 use rumormill_api::reports::Evidence;
 use rumormill_core::rollout::DEFAULT_WARM_UP_MAX;
@@ -9,118 +11,229 @@ use rumormill_core::{Duration, Instant};
 /// How long a service that was already unhealthy, or is still booting, has for its first passing check.
 const REPAIR_TIME: Duration = Duration::from_secs(30);
 
-/// How long a trial waits for an acknowledgement, or for a response from its node.
+/// How long the checks must pass after the old files have been moved away.
+const FINAL_CHECKS_TIME: Duration = Duration::from_secs(10);
+
+/// How long a trial waits for an acknowledgement, for a new connection, or for a response from its node.
 pub(super) const SILENCE_MAX: Duration = Duration::from_secs(30);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum TrialKind {
     Local,
-    /// A rollout judges the health, so the trial needs only an acknowledgement.
+    /// A rollout judges the failures of the health checks.
     Staged,
-    /// The rollout has passed. A single canary commits even while it is cut off, so it needs another acknowledgement.
-    Committed,
 }
 
-/// Times in microseconds are on the node's clock.
+/// The state of the machine before the switch.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct Before {
+    pub(super) was_healthy: bool,
+    pub(super) could_dial: bool,
+    pub(super) had_files: bool,
+}
+
+/// The stages, in their order. Times in microseconds are on the node's clock.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Stage {
     Loading,
-    Starting { warm_up_end_us: u64 },
-    Soaking { since_us: u64 },
-    Confirming { since_us: u64, until: Instant },
+    /// A canary needs an acknowledgement before its rollout starts to soak.
+    Announcing {
+        until: Instant,
+    },
+    Starting,
+    Soaking {
+        until_us: u64,
+    },
+    /// The next report tells the node that the old files will go, so that a rollout can explain a failure.
+    Soaked,
+    RetireDue,
+    Retired,
+    FinalChecks {
+        until_us: u64,
+    },
+    Confirming {
+        since_us: u64,
+        until: Instant,
+        is_acknowledged: bool,
+    },
+    /// The rollout has passed. A single canary commits even while it is cut off, so it needs another acknowledgement.
+    Committed {
+        until: Instant,
+    },
     Passed,
 }
 
 #[derive(Debug, Clone)]
 pub(super) struct Trial {
+    pub(super) change: Change,
     pub(super) kind: TrialKind,
-    pub(super) was_healthy: bool,
+    pub(super) before: Before,
     /// The failure after which the trial has started again, because there was no release to restore.
     pub(super) earlier_failure: Option<MachineCause>,
-    bundle: Bundle,
     stage: Stage,
-    ends_at: Instant,
+    started_at: Instant,
+    /// Whether the old files are out of the service's reach.
+    has_retired: bool,
     node_generation: u64,
+    warm_up_end_us: u64,
+    /// Only checks that started at or after this time can fail the trial.
+    failures_count_from_us: u64,
 }
 
 impl Trial {
-    pub(super) fn new(bundle: Bundle, kind: TrialKind, was_healthy: bool, now: Instant) -> Self {
-        let ends_at = now + bundle.trial_limit();
+    pub(super) fn new(change: Change, kind: TrialKind, before: Before, now: Instant) -> Self {
         Self {
+            change,
             kind,
-            was_healthy,
+            before,
             earlier_failure: None,
-            bundle,
             stage: Stage::Loading,
-            ends_at,
+            started_at: now,
+            has_retired: false,
             node_generation: 0,
+            warm_up_end_us: 0,
+            failures_count_from_us: 0,
         }
     }
 
-    pub(super) fn restart(&mut self, kind: TrialKind, now: Instant) {
-        *self = Self::new(self.bundle.clone(), kind, self.was_healthy, now);
+    pub(super) fn restart_locally(&mut self, now: Instant) {
+        *self = Self::new(self.change.clone(), TrialKind::Local, self.before, now);
+    }
+
+    /// Continues after the commit of the rollout. A node of 0.4.0 commits without waiting for the trial.
+    pub(super) fn handle_commit(&mut self, now: Instant) {
+        self.kind = TrialKind::Local;
+        if self.has_passed() {
+            self.stage = Stage::Committed { until: now + SILENCE_MAX };
+        }
+    }
+
+    pub(super) fn handle_retired(&mut self) {
+        self.has_retired = true;
+        if self.stage == Stage::RetireDue {
+            self.stage = Stage::Retired;
+        }
     }
 
     pub(super) fn has_passed(&self) -> bool {
         self.stage == Stage::Passed
     }
 
+    /// Returns the end of the warm-up, once the service has loaded the release and a canary has announced that.
+    pub(super) fn warm_up_end_us(&self) -> Option<u64> {
+        match self.stage {
+            Stage::Loading | Stage::Announcing { .. } => None,
+            _ => Some(self.warm_up_end_us),
+        }
+    }
+
+    pub(super) fn must_retire(&self) -> bool {
+        self.stage == Stage::RetireDue
+    }
+
+    pub(super) fn is_without_old_files(&self) -> bool {
+        matches!(self.stage, Stage::Soaked | Stage::RetireDue | Stage::Retired | Stage::FinalChecks { .. })
+    }
+
     pub(super) fn needs_ack(&self) -> bool {
-        matches!(self.stage, Stage::Confirming { .. })
+        matches!(
+            self.stage,
+            Stage::Announcing { .. }
+                | Stage::Confirming { is_acknowledged: false, .. }
+                | Stage::Committed { .. }
+        )
+    }
+
+    pub(super) fn needs_dial(&self) -> bool {
+        self.before.could_dial && matches!(self.stage, Stage::Confirming { .. })
     }
 
     /// Fails if a time limit has expired.
     pub(super) fn check_time(&self, now: Instant) -> Result<(), MachineCause> {
-        match self.stage {
-            Stage::Passed => Ok(()),
-            Stage::Confirming { until, .. } if now >= until.min(self.ends_at) => Err(MachineCause::Uplink),
-            _ if now >= self.ends_at => Err(MachineCause::Health),
-            _ => Ok(()),
-        }
+        let extension = if self.has_retired { FINAL_CHECKS_LIMIT } else { Duration::ZERO };
+        let ends_at = self.started_at + self.change.bundle.soak_limit() + extension;
+        let (until, cause) = match self.stage {
+            Stage::Passed => return Ok(()),
+            Stage::Committed { until } => (until, MachineCause::Uplink),
+            Stage::Confirming { until, is_acknowledged: true, .. } => {
+                (until.min(ends_at), MachineCause::NewConnection)
+            }
+            Stage::Announcing { until } | Stage::Confirming { until, .. } => {
+                (until.min(ends_at), MachineCause::Uplink)
+            }
+            _ => (ends_at, MachineCause::Health),
+        };
+        if now >= until { Err(cause) } else { Ok(()) }
     }
 
     /// Handles the response to a request that was sent after the service had loaded the release.
     pub(super) fn handle_evidence(&mut self, evidence: &Evidence, now: Instant) -> Result<(), MachineCause> {
         // A node that has restarted knows nothing about the earlier checks.
-        if evidence.generation != self.node_generation && !self.has_passed() {
+        let needs_checks = !matches!(self.stage, Stage::Committed { .. } | Stage::Passed);
+        if evidence.generation != self.node_generation && needs_checks {
             self.node_generation = evidence.generation;
             self.stage = Stage::Loading;
         }
-        if self.kind != TrialKind::Staged {
+        if self.kind == TrialKind::Local {
             self.check_health(evidence)?;
         }
-        let has_passed_since = |at_us: u64| evidence.is_healthy && evidence.passed_since_us >= Some(at_us);
-        let until = now + SILENCE_MAX;
-        self.stage = match self.stage {
-            Stage::Loading if self.kind == TrialKind::Local => {
-                Stage::Starting { warm_up_end_us: evidence.now_us + self.bundle.warm_up().as_micros() }
-            }
-            Stage::Loading => Stage::Confirming { since_us: evidence.now_us, until },
-            Stage::Starting { warm_up_end_us } if has_passed_since(warm_up_end_us) => {
-                Stage::Soaking { since_us: evidence.now_us }
-            }
-            Stage::Soaking { since_us } if has_passed_since(since_us + self.bundle.soak().as_micros()) => {
-                Stage::Confirming { since_us, until }
-            }
-            Stage::Confirming { .. } if evidence.is_acknowledged => Stage::Passed,
-            stage => stage,
-        };
+        self.advance(evidence, now);
         Ok(())
     }
 
+    fn advance(&mut self, evidence: &Evidence, now: Instant) {
+        let has_passed_since = |at_us: u64| evidence.is_healthy && evidence.passed_since_us >= Some(at_us);
+        let now_us = evidence.now_us;
+        let until = now + SILENCE_MAX;
+        let confirming = Stage::Confirming { since_us: now_us, until, is_acknowledged: false };
+        self.stage = match self.stage {
+            Stage::Loading => {
+                let tolerance = if self.before.was_healthy { DEFAULT_WARM_UP_MAX } else { REPAIR_TIME };
+                self.warm_up_end_us = now_us + self.change.bundle.warm_up().as_micros();
+                self.failures_count_from_us = self.warm_up_end_us + tolerance.as_micros();
+                if self.kind == TrialKind::Staged { Stage::Announcing { until } } else { Stage::Starting }
+            }
+            Stage::Announcing { .. } if evidence.is_acknowledged => Stage::Starting,
+            Stage::Starting if has_passed_since(self.warm_up_end_us) => {
+                self.failures_count_from_us = now_us;
+                Stage::Soaking { until_us: now_us + self.change.bundle.soak().as_micros() }
+            }
+            Stage::Soaking { until_us } if has_passed_since(until_us) => match self.kind {
+                _ if !self.before.had_files => confirming,
+                TrialKind::Staged => Stage::Soaked,
+                TrialKind::Local => Stage::RetireDue,
+            },
+            Stage::Soaked => Stage::RetireDue,
+            Stage::Retired => Stage::FinalChecks { until_us: now_us + FINAL_CHECKS_TIME.as_micros() },
+            Stage::FinalChecks { until_us } if has_passed_since(until_us) => confirming,
+            Stage::Confirming { since_us, until, is_acknowledged } => {
+                let is_acknowledged = is_acknowledged || evidence.is_acknowledged;
+                let dial_passed_since_us = evidence.trial.and_then(|trial| trial.dial_passed_since_us);
+                let can_dial = dial_passed_since_us >= Some(since_us);
+                if is_acknowledged && (can_dial || !self.before.could_dial) {
+                    Stage::Passed
+                } else {
+                    Stage::Confirming { since_us, until, is_acknowledged }
+                }
+            }
+            Stage::Committed { .. } if evidence.is_acknowledged => Stage::Passed,
+            stage => stage,
+        };
+    }
+
     fn check_health(&self, evidence: &Evidence) -> Result<(), MachineCause> {
-        if !evidence.has_checks && !self.bundle.fields.unchecked {
+        if !evidence.has_checks && !self.change.bundle.fields.unchecked {
             return Err(MachineCause::Unchecked);
         }
         if evidence.is_in_maintenance {
             return Err(MachineCause::Interrupted);
         }
-        let tolerance = if self.was_healthy { DEFAULT_WARM_UP_MAX } else { REPAIR_TIME };
-        let counted_since_us = match self.stage {
-            Stage::Loading | Stage::Passed => return Ok(()),
-            Stage::Starting { warm_up_end_us } => warm_up_end_us + tolerance.as_micros(),
-            Stage::Soaking { since_us } | Stage::Confirming { since_us, .. } => since_us,
-        };
-        if evidence.failed_since_us >= Some(counted_since_us) { Err(MachineCause::Health) } else { Ok(()) }
+        match self.stage {
+            // After a canary's pass, the turn may belong to another trial.
+            Stage::Loading | Stage::Committed { .. } | Stage::Passed => Ok(()),
+            _ if evidence.failed_since_us < Some(self.failures_count_from_us) => Ok(()),
+            Stage::Retired | Stage::FinalChecks { .. } => Err(MachineCause::OldFiles),
+            _ => Err(MachineCause::Health),
+        }
     }
 }

@@ -351,6 +351,10 @@ impl<S: State> Engine<S> {
         if is_outdated {
             self.repairs.defer(from, None);
         } else {
+            // While writes continue, no two stores may ever be equal, so the last batch also counts.
+            if is_page && merged.more.is_none() && !self.links.is_browser_client(from) {
+                self.caught_up_at = Some(now);
+            }
             self.repairs.on_batch(from, merged.more, now);
         }
         let is_new = merged.news.is_some() || !merged.repaired.is_empty();

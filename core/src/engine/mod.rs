@@ -123,6 +123,8 @@ pub struct Engine<S: State> {
     outboxes: Outboxes<S>,
     repairs: Repairs,
     first_sync: FirstSync,
+    /// When the store last had everything that a peer had.
+    caught_up_at: Option<Instant>,
     instance_lists: InstanceLists,
     broadcast: Broadcast<S>,
     seeds: Seeds,
@@ -207,6 +209,7 @@ impl<S: State> Engine<S> {
             outboxes: Outboxes::new(config.tuning.limiter, now),
             repairs: Repairs::default(),
             first_sync: FirstSync::new(now),
+            caught_up_at: None,
             instance_lists: InstanceLists::default(),
             broadcast: Broadcast::new(now),
             seeds: Seeds::default(),

@@ -95,9 +95,18 @@ impl<S: State> Engine<S> {
         Some(SyncPeer { id, first_sync_flag: flag, is_leaving })
     }
 
+    /// Returns when anti-entropy last found or left the store with everything that a peer had.
+    ///
+    /// This method is internal, and is not covered by the compatibility promise.
+    #[doc(hidden)]
+    pub fn caught_up_at(&self) -> Option<Instant> {
+        self.caught_up_at
+    }
+
     /// Records that the store contains everything that the peer has.
     pub(super) fn on_caught_up_with_peer(&mut self, id: &NodeId, flag: SyncFlag) {
         if let Some(peer) = self.to_first_sync_peer(id, flag) {
+            self.caught_up_at = Some(self.now);
             self.first_sync.on_caught_up_with_peer(peer, self.state.version().writes);
         }
     }

@@ -6,6 +6,7 @@ use crate::id::{Address, NodeId};
 use crate::state::State;
 use crate::time::Instant;
 use crate::transport::links::DialTarget;
+use alloc::vec::Vec;
 
 impl<S: State> Engine<S> {
     /// Adds a seed and dials it immediately. It is redialled with backoff while it does not lead to an active
@@ -37,6 +38,29 @@ impl<S: State> Engine<S> {
     /// Returns `true` if the address is one of the seeds.
     pub fn is_seed(&self, address: &Address) -> bool {
         self.seeds.contains(address)
+    }
+
+    /// Returns the addresses through which this node would reconnect: its seeds, and the active members if it is
+    /// outbound-only or has no seed other than itself.
+    ///
+    /// This method is internal, and is not covered by the compatibility promise.
+    #[doc(hidden)]
+    pub fn reconnect_addresses(&self) -> Vec<Address> {
+        let mut addresses: Vec<Address> = self.seeds.other_addresses().cloned().collect();
+        addresses.retain(|address| Some(address) != self.config.address.as_ref());
+        if self.dials_only_seeds() || !(self.is_outbound_only() || addresses.is_empty()) {
+            return addresses;
+        }
+        for member in self.members().iter() {
+            if member.id != self.config.id
+                && member.status.is_active()
+                && let Some(address) = &member.address
+                && !self.seeds.contains(address)
+            {
+                addresses.push(address.clone());
+            }
+        }
+        addresses
     }
 
     /// Removes a seed.

@@ -116,6 +116,11 @@ impl Seeds {
         if seed.is_self { Some(own) } else { seed.last_responder.as_ref() }
     }
 
+    /// Returns the addresses that are not known to lead to this node itself.
+    pub(crate) fn other_addresses(&self) -> impl Iterator<Item = &Address> {
+        self.0.iter().filter(|seed| !seed.is_self).map(|seed| &seed.address)
+    }
+
     /// Returns the addresses at which no node has responded yet.
     pub(crate) fn unanswered(&self) -> impl Iterator<Item = &Address> {
         self.0.iter().filter(|seed| !seed.is_self && seed.last_responder.is_none()).map(|seed| &seed.address)

@@ -1,10 +1,12 @@
-//! Checks D2 to D4. It judges from the files and the services of the machines, and not from the state of `sync`.
+//! Checks D2 to D4, and D6. It judges from the files and the services of the machines, and not from the state of `sync`.
 
 use super::site::{Flaw, Site};
 use super::support::node_id;
 use rumormill_agent::deploy::Bundle;
 use rumormill_agent::sync::Step;
 use rumormill_api::deployments::DeployStart;
+use rumormill_api::inventory::{MachineCause, MachineState};
+use rumormill_api::reports::{Evidence, MachineReport, TrialPhase, TrialProgress};
 use rumormill_core::{Duration, Instant};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,7 +16,21 @@ const RESTORE_TIME: Duration = Duration::from_secs(5);
 #[derive(Default)]
 pub(crate) struct DeployObserver {
     pub(crate) versions: BTreeMap<String, Version>,
+    /// The latest switch of each machine to other files than its good ones.
+    trials: BTreeMap<usize, ObservedTrial>,
     switched_at: BTreeMap<usize, Instant>,
+    /// The machines that could open a connection when they last waited for their turn.
+    can_dial: BTreeSet<usize>,
+}
+
+#[derive(Default)]
+struct ObservedTrial {
+    version: String,
+    could_dial: bool,
+    /// Whether the trial counts towards D4. It does not if connecting also fails after the restore.
+    counts: bool,
+    /// Whether a health check has failed only because of the neighbour's trial.
+    was_disturbed: bool,
 }
 
 #[derive(Default)]
@@ -45,9 +61,55 @@ impl DeployObserver {
         }
     }
 
+    pub(crate) fn observe_failed_check(&mut self, site: &Site, now: Instant) {
+        if let Some(trial) = self.trials.get_mut(&site.node)
+            && site.linked().is_some_and(|linked| linked.bundle.version == trial.version)
+        {
+            trial.was_disturbed |= site.is_healthy_without_neighbour(now);
+        }
+    }
+
+    /// Records the results of the node's dials before a trial, and after a restore.
+    pub(crate) fn observe_dials(&mut self, progress: &TrialProgress, evidence: &Evidence, site: &Site) {
+        let dials = evidence.trial.expect("the node supports turns");
+        if progress.phase == TrialPhase::Waiting {
+            self.can_dial.remove(&site.node);
+            if dials.turn_since_us.is_some() && dials.dial_passed_since_us >= dials.turn_since_us {
+                self.can_dial.insert(site.node);
+            }
+        } else if progress.needs_dial
+            && dials.dial_failed_since_us > dials.dial_passed_since_us
+            && let Some(trial) = self.trials.get_mut(&site.node)
+            && site.loaded.as_ref().is_some_and(|loaded| loaded.bundle.version != trial.version)
+            && std::mem::take(&mut trial.counts)
+        {
+            let version = self.versions.get_mut(&trial.version).expect("a request has created the version");
+            version.trials_by_node.entry(site.node).and_modify(|count| *count -= 1);
+        }
+    }
+
+    /// Checks that no bundle is rejected for the failure of another.
+    pub(crate) fn check_report(&self, report: &MachineReport, site: &Site) {
+        let Some(trial) = self.trials.get(&site.node) else { return };
+        let blames_service = matches!(report.cause, Some(MachineCause::Health | MachineCause::OldFiles));
+        let is_rejected =
+            report.state == MachineState::Rejected && report.failed_version.as_ref() == Some(&trial.version);
+        assert!(
+            !(is_rejected && blames_service && trial.was_disturbed),
+            "D6: n{} has rejected {} during the trial of another bundle",
+            site.node,
+            trial.version
+        );
+    }
+
     /// Records that the machine has an uplink, or needs none.
-    pub(crate) fn observe_contact(&mut self, site: &Site) {
+    pub(crate) fn observe_contact(&mut self, site: &Site, now: Instant) {
         let Some(loaded) = &site.loaded else { return };
+        if site.blocks_new_connections(now)
+            && self.trials.get(&site.node).is_some_and(|trial| trial.could_dial)
+        {
+            return;
+        }
         let version = self.version(&loaded.bundle);
         let has_failed =
             matches!(site.flaw_of(&loaded.bundle), Some(Flaw::FailingCommand | Flaw::HangingCommand));
@@ -60,7 +122,7 @@ impl DeployObserver {
     pub(crate) fn check_step(&mut self, step: &Step, site: &Site, now: Instant) {
         let node = site.node;
         match step {
-            Step::Prepare(release) => {
+            Step::Prepare { release, .. } => {
                 let Version { canaries, soaked_on, .. } = self.version(&release.bundle);
                 let is_allowed = canaries.contains(node_id(node).as_str()) || canaries.is_subset(soaked_on);
                 assert!(
@@ -68,10 +130,20 @@ impl DeployObserver {
                     "D2: n{node} has {release:?}, but of {canaries:?} only {soaked_on:?} passed"
                 );
             }
-            Step::Switch(release) if site.linked().is_none_or(|linked| linked.bundle != release.bundle) => {
+            Step::Switch(release)
+                if site.linked().is_none_or(|linked| linked.bundle.version != release.bundle.version) =>
+            {
                 self.switched_at.insert(node, now);
+                let could_dial = self.can_dial.remove(&node);
+                let has_passed = self.version(&release.bundle).passed_on.contains(&node);
+                let counts = !release.bundle.fields.force && !has_passed;
+                if site.good().is_some_and(|good| good.bundle.version != release.bundle.version) {
+                    let version = release.bundle.version.clone();
+                    self.trials
+                        .insert(node, ObservedTrial { version, could_dial, counts, was_disturbed: false });
+                }
                 let version = self.version(&release.bundle);
-                if !release.bundle.fields.force && !version.passed_on.contains(&node) {
+                if counts {
                     let trials = version.trials_by_node.entry(node).or_default();
                     *trials += 1;
                     assert!(*trials <= 3, "D4: n{node} tries {release:?} a fourth time");
@@ -91,9 +163,12 @@ impl DeployObserver {
             "D3: n{node} keeps {good:?} without a pass"
         );
         version.accepted_on.insert(node);
+        // On a full disk, the journal does not show a rollback to a version that has passed.
         if let Some(process) = &site.process
             && let Some(linked) = site.linked()
-            && linked.bundle != good.bundle
+            && linked.bundle.version != good.bundle.version
+            && !(now < site.disk_full_until
+                && self.versions[&linked.bundle.version].accepted_on.contains(&node))
         {
             let since = process.started_at.max(self.switched_at[&node]);
             let version = self.version(&linked.bundle);

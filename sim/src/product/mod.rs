@@ -10,6 +10,7 @@ mod support;
 mod truth;
 mod rollout_observer;
 mod site;
+mod neighbour;
 mod deploy_observer;
 mod cluster;
 mod checks;

@@ -1,8 +1,9 @@
 //! The model of a machine that runs `sync`: its directories, its service, and the flaws of bundles.
 
+use super::neighbour::Neighbour;
 use super::support::{BUNDLE, SITE};
 use rumormill_agent::deploy::Bundle;
-use rumormill_agent::sync::{Journal, Release, Step, SyncConfig, SyncState};
+use rumormill_agent::sync::{Journal, Release, Step, StoredReleases, SyncConfig, SyncState};
 use rumormill_api::inventory::MachineCause;
 use rumormill_core::{Duration, Instant};
 use serde::{Deserialize, Serialize};
@@ -14,8 +15,12 @@ pub(crate) enum Flaw {
     Check,
     FailingCommand,
     HangingCommand,
+    /// The service keeps its old files, and would not start with these. The command notices that, as in the manual's recipes.
+    IgnoredReload,
     Unhealthy,
     CutsUplink,
+    /// Established links stay up.
+    BlocksNewConnections,
     KillsSync,
 }
 
@@ -51,6 +56,13 @@ pub(crate) struct Site {
     releases: BTreeMap<u64, Release>,
     link: Option<u64>,
     edited_releases: BTreeSet<u64>,
+    retired_releases: BTreeSet<u64>,
+    pub(crate) cleanup_at: Instant,
+    /// Whether the service resolves the link only when it starts, as a container does.
+    pub(crate) holds_directory: bool,
+    /// The release that the service has loaded last.
+    opened_release: Option<u64>,
+    pub(crate) neighbour: Neighbour,
     pub(crate) process: Option<SyncProcess>,
     pub(crate) restart_at: Instant,
     pub(crate) loaded: Option<LoadedBundle>,
@@ -70,7 +82,9 @@ impl Site {
     }
 
     pub(crate) fn linked(&self) -> Option<&Release> {
-        Some(self.releases.get(&self.link?).expect("D1: the link points to a release"))
+        let number = self.link?;
+        assert!(!self.retired_releases.contains(&number), "D1: the link points to a retired release");
+        Some(self.releases.get(&number).expect("D1: the link points to a release"))
     }
 
     pub(crate) fn good(&self) -> Option<&Release> {
@@ -92,8 +106,14 @@ impl Site {
             path: "/site".into(),
             seed: self.node as u64,
         };
-        let state =
-            SyncState::new(config, self.journal.clone(), self.good().cloned(), self.linked().cloned(), now);
+        let stored = StoredReleases {
+            journal: self.journal.clone(),
+            good: self.good().cloned(),
+            previous: self.journal.previous_release.and_then(|number| self.releases.get(&number).cloned()),
+            active: self.linked().cloned(),
+            last_number: self.releases.keys().copied().max().max(self.journal.previous_release).unwrap_or(0),
+        };
+        let state = SyncState::new(config, stored, now);
         self.process = Some(SyncProcess { state, started_at: now, step: None, poll_at: Some(now) });
     }
 
@@ -104,7 +124,8 @@ impl Site {
 
     /// Makes the service read the directory.
     pub(crate) fn load(&mut self, now: Instant) {
-        let Some(Release { bundle, .. }) = self.linked().cloned() else { return };
+        let Some(Release { number, bundle }) = self.linked().cloned() else { return };
+        self.opened_release = Some(number);
         if self.loaded.as_ref().is_some_and(|loaded| loaded.bundle == bundle) {
             return;
         }
@@ -121,42 +142,121 @@ impl Site {
         self.loaded.as_ref().is_some_and(|loaded| loaded.flaw == Some(flaw) && now >= loaded.flaw_shows_at)
     }
 
+    pub(crate) fn blocks_new_connections(&self, now: Instant) -> bool {
+        self.shows(Flaw::BlocksNewConnections, now) && !self.is_hardened
+    }
+
     pub(crate) fn is_healthy(&self, now: Instant) -> bool {
-        self.loaded.is_some() && now >= self.broken_until && !self.shows(Flaw::Unhealthy, now)
+        self.is_healthy_without_neighbour(now) && !self.neighbour.breaks_service(now)
+    }
+
+    pub(crate) fn is_healthy_without_neighbour(&self, now: Instant) -> bool {
+        let Some(loaded) = &self.loaded else { return false };
+        let has_started = loaded.flaw != Some(Flaw::IgnoredReload);
+        let has_files =
+            !self.holds_directory || self.opened_release.is_some_and(|number| self.has_files(number));
+        has_started && has_files && now >= self.broken_until && !self.shows(Flaw::Unhealthy, now)
+    }
+
+    /// Ends the flaws that would keep the cluster from settling.
+    pub(crate) fn harden(&mut self, now: Instant) {
+        self.is_hardened = true;
+        self.disk_full_until = now;
+        self.broken_until = now;
+        self.neighbour.wants_turn = false;
+    }
+
+    /// Restarts the service without its hold on a directory.
+    pub(crate) fn release_directory(&mut self, now: Instant) {
+        if std::mem::take(&mut self.holds_directory) {
+            self.load(now);
+        }
     }
 
     /// Applies the effect of a step.
     pub(crate) fn perform(&mut self, step: &Step, now: Instant) -> Result<(), MachineCause> {
         match step {
-            Step::Save(_) | Step::Prepare(_) if now < self.disk_full_until => return Err(MachineCause::Disk),
-            Step::Save(journal) => self.journal = journal.clone(),
-            Step::Prepare(release) => return self.prepare(release),
-            Step::Switch(release) => self.link = Some(release.number),
-            Step::Reload => {
-                self.load(now);
-                let flaw = self.loaded.as_ref().and_then(|loaded| loaded.flaw);
-                if matches!(flaw, Some(Flaw::FailingCommand | Flaw::HangingCommand)) {
-                    return Err(MachineCause::Command);
-                }
+            Step::Save(_) | Step::Prepare { .. } | Step::RetireAllBut(_) if now < self.disk_full_until => {
+                return Err(MachineCause::Disk);
             }
+            Step::Save(journal) => self.journal = journal.clone(),
+            Step::Prepare { release, .. } => return self.prepare(release),
+            Step::Reuse(release) => {
+                assert_eq!(self.releases[&release.number].bundle.version, release.bundle.version);
+                self.retired_releases.remove(&release.number);
+                if self.edited_releases.contains(&release.number) {
+                    return Err(MachineCause::Disk);
+                }
+                return self.check(release);
+            }
+            Step::Complete(_) => unreachable!("no program removes a simulated release"),
+            Step::Switch(release) => {
+                self.retired_releases.remove(&release.number);
+                self.link = Some(release.number);
+            }
+            Step::Reload => return self.reload(now),
+            Step::RetireAllBut(number) => self.retire_all_but(&[*number]),
         }
         Ok(())
     }
 
+    /// Removes and retires releases, as the worker does between its steps.
+    pub(crate) fn clean_up(&mut self) {
+        self.remove_unused_releases();
+        self.retire_all_but(&self.sync_state().used_releases());
+    }
+
+    fn reload(&mut self, now: Instant) -> Result<(), MachineCause> {
+        let linked = self.linked().expect("a reload follows a switch");
+        let flaw = self.flaw_of(&linked.bundle);
+        let is_running = self.loaded.is_some();
+        if !(is_running && (self.holds_directory || flaw == Some(Flaw::IgnoredReload))) {
+            self.load(now);
+        }
+        match flaw {
+            Some(Flaw::FailingCommand | Flaw::HangingCommand | Flaw::IgnoredReload) => {
+                Err(MachineCause::Command)
+            }
+            _ => Ok(()),
+        }
+    }
+
     fn prepare(&mut self, release: &Release) -> Result<(), MachineCause> {
-        let used = self.process.as_ref().expect("a process runs the step").state.used_releases();
-        self.releases.retain(|number, _| used.contains(number));
+        self.remove_unused_releases();
         assert_eq!(
             self.releases.insert(release.number, release.clone()),
             None,
             "D1: a used release was overwritten"
         );
         self.edited_releases.remove(&release.number);
+        self.retired_releases.remove(&release.number);
+        self.check(release)
+    }
+
+    fn check(&self, release: &Release) -> Result<(), MachineCause> {
         match self.flaw_of(&release.bundle) {
             Some(Flaw::Template) => Err(MachineCause::Template),
             Some(Flaw::Check) => Err(MachineCause::Check),
             _ => Ok(()),
         }
+    }
+
+    fn remove_unused_releases(&mut self) {
+        let kept = self.sync_state().kept_releases();
+        self.releases.retain(|number, _| kept.contains(number));
+        self.opened_release.take_if(|number| !kept.contains(number));
+    }
+
+    fn retire_all_but(&mut self, used: &[u64]) {
+        self.retired_releases.extend(self.releases.keys().filter(|number| !used.contains(number)));
+    }
+
+    fn has_files(&self, number: u64) -> bool {
+        !self.retired_releases.contains(&number)
+    }
+
+    fn sync_state(&self) -> &SyncState {
+        &self.process.as_ref().expect("a process runs").state
     }
 }
 

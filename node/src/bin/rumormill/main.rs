@@ -98,8 +98,13 @@ fn run(args: Args) -> anyhow::Result<()> {
     if let Command::Run(run) = args.command {
         return run_node(*run, args.log);
     }
-    let _flush_guard =
-        start_logging(args.log.log.as_deref(), args.log.log_format.unwrap_or(LogFormat::Text), "warn")?;
+    let default_filter =
+        if matches!(args.command, Command::Sync(_)) { "warn,rumormill::sync=info" } else { "warn" };
+    let _flush_guard = start_logging(
+        args.log.log.as_deref(),
+        args.log.log_format.unwrap_or(LogFormat::Text),
+        default_filter,
+    )?;
     match args.command {
         Command::Demo(demo) if demo.manual_gossip => block_on(Threads::One, demo::manual::run(demo)),
         Command::Demo(demo) if matches!(demo.scenario, Some(args::Scenario::Shop)) => {

@@ -72,7 +72,11 @@ impl Cluster {
     }
 
     fn on_dial_arrived(&mut self, link: u64) {
-        let Some([_, target]) = self.connections.link(link).map(|link| link.ends) else { return };
+        let Some([dialler, target]) = self.connections.link(link).map(|link| link.ends) else { return };
+        if self.sites.get(&(dialler.node as usize)).is_some_and(|site| site.blocks_new_connections(self.now))
+        {
+            return self.connections.schedule_dial_timeout(link, self.now, &mut self.queue);
+        }
         let host = &mut self.hosts[target.node as usize];
         match &mut host.process {
             Some(process) if !host.is_outbound_only => {

@@ -24,6 +24,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(400);
 
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(8);
 
+const CLEANUP_INTERVAL: Duration = Duration::from_secs(5);
+
 const RESTART_DELAY: Duration = Duration::from_secs(1);
 
 /// How long a process runs before a bundle can kill it. It allows for a restore.
@@ -59,6 +61,7 @@ impl Cluster {
         self.update_uplink(node);
         self.check_site_health(node);
         self.poll_as_sync(node);
+        self.poll_as_neighbour(node);
         self.deploy_observer.check_files(&self.sites[&node], self.now);
     }
 
@@ -103,6 +106,9 @@ impl Cluster {
         let Some(step) = process.state.next_step(now) else {
             if process.state.is_stopping() && process.step.is_none() {
                 site.kill_sync(now + RESTART_DELAY);
+            } else if process.step.is_none() && now >= site.cleanup_at {
+                site.cleanup_at = now + CLEANUP_INTERVAL;
+                site.clean_up();
             }
             return;
         };
@@ -136,8 +142,11 @@ impl Cluster {
         let health = if site.is_healthy(now) { Health::Up } else { Health::Down };
         if health == Health::Up {
             self.deploy_observer.observe_passed_check(&self.sites[&node], now);
-        } else if let Some(loaded) = &mut site.loaded {
-            loaded.healthy_since = now;
+        } else {
+            if let Some(loaded) = &mut site.loaded {
+                loaded.healthy_since = now;
+            }
+            self.deploy_observer.observe_failed_check(&self.sites[&node], now);
         }
         let process = self.process_mut(node);
         let tracker = process.tasks.site_check.get_or_insert_with(|| {
@@ -169,13 +178,33 @@ impl Cluster {
         let number =
             self.step(node, |agent, now| agent.renew_consumer(declaration, now)).expect("few consumers");
         let view = self.step(node, |agent, now| agent.consumer_view(number, received, now));
+        self.deploy_observer.check_report(&body.report, &self.sites[&node]);
+        let progress = body.trial.clone().expect("sync reports its progress");
         self.submit(node, ReportMachine { body }, None, move |cluster, response| {
             let site = &cluster.sites[&node];
             if !site.is_uplink_cut || lists_peers(cluster.agent(node).engine()) != Some(true) {
-                cluster.deploy_observer.observe_contact(site);
+                cluster.deploy_observer.observe_contact(site, cluster.now);
             }
             if site.process.as_ref().is_some_and(|process| process.started_at == started_at) {
+                if let Ok(response) = &response {
+                    cluster.deploy_observer.observe_dials(&progress, &response.evidence, site);
+                }
                 cluster.finish_sync_poll(node, response.ok().map(|response| (view, response)));
+            }
+        });
+    }
+
+    fn poll_as_neighbour(&mut self, node: usize) {
+        let now = self.now;
+        if !self.accepts_requests(node) {
+            return;
+        }
+        let Some(body) = self.site(node).neighbour.next_report(now) else { return };
+        let phase = body.trial.as_ref().expect("the neighbour reports its progress").phase;
+        self.submit(node, ReportMachine { body }, None, move |cluster, response| {
+            let now = cluster.now;
+            if let Ok(response) = response {
+                cluster.site(node).neighbour.handle_response(phase, &response, now);
             }
         });
     }

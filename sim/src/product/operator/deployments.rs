@@ -10,7 +10,7 @@ use rumormill_api::inventory::{MachineCause, MachineState};
 use rumormill_core::{Duration, Health};
 
 /// The time in which a machine can make four attempts that each lose the uplink, in seconds.
-const ATTEMPTS_SECONDS: u32 = 200;
+const ATTEMPTS_SECONDS: u32 = 300;
 
 impl Operator {
     pub(super) fn change_bundle(&mut self, node: usize) {
@@ -35,12 +35,13 @@ impl Operator {
             Flaw::Check,
             Flaw::FailingCommand,
             Flaw::HangingCommand,
+            Flaw::IgnoredReload,
             Flaw::Unhealthy,
             Flaw::Unhealthy,
             Flaw::KillsSync,
         ];
         if self.has(Fault::Partition) {
-            flaws.extend([Flaw::CutsUplink; 2]);
+            flaws.extend([Flaw::CutsUplink, Flaw::BlocksNewConnections].repeat(2));
         }
         let mut files = Files { is_late: self.picker.chance(50), ..Files::default() };
         // Most first deployments are sound, so that machines have a bundle to restore.
@@ -86,10 +87,11 @@ impl Operator {
         let now = self.cluster.now;
         let until = now + Duration::from_millis(self.picker.pick(&[0, 500, 3_000, 25_000]));
         let Some(site) = self.cluster.sites.get_mut(&node) else { return };
-        match (self.picker.between(0, 4), &mut site.process) {
+        match (self.picker.between(0, 6), &mut site.process) {
             (0, Some(process)) => process.state.handle_stop(now),
             (1, _) => site.disk_full_until = until,
             (2, _) => site.broken_until = until,
+            (3 | 4, _) => site.neighbour.wants_turn = true,
             _ => site.kill_sync(until),
         }
     }
@@ -104,9 +106,8 @@ impl Operator {
             self.cluster.run(Duration::from_secs(1));
         }
         for site in self.cluster.sites.values_mut() {
-            site.is_hardened = true;
-            site.disk_full_until = self.cluster.now;
-            site.broken_until = self.cluster.now;
+            site.harden(self.cluster.now);
+            site.release_directory(self.cluster.now);
         }
     }
 
@@ -165,7 +166,10 @@ impl Operator {
         let own = machines.iter().find(|machine| machine.node == node_id(node).as_str());
         let is_open = own.is_some_and(|own| match own.state {
             MachineState::Failing => {
-                matches!(own.cause, Some(MachineCause::Uplink | MachineCause::Interrupted))
+                matches!(
+                    own.cause,
+                    Some(MachineCause::Uplink | MachineCause::NewConnection | MachineCause::Interrupted)
+                )
             }
             state => matches!(state, MachineState::Pending | MachineState::Trying),
         });

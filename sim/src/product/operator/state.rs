@@ -105,6 +105,7 @@ impl Operator {
         for node in usize::from(picker.chance(30))..size {
             cluster.deploy(node);
             cluster.install_site(node, Duration::from_millis(picker.pick(&[300, 1_000, 3_000])));
+            cluster.site(node).holds_directory = picker.chance(10);
         }
         cluster.start_first(if faults.contains(&Fault::Join) { 1 } else { size });
         Self {

@@ -59,7 +59,7 @@ pub(crate) struct Args {
 #[derive(Debug, Clone, Default, ClapArgs)]
 pub(crate) struct LogArgs {
     /// Log filter for stderr: off, error, warn, info, debug, trace, or a list such as
-    /// rumormill_node=debug,warn [default: RUST_LOG, else info for `run` and warn for other commands]
+    /// rumormill_node=debug,warn [default: RUST_LOG, else info for `run` and `sync`, and warn for other commands]
     #[arg(long, global = true, help_heading = "Logging", value_name = "LEVEL")]
     pub(crate) log: Option<String>,
     /// Log format [default: text]

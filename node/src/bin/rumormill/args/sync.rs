@@ -9,11 +9,12 @@ use std::path::PathBuf;
 
 #[derive(Debug, ClapArgs)]
 #[command(mut_arg("json", |json| json.hide(true)), after_help = "\
-DIRECTORY becomes a symbolic link into `.NAME.sync` next to it. A client that can write KEY can read what this command's token can, \
+DIRECTORY becomes a symbolic link into `.NAME.sync` next to it. The commands find the bundle's revision in \
+RUMORMILL_REVISION, and --exec must fail unless the service has loaded the files. A client that can write KEY can read what this command's token can, \
 and can run code as this command or its service.
 
 Example:
-  rumormill sync shop/conf /etc/shop --service shop --check 'shop -t {}' --exec systemctl reload shop")]
+  rumormill sync shop/conf /etc/shop --service shop --check 'shop -t {}' --exec systemctl restart shop")]
 pub(crate) struct SyncArgs {
     /// Key of the bundle
     #[arg(value_parser = parse_key)]
@@ -22,8 +23,15 @@ pub(crate) struct SyncArgs {
     #[arg(value_parser = parse::path_value_parser())]
     pub(crate) directory: PathBuf,
     /// Service whose health decides whether a bundle is kept
-    #[arg(long, value_parser = parse::validated_service_name)]
-    pub(crate) service: String,
+    #[arg(long, required_unless_present = "once", value_parser = parse::validated_service_name)]
+    pub(crate) service: Option<String>,
+    /// Keep DIRECTORY as a directory and switch the files within it, for a container's volume, a working directory or a
+    /// file watcher. It may exist if it is empty
+    #[arg(long)]
+    pub(crate) keep_directory: bool,
+    /// Install the bundle without a trial and exit, for example in the build of an image
+    #[arg(long)]
+    pub(crate) once: bool,
     /// Environment variable that the bundle's templates may read; can be repeated
     #[arg(long = "env", value_name = "NAME", value_delimiter = ',', value_parser = parse_variable_name)]
     pub(crate) variables: Vec<String>,

@@ -1,12 +1,10 @@
 //! `rumormill watch --exec`, `render` and `sync`: clients that act on changes.
 //!
 //! `subscription` supplies them with complete snapshots from a ready node, `support::runner` runs one command at a
-//! time, and `os::atomic_file` replaces files atomically. With `--staged`, `staged` adds the values of rollouts.
+//! time, and `os::atomic_file` replaces files atomically. `consumer` adds the values of rollouts.
 
 pub(crate) mod exec;
 pub(crate) mod render;
-mod polling;
-mod staged;
-mod inventory;
+mod consumer;
 pub(crate) mod sync;
 pub(crate) mod subscription;

@@ -10,7 +10,7 @@ mod watcher;
 
 pub(crate) use job::VARIABLES;
 
-use super::staged::RolloutConsumer;
+use super::consumer::RolloutConsumer;
 use super::subscription;
 use crate::args::WatchArgs;
 use crate::support::locked_file::LockedFile;

@@ -4,7 +4,7 @@ use super::job::{ExecJob, JobPurpose};
 use super::journal::{RunJournal, RunRecord};
 use super::queue::KeyRunQueue;
 use crate::args::WatchArgs;
-use crate::automation::staged::{RolloutConsumer, UsedKeys, stable_copy};
+use crate::automation::consumer::{RolloutConsumer, UsedKeys, stable_copy};
 use crate::automation::subscription::{KeyMirror, KeyUpdate};
 use crate::support::locked_file::LockedFile;
 use crate::support::runner::next_retry_delay;

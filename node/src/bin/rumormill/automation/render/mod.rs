@@ -10,6 +10,7 @@ mod number;
 mod output;
 mod renderer;
 mod reporter;
+pub(super) mod pins;
 pub(super) mod sources;
 pub(crate) mod template;
 

@@ -5,7 +5,7 @@
 //! is a stable copy, so that a restore creates no file.
 
 use crate::args::RenderArgs;
-use crate::automation::staged::{RolloutConsumer, stable_copy};
+use crate::automation::consumer::{RolloutConsumer, stable_copy};
 use crate::os::files::{hard_link_count, open_for_metadata, permissions_from_mode};
 use crate::support::locked_file::LockedFile;
 use crate::support::process::{Program, substitute_path_placeholder};

@@ -5,7 +5,7 @@ use super::reporter::Reporter;
 use super::sources::{Rendered, TemplateSources};
 use super::template::Template;
 use crate::args::RenderArgs;
-use crate::automation::staged::RolloutConsumer;
+use crate::automation::consumer::RolloutConsumer;
 use crate::os::signals::Hangups;
 use crate::support::runner::sleep_until_some;
 use anyhow::ensure;

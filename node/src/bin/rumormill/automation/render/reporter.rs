@@ -1,7 +1,7 @@
 //! Reports the state of the output of `render --staged` to the inventory.
 
 use crate::args::RenderArgs;
-use crate::automation::inventory::{INSPECTION_INTERVAL, reported_path, send_report};
+use crate::automation::consumer::inventory::{INSPECTION_INTERVAL, reported_path, send_report};
 use crate::support::connect::client;
 use hyper::StatusCode;
 use rumormill_api::inventory::{MachineCause, MachineState};

@@ -3,8 +3,9 @@
 //! Dependencies are discovered during rendering: each read is recorded, and a watch is started for data that
 //! is not loaded yet. The output is used only if all data that the template read was loaded.
 
+use super::pins::Pins;
 use crate::args::TargetNode;
-use crate::automation::staged::UsedKeys;
+use crate::automation::consumer::UsedKeys;
 use crate::automation::subscription::{self, KeyMirror};
 use rumormill_api::Catalog;
 use rumormill_api::exact::EntryView;
@@ -33,6 +34,8 @@ pub(super) struct TemplateData {
     mirrors_by_prefix: BTreeMap<String, KeyMirror>,
     /// The value of a rollout, which takes precedence over the mirrors.
     staged_entry: Option<EntryView>,
+    /// The register values that take precedence over the mirrors.
+    pins: Pins,
     cluster: Option<Catalog>,
     reads: TemplateReads,
 }
@@ -70,7 +73,7 @@ impl TemplateData {
         self.reads.has_read_unloaded_data |= self.mirror_covering(key).is_none();
         match &self.staged_entry {
             Some(staged) if staged.key == key => Some(staged),
-            _ => self.mirror_covering(key)?.entry(key),
+            _ => self.pins.entry(key, self.mirror_covering(key)?.entry(key)),
         }
     }
 
@@ -79,7 +82,7 @@ impl TemplateData {
         self.reads.used_keys.prefixes.insert(prefix.to_owned());
         self.reads.has_read_unloaded_data |= self.mirror_covering(prefix).is_none();
         let Some(mirror) = self.mirror_covering(prefix) else { return Vec::new() };
-        let mut entries: Vec<_> = mirror.entries(prefix).collect();
+        let mut entries = self.pins.entries(prefix, mirror.entries(prefix).collect());
         if let Some(staged) = &self.staged_entry
             && staged.key.starts_with(prefix)
         {
@@ -172,6 +175,28 @@ impl TemplateSources {
             self.watch_tasks.spawn(async move { subscription::watch_cluster(&target, store).await });
         }
         None
+    }
+
+    /// Makes the templates read these register values instead of the latest ones.
+    pub(crate) fn set_pins(&mut self, pins: Pins) {
+        self.data.lock().pins = pins;
+    }
+
+    /// Returns the register values that the latest render has read.
+    pub(crate) fn pin<T>(&self, rendered: &Rendered<T>) -> Pins {
+        let used_keys = rendered.used_keys.clone();
+        let entries = self.data.without_recording(|| {
+            let mut data = self.data.lock();
+            let mut entries = Vec::new();
+            for key in &used_keys.keys {
+                entries.extend(data.entry(key).cloned());
+            }
+            for prefix in &used_keys.prefixes {
+                entries.extend(data.entries(prefix).into_iter().cloned());
+            }
+            entries
+        });
+        Pins::new(used_keys, entries)
     }
 
     /// Makes the template read `entry` instead of the stable value of its key, or ends that.

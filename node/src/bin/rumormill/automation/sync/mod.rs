@@ -1,18 +1,21 @@
 //! `rumormill sync`: keeps a directory up to date with a bundle.
 //!
-//! [`SyncState`] makes the decisions. `poll` connects it to the node, and `worker` performs its steps.
+//! [`SyncState`] makes the decisions. `shared` connects it to the node, and `worker` performs its steps.
 
 mod shared;
 mod tree;
+mod layout;
 mod releases;
 mod templates;
-mod poll;
+mod commands;
+mod token;
 mod worker;
+mod once;
 
-use super::inventory::reported_path;
+use super::consumer::Poller;
+use super::consumer::inventory::reported_path;
 use crate::args::SyncArgs;
 use crate::support::exit::ExitError;
-use poll::SyncPoller;
 use releases::Releases;
 use rumormill_agent::sync::{SyncConfig, SyncState};
 use rumormill_core::Instant;
@@ -23,22 +26,32 @@ pub(crate) async fn run(args: &SyncArgs) -> anyhow::Result<()> {
     if !cfg!(unix) {
         return Err(ExitError::usage("sync needs Unix, because it switches a symbolic link"));
     }
-    let releases = Releases::open(&args.directory, args.mode)?;
-    let journal = releases.read_journal()?;
-    let good = releases.read_release(journal.good_release)?;
-    let active = releases.read_release(releases.linked_release()?)?;
-    let config = SyncConfig {
-        key: args.key.clone(),
-        service: args.service.clone(),
-        path: reported_path(releases.link()),
-        seed: rand::random(),
+    let releases = Releases::open(args)?;
+    let stored = releases.read_all()?;
+    let Some(service) = args.service.clone().filter(|_| !args.once) else {
+        return once::install(&releases, stored, args).await;
     };
-    let state = SharedState::new(SyncState::new(config, journal, good, active, Instant::ZERO));
+    let path = reported_path(releases.layout.path());
+    let config = SyncConfig { key: args.key.clone(), service, path, seed: rand::random() };
+    let state = SharedState::new(SyncState::new(config, stored, Instant::ZERO));
     let mut worker = Worker::new(releases, &state, args)?;
     // The first report must not hide an edit that was made while no process was running.
     worker.inspect_files().await;
-    let poller = SyncPoller::new(&state, &args.target);
-    let (polled, worked) = tokio::join!(poller.run(), worker.run());
-    poller.sign_off().await;
+    let poller = Poller::new(&args.target);
+    let (polled, worked) = tokio::join!(poll_until_stopped(&poller, &state, args), worker.run());
+    poller.sign_off(&state).await;
     polled.and(worked)
+}
+
+/// Polls until the process stops. An error that retrying cannot fix stops the process.
+async fn poll_until_stopped(poller: &Poller, state: &SharedState, args: &SyncArgs) -> anyhow::Result<()> {
+    tokio::select! {
+        biased;
+        () = state.stopped() => Ok(()),
+        never = token::warn_before_expiry(args.target.token.as_deref()) => match never {},
+        error = poller.run(state) => {
+            state.stop();
+            Err(error)
+        }
+    }
 }

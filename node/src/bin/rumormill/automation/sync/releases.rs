@@ -1,188 +1,306 @@
-//! The link `NAME`, and the directory `.NAME.sync` next to it:
+//! The directory `.NAME.sync`, next to the path that `sync` maintains:
 //!
 //! | Path | Content |
 //! |---|---|
-//! | `journal.json` | The good release, and the attempts of each version |
-//! | `N/files` | The files of release N, to which the link points |
-//! | `N/bundle.json`, `N/manifest.json` | Their source, and their expected state |
-//! | `N/link` | A spare link, so that a restore needs no space on the disk |
+//! | `journal.json` | The good and the previous release, and the attempts of each version |
+//! | `N/files` | The files of release N |
+//! | `N/retired` | Those files while the service must not use them. Their directories stay in `N/files`, because a service that holds one recovers only if the files return to it. |
+//! | `N/bundle.json`, `N/manifest.json` | Their source, and their state after rendering |
+//! | `N/checked.json` | Their state after `--check`, if that has changed them |
+//! | `N/registers.json` | With `--try-keys`, the register values from which they were rendered |
+//! | `N/link`, `N/links` | The spare links of the [layout](super::layout) |
 
+use super::layout::Layout;
 use super::tree::{Manifest, create_directory, write_tree};
-use crate::os::files::create_symlink;
+use crate::args::SyncArgs;
+use crate::automation::render::pins::Pins;
+use crate::os::files::mode_of;
 use crate::support::exit::ExitError;
 use crate::support::locked_file::{LockedFile, hidden_sibling};
 use anyhow::{Context, bail, ensure};
 use rumormill_agent::deploy::Bundle;
-use rumormill_agent::sync::{Journal, Release};
+use rumormill_agent::sync::{Journal, Release, StoredReleases};
 use rumormill_disk::sync_directory;
 use rumormill_node::archive::Contents;
 use rumormill_node::draft::{Draft, PRIVATE};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
 use std::fs;
 use std::io::{self, ErrorKind};
-use std::path::{self, Path, PathBuf};
-use tracing::warn;
+use std::path::{Path, PathBuf};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 
 const JOURNAL: &str = "journal.json";
 const BUNDLE: &str = "bundle.json";
 const MANIFEST: &str = "manifest.json";
-const FILES: &str = "files";
-const SPARE_LINK: &str = "link";
+const CHECKED_MANIFEST: &str = "checked.json";
+const REGISTERS: &str = "registers.json";
+const RETIRED: &str = "retired";
+const UNFINISHED: &str = "unfinished";
 
 pub(super) struct Releases {
-    link: PathBuf,
-    store: PathBuf,
+    pub(super) layout: Layout,
     mode: u32,
-    pub(super) journal_file: LockedFile,
+    journal_file: Mutex<LockedFile>,
+}
+
+/// The output of a bundle's templates, together with its other files.
+pub(super) struct RenderedBundle {
+    pub(super) contents: Contents,
+    /// The registers that the templates have read. Empty without `--try-keys`.
+    pub(super) pins: Pins,
 }
 
 impl Releases {
-    /// Locks the directory. Fails if it, or the link, belongs to another program.
-    pub(super) fn open(given: &Path, mode: u32) -> anyhow::Result<Self> {
-        // Collecting the components removes a trailing slash, which would make calls follow the link.
-        let link: PathBuf = path::absolute(given)?.components().collect();
-        read_link(&link).map_err(ExitError::usage)?;
-        let store = hidden_sibling(&link, "sync");
-        let journal = store.join(JOURNAL);
-        match create_directory(&store, 0o644) {
-            Err(error) if error.kind() == ErrorKind::AlreadyExists => {
-                let is_own =
-                    hidden_sibling(&journal, "lock").exists() || fs::read_dir(&store)?.next().is_none();
-                ensure!(
-                    is_own && !store.is_symlink(),
-                    "`sync` did not create {}; move it away",
-                    store.display()
-                );
-            }
-            created => created.with_context(|| format!("failed to create {}", store.display()))?,
-        }
-        sync_directory(&link.with_file_name("."))?;
-        Ok(Self { link, store, mode, journal_file: LockedFile::acquire(&journal)? })
+    /// Locks the directory. Fails if it, or the maintained path, belongs to another program.
+    pub(super) fn open(args: &SyncArgs) -> anyhow::Result<Self> {
+        let layout =
+            Layout::new(&args.directory, args.keep_directory, args.mode).map_err(ExitError::usage)?;
+        let journal_file = Mutex::new(lock_store(layout.store())?);
+        layout.create_kept_directory()?;
+        layout.check_same_mount().map_err(ExitError::usage)?;
+        sync_directory(&layout.path().with_file_name("."))?;
+        Ok(Self { layout, mode: args.mode, journal_file })
     }
 
-    pub(super) fn link(&self) -> &Path {
-        &self.link
+    pub(super) fn journal_file(&self) -> MutexGuard<'_, LockedFile> {
+        self.journal_file.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(super) fn linked_release(&self) -> anyhow::Result<Option<u64>> {
-        read_link(&self.link)
-    }
-
-    pub(super) fn read_journal(&self) -> anyhow::Result<Journal> {
-        let path = self.journal_file.path();
-        let Some(text) = read_if_present(path)? else { return Ok(Journal::default()) };
-        serde_json::from_str(&text).with_context(|| damaged(path))
+    pub(super) fn read_all(&self) -> anyhow::Result<StoredReleases> {
+        let journal: Journal = read_json(&self.journal_path())?.unwrap_or_default();
+        let named = journal.good_release.max(journal.previous_release).unwrap_or(0);
+        Ok(StoredReleases {
+            good: self.read_release(journal.good_release)?,
+            // Only a rollback needs this release, and can write it again.
+            previous: self.read_release(journal.previous_release).unwrap_or(None),
+            active: self.read_release(self.layout.linked_release()?)?,
+            last_number: self.layout.last_release_number()?.max(named),
+            journal,
+        })
     }
 
     pub(super) fn save_journal(&self, journal: &Journal) -> anyhow::Result<()> {
-        write_private(self.journal_file.path(), &serde_json::to_string(journal)?)
+        write_json(&self.journal_path(), journal)
     }
 
-    /// Returns `None` if the release has been removed.
-    pub(super) fn read_release(&self, number: Option<u64>) -> anyhow::Result<Option<Release>> {
-        let Some(number) = number else { return Ok(None) };
-        let path = self.directory(number).join(BUNDLE);
-        let Some(text) = read_if_present(&path)? else { return Ok(None) };
-        Ok(Some(Release { number, bundle: Bundle::parse(&text).with_context(|| damaged(&path))? }))
+    pub(super) fn has_journal(&self) -> bool {
+        self.journal_path().exists()
     }
 
-    /// Writes a release, and returns the path of its files.
-    pub(super) fn write(&self, release: &Release, contents: &Contents) -> anyhow::Result<PathBuf> {
-        let directory = self.directory(release.number);
-        // A link to a release that was removed by hand must not expose the new files.
-        if self.linked_release()? == Some(release.number) {
-            fs::remove_file(&self.link)?;
+    /// Creates and locks the store again if another program has removed it or its lock.
+    pub(super) fn recreate_store(&self) -> anyhow::Result<()> {
+        let journal = self.journal_path();
+        if !hidden_sibling(&journal, "lock").exists() {
+            create_store(self.layout.store())?;
+            *self.journal_file() = LockedFile::acquire(&journal)?;
         }
+        Ok(())
+    }
+
+    /// Writes a new release.
+    pub(super) fn write(&self, release: &Release, rendered: &RenderedBundle) -> anyhow::Result<()> {
+        let directory = self.layout.release_directory(release.number);
         if directory.exists() {
             fs::remove_dir_all(&directory)?;
         }
-        create_directory(&directory, self.mode)?;
-        write_tree(contents, self.mode, &directory.join(FILES))?;
-        write_private(
-            &directory.join(MANIFEST),
-            &serde_json::to_string(&Manifest::new(contents, self.mode))?,
-        )?;
-        write_private(&directory.join(BUNDLE), &release.bundle.to_json())?;
-        sync_directory(&self.store)?;
-        Ok(directory.join(FILES))
+        self.complete(release, rendered)
     }
 
-    /// Points the link to a release, atomically. After an error, the link is unchanged.
+    /// Writes the parts of a release that do not exist.
+    pub(super) fn complete(&self, release: &Release, rendered: &RenderedBundle) -> anyhow::Result<()> {
+        let number = release.number;
+        let directory = self.layout.release_directory(number);
+        self.recreate_store()?;
+        if !directory.is_dir() {
+            create_directory(&directory, self.mode)?;
+        }
+        if !self.layout.files(number).is_dir() {
+            remove_if_present(&directory.join(MANIFEST))?;
+            remove_if_present(&directory.join(CHECKED_MANIFEST))?;
+            // The link may already point to the final path, so the files must appear there together.
+            let unfinished = directory.join(UNFINISHED);
+            for leftover in [&unfinished, &directory.join(RETIRED)].into_iter().filter(|path| path.exists()) {
+                fs::remove_dir_all(leftover)?;
+            }
+            write_tree(&rendered.contents, self.mode, &unfinished)?;
+            fs::rename(unfinished, self.layout.files(number))?;
+        }
+        if !directory.join(MANIFEST).exists() {
+            write_json(&directory.join(MANIFEST), &Manifest::new(&rendered.contents, self.mode))?;
+            if release.bundle.options.try_keys {
+                write_json(&directory.join(REGISTERS), &rendered.pins)?;
+            }
+        }
+        write_private(&directory.join(BUNDLE), &release.bundle.to_json())?;
+        Ok(sync_directory(self.layout.store())?)
+    }
+
+    pub(super) fn is_complete(&self, number: u64) -> bool {
+        let directory = self.layout.release_directory(number);
+        self.layout.files(number).is_dir()
+            && [BUNDLE, MANIFEST].iter().all(|name| directory.join(name).exists())
+    }
+
+    /// Records the files that `--check` has written, so that they do not count as edits.
+    pub(super) fn record_checked_files(&self, number: u64) -> anyhow::Result<()> {
+        let files = self.layout.files(number);
+        if self.expected_files(number)?.find_change(&files)?.is_none() {
+            return Ok(());
+        }
+        write_json(&self.layout.release_directory(number).join(CHECKED_MANIFEST), &Manifest::scan(&files)?)
+    }
+
+    /// Makes a release the active one.
     pub(super) fn switch(&self, number: u64) -> anyhow::Result<()> {
-        self.linked_release()?;
-        fs::rename(self.ensure_spare_link(number)?, &self.link)?;
-        if let Err(error) =
-            sync_directory(&self.link.with_file_name(".")).and_then(|()| self.ensure_spare_link(number))
-        {
-            warn!(target: "rumormill::sync", "failed to write to the disk after the switch: {error}");
+        ensure!(self.is_complete(number), "another program has removed a part of release {number}");
+        self.reinstate(number)?;
+        self.layout.switch(number)?;
+        // A file watcher that holds this directory saw its files return before the switch, and needs another event.
+        let files = self.layout.files(number);
+        let _ = files.metadata().and_then(|metadata| fs::set_permissions(&files, metadata.permissions()));
+        Ok(())
+    }
+
+    /// Puts the files of a retired release back.
+    pub(super) fn reinstate(&self, number: u64) -> anyhow::Result<()> {
+        let retired = self.layout.release_directory(number).join(RETIRED);
+        if retired.is_dir() {
+            move_files(&retired, &self.layout.files(number))?;
+        }
+        Ok(())
+    }
+
+    /// Moves the files of the releases out of their directories, except those of `used` and of the active one.
+    pub(super) fn retire_all_but(&self, used: &[u64]) -> anyhow::Result<()> {
+        for number in self.inactive_releases_but(used)? {
+            let files = self.layout.files(number);
+            if files.is_dir() {
+                move_files(&files, &self.layout.release_directory(number).join(RETIRED))?;
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) fn remove_all_but(&self, kept: &[u64]) -> anyhow::Result<()> {
+        for number in self.inactive_releases_but(kept)? {
+            fs::remove_dir_all(self.layout.release_directory(number))?;
         }
         Ok(())
     }
 
     /// Returns `true` if the release was written from `contents`, with the present `--mode`.
     pub(super) fn has_contents(&self, number: u64, contents: &Contents) -> bool {
-        self.read_manifest(number).is_ok_and(|manifest| manifest == Manifest::new(contents, self.mode))
+        let manifest = read_json(&self.layout.release_directory(number).join(MANIFEST));
+        manifest.is_ok_and(|manifest| manifest == Some(Manifest::new(contents, self.mode)))
+    }
+
+    /// Returns the register values of a release. Without them, its templates read the latest ones.
+    pub(super) fn read_pins(&self, number: u64) -> anyhow::Result<Pins> {
+        Ok(read_json(&self.layout.release_directory(number).join(REGISTERS))?.unwrap_or_default())
     }
 
     /// Fails unless the link points to the release, and its files are unchanged.
-    pub(super) fn verify(&self, number: u64) -> anyhow::Result<()> {
-        ensure!(self.linked_release()? == Some(number), "another program has changed the link");
-        match self.read_manifest(number)?.find_change(&self.link)? {
+    pub(super) fn verify_active(&self, number: u64) -> anyhow::Result<()> {
+        ensure!(self.layout.linked_release()? == Some(number), "another program has changed the link");
+        if let Some(path) = self.layout.find_changed_entry(number)? {
+            bail!("another program has changed {path:?}");
+        }
+        self.verify_files(number)
+    }
+
+    pub(super) fn verify_files(&self, number: u64) -> anyhow::Result<()> {
+        match self.expected_files(number)?.find_change(&self.layout.files(number))? {
             Some(path) => bail!("another program has changed {path:?}"),
             None => Ok(()),
         }
     }
 
-    pub(super) fn remove_all_but(&self, kept: &[u64]) -> anyhow::Result<()> {
-        let linked = self.linked_release().ok().flatten();
-        for entry in fs::read_dir(&self.store)? {
-            if let Ok(number) = entry?.file_name().to_string_lossy().parse()
-                && !kept.contains(&number)
-                && linked != Some(number)
-            {
-                fs::remove_dir_all(self.directory(number))?;
-            }
+    fn inactive_releases_but(&self, excepted: &[u64]) -> anyhow::Result<Vec<u64>> {
+        let linked = self.layout.linked_release().ok().flatten();
+        let mut numbers = self.layout.release_numbers()?;
+        numbers.retain(|number| !excepted.contains(number) && linked != Some(*number));
+        Ok(numbers)
+    }
+
+    fn journal_path(&self) -> PathBuf {
+        self.layout.store().join(JOURNAL)
+    }
+
+    /// Returns `None` if the release has been removed.
+    fn read_release(&self, number: Option<u64>) -> anyhow::Result<Option<Release>> {
+        let Some(number) = number else { return Ok(None) };
+        let path = self.layout.release_directory(number).join(BUNDLE);
+        let Some(text) = read_if_present(&path)? else { return Ok(None) };
+        Ok(Some(Release { number, bundle: Bundle::parse(&text).with_context(|| damaged(&path))? }))
+    }
+
+    fn expected_files(&self, number: u64) -> anyhow::Result<Manifest> {
+        let directory = self.layout.release_directory(number);
+        match read_json(&directory.join(CHECKED_MANIFEST))? {
+            Some(checked) => Ok(checked),
+            None => read_json(&directory.join(MANIFEST))?.context("another program has removed the manifest"),
         }
-        Ok(())
-    }
-
-    fn directory(&self, number: u64) -> PathBuf {
-        self.store.join(number.to_string())
-    }
-
-    fn read_manifest(&self, number: u64) -> anyhow::Result<Manifest> {
-        Ok(serde_json::from_slice(&fs::read(self.directory(number).join(MANIFEST))?)?)
-    }
-
-    fn ensure_spare_link(&self, number: u64) -> io::Result<PathBuf> {
-        let spare = self.directory(number).join(SPARE_LINK);
-        if !spare.is_symlink() {
-            create_symlink(&link_target(number, &self.link), &spare)?;
-        }
-        Ok(spare)
     }
 }
 
-/// Returns a relative path, so that the link also works where its parent is mounted into a container.
-fn link_target(number: u64, link: &Path) -> PathBuf {
-    let name = Path::new(link.file_name().unwrap_or_default());
-    hidden_sibling(name, "sync").join(number.to_string()).join(FILES)
+fn lock_store(store: &Path) -> anyhow::Result<LockedFile> {
+    let journal = store.join(JOURNAL);
+    if !create_store(store)? {
+        let has_own_file = journal.exists() || hidden_sibling(&journal, "lock").exists();
+        let is_own = has_own_file || fs::read_dir(store)?.next().is_none();
+        ensure!(is_own && !store.is_symlink(), "`sync` did not create {}; move it away", store.display());
+    }
+    LockedFile::acquire(&journal)
 }
 
-/// Returns the release to which `link` points, or `None` if it does not exist. Fails if `sync` did not create it.
-fn read_link(link: &Path) -> anyhow::Result<Option<u64>> {
-    let target = match fs::read_link(link) {
-        Ok(target) => target,
-        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
-        Err(error) if error.kind() == ErrorKind::InvalidInput => PathBuf::new(),
-        Err(error) => bail!("failed to read {}: {error}", link.display()),
-    };
-    match target.iter().nth(1).and_then(|name| name.to_str()?.parse().ok()) {
-        Some(number) if target == link_target(number, link) => Ok(Some(number)),
-        _ => bail!(
-            "{} exists, and `sync` did not create it; move it away, or choose another path",
-            link.display()
-        ),
+/// Returns `false` if the directory exists.
+fn create_store(store: &Path) -> anyhow::Result<bool> {
+    match create_directory(store, 0o644) {
+        Ok(()) => Ok(true),
+        Err(error) if error.kind() == ErrorKind::AlreadyExists => Ok(false),
+        Err(error) => Err(error).with_context(|| format!("failed to create {}", store.display())),
     }
+}
+
+/// Moves all files and links below `from` to the same paths below `to`, durably. The directories stay.
+fn move_files(from: &Path, to: &Path) -> io::Result<()> {
+    let entries = fs::read_dir(from)?.collect::<io::Result<Vec<_>>>()?;
+    if !entries.is_empty() && !to.is_dir() {
+        create_directory(to, mode_of(&from.metadata()?) & 0o644)?;
+        sync_directory(&to.with_file_name("."))?;
+    }
+    let mut has_moved = false;
+    for entry in entries {
+        let destination = to.join(entry.file_name());
+        if entry.file_type()?.is_dir() {
+            move_files(&entry.path(), &destination)?;
+        } else {
+            fs::rename(entry.path(), destination)?;
+            has_moved = true;
+        }
+    }
+    if has_moved {
+        sync_directory(to)?;
+        sync_directory(from)?;
+    }
+    Ok(())
+}
+
+fn remove_if_present(path: &Path) -> io::Result<()> {
+    match fs::remove_file(path) {
+        Err(error) if error.kind() != ErrorKind::NotFound => Err(error),
+        _ => Ok(()),
+    }
+}
+
+fn read_json<T: DeserializeOwned>(path: &Path) -> anyhow::Result<Option<T>> {
+    let Some(text) = read_if_present(path)? else { return Ok(None) };
+    serde_json::from_str(&text).with_context(|| damaged(path))
+}
+
+fn write_json(path: &Path, value: &impl Serialize) -> anyhow::Result<()> {
+    write_private(path, &serde_json::to_string(value)?)
 }
 
 fn read_if_present(path: &Path) -> anyhow::Result<Option<String>> {

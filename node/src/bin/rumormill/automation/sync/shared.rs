@@ -1,57 +1,62 @@
-//! The state machine and its clock, which the poller and the worker share.
+//! Connects the state machine of `sync` to the poller and to the runner of commands.
 
+use crate::automation::consumer::inventory::send_report;
+use crate::automation::consumer::{Consumer, Shared};
+use crate::support::connect::explain_deploy_error;
 use crate::support::runner::Supervisor;
 use rumormill_agent::sync::SyncState;
+use rumormill_api::rollouts::{ConsumerBody, ConsumerView};
 use rumormill_core::Instant;
-use rumormill_core::rollout::consumer::GRACE;
-use std::cell::{Ref, RefCell};
+use rumormill_core::rollout::consumer::{GRACE, Reconnect};
+use rumormill_node::client::{Client, ClientError};
 use std::time::Duration;
-use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
 
 /// The precision of the state machine's time limits.
 const TICK: Duration = Duration::from_millis(500);
 
-pub(super) struct SharedState {
-    state: RefCell<SyncState>,
-    started_at: std::time::Instant,
-    input: Notify,
-}
+pub(super) type SharedState = Shared<SyncState>;
 
 impl SharedState {
-    pub(super) fn new(state: SyncState) -> Self {
-        Self { state: RefCell::new(state), started_at: std::time::Instant::now(), input: Notify::new() }
-    }
-
-    pub(super) fn read(&self) -> Ref<'_, SyncState> {
-        self.state.borrow()
-    }
-
-    /// Calls `change` with the state and the current time.
-    pub(super) fn modify<T>(&self, change: impl FnOnce(&mut SyncState, Instant) -> T) -> T {
-        let now = Instant::from_micros(self.started_at.elapsed().as_micros() as u64);
-        change(&mut self.state.borrow_mut(), now)
-    }
-
-    pub(super) fn notify(&self) {
-        self.input.notify_waiters();
-    }
-
-    /// Waits for a notification or for the next tick.
+    /// Waits for an input or for the next tick.
     pub(super) async fn tick(&self) {
-        let _ = timeout(TICK, self.input.notified()).await;
+        let _ = timeout(TICK, self.changed()).await;
         self.modify(SyncState::handle_time);
     }
 
     pub(super) fn stop(&self) {
         self.modify(SyncState::handle_stop);
-        self.notify();
     }
 
     pub(super) async fn stopped(&self) {
-        while !self.read().is_stopping() {
-            self.input.notified().await;
-        }
+        self.sleep_until(|state| state.is_stopping().then_some(Instant::ZERO)).await;
+    }
+}
+
+impl Consumer for SharedState {
+    fn request_body(&self) -> ConsumerBody {
+        self.read().consumer_body()
+    }
+
+    async fn handle_view(&self, view: ConsumerView, client: &Client) -> Result<(), ClientError> {
+        let body = self.modify(|state, _| state.report_body());
+        let response = send_report(&body, client).await?;
+        self.modify(|state, now| state.handle_responses(view, response, now));
+        Ok(())
+    }
+
+    fn handle_request_failure(&self, error: &str) -> Reconnect {
+        self.modify(|state, now| state.handle_request_failure(error, now))
+    }
+
+    /// Reports the files that the process leaves behind.
+    async fn sign_off(&self, client: &Client) {
+        let body = self.modify(|state, _| state.report_body());
+        let _ = send_report(&body, client).await;
+    }
+
+    fn explain(error: ClientError) -> anyhow::Error {
+        explain_deploy_error(error)
     }
 }
 

@@ -1,7 +1,9 @@
 //! Renders the templates of one bundle, all from the same data.
 
+use super::releases::RenderedBundle;
 use crate::args::SyncArgs;
-use crate::automation::render::sources::TemplateSources;
+use crate::automation::render::pins::Pins;
+use crate::automation::render::sources::{Rendered, TemplateSources};
 use crate::automation::render::template::{BUNDLED_OUTPUT_BYTES_MAX, Template};
 use anyhow::{anyhow, ensure};
 use futures_util::FutureExt;
@@ -27,6 +29,14 @@ pub(super) struct BundleRenderer {
     sources: TemplateSources,
     /// Whether the node has refused a watch, so that the data is no longer updated.
     pub(super) has_failed_watch: bool,
+    tries_keys: bool,
+}
+
+/// The files that the templates would give now.
+pub(super) struct Preview {
+    /// `None` if a template fails.
+    pub(super) contents: Option<Contents>,
+    pub(super) pins: Pins,
 }
 
 struct CompiledBundle {
@@ -49,25 +59,34 @@ impl BundleRenderer {
             compiled: Arc::new(CompiledBundle { contents, templates }),
             sources,
             has_failed_watch: false,
+            tries_keys: bundle.options.try_keys,
         })
     }
 
-    /// Returns the files to install, once their data has been loaded.
-    pub(super) async fn render(&mut self) -> anyhow::Result<Contents> {
+    /// Returns the files to install, once their data has been loaded. `pins` replaces the latest register values.
+    pub(super) async fn render(&mut self, pins: Pins) -> anyhow::Result<RenderedBundle> {
+        self.sources.set_pins(pins);
         let loaded =
             timeout(LOAD_TIME_MAX, self.sources.load_and_render(|| self.compiled.render_in_time())).await;
         let rendered =
             loaded.map_err(|_| anyhow!("the node did not send the data that the templates read"))?;
         self.has_failed_watch |= rendered.is_err();
-        rendered?.output
+        let rendered = rendered?;
+        Ok(RenderedBundle { pins: self.pin(&rendered), contents: rendered.output? })
     }
 
     /// Like [`render`](Self::render), but returns `None` instead of waiting.
-    pub(super) fn render_if_loaded(&mut self) -> Option<anyhow::Result<Contents>> {
+    pub(super) fn preview(&mut self, pins: Pins) -> Option<Preview> {
         if self.has_failed_watch {
-            return Some(Err(anyhow!("a watch has failed")));
+            return Some(Preview { contents: None, pins });
         }
-        Some(self.sources.render_if_loaded(|| self.compiled.render_in_time())?.output)
+        self.sources.set_pins(pins);
+        let rendered = self.sources.render_if_loaded(|| self.compiled.render_in_time())?;
+        Some(Preview { pins: self.pin(&rendered), contents: rendered.output.ok() })
+    }
+
+    fn pin(&self, rendered: &Rendered<Contents>) -> Pins {
+        if self.tries_keys { self.sources.pin(rendered) } else { Pins::default() }
     }
 
     /// Returns `true` if the data has changed since the previous call.

@@ -38,19 +38,32 @@ impl Manifest {
         Self(files)
     }
 
+    /// Records the present state of the files below `root`.
+    pub(super) fn scan(root: &Path) -> io::Result<Self> {
+        let mut files = BTreeMap::new();
+        for path in list_files(root)? {
+            let file = root.join(&path);
+            let metadata = file.symlink_metadata()?;
+            let expected = if metadata.is_symlink() {
+                Expected::Link { target: fs::read_link(file)? }
+            } else if metadata.is_file() {
+                Expected::File {
+                    mode: mode_of(&metadata),
+                    size: metadata.len(),
+                    hash: xxh3_64(&fs::read(file)?),
+                }
+            } else {
+                continue;
+            };
+            files.insert(path, expected);
+        }
+        Ok(Self(files))
+    }
+
     /// Returns the relative path of a file below `root` that has been added, changed or removed.
     pub(super) fn find_change(&self, root: &Path) -> io::Result<Option<PathBuf>> {
-        let mut directories = vec![PathBuf::new()];
-        while let Some(directory) = directories.pop() {
-            for entry in fs::read_dir(root.join(&directory))? {
-                let entry = entry?;
-                let path = directory.join(entry.file_name());
-                if entry.file_type()?.is_dir() {
-                    directories.push(path);
-                } else if !self.0.contains_key(&path) {
-                    return Ok(Some(path));
-                }
-            }
+        if let Some(added) = list_files(root)?.into_iter().find(|path| !self.0.contains_key(path)) {
+            return Ok(Some(added));
         }
         let changed =
             self.0.iter().find(|(path, expected)| !expected.matches(&root.join(path)).unwrap_or(false));
@@ -69,6 +82,20 @@ impl Expected {
             }
         }
     }
+}
+
+/// Returns the relative paths of all entries below `root` that are not directories.
+fn list_files(root: &Path) -> io::Result<Vec<PathBuf>> {
+    let mut files = Vec::new();
+    let mut directories = vec![PathBuf::new()];
+    while let Some(directory) = directories.pop() {
+        for entry in fs::read_dir(root.join(&directory))? {
+            let entry = entry?;
+            let list = if entry.file_type()?.is_dir() { &mut directories } else { &mut files };
+            list.push(directory.join(entry.file_name()));
+        }
+    }
+    Ok(files)
 }
 
 /// Creates `root` with `contents`, durably.

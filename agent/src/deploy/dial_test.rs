@@ -1,0 +1,118 @@
+//! Tests whether this node can open a new connection to its cluster.
+//!
+//! A firewall usually spares established connections, so those prove nothing. The test dials as the engine does, waits for
+//! the peer's handshake and closes the link. The engine never sees these links.
+
+use rumormill_core::engine::Output;
+use rumormill_core::wire::{Refusal, decode_hello};
+use rumormill_core::{CloseCode, Codec, Duration, Engine, Input, Instant, LinkId, Store};
+use std::collections::BTreeMap;
+use std::mem;
+
+/// The engine numbers its links from zero, and never reaches this number.
+const FIRST_LINK_NUMBER: u64 = 1 << 62;
+
+/// Maximum number of addresses in one round. After a failure, the next round continues with the others.
+const DIALS_MAX: usize = 8;
+
+/// Time limit of a round. It exceeds the time in which a node gives up a dial through a proxy.
+const ROUND_LIMIT: Duration = Duration::from_secs(12);
+
+/// Minimum time between the starts of two rounds.
+const ROUND_INTERVAL: Duration = Duration::from_secs(1);
+
+#[derive(Debug, Default)]
+pub(crate) struct DialTest {
+    /// The open links of the running round, each with its codec once it is up.
+    links: BTreeMap<u64, Option<Codec>>,
+    started_at: Option<Instant>,
+    dial_count: u64,
+    /// The position in the list of addresses at which a round starts. It stays after a success.
+    first_address: usize,
+    /// The start of the latest round that reached another node.
+    pub(crate) passed_since: Option<Instant>,
+    /// The start of the latest round that reached none.
+    pub(crate) failed_since: Option<Instant>,
+    pub(crate) outputs: Vec<Output>,
+}
+
+impl DialTest {
+    /// Starts a round, unless one is running or has just started.
+    pub(crate) fn start(&mut self, engine: &Engine<Store>, now: Instant) {
+        if !self.links.is_empty() || self.started_at.is_some_and(|at| now < at + ROUND_INTERVAL) {
+            return;
+        }
+        self.started_at = Some(now);
+        let mut addresses = engine.reconnect_addresses();
+        if addresses.is_empty() {
+            return self.fail_round();
+        }
+        self.first_address %= addresses.len();
+        addresses.rotate_left(self.first_address);
+        for address in addresses.into_iter().take(DIALS_MAX) {
+            let number = FIRST_LINK_NUMBER + self.dial_count;
+            self.dial_count += 1;
+            self.links.insert(number, None);
+            self.outputs.push(Output::Dial { link: LinkId::Dialed(number), address });
+        }
+    }
+
+    pub(crate) fn deadline(&self) -> Option<Instant> {
+        if self.links.is_empty() { None } else { Some(self.started_at? + ROUND_LIMIT) }
+    }
+
+    /// Handles an input. Returns `true` if it concerns a link of this test, and is therefore not for the engine.
+    pub(crate) fn handle(&mut self, input: &Input, engine: &Engine<Store>, now: Instant) -> bool {
+        if self.deadline().is_some_and(|at| at <= now) {
+            self.close_links();
+            self.fail_round();
+        }
+        let (Input::LinkUp { link, .. }
+        | Input::Received { link, .. }
+        | Input::Invalid { link, .. }
+        | Input::LinkDown { link, .. }
+        | Input::LinkClosed { link, .. }
+        | Input::LinkFailed { link, .. }) = input
+        else {
+            return false;
+        };
+        let LinkId::Dialed(number @ FIRST_LINK_NUMBER..) = *link else { return false };
+        let Some(codec) = self.links.get_mut(&number) else { return true };
+        match (input, *codec) {
+            (Input::LinkUp { codec: negotiated, .. }, _) => {
+                *codec = Some(*negotiated);
+                return true;
+            }
+            (Input::Received { frame, .. }, Some(codec))
+                if decode_hello(frame, codec, &engine.config().cluster)
+                    .is_ok_and(|hello| hello.node != *engine.id()) =>
+            {
+                self.passed_since = self.started_at;
+                self.close_links();
+                return true;
+            }
+            (Input::Received { .. } | Input::Invalid { .. }, _) => self.outputs.push(close(number)),
+            _ => {}
+        }
+        self.links.remove(&number);
+        if self.links.is_empty() {
+            self.fail_round();
+        }
+        true
+    }
+
+    fn fail_round(&mut self) {
+        self.failed_since = self.started_at;
+        self.first_address += DIALS_MAX;
+    }
+
+    fn close_links(&mut self) {
+        self.outputs.extend(mem::take(&mut self.links).into_keys().map(close));
+    }
+}
+
+fn close(number: u64) -> Output {
+    // Peers neither count nor log this code as a failure.
+    let refusal = Refusal::new(CloseCode::Idle, "the connection was only a test");
+    Output::Close { link: LinkId::Dialed(number), refusal }
+}

@@ -1,0 +1,48 @@
+//! What `sync` has learnt from its node.
+
+use crate::deploy::Bundle;
+use rumormill_api::inventory::MachineCause;
+use rumormill_api::reports::{Evidence, TrialPhase};
+use rumormill_core::Instant;
+use rumormill_core::rollout::consumer::{ConsumerState, RESPONSE_TIMEOUT};
+
+#[derive(Debug, Default)]
+pub(super) struct NodeView {
+    /// The key's bundle, or the reason that it has none. `None` until the node has responded.
+    pub(super) target: Option<Result<Bundle, MachineCause>>,
+    pub(super) target_stamp: String,
+    pub(super) evidence: Evidence,
+    pub(super) responded_at: Instant,
+    /// The phase that the latest request reported.
+    pub(super) reported_phase: TrialPhase,
+    /// Whether the service had loaded the desired release when the latest request was sent.
+    pub(super) is_request_fresh: bool,
+}
+
+/// The machine's part in a rollout of the key.
+#[derive(Debug)]
+pub(super) struct Canary {
+    pub(super) consumer: ConsumerState<Option<Bundle>>,
+    pub(super) staged: Option<Bundle>,
+    /// When the trial of the staged bundle received its turn, on the node's clock.
+    pub(super) started_us: Option<u64>,
+}
+
+impl NodeView {
+    /// Returns `true` if the node responds, and is in contact with its cluster.
+    pub(super) fn is_connected(&self, now: Instant) -> bool {
+        self.evidence.is_connected && now < self.responded_at + RESPONSE_TIMEOUT
+    }
+}
+
+impl Canary {
+    pub(super) fn new(now: Instant) -> Self {
+        Self { consumer: ConsumerState::new(false, now), staged: None, started_us: None }
+    }
+
+    pub(super) fn fail_offer(&mut self, output: &str, now: Instant) {
+        if self.staged.take().is_some() {
+            self.consumer.handle_failure(output, now);
+        }
+    }
+}

@@ -1,0 +1,201 @@
+//! Decides when the worker starts a job.
+//!
+//! A trial that is due first waits for its turn. With the turn, it learns whether the machine can open a connection, and
+//! whether the deployment has been halted. Jobs without a trial, first installations and restores need no turn.
+
+use super::journal::{Change, VersionRecord};
+use super::state::{SyncState, is_service_failure};
+use super::trial::{Before, TrialKind};
+use super::verdict::RECOVERY_TIME;
+use super::work::{Job, Purpose};
+use rumormill_api::inventory::MachineCause;
+use rumormill_api::reports::TrialPhase;
+use rumormill_core::{Duration, Instant, hash};
+
+/// The delay before another trial of the same change.
+const RETRY_DELAY: Duration = Duration::from_secs(10);
+
+/// The delay before a trial while the service is unhealthy. After a boot, it lets the first health check finish.
+const UNHEALTHY_DELAY: Duration = Duration::from_secs(5);
+
+/// The delay before rejected data is tried again while the service is unhealthy.
+const DATA_RETRY_DELAY: Duration = Duration::from_secs(30);
+
+const MILLION: u64 = 1_000_000;
+
+#[derive(Debug)]
+pub(super) struct Schedule {
+    pub(super) target_since: Instant,
+    /// When the data first differed from that of the good release. Further changes do not postpone its trial.
+    pub(super) data_since: Instant,
+    /// When the latest trial failed, or the process started.
+    pub(super) failed_at: Instant,
+    pub(super) turn: Option<Turn>,
+}
+
+#[derive(Debug)]
+pub(super) struct Turn {
+    pub(super) change: Change,
+    /// Whether the trial has started. Until then, the consumer waits for the turn or for the node's tests.
+    pub(super) is_in_use: bool,
+}
+
+impl Schedule {
+    pub(super) fn new(now: Instant) -> Self {
+        Self { target_since: now, data_since: now, failed_at: now, turn: None }
+    }
+}
+
+impl Turn {
+    pub(super) fn limit(&self) -> Duration {
+        self.change.bundle.trial_limit() + RECOVERY_TIME
+    }
+
+    /// Returns `true` if the trial waits for a test of the node, and can be halted.
+    pub(super) fn needs_catch_up(&self) -> bool {
+        !self.is_in_use && self.change.data.is_none() && self.change.bundle.options.max_failures.is_some()
+    }
+}
+
+impl SyncState {
+    /// Starts a job that needs no turn, or asks for a turn, or releases it.
+    pub(super) fn update_schedule(&mut self, now: Instant) {
+        let is_free = self.is_settled() && self.work.job.is_none();
+        if !is_free {
+            return;
+        }
+        let is_judging = self.releases.candidate.is_some() || self.verdict.recovery.is_some();
+        self.schedule.turn.take_if(|turn| !turn.is_in_use || !is_judging);
+        if self.work.is_stopping {
+            return;
+        }
+        if let Some(change) = self.due_change(now) {
+            self.verdict.recovery = None;
+            let is_trusted = change.data.is_none() && !self.is_staged() && self.is_trusted(&change.bundle);
+            if is_trusted {
+                self.work.job = Some(Job { change, purpose: Purpose::Trusted });
+                return;
+            }
+            // A node of 0.4.0 has no turns.
+            if self.releases.good.is_none() || self.node.evidence.trial.is_none() {
+                return self.start_trial(change, false);
+            }
+            self.schedule.turn = Some(Turn { change, is_in_use: false });
+        }
+        if self.releases.observed.is_outdated
+            && self.work.backoffs.refresh.is_over(now)
+            && let Some(active) = self.active()
+        {
+            self.work.job =
+                Some(Job { change: Change::of_bundle(&active.bundle), purpose: Purpose::Refresh });
+        }
+    }
+
+    /// Starts the trial that waits for its turn, if the latest response allows that.
+    pub(super) fn use_turn(&mut self, now: Instant) {
+        let is_free = self.is_settled() && self.work.job.is_none() && !self.work.is_stopping;
+        let Some(turn) = &self.schedule.turn else { return };
+        if turn.is_in_use || self.node.reported_phase != TrialPhase::Waiting || !is_free {
+            return;
+        }
+        let Some(evidence) = self.node.evidence.trial else { return };
+        let since_us = evidence.turn_since_us;
+        let could_dial = evidence.dial_passed_since_us >= since_us;
+        let has_dialled = could_dial || evidence.dial_failed_since_us >= since_us;
+        let awaits_catch_up = turn.needs_catch_up() && !self.is_staged() && evidence.caught_up_us < since_us;
+        let change = turn.change.clone();
+        if since_us.is_none()
+            || !has_dialled
+            || awaits_catch_up
+            || self.due_change(now).as_ref() != Some(&change)
+        {
+            return;
+        }
+        // The earlier attempt may have left the damage, and a trial without this test would then accept it.
+        if !could_dial && self.journal.record(change.id()).failure == Some(MachineCause::NewConnection) {
+            self.schedule.failed_at = now;
+            self.schedule.turn = None;
+            return;
+        }
+        self.schedule.turn = Some(Turn { change: change.clone(), is_in_use: true });
+        self.start_trial(change, could_dial);
+    }
+
+    fn start_trial(&mut self, change: Change, could_dial: bool) {
+        let record = self.journal.record_mut(&change);
+        record.attempts += 1;
+        record.failure = None;
+        let kind = if self.is_staged() { TrialKind::Staged } else { TrialKind::Local };
+        let evidence = &self.node.evidence;
+        let before =
+            Before { was_healthy: evidence.is_healthy, could_dial, had_files: self.active().is_some() };
+        self.canary.started_us = Some(evidence.now_us);
+        self.work.job = Some(Job { change, purpose: Purpose::Trial(kind, before) });
+    }
+
+    fn due_change(&self, now: Instant) -> Option<Change> {
+        let has_trial = self.releases.candidate.is_some();
+        if let Some(staged) = &self.canary.staged {
+            return if has_trial { None } else { Some(Change::of_bundle(staged)) };
+        }
+        // Only the trial of a first installation gives way to another one.
+        if has_trial && self.releases.good.is_some() {
+            return None;
+        }
+        let backoffs = &self.work.backoffs;
+        if let Some(bundle) = self.wanted()
+            && !self.releases.is_installed(bundle)
+            && backoffs.prepare.is_over(now)
+        {
+            let change = Change::of_bundle(bundle);
+            if self.is_trusted(bundle) || self.may_try(&change, now) {
+                return Some(change);
+            }
+        }
+        self.wanted_data().filter(|change| backoffs.refresh.is_over(now) && self.may_try(change, now))
+    }
+
+    fn may_try(&self, change: &Change, now: Instant) -> bool {
+        let record = self.journal.record(change.id());
+        if self.verdict.is_pending_for(change) {
+            return false;
+        }
+        if self.releases.good.is_none() {
+            return record.may_retry();
+        }
+        let evidence = &self.node.evidence;
+        let can_judge = evidence.has_checks || change.bundle.fields.unchecked;
+        let is_halted = evidence.is_halted && change.data.is_none();
+        if !self.node.is_connected(now) || evidence.is_in_maintenance || !can_judge || is_halted {
+            return false;
+        }
+        self.start_time(change, &record).is_some_and(|at| now >= at)
+    }
+
+    /// Returns the time from which a change can be tried, or `None` if it must not be tried now.
+    fn start_time(&self, change: &Change, record: &VersionRecord) -> Option<Instant> {
+        let Schedule { target_since, data_since, failed_at, .. } = self.schedule;
+        let arrived_at = if change.data.is_some() { data_since } else { target_since };
+        let last_event_at = arrived_at.max(failed_at);
+        let is_healthy = self.node.evidence.is_healthy;
+        match record.failure {
+            // The earlier values may describe a backend that no longer exists.
+            Some(_) if change.data.is_some() && !is_healthy => Some(failed_at + DATA_RETRY_DELAY),
+            _ if !record.may_retry() => None,
+            // The version has not repaired the service, so only a healthy service can give a verdict.
+            Some(cause) if is_service_failure(cause) && !is_healthy => None,
+            _ if record.was_tried() => Some(last_event_at + RETRY_DELAY),
+            _ if !is_healthy => Some(last_event_at + UNHEALTHY_DELAY),
+            _ => Some(arrived_at + self.spread_delay(change)),
+        }
+    }
+
+    fn spread_delay(&self, change: &Change) -> Duration {
+        let spread_ms = change.bundle.fields.spread_ms;
+        let delay_ms = match self.node.evidence.spread_position_ppm {
+            Some(position_ppm) if change.data.is_none() => spread_ms * u64::from(position_ppm) / MILLION,
+            _ => hash::part(&change.bundle.version, &[self.config.seed]) % (spread_ms + 1),
+        };
+        Duration::from_millis(delay_ms)
+    }
+}

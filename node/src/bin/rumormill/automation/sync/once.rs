@@ -1,0 +1,78 @@
+//! `sync --once`: installs the key's bundle and exits, as in the build of an image.
+//!
+//! No service runs, so there is neither a trial nor a report. The release does not become the good one, and the first
+//! `sync` on each machine therefore tests it.
+
+use super::commands::{check_command, exec_command};
+use super::releases::Releases;
+use super::templates::BundleRenderer;
+use crate::args::SyncArgs;
+use crate::automation::render::pins::Pins;
+use crate::support::connect::{client, explain_client_error, wait_for_sync};
+use crate::support::runner::{CommandRunner, Supervisor};
+use anyhow::{Context, ensure};
+use rumormill_agent::deploy::Bundle;
+use rumormill_agent::sync::{Release, StoredReleases};
+use rumormill_api::exact::EntryView;
+use rumormill_node::client::key_path;
+use std::future::pending;
+use tracing::info;
+
+pub(super) async fn install(
+    releases: &Releases,
+    stored: StoredReleases,
+    args: &SyncArgs,
+) -> anyhow::Result<()> {
+    ensure!(
+        stored.good.is_none(),
+        "{} has files that passed a trial, and --once would replace them without one; run `sync` without --once",
+        args.directory.display()
+    );
+    let release = Release { number: stored.last_number + 1, bundle: fetch_bundle(args).await? };
+    let Release { number, bundle } = &release;
+    let rendered = BundleRenderer::new(bundle, args)?.render(Pins::default()).await?;
+    releases.layout.check_paths(rendered.contents.entries().keys())?;
+    releases.write(&release, &rendered).context("failed to write the files")?;
+    let mut runner = CommandRunner::new(None, Some(args.command_timeout_ms))?;
+    if let Some(program) = check_command(bundle, &releases.layout.files(*number), args) {
+        runner.run(program, "", None, &Unsupervised).await.context("the check failed")?;
+        releases.record_checked_files(*number)?;
+    }
+    releases.switch(*number).context("failed to switch the link")?;
+    info!(target: "rumormill::sync", revision = bundle.fields.revision, "switched the directory");
+    if let Some(program) = exec_command(bundle, args) {
+        runner.run(program, "", None, &Unsupervised).await?;
+    }
+    releases.remove_all_but(&[*number])
+}
+
+async fn fetch_bundle(args: &SyncArgs) -> anyhow::Result<Bundle> {
+    let SyncArgs { key, target, .. } = args;
+    let client = client(target)?;
+    wait_for_sync(&client, "install the bundle", false).await?;
+    let entry: EntryView =
+        client.get(&format!("keys/{}", key_path(key))).await.map_err(explain_client_error)?;
+    Bundle::parse(entry.value.0.get())
+        .with_context(|| format!("the value of '{key}' is not a bundle in a known format"))
+}
+
+/// No other work can become more urgent than a command.
+struct Unsupervised;
+
+impl Supervisor for Unsupervised {
+    fn needs_output(&self) -> bool {
+        false
+    }
+
+    fn allows_running_unlocked(&self) -> bool {
+        true
+    }
+
+    async fn lock_overdue(&self) {}
+
+    async fn command_overdue(&self) {
+        pending().await
+    }
+
+    fn on_stop_signal(&self) {}
+}

@@ -1,0 +1,48 @@
+//! Warns before the access token of `sync` expires. The process then exits, and no deployment reaches the machine.
+
+use std::convert::Infallible;
+use std::future::pending;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use tokio::time::sleep;
+use tracing::warn;
+
+const DAY_S: u64 = 24 * 3_600;
+
+/// The warnings start this long before the expiry, or in the last quarter of a shorter lifetime.
+const NOTICE_S_MAX: u64 = 30 * DAY_S;
+
+/// The clock is read at least this often, because it can be set and the machine can be suspended.
+const PAUSE_S_MAX: u64 = 3_600;
+
+/// Logs a warning once per day during the period of notice.
+pub(super) async fn warn_before_expiry(token: Option<&str>) -> Infallible {
+    let Some((from_s, until_s)) = token.and_then(validity_s) else { return pending().await };
+    let mut warn_at_s = until_s - NOTICE_S_MAX.min(until_s.saturating_sub(from_s) / 4);
+    loop {
+        let now_s = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs();
+        if (warn_at_s..until_s).contains(&now_s) {
+            let remaining = format_time_left(until_s - now_s);
+            warn!(target: "rumormill::sync", "the token expires in {remaining}; create a new one with `rumormill token`, and restart `sync` with it");
+            warn_at_s = now_s + DAY_S;
+        }
+        let pause_s = if now_s < warn_at_s { (warn_at_s - now_s).min(PAUSE_S_MAX) } else { PAUSE_S_MAX };
+        sleep(Duration::from_secs(pause_s)).await;
+    }
+}
+
+/// Returns the start and the end of a token's validity, in seconds since the Unix epoch. Only the node can verify them.
+fn validity_s(token: &str) -> Option<(u64, u64)> {
+    let mut fields = token.split('.').skip(3);
+    let from_s = fields.next()?.parse().ok()?;
+    let until_s = fields.next()?.parse().ok()?;
+    Some((from_s, until_s))
+}
+
+fn format_time_left(seconds: u64) -> String {
+    match seconds {
+        ..120 => format!("{seconds} s"),
+        120..7_200 => format!("{} minutes", seconds / 60),
+        _ if seconds < 2 * DAY_S => format!("{} hours", seconds / 3_600),
+        _ => format!("{} days", seconds / DAY_S),
+    }
+}
