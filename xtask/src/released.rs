@@ -27,7 +27,7 @@ struct Release {
     allowed_lints: &'static [&'static str],
 }
 
-const RELEASES: [Release; 4] = [
+const RELEASES: [Release; 5] = [
     // 0.1.1 added variants to enums of 0.1.0, as its changelog entry says.
     Release {
         version: "0.1.0",
@@ -37,6 +37,7 @@ const RELEASES: [Release; 4] = [
     Release { version: "0.1.1", commit: "06ad16b38b589ff7d7c349a2ea588b3a1bfb8c92", allowed_lints: &[] },
     Release { version: "0.2.0", commit: "125cc38712b27e97cd70f994da46bddb94657c37", allowed_lints: &[] },
     Release { version: "0.3.0", commit: "145eb03b89a815b89126e8cdc2d2dd552956e9b7", allowed_lints: &[] },
+    Release { version: "0.4.0", commit: "1efb3b10af4a84e86e85964aff08b0a92afa0584", allowed_lints: &[] },
 ];
 
 /// The workspace version of the working tree.

@@ -120,3 +120,20 @@ fn data_directory_of_0_3_0_contains_every_key() {
     ];
     assert_contains("0.3.0", expected);
 }
+
+#[test]
+fn data_directory_of_0_4_0_contains_every_key() {
+    let expected = vec![
+        permanent("app/big", "12345678901234567890123"),
+        permanent("app/größe 1", "\"two\\nlines\""),
+        permanent("app/limits", r#"{"max":10,"share":0.25}"#),
+        permanent("mode", "\"winner\""),
+        permanent("password", "\"rotated\""),
+        permanent("web/logo", "[0,255,110,101,119]"),
+        permanent("web/pool", "30"),
+        permanent("rumormill:purged:9cfa9055952177da0b120be86072a8f0", "1798692448787598"),
+        expiring("lease", "1", 1_830_228_448_391_189),
+        expiring("rumormill:revoked:ZtvHbb230jQ", "true", 1_830_228_448_441_596),
+    ];
+    assert_contains("0.4.0", expected);
+}

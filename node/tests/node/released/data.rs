@@ -12,15 +12,15 @@ use std::path::PathBuf;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 /// Each release, with the numbers of live and expired keys in its backup.
-const RELEASES: [(&str, u64, u64); 4] =
-    [("0.1.0", 8, 1), ("0.1.1", 11, 0), ("0.2.0", 15, 1), ("0.3.0", 15, 1)];
+const RELEASES: [(&str, u64, u64); 5] =
+    [("0.1.0", 8, 1), ("0.1.1", 11, 0), ("0.2.0", 15, 1), ("0.3.0", 15, 1), ("0.4.0", 15, 1)];
 
 /// The releases that have a configuration, a template and a state file of `watch`.
 #[cfg(unix)]
-const CONFIGURED: [&str; 3] = ["0.1.1", "0.2.0", "0.3.0"];
+const CONFIGURED: [&str; 4] = ["0.1.1", "0.2.0", "0.3.0", "0.4.0"];
 
 /// The releases that have a history and saved instances.
-const WITH_HISTORY: [&str; 2] = ["0.2.0", "0.3.0"];
+const WITH_HISTORY: [&str; 3] = ["0.2.0", "0.3.0", "0.4.0"];
 
 /// The data directories list a peer at this address. A node that advertises it does not dial it.
 const PEER: &str = "http://127.0.0.1:7791";
@@ -37,7 +37,7 @@ pub(super) fn json_fixture(path: &str) -> Value {
 
 /// Asserts that two lists are equally long, and that each item in `current` has every field of the released one.
 #[track_caller]
-fn assert_has_released_fields(current: &Value, released: &Value) {
+pub(super) fn assert_has_released_fields(current: &Value, released: &Value) {
     let current = current.as_array().expect("a list");
     let released = released.as_array().expect("a list");
     assert_eq!(current.len(), released.len(), "{current:#?}");

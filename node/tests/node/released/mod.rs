@@ -6,6 +6,9 @@ mod api;
 mod commands;
 /// Stored files.
 mod data;
+/// The files of a machine that lost power during the trial of a bundle.
+#[cfg(unix)]
+mod deployments;
 /// The files of a machine that lost power during a rollout.
 mod rollouts;
 

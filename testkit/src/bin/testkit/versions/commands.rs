@@ -1,6 +1,6 @@
 //! Compares the exit codes and JSON fields of client commands between versions.
 
-use super::nodes::{Node, is_before_0_2, is_before_0_3, is_first_release};
+use super::nodes::{Node, is_before_0_2, is_before_0_3, is_before_0_4, is_first_release};
 use anyhow::{Context, ensure};
 use rumormill_testkit::{Binary, Running, wait_for};
 use serde_json::Value;
@@ -65,6 +65,18 @@ const SINCE_0_3_0: [&str; 6] = [
     "backup --revocations",
 ];
 
+/// Commands that were added in 0.4.0. `DIRECTORY` is replaced with a directory that has one file.
+const SINCE_0_4_0: [&str; 8] = [
+    "deploy apply site DIRECTORY --service shop --yes",
+    "deploy apply site DIRECTORY --service shop --create --yes",
+    "deploy apply site DIRECTORY --service shop --yes",
+    "deploy diff site DIRECTORY",
+    "deploy status site",
+    "deploy status",
+    "deploy forget site nowhere",
+    "del site",
+];
+
 /// Fields whose values are deterministic.
 const DETERMINISTIC_FIELDS: [&str; 9] =
     ["deleted", "found", "key", "kept", "kind", "name", "status", "value", "written"];
@@ -88,6 +100,9 @@ pub(crate) fn run_all(released: &Binary, client: &Binary, nodes: &Binary) -> any
     let token = client.run("token --role write")?;
     let backup = client.home().join("asked.jsonl");
     std::fs::write(&backup, "{\"key\":\"color\",\"kind\":\"register\",\"value\":\"red\"}\n")?;
+    let directory = client.home().join("asked-site");
+    std::fs::create_dir_all(&directory)?;
+    std::fs::write(directory.join("site.conf"), "one\n")?;
     let mut results = vec![watch(client, &node)?];
     let mut added = Vec::new();
     if !is_first_release(released)? {
@@ -99,9 +114,13 @@ pub(crate) fn run_all(released: &Binary, client: &Binary, nodes: &Binary) -> any
     if !is_before_0_3(released)? {
         added.extend(SINCE_0_3_0);
     }
+    if !is_before_0_4(released)? {
+        added.extend(SINCE_0_4_0);
+    }
     for &command in added.iter().chain(&COMMANDS) {
         let words = command.replace("OTHER", other.url()).replace("TOKEN", token.trim());
         let words = words.replace("BACKUP", &backup.display().to_string());
+        let words = words.replace("DIRECTORY", &directory.display().to_string());
         let mut invocation = client.command();
         invocation.args(words.split(' '));
         if !words.contains("--url") {

@@ -23,6 +23,11 @@ pub(crate) fn is_before_0_3(binary: &Binary) -> anyhow::Result<bool> {
     Ok(is_before_0_2(binary)? || binary.version()?.starts_with("0.2."))
 }
 
+/// Returns `true` for a version that has no deployments, and no rollouts with a warm-up or a repair.
+pub(crate) fn is_before_0_4(binary: &Binary) -> anyhow::Result<bool> {
+    Ok(is_before_0_3(binary)? || binary.version()?.starts_with("0.3."))
+}
+
 /// A running node and its binary.
 #[derive(Debug)]
 pub(crate) struct Node {

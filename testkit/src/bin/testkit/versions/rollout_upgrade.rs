@@ -1,6 +1,6 @@
-//! Rollouts while a cluster is upgraded from 0.3.0, with that release's `render` as the consumer.
+//! Rollouts while a cluster is upgraded from 0.3.0 or later, with that release's `render` as the consumer.
 
-use super::nodes::Node;
+use super::nodes::{Node, is_before_0_4};
 use anyhow::{Context, Result, ensure};
 use rumormill_testkit::{Binary, Running, consecutive_ports, loopback, wait_for};
 use serde_json::Value;
@@ -32,7 +32,12 @@ pub(crate) fn check_upgrade(released: &Binary, current: &Binary) -> Result<Strin
     second.wait_for_output("continued")?;
     wait_for_outcome([&first, &second], "committed", "continued")?;
 
-    check_new_options_are_refused(current, &first, &second)?;
+    if is_before_0_4(released)? {
+        check_new_options_are_refused(current, &first, &second)?;
+    } else {
+        second.start_rollout("warmed-up --soak 1s --warm-up 1s --repair")?;
+        wait_for_outcome([&first, &second], "committed", "warmed-up")?;
+    }
     for (starter, value) in [(&first, "from-released"), (&second, "from-current")] {
         starter.start_rollout(&format!("{value} --soak 1s"))?;
         wait_for_outcome([&first, &second], "committed", value)?;
