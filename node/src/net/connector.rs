@@ -6,6 +6,7 @@ use super::progress::ReadProgress;
 use super::proxy::{self, InvalidProxy, Proxy, ProxyError};
 use super::resolver;
 use super::tunnel::{self, TunnelError};
+use crate::os::small_file;
 use crate::trust::https::{self, NoRoots};
 use crate::trust::{self, Stream};
 use hyper::Uri;
@@ -32,7 +33,7 @@ pub struct Connector {
     ca: Option<Arc<[CertificateDer<'static>]>>,
 }
 
-/// The error for a CA file that cannot be read or contains no certificate.
+/// The error for a CA file that cannot be read, exceeds 16 MiB or contains no certificate.
 #[derive(Debug, thiserror::Error)]
 #[error("cannot use the CA file {}: {reason}", path.display())]
 pub struct InvalidCaFile {
@@ -129,10 +130,11 @@ impl Connector {
     /// Verifies `https://` URLs with the certificates in a PEM file, instead of the system's.
     ///
     /// # Errors
-    /// Fails if the file cannot be read or contains no certificate.
+    /// Fails if the file cannot be read, exceeds 16 MiB or contains no certificate.
     pub fn with_ca_file(self, path: impl AsRef<Path>) -> Result<Self, InvalidCaFile> {
         let invalid = |reason| InvalidCaFile { path: path.as_ref().to_owned(), reason };
-        let text = std::fs::read_to_string(&path).map_err(|error| invalid(error.to_string()))?;
+        let bytes = small_file::read(path.as_ref()).map_err(|error| invalid(error.to_string()))?;
+        let text = String::from_utf8(bytes).map_err(|_| invalid("it is not UTF-8".to_owned()))?;
         let ca = https::parse_ca(text.trim_start_matches('\u{feff}'))
             .map_err(|reason| invalid(format!("it {reason}")))?;
         Ok(Self { ca: Some(ca.into()), ..self })

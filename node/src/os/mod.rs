@@ -7,4 +7,5 @@ pub(crate) mod data_directory;
 pub(crate) mod files;
 pub(crate) mod metrics;
 pub mod rlimit;
+pub(crate) mod small_file;
 pub(crate) mod sockets;

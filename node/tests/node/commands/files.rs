@@ -193,3 +193,36 @@ fn numbers_keep_every_digit() {
     assert!(restored.status.success(), "{restored:?}");
     assert!(request(&["get", "id", "--json"]).contains(&format!("\"value\":{digits}")));
 }
+
+#[test]
+#[cfg(unix)]
+fn endless_input_is_rejected_at_its_size_limit() {
+    let fixture = super::fixture::Fixture::new("endless-input", "");
+    fixture.run("ln -s /dev/zero zero.yaml; rumormill set a 1");
+    fixture.write("ca.yaml", "services: [{name: a, check: {http: 'https://127.0.0.1/', ca: /dev/zero}}]");
+    let limit = "larger than the limit of 16 MiB";
+    for (command, reason) in [
+        ("status --ca-file /dev/zero", limit),
+        ("run --print-config --config zero.yaml", limit),
+        ("run --print-config --config ca.yaml", limit),
+        ("run --print-config --join-file /dev/zero", limit),
+        ("render /dev/zero -", limit),
+        ("render - - </dev/zero", limit),
+        ("sim run /dev/zero", limit),
+        ("set a - </dev/zero", "a value can have at most"),
+        ("rollout start a - --service shop --yes </dev/zero", "a value can have at most"),
+    ] {
+        fixture.fails(&format!("rumormill {command}"), 2, reason);
+    }
+    // A template of exactly this size is accepted.
+    fixture.write("largest", &format!("{{#{}#}}a", " ".repeat((16 << 20) - 5)));
+    assert_eq!(fixture.run("rumormill render largest -"), "a");
+}
+
+#[test]
+fn backup_can_exceed_the_limit_of_small_files() {
+    let node = Process::start("large-backup", "127.0.0.1:0", &[]);
+    let line = format!(r#"{{"key":"a","kind":"register",{}"value":1}}"#, " ".repeat(16 << 20));
+    let file = save("large.jsonl", line.as_bytes());
+    assert_eq!(node.request(&["restore", &file.display().to_string()])["written"], 1);
+}

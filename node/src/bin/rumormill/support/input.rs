@@ -6,24 +6,39 @@ use rumormill_core::store::VALUE_BYTES_MAX;
 use std::io::{self, Read};
 use std::path::Path;
 
-/// Reads and decodes a text file, normalising its line endings. The error does not include the path.
+/// Maximum size of an input that is expected to be small. It stops an endless input, such as `/dev/zero`.
+const SMALL_FILE_BYTES_MAX: usize = 16 << 20;
+
+/// Reads and decodes a small text file, normalising its line endings. The error does not include the path.
 pub(crate) fn read_text_file(path: &Path) -> Result<String, String> {
-    read_text(&read_bytes(path)?).map_err(|error| error.to_string())
+    read_text(&read_small_file(path)?).map_err(|error| error.to_string())
 }
 
 /// Like [`read_text_file`], but preserves line endings.
 pub(crate) fn read_verbatim(path: &Path) -> Result<String, String> {
-    decode_text(&read_bytes(path)?).map_err(|error| error.to_string())
+    decode_text(&read_small_file(path)?).map_err(|error| error.to_string())
 }
 
-fn read_bytes(path: &Path) -> Result<Vec<u8>, String> {
-    let bytes = if path == Path::new("-") { read_stdin() } else { std::fs::read(path) };
-    bytes.map_err(|error| format!("cannot be read ({error})"))
+/// Like [`read_text_file`], but without a size limit.
+pub(crate) fn read_large_text_file(path: &Path) -> Result<String, String> {
+    let bytes = read_up_to(path, u64::MAX).map_err(|error| format!("cannot be read ({error})"))?;
+    read_text(&bytes).map_err(|error| error.to_string())
+}
+
+fn read_small_file(path: &Path) -> Result<Vec<u8>, String> {
+    let bytes = read_up_to(path, SMALL_FILE_BYTES_MAX as u64 + 1)
+        .map_err(|error| format!("cannot be read ({error})"))?;
+    if bytes.len() > SMALL_FILE_BYTES_MAX {
+        return Err(format!("is larger than the limit of {} MiB", SMALL_FILE_BYTES_MAX >> 20));
+    }
+    Ok(bytes)
 }
 
 /// Reads a value and strips one trailing line ending, such as the one that `echo` appends.
 pub(crate) fn read_value(path: &Path) -> Result<String, String> {
-    let mut text = decode_value(read_up_to(path, u64::MAX)?, &display_name(path))?;
+    // The file can be larger than its value, because of UTF-16 or the whitespace in JSON.
+    let bytes = read_value_bytes(path, SMALL_FILE_BYTES_MAX)?;
+    let mut text = decode_value(bytes, &display_name(path))?;
     if text.ends_with('\n') {
         text.pop();
         text.truncate(text.strip_suffix('\r').unwrap_or(&text).len());
@@ -31,10 +46,16 @@ pub(crate) fn read_value(path: &Path) -> Result<String, String> {
     Ok(text)
 }
 
-/// Reads a binary value. It stops after one byte too many, so that an endless input is rejected too.
+/// Reads a binary value.
 pub(crate) fn read_binary_value(path: &Path) -> Result<Vec<u8>, String> {
-    let bytes = read_up_to(path, VALUE_BYTES_MAX as u64 + 1)?;
-    if bytes.len() > VALUE_BYTES_MAX {
+    read_value_bytes(path, VALUE_BYTES_MAX)
+}
+
+/// Stops after one byte too many, so that an endless input is rejected too.
+fn read_value_bytes(path: &Path, bytes_max: usize) -> Result<Vec<u8>, String> {
+    let bytes = read_up_to(path, bytes_max as u64 + 1)
+        .map_err(|error| format!("failed to read {}: {error}", display_name(path)))?;
+    if bytes.len() > bytes_max {
         return Err(format!(
             "{} is too large: a value can have at most {VALUE_BYTES_MAX} bytes",
             display_name(path)
@@ -58,14 +79,13 @@ pub(crate) fn describe_json_error(error: &serde_json::Error) -> String {
     }
 }
 
-fn read_up_to(path: &Path, bytes_max: u64) -> Result<Vec<u8>, String> {
+fn read_up_to(path: &Path, bytes_max: u64) -> io::Result<Vec<u8>> {
     let mut bytes = Vec::new();
-    let read = if path == Path::new("-") {
-        io::stdin().lock().take(bytes_max).read_to_end(&mut bytes)
+    if path == Path::new("-") {
+        io::stdin().lock().take(bytes_max).read_to_end(&mut bytes)?;
     } else {
-        std::fs::File::open(path).and_then(|file| file.take(bytes_max).read_to_end(&mut bytes))
-    };
-    read.map_err(|error| format!("failed to read {}: {error}", display_name(path)))?;
+        std::fs::File::open(path)?.take(bytes_max).read_to_end(&mut bytes)?;
+    }
     Ok(bytes)
 }
 
@@ -85,9 +105,4 @@ fn decode_value(bytes: Vec<u8>, name: &str) -> Result<String, String> {
         return decoded;
     }
     String::from_utf8(bytes).map_err(|_| format!("{name} is not text; pass --bytes to store a binary value"))
-}
-
-fn read_stdin() -> io::Result<Vec<u8>> {
-    let mut bytes = Vec::new();
-    io::stdin().lock().read_to_end(&mut bytes).map(|_| bytes)
 }

@@ -87,7 +87,7 @@ fn read_source(args: &RestoreArgs) -> anyhow::Result<Source> {
     let path = args.file.as_deref().unwrap_or(Path::new("-"));
     let invalid =
         |why| ExitError::usage(format!("{}: {why}; nothing was written", input::display_name(path)));
-    let text = input::read_text_file(path).map_err(invalid)?;
+    let text = input::read_large_text_file(path).map_err(invalid)?;
     if !consul::is_export(&text) {
         return Ok(Source { lines: parse_backup(&text).map_err(invalid)?, skipped_keys: Vec::new() });
     }
