@@ -33,6 +33,9 @@ fn main() -> ExitCode {
     if let Some(code) = file_limit::exec_if_requested() {
         return code;
     }
+    if let Some(code) = automation::render::process::serve_if_requested() {
+        return code;
+    }
     if let Some(code) = os::supervise_if_pid_1() {
         return code;
     }

@@ -139,7 +139,8 @@ fn text_can_be_parsed_and_its_misuse_causes_a_warning() {
         ("{{ env('NO_SUCH_NAME') | default('x') }} {{ env('PATH') is string }}", "x true", ""),
         ("{{ key('flag') == 'false' }}", "true", ""),
         ("{{ key('web').port | default(80) }}", "80", "fromjson"),
-        ("{{ key('flag') | bool }}", "true", "fromjson"),
+        ("{{ key('flag') | bool }}", "false", ""),
+        ("{{ not key('flag') }}", "false", "fromjson"),
         ("{{ key('n') > 100 }}", "true", "fromjson"),
         ("{{ service('tag.web') }}", "[]", "labels"),
         ("{{ keys('cfg/') | length }}", "1", "empty name"),
@@ -187,4 +188,83 @@ fn quiet_period_combines_writes_and_its_maximum_limits_the_delay() {
     fixture.holds("runs", "0 0\n1 1\n");
     let _writer = fixture.spawn("for number in $(seq 100); do rumormill set a busy$number; sleep 0.5; done");
     fixture.wait_for_text("runs", "busy");
+}
+
+#[test]
+fn bool_parses_the_usual_words_and_warns_of_other_text() {
+    let fixture = Fixture::new("template-bool", "");
+    // The first command may log that it waits for the node.
+    render(&fixture, "{{ key('n') | default(0) }}");
+    let check = |template: &str, variable: &str, text: &str, warning: &str| {
+        fixture.write("t", template);
+        assert_eq!(fixture.run(&format!("FLAG='{variable}' rumormill render t - 2>log")), text, "{variable}");
+        let log = fixture.read("log");
+        assert!(log.contains(warning), "{variable}: {log}");
+        assert_eq!(log.is_empty(), warning.is_empty(), "{variable}: {log}");
+    };
+    let template = "{{ env('FLAG') | bool }}";
+    for word in ["false", "False", "no", "OFF", "0", " false ", ""] {
+        check(template, word, "false", "");
+    }
+    for word in ["true", "Yes", "on", "1"] {
+        check(template, word, "true", "");
+    }
+    check(template, "disabled", "true", "treats it as true");
+    check("{{ [0, 2, [], none, key('no')] | map('bool') | list }}", "", "[false,true,false,false,false]", "");
+    check("{{ 'on' if env('FLAG') else 'off' }}", "false", "on", "fromjson");
+}
+
+#[test]
+fn maps_and_strings_have_the_common_methods() {
+    let fixture = Fixture::new("template-methods", "");
+    fixture.run("rumormill set app/a 1; rumormill set app/items 2");
+    for (template, text) in [
+        ("{% for name, value in keys('app/').items() %}{{ name }}={{ value }} {% endfor %}", "a=1 items=2 "),
+        ("{{ keys('app/').keys() }} {{ keys('app/').values() }}", r#"["a","items"] ["1","2"]"#),
+        (
+            "{% set m = keys('app/') %}{{ m.get('a') }} {{ m.get('b', 3) }} {{ m.get('b') is none }}",
+            "1 3 true",
+        ),
+        ("{{ 'a,b,c'.split(',', 1) }} {{ ' a  b'.split() }}", r#"["a","b,c"] ["a","b"]"#),
+        ("{{ '-'.join('a\nb'.splitlines()) }} {{ 'aa'.replace('a', 'b', 1) }}", "a-b ba"),
+        ("{{ ' a '.strip() }} {{ '/a/'.lstrip('/') }} {{ '/a/'.rstrip('/') }}", "a a/ /a"),
+        ("{{ 'a'.upper() }} {{ 'A'.lower() }} {{ 'a b'.title() }} {{ 'a b'.capitalize() }}", "A a A B A b"),
+        (
+            "{{ 'ab'.startswith('a') }} {{ 'ab'.endswith('a') }} {{ 'ab'.endswith(('c', 'b')) }}",
+            "true false true",
+        ),
+        ("{% macro m() %}own{% endmacro %}{{ {'items': m}.items() }}", "own"),
+    ] {
+        assert_eq!(render(&fixture, template), text, "{template}");
+    }
+    for (template, error) in [
+        ("{{ 'a'.zfill(2) }}", "no method named zfill"),
+        ("{{ key('no').split() }}", "undefined"),
+        ("{{ 'a'.strip(key('no')) }}", "undefined"),
+        ("{{ ','.join([key('no')]) }}", "undefined"),
+        ("{{ {'a': 1}.get(key('no'), 2) }}", "undefined"),
+    ] {
+        fixture.write("t", template);
+        fixture.fails("rumormill render t -", 2, error);
+    }
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn template_that_needs_too_much_memory_fails_and_render_continues() {
+    let fixture = Fixture::new("template-memory", "");
+    fixture.run("rumormill set count 2 --value-json");
+    // The list is small, because its items share one string. Only the filter expands it.
+    fixture.write("t", "{{ (['x' * 1000000] * key('count')) | join | length }}");
+    let _render = fixture.spawn("exec rumormill render t length");
+    fixture.holds("length", "2000000");
+    fixture.run("rumormill set count 4000 --value-json");
+    fixture.wait_for_text("log", "needs too much memory");
+    assert_eq!(fixture.read("length"), "2000000");
+    fixture.run("rumormill set count 3 --value-json");
+    fixture.holds("length", "3000000");
+
+    // This exhausts the stack of the compiler.
+    fixture.write("deep", &format!("{{{{ 1{} }}}}", "|e".repeat(400_000)));
+    fixture.fails("rumormill render deep -", 2, "needs too much memory");
 }

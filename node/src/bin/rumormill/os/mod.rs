@@ -7,6 +7,7 @@ pub(crate) mod files;
 mod init;
 #[cfg(target_os = "linux")]
 mod leftover;
+pub(crate) mod limited_process;
 pub(crate) mod process_group;
 pub(crate) mod signals;
 pub(crate) mod systemd;

@@ -40,7 +40,7 @@ fn invalid_or_deleted_value_leaves_the_files_in_place() {
     let fixture = machine("values");
     let _sync = start_sync(&fixture, "");
     let bundle = fixture.node.request(&["get", "shop/conf"])["value"].clone();
-    for (field, value) in [("bundle", 2.into()), ("archive", "AAAA".into())] {
+    for (field, value) in [("bundle", 99.into()), ("archive", "AAAA".into())] {
         let mut changed = bundle.clone();
         changed[field] = value;
         fixture.node.request(&["set", "shop/conf", &changed.to_string()]);
@@ -69,7 +69,8 @@ fn templates_follow_their_data_within_their_limits() {
         ("{% for a in range(9999) %}{% for b in range(9999) %}{% endfor %}{% endfor %}", "not committed"),
     ];
     for (template, cause) in cases {
-        fixture.write("src/site.j2", template);
+        // `apply` cannot predict what follows the first read.
+        fixture.write("src/site.j2", &format!("{{{{ key('color') }}}}{template}"));
         fixture.fails(APPLY, 1, cause);
     }
     assert_eq!(fixture.read("live/site"), "oslo blue");

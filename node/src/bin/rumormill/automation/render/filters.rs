@@ -72,6 +72,15 @@ pub(super) fn add_to_environment(environment: &mut Environment<'_>) {
     }
 }
 
+/// Returns the meaning of the usual words for a boolean, or `None` for other text.
+pub(super) fn parse_boolean(text: &str) -> Option<bool> {
+    match text.trim().to_ascii_lowercase().as_str() {
+        "true" | "yes" | "on" | "1" => Some(true),
+        "false" | "no" | "off" | "0" | "" => Some(false),
+        _ => None,
+    }
+}
+
 /// Applies the built-in filter `name` after checking its arguments, the first of which is its input.
 fn apply_checked_filter(name: &str, state: &State, mut arguments: Vec<Value>) -> Result<Value, Error> {
     let mut built_in = BUILT_IN.empty_state();

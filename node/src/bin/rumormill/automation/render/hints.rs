@@ -1,12 +1,18 @@
-//! Recognises common mistakes in templates that were ported from consul-template or confd.
+//! Recognises common mistakes in templates, most of which were ported from consul-template, confd or Ansible.
 
 use serde_json::value::RawValue;
 
 pub(super) const GO_TEMPLATE: &str = "this looks like a Go template, but `render` uses Jinja; \
      docs/moving-from-consul.md#templates lists the equivalents for consul-template, confd and envconsul";
 
-pub(super) const TEXT_AS_DATA: &str = "the template seems to use stored text as a boolean, a number or an object; \
+pub(super) const TEXT_AS_DATA: &str = "the template seems to use text as a boolean, a number or an object; \
      the text \"false\" is true, and text has no fields and no numeric order; add `| fromjson` where it reads that value";
+
+pub(super) const UNCLEAR_BOOLEAN: &str =
+    "`bool` received text other than true, yes, on, 1, false, no, off or 0, and treats it as true";
+
+pub(super) const ROUNDED_NUMBERS: &str = "the template calculates with a number that has more digits than a 64-bit \
+     float keeps, so all such numbers are rounded; add `| float` where it calculates or compares";
 
 pub(super) const EMPTY_NAME: &str =
     "has an entry with an empty name, such as a folder from Consul; skip it with `if name`";

@@ -3,11 +3,16 @@
 //! After every change or failure, the template is rendered again and any outstanding steps are retried. SIGHUP
 //! reloads the template.
 
+mod engine;
 mod filters;
+mod lint;
+mod methods;
 mod missing;
 mod hints;
 mod number;
 mod output;
+pub(crate) mod process;
+mod queries;
 mod renderer;
 mod reporter;
 pub(super) mod sources;

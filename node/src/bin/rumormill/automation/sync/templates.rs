@@ -1,6 +1,7 @@
 //! Renders the templates of one bundle, all from the same data.
 
 use crate::args::SyncArgs;
+use crate::automation::render::process::TemplateProcess;
 use crate::automation::render::sources::TemplateSources;
 use crate::automation::render::template::{BUNDLED_OUTPUT_BYTES_MAX, Template};
 use anyhow::{anyhow, ensure};
@@ -39,11 +40,17 @@ impl BundleRenderer {
         let contents = Contents::of_bundle(bundle)?;
         let sources = TemplateSources::new(&args.target);
         let mut templates = BTreeMap::new();
+        let mut process = TemplateProcess::default();
         for (path, source) in contents.templates() {
-            templates.insert(
-                path.to_owned(),
-                Template::from_bundle(path, source, &args.variables, sources.data())?,
-            );
+            let template = Template::from_bundle(
+                path,
+                source,
+                &bundle.fields.revision,
+                &args.variables,
+                sources.data(),
+            )?;
+            template.compile_in(&mut process)?;
+            templates.insert(path.to_owned(), template);
         }
         Ok(Self {
             compiled: Arc::new(CompiledBundle { contents, templates }),
@@ -104,8 +111,9 @@ impl CompiledBundle {
     fn render(&self) -> anyhow::Result<Contents> {
         let mut outputs = BTreeMap::new();
         let mut size = 0;
+        let mut process = TemplateProcess::default();
         for (path, template) in &self.templates {
-            let bytes = template.render()?.into_bytes();
+            let bytes = template.render_in(&mut process)?.into_bytes();
             size += bytes.len();
             ensure!(size <= BUNDLED_OUTPUT_BYTES_MAX, "the output exceeds {BUNDLED_OUTPUT_BYTES_MAX} bytes");
             outputs.insert(path.clone(), bytes);
