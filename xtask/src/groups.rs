@@ -167,7 +167,7 @@ pub(crate) struct Programs {
     pub(crate) consul: PathBuf,
     pub(crate) smoke: PathBuf,
     pub(crate) animation: PathBuf,
-    system: PathBuf,
+    pub(crate) system: PathBuf,
     browser: PathBuf,
 }
 

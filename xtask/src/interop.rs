@@ -1,5 +1,6 @@
 //! `cargo xtask interop`, which tests the Consul-compatible API with Consul, Traefik, Prometheus and the client
-//! libraries. The tests are in `e2e/tests/consul`, and run in a network namespace that has only loopback.
+//! libraries. The tests are in `e2e/tests/consul`, and run in a network namespace that has only loopback. It also runs
+//! the deployment recipe for Traefik, which creates its own namespaces.
 
 use crate::{
     checks::Checks,
@@ -18,7 +19,7 @@ const THREADS: usize = 4;
 
 pub(crate) fn run(project: &Project) -> Result<()> {
     isolation::check()?;
-    let tools = tools::ensure(project, &[Need::Clients, Need::Interop])?;
+    let tools = tools::ensure(project, &[Need::Clients, Need::Interop, Need::System])?;
     let programs = groups::build(project, &[])?;
     let checks = Checks::default();
     for (name, threads, filter) in [("clients", THREADS, &["--skip", TIMING][..]), ("timing", 1, &[TIMING])] {
@@ -26,5 +27,8 @@ pub(crate) fn run(project: &Project) -> Result<()> {
         command.args(filter);
         checks.run(name, || groups::run_tests(&checks, isolated(&command), threads, || ()));
     }
+    let mut command = groups::e2e_command(project, &tools, &programs.system);
+    command.arg("traefik").env("RUMORMILL_INTEROP", "1");
+    checks.run("deployment to Traefik", || groups::run_tests(&checks, command, 1, || ()));
     checks.finish()
 }

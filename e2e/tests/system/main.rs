@@ -52,10 +52,10 @@ const NAT: Requirement = Requirement {
             nft \"add table t; add chain t c { type nat hook postrouting priority 100; }; add rule t c masquerade\"'",
 };
 const NGINX_MACHINES: Requirement = Requirement {
-    description: "nginx, curl, `ip`, `nsenter` and permission to create nested namespaces",
+    description: "nginx, curl, pgrep, python3, `ip`, `nsenter` and permission to create nested namespaces",
     probe: "PATH=$PATH:/usr/sbin unshare --map-root-user --mount --net sh -ec 'mount -t tmpfs none /run; \
             ip netns add a; ip link add lan type bridge; ip link add wire type veth; nsenter --version; \
-            curl --version; ip netns exec a unshare --map-user=1 --map-group=1 nginx -v'",
+            curl --version; pgrep --version; python3 --version; ip netns exec a unshare --map-user=1 --map-group=1 nginx -v'",
 };
 const SHAPING: Requirement = Requirement {
     description: "`ip`, `nft`, `tc` and permission to limit the rate in a network namespace",
@@ -115,6 +115,10 @@ fn main() -> ExitCode {
         NGINX_MACHINES: deployments::hand_edit_is_reported_until_a_deployment_replaces_it,
         NGINX_MACHINES: deployments::rollback_returns_the_fleet_while_every_nginx_is_down,
         NGINX_MACHINES: deployments::guide::commands_lead_from_git_to_nginx,
+        NGINX_MACHINES: deployments::recipes::nginx_serves_only_bundles_that_it_has_loaded,
+        NGINX_MACHINES: deployments::recipes::bind_mount_serves_only_bundles_that_it_has_loaded,
+        NAT: deployments::firewall::bundle_that_blocks_new_connections_fails_its_trial,
+        MOUNTS: deployments::full_disk::restore_and_rollback_need_no_space,
         PYTHON: tutorial::commands_print_the_documented_output,
     ];
     // These measurements take up to ten minutes each.
@@ -127,6 +131,12 @@ fn main() -> ExitCode {
             SHAPING: slow_links::metered_site_uses_less_than_100_mb_a_month,
             PROXIES: proxies::metered_site_uses_less_than_100_mb_a_month,
         ]);
+    }
+    // `cargo xtask interop` installs Traefik.
+    if std::env::var_os("RUMORMILL_INTEROP").is_some() {
+        trials.extend(
+            trials![NGINX_MACHINES: deployments::recipes::traefik_serves_only_bundles_that_it_has_loaded,],
+        );
     }
     rumormill_e2e::run_trials(trials)
 }

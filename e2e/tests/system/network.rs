@@ -10,6 +10,9 @@ use std::process::{Command, Output, Stdio};
 /// Runs a command as an ordinary user. As root, nginx would switch to a user that does not exist in the namespace.
 const UNPRIVILEGED: &[&str] = &["unshare", "--map-user=1", "--map-group=1"];
 
+/// The directory of the scripts that the manual tells users to install.
+const SCRIPTS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../deploy");
+
 pub(crate) struct Network {
     directory: PathBuf,
     /// A process that keeps the namespaces alive until its stdin closes.
@@ -128,7 +131,8 @@ impl Machine<'_> {
     fn shell(&self, wrapper: &[&str], script: &str) -> Command {
         let mut command = self.network.enter();
         command.args(["ip", "netns", "exec", &self.name]).args(wrapper);
-        command.args(["sh", "-ec", &format!("cd \"$0\"\n{script}")]).arg(&self.directory);
+        let script = format!("cd \"$0\"\nPATH=$PATH:'{SCRIPTS}'\n{script}");
+        command.args(["sh", "-ec", &script]).arg(&self.directory);
         command
     }
 }

@@ -140,6 +140,7 @@ fn packages(project: &Project, path: &OsStr, needs: &[Need]) -> Result<Tools> {
             ("nginx", "nginx"),
             ("curl", "curl"),
             ("git", "git"),
+            ("pgrep", "procps"),
             ("openssl", "openssl"),
             ("ip", "iproute2"),
             ("nft", "nftables"),

@@ -6,6 +6,7 @@ use crate::network::{Machine, Network};
 use crate::text;
 
 const GUIDE: &str = include_str!("../../../../docs/deployments.md");
+const RECIPES: &str = include_str!("../../../../docs/deployment-recipes.md");
 
 /// Hides the cluster key, so that only the tokens grant access, and isolates git from the user's settings.
 const ENVIRONMENT: &str = "unset $(git rev-parse --local-env-vars)
@@ -17,11 +18,7 @@ pub(crate) fn commands_lead_from_git_to_nginx() {
     let network = Network::new("deploy-guide");
     let operator = network.add_machine(9);
     let _seed = operator.start_seed();
-    run(
-        &operator,
-        &format!("{}set | grep -E '^(SYNC|READ|DEPLOY)_TOKEN=' > ../tokens", block("With the cluster key")),
-        0,
-    );
+    create_tokens(&operator);
     operator.write("gitconfig", "[user]\nname = Operator\nemail = operator@shop.example\n");
     run(&operator, &with_tokens("git init"), 0);
     let create = block("In a git repository").replace("--create", "--create --soak 1s");
@@ -54,14 +51,26 @@ pub(crate) fn commands_lead_from_git_to_nginx() {
     wait_until_all_serve("one");
 }
 
+/// Creates the guide's tokens, for [`with_tokens`] on any machine.
+pub(super) fn create_tokens(operator: &Machine) {
+    run(
+        operator,
+        &format!("{}set | grep -E '^(SYNC|READ|DEPLOY)_TOKEN=' > ../tokens", block("With the cluster key")),
+        0,
+    );
+}
+
 fn start_server(server: &Machine) -> [Group; 2] {
+    [start_node(server), server.spawn(&with_tokens(block("On each server")))]
+}
+
+pub(super) fn start_node(server: &Machine) -> Group {
     let Machine { name, address, .. } = server;
     server.write("node.yaml", block("node.yaml"));
-    let node = server.spawn(&format!(
+    server.spawn(&format!(
         "exec rumormill run --config node.yaml --name {name} --data-dir data --listen 0.0.0.0:7700 \
          --advertise http://{address}:7700 --join http://203.0.113.9:7700"
-    ));
-    [node, server.spawn(&with_tokens(block("On each server")))]
+    ))
 }
 
 /// Runs a script, asserts its exit code, and returns its stdout.
@@ -72,12 +81,14 @@ fn run(machine: &Machine, script: &str, code: i32) -> String {
     text(&output.stdout)
 }
 
-fn with_tokens(script: &str) -> String {
+pub(super) fn with_tokens(script: &str) -> String {
     format!("{ENVIRONMENT}\n{script}")
 }
 
-/// Returns the code block of the guide that starts with `comment`.
-fn block(comment: &str) -> &'static str {
-    let (_, rest) = GUIDE.split_once(&format!("\n# {comment}\n")).expect("the guide has that block");
+/// Returns the code block of the guide or of the recipes that starts with `comment`.
+pub(super) fn block(comment: &str) -> &'static str {
+    let start = format!("\n# {comment}\n");
+    let found = GUIDE.split_once(&start).or(RECIPES.split_once(&start));
+    let (_, rest) = found.expect("the manual has that block");
     rest.split_once("```").expect("the block ends").0
 }

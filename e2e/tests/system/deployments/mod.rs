@@ -2,6 +2,9 @@
 
 mod fleet;
 pub(crate) mod guide;
+pub(crate) mod recipes;
+pub(crate) mod firewall;
+pub(crate) mod full_disk;
 
 use crate::network::Network;
 use crate::{LIMIT, until_within};

@@ -13,13 +13,17 @@ use std::time::{Duration, SystemTime};
 
 const GUIDE: &str = include_str!("../../../../docs/rollouts.md");
 
-/// Wraps nginx. It appends each reloaded configuration to `reloads`, and then waits while the file `hold` is not empty.
-/// The validation of a configuration waits while the file `hold-check` is not empty.
+/// Wraps nginx. The validation of a configuration waits while the file `hold-check` is not empty.
 const NGINX: &str = r#"#!/bin/sh -e
 PATH=${PATH#*:}
 while [ -s hold-check ]; do sleep 0.1; done
-case "$*" in *reload) ;; *) exec nginx "$@";; esac
-nginx "$@"
+exec nginx "$@"
+"#;
+
+/// Wraps the reload. It appends each loaded configuration to `reloads`, and then waits while the file `hold` is not empty.
+const RELOAD_NGINX: &str = r#"#!/bin/sh -e
+PATH=${PATH#*:}
+reload-nginx "$@"
 cat nginx.conf >> reloads
 while [ -s hold ]; do sleep 0.1; done
 "#;
@@ -108,10 +112,12 @@ impl Fleet<'_> {
         self.servers[0].wait_for(&recipe("On any machine"), SUCCESS);
         for server in &self.servers {
             server.write("nginx", NGINX);
+            server.write("reload-nginx", RELOAD_NGINX);
             server.wait_for("rumormill get shop/rules", "200 one");
-            processes.push(
-                server.spawn(&format!("chmod +x nginx; PATH=$PWD:$PATH\n{}", recipe("On each machine"))),
-            );
+            processes.push(server.spawn(&format!(
+                "chmod +x nginx reload-nginx; PATH=$PWD:$PATH\n{}",
+                recipe("On each machine")
+            )));
         }
         processes
     }

@@ -1,10 +1,10 @@
 //! D5: after the faults, every report matches the files of its machine.
 
 use crate::product::cluster::Cluster;
-use crate::product::site::Site;
+use crate::product::site::{Flaw, Site};
 use crate::product::support::{BUNDLE, key, node_id};
 use rumormill_agent::deploy::Bundle;
-use rumormill_api::inventory::{MachineState, MachineView};
+use rumormill_api::inventory::{MachineCause, MachineState, MachineView};
 use rumormill_core::{CheckResult, Health};
 
 impl Cluster {
@@ -27,9 +27,15 @@ impl Cluster {
 
     fn is_true_report(&self, machine: &MachineView, site: &Site, target: Option<&Bundle>) -> bool {
         let linked = site.linked().map(|release| &release.bundle);
-        let is_loaded = site.loaded.as_ref().map(|loaded| &loaded.bundle) == linked;
+        // A service can refuse a forced bundle, and the report must then say so.
+        let is_refused = linked.is_some_and(|linked| site.flaw_of(linked) == Some(Flaw::IgnoredReload))
+            && machine.cause == Some(MachineCause::Command);
+        let linked_version = linked.map(|bundle| &bundle.version);
+        let is_loaded =
+            is_refused || site.loaded.as_ref().map(|loaded| &loaded.bundle.version) == linked_version;
         let is_good = machine.state == MachineState::Trying
-            || site.good().is_none_or(|good| Some(&good.bundle) == linked);
+            || site.good().is_none_or(|good| Some(&good.bundle.version) == linked_version);
+        let runs_target = linked_version == target.map(|bundle| &bundle.version);
         let has_passed_target = target.is_some_and(|target| {
             self.deploy_observer.versions[&target.version].accepted_on.contains(&site.node)
         });
@@ -38,21 +44,21 @@ impl Cluster {
             !has_passed_target && node_checks.iter().any(|check| check.kind == CheckResult::MAINTENANCE);
         let has_node_check = node_checks.iter().any(|check| check.health != Health::Up);
         let is_state_true = match machine.state {
-            MachineState::Current => linked == target && !site.is_edited(),
-            MachineState::Modified => (linked == target || awaits_trial) && site.is_edited(),
+            MachineState::Current => runs_target && !site.is_edited(),
+            MachineState::Modified => (runs_target || awaits_trial) && site.is_edited(),
             MachineState::Pending => (linked.is_none() && target.is_none()) || awaits_trial,
-            MachineState::Rejected => linked != target && !has_passed_target,
+            MachineState::Rejected => !runs_target && !has_passed_target,
             // Another feature, such as maintenance, can keep a sound service unhealthy.
             MachineState::Failing => {
                 let has_flaw =
                     [linked, target].into_iter().flatten().any(|bundle| site.flaw_of(bundle).is_some());
-                (target.is_none() || has_flaw || has_node_check) && (linked == target || !has_passed_target)
+                (target.is_none() || has_flaw || has_node_check) && (runs_target || !has_passed_target)
             }
             // A failed TTL check gives no new results, so the trial lasts until its time limit, which D3 covers.
-            MachineState::Trying => linked == target && has_node_check,
+            MachineState::Trying => runs_target && has_node_check,
             _ => false,
         };
-        let has_version = machine.version.as_ref() == linked.map(|bundle| &bundle.version);
+        let has_version = machine.version.as_ref() == linked_version;
         machine.node == node_id(site.node).as_str() && has_version && is_loaded && is_good && is_state_true
     }
 }

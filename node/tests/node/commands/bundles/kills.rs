@@ -11,10 +11,10 @@ const DEPLOYMENTS_PER_MACHINE: u64 = 50;
 const FILES: usize = 10;
 
 /// Returns the version in the directory, and asserts that all files have it.
-fn read_version(link: &Path) -> String {
+fn read_version(directory: &Path, link: &Path) -> String {
     loop {
         let target = fs::read_link(link).expect("the link always exists");
-        let files = (0..FILES).map(|number| fs::read_to_string(link.join(number.to_string())).ok());
+        let files = (0..FILES).map(|number| fs::read_to_string(directory.join(number.to_string())).ok());
         let mut versions: BTreeSet<_> = files.collect();
         // Separate reads can fall on both sides of a switch.
         if fs::read_link(link).expect("the link always exists") == target {
@@ -25,9 +25,10 @@ fn read_version(link: &Path) -> String {
 }
 
 /// Returns the number of kills that preceded the switch.
-fn deploy_with_kills(name: &str) -> u64 {
+fn deploy_with_kills(name: &str, keeps_directory: bool) -> u64 {
     let fixture = machine(name);
-    let link = fixture.folder.join("live");
+    let directory = fixture.folder.join("live");
+    let link = if keeps_directory { directory.join("..data") } else { directory.clone() };
     let write_version = |version: &str| {
         for number in 0..FILES {
             fixture.write(&format!("src/{number}"), version);
@@ -35,12 +36,13 @@ fn deploy_with_kills(name: &str) -> u64 {
     };
     let watch_until = |is_done: &dyn Fn(String) -> bool| {
         let started = Instant::now();
-        while !is_done(read_version(&link)) {
+        while !is_done(read_version(&directory, &link)) {
             assert!(started.elapsed() < LIMIT, "{}", fixture.read("log"));
             sleep(Duration::from_millis(2));
         }
     };
-    let flags = "--check true --exec cp live/0 loaded";
+    let layout = if keeps_directory { "--keep-directory" } else { "" };
+    let flags = &format!("{layout} --check true --exec cp live/0 loaded");
     write_version("0");
     let mut sync = start_sync(&fixture, flags);
     let mut early_kills = 0;
@@ -57,7 +59,7 @@ fn deploy_with_kills(name: &str) -> u64 {
         watch_until(&|_| Instant::now() >= kill_at);
         sync.kill();
         // The delay adapts to the speed of the machine, so that kills fall on both sides of the switch.
-        let is_early = read_version(&link) != version;
+        let is_early = read_version(&directory, &link) != version;
         delay_max = delay_max.mul_f64(if is_early { 1.25 } else { 0.8 });
         early_kills += u64::from(is_early);
         sync = fixture.spawn(&format!("{SYNC} {flags}"));
@@ -69,7 +71,7 @@ fn deploy_with_kills(name: &str) -> u64 {
 #[test]
 fn two_hundred_deployments_with_kills_never_mix_versions() {
     let machines: Vec<_> = (0..MACHINES)
-        .map(|number| thread::spawn(move || deploy_with_kills(&format!("kills-{number}"))))
+        .map(|number| thread::spawn(move || deploy_with_kills(&format!("kills-{number}"), number % 2 == 1)))
         .collect();
     let early_kills: u64 =
         machines.into_iter().map(|machine| machine.join().expect("no version was mixed")).sum();

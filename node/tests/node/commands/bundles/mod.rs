@@ -6,6 +6,10 @@ mod files;
 mod inventory;
 /// Random kills of `sync`.
 mod kills;
+/// Trials with services that hold their directory, share it or read keys.
+mod trials;
+/// The store of `sync`, its layouts and `--once`.
+mod store;
 /// The files that `apply` packs, and its warnings.
 mod packing;
 /// The refusals of `apply`, and the options that overcome them.

@@ -1,0 +1,118 @@
+use super::{APPLY, SYNC, deploy, machine, start_sync, wait_for};
+use crate::commands::until;
+
+const LAYOUTS: [&str; 2] = ["", "--keep-directory"];
+
+#[test]
+fn files_that_the_check_writes_are_no_edit() {
+    let fixture = machine("check-writes");
+    fixture.write("check", r#"echo "$RUMORMILL_REVISION" > "$1/cache""#);
+    let _sync = start_sync(&fixture, "--check 'sh check {}'");
+    assert_eq!(fixture.read("live/cache"), "first\n");
+    fixture.write("live/cache", "edited");
+    wait_for(&fixture, "state", "modified");
+}
+
+#[test]
+fn each_switch_is_logged_by_default_and_passes_the_revision() {
+    let fixture = machine("log");
+    let _sync = fixture
+        .spawn(&format!("unset RUST_LOG; {SYNC} --exec sh -c 'echo \"$RUMORMILL_REVISION\" > loaded'"));
+    deploy(&fixture, "--revision 'a $b'");
+    assert_eq!(fixture.read("loaded"), "a $b\n");
+    fixture.wait_for_text("log", "switched the directory");
+}
+
+#[test]
+fn removed_parts_are_recreated() {
+    for layout in LAYOUTS {
+        let fixture = machine(&format!("removed{layout}"));
+        let sync = start_sync(&fixture, layout);
+        for removed in ["live", ".live.sync", "live .live.sync"] {
+            fixture.run(&format!("rm -r {removed}"));
+            fixture.wait_for_text(".live.sync/1/bundle.json", "first");
+            fixture.wait_for_text(".live.sync/journal.json", r#""good_release":1,"needs_reload":false"#);
+            fixture.holds("live/conf", "one\n");
+        }
+        fixture.fails(&format!("{SYNC} {layout}"), 1, "locked");
+        wait_for(&fixture, "is_confirmed", true);
+
+        sync.stop();
+        fixture.run("rm -r .live.sync");
+        let _sync = fixture.spawn(&format!("{SYNC} {layout}"));
+        fixture.wait_for_text(".live.sync/journal.json", r#""has_passed":true"#);
+        assert_eq!(fixture.read("live/conf"), "one\n");
+    }
+}
+
+#[test]
+fn kept_directory_replaces_the_link_and_contains_only_the_active_files() {
+    let fixture = machine("convert");
+    start_sync(&fixture, "").stop();
+    let _sync = fixture.spawn(&format!("{SYNC} --keep-directory"));
+    fixture.holds("live/..data/conf", "one\n");
+    let identity = fixture.run("ls -di live");
+
+    fixture.run("rm live/conf; echo edited > live/conf");
+    wait_for(&fixture, "state", "modified");
+    fixture.run("mv src/conf src/other");
+    deploy(&fixture, "--force");
+    assert_eq!(fixture.run("LC_ALL=C ls -A live | xargs"), "..2 ..data other\n");
+    assert_eq!(fixture.read("live/other"), "one\n");
+    assert_eq!(fixture.run("ls -di live"), identity);
+    fixture.fails(SYNC, 2, "was created with --keep-directory");
+
+    fixture.run("touch src/..data");
+    fixture.run(&format!("{APPLY} --force"));
+    wait_for(&fixture, "cause", "invalid");
+}
+
+#[test]
+fn kept_directory_must_be_empty_at_first() {
+    let fixture = machine("keep-foreign");
+    fixture.fails(&format!("mkdir live; touch live/mine; {SYNC} --keep-directory"), 2, "did not create");
+    fixture.run("rm live/mine");
+    let _sync = start_sync(&fixture, "--keep-directory");
+    assert_eq!(fixture.read("live/conf"), "one\n");
+}
+
+#[test]
+fn previous_files_stay_out_of_reach_until_a_purge() {
+    let fixture = machine("previous");
+    let _sync = start_sync(&fixture, "");
+    fixture.write("src/conf", "two\n");
+    deploy(&fixture, "--force");
+    fixture.holds(".live.sync/1/retired/conf", "one\n");
+    fixture.run("rumormill history shop/conf --purge --yes");
+    until("the old release to go", || (!fixture.folder.join(".live.sync/1").exists()).then_some(()));
+    assert_eq!(fixture.read("live/conf"), "two\n");
+}
+
+#[test]
+fn once_installs_without_a_report_and_leaves_the_trial_to_the_machine() {
+    let fixture = machine("once");
+    let once = "rumormill sync shop/conf live --once";
+    fixture.fails(once, 3, "shop/conf");
+    fixture.run(APPLY);
+    fixture.fails(&format!("{once} --check false"), 1, "the check failed");
+    assert!(!fixture.folder.join("live").exists());
+    fixture.run(once);
+    assert_eq!(fixture.read("live/conf"), "one\n");
+    assert_eq!(fixture.node.request(&["deploy", "status"])["deployments"], serde_json::json!([]));
+
+    fixture.run("touch live/sick");
+    let sync = fixture.spawn(SYNC);
+    wait_for(&fixture, "state", "modified");
+    fixture.run("rm live/sick");
+    wait_for(&fixture, "is_confirmed", true);
+    sync.stop();
+    fixture.fails(once, 1, "has files that passed a trial");
+}
+
+#[test]
+fn token_that_expires_soon_is_logged() {
+    let fixture = machine("token");
+    let _sync =
+        fixture.spawn(&format!("export RUMORMILL_TOKEN=$(rumormill token --staged shop --for 20s); {SYNC}"));
+    fixture.wait_for_text("log", "the token expires in");
+}
