@@ -32,6 +32,7 @@ pub struct DeployRequest {
     /// How long each machine ignores its health checks before the soak, in milliseconds.
     pub warm_up_ms: Option<u64>,
     /// The time over which the machines after the canaries spread their trials, in milliseconds. Defaults to the soak time.
+    /// With `max_failures`, it defaults to three times the sum of the warm-up time, the soak time and 20 seconds.
     pub spread_ms: Option<u64>,
     /// Whether a machine whose service has no health check can pass.
     #[serde(default)]
@@ -42,7 +43,7 @@ pub struct DeployRequest {
     /// Whether to skip the canaries and all trials.
     #[serde(default)]
     pub force: bool,
-    /// Whether to deploy unchanged files as a new version.
+    /// Whether to deploy unchanged files as a new version. While no machine has a good bundle, it also skips the canaries.
     #[serde(default)]
     pub retry: bool,
     /// Whether to return the result without deploying.
@@ -50,6 +51,24 @@ pub struct DeployRequest {
     pub dry_run: bool,
     /// The `plan` of a dry run. The request fails if the key has changed since then.
     pub plan: Option<String>,
+    /// Whether a machine whose service is unhealthy can be a canary. Needs 0.5.0.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub repair: bool,
+    /// Whether to commit without canaries. Each machine still tests the bundle. Needs 0.5.0.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub no_canaries: bool,
+    /// Whether a change of a register that a template reads gets a trial. Needs 0.5.0.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub try_keys: bool,
+    /// The number of rejections, from 1, after which no further machine starts a trial. Needs 0.5.0.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub max_failures: Option<u32>,
+    /// The paths of the files that only their owner may read. Needs 0.5.0.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub private: Vec<String>,
+    /// The paths of the `.j2` files that are not templates. Needs 0.5.0.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub literal: Vec<String>,
 }
 
 /// Response to `POST deployments/{key}`.
@@ -67,6 +86,9 @@ pub struct DeployStart {
     pub plan: String,
     /// The rollout among the canaries, without its value.
     pub rollout: Option<RolloutView>,
+    /// Sentences about options that have no effect, because the files are unchanged or machines run an older release.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<String>,
 }
 
 /// The way in which a bundle reaches its key.
@@ -77,7 +99,7 @@ pub struct DeployStart {
 pub enum DeployAction {
     /// The key already has these files, and is not written.
     Unchanged,
-    /// The key is written immediately, because of `create` or `force`.
+    /// The key is written immediately, without canaries.
     Write,
     /// The key is written after the canaries have passed.
     Rollout,
@@ -97,6 +119,12 @@ pub struct DiffRequest {
     pub archive: String,
     /// The old directory in the same form. Defaults to the key's bundle.
     pub base: Option<String>,
+    /// The paths of the files that only their owner may read. Needs 0.5.0.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub private: Vec<String>,
+    /// The paths of the `.j2` files that are not templates. Needs 0.5.0.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub literal: Vec<String>,
 }
 
 /// Response to `POST diffs/{key}`.
@@ -117,6 +145,6 @@ pub struct FileDiff {
     pub path: String,
     /// One of `added`, `removed` and `changed`.
     pub change: String,
-    /// A unified diff with git's headers. It omits the contents of binary files.
+    /// A unified diff with git's headers. It omits the contents of files that are binary, private or very long.
     pub diff: String,
 }

@@ -10,6 +10,9 @@ use xxhash_rust::xxh3::xxh3_64;
 
 pub(crate) const FORMAT: u32 = 1;
 
+/// The format of a bundle with private or literal files. 0.4.0 rejects it, instead of exposing or rendering those files.
+pub(crate) const FORMAT_WITH_MARKS: u32 = 2;
+
 /// Maximum size of a compressed archive. In Base64, it leaves 4 kB of a rollout's plan for the other fields and the canaries.
 pub const ARCHIVE_BYTES_MAX: usize = 44_000;
 
@@ -21,6 +24,12 @@ const TRIAL_SLACK: Duration = Duration::from_secs(5 * 60);
 
 /// Maximum soak, warm-up and spread time, which is one day.
 const TIME_MS_MAX: u64 = 24 * 3_600_000;
+
+/// The time that a failing trial needs in addition to its warm-up and soak, until other machines know of the rejection.
+const REJECTION_DELAY_MS: u64 = 20_000;
+
+/// With a limit of failures, the spread lasts as long as this many trials, so that most machines start after the first has ended.
+const TRIALS_PER_SPREAD: u64 = 3;
 
 /// The stored form of a bundle. The version depends on the order of the fields.
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -52,6 +61,16 @@ pub struct BundleOptions {
     pub max_failures: Option<NonZeroU32>,
 }
 
+impl BundleOptions {
+    pub(crate) fn default_spread_ms(self, warm_up_ms: u64, soak_ms: u64) -> u64 {
+        if self.max_failures.is_none() {
+            return soak_ms;
+        }
+        let trial_ms = warm_up_ms.saturating_add(soak_ms).saturating_add(REJECTION_DELAY_MS);
+        trial_ms.saturating_mul(TRIALS_PER_SPREAD).min(TIME_MS_MAX)
+    }
+}
+
 #[derive(Serialize)]
 struct StoredBundle<'a> {
     #[serde(flatten)]
@@ -80,7 +99,7 @@ pub(crate) enum InvalidBundle {
 
 impl Bundle {
     pub(crate) fn new(fields: BundleFields, options: BundleOptions) -> Result<Self, InvalidBundle> {
-        if fields.format != FORMAT {
+        if !matches!(fields.format, FORMAT | FORMAT_WITH_MARKS) {
             return Err(InvalidBundle::Format);
         }
         if !(1..=REVISION_BYTES_MAX).contains(&fields.revision.len())

@@ -9,20 +9,28 @@ use std::collections::BTreeSet;
 
 impl Inventory<'_> {
     /// Returns the nodes that can be canaries, in the order of their names.
+    ///
+    /// With `accepts_unhealthy`, the service may be down, but not in maintenance.
     pub(crate) fn canary_candidates(
         &self,
         key: &Key,
         service: &str,
+        accepts_unhealthy: bool,
         is_allowed: impl Fn(&NodeId) -> bool,
     ) -> Vec<NodeId> {
         let present = PresentValue::read(key, self.engine.state());
+        let in_maintenance = self.nodes_in_maintenance(service);
         let mut current = BTreeSet::new();
         let mut others = BTreeSet::new();
         for (stored, installed) in self.reports_of(key) {
             let StoredReport { node, report, .. } = stored;
             let machine = self.machine(stored, installed, &present);
-            let is_usable =
-                machine.is_online && report.has_fallback && self.is_healthy(node, service) == Some(true);
+            let is_health_acceptable = match self.is_healthy(node, service) {
+                Some(true) => true,
+                Some(false) => accepts_unhealthy && !in_maintenance.contains(node),
+                None => false,
+            };
+            let is_usable = machine.is_online && report.has_fallback && is_health_acceptable;
             if !is_usable || !service_name::is_same(&report.service, service) || !is_allowed(node) {
                 continue;
             }
@@ -44,5 +52,26 @@ impl Inventory<'_> {
 
     pub(crate) fn first_report(&self, key: &Key) -> Option<&StoredReport> {
         self.reports_of(key).next().map(|(stored, _)| stored)
+    }
+
+    /// Returns `true` if a machine, online or not, has a good bundle of the key.
+    pub(crate) fn has_good_bundle(&self, key: &Key) -> bool {
+        self.reports_of(key).any(|(stored, _)| stored.report.has_fallback)
+    }
+
+    /// Returns the nodes whose reports of the key come from a release before 0.5.0.
+    pub(crate) fn nodes_without_options(&self, key: &Key) -> BTreeSet<&NodeId> {
+        let reports = self.reports_of(key).map(|(stored, _)| stored);
+        reports.filter(|stored| !stored.report.knows_options).map(|stored| &stored.node).collect()
+    }
+
+    fn nodes_in_maintenance(&self, service: &str) -> BTreeSet<&NodeId> {
+        let mut nodes = BTreeSet::new();
+        for (member, instance) in self.engine.instances() {
+            if instance.maintenance.is_some() && service_name::is_same(&instance.service.name, service) {
+                nodes.insert(&member.id);
+            }
+        }
+        nodes
     }
 }

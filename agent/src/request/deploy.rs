@@ -1,5 +1,7 @@
 //! Deploys a bundle: writes it directly, or selects canaries and starts a rollout among them.
 
+mod warnings;
+
 use super::session::{Request, Session, call, require_ready};
 use super::start_rollout::{
     DEFAULT_SOAK_MS, admit_plan, invalid_request, propose, require_synced, survey_nodes,
@@ -7,7 +9,7 @@ use super::start_rollout::{
 use crate::agent::Agent;
 use crate::deploy::inventory::Inventory;
 use crate::deploy::registers::value_stamp;
-use crate::deploy::{Bundle, BundleFields, BundleOptions, FORMAT};
+use crate::deploy::{Bundle, BundleFields, BundleOptions, FORMAT, FORMAT_WITH_MARKS};
 use crate::rollouts::{RolloutError, local, view};
 use crate::tokens::TokenId;
 use crate::write::{ValidatedChange, parse_client_key};
@@ -16,13 +18,14 @@ use rumormill_api::rollouts::Obstacle;
 use rumormill_core::rollout::{Connectivity, DEADLINE_MAX, Options, Plan, Proposal, Starter, Status, Waves};
 use rumormill_core::store::{Key, Value};
 use rumormill_core::{Instant, NodeId, Service, service_name};
+use std::num::NonZeroU32;
 use std::sync::Arc;
 use tracing::info;
 
 /// Number of further candidates that are surveyed, to replace canaries that have just gone offline.
 const SPARE_CANARIES: usize = 16;
 
-/// Deploys an archive that the driver has validated, or previews that.
+/// Deploys an archive that the driver has validated, or previews that. The body must list all private and literal files.
 #[derive(Debug, Clone)]
 pub struct Deploy {
     pub key: String,
@@ -79,14 +82,23 @@ impl Deployment {
             return Err(invalid_request("the tag of the canaries must have the form NAME=VALUE"));
         }
         let soak_ms = body.soak_ms.unwrap_or(DEFAULT_SOAK_MS);
+        let warm_up_ms = body.warm_up_ms.unwrap_or_default();
+        if body.max_failures == Some(0) {
+            return Err(invalid_request("the maximum number of failures must be at least 1"));
+        }
+        let options = BundleOptions {
+            try_keys: body.try_keys,
+            max_failures: body.max_failures.and_then(NonZeroU32::new),
+        };
+        let has_marks = !body.private.is_empty() || !body.literal.is_empty();
         let fields = BundleFields {
-            format: FORMAT,
+            format: if has_marks { FORMAT_WITH_MARKS } else { FORMAT },
             revision: body.revision.clone().unwrap_or_else(|| digest.chars().take(12).collect()),
             service: body.service.clone(),
             created_us,
             soak_ms,
-            warm_up_ms: body.warm_up_ms.unwrap_or_default(),
-            spread_ms: body.spread_ms.unwrap_or(soak_ms),
+            warm_up_ms,
+            spread_ms: body.spread_ms.unwrap_or(options.default_spread_ms(warm_up_ms, soak_ms)),
             unchecked: body.unchecked,
             force: body.force,
             digest,
@@ -94,7 +106,7 @@ impl Deployment {
         };
         Ok(Self {
             key: parse_client_key(&key)?,
-            bundle: Bundle::new(fields, BundleOptions::default()).map_err(invalid_request)?,
+            bundle: Bundle::new(fields, options).map_err(invalid_request)?,
             waves: body.canaries.as_deref().unwrap_or("1").parse::<Waves>().map_err(invalid_request)?,
             starter: token.map_or(Starter::NoToken, |id| Starter::Token(id.to_string())),
             body,
@@ -116,8 +128,14 @@ impl Deployment {
             self.require_reported_service(agent)?;
         }
         let bundle = match &existing {
-            Some(existing) if start.action == DeployAction::Unchanged => existing,
-            _ => &self.bundle,
+            Some(existing) if start.action == DeployAction::Unchanged => {
+                start.warnings.extend(warnings::differing_options(existing, &self.bundle));
+                existing
+            }
+            _ => {
+                start.warnings.extend(warnings::outdated_machines(&self.key, &self.bundle, &agent.engine));
+                &self.bundle
+            }
         };
         start.version.clone_from(&bundle.version);
         start.revision.clone_from(&bundle.fields.revision);
@@ -143,9 +161,17 @@ impl Deployment {
             Some(existing) if self.repeats(existing) => {
                 return Ok(DeployAction::Unchanged);
             }
+            Some(_) if body.no_canaries => return Ok(DeployAction::Write),
+            // A canary needs a bundle to restore, so this is still the first deployment.
+            Some(_) if body.retry && !Inventory::read(&agent.engine).has_good_bundle(key) => {
+                return Ok(DeployAction::Write);
+            }
             Some(_) => return Ok(DeployAction::Rollout),
             None if store.get(key).next().is_some() => {
-                format!("the value of '{key}' is not a bundle; use another key, or replace it with --force")
+                format!(
+                    "the value of '{key}' is not a bundle; use another key, or delete this one and pass --create; \
+                     --force replaces the value, but skips all trials"
+                )
             }
             None if body.create => return Ok(DeployAction::Write),
             None => format!("'{key}' does not exist; pass --create for the first deployment"),
@@ -161,7 +187,9 @@ impl Deployment {
             return Err(RolloutError::Refused(refusal));
         }
         if Status::read(agent.engine.state(), key).is_some_and(|status| status.is_running()) {
-            let refusal = format!("a rollout of '{key}' is running; wait until it ends, or abort it");
+            let refusal = format!(
+                "a rollout of '{key}' is running; wait until it ends, or run `rumormill rollout abort {key}`"
+            );
             return Err(RolloutError::Refused(refusal));
         }
         Ok(())
@@ -200,26 +228,59 @@ impl Deployment {
                 "cannot exclude '{unknown}', because it is not in the inventory"
             )));
         }
-        let is_allowed = |node: &NodeId| !body.without.contains(node) && self.has_canary_tag(node, agent);
-        let mut candidates = inventory.canary_candidates(key, &body.service, is_allowed);
+        let mut candidates =
+            inventory.canary_candidates(key, &body.service, body.repair, |node| self.is_allowed(node, agent));
         if candidates.is_empty() {
-            let service = &body.service;
-            let reason = if !inventory.is_reported_for(key, service) {
-                format!("none reports '{key}' for the service '{service}'; check both names")
-            } else if !inventory.canary_candidates(key, service, |_| true).is_empty() {
-                "--canary-tag or --without excludes all eligible ones".to_owned()
-            } else {
-                format!(
-                    "none is online, is healthy and has already passed a bundle; see `rumormill deploy status {key}`; \
-                     if the present bundle is broken, roll it back, or skip all trials with --force"
-                )
-            };
-            return Err(RolloutError::Refused(format!("no machine can be a canary: {reason}")));
+            // No option overrides a service that differs from the reported one.
+            self.require_reported_service(agent)
+                .map_err(|error| RolloutError::Refused(format!("no machine can be a canary: {error}")))?;
+            let reason = self.explain_missing_canaries(&inventory, agent);
+            return Err(RolloutError::Refused(format!(
+                "no machine can be a canary: {reason}; as a last resort, --force skips all trials"
+            )));
         }
         let wave_sizes: Vec<usize> = self.waves.select(&candidates).iter().map(Vec::len).collect();
         candidates.truncate(wave_sizes.iter().sum::<usize>() + SPARE_CANARIES);
         let (plan, _) = propose(self.proposal(vec![candidates]), agent, now)?;
         Ok(Shortlist { plan, wave_sizes })
+    }
+
+    /// Returns the cause, followed by the remedies that would work, with the safest first.
+    fn explain_missing_canaries(&self, inventory: &Inventory, agent: &Agent) -> String {
+        const NO_CANARIES: &str =
+            "--no-canaries commits immediately, and each machine still tests the bundle";
+        let Self { key, body, .. } = self;
+        let service = &body.service;
+        if !inventory.is_reported_for(key, service) {
+            return format!(
+                "none reports '{key}' for the service '{service}'; check both names, or pass --retry if no machine \
+                 runs `rumormill sync` yet"
+            );
+        }
+        if !inventory.has_good_bundle(key) {
+            return format!(
+                "none has passed a bundle yet; wait if `rumormill deploy status {key}` shows a running trial, or \
+                 pass --retry, which needs no canary until one has passed"
+            );
+        }
+        if !inventory.canary_candidates(key, service, body.repair, |_| true).is_empty() {
+            return format!(
+                "--canary-tag or --without excludes all eligible ones; exclude fewer; {NO_CANARIES}"
+            );
+        }
+        if !inventory.canary_candidates(key, service, true, |node| self.is_allowed(node, agent)).is_empty() {
+            return format!(
+                "the service is unhealthy on all eligible ones; pass --repair if this bundle is the fix; {NO_CANARIES}"
+            );
+        }
+        format!(
+            "each one is offline, excluded or in maintenance, or lacks the service, a running `sync` or a good \
+             bundle; see `rumormill deploy status {key}`; {NO_CANARIES}"
+        )
+    }
+
+    fn is_allowed(&self, node: &NodeId, agent: &Agent) -> bool {
+        !self.body.without.contains(node) && self.has_canary_tag(node, agent)
     }
 
     fn has_canary_tag(&self, node: &NodeId, agent: &Agent) -> bool {
@@ -271,7 +332,7 @@ impl Deployment {
             options: Options {
                 starter: self.starter.clone(),
                 warm_up: self.body.warm_up_ms.map(|_| self.bundle.warm_up()),
-                repairs: false,
+                repairs: self.body.repair,
                 known_purge_us: None,
             },
         }

@@ -1,5 +1,6 @@
 //! A set of files that is safe to write below a directory.
 
+use super::error::{ArchiveError, InvalidEntry};
 use data_encoding::HEXLOWER;
 use ring::digest::{Context, SHA256};
 use rumormill_agent::deploy::Bundle;
@@ -11,7 +12,7 @@ pub const CONTENT_BYTES_MAX: u64 = 2 << 20;
 
 pub(super) const FILES_MAX: usize = 1_000;
 
-const PATH_BYTES_MAX: usize = 255;
+pub(super) const PATH_BYTES_MAX: usize = 255;
 
 /// Number of files that an error about the size names.
 const LARGEST_FILES_SHOWN: usize = 5;
@@ -20,24 +21,33 @@ pub const TEMPLATE_SUFFIX: &str = ".j2";
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Entry {
-    File { bytes: Vec<u8>, is_executable: bool },
+    File { bytes: Vec<u8>, is_executable: bool, marks: Marks },
     Link { target: String },
+}
+
+/// The properties of a file that need the bundle format 2.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Marks {
+    /// Whether only the owner may read the installed file.
+    pub is_private: bool,
+    /// Whether the file is installed unchanged, although its name ends in `.j2`.
+    pub is_literal: bool,
 }
 
 /// Files and links by their relative paths, with `/` as the separator.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Contents(BTreeMap<String, Entry>);
 
-#[derive(Debug, thiserror::Error)]
-pub enum ArchiveError {
-    #[error("the archive is not a gzip-compressed tar file in Base64: {0}")]
-    Malformed(#[from] std::io::Error),
-    #[error("a bundle cannot contain {path:?}: {problem}")]
-    Entry { path: String, problem: &'static str },
-    #[error("a bundle can have at most {FILES_MAX} files")]
-    TooManyFiles,
-    #[error("the files have {size} bytes {form}, but the limit is {limit}; the largest are {largest}")]
-    TooLarge { size: u64, form: &'static str, limit: u64, largest: String },
+impl Marks {
+    /// Returns the names of the marks, or `None` without any. Digests and archives contain this text.
+    pub fn label(self) -> Option<&'static str> {
+        match (self.is_private, self.is_literal) {
+            (false, false) => None,
+            (true, false) => Some("private"),
+            (false, true) => Some("literal"),
+            (true, true) => Some("private,literal"),
+        }
+    }
 }
 
 impl Entry {
@@ -47,6 +57,17 @@ impl Entry {
             Self::File { bytes, .. } => bytes,
             Self::Link { target } => target.as_bytes(),
         }
+    }
+
+    pub fn marks(&self) -> Marks {
+        match self {
+            Self::File { marks, .. } => *marks,
+            Self::Link { .. } => Marks::default(),
+        }
+    }
+
+    fn is_template(&self, path: &str) -> bool {
+        matches!(self, Self::File { marks, .. } if !marks.is_literal) && path.ends_with(TEMPLATE_SUFFIX)
     }
 
     pub(super) fn git_mode(&self) -> &'static str {
@@ -61,15 +82,28 @@ impl Entry {
 impl Contents {
     /// Validates the paths and the links.
     pub fn new(entries: BTreeMap<String, Entry>) -> Result<Self, ArchiveError> {
+        let mut invalid = Vec::new();
         for (path, entry) in &entries {
-            check_entry(path, entry, &entries)
-                .map_err(|problem| ArchiveError::Entry { path: path.clone(), problem })?;
+            if let Err(problem) = check_entry(path, entry, &entries) {
+                invalid.push(InvalidEntry::new(path, problem));
+            }
+        }
+        if !invalid.is_empty() {
+            return Err(ArchiveError::Entries(invalid));
         }
         Ok(Self(entries))
     }
 
     pub fn entries(&self) -> &BTreeMap<String, Entry> {
         &self.0
+    }
+
+    pub fn private_paths(&self) -> Vec<String> {
+        self.0.iter().filter(|(_, entry)| entry.marks().is_private).map(|(path, _)| path.clone()).collect()
+    }
+
+    pub fn literal_paths(&self) -> Vec<String> {
+        self.0.iter().filter(|(_, entry)| entry.marks().is_literal).map(|(path, _)| path.clone()).collect()
     }
 
     /// Unpacks the files of a bundle.
@@ -79,7 +113,7 @@ impl Contents {
 
     /// Returns the path and the source of each template.
     pub fn templates(&self) -> impl Iterator<Item = (&str, &[u8])> {
-        let templates = self.0.iter().filter(|(path, _)| path.ends_with(TEMPLATE_SUFFIX));
+        let templates = self.0.iter().filter(|(path, entry)| entry.is_template(path));
         templates.map(|(path, entry)| (path.as_str(), entry.bytes()))
     }
 
@@ -87,18 +121,22 @@ impl Contents {
     pub fn with_outputs(&self, outputs: BTreeMap<String, Vec<u8>>) -> Result<Self, ArchiveError> {
         let mut entries = self.0.clone();
         for (path, bytes) in outputs {
-            let is_executable =
-                matches!(entries.remove(&path), Some(Entry::File { is_executable: true, .. }));
+            let Some(Entry::File { is_executable, marks, .. }) = entries.remove(&path) else {
+                return Err(InvalidEntry::new(&path, "it has an output, but is not a template").into());
+            };
             let installed = path.strip_suffix(TEMPLATE_SUFFIX).unwrap_or(&path);
-            entries.insert(installed.to_owned(), Entry::File { bytes, is_executable });
+            entries.insert(installed.to_owned(), Entry::File { bytes, is_executable, marks });
         }
         Self::new(entries)
     }
 
-    /// Returns a hash of the paths, the contents and the executable bits.
+    /// Returns a hash of the paths, the contents, the executable bits and the marks.
     pub fn digest(&self) -> String {
         let mut hash = Context::new(&SHA256);
         for (path, entry) in &self.0 {
+            if let Some(label) = entry.marks().label() {
+                hash.update(format!("{label} ").as_bytes());
+            }
             hash.update(format!("{} {} {path}\n", entry.git_mode(), entry.bytes().len()).as_bytes());
             hash.update(entry.bytes());
         }
@@ -137,10 +175,12 @@ pub(super) fn describe_largest(sizes: &BTreeMap<String, u64>) -> String {
 
 fn check_entry(path: &str, entry: &Entry, all: &BTreeMap<String, Entry>) -> Result<(), &'static str> {
     check_characters(path)?;
-    let installed = if matches!(entry, Entry::File { .. }) {
-        path.strip_suffix(TEMPLATE_SUFFIX).unwrap_or(path)
-    } else {
-        path
+    if entry.marks().is_literal && !path.ends_with(TEMPLATE_SUFFIX) {
+        return Err("only a file that ends in `.j2` can be literal");
+    }
+    let installed = match path.strip_suffix(TEMPLATE_SUFFIX) {
+        Some(output) if entry.is_template(path) => output,
+        _ => path,
     };
     if installed != path && (installed.is_empty() || installed.ends_with('/')) {
         return Err("a template needs a name before `.j2`");
@@ -148,7 +188,10 @@ fn check_entry(path: &str, entry: &Entry, all: &BTreeMap<String, Entry>) -> Resu
     if installed.split('/').any(|name| matches!(name, "" | "." | "..")) {
         return Err("a path must be relative, and must not contain `.`, `..` or an empty name");
     }
-    let is_output = |path: &str| all.contains_key(&format!("{path}{TEMPLATE_SUFFIX}"));
+    let is_output = |path: &str| {
+        let source = format!("{path}{TEMPLATE_SUFFIX}");
+        all.get(&source).is_some_and(|entry| entry.is_template(&source))
+    };
     let parents: Vec<&str> = path.match_indices('/').map(|(end, _)| &path[..end]).collect();
     if parents.iter().any(|parent| all.contains_key(*parent) || is_output(parent)) {
         return Err("its directory is also a file or a link");
@@ -171,12 +214,13 @@ fn check_link(target: &str, depth: usize) -> Result<(), &'static str> {
     let ascents = names.iter().take_while(|name| **name == "..").count();
     // A later `..` could follow another link, and so reach any directory.
     if target.is_empty() || target.starts_with('/') || ascents > depth || names[ascents..].contains(&"..") {
-        return Err("a link must be relative and stay within the bundle, with `..` only at its start");
+        return Err("a link must be relative and stay within the bundle, with `..` only at its start; \
+             replace any other link with a copy of its target");
     }
     Ok(())
 }
 
-fn check_characters(path: &str) -> Result<(), &'static str> {
+pub(super) fn check_characters(path: &str) -> Result<(), &'static str> {
     if path.len() > PATH_BYTES_MAX || path.contains(|c: char| c == '\\' || c.is_control()) {
         return Err("a path can have 255 bytes, and no backslash or control character");
     }

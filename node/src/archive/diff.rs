@@ -10,6 +10,9 @@ use std::time::{Duration, Instant};
 /// After this time, the remaining diffs are still correct, but no longer minimal.
 const SEARCH_TIME: Duration = Duration::from_secs(1);
 
+/// Maximum number of lines of a file whose changes are shown. The search needs memory for each line, however short.
+const LINES_MAX: usize = 100_000;
+
 impl Contents {
     /// Returns the changes that turn `base` into these files.
     pub fn diff_from(&self, base: &Self) -> BundleDiff {
@@ -41,9 +44,22 @@ fn diff_file(path: &str, old: Option<&Entry>, new: Option<&Entry>, deadline: Ins
         (Some(old), Some(new)) if discriminant(old) != discriminant(new) => {
             format_patch(path, Some(old), None, deadline) + &format_patch(path, None, Some(new), deadline)
         }
+        // Only the marks differ.
+        (Some(old), Some(new)) if old.git_mode() == new.git_mode() && old.bytes() == new.bytes() => {
+            String::new()
+        }
         _ => format_patch(path, old, new, deadline),
     };
+    file.diff.insert_str(0, &format_marks(path, old, new));
     file
+}
+
+/// Returns a line to precede the patch, where programs that apply patches skip it.
+fn format_marks(path: &str, old: Option<&Entry>, new: Option<&Entry>) -> String {
+    let Some(new) = new else { return String::new() };
+    let old = old.and_then(|entry| entry.marks().label()).unwrap_or("none");
+    let new = new.marks().label().unwrap_or("none");
+    if old == new { String::new() } else { format!("Marks of {path} change from {old} to {new}\n") }
 }
 
 fn format_patch(path: &str, old: Option<&Entry>, new: Option<&Entry>, deadline: Instant) -> String {
@@ -55,15 +71,26 @@ fn format_patch(path: &str, old: Option<&Entry>, new: Option<&Entry>, deadline: 
     };
     let old_name = old.map_or("/dev/null".to_owned(), |_| format!("a/{path}"));
     let new_name = new.map_or("/dev/null".to_owned(), |_| format!("b/{path}"));
+    let is_private = old.into_iter().chain(new).any(|entry| entry.marks().is_private);
     let hunks = match (text_of(old), text_of(new)) {
+        _ if old.map(Entry::bytes) == new.map(Entry::bytes) => String::new(),
+        // Diffs end up in the logs of CI jobs.
+        _ if is_private => format!("Private files {old_name} and {new_name} differ\n"),
+        (Some(old), Some(new)) if count_lines(old).max(count_lines(new)) > LINES_MAX => {
+            format!("Files {old_name} and {new_name} differ, and have too many lines to compare\n")
+        }
         (Some(old), Some(new)) => {
             let lines = TextDiff::configure().deadline(deadline).diff_lines(old, new);
             lines.unified_diff().header(&old_name, &new_name).to_string()
         }
-        _ if old.map(Entry::bytes) == new.map(Entry::bytes) => String::new(),
         _ => format!("Binary files {old_name} and {new_name} differ\n"),
     };
     format!("diff --git a/{path} b/{path}\n{modes}{hunks}")
+}
+
+/// Counts the line endings as the search does, for which a single carriage return is one too.
+fn count_lines(text: &str) -> usize {
+    text.matches(['\r', '\n']).count() - text.matches("\r\n").count()
 }
 
 /// Returns `None` for a binary file. A missing file is empty.

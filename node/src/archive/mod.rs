@@ -2,10 +2,12 @@
 //!
 //! This module is internal, and is not covered by the compatibility promise.
 
+mod error;
 mod contents;
 mod tar_gz;
 mod diff;
 #[cfg(test)]
 mod tests;
 
-pub use contents::{ArchiveError, CONTENT_BYTES_MAX, Contents, Entry, TEMPLATE_SUFFIX, check_sizes};
+pub use contents::{CONTENT_BYTES_MAX, Contents, Entry, Marks, TEMPLATE_SUFFIX, check_sizes};
+pub use error::{ArchiveError, InvalidEntry};

@@ -2,6 +2,7 @@ use super::*;
 use data_encoding::BASE64;
 use flate2::Compression;
 use flate2::write::GzEncoder;
+use std::collections::BTreeSet;
 use tar::{Builder, EntryType, Header};
 
 /// Builds an archive without validation. The last field is a file's content or a link's target.
@@ -29,8 +30,11 @@ fn files(files: &[(&str, &str)]) -> Result<Contents, ArchiveError> {
 #[test]
 fn packing_keeps_bytes_executable_bits_and_links() {
     let entries = [
-        ("ä/".repeat(80) + "long", Entry::File { bytes: b"\xff\0\r\n".to_vec(), is_executable: false }),
-        ("run".to_owned(), Entry::File { bytes: Vec::new(), is_executable: true }),
+        (
+            "ä/".repeat(80) + "long",
+            Entry::File { bytes: b"\xff\0\r\n".to_vec(), is_executable: false, marks: Marks::default() },
+        ),
+        ("run".to_owned(), Entry::File { bytes: Vec::new(), is_executable: true, marks: Marks::default() }),
         ("enabled/run".to_owned(), Entry::Link { target: "../run".to_owned() }),
     ];
     let contents = Contents::new(entries.into()).unwrap();
@@ -66,7 +70,64 @@ fn entries_that_could_leave_the_directory_are_refused() {
     ];
     for members in cases {
         let result = Contents::unpack(&archive(members));
-        assert!(matches!(result, Err(ArchiveError::Entry { .. })), "{members:?}: {result:?}");
+        assert!(matches!(result, Err(ArchiveError::Entries(_))), "{members:?}: {result:?}");
+    }
+}
+
+#[test]
+fn error_names_all_invalid_links() {
+    use EntryType::Symlink;
+    let members =
+        [("a", Symlink, "/etc"), ("b", Symlink, ".."), ("c.j2", Symlink, "d"), ("valid", Symlink, "d")];
+    let error = Contents::unpack(&archive(&members)).unwrap_err().to_string();
+    assert!(error.contains(r#"contain "a", "b": a link must be relative"#), "{error}");
+    assert!(error.contains(r#"contain "c.j2": a template must be"#), "{error}");
+    assert!(!error.contains("valid"), "{error}");
+}
+
+#[test]
+fn error_shortens_a_very_long_path() {
+    for size in [0, 3 << 20] {
+        let mut builder = Builder::new(GzEncoder::new(Vec::new(), Compression::fast()));
+        let mut header = Header::new_gnu();
+        header.set_mode(0o644);
+        header.set_size(size as u64);
+        builder.append_data(&mut header, "ä".repeat(500_000), vec![0; size].as_slice()).unwrap();
+        let archive = BASE64.encode(&builder.into_inner().unwrap().finish().unwrap());
+        let error = Contents::unpack(&archive).unwrap_err().to_string();
+        assert!(error.len() < 500, "{} bytes", error.len());
+        assert!(error.contains("a path can have 255 bytes"), "{error}");
+    }
+}
+
+#[test]
+fn marks_survive_packing_and_change_the_digest() {
+    let archive = archive(&[("a.j2", EntryType::Regular, "1")]);
+    let path = ["a.j2".to_owned()];
+    let mut digests = BTreeSet::new();
+    for (private, literal) in [(&[][..], &[][..]), (&path, &[]), (&[], &path), (&path, &path)] {
+        let contents = Contents::unpack_and_mark(&archive, private, literal).unwrap();
+        assert_eq!(contents.private_paths(), private);
+        assert_eq!(contents.literal_paths(), literal);
+        assert_eq!(Contents::unpack(&contents.pack().unwrap()).unwrap(), contents);
+        digests.insert(contents.digest());
+    }
+    assert_eq!(digests.len(), 4);
+}
+
+#[test]
+fn diff_omits_the_lines_of_a_very_long_file() {
+    let diff = |old: &str, new: &str| {
+        let old = files(&[("a", old)]).unwrap();
+        files(&[("a", new)]).unwrap().diff_from(&old).files.remove(0).diff
+    };
+    for ending in ["\n", "\r", "\r\n"] {
+        let longest = ending.repeat(100_000);
+        assert!(diff(&longest, "x").contains("\n+x\n"), "{ending:?}");
+        let too_long = longest + ending;
+        let expected = "diff --git a/a b/a\nFiles a/a and b/a differ, and have too many lines to compare\n";
+        assert_eq!(diff(&too_long, "x"), expected);
+        assert_eq!(diff("x", &too_long), expected);
     }
 }
 

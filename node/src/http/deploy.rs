@@ -54,12 +54,15 @@ async fn deploy(
 ) -> Result<Json<DeployStart>, Failure> {
     let token = permissions.token_id().cloned();
     let request = process_archives(move || {
-        let contents = Contents::unpack(&body.archive)?;
+        let contents = Contents::unpack_and_mark(&body.archive, &body.private, &body.literal)?;
         // A wrong path or ignore rule must not remove the configuration of every machine.
         if contents.entries().is_empty() {
             return Err(invalid_archive("the directory has no files, or all of them are ignored".to_owned()));
         }
         body.archive = contents.pack()?;
+        // The archive of an earlier bundle has marks that the request need not list.
+        body.private = contents.private_paths();
+        body.literal = contents.literal_paths();
         Ok(Deploy { key, body, digest: contents.digest(), token })
     });
     respond_if_still_authorized(&reader, node.request(request.await?).await?)
@@ -92,17 +95,19 @@ async fn diff_bundle(
             None if exists => unpack_stored(bundle)?,
             _ => Contents::default(),
         };
-        let contents =
-            if body.archive.is_empty() { Contents::default() } else { Contents::unpack(&body.archive)? };
+        let contents = if body.archive.is_empty() {
+            Contents::default()
+        } else {
+            Contents::unpack_and_mark(&body.archive, &body.private, &body.literal)?
+        };
         Ok(contents.diff_from(&base))
     });
     respond_if_still_authorized(&reader, diff.await?)
 }
 
 fn unpack_stored(bundle: Option<Bundle>) -> Result<Contents, Failure> {
-    let contents = bundle.and_then(|bundle| Contents::unpack(&bundle.fields.archive).ok());
-    let detail =
-        "the key's value is not a valid bundle; use another key, or replace it with `deploy apply --force`";
+    let contents = bundle.and_then(|bundle| Contents::of_bundle(&bundle).ok());
+    let detail = "the key's value is not a valid bundle; use another key, or delete this one and run `deploy apply --create`";
     contents.ok_or_else(|| problem(StatusCode::CONFLICT, "not-a-bundle", "Not a bundle", detail))
 }
 

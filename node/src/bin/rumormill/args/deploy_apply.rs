@@ -4,8 +4,9 @@ use super::client::parse_key;
 use super::parse;
 use super::target::TargetNode;
 use clap::Args as ClapArgs;
+use ignore::gitignore::{Gitignore, GitignoreBuilder};
 use rumormill_core::NodeId;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 #[derive(Debug, ClapArgs)]
 #[command(after_help = "\
@@ -17,6 +18,8 @@ pub(crate) struct DeployDiffArgs {
     /// Directory to compare
     #[arg(value_parser = parse::path_value_parser())]
     pub(crate) directory: PathBuf,
+    #[command(flatten)]
+    pub(crate) packing: PackingArgs,
     #[command(flatten)]
     pub(crate) target: TargetNode,
 }
@@ -40,7 +43,7 @@ pub(crate) struct DeployApplyArgs {
     /// Service whose health decides
     #[arg(long, value_parser = parse::validated_service_name)]
     pub(crate) service: String,
-    /// Label that machines report, such as a commit ID [default: a hash of the files]
+    /// Label that machines report, such as a commit ID [default: the ID of --commit, or a hash of the files]
     #[arg(long)]
     pub(crate) revision: Option<String>,
     /// Size of each wave of canaries, as a count or a percentage of the eligible machines [default: 1]
@@ -58,9 +61,16 @@ pub(crate) struct DeployApplyArgs {
     /// Ignore the health checks for this long before the soak, for a service that restarts slowly
     #[arg(long = "warm-up", value_name = "TIME", value_parser = parse::duration_ms)]
     pub(crate) warm_up_ms: Option<u64>,
-    /// Time over which the machines after the canaries spread the starts of their trials [default: the soak time]
+    /// Time over which the machines after the canaries spread the starts of their trials [default: the soak time; with
+    /// --max-failures, three times the sum of the warm-up time, the soak time and 20s]
     #[arg(long = "spread", value_name = "TIME", value_parser = parse::duration_ms)]
     pub(crate) spread_ms: Option<u64>,
+    /// Start no further trial once this many machines have rejected the bundle
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
+    pub(crate) max_failures: Option<u32>,
+    /// Also run a trial when a register that a template reads changes
+    #[arg(long)]
+    pub(crate) try_keys: bool,
     /// After the commit, wait until this many machines have confirmed the bundle: a count, or a percentage of the
     /// inventory, including offline machines
     #[arg(long, value_name = "MACHINES", value_parser = parse_quorum)]
@@ -74,10 +84,17 @@ pub(crate) struct DeployApplyArgs {
     /// Create the key, without canaries, if it does not exist
     #[arg(long)]
     pub(crate) create: bool,
+    /// Accept canaries whose service is unhealthy. The bundle must make them healthy
+    #[arg(long)]
+    pub(crate) repair: bool,
+    /// Commit immediately. Each machine still tests the bundle, and reverts if it fails
+    #[arg(long)]
+    pub(crate) no_canaries: bool,
     /// Skip the canaries and all trials, so that every machine installs the bundle immediately and keeps it
     #[arg(long)]
     pub(crate) force: bool,
-    /// Deploy unchanged files as a new version, which machines try even if they have rejected the present one
+    /// Deploy unchanged files as a new version, which machines try even if they have rejected the present one. While no
+    /// machine has a good bundle, also skip the canaries
     #[arg(long)]
     pub(crate) retry: bool,
     /// Show the changed files and the canaries, without deploying
@@ -87,7 +104,54 @@ pub(crate) struct DeployApplyArgs {
     #[arg(short, long)]
     pub(crate) yes: bool,
     #[command(flatten)]
+    pub(crate) packing: PackingArgs,
+    #[command(flatten)]
     pub(crate) target: TargetNode,
+}
+
+// The options that select and mark the files of a bundle.
+#[derive(Debug, ClapArgs)]
+pub(crate) struct PackingArgs {
+    /// Read the directory from this git commit, instead of the working tree
+    #[arg(long, value_name = "REF")]
+    pub(crate) commit: Option<String>,
+    /// Omit the files that match this pattern, in the syntax of `.gitignore`; can be repeated
+    #[arg(long, value_name = "GLOB", value_parser = Glob::parse)]
+    pub(crate) exclude: Vec<Glob>,
+    /// Install the matching files for their owner only; can be repeated
+    #[arg(long, value_name = "GLOB", value_parser = Glob::parse)]
+    pub(crate) private: Vec<Glob>,
+    /// Install the matching `.j2` files unchanged, instead of rendering them; can be repeated
+    #[arg(long, value_name = "GLOB", value_parser = Glob::parse)]
+    pub(crate) literal: Vec<Glob>,
+    /// Let `apply` delete deployed files that are missing because of an absent submodule or a sparse checkout
+    #[arg(long)]
+    pub(crate) allow_incomplete: bool,
+}
+
+/// A pattern for the paths within a bundle.
+#[derive(Debug, Clone)]
+pub(crate) struct Glob {
+    pub(crate) text: String,
+    matcher: Gitignore,
+}
+
+impl Glob {
+    fn parse(text: &str) -> Result<Self, ignore::Error> {
+        let matcher = GitignoreBuilder::new(".").add_line(None, text)?.build()?;
+        if matcher.num_ignores() == 0 {
+            let err = "expected a pattern; write a leading `#` or `!` as `\\#` or `\\!`".to_owned();
+            return Err(ignore::Error::Glob { glob: None, err });
+        }
+        Ok(Self { text: text.to_owned(), matcher })
+    }
+
+    /// Returns `true` if the pattern matches a relative path, or one of its directories.
+    pub(crate) fn matches(&self, path: &Path, is_directory: bool) -> bool {
+        let mut directories = path.ancestors().skip(1).filter(|directory| *directory != Path::new(""));
+        self.matcher.matched(path, is_directory).is_ignore()
+            || directories.any(|directory| self.matcher.matched(directory, true).is_ignore())
+    }
 }
 
 /// The machines that must confirm a bundle.

@@ -5,7 +5,7 @@ use std::io;
 use std::path::Path;
 
 pub(crate) use system::{
-    create_symlink, hard_link_count, mode_of, open_for_metadata, permissions_from_mode,
+    create_private_file, create_symlink, hard_link_count, mode_of, open_for_metadata, permissions_from_mode,
     share_lock_with_children, stdout_closed,
 };
 
@@ -14,7 +14,7 @@ mod system {
     use super::{File, Metadata, Path, Permissions, io};
     use rustix::event::{PollFd, PollFlags, poll};
     use rustix::io::{FdFlags, fcntl_setfd};
-    use std::os::unix::fs::{MetadataExt, PermissionsExt};
+    use std::os::unix::fs::{MetadataExt, OpenOptionsExt, PermissionsExt};
 
     pub(crate) fn permissions_from_mode(mode: u32) -> io::Result<Permissions> {
         Ok(Permissions::from_mode(mode))
@@ -22,6 +22,11 @@ mod system {
 
     pub(crate) fn mode_of(file: &Metadata) -> u32 {
         file.mode() & 0o7777
+    }
+
+    /// Creates a new file that no other user can open.
+    pub(crate) fn create_private_file(path: &Path) -> io::Result<File> {
+        File::options().write(true).create_new(true).mode(0o600).open(path)
     }
 
     pub(crate) fn create_symlink(target: &Path, link: &Path) -> io::Result<()> {
@@ -68,6 +73,10 @@ mod system {
     /// Returns the mode of an ordinary file, because Windows has no executable bit.
     pub(crate) fn mode_of(_file: &Metadata) -> u32 {
         0o644
+    }
+
+    pub(crate) fn create_private_file(_path: &Path) -> io::Result<File> {
+        Err(io::ErrorKind::Unsupported.into())
     }
 
     pub(crate) fn create_symlink(_target: &Path, _link: &Path) -> io::Result<()> {

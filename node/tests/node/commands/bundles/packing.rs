@@ -1,1 +1,238 @@
+use super::{APPLY, SYNC, machine};
+use crate::commands::fixture::Fixture;
+use hyper::Method;
+use rumormill_node::client::Client;
+use serde_json::{Value, json};
 
+const DIFF: &str = "rumormill deploy diff shop/conf src";
+
+/// Makes git independent of the user's configuration.
+const GIT: &str = "export GIT_CONFIG_GLOBAL=\"$PWD/gitconfig\" GIT_CONFIG_NOSYSTEM=1";
+
+/// Returns a machine whose directory is a repository with one commit.
+fn repository(name: &str) -> Fixture {
+    let fixture = machine(name);
+    fixture.write(
+        "gitconfig",
+        "[user]\nname = Test\nemail = test@example.invalid\n[protocol \"file\"]\nallow = always\n",
+    );
+    run(&fixture, "git init; git add src; git commit -m one");
+    fixture
+}
+
+/// Returns both outputs of a script that must succeed.
+#[track_caller]
+fn run(fixture: &Fixture, script: &str) -> String {
+    let output = fixture.run(&format!("{GIT}; set +e; (set -e; {script}) 2>&1; echo \"exit $?\""));
+    let printed = output.strip_suffix("exit 0\n").unwrap_or_else(|| panic!("{script}: {output}"));
+    printed.to_owned()
+}
+
+/// Returns the paths of a new bundle, and the warnings.
+#[track_caller]
+fn preview(fixture: &Fixture, flags: &str) -> (String, String) {
+    let outcome = fixture.run(&format!(
+        "{GIT}; {APPLY} --dry-run --json {flags} 2> warnings || {{ cat warnings >&2; false; }}"
+    ));
+    let outcome: Value = serde_json::from_str(&outcome).expect("JSON");
+    let paths: Vec<_> =
+        outcome["files"].as_array().expect("a list").iter().filter_map(Value::as_str).collect();
+    (paths.join(" "), fixture.read("warnings"))
+}
+
+#[track_caller]
+fn assert_contains(text: &str, part: &str) {
+    assert!(text.contains(part), "{part:?} is not in {text}");
+}
+
+fn stored_bundle(fixture: &Fixture) -> Value {
+    fixture.node.request(&["get", "shop/conf"])["value"].clone()
+}
+
+#[test]
+fn private_files_and_the_output_of_private_templates_are_for_their_owner() {
+    let fixture = machine("private");
+    fixture.run("cd src; mkdir bin; echo s3cret > tls.key; echo '{{ 1 + 1 }}' > db.key.j2; touch bin/run");
+    fixture.run("chmod 600 src/tls.key; chmod 755 src/bin/run; chmod 644 src/conf src/db.key.j2");
+    assert_contains(&preview(&fixture, "").1, r#"644 by default: "tls.key"; pass --private"#);
+    fixture.fails(
+        &format!("{APPLY} --private '*.key' --private '*.kye'"),
+        2,
+        r#""*.kye" matches no regular file"#,
+    );
+
+    let private = "--private '*.key' --private bin/";
+    assert_eq!(preview(&fixture, private).1, "");
+    let _sync = fixture.spawn(SYNC);
+    assert_contains(&run(&fixture, &format!("{APPLY} {private}")), "added    tls.key (private)");
+    assert_eq!(stored_bundle(&fixture)["bundle"], 2);
+    fixture.holds("live/db.key", "2\n");
+    assert_eq!(
+        fixture.run("ls -l live/bin/run live/conf live/db.key live/tls.key | cut -c-10 | xargs"),
+        "-rwx------ -rw-r--r-- -rw------- -rw-------\n"
+    );
+
+    fixture.run(&format!("{DIFF} {private}"));
+    fixture.fails(&format!("{DIFF} >&2"), 4, "Marks of tls.key change from private to none\n");
+    let (_, warnings) = preview(&fixture, "--force --private '*.key'");
+    assert_contains(&warnings, r#"will no longer be private: "bin/run";"#);
+    fixture.write("src/tls.key", "other\n");
+    let diff = fixture.run(&format!("{DIFF} {private} || [ $? = 4 ]"));
+    assert_eq!(diff, "diff --git a/tls.key b/tls.key\nPrivate files a/tls.key and b/tls.key differ\n");
+
+    fixture.run("ln -s conf src/link.key");
+    assert_contains(&preview(&fixture, &format!("--force {private}")).1, r#"these links: "link.key""#);
+}
+
+#[test]
+fn literal_files_are_neither_checked_nor_rendered() {
+    let fixture = machine("literal");
+    fixture.run("cd src; mkdir role; echo '{% if' > role/a.j2; touch role/a; echo '{{ 1 + 1 }}' > b.j2");
+    fixture.fails(&format!("{APPLY} --exclude role/a"), 2, "keep it unchanged with --literal");
+    let _sync = fixture.spawn(SYNC);
+    fixture.run(&format!("{APPLY} --literal role"));
+    assert_eq!(stored_bundle(&fixture)["bundle"], 2);
+    fixture.holds("live/role/a.j2", "{% if\n");
+    assert_eq!(fixture.read("live/b"), "2\n");
+    fixture.fails(&format!("{DIFF} --literal '*.j2' >&2"), 4, "Marks of b.j2 change from none to literal\n");
+
+    fixture.run(&format!("{APPLY} --force --literal '*.j2' --exclude '*.j2'"));
+    assert_eq!(stored_bundle(&fixture)["bundle"], 1);
+}
+
+#[tokio::test]
+async fn archive_has_only_the_marks_that_its_request_lists() {
+    let fixture = machine("http-marks");
+    let archive = fixture.run("chmod 600 src/conf; COPYFILE_DISABLE=1 tar -C src -czf - conf | base64");
+    let token = fixture.run("rumormill token --role write");
+    let client = Client::new(&fixture.node.url).expect("a URL").with_token(token.trim()).expect("a token");
+    let send = async |archive: &str, private: &[&str]| {
+        let body = json!({"archive": archive, "service": "shop", "force": true, "private": private});
+        client.send::<Value>(Method::POST, "deployments/shop/conf", Some(&body)).await
+    };
+    send(&archive, &[]).await.expect("a valid archive");
+    let plain = stored_bundle(&fixture);
+    assert_eq!(plain["bundle"], 1);
+    assert_eq!(plain["digest"], "20c9382ac27fce61855ba2becf088e087407b672158d40f31fc4e8d2007482c0");
+
+    let error = send(&archive, &["cnof"]).await.expect_err("the path is misspelt");
+    assert_contains(&error.to_string(), r#""cnof": it is listed as private"#);
+    send(&archive, &["conf"]).await.expect("a valid archive");
+    let marked = stored_bundle(&fixture);
+    assert_eq!(marked["bundle"], 2);
+
+    send(marked["archive"].as_str().expect("a string"), &[]).await.expect("a valid archive");
+    assert_eq!(stored_bundle(&fixture)["bundle"], 2);
+    assert_eq!(stored_bundle(&fixture)["digest"], marked["digest"]);
+}
+
+#[test]
+fn exclusions_use_the_syntax_of_ignore_rules() {
+    let fixture = machine("exclude");
+    fixture.run("cd src; mkdir docs sub; touch a.md docs/b sub/c.md sub/conf sub/docs; ln -s /etc outside");
+    let flags = "--exclude '*.md' --exclude docs/ --exclude /conf --exclude outside";
+    assert_eq!(preview(&fixture, flags).0, "sub/conf sub/docs");
+    for pattern in ["", "#a", "!a"] {
+        fixture.fails(&format!("{APPLY} --exclude '{pattern}'"), 2, "expected a pattern");
+    }
+}
+
+#[test]
+fn uncommitted_and_untracked_files_are_named_and_a_commit_omits_them() {
+    let fixture = repository("dirty");
+    fixture.write(".gitignore", "*.md\n");
+    fixture.write("src/.gitattributes", "dos eol=crlf\n");
+    run(&fixture, r"cd src; printf 'a\r\n' > dos; touch a.md gone run; chmod +x run; ln -s conf link; cd ..");
+    run(&fixture, "git add --force .gitignore src; git commit -m two");
+    let (clean, warnings) = preview(&fixture, "");
+    assert_eq!(clean, ".gitattributes conf dos gone link run");
+    assert_eq!(
+        warnings,
+        "warning: the bundle omits the tracked file \"a.md\", because an ignore rule matches it\n"
+    );
+    run(&fixture, APPLY);
+
+    fixture.run("echo two > src/conf; touch src/.env; rm src/gone");
+    let (_, warnings) = preview(&fixture, "--force");
+    assert_contains(&warnings, r#"uncommitted changes: "conf", "gone";"#);
+    assert_contains(&warnings, r#"untracked files: ".env";"#);
+    assert!(!preview(&fixture, "--force --exclude .env").1.contains("untracked"));
+
+    run(&fixture, &format!("{DIFF} --commit HEAD"));
+    fixture.run("rm -r src");
+    run(&fixture, &format!("{APPLY} --force --commit HEAD~"));
+    assert_eq!(stored_bundle(&fixture)["revision"], fixture.run("git rev-parse HEAD~")[..12]);
+    assert_eq!(preview(&fixture, "--force --commit HEAD --exclude '[d-l]*'").0, ".gitattributes run");
+    fixture.fails(&format!("{APPLY} --commit nothing"), 2, r#"has no commit "nothing""#);
+    fixture.fails(&format!("{APPLY} --commit=--all"), 2, "has no commit");
+}
+
+#[test]
+fn incomplete_checkout_is_refused_if_it_would_delete_files() {
+    let fixture = repository("incomplete");
+    run(&fixture, "git init rules; touch rules/deny; git -C rules add .; git -C rules commit -m rules");
+    run(
+        &fixture,
+        "git submodule add \"$PWD/rules\" src/rules; mkdir src/more; touch src/more/a; git add src; git commit -m two",
+    );
+    let cases = [
+        ("git submodule deinit --all", "git submodule update --init", "rules/", "rules/deny"),
+        ("git sparse-checkout set --no-cone '/*' '!more'", "git sparse-checkout disable", "more/a", "more/a"),
+    ];
+    for (omit, complete, missing, lost) in cases {
+        assert!(!run(&fixture, &format!("{APPLY} --force")).contains("warning"));
+        run(&fixture, &format!("{DIFF} --commit HEAD; {omit}"));
+        fixture.fails(&format!("{APPLY} --force"), 1, &format!("would delete {lost:?} from every machine"));
+        fixture.fails(DIFF, 4, &format!("lacks these submodules or files: {missing:?};"));
+        assert_eq!(
+            preview(&fixture, &format!("--force --exclude {missing}")),
+            (lost.to_owned(), String::new())
+        );
+        run(&fixture, &format!("{APPLY} --force --allow-incomplete"));
+        assert_contains(&run(&fixture, &format!("{APPLY} --force")), "warning: the checkout is incomplete");
+        run(&fixture, complete);
+    }
+    run(&fixture, &format!("{APPLY} --force; git submodule deinit --all"));
+    fixture.fails(&format!("{APPLY} --force --commit HEAD"), 1, r#"would delete "rules/deny""#);
+}
+
+#[test]
+fn file_is_omitted_if_either_reading_of_the_ignore_rules_matches() {
+    let fixture = repository("ignore-rules");
+    run(&fixture, "git init rules; touch rules/deny; git -C rules add .; git -C rules commit -m rules");
+    run(
+        &fixture,
+        "git submodule add \"$PWD/rules\" src/rules; git commit -m two; git config core.ignorecase true",
+    );
+    fixture.write(".gitignore", "*.{key,pem}\n*.env\ndangling\\\n{unclosed\n");
+    fixture.write("global", "kept\n");
+    run(&fixture, "git config --global core.excludesFile \"$PWD/global\"");
+    fixture.run("echo local > .git/modules/src/rules/info/exclude");
+    fixture.run("cd src; touch a.key B.ENV kept rules/local '{unclosed'");
+    let (paths, warnings) = preview(&fixture, "");
+    assert_eq!(paths, "conf kept rules/deny");
+    assert_contains(&warnings, r#"although git does not ignore them: "a.key";"#);
+    assert_contains(&warnings, r#"because git ignores them: "B.ENV", "rules/local", "{unclosed";"#);
+}
+
+#[test]
+fn directory_that_git_ignores_as_a_whole_is_deployed() {
+    let fixture = machine("build-output");
+    fixture.write(".gitignore", "src/\n");
+    run(&fixture, "git init");
+    assert_eq!(preview(&fixture, ""), ("conf".to_owned(), String::new()));
+    fixture.write("src/.gitignore", "dangling\\\n");
+    assert_eq!(preview(&fixture, "").0, ".gitignore conf");
+    fixture.write("src/.gitignore", "{unclosed\n");
+    fixture.fails(APPLY, 2, "{unclosed");
+}
+
+#[test]
+fn link_that_git_has_written_as_text_stays_a_link() {
+    let fixture = repository("text-links");
+    run(&fixture, &format!("ln -s conf src/link; git add src; git commit -m two; {APPLY}"));
+    run(&fixture, "git config core.symlinks false; rm src/link; git checkout src; test ! -L src/link");
+    assert_eq!(run(&fixture, DIFF), "");
+    run(&fixture, "git config core.symlinks true");
+    fixture.fails(&format!("{DIFF} >&2"), 4, "deleted file mode 120000");
+}

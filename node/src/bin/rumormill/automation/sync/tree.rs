@@ -1,11 +1,11 @@
 //! Writes the files of a release, and detects later changes to them.
 
-use crate::os::files::{create_symlink, mode_of, permissions_from_mode};
+use crate::os::files::{create_private_file, create_symlink, mode_of, permissions_from_mode};
 use rumormill_disk::sync_directory;
-use rumormill_node::archive::{Contents, Entry};
+use rumormill_node::archive::{Contents, Entry, Marks};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs::{self, File};
+use std::fs;
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use xxhash_rust::xxh3::xxh3_64;
@@ -26,8 +26,8 @@ impl Manifest {
         let mut files = BTreeMap::new();
         for (path, entry) in contents.entries() {
             let expected = match entry {
-                Entry::File { bytes, is_executable } => Expected::File {
-                    mode: file_mode(mode, *is_executable),
+                Entry::File { bytes, is_executable, marks } => Expected::File {
+                    mode: file_mode(mode, *is_executable, *marks),
                     size: bytes.len() as u64,
                     hash: xxh3_64(bytes),
                 },
@@ -83,9 +83,10 @@ pub(super) fn write_tree(contents: &Contents, mode: u32, root: &Path) -> io::Res
     for (path, entry) in contents.entries() {
         match entry {
             Entry::Link { target } => create_symlink(Path::new(target), &root.join(path))?,
-            Entry::File { bytes, is_executable } => {
-                let mut file = File::create_new(root.join(path))?;
-                file.set_permissions(permissions_from_mode(file_mode(mode, *is_executable))?)?;
+            Entry::File { bytes, is_executable, marks } => {
+                // A reader that opened the file before a change of its mode would keep its access.
+                let mut file = create_private_file(&root.join(path))?;
+                file.set_permissions(permissions_from_mode(file_mode(mode, *is_executable, *marks))?)?;
                 file.write_all(bytes)?;
                 file.sync_all()?;
             }
@@ -99,9 +100,14 @@ pub(super) fn create_directory(path: &Path, mode: u32) -> io::Result<()> {
     fs::create_dir(path)?;
     // An inherited setgid bit passes the parent's group on to the files.
     let inherited = mode_of(&path.metadata()?) & 0o2000;
-    fs::set_permissions(path, permissions_from_mode(inherited | 0o700 | (file_mode(mode, true) & 0o055))?)
+    fs::set_permissions(path, permissions_from_mode(inherited | 0o700 | (executable_mode(mode) & 0o055))?)
 }
 
-fn file_mode(mode: u32, is_executable: bool) -> u32 {
-    if is_executable { mode | ((mode & 0o444) >> 2) } else { mode }
+fn file_mode(mode: u32, is_executable: bool, marks: Marks) -> u32 {
+    let mode = if is_executable { executable_mode(mode) } else { mode };
+    if marks.is_private { mode & 0o700 } else { mode }
+}
+
+fn executable_mode(mode: u32) -> u32 {
+    mode | ((mode & 0o444) >> 2)
 }

@@ -1,88 +1,157 @@
-//! Reads a directory as git would add it.
+//! Packs a directory, and warns of each way in which the bundle may differ from the operator's intent.
 
+mod git;
+mod checkout;
+mod working_tree;
+mod commit;
+
+use crate::args::{Glob, PackingArgs};
 use crate::automation::render::template::check_syntax;
 use crate::os::files::mode_of;
 use crate::support::exit::ExitError;
-use anyhow::{Context, ensure};
-use ignore::WalkBuilder;
-use rumormill_node::archive::{Contents, Entry, TEMPLATE_SUFFIX, check_sizes};
+use anyhow::{anyhow, ensure};
+use rumormill_node::archive::{Contents, Entry, TEMPLATE_SUFFIX};
 use std::collections::BTreeMap;
-use std::fs;
-use std::path::{MAIN_SEPARATOR, Path};
-use std::process::Command;
+use std::path::Path;
 
-/// Returns the archive of a directory.
-pub(super) fn pack(directory: &Path) -> anyhow::Result<String> {
-    let archive = read_contents(directory).and_then(|contents| Ok(contents.pack()?));
-    archive.map_err(|error| ExitError::usage(format!("cannot bundle {}: {error:#}", directory.display())))
+/// Maximum number of paths that a message names.
+const PATHS_SHOWN_MAX: usize = 20;
+
+/// The number of digits of a commit ID that serve as the default revision.
+const REVISION_DIGITS: usize = 12;
+
+pub(super) struct Packed {
+    pub(super) contents: Contents,
+    pub(super) archive: String,
+    /// The submodules and files that git tracks, but that the checkout lacks.
+    pub(super) missing: Vec<String>,
+    /// The start of the commit's ID, with `--commit`.
+    pub(super) revision: Option<String>,
 }
 
-fn read_contents(directory: &Path) -> anyhow::Result<Contents> {
-    let root = directory.canonicalize()?;
-    ensure!(root.is_dir(), "it is not a directory");
-    let mut entries = BTreeMap::new();
-    let sizes = list_files(&root)?;
-    ensure!(!sizes.is_empty(), "it has no files, or all of them are ignored");
-    check_sizes(&sizes)?;
-    warn_of_omitted_tracked_files(&root, &sizes);
-    for path in sizes.into_keys() {
-        let entry = read_entry(&root.join(&path)).with_context(|| format!("failed to read {path:?}"))?;
-        if path.ends_with(TEMPLATE_SUFFIX) {
-            check_syntax(&path, entry.bytes())?;
-        }
-        entries.insert(path, entry);
+/// The files of a working tree or a commit, without marks.
+struct Source {
+    entries: BTreeMap<String, Entry>,
+    missing: Vec<String>,
+}
+
+impl Packed {
+    pub(super) fn has_marks(&self) -> bool {
+        self.contents.entries().values().any(|entry| entry.marks().label().is_some())
     }
-    Ok(Contents::new(entries)?)
-}
 
-/// Returns the size of each file by its relative path.
-fn list_files(root: &Path) -> anyhow::Result<BTreeMap<String, u64>> {
-    let is_in_repository = root.ancestors().any(|directory| directory.join(".git").exists());
-    let mut walk = WalkBuilder::new(root);
-    // Ignore rules from outside the repository would differ between machines.
-    walk.standard_filters(false)
-        .git_ignore(true)
-        .git_exclude(true)
-        .parents(is_in_repository)
-        .require_git(is_in_repository);
-    walk.filter_entry(|entry| entry.file_name() != ".git");
-    let mut sizes = BTreeMap::new();
-    for entry in walk.build() {
-        let entry = entry?;
-        // A rule that is skipped might have excluded a secret.
-        if let Some(error) = entry.error() {
-            return Err(error.clone().into());
-        }
-        let metadata = entry.metadata()?;
-        if !metadata.is_dir() {
-            sizes.insert(portable_path(entry.path().strip_prefix(root)?)?, metadata.len());
-        }
-    }
-    Ok(sizes)
-}
-
-/// Without git or a repository, no file is tracked.
-fn warn_of_omitted_tracked_files(root: &Path, included: &BTreeMap<String, u64>) {
-    let Ok(listing) = Command::new("git").args(["ls-files", "-z"]).current_dir(root).output() else { return };
-    for path in String::from_utf8_lossy(&listing.stdout).split_terminator('\0') {
-        if !included.contains_key(path) && root.join(path).is_file() {
-            eprintln!(
-                "warning: the bundle omits the tracked file {path:?}, because an ignore rule matches it"
-            );
-        }
+    pub(super) fn warn_of_lost_privacy(&self, deployed: &Contents) {
+        let is_public = |entry: &Entry| matches!(entry, Entry::File { marks, .. } if !marks.is_private);
+        let mut exposed = deployed.private_paths();
+        exposed.retain(|path| self.contents.entries().get(path).is_some_and(is_public));
+        warn("these deployed files will no longer be private", &exposed, "repeat --private to keep them so");
     }
 }
 
-fn read_entry(path: &Path) -> anyhow::Result<Entry> {
-    let metadata = path.symlink_metadata()?;
-    if metadata.is_symlink() {
-        return Ok(Entry::Link { target: portable_path(&fs::read_link(path)?)? });
-    }
-    ensure!(metadata.is_file(), "it is neither a regular file nor a symbolic link");
-    Ok(Entry::File { bytes: fs::read(path)?, is_executable: mode_of(&metadata) & 0o100 != 0 })
+pub(super) fn pack(directory: &Path, args: &PackingArgs) -> anyhow::Result<Packed> {
+    let packed = read_and_pack(directory, args);
+    packed.map_err(|error| ExitError::usage(format!("cannot bundle {}: {error:#}", directory.display())))
 }
 
-fn portable_path(path: &Path) -> anyhow::Result<String> {
-    let text = path.to_str().with_context(|| format!("the path {path:?} is not UTF-8"))?;
-    Ok(text.replace(MAIN_SEPARATOR, "/"))
+/// Returns `true` if `path` is `other`, or is below it.
+pub(super) fn is_within(path: &str, other: &str) -> bool {
+    Path::new(path).starts_with(other)
+}
+
+pub(super) fn format_paths<'a>(paths: impl IntoIterator<Item = &'a String>) -> String {
+    let mut names: Vec<_> = paths.into_iter().map(|path| format!("{path:?}")).collect();
+    if names.len() > PATHS_SHOWN_MAX {
+        let omitted = names.split_off(PATHS_SHOWN_MAX);
+        names.push(format!("and {} more", omitted.len()));
+    }
+    names.join(", ")
+}
+
+fn read_and_pack(directory: &Path, args: &PackingArgs) -> anyhow::Result<Packed> {
+    let mut revision = None;
+    let Source { mut entries, missing } = match &args.commit {
+        Some(reference) => {
+            let commit = commit::Commit::resolve(directory, reference)?;
+            revision = Some(commit.id.chars().take(REVISION_DIGITS).collect());
+            commit.read(&args.exclude)?
+        }
+        None => working_tree::read(directory, &args.exclude)?,
+    };
+    warn(
+        "the checkout is incomplete, so the bundle lacks these submodules or files",
+        &missing,
+        "run `git submodule update --init --recursive` or `git sparse-checkout disable`",
+    );
+    ensure!(!entries.is_empty(), "it has no files, or all of them are ignored");
+    mark_files(&mut entries, args)?;
+    let contents = Contents::new(entries)?;
+    for (path, source) in contents.templates() {
+        check_syntax(path, source).map_err(|error| {
+            anyhow!("{error:#}\nIf {path:?} is a template for another program, keep it unchanged with --literal '*.j2'")
+        })?;
+    }
+    warn_of_unmarked_private_files(&contents, directory);
+    Ok(Packed { archive: contents.pack()?, contents, missing, revision })
+}
+
+fn mark_files(entries: &mut BTreeMap<String, Entry>, args: &PackingArgs) -> anyhow::Result<()> {
+    let mut unused: Vec<&Glob> = args.private.iter().collect();
+    let mut links = Vec::new();
+    for (path, entry) in entries {
+        let Entry::File { marks, .. } = entry else {
+            if matches_any(&args.private, path, false) {
+                links.push(path.clone());
+            }
+            continue;
+        };
+        marks.is_literal = path.ends_with(TEMPLATE_SUFFIX) && matches_any(&args.literal, path, false);
+        // A pattern can name a template or its output.
+        let output = path.strip_suffix(TEMPLATE_SUFFIX).filter(|_| !marks.is_literal).unwrap_or(path);
+        let is_match =
+            |glob: &Glob| glob.matches(Path::new(path), false) || glob.matches(Path::new(output), false);
+        marks.is_private = args.private.iter().any(is_match);
+        unused.retain(|glob| !is_match(glob));
+    }
+    // A misspelt pattern would expose the intended file on every machine.
+    ensure!(
+        unused.is_empty(),
+        "--private {} matches no regular file; correct or remove the pattern",
+        format_paths(unused.iter().map(|glob| &glob.text))
+    );
+    warn("--private has no effect on these links", &links, "make sure that it matches their targets");
+    Ok(())
+}
+
+fn warn_of_unmarked_private_files(contents: &Contents, directory: &Path) {
+    let mut exposed = Vec::new();
+    for (path, entry) in contents.entries() {
+        // A commit has no such permissions, so the working tree is consulted for it too.
+        if let Ok(metadata) = directory.join(path).symlink_metadata()
+            && metadata.is_file()
+            && mode_of(&metadata) & 0o004 == 0
+            && !entry.marks().is_private
+        {
+            exposed.push(path.clone());
+        }
+    }
+    warn(
+        "these files are private here, but will get the `--mode` of `sync`, which is 644 by default",
+        &exposed,
+        "pass --private or --exclude for them",
+    );
+}
+
+fn matches_any(globs: &[Glob], path: impl AsRef<Path>, is_directory: bool) -> bool {
+    globs.iter().any(|glob| glob.matches(path.as_ref(), is_directory))
+}
+
+/// Prints a warning, unless there are no paths.
+fn warn(problem: &str, paths: &[String], advice: &str) {
+    if !paths.is_empty() {
+        eprintln!("warning: {problem}: {}; {advice}", format_paths(paths));
+    }
+}
+
+fn warn_of_omitted_tracked_file(path: &str) {
+    eprintln!("warning: the bundle omits the tracked file {path:?}, because an ignore rule matches it");
 }

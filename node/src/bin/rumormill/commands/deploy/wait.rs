@@ -3,10 +3,9 @@
 use super::status::{deployment_path, format_count};
 use crate::args::{DeployApplyArgs, Quorum};
 use crate::automation::subscription::{log_outage, log_recovery};
-use anyhow::{bail, ensure};
 use rumormill_agent::deploy::Bundle;
 use rumormill_api::exact::EntryView;
-use rumormill_api::inventory::{DeploymentView, MachineState, MachineView};
+use rumormill_api::inventory::{DeploymentView, MachineCause, MachineState, MachineView};
 use rumormill_node::client::{Client, ClientError, key_path};
 use std::time::{Duration, Instant};
 use tokio::time::sleep;
@@ -19,6 +18,21 @@ const COMMIT_DELAY_MAX: Duration = Duration::from_secs(15);
 /// The default time limit until the node has returned the bundle, which determines the real one.
 const PROVISIONAL_LIMIT: Duration = Duration::from_secs(60);
 
+/// Maximum number of machines that an error names. The table above it lists all.
+const MACHINES_SHOWN_MAX: usize = 10;
+
+#[derive(Debug, thiserror::Error)]
+pub(super) enum WaitError {
+    #[error("another value has replaced it")]
+    Replaced,
+    #[error("{0}")]
+    Refused(String),
+    #[error("--wait was not reached within {limit:?}: {}", format_progress(.machines))]
+    Timeout { limit: Duration, machines: Vec<MachineView> },
+    #[error("{rejected} of {} machines rejected it: {}", .machines.len(), format_progress(.machines))]
+    Rejected { rejected: usize, machines: Vec<MachineView> },
+}
+
 /// Waits for `quorum`, and keeps the latest inventory of `version` in `machines`.
 pub(super) async fn wait_for_quorum(
     quorum: Quorum,
@@ -26,7 +40,7 @@ pub(super) async fn wait_for_quorum(
     machines: &mut Vec<MachineView>,
     args: &DeployApplyArgs,
     client: &Client,
-) -> anyhow::Result<()> {
+) -> Result<(), WaitError> {
     let started = Instant::now();
     let mut limit = args.timeout_ms.map(Duration::from_millis);
     loop {
@@ -46,40 +60,84 @@ pub(super) async fn wait_for_quorum(
                 }
             }
             Ok(_) if machines.is_empty() && started.elapsed() < COMMIT_DELAY_MAX => {}
-            Ok(_) => bail!("another value has replaced it"),
+            Ok(_) => return Err(WaitError::Replaced),
             Err(ClientError::Refused(problem)) if matches!(problem.status, 401 | 403 | 404) => {
-                bail!(problem.detail)
+                return Err(WaitError::Refused(problem.detail));
             }
             Err(error) => log_outage(&error.to_string()),
         }
         let limit = limit.unwrap_or(PROVISIONAL_LIMIT);
-        ensure!(
-            started.elapsed() < limit,
-            "--wait was not reached within {limit:?}: {}",
-            format_count(machines)
-        );
+        if started.elapsed() >= limit {
+            return Err(WaitError::Timeout { limit, machines: machines.clone() });
+        }
         sleep(POLL_INTERVAL).await;
     }
 }
 
-async fn default_limit(key: &str, client: &Client) -> Option<Duration> {
+/// Returns the next steps after a failed wait.
+pub(super) fn advise(key: &str, machines: &[MachineView]) -> String {
+    let mut advice = format!("see `rumormill deploy status {key}`");
+    if machines.iter().any(|machine| !machine.is_online) {
+        advice += &format!(", and remove a retired machine with `rumormill deploy forget {key} NODE`");
+    }
+    advice
+}
+
+/// Returns `true` if the machine has failed in a way that a return to the previous version can cure.
+pub(super) fn has_failed_with(version: &str, machine: &MachineView) -> bool {
+    use MachineCause::{Check, Command, Health, Invalid, Template, Uplink};
+    if machine.state == MachineState::Rejected {
+        return true;
+    }
+    let is_caused_by_files =
+        matches!(machine.cause, Some(Check | Command | Health | Invalid | Template | Uplink));
+    // The last report of an offline machine can be about an earlier version.
+    let has_seen_version = machine.is_online || machine.version.as_deref() == Some(version);
+    machine.state == MachineState::Failing && is_caused_by_files && has_seen_version
+}
+
+/// Returns `None` if the key has no bundle, or if the request fails.
+pub(super) async fn fetch_bundle(key: &str, client: &Client) -> Option<Bundle> {
     let entry: EntryView = client.get(&format!("keys/{}", key_path(key))).await.ok()?;
-    let bundle = Bundle::parse(entry.value.0.get())?;
+    Bundle::parse(entry.value.0.get())
+}
+
+async fn default_limit(key: &str, client: &Client) -> Option<Duration> {
+    let bundle = fetch_bundle(key, client).await?;
     Some(Duration::from_millis(bundle.fields.spread_ms + bundle.trial_limit().as_millis()))
 }
 
 /// Fails if rejections have made the quorum unreachable.
-fn has_quorum(quorum: Quorum, machines: &[MachineView]) -> anyhow::Result<bool> {
+fn has_quorum(quorum: Quorum, machines: &[MachineView]) -> Result<bool, WaitError> {
     let needed = match quorum {
         Quorum::Count(count) => count,
         // An empty inventory confirms nothing.
         Quorum::Percent(percent) => (machines.len() * percent).div_ceil(100).max(1),
     };
     let rejected = machines.iter().filter(|machine| machine.state == MachineState::Rejected).count();
-    ensure!(
-        rejected == 0 || machines.len() - rejected >= needed,
-        "{rejected} of {} machines rejected it",
-        machines.len()
-    );
+    if rejected > 0 && machines.len() - rejected < needed {
+        return Err(WaitError::Rejected { rejected, machines: machines.to_vec() });
+    }
     Ok(machines.iter().filter(|machine| machine.is_confirmed).count() >= needed)
+}
+
+/// Returns the number of confirmed machines, and the names of the others.
+fn format_progress(machines: &[MachineView]) -> String {
+    let mut missing = Vec::new();
+    for machine in machines.iter().filter(|machine| !machine.is_confirmed) {
+        let state = match machine.state {
+            _ if !machine.is_online => "offline",
+            MachineState::Current => "unhealthy",
+            state => state.as_str(),
+        };
+        missing.push(format!("{} ({state})", machine.node));
+    }
+    if missing.is_empty() {
+        return format_count(machines);
+    }
+    if missing.len() > MACHINES_SHOWN_MAX {
+        let omitted = missing.split_off(MACHINES_SHOWN_MAX);
+        missing.push(format!("and {} more", omitted.len()));
+    }
+    format!("{}, missing {}", format_count(machines), missing.join(", "))
 }

@@ -1,0 +1,77 @@
+//! Explains which options of a deployment will have no effect.
+
+use crate::deploy::inventory::Inventory;
+use crate::deploy::{Bundle, FORMAT_WITH_MARKS};
+use rumormill_core::store::Key;
+use rumormill_core::{Engine, Store};
+
+/// Maximum number of nodes that a warning names.
+const NODES_SHOWN_MAX: usize = 50;
+
+/// Names the options in which a request for unchanged files differs from the deployed bundle.
+pub(super) fn differing_options(deployed: &Bundle, requested: &Bundle) -> Option<String> {
+    let mut differences = Vec::new();
+    let mut compare = |flag: &str, describe: fn(&Bundle) -> String| {
+        let old = describe(deployed);
+        let new = describe(requested);
+        if old != new {
+            differences.push(format!("{flag} ({old}, not {new})"));
+        }
+    };
+    compare("--soak", |bundle| format_time(bundle.fields.soak_ms));
+    compare("--warm-up", |bundle| format_time(bundle.fields.warm_up_ms));
+    // Two default spreads differ only because other options do.
+    if !has_default_spread(deployed) || !has_default_spread(requested) {
+        compare("--spread", |bundle| format_time(bundle.fields.spread_ms));
+    }
+    compare("--unchecked", |bundle| format_switch(bundle.fields.unchecked));
+    compare("--try-keys", |bundle| format_switch(bundle.options.try_keys));
+    compare("--max-failures", |bundle| {
+        bundle.options.max_failures.map_or("off".to_owned(), |count| count.to_string())
+    });
+    compare("--force", |bundle| format_switch(bundle.fields.force));
+    if differences.is_empty() {
+        return None;
+    }
+    Some(format!(
+        "the files are unchanged, so the deployed bundle keeps its {}; pass --retry to change that",
+        differences.join(", ")
+    ))
+}
+
+/// Names the machines that would reject the format of the bundle, or ignore its options.
+pub(super) fn outdated_machines(key: &Key, bundle: &Bundle, engine: &Engine<Store>) -> Option<String> {
+    let effect = match (bundle.options.try_keys, bundle.options.max_failures) {
+        _ if bundle.fields.format == FORMAT_WITH_MARKS => "reject a bundle with private or literal files",
+        (true, Some(_)) => "ignore --try-keys and --max-failures",
+        (true, None) => "ignore --try-keys",
+        (false, Some(_)) => "ignore --max-failures",
+        (false, None) => return None,
+    };
+    let inventory = Inventory::read(engine);
+    let nodes = inventory.nodes_without_options(key);
+    if nodes.is_empty() {
+        return None;
+    }
+    let mut names: Vec<_> = nodes.iter().take(NODES_SHOWN_MAX).map(ToString::to_string).collect();
+    if nodes.len() > NODES_SHOWN_MAX {
+        names.push(format!("and {} more", nodes.len() - NODES_SHOWN_MAX));
+    }
+    Some(format!(
+        "these machines will {effect} until their node and `sync` are upgraded to 0.5.0: {}",
+        names.join(", ")
+    ))
+}
+
+fn has_default_spread(bundle: &Bundle) -> bool {
+    let fields = &bundle.fields;
+    fields.spread_ms == bundle.options.default_spread_ms(fields.warm_up_ms, fields.soak_ms)
+}
+
+fn format_time(ms: u64) -> String {
+    if ms.is_multiple_of(1_000) { format!("{}s", ms / 1_000) } else { format!("{ms}ms") }
+}
+
+fn format_switch(is_on: bool) -> String {
+    if is_on { "on" } else { "off" }.to_owned()
+}
