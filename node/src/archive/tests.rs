@@ -123,7 +123,7 @@ fn diff_omits_the_lines_of_a_very_long_file() {
     };
     for ending in ["\n", "\r", "\r\n"] {
         let longest = ending.repeat(100_000);
-        assert!(diff(&longest, "x").contains("\n+x\n"), "{ending:?}");
+        assert!(diff(&longest, "x").contains(&format!("-{ending}+x\n")), "{ending:?}");
         let too_long = longest + ending;
         let expected = "diff --git a/a b/a\nFiles a/a and b/a differ, and have too many lines to compare\n";
         assert_eq!(diff(&too_long, "x"), expected);
