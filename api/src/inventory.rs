@@ -2,6 +2,9 @@
 
 use serde::{Deserialize, Serialize};
 
+/// Maximum number of machines that a description of drift names.
+const NAMED_MAX: usize = 5;
+
 /// Response to `GET deployments`.
 #[non_exhaustive]
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -26,6 +29,45 @@ pub struct DeploymentView {
     pub revision: Option<String>,
     /// The machines, sorted by node. A node has one entry for each of its directories and files.
     pub machines: Vec<MachineView>,
+    /// The halt of the bundle. Absent unless machines wait because too many others have rejected it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub halt: Option<HaltView>,
+}
+
+#[doc(hidden)]
+impl DeploymentView {
+    /// Returns the machines that have drifted.
+    pub fn drifted(&self) -> impl Iterator<Item = &MachineView> {
+        self.machines.iter().filter(|machine| machine.is_drift)
+    }
+
+    /// Returns a phrase such as `2 of 30 machines`.
+    pub fn count_drift(&self) -> String {
+        let noun = if self.machines.len() == 1 { "machine" } else { "machines" };
+        format!("{} of {} {noun}", self.drifted().count(), self.machines.len())
+    }
+
+    /// Returns a phrase that names the first machines that have drifted, and their states.
+    pub fn describe_drift(&self) -> String {
+        let named = self.drifted().take(NAMED_MAX);
+        let names: Vec<_> =
+            named.map(|machine| format!("{} ({})", machine.node, machine.state.as_str())).collect();
+        match self.drifted().count() - names.len() {
+            0 => names.join(", "),
+            omitted => format!("{} and {omitted} more", names.join(", ")),
+        }
+    }
+}
+
+/// The cause of a halt.
+#[non_exhaustive]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct HaltView {
+    /// The number of machines that have rejected the bundle.
+    pub rejections: u32,
+    /// The bundle's `max_failures`.
+    pub limit: u32,
 }
 
 /// One directory or file on one machine.

@@ -42,6 +42,9 @@ pub struct MachineReport {
     /// Whether the consumer knows the options and the bundle format that 0.5.0 added.
     #[serde(default)]
     pub knows_options: bool,
+    /// The version that the machine has rejected last, until it passes that version. The node sets this field.
+    #[serde(default)]
+    pub rejected_version: Option<String>,
 }
 
 /// The version of a key from which files were made.
@@ -92,4 +95,11 @@ pub struct Evidence {
     pub is_connected: bool,
     /// With `needs_ack`, whether another node has acknowledged the report, or the cluster has no other.
     pub is_acknowledged: bool,
+    /// Whether the bundle of the report's first key is halted, so that no further machine may start its trial.
+    #[serde(default)]
+    pub is_halted: bool,
+    /// If that bundle has `max_failures`, the part of the spread for which this machine waits, in millionths. The positions of
+    /// a key's machines are evenly spaced, from 0 to below 1,000,000.
+    #[serde(default)]
+    pub spread_position_ppm: Option<u32>,
 }

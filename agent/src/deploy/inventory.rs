@@ -24,8 +24,8 @@ pub(crate) struct Inventory<'a> {
 type HealthByNode = BTreeMap<NodeId, bool>;
 
 /// The present value of a key.
-pub(super) struct PresentValue {
-    bundle: Option<Bundle>,
+pub(crate) struct PresentValue {
+    pub(crate) bundle: Option<Bundle>,
     stamp_us: Option<u64>,
 }
 
@@ -42,43 +42,69 @@ impl<'a> Inventory<'a> {
 
     pub(crate) fn list(&self, scope: &Scope) -> DeploymentList {
         let mut list = DeploymentList::default();
-        for key in
-            self.reports_by_key.keys().filter(|key| scope.contains(key)).filter_map(|key| Key::new(key).ok())
-        {
+        for key in self.keys().filter(|key| scope.contains(key.as_str())) {
             list.deployments.push(self.deployment(&key));
         }
         list
     }
 
+    /// Returns the keys that machines have reported, in ascending order.
+    pub(crate) fn keys(&self) -> impl Iterator<Item = Key> {
+        self.reports_by_key.keys().filter_map(|key| Key::new(key).ok())
+    }
+
     pub(crate) fn deployment(&self, key: &Key) -> DeploymentView {
-        let present = PresentValue::read(key, self.engine.state());
+        self.view(key, &PresentValue::read(key, self.engine.state()))
+    }
+
+    pub(crate) fn view(&self, key: &Key, present: &PresentValue) -> DeploymentView {
         let mut view = DeploymentView::default();
         view.key = key.to_string();
         view.version = present.stamp_us.map(|stamp_us| stamp_us.to_string());
         view.revision = present.stamp_us.map(format_time);
-        view.machines = self
-            .reports_of(key)
-            .map(|(stored, installed)| self.machine(stored, installed, &present))
-            .collect();
-        if let Some(bundle) = present.bundle {
+        let mut waiting_detail = None;
+        if let Some(bundle) = &present.bundle
+            && let Some(halt) = self.halt(key, bundle)
+        {
+            view.halt = Some(halt.view());
+            waiting_detail =
+                Some(format!("the deployment is halted: {}", halt.describe(&bundle.fields.revision)));
+        }
+        for (stored, installed) in self.reports_of(key) {
+            let mut machine = self.machine(stored, installed, present);
+            // Neither a first installation nor the `sync` of 0.4.0 waits.
+            let obeys_halt = stored.report.has_fallback && stored.report.knows_options;
+            if let Some(detail) = &waiting_detail
+                && machine.state == MachineState::Pending
+                && obeys_halt
+            {
+                machine.detail.clone_from(detail);
+            }
+            view.machines.push(machine);
+        }
+        if let Some(bundle) = &present.bundle {
             view.machines.extend(self.unreported_machines(key, &bundle.fields.service));
             view.is_bundle = true;
             view.revision = Some(bundle.fields.revision.clone());
-            view.version = Some(bundle.version);
+            view.version = Some(bundle.version.clone());
         }
         view.machines.sort_by(|a, b| a.node.cmp(&b.node).then_with(|| a.path.cmp(&b.path)));
         view
     }
 
-    pub(super) fn reports_of(&self, key: &Key) -> impl Iterator<Item = (&StoredReport, &InstalledKey)> {
+    pub(crate) fn reports_of(&self, key: &Key) -> impl Iterator<Item = (&StoredReport, &InstalledKey)> {
         self.reports_by_key.get(key.as_str()).into_iter().flatten().filter_map(move |stored| {
             let installed = stored.report.keys.iter().find(|installed| installed.key == key.as_str())?;
             Some((stored.as_ref(), installed))
         })
     }
 
+    pub(crate) fn is_online(&self, node: &NodeId) -> bool {
+        running_generation(self.engine, node).is_some()
+    }
+
     /// Returns `None` if the node does not offer the service.
-    pub(super) fn is_healthy(&self, node: &NodeId, service: &str) -> Option<bool> {
+    pub(crate) fn is_healthy(&self, node: &NodeId, service: &str) -> Option<bool> {
         self.health_of(service)?.get(node).copied()
     }
 
@@ -141,19 +167,19 @@ impl<'a> Inventory<'a> {
         let mut machine = MachineView::default();
         machine.node = node.to_string();
         machine.service = service.to_owned();
-        machine.is_online = running_generation(self.engine, node).is_some();
+        machine.is_online = self.is_online(node);
         machine.detail = "the node offers the service, but has never reported".to_owned();
         machine
     }
 }
 
 impl PresentValue {
-    pub(super) fn read(key: &Key, store: &Store) -> Self {
+    pub(crate) fn read(key: &Key, store: &Store) -> Self {
         let stamp_us = ValueVersion::current(store, key).map(|version| version.stamp.0);
         Self { bundle: Bundle::read(key, store), stamp_us }
     }
 
-    fn has_version(&self, version: Option<&str>) -> bool {
+    pub(crate) fn has_version(&self, version: Option<&str>) -> bool {
         let Some(version) = version else { return self.stamp_us.is_none() };
         self.bundle.as_ref().is_some_and(|bundle| bundle.version == version)
             || self.stamp_us.is_some_and(|stamp_us| version.parse() == Ok(stamp_us))

@@ -1,5 +1,6 @@
 //! Notices the consumers that have stopped reporting.
 
+use super::halt::rejected_version;
 use super::registers::{StoredReport, read_reports, write_report};
 use crate::write::is_active_member;
 use rumormill_api::inventory::MachineState;
@@ -39,6 +40,7 @@ impl ReportLeases {
                 self.0.insert(register, expires_at);
                 continue;
             }
+            report.rejected_version = rejected_version(&report).cloned();
             report.state = MachineState::NoConsumer;
             report.cause = None;
             report.failed_version = None;

@@ -5,6 +5,12 @@ pub(crate) mod registers;
 pub(crate) mod leases;
 pub(crate) mod inventory;
 mod canaries;
+pub(crate) mod halt;
+pub(crate) mod slots;
 
 pub use bundle::*;
+pub use halt::{LiftHaltError, lift_halt};
 pub use registers::{KEYS_MAX, PATH_BYTES_MAX};
+
+#[cfg(test)]
+mod inventory_tests;

@@ -10,7 +10,7 @@ use rumormill_core::store::{Key, Reading, Value};
 use rumormill_core::{Engine, Instant, NodeId, Store, hash, record, service_name};
 use std::convert::Infallible;
 
-const PREFIX: &str = "rumormill:rollout:applied:";
+pub(crate) const REPORT_PREFIX: &str = "rumormill:rollout:applied:";
 
 /// Maximum number of keys in one report.
 pub const KEYS_MAX: usize = 32;
@@ -24,23 +24,23 @@ pub(crate) struct StoredReport {
     pub(crate) report: MachineReport,
 }
 
-/// Returns the register of a report. It depends on the service, so that a token for one service cannot replace the reports
-/// of another.
-pub(crate) fn register_of(report: &MachineReport, node: &NodeId) -> Key {
+/// Returns a register for a new report. `number` distinguishes the reports that have the same service and path.
+pub(super) fn register_of(report: &MachineReport, node: &NodeId, number: u64) -> Key {
     let service = hash::part(&service_name::normalize(&report.service), &[]);
-    let consumer = hash::part(&report.path, &[service]);
-    Key::new(&format!("{PREFIX}{node}:{consumer:x}")).expect("a node name is valid in a key")
+    // A node that returns to 0.4.0 looks for the report only in the first register.
+    let consumer = hash::part(&report.path, &[service]).wrapping_add(number);
+    Key::new(&format!("{REPORT_PREFIX}{node}:{consumer:x}")).expect("a node name is valid in a key")
 }
 
 /// Returns the reports of one node, or of all nodes.
 pub(crate) fn read_reports(node: Option<&NodeId>, store: &Store) -> Vec<StoredReport> {
-    let prefix = node.map_or(PREFIX.to_owned(), |node| format!("{PREFIX}{node}:"));
+    let prefix = node.map_or(REPORT_PREFIX.to_owned(), |node| format!("{REPORT_PREFIX}{node}:"));
     let mut reports = Vec::new();
     for (register, reading) in
         store.scan_from(&prefix).take_while(|(key, _)| key.as_str().starts_with(&prefix))
     {
         if let Some(Reading::Register { value: Value::Bytes(bytes), stamp, .. }) = reading
-            && let Some((name, _)) = register.as_str()[PREFIX.len()..].split_once(':')
+            && let Some((name, _)) = register.as_str()[REPORT_PREFIX.len()..].split_once(':')
             && let Ok(node) = NodeId::new(name)
             && let Ok(report) = record::decode(bytes)
         {

@@ -3,9 +3,11 @@
 use super::abort::confirm_writes;
 use super::session::{Request, Session, call, require_ready};
 use crate::agent::Agent;
-use crate::deploy::{KEYS_MAX, PATH_BYTES_MAX, REVISION_BYTES_MAX, registers};
+use crate::deploy::slots::{Slot, find_slot};
+use crate::deploy::{KEYS_MAX, PATH_BYTES_MAX, REVISION_BYTES_MAX, halt, registers};
 use crate::rollouts::RolloutError;
 use crate::services::evidence::{is_in_maintenance, require_healthy, summarize_checks};
+use crate::tokens::Scope;
 use crate::write::{ChangeError, parse_client_key};
 use rumormill_api::exact::Json;
 use rumormill_api::reports::{Evidence, MachineReport, ReportBody, ReportResponse};
@@ -13,13 +15,12 @@ use rumormill_core::rollout::Connectivity;
 use rumormill_core::store::Key;
 use rumormill_core::{Instant, NodeId, Service};
 
-/// Maximum number of reports of one node. The store's limits do not apply to them.
-const REPORTS_MAX: usize = 64;
-
 /// Stores the report of a local consumer, and returns the evidence for its trial.
 #[derive(Debug, Clone)]
 pub struct ReportMachine {
     pub body: ReportBody,
+    /// The scope of the consumer's token, which limits the reports that this one can replace.
+    pub scope: Scope,
 }
 
 impl Request for ReportMachine {
@@ -31,13 +32,18 @@ impl Request for ReportMachine {
         validate(&report)?;
         require_ready(&session).await?;
         let stored = report.clone();
-        call(&session, move |agent, now| store_report(&stored, agent, now)).await??;
+        let scope = self.scope;
+        let register = call(&session, move |agent, now| store_report(stored, &scope, agent, now)).await??;
         // Setting `needs_ack` changes the report, so no earlier acknowledgement includes its write.
         let is_acknowledged = report.needs_ack && confirm_writes(&session).await?;
         call(&session, move |agent, now| {
             let mut response = ReportResponse::default();
             response.evidence = collect_evidence(&report.service, agent, now);
             response.evidence.is_acknowledged = is_acknowledged;
+            if let Some(installed) = report.keys.first() {
+                let key = Key::new(&installed.key)?;
+                halt::add_spread_evidence(&mut response.evidence, &register, &key, &agent.engine);
+            }
             if let Some(known_stamp) = known_stamp
                 && let Some(installed) = report.keys.first()
             {
@@ -93,22 +99,23 @@ fn validate(report: &MachineReport) -> Result<(), RolloutError> {
     Ok(())
 }
 
-fn store_report(report: &MachineReport, agent: &mut Agent, now: Instant) -> Result<(), RolloutError> {
+/// Returns the register of the report.
+fn store_report(
+    mut report: MachineReport,
+    scope: &Scope,
+    agent: &mut Agent,
+    now: Instant,
+) -> Result<Key, RolloutError> {
     agent.require_member()?;
-    let engine = &mut agent.engine;
-    let register = registers::register_of(report, engine.id());
-    let is_new = engine.state().register(&register).is_none();
-    if is_new && report.keys.is_empty() {
-        return Ok(());
+    let Slot { register, previous } =
+        find_slot(&report, scope, &agent.engine).map_err(|error| RolloutError::Refused(error.to_string()))?;
+    if previous.is_none() && report.keys.is_empty() {
+        return Ok(register);
     }
-    if is_new && registers::read_reports(Some(engine.id()), engine.state()).len() >= REPORTS_MAX {
-        return Err(RolloutError::Refused(format!(
-            "a node can have {REPORTS_MAX} reports; remove unused ones with `rumormill deploy forget`"
-        )));
-    }
+    report.rejected_version = halt::remember_rejection(&report, previous.as_ref());
     agent.report_leases.renew(register.clone(), now);
-    registers::write_report(report, register, engine, now);
-    Ok(())
+    registers::write_report(&report, register.clone(), &mut agent.engine, now);
+    Ok(register)
 }
 
 fn collect_evidence(service: &str, agent: &Agent, now: Instant) -> Evidence {

@@ -97,7 +97,7 @@ async fn forget_machine(
 /// needs the claim to stage values for the service.
 #[utoipa::path(put, path = "/inventory", tag = "store", request_body = ReportBody, responses(
     (status = 200, description = "The key's value, and the health of the service", body = ReportResponse),
-    (status = 409, description = "The node has too many reports"),
+    (status = 409, description = "The node has too many reports, in total or in the token's scope"),
 ))]
 async fn report_machine(
     reader: ScopedReader,
@@ -108,7 +108,8 @@ async fn report_machine(
     for installed in &body.report.keys {
         permissions.check(AllowedClients::Role(Role::Read), AffectedKeys::Key(&installed.key))?;
     }
-    respond_if_still_authorized(&reader, reader.node().request(ReportMachine { body }).await?)
+    let request = ReportMachine { body, scope: reader.scope().clone() };
+    respond_if_still_authorized(&reader, reader.node().request(request).await?)
 }
 
 async fn inventory_of(key: &str, reader: &ScopedReader) -> Result<Json<DeploymentView>, Failure> {

@@ -1,0 +1,166 @@
+//! Stops the spread of a bundle that too many machines have rejected.
+//!
+//! No node decides or records a halt. Each derives it from the reports in its own store, so a halt needs no leader, and holds
+//! on both sides of a partition that have seen the rejections.
+
+use super::bundle::{Bundle, BundleOptions};
+use super::inventory::Inventory;
+use super::registers::StoredReport;
+use crate::rollouts::local::apply_write;
+use rumormill_api::inventory::{HaltView, MachineState};
+use rumormill_api::reports::{Evidence, MachineReport};
+use rumormill_core::rollout::Write;
+use rumormill_core::store::{Key, Value};
+use rumormill_core::{Engine, Instant, NodeId, Store, hash};
+use serde_json::json;
+use std::collections::BTreeSet;
+
+/// The registers that lift halts, one for each key and version. They have no TTL, because a rollback can restore any version.
+pub(crate) const LIFTED_PREFIX: &str = "rumormill:rollout:resumed:";
+
+const MILLION: u64 = 1_000_000;
+
+/// The halt of a key's present bundle.
+pub(crate) struct Halt {
+    rejections: u32,
+    limit: u32,
+    /// The nodes of the machines that have rejected the bundle.
+    pub(crate) nodes: BTreeSet<NodeId>,
+    /// When the report that reached the limit last changed, in microseconds since the Unix epoch.
+    pub(crate) reported_us: u64,
+}
+
+/// The reason that [`lift_halt`] has changed nothing.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum LiftHaltError {
+    #[error("the key has no bundle")]
+    NoBundle,
+    #[error("the key has changed, and now has revision {revision}")]
+    OtherVersion { revision: String },
+    #[error("revision {revision} is not halted")]
+    NotHalted { revision: String },
+}
+
+impl Inventory<'_> {
+    /// Returns the halt of `bundle`, which is the present value of `key`, or `None` if machines may start their trials.
+    pub(crate) fn halt(&self, key: &Key, bundle: &Bundle) -> Option<Halt> {
+        let limit = bundle.options.max_failures?.get();
+        if is_lifted(key, &bundle.version, self.engine.state()) {
+            return None;
+        }
+        let mut rejected_at_us = Vec::new();
+        let mut nodes = BTreeSet::new();
+        for (stored, _) in self.reports_of(key) {
+            if rejected_version(&stored.report) == Some(&bundle.version) {
+                rejected_at_us.push(stored.written_us);
+                nodes.insert(stored.node.clone());
+            }
+        }
+        rejected_at_us.sort_unstable();
+        let reported_us = *rejected_at_us.get(limit as usize - 1)?;
+        Some(Halt { rejections: rejected_at_us.len() as u32, limit, nodes, reported_us })
+    }
+
+    /// Returns the rank of a report among those of `key`, in millionths of their number. Each version has another order.
+    fn spread_position_ppm(&self, register: &Key, key: &Key, version: &str) -> Option<u32> {
+        let seed = hash::part(version, &[]);
+        let mut machines: Vec<&StoredReport> = self.reports_of(key).map(|(stored, _)| stored).collect();
+        machines.sort_by_cached_key(|stored| hash::part(stored.register.as_str(), &[seed]));
+        let rank = machines.iter().position(|stored| stored.register == *register)?;
+        Some((rank as u64 * MILLION / machines.len() as u64) as u32)
+    }
+}
+
+impl Halt {
+    pub(super) fn view(&self) -> HaltView {
+        let mut view = HaltView::default();
+        view.rejections = self.rejections;
+        view.limit = self.limit;
+        view
+    }
+
+    /// Returns a phrase that gives the cause of the halt.
+    pub(crate) fn describe(&self, revision: &str) -> String {
+        let subject = if self.rejections == 1 { "machine has" } else { "machines have" };
+        format!("{} {subject} rejected revision {revision}", self.rejections)
+    }
+}
+
+/// Permanently ends the halt of a key's present bundle, and returns that bundle. With `version`, the bundle must have that version.
+/// It succeeds without a write if the halt has been lifted before.
+///
+/// # Errors
+/// Fails if the key has no such bundle, or if the bundle is not halted.
+pub fn lift_halt(
+    key: &Key,
+    version: Option<&str>,
+    engine: &mut Engine<Store>,
+    now: Instant,
+) -> Result<Bundle, LiftHaltError> {
+    let bundle = Bundle::read(key, engine.state()).ok_or(LiftHaltError::NoBundle)?;
+    let revision = bundle.fields.revision.clone();
+    if version.is_some_and(|version| version != bundle.version) {
+        return Err(LiftHaltError::OtherVersion { revision });
+    }
+    if is_lifted(key, &bundle.version, engine.state()) {
+        return Ok(bundle);
+    }
+    if Inventory::read(engine).halt(key, &bundle).is_none() {
+        return Err(LiftHaltError::NotHalted { revision });
+    }
+    let text = json!({ "key": key.as_str(), "version": bundle.version }).to_string();
+    let register = lifted_register(key, &bundle.version);
+    apply_write(
+        Write { key: register, value: Value::Json(text.into()), ttl: None, stamp: None },
+        engine,
+        now,
+    );
+    Ok(bundle)
+}
+
+/// Adds the halt and the machine's place in the spread to the evidence for the report in `register`.
+pub(crate) fn add_spread_evidence(
+    evidence: &mut Evidence,
+    register: &Key,
+    key: &Key,
+    engine: &Engine<Store>,
+) {
+    // Each consumer reports once per second, so only a bundle with a limit is hashed and compared with the inventory.
+    let Some(Value::Json(json)) = engine.state().register(key) else { return };
+    let Ok(BundleOptions { max_failures: Some(_), .. }) = serde_json::from_str(json) else { return };
+    let Some(bundle) = Bundle::parse(json) else { return };
+    let inventory = Inventory::read(engine);
+    evidence.is_halted = inventory.halt(key, &bundle).is_some();
+    evidence.spread_position_ppm = inventory.spread_position_ppm(register, key, &bundle.version);
+}
+
+/// Returns the `rejected_version` of a report that replaces `previous`.
+///
+/// A consumer reports a rejection only while it has nothing else to report. The rejection must also count while the consumer
+/// is stopped, restarts, or is a canary for the next bundle. It ends once the machine has passed that version.
+pub(crate) fn remember_rejection(report: &MachineReport, previous: Option<&MachineReport>) -> Option<String> {
+    if report.state == MachineState::Rejected {
+        return report.failed_version.clone();
+    }
+    let version = rejected_version(previous?)?;
+    let is_installed = report.keys.iter().any(|installed| installed.version.as_ref() == Some(version));
+    if report.state == MachineState::Current && is_installed { None } else { Some(version.clone()) }
+}
+
+/// Returns the version that a machine has rejected last. A node of 0.4.0 does not set `rejected_version`.
+pub(super) fn rejected_version(report: &MachineReport) -> Option<&String> {
+    if report.state == MachineState::Rejected {
+        report.failed_version.as_ref()
+    } else {
+        report.rejected_version.as_ref()
+    }
+}
+
+fn is_lifted(key: &Key, version: &str, store: &Store) -> bool {
+    store.register(&lifted_register(key, version)).is_some()
+}
+
+fn lifted_register(key: &Key, version: &str) -> Key {
+    let key_hash = hash::part(key.as_str(), &[]);
+    Key::new(&format!("{LIFTED_PREFIX}{key_hash:x}:{version}")).expect("hashes are valid in a key")
+}
