@@ -38,7 +38,7 @@ impl InputTime {
         self.0.store(now.as_micros(), Ordering::Relaxed);
     }
 
-    fn get(&self) -> Instant {
+    pub(crate) fn get(&self) -> Instant {
         Instant::from_micros(self.0.load(Ordering::Relaxed))
     }
 }

@@ -5,7 +5,7 @@
 //! field is optional, because an older node omits it.
 
 use crate::Role;
-use crate::incidents::NodeMaintenance;
+use crate::incidents::{DeploymentIncident, NodeMaintenance};
 use serde::{Deserialize, Serialize};
 
 /// A released response struct and its extension, serialised as a single JSON object.
@@ -164,6 +164,10 @@ pub struct ExtendedIncidentList {
     /// The nodes that are in maintenance now. Absent if there are none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub maintenance: Vec<NodeMaintenance>,
+    /// The drift and the halts of the keys in the token's scope: the open ones in the order of their keys, and then the latest 64
+    /// resolved ones from newest to oldest. Absent if there are none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub deployments: Vec<DeploymentIncident>,
 }
 
 /// Request body of `POST codes`, which creates a one-time login code for the dashboard.

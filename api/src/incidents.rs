@@ -1,5 +1,6 @@
 //! A node's history of incidents.
 
+use crate::inventory::DeploymentView;
 use rumormill_core::{Generation, NodeId};
 use serde::{Deserialize, Serialize};
 
@@ -42,6 +43,63 @@ pub struct IncidentView {
     /// its node`, `maintenance`, `removed` if the member was purged, or `expired` for a merge. Null while the
     /// incident is open.
     pub then: Option<String>,
+}
+
+/// A period in which machines had drifted from a key, or in which its bundle was halted, as observed by the responding node.
+#[non_exhaustive]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct DeploymentIncident {
+    /// The key.
+    pub key: String,
+    /// `drift` or `halt`. Later versions can add others.
+    pub kind: String,
+    /// A summary, such as `shop/conf has drifted: 2 of 30 machines`. A resolved incident describes its worst moment.
+    pub title: String,
+    /// For drift, up to five machines and their states. For an open halt, the next step.
+    pub detail: String,
+    /// The nodes that have drifted or have rejected the bundle, sorted by name. A resolved incident lists up to 32.
+    pub nodes: Vec<String>,
+    /// When the responding node noticed the incident, in microseconds since the Unix epoch. For an incident that is older than
+    /// the node's start, the time of the report that shows it. A node always sends this field.
+    pub since_us: Option<u64>,
+    /// When the incident ended, in the same unit, or null while it is open.
+    pub until_us: Option<u64>,
+}
+
+impl DeploymentIncident {
+    /// The `kind` of drift.
+    pub const DRIFT: &str = "drift";
+
+    /// The `kind` of a halt.
+    pub const HALT: &str = "halt";
+
+    /// Returns the present drift of a key, without its detail and its start. Clients also call this for a node of 0.4.0, which
+    /// has an inventory but does not record its incidents.
+    #[doc(hidden)]
+    pub fn of_drift(view: &DeploymentView) -> Option<Self> {
+        let mut nodes = Vec::new();
+        for machine in view.drifted() {
+            if nodes.last() != Some(&machine.node) {
+                nodes.push(machine.node.clone());
+            }
+        }
+        if nodes.is_empty() {
+            return None;
+        }
+        let title = format!("{} has drifted: {}", view.key, view.count_drift());
+        Some(Self { key: view.key.clone(), kind: Self::DRIFT.to_owned(), title, nodes, ..Self::default() })
+    }
+
+    /// Returns `true` until the incident is resolved.
+    pub fn is_open(&self) -> bool {
+        self.until_us.is_none()
+    }
+
+    /// Returns `true` if the incident is drift that has not ended.
+    pub fn is_open_drift(&self) -> bool {
+        self.is_open() && self.kind == Self::DRIFT
+    }
 }
 
 /// A node whose instances are all in maintenance, including those that it registers later.

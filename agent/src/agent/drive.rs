@@ -157,9 +157,11 @@ impl Agent {
         }
         self.rollouts.on_event(event);
         self.incidents.on_event(event, self.engine.members(), self.engine.state().unix(now));
+        self.deployment_incidents.on_event(event);
         if matches!(event, Event::Round { .. }) {
             self.incidents.classify_service_incidents(self.engine.instances());
             self.report_leases.expire(&mut self.engine, now);
+            self.deployment_incidents.refresh(&self.engine, now);
         }
     }
 

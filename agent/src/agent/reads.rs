@@ -11,6 +11,7 @@ use crate::rollouts::{RolloutCounts, RolloutError, view};
 use crate::services::ServiceRegistry;
 use crate::tokens::{Scope, TokenId};
 use rumormill_api::history::{ChangeCounts, ChangeList, Diagnosis, KeyHistory};
+use rumormill_api::incidents::DeploymentIncident;
 use rumormill_api::inventory::{DeploymentList, DeploymentView};
 use rumormill_api::rollouts::{RolloutList, RolloutView};
 use rumormill_api::{ExtendedIncidentList, SyncView};
@@ -58,7 +59,9 @@ impl Agent {
 
     /// Returns all incidents that are kept, and the nodes that are in maintenance.
     pub fn incidents(&mut self) -> ExtendedIncidentList {
-        self.incidents.report(&self.engine)
+        let mut list = self.incidents.report(&self.engine);
+        list.deployments = self.deployment_incidents();
+        list
     }
 
     /// Returns up to `limit` versions of a register, newest first.
@@ -100,7 +103,7 @@ impl Agent {
 
     /// Returns the rollouts and changes that may explain the current failures of a service.
     pub fn diagnose(&mut self, service: &str, now: Instant) -> Diagnosis {
-        let incidents = self.incidents().incidents;
+        let incidents = self.incidents.report(&self.engine).incidents;
         diagnose(service, &incidents, self.history_state(now).as_deref(), &self.engine, now)
     }
 
@@ -145,11 +148,19 @@ impl Agent {
     }
 
     /// Returns the number of nodes that have drifted from any key.
-    pub fn drifted_machine_count(&self) -> usize {
-        let machines = self.deployments(&Scope::ALL).deployments.into_iter().flat_map(|view| view.machines);
-        let nodes: BTreeSet<String> =
-            machines.filter(|machine| machine.is_drift).map(|machine| machine.node).collect();
+    pub fn drifted_machine_count(&mut self) -> usize {
+        let drift = self.deployment_incidents().into_iter().filter(DeploymentIncident::is_open_drift);
+        let nodes: BTreeSet<String> = drift.flat_map(|incident| incident.nodes).collect();
         nodes.len()
+    }
+
+    /// Returns the number of keys whose bundle is halted.
+    pub fn halted_deployment_count(&mut self) -> usize {
+        let incidents = self.deployment_incidents();
+        incidents
+            .iter()
+            .filter(|incident| incident.is_open() && incident.kind == DeploymentIncident::HALT)
+            .count()
     }
 
     pub fn rollout_counts(&mut self, now: Instant) -> RolloutCounts {
@@ -158,6 +169,12 @@ impl Agent {
 
     pub fn consumer_count(&self) -> usize {
         self.rollouts.consumer_count()
+    }
+
+    fn deployment_incidents(&mut self) -> Vec<DeploymentIncident> {
+        // Only an input can change an incident, so the time of the latest one dates the change.
+        self.deployment_incidents.refresh(&self.engine, self.input_time.get());
+        self.deployment_incidents.report()
     }
 
     /// Returns the history at the time `now`, unless it is disabled. The store must not change while it is locked.

@@ -5,6 +5,7 @@ use crate::capacity::StoreCapacity;
 use crate::deploy::leases::ReportLeases;
 use crate::history::recorder::History;
 use crate::incidents::Incidents;
+use crate::incidents::deployments::DeploymentIncidents;
 use crate::recovery::{InputTime, Recovered};
 use crate::rollouts::local::LocalRollouts;
 use crate::services::ServiceRegistry;
@@ -43,6 +44,7 @@ pub struct Agent {
     pub(crate) survey_count: u64,
     pub(crate) input_time: Arc<InputTime>,
     pub(super) incidents: Incidents,
+    pub(super) deployment_incidents: DeploymentIncidents,
     /// Entries are never removed.
     pub(super) revoked_tokens: BTreeSet<TokenId>,
     /// The revision of the network checks that the driver runs.
@@ -88,6 +90,7 @@ impl Agent {
             survey_count: 0,
             input_time,
             incidents: Incidents::default(),
+            deployment_incidents: DeploymentIncidents::default(),
             revoked_tokens,
             running_checks_revision: 0,
             registry_timers_ran_at: Instant::ZERO,

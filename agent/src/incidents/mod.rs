@@ -4,6 +4,8 @@
 //! On a busy node the trace covers only seconds, whereas incidents are still available when an operator
 //! investigates hours later.
 
+pub(crate) mod deployments;
+
 use rumormill_api::incidents::NodeMaintenance;
 use rumormill_api::{Extended, ExtendedIncident, ExtendedIncidentList, IncidentExtension, IncidentView};
 use rumormill_core::{

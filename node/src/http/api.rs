@@ -154,12 +154,13 @@ fn parse_member_name(text: &str) -> Result<NodeId, Failure> {
         .map_err(|error| problem(StatusCode::BAD_REQUEST, "invalid-path", "Invalid path", error.to_string()))
 }
 
-/// Lists the periods in which this node saw a member not alive or a service not up.
+/// Lists the periods in which this node saw a member not alive, a service not up, drift or a halted deployment.
 #[utoipa::path(get, path = "/incidents", tag = "cluster", responses(
-    (status = 200, description = "The latest 256 incidents, oldest first", body = ExtendedIncidentList),
+    (status = 200, description = "The latest 256 incidents, oldest first, and those of deployments", body = ExtendedIncidentList),
 ))]
-async fn incidents(State(node): State<NodeHandle>) -> Result<Json<ExtendedIncidentList>, Failure> {
-    Ok(Json(node.call_agent(|agent, _| agent.incidents()).await?))
+async fn incidents(reader: ScopedReader) -> Result<Json<ExtendedIncidentList>, Failure> {
+    let incidents = reader.node().call_agent(|agent, _| agent.incidents()).await?;
+    Ok(Json(reader.redact(incidents)?))
 }
 
 /// Returns the node's per-minute statistics for the last 24 hours.

@@ -257,6 +257,8 @@ impl ScrapeRegistry {
         self.add_labelled_gauges("rollouts", help, ["state"], states)?;
         let help = "Machines that rejected or failed to apply a value, were edited, or lost their consumer.";
         self.add_gauge("drifted_machines", help, driver.machine.agent.drifted_machine_count() as u64)?;
+        let help = "Keys whose bundle is halted, because too many machines have rejected it.";
+        self.add_gauge("halted_deployments", help, driver.machine.agent.halted_deployment_count() as u64)?;
         let consumers = driver.machine.agent.consumer_count() as u64;
         self.add_gauge("rollout_consumers", "Programs that receive staged values from this node.", consumers)
     }

@@ -1,7 +1,9 @@
-//! Removes the keys outside a scope from the status, the statistics and the trace.
+//! Removes the keys outside a scope from the status, the statistics, the incidents and the trace.
 
 use crate::trust::Scope;
-use rumormill_api::{ExtendedStatus, FactList, MinuteList, StatusView, SyncView, exact};
+use rumormill_api::{
+    ExtendedIncidentList, ExtendedStatus, FactList, MinuteList, StatusView, SyncView, exact,
+};
 use rumormill_core::store::Fact;
 use rumormill_core::{Event, TraceEvent, TraceRecord};
 
@@ -48,6 +50,12 @@ impl Redact for ExtendedStatus {
 impl Redact for Vec<exact::EntryView> {
     fn redact(&mut self, scope: &Scope) {
         self.retain(|entry| scope.contains(&entry.key));
+    }
+}
+
+impl Redact for ExtendedIncidentList {
+    fn redact(&mut self, scope: &Scope) {
+        self.deployments.retain(|incident| scope.contains(&incident.key));
     }
 }
 

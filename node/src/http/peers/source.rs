@@ -139,10 +139,11 @@ impl QuerySource for QueriedMember<'_> {
     }
 
     async fn incidents(&self) -> Result<ExtendedIncidentList, QueryError> {
-        match &self.peer {
-            Some(peer) => peer.get("incidents").await,
-            None => Ok(self.reader.node().call_agent(|agent, _| agent.incidents()).await?),
-        }
+        let incidents = match &self.peer {
+            Some(peer) => peer.get("incidents").await?,
+            None => self.reader.node().call_agent(|agent, _| agent.incidents()).await?,
+        };
+        Ok(self.reader.redact(incidents)?)
     }
 
     async fn config(&self) -> Result<Map<String, Value>, QueryError> {

@@ -1,6 +1,7 @@
 //! The open incidents that `rumormill status` prints, grouped as in the dashboard.
 
 use rumormill_api::causes::{self, Group, Input, Record};
+use rumormill_api::incidents::DeploymentIncident;
 use rumormill_api::inventory::DeploymentList;
 use rumormill_api::rollouts::{RolloutState, RolloutView};
 use rumormill_api::{ExtendedIncidentList, InstanceView, MemberList, StatusView};
@@ -8,13 +9,14 @@ use rumormill_core::Status;
 use rumormill_node::client::{Client, ClientError};
 use rumormill_node::history::format_time;
 use std::collections::BTreeMap;
+use std::mem;
 use std::time::Duration;
 use tokio::time::timeout;
 
 /// Maximum number of incidents that are printed.
 const LINES_MAX: usize = 10;
 
-/// Maximum number of keys, and of machines, that one line names.
+/// Maximum number of keys that one line names.
 const NAMES_MAX: usize = 5;
 
 /// Time limit for the additional requests, so that they cannot hold back the rest of the status.
@@ -47,7 +49,14 @@ pub(super) async fn incident_lines(client: &Client, status: &StatusView) -> Vec<
 
 async fn describe_open_incidents(client: &Client, status: &StatusView) -> Result<Vec<String>, ClientError> {
     let instances = client.instances().await?;
-    let mut lines: Vec<String> = fetch_open_incident_groups(client, status, &instances)
+    // Version 0.1.0 records no incidents, so its failures have no start time.
+    let mut list = if status.version == "0.1.0" {
+        ExtendedIncidentList::default()
+    } else {
+        client.get("incidents").await?
+    };
+    let mut deployments = mem::take(&mut list.deployments);
+    let mut lines: Vec<String> = fetch_open_incident_groups(client, status, &instances, list)
         .await?
         .iter()
         .map(describe_incident_group)
@@ -66,31 +75,51 @@ async fn describe_open_incidents(client: &Client, status: &StatusView) -> Result
         Err(ClientError::Refused(problem)) if matches!(problem.status, 403 | 404) => {}
         Err(error) => lines.push(format!("unknown: failed to list the rollouts: {error}")),
     }
-    match client.get::<DeploymentList>("deployments").await {
-        Ok(list) => lines.extend(describe_drift(&list)),
-        // Releases before 0.4.0 lack the route.
-        Err(ClientError::Refused(problem)) if matches!(problem.status, 403 | 404) => {}
-        Err(error) => lines.push(format!("unknown: failed to list the deployments: {error}")),
+    if status.version.starts_with("0.4.") {
+        match client.get("deployments").await {
+            Ok(list) => deployments = drift_of_old_node(&list),
+            Err(error) => lines.push(format!("unknown: failed to list the deployments: {error}")),
+        }
     }
+    lines.extend(describe_deployments(&deployments));
     Ok(lines)
 }
 
-/// Returns one line for each key whose machines have drifted. Keys of the same template share a line.
-fn describe_drift(list: &DeploymentList) -> Vec<String> {
-    let mut keys_by_machines: BTreeMap<Vec<String>, Vec<String>> = BTreeMap::new();
+/// Returns the drift in the inventory of a node of 0.4.0, which does not record it as an incident.
+fn drift_of_old_node(list: &DeploymentList) -> Vec<DeploymentIncident> {
+    let mut incidents = Vec::new();
     for view in &list.deployments {
-        let drifted = view.machines.iter().filter(|machine| machine.is_drift);
-        let machines: Vec<_> =
-            drifted.map(|machine| format!("{} ({})", machine.node, machine.state.as_str())).collect();
-        if !machines.is_empty() {
-            keys_by_machines.entry(machines).or_default().push(view.key.clone());
+        if let Some(mut incident) = DeploymentIncident::of_drift(view) {
+            incident.detail = view.describe_drift();
+            incidents.push(incident);
         }
     }
-    let lines = keys_by_machines.iter().map(|(machines, keys)| {
-        let subject = format!("drift of {} on {}", abbreviate(keys), abbreviate(machines));
-        format!("[warning] {subject}; see `rumormill deploy status {}`", keys[0])
-    });
-    lines.collect()
+    incidents
+}
+
+/// Returns one line for each open halt, and then one for each key that has drift. Keys of the same template share a line.
+fn describe_deployments(incidents: &[DeploymentIncident]) -> Vec<String> {
+    let mut lines = Vec::new();
+    let mut drift_by_machines: BTreeMap<_, Vec<&DeploymentIncident>> = BTreeMap::new();
+    for incident in incidents.iter().filter(|incident| incident.is_open()) {
+        if incident.is_open_drift() {
+            drift_by_machines.entry((&incident.detail, &incident.nodes)).or_default().push(incident);
+        } else {
+            let since = describe_start(incident.since_us);
+            lines.push(format!("[warning] {}{since}; {}", incident.title, incident.detail));
+        }
+    }
+    for ((machines, _), drift) in drift_by_machines {
+        let keys: Vec<_> = drift.iter().map(|incident| incident.key.clone()).collect();
+        let since = describe_start(drift.iter().filter_map(|incident| incident.since_us).min());
+        let subject = format!("drift of {} on {machines}", abbreviate(&keys));
+        lines.push(format!("[warning] {subject}{since}; see `rumormill deploy status {}`", keys[0]));
+    }
+    lines
+}
+
+fn describe_start(since_us: Option<u64>) -> String {
+    since_us.map_or(String::new(), |since_us| format!("; since {}", format_time(since_us)))
 }
 
 fn abbreviate(names: &[String]) -> String {
@@ -120,15 +149,10 @@ async fn fetch_open_incident_groups(
     client: &Client,
     status: &StatusView,
     instances: &[InstanceView],
+    list: ExtendedIncidentList,
 ) -> Result<Vec<Group>, ClientError> {
     let members: MemberList = client.get("members").await?;
     let members: Vec<_> = members.members.iter().collect();
-    // Version 0.1.0 records no incidents, so its failures have no start time.
-    let list = if status.version == "0.1.0" {
-        ExtendedIncidentList::default()
-    } else {
-        client.get("incidents").await?
-    };
     let records: Vec<_> =
         list.incidents.into_iter().map(|incident| Record::new(incident, status.node.clone())).collect();
     let mut groups = causes::group(&Input {
@@ -144,9 +168,7 @@ async fn fetch_open_incident_groups(
 
 fn describe_incident_group(group: &Group) -> String {
     let mut line = format!("[{}] {}", group.severity.as_str(), group.title);
-    if let Some(since_us) = group.since_us {
-        line += &format!("; since {}", format_time(since_us));
-    }
+    line += &describe_start(group.since_us);
     if group.began_earlier {
         line += " or earlier";
     }

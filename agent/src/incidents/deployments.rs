@@ -1,0 +1,144 @@
+//! The incidents of deployments: the periods in which a key had drift, or in which its bundle was halted.
+
+use crate::deploy::halt::LIFTED_PREFIX;
+use crate::deploy::inventory::{Inventory, PresentValue};
+use crate::deploy::registers::REPORT_PREFIX;
+use rumormill_api::incidents::DeploymentIncident;
+use rumormill_core::store::Key;
+use rumormill_core::{Engine, Event, Instant, Store};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::mem;
+
+/// Maximum number of resolved incidents. The limits on reports bound the open ones.
+const RESOLVED_MAX: usize = 64;
+
+/// Maximum number of nodes that a resolved incident lists.
+const RESOLVED_NODES_MAX: usize = 32;
+
+#[derive(Debug, Default)]
+pub(crate) struct DeploymentIncidents {
+    open: BTreeMap<Subject, OpenIncident>,
+    /// The newest comes first.
+    resolved: VecDeque<DeploymentIncident>,
+    /// The keys of the inventory at the last update. `None` before the first.
+    reported_keys: Option<BTreeSet<Key>>,
+    /// Whether no event since the last update can have changed an incident.
+    is_up_to_date: bool,
+}
+
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Subject {
+    key: Key,
+    kind: &'static str,
+}
+
+#[derive(Debug)]
+struct OpenIncident {
+    /// In microseconds since the Unix epoch.
+    since_us: u64,
+    present: DeploymentIncident,
+    /// The record that remains after the end. It describes the time at which the most nodes were affected.
+    worst: DeploymentIncident,
+}
+
+impl DeploymentIncidents {
+    pub(crate) fn on_event(&mut self, event: &Event) {
+        let Some(keys) = &self.reported_keys else { return };
+        let is_relevant = match event {
+            Event::Changed { key, .. } => {
+                let name = key.as_str();
+                name.starts_with(REPORT_PREFIX) || name.starts_with(LIFTED_PREFIX) || keys.contains(key)
+            }
+            // A stopped consumer is drift only while its node is online, and the instances count as machines.
+            Event::Member { .. } | Event::LinkUp { .. } | Event::LinkDown { .. } | Event::Service { .. } => {
+                !keys.is_empty()
+            }
+            _ => false,
+        };
+        self.is_up_to_date &= !is_relevant;
+    }
+
+    /// Updates the incidents if an event may have changed them. An update reads all reports, so this runs once per round and
+    /// before a query, instead of once per event.
+    pub(crate) fn refresh(&mut self, engine: &Engine<Store>, now: Instant) {
+        // An incomplete store can have a report without its key.
+        if !self.is_up_to_date && engine.sync_status().is_ready {
+            self.update(engine, now);
+        }
+    }
+
+    /// Returns the open incidents in the order of their keys, and then the resolved ones from newest to oldest.
+    pub(crate) fn report(&self) -> Vec<DeploymentIncident> {
+        let mut incidents = Vec::new();
+        for open in self.open.values() {
+            let mut incident = open.present.clone();
+            incident.since_us = Some(open.since_us);
+            incidents.push(incident);
+        }
+        incidents.extend(self.resolved.iter().cloned());
+        incidents
+    }
+
+    fn update(&mut self, engine: &Engine<Store>, now: Instant) {
+        let now_us = engine.state().unix(now).as_micros();
+        let inventory = Inventory::read(engine);
+        let keys: BTreeSet<Key> = inventory.keys().collect();
+        let mut previous = mem::take(&mut self.open);
+        for (subject, mut found) in
+            keys.iter().flat_map(|key| find_incidents(key, &inventory, engine.state()))
+        {
+            if let Some(earlier) = previous.remove(&subject) {
+                found.since_us = earlier.since_us;
+                if earlier.worst.nodes.len() > found.worst.nodes.len() {
+                    found.worst = earlier.worst;
+                }
+            } else if self.reported_keys.is_some() {
+                found.since_us = now_us;
+            } else {
+                // The incident is older than this node's start, so the reports date it, by the clocks of their nodes.
+                found.since_us = found.since_us.min(now_us);
+            }
+            self.open.insert(subject, found);
+        }
+        for OpenIncident { since_us, mut worst, .. } in previous.into_values() {
+            worst.since_us = Some(since_us);
+            worst.until_us = Some(now_us.max(since_us));
+            worst.nodes.truncate(RESOLVED_NODES_MAX);
+            self.resolved.push_front(worst);
+        }
+        self.resolved.truncate(RESOLVED_MAX);
+        self.reported_keys = Some(keys);
+        self.is_up_to_date = true;
+    }
+}
+
+/// Returns the present incidents of a key, each with the time of the report that has caused it.
+fn find_incidents(key: &Key, inventory: &Inventory<'_>, store: &Store) -> Vec<(Subject, OpenIncident)> {
+    let value = PresentValue::read(key, store);
+    let view = inventory.view(key, &value);
+    let mut found = Vec::new();
+    if let Some(mut present) = DeploymentIncident::of_drift(&view) {
+        present.detail = view.describe_drift();
+        let mut worst = present.clone();
+        worst.title = format!("{key} had drifted: {}", view.count_drift());
+        let reported_us = view.drifted().filter_map(|machine| machine.reported_us).min();
+        let subject = Subject { key: key.clone(), kind: DeploymentIncident::DRIFT };
+        found.push((subject, OpenIncident { since_us: reported_us.unwrap_or(u64::MAX), present, worst }));
+    }
+    if let Some(bundle) = &value.bundle
+        && let Some(halt) = inventory.halt(key, bundle)
+    {
+        let cause = halt.describe(&bundle.fields.revision);
+        let mut present = DeploymentIncident::default();
+        present.key = key.to_string();
+        present.kind = DeploymentIncident::HALT.to_owned();
+        present.nodes = halt.nodes.iter().map(ToString::to_string).collect();
+        let mut worst = present.clone();
+        worst.title = format!("{key} was halted: {cause}");
+        present.title = format!("{key} is halted: {cause}");
+        present.detail = format!("deploy a fix, roll back, or continue with `rumormill deploy resume {key}`");
+        let subject = Subject { key: key.clone(), kind: DeploymentIncident::HALT };
+        found.push((subject, OpenIncident { since_us: halt.reported_us, present, worst }));
+    }
+    found
+}
