@@ -3,7 +3,7 @@
 use crate::history::timeline::ChangeSummary;
 use rumormill_api::{ExtendedIncident, IncidentView, NOT_CHECKED};
 use rumormill_core::rollout::{Cause, Stage, Status};
-use rumormill_core::service_name;
+use rumormill_core::{NodeId, service_name};
 
 /// Maximum time from a change to a failure that it explains.
 const EFFECT_DELAY_US_MAX: u64 = 15 * 60_000_000;
@@ -74,9 +74,18 @@ impl<'a> Failures<'a> {
         explains_open_failure
     }
 
+    /// Returns `true` if the service fails on a node.
+    pub(super) fn is_open_on(&self, node: &NodeId) -> bool {
+        self.0.iter().any(|Failure { incident, .. }| incident.node == *node && incident.until_us.is_none())
+    }
+
     /// Returns the number of open failures that began soon after a change, if the service is now worse than it was then.
-    /// A fix therefore has no count, although instances may fail after it.
-    pub(super) fn count_if_worse_after(&self, change: &ChangeSummary<'_>) -> Option<usize> {
+    /// A fix therefore has no count, although instances may fail after it. Only the nodes that `is_exposed` selects count.
+    pub(super) fn count_if_worse_after(
+        &self,
+        change: &ChangeSummary<'_>,
+        is_exposed: impl Fn(&NodeId) -> bool,
+    ) -> Option<usize> {
         let has_arrived_promptly = change.arrived_at_us.abs_diff(change.written_at_us) <= GOSSIP_DELAY_US_MAX;
         let changed_at_us = if has_arrived_promptly {
             change.written_at_us.min(change.arrived_at_us)
@@ -87,6 +96,9 @@ impl<'a> Failures<'a> {
         let mut open_now = 0;
         let mut begun_after = 0;
         for Failure { incident, node_returned_at_us } in &self.0 {
+            if !is_exposed(&incident.node) {
+                continue;
+            }
             let is_open = incident.until_us.is_none();
             open_now += usize::from(is_open);
             let Some(delay_us) = incident.since_us.checked_sub(changed_at_us) else {

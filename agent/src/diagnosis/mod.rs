@@ -2,15 +2,19 @@
 //!
 //! A wrong suggestion can turn a small failure into an outage, so a change needs two kinds of evidence. Its key must belong to
 //! the service, and the service must have become worse after it. An instance that fails with a staged value counts only
-//! against its rollout, and one that is down with its node counts against nothing.
+//! against its rollout, and one that is down with its node counts against nothing. A failure counts against a bundle only if its
+//! machine runs that bundle without a hand edit.
 
 mod failures;
+mod machines;
 
+use crate::deploy::inventory::Inventory;
 use crate::history::state::HistoryState;
 use crate::history::timeline::{self, ChangeSummary};
 use crate::rollouts::consumed::ConsumedKeys;
 use crate::rollouts::view;
 use failures::Failures;
+use machines::{Exposure, describe_edits};
 use rumormill_api::ExtendedIncident;
 use rumormill_api::history::{Candidate, Diagnosis, VersionState};
 use rumormill_core::rollout::{LatestChange, Status, planned_keys};
@@ -31,6 +35,8 @@ struct RelatedChange<'a> {
     evidence: Evidence,
     /// Number of open failures that began after the change.
     failure_count: usize,
+    /// Number of nodes on which the service is healthy with this bundle.
+    healthy_count: usize,
 }
 
 pub(crate) fn diagnose(
@@ -43,6 +49,8 @@ pub(crate) fn diagnose(
     let store = engine.state();
     let mut diagnosis = Diagnosis::default();
     let mut failures = Failures::new(service, incidents);
+    let inventory = Inventory::read(engine);
+    diagnosis.edits = describe_edits(service, &failures, &inventory);
     for status in planned_keys(store, "").iter().filter_map(|key| Status::read(store, key)) {
         let plan = &status.plan;
         if !service_name::is_same(&plan.service, service) {
@@ -57,7 +65,7 @@ pub(crate) fn diagnose(
 
     let Some(history) = history else { return diagnosis };
     diagnosis.enabled = true;
-    let related = related_changes(service, &failures, history, store);
+    let related = related_changes(service, &failures, &inventory, history, store);
     let candidates = related.iter().filter_map(|related| to_candidate(related, service, history, store, now));
     diagnosis.candidates.extend(candidates.take(CANDIDATES_MAX));
     diagnosis
@@ -67,6 +75,7 @@ pub(crate) fn diagnose(
 fn related_changes<'a>(
     service: &str,
     failures: &Failures<'_>,
+    inventory: &Inventory<'_>,
     history: &'a HistoryState,
     store: &Store,
 ) -> Vec<RelatedChange<'a>> {
@@ -81,12 +90,14 @@ fn related_changes<'a>(
         } else {
             continue;
         };
-        if let Some(failure_count) = failures.count_if_worse_after(&change) {
-            related.push(RelatedChange { change, evidence, failure_count });
+        let exposure = Exposure::read(change.key, inventory, store);
+        if let Some(failure_count) = failures.count_if_worse_after(&change, |node| exposure.includes(node)) {
+            let healthy_count = exposure.count_healthy(service, inventory);
+            related.push(RelatedChange { change, evidence, failure_count, healthy_count });
         }
     }
     // New keys come last, because a service can create them by the thousand.
-    related.sort_unstable_by_key(|RelatedChange { change, evidence, failure_count }| {
+    related.sort_unstable_by_key(|RelatedChange { change, evidence, failure_count, .. }| {
         (*evidence, change.is_creation, Reverse(*failure_count), Reverse(change.arrived_at_us), change.key)
     });
     related
@@ -120,5 +131,10 @@ fn to_candidate(
     candidate.change = version;
     candidate.evidence = evidence.to_owned();
     candidate.detail = format!("{relation}, and {count} {instances} failed after the change.");
+    match related.healthy_count {
+        0 => {}
+        1 => candidate.detail += " 1 machine is healthy with this bundle.",
+        count => candidate.detail += &format!(" {count} machines are healthy with this bundle."),
+    }
     Some(candidate)
 }
