@@ -74,6 +74,13 @@ async fn bundles_are_compared_by_file_and_faults_become_drift() {
         .await;
     put(&cluster, 0, "shop/motd", json!("good")).await;
     wait_for_count(&browser, &by_testid("live-drift"), 1).await;
+    wait_for_text(&browser, "live-drift", &["shop/conf has drifted", "Since "]).await;
+    wait_for_text(&browser, "live-incidents", &["shop/motd had drifted: 1 of 1 machine", "resolved"]).await;
+    open_tab(&browser, "keys").await;
+    select_key(&browser, "shop/conf").await;
+    click(&browser, "live-rollback-1").await;
+    wait_for_text(&browser, "live-confirm", &["This replaces the hand edits of", "site1 on n2"]).await;
+    click(&browser, "live-confirm-no").await;
     browser.assert_quiet_console().await;
 
     write_source(&directory, "pool = 16");

@@ -1,6 +1,7 @@
 //! The revision of each key that each machine runs, and the schedule on which this inventory is polled.
 
 use crate::format::natural_order;
+use rumormill_api::incidents::DeploymentIncident;
 use rumormill_api::inventory::{DeploymentList, DeploymentView, MachineView};
 use rumormill_core::sort::sort_by;
 
@@ -17,6 +18,8 @@ const BYTES_PER_MS: u64 = 250;
 pub struct Inventory {
     /// The keys of the latest valid response. The machines of each key are sorted with problems first.
     pub deployments: Vec<DeploymentView>,
+    /// The drift and the halts that the node has recorded, followed by any other drift in `deployments`.
+    pub incidents: Vec<DeploymentIncident>,
     /// The error of the latest request, if it failed.
     pub error: Option<String>,
     /// The node's write count at the latest request.
@@ -60,9 +63,31 @@ impl Inventory {
         self.next_ms = 0;
     }
 
-    /// Returns the keys that have drift, on `node` or on any machine. Each is one incident.
-    pub fn incidents(&self, node: Option<&str>) -> impl Iterator<Item = &DeploymentView> {
-        self.deployments.iter().filter(move |deployment| drifted(deployment, node).next().is_some())
+    /// Replaces the incidents with those that the node has recorded.
+    pub fn on_incidents(&mut self, recorded: Vec<DeploymentIncident>) {
+        self.incidents = recorded;
+        self.add_unrecorded_drift();
+    }
+
+    /// Returns the machines that use a key, with problems first.
+    pub fn machines(&self, key: &str) -> &[MachineView] {
+        let deployment = self.deployments.iter().find(|deployment| deployment.key == key);
+        deployment.map_or(&[], |deployment| &deployment.machines)
+    }
+
+    /// Adds the drift that has no record, because the node runs 0.4.0. It has no start.
+    fn add_unrecorded_drift(&mut self) {
+        self.incidents.retain(|incident| incident.since_us.is_some());
+        for deployment in &self.deployments {
+            if !self
+                .incidents
+                .iter()
+                .any(|incident| incident.key == deployment.key && incident.is_open_drift())
+                && let Some(incident) = DeploymentIncident::of_drift(deployment)
+            {
+                self.incidents.push(incident);
+            }
+        }
     }
 
     fn replace(&mut self, body: &str) -> Result<(), String> {
@@ -74,17 +99,9 @@ impl Inventory {
                 rank(a).cmp(&rank(b)).then_with(|| natural_order(&a.node, &b.node))
             });
         }
+        self.add_unrecorded_drift();
         Ok(())
     }
-}
-
-/// Returns the machines that have drifted, or only those of `node`. [`Inventory`] has sorted them first.
-pub fn drifted<'a>(
-    deployment: &'a DeploymentView,
-    node: Option<&str>,
-) -> impl Iterator<Item = &'a MachineView> {
-    let machines = deployment.machines.iter().take_while(|machine| machine.is_drift);
-    machines.filter(move |machine| node.is_none_or(|node| node == machine.node))
 }
 
 /// Groups the machines by revision, in the order of each group's first machine. No group is empty.
@@ -123,8 +140,25 @@ mod tests {
 
     #[test]
     fn node_has_an_incident_only_if_it_has_drifted() {
-        assert_eq!(loaded().incidents(Some("n4")).count(), 1);
-        assert_eq!(loaded().incidents(Some("n3")).count(), 0);
+        let incidents = loaded().incidents;
+        assert_eq!(incidents.len(), 1);
+        assert_eq!(incidents[0].nodes, ["n4", "n5"]);
+        assert_eq!(incidents[0].title, "shop/conf has drifted: 2 of 5 machines");
+    }
+
+    #[test]
+    fn recorded_drift_replaces_that_of_the_inventory_and_remains_after_its_end() {
+        let mut inventory = loaded();
+        let mut recorded = inventory.incidents[0].clone();
+        recorded.since_us = Some(1);
+        inventory.on_incidents(vec![recorded.clone()]);
+        inventory.on_response(Ok(drifted_inventory("shop/conf")), 0);
+        assert_eq!(inventory.incidents, [recorded.clone()]);
+
+        recorded.until_us = Some(2);
+        inventory.on_incidents(vec![recorded.clone()]);
+        inventory.on_response(Ok(r#"{"deployments": []}"#.to_owned()), 0);
+        assert_eq!(inventory.incidents, [recorded]);
     }
 
     #[test]
@@ -150,7 +184,7 @@ mod tests {
             }
             assert!(inventory.start_request(1, INTERVAL_MIN_MS + TIMEOUT_MS));
             assert!(inventory.error.is_some());
-            assert_eq!(inventory.incidents(None).count(), 1);
+            assert_eq!(inventory.incidents.len(), 1);
         }
     }
 

@@ -320,9 +320,10 @@ impl Queries {
                 }
             }
             Query::Incidents(source, member) => {
-                if let Ok(ExtendedIncidentList { incidents, maintenance, .. }) = parse(value) {
+                if let Ok(ExtendedIncidentList { incidents, maintenance, deployments, .. }) = parse(value) {
                     if source == Source::Connected {
                         self.maintenance = maintenance;
+                        self.inventory.on_incidents(deployments);
                     }
                     self.incidents.record(source, member, incidents);
                 }

@@ -7,6 +7,7 @@ use crate::live::model::services::Counts;
 use crate::live::model::state::View;
 use crate::live::model::values::shown_key;
 use rumormill_api::causes::{self, Cause, Group, Input};
+use rumormill_api::incidents::DeploymentIncident;
 use rumormill_api::rollouts::{RolloutState, RolloutView};
 use rumormill_core::NodeId;
 
@@ -24,8 +25,8 @@ pub struct Summary {
     pub groups: Vec<Group>,
     /// The number of failed rollouts that are open incidents. They are not among the groups.
     pub failed_rollouts: usize,
-    /// The number of keys that have drift. Each is an open incident that is not among the groups.
-    pub drifted_keys: usize,
+    /// The number of open incidents of drift and of halts. They are not among the groups.
+    pub failed_deployments: usize,
     /// The problems, worst first.
     pub problems: Vec<Problem>,
 }
@@ -66,7 +67,8 @@ impl Summary {
             .incidents()
             .map(|rollout| Problem { severity: Severity::Warning, text: rollout_headline(rollout) });
         let inventory = &view.queries.inventory;
-        let drift = inventory.incidents(None).map(|deployment| drift_headline(&deployment.key));
+        let deployments = || inventory.incidents.iter().filter(|incident| incident.is_open());
+        let drift = deployments().map(deployment_headline);
         let unknown_drift = inventory.error.as_ref().map(|_| "Drift is unknown".to_owned());
         let drift = drift.chain(unknown_drift).map(|text| Problem { severity: Severity::Warning, text });
         let unchecked = view.instances().iter().find(|instance| instance.ignored_check().is_some());
@@ -87,7 +89,7 @@ impl Summary {
             nodes_in_sync: expected().filter(|row| row.sync.is_in_sync()).count(),
             instances,
             failed_rollouts: view.queries.rollouts.incidents().count(),
-            drifted_keys: inventory.incidents(None).count(),
+            failed_deployments: deployments().count(),
             problems: failures
                 .chain(rollouts)
                 .chain(drift)
@@ -105,13 +107,19 @@ impl Summary {
 
     /// Returns the number of open incidents, without maintenance.
     pub fn failure_count(&self) -> usize {
-        self.open().filter(|group| group.needs_attention()).count() + self.failed_rollouts + self.drifted_keys
+        self.open().filter(|group| group.needs_attention()).count()
+            + self.failed_rollouts
+            + self.failed_deployments
     }
 
-    /// Returns the severity of the worst open incident. Failed rollouts and drift are warnings.
+    /// Returns the severity of the worst open incident. Failed rollouts, drift and halts are warnings.
     pub fn worst_severity(&self) -> Severity {
         let severity = self.severity(&|_| true);
-        if self.failed_rollouts + self.drifted_keys > 0 { severity.min(Severity::Warning) } else { severity }
+        if self.failed_rollouts + self.failed_deployments > 0 {
+            severity.min(Severity::Warning)
+        } else {
+            severity
+        }
     }
 
     /// Returns the severity of the worst open incident that `is_wanted` selects.
@@ -162,9 +170,11 @@ fn rollout_headline(rollout: &RolloutView) -> String {
     if key.len() > KEY_BYTES_MAX { "A rollout failed".to_owned() } else { format!("Rollout of {key} failed") }
 }
 
-fn drift_headline(key: &str) -> String {
-    let key = shown_key(key);
-    if key.len() > KEY_BYTES_MAX { "A key has drifted".to_owned() } else { format!("{key} has drifted") }
+fn deployment_headline(incident: &DeploymentIncident) -> String {
+    let key = shown_key(&incident.key);
+    let subject = if key.len() > KEY_BYTES_MAX { "A key" } else { &key };
+    let state = if incident.is_open_drift() { "has drifted" } else { "is halted" };
+    format!("{subject} {state}")
 }
 
 /// Returns the title and text of a warning if the connected node considers at least half of the nodes down,
@@ -269,6 +279,21 @@ mod tests {
         assert_eq!(summary.status(), (Severity::Warning, "shop/conf has drifted".to_owned()));
         assert_eq!(summary.worst_severity(), Severity::Warning);
         assert_eq!(summary.failure_count(), 1);
+    }
+
+    #[test]
+    fn halt_is_a_problem_until_it_ends() {
+        let mut view = view(&[], vec![]);
+        let mut halt = DeploymentIncident::default();
+        halt.key = "shop/conf".to_owned();
+        halt.kind = DeploymentIncident::HALT.to_owned();
+        halt.since_us = Some(1);
+        view.queries.inventory.on_incidents(vec![halt.clone()]);
+        let summary = Summary::new(&view, &rows(&view, 1_000));
+        assert_eq!(summary.status(), (Severity::Warning, "shop/conf is halted".to_owned()));
+        halt.until_us = Some(2);
+        view.queries.inventory.on_incidents(vec![halt]);
+        assert_eq!(Summary::new(&view, &rows(&view, 1_000)).failure_count(), 0);
     }
 
     #[test]

@@ -1,6 +1,6 @@
 //! Links, labels and tables that several tabs use. All text from the cluster is rendered as text nodes.
 
-use crate::format::when;
+use crate::format::{age, at_least, when};
 use crate::live::model::labels::Severity;
 use crate::live::model::link::Link;
 use crate::live::model::services::Counts;
@@ -49,6 +49,25 @@ pub(in crate::live) fn more(label: &'static str, link: &Link) -> Html {
 /// Renders a time of day, with the day unless it is today.
 pub(in crate::live) fn time(screen: &Screen, at_us: u64) -> Html {
     html! { <time class="num">{ when(at_us, screen.now_us) }</time> }
+}
+
+/// Renders a start time and a duration.
+pub(in crate::live) fn period(
+    screen: &Screen,
+    since_us: Option<u64>,
+    until_us: Option<u64>,
+    began_earlier: bool,
+) -> Html {
+    let Some(since_us) = since_us else { return "Start not recorded".into() };
+    let elapsed_ms = until_us.unwrap_or(screen.now_us).saturating_sub(since_us) / 1_000;
+    let duration = if began_earlier { at_least(elapsed_ms) } else { age(elapsed_ms) };
+    html! {
+        <>
+            if until_us.is_none() { { "Since " } }
+            { time(screen, since_us) }
+            if until_us != Some(since_us) { { format!(" ({duration})") } }
+        </>
+    }
 }
 
 pub(in crate::live) fn node_link(screen: &Screen, id: &NodeId) -> Html {

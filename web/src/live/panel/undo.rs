@@ -11,6 +11,7 @@ use crate::live::panel::confirm::{ConfirmDialog, Done};
 use crate::live::panel::diff;
 use crate::live::screen::Screen;
 use rumormill_api::history::{KeyHistory, RollbackChange, RollbackView};
+use rumormill_api::inventory::MachineState;
 use serde_json::{Value, json};
 use std::rc::Rc;
 use yew::prelude::*;
@@ -103,6 +104,7 @@ fn UndoChange(VersionProps { screen, name, id }: &VersionProps) -> Html {
             <p>{ effect }</p>
             if current.id != *id { <p><b>{ "The key has changed again since. Those changes are undone too." }</b></p> }
             { running_rollout_notice(screen, name) }
+            { hand_edit_notice(screen, name) }
             { diff::between(screen, Some(current), target) }
         </>
     };
@@ -119,6 +121,18 @@ pub(in crate::live) fn running_rollout_notice(screen: &Screen, key: &str) -> Htm
             </p>
         }
     }
+}
+
+/// Lists the hand edits that a rollback of `key` replaces, if there are any.
+pub(in crate::live) fn hand_edit_notice(screen: &Screen, key: &str) -> Html {
+    let mut text = String::new();
+    for machine in screen.view().queries.inventory.machines(key) {
+        if machine.state == MachineState::Modified {
+            text += if text.is_empty() { "This replaces the hand edits of " } else { ", " };
+            text += &format!("{} on {}", shown_key(&machine.path), machine.node);
+        }
+    }
+    html! { if !text.is_empty() { <p><b>{ text }</b></p> } }
 }
 
 /// Returns the `find_warning` of a dialog that rolls back.
@@ -174,7 +188,7 @@ fn preview(screen: &Screen, plan: &RollbackView) -> Html {
     let item = |change: &RollbackChange| {
         let old = screen.view().register(&change.key).map(|entry| entry.value.clone());
         let diff = diff::of_key(screen.bundle_api(), &change.key, old, change.value.clone());
-        html! { <li><p class="mono">{ shown_key(&change.key) }</p>{ diff }</li> }
+        html! { <li><p class="mono">{ shown_key(&change.key) }</p>{ hand_edit_notice(screen, &change.key) }{ diff }</li> }
     };
     let others = plan.changes.iter().skip(DIFFS_MAX).map(|change| shown_key(&change.key).into());
     let aborted = aborted_keys(plan);

@@ -5,7 +5,7 @@ use crate::format::{counted, when};
 use crate::live::api::use_get;
 use crate::live::model::changes::{Filter, bursts};
 use crate::live::model::link::Link;
-use crate::live::model::values::shown_key;
+use crate::live::model::values::{escape_direction, shown_key};
 use crate::live::panel::cells::{more, note};
 use crate::live::screen::{Screen, ScreenProps};
 use crate::route::encode;
@@ -117,6 +117,9 @@ pub(super) fn Candidates(CandidatesProps { screen, service }: &CandidatesProps) 
         Some(Ok(diagnosis)) => diagnosis,
     };
     let mut parts = Vec::new();
+    for edit in &diagnosis.edits {
+        parts.push(note(format!("Possible cause: {}", escape_direction(edit))));
+    }
     for rollout in &diagnosis.rollouts {
         parts.push(note(format!(
             "An instance failed with the value from the rollout of {}.",

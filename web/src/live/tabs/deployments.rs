@@ -1,13 +1,14 @@
-//! The inventory: the revisions of each key, the machines that run them, and drift as an incident.
+//! The inventory: the revisions of each key, the machines that run them, and the incidents of drift and of halts.
 
 use crate::format::{age, counted};
-use crate::live::model::inventory::{by_revision, drifted};
+use crate::live::model::inventory::by_revision;
 use crate::live::model::labels::Severity;
 use crate::live::model::link::Tab;
 use crate::live::model::values::{escape_direction, shown_key};
-use crate::live::panel::cells::{self, chip, key_link, more, node_link, note, some_of};
+use crate::live::panel::cells::{self, chip, key_link, more, node_link, note, period, some_of};
 use crate::live::screen::Screen;
 use crate::ui::{Panel, Tone};
+use rumormill_api::incidents::DeploymentIncident;
 use rumormill_api::inventory::{DeploymentView, MachineState, MachineView};
 use rumormill_core::NodeId;
 use yew::prelude::*;
@@ -69,29 +70,44 @@ pub(super) fn machines(screen: &Screen, key: &str) -> Html {
     }
 }
 
-/// Renders up to `limit` keys that have drift, on `node` or on any machine.
-pub(super) fn incidents(screen: &Screen, node: Option<&str>, limit: usize) -> Html {
+/// Renders up to `limit` incidents of drift and of halts.
+pub(super) fn incidents(
+    screen: &Screen,
+    is_wanted: &dyn Fn(&DeploymentIncident) -> bool,
+    node: Option<&str>,
+    limit: usize,
+) -> Html {
     let inventory = &screen.view().queries.inventory;
-    let row = |deployment: &DeploymentView| {
-        let named: Vec<_> = drifted(deployment, node).take(NAMED_MAX).collect();
-        let count = drifted(deployment, None).count();
-        let total = counted(deployment.machines.len(), "machine", "machines");
+    let row = |incident: &DeploymentIncident| {
+        let is_named =
+            |machine: &&MachineView| machine.is_drift && node.is_none_or(|node| node == machine.node);
+        let (testid, details) = if incident.is_open_drift() {
+            let named: Vec<_> =
+                inventory.machines(&incident.key).iter().filter(is_named).take(NAMED_MAX).collect();
+            ("live-drift", machine_list(screen, &named))
+        } else {
+            ("live-deployment-incident", note(escape_direction(&incident.detail)))
+        };
+        let label = if incident.is_open() {
+            cells::severity(Severity::Warning)
+        } else {
+            chip(Tone::Still, "resolved")
+        };
         html! {
-            <li class="live-deployment" data-testid="live-drift">
-                <div class="live-incident-head">
-                    <h3>{ format!("{} has drifted: {count} of {total}", shown_key(&deployment.key)) }</h3>
-                    { cells::severity(Severity::Warning) }
-                </div>
-                { machine_list(screen, &named) }
-                { more("All machines", &screen.link.to_key(&deployment.key)) }
+            <li class="live-deployment" data-testid={testid}>
+                <div class="live-incident-head"><h3>{ escape_direction(&incident.title) }</h3>{ label }</div>
+                { note(period(screen, incident.since_us, incident.until_us, false)) }
+                { details }
+                { more("All machines", &screen.link.to_key(&incident.key)) }
             </li>
         }
     };
-    let rows: Vec<_> = inventory.incidents(node).take(limit).map(row).collect();
-    html! { <>if !rows.is_empty() { <ul class="live-list">{ for rows }</ul> }{ load_error(screen) }</> }
+    let rows: Vec<_> =
+        inventory.incidents.iter().filter(|incident| is_wanted(incident)).take(limit).map(row).collect();
+    html! { if !rows.is_empty() { <ul class="live-list">{ for rows }</ul> } }
 }
 
-fn load_error(screen: &Screen) -> Html {
+pub(super) fn load_error(screen: &Screen) -> Html {
     match &screen.view().queries.inventory.error {
         Some(error) => {
             note(format!("Failed to load the inventory, so the present drift is unknown: {error}"))

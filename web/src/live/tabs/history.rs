@@ -7,7 +7,7 @@ use crate::live::model::values::shown_key;
 use crate::live::panel::cells::{self, node_link, note};
 use crate::live::panel::confirm::Confirm;
 use crate::live::panel::diff;
-use crate::live::panel::undo::{find_abort_warning, running_rollout_notice};
+use crate::live::panel::undo::{find_abort_warning, hand_edit_notice, running_rollout_notice};
 use crate::live::screen::{Screen, ScreenProps};
 use crate::ui::{Panel, Tone};
 use rumormill_api::history::{KeyHistory, VersionState, VersionView};
@@ -106,6 +106,7 @@ fn rollback(screen: &Screen, version: &VersionView, current: &VersionView, at: u
         <Confirm label="Roll back" {question} testid={format!("live-rollback-{at}")} guard={current.id.clone()} {action}
             find_warning={find_abort_warning()}>
             { running_rollout_notice(screen, &version.key) }
+            { hand_edit_notice(screen, &version.key) }
             <p>{ format!("The rollback writes version {} again, which makes these changes on all nodes:", version.id) }</p>
             { diff::between(screen, Some(current), Some(version)) }
         </Confirm>

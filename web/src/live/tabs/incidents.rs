@@ -2,12 +2,13 @@
 
 use super::changes::{Candidates, Conflicts};
 use super::{deployments, rollouts};
-use crate::format::{age, at_least, natural_order};
+use crate::format::natural_order;
 use crate::live::model::values::escape_direction;
-use crate::live::panel::cells::{self, instance_link, node_link, note, service_link, some_of, tone};
+use crate::live::panel::cells::{self, instance_link, node_link, note, period, service_link, some_of, tone};
 use crate::live::screen::Screen;
 use crate::ui::{Button, ButtonKind, Panel, Tone};
 use rumormill_api::causes::{Cause, Group, NODE_LOST, State, Symptom};
+use rumormill_api::incidents::DeploymentIncident;
 use rumormill_core::ordered::Set;
 use rumormill_core::{NodeId, service_name, sort::sort_by};
 use std::rc::Rc;
@@ -30,15 +31,24 @@ pub(super) fn panel(screen: &Rc<Screen>, node: Option<&NodeId>) -> Html {
     let has_rollouts = node.is_none() && screen.summary.failed_rollouts > 0;
     let inventory = &screen.view().queries.inventory;
     let node_name = node.map(NodeId::as_str);
-    let may_have_drift = inventory.error.is_some() || inventory.incidents(node_name).next().is_some();
+    let is_on_node = |incident: &DeploymentIncident| {
+        node_name.is_none_or(|name| incident.nodes.iter().any(|node| node == name))
+    };
+    let may_have_drift = inventory.error.is_some() || inventory.incidents.iter().any(is_on_node);
+    let deployments = |is_open: bool| {
+        let is_wanted = |incident: &DeploymentIncident| incident.is_open() == is_open && is_on_node(incident);
+        deployments::incidents(screen, &is_wanted, node_name, ROWS_MAX)
+    };
     let is_loaded = screen.view().queries.incidents.is_loaded();
     html! {
         <Panel title="Incidents" testid="live-incidents">
             if has_rollouts { { rollouts::list(screen, &|rollout| rollout.is_incident, ROWS_MAX) } }
-            { deployments::incidents(screen, node_name, ROWS_MAX) }
+            { deployments(true) }
+            { deployments::load_error(screen) }
             if count == 0 && !has_rollouts && !may_have_drift { { note(if is_loaded { "No incidents." } else { "The node has not reported its incidents." }) } }
             { list(screen, &is_wanted, ROWS_MAX, false) }
             if count > ROWS_MAX { { note(format!("{} more are not shown.", count - ROWS_MAX)) } }
+            { deployments(false) }
         </Panel>
     }
 }
@@ -127,20 +137,6 @@ fn Incident(IncidentProps { screen, index, is_lead, shows_causes }: &IncidentPro
 
 fn is_service_failure(group: &Group) -> bool {
     matches!(group.cause, Cause::Service(_) | Cause::Host(_)) && group.needs_attention()
-}
-
-/// Renders a start time and a duration.
-fn period(screen: &Screen, since_us: Option<u64>, until_us: Option<u64>, began_earlier: bool) -> Html {
-    let Some(since_us) = since_us else { return "Start not recorded".into() };
-    let elapsed_ms = until_us.unwrap_or(screen.now_us).saturating_sub(since_us) / 1_000;
-    let duration = if began_earlier { at_least(elapsed_ms) } else { age(elapsed_ms) };
-    html! {
-        <>
-            if until_us.is_none() { { "Since " } }
-            { cells::time(screen, since_us) }
-            if until_us != Some(since_us) { { format!(" ({duration})") } }
-        </>
-    }
 }
 
 /// Renders the links to the affected service and nodes.

@@ -16,6 +16,7 @@ use crate::live::panel::cells::{self, key_link, more, node_link, note, service_l
 use crate::live::screen::Screen;
 use crate::ui::{Button, ButtonKind, Panel, Tone};
 use rumormill_api::causes::Group;
+use rumormill_api::incidents::DeploymentIncident;
 use rumormill_api::rollouts::RolloutState;
 use std::rc::Rc;
 use yew::prelude::*;
@@ -115,7 +116,7 @@ fn headline(screen: &Rc<Screen>) -> Html {
     let summary = &screen.summary;
     let hidden = summary.open().count().saturating_sub(OPEN_MAX)
         + summary.failed_rollouts.saturating_sub(OPEN_MAX)
-        + summary.drifted_keys.saturating_sub(OPEN_MAX);
+        + summary.failed_deployments.saturating_sub(OPEN_MAX);
     let warnings = screen.rows.iter().filter_map(|row| warning(screen, row)).take(ITEMS_MAX);
     let severity = summary.problems.first().map(|problem| problem.severity.as_str());
     html! {
@@ -132,7 +133,8 @@ fn headline(screen: &Rc<Screen>) -> Html {
             if severity.is_none() { { last_incident(screen) } }
             { incidents::list(screen, &Group::is_open, OPEN_MAX, true) }
             { rollouts::list(screen, &|rollout| rollout.is_incident, OPEN_MAX) }
-            { deployments::incidents(screen, None, OPEN_MAX) }
+            { deployments::incidents(screen, &DeploymentIncident::is_open, None, OPEN_MAX) }
+            { deployments::load_error(screen) }
             <ul class="live-list">{ for warnings }</ul>
             if hidden > 0 {
                 <a class="live-more" href={screen.link.to(Tab::Events).href()}>{ counted(hidden, "more open incident", "more open incidents") }</a>
@@ -142,7 +144,9 @@ fn headline(screen: &Rc<Screen>) -> Html {
 }
 
 fn last_incident(screen: &Screen) -> Html {
-    match screen.summary.groups.iter().filter_map(|group| group.until_us).max() {
+    let group_end_us = screen.summary.groups.iter().filter_map(|group| group.until_us).max();
+    let deployments = &screen.view().queries.inventory.incidents;
+    match group_end_us.max(deployments.iter().find_map(|incident| incident.until_us)) {
         Some(until_us) => {
             note(html! { <>{ "The last incident ended at " }{ cells::time(screen, until_us) }{ "." }</> })
         }

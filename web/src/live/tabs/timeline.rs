@@ -2,7 +2,6 @@
 
 use crate::format::{counted, when};
 use crate::live::api::use_get;
-use crate::live::model::inventory::drifted;
 use crate::live::model::link::Tab;
 use crate::live::msg::Msg;
 use crate::live::panel::cells::more;
@@ -90,13 +89,17 @@ fn incidents(screen: &Screen, recorded_us: u64, period: Range<u64>) -> Cell {
         return Cell { kind: "warning", text: "A rollout failed".to_owned() };
     }
     let inventory = &screen.view().queries.inventory;
-    let has_drift = inventory.deployments.iter().any(|deployment| {
-        // A machine whose clock is ahead must still mark the present minute.
-        drifted(deployment, None)
-            .any(|machine| machine.reported_us.unwrap_or(u64::MAX).min(screen.now_us) < period.end)
+    let deployment = inventory.incidents.iter().find(|incident| {
+        incident.since_us.unwrap_or(screen.now_us) < period.end
+            && incident.until_us.is_none_or(|until_us| until_us >= period.start)
     });
-    if has_drift && !worst.is_some_and(Group::needs_attention) {
-        return Cell { kind: "warning", text: "A key has drifted".to_owned() };
+    if let Some(incident) = deployment
+        && !worst.is_some_and(Group::needs_attention)
+    {
+        return Cell {
+            kind: if incident.is_open() { "warning" } else { "info" },
+            text: incident.title.clone(),
+        };
     }
     match worst {
         Some(worst) => Cell { kind: worst.severity.as_str(), text: worst.title.clone() },
