@@ -62,6 +62,10 @@ pub struct Diagnosis {
     pub rollouts: Vec<RolloutView>,
     /// Up to three changes that preceded the other failures, the most likely first.
     pub candidates: Vec<Candidate>,
+    /// A sentence for each of up to five hand edits on the nodes on which the service fails. An edit is a more likely cause
+    /// than any candidate. Absent if there are none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub edits: Vec<String>,
 }
 
 /// A change that may have caused a failure.

@@ -82,6 +82,9 @@ pub struct MachineReport {
     /// Whether the consumer knows the options and the bundle format that 0.5.0 added.
     #[serde(default)]
     pub knows_options: bool,
+    /// The version that the machine has rejected last, until it passes that version. The node sets this field.
+    #[serde(default)]
+    pub rejected_version: Option<String>,
 }
 
 /// The version of a key from which files were made.

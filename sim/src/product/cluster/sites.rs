@@ -180,7 +180,7 @@ impl Cluster {
         let view = self.step(node, |agent, now| agent.consumer_view(number, received, now));
         self.deploy_observer.check_report(&body.report, &self.sites[&node]);
         let progress = body.trial.clone().expect("sync reports its progress");
-        self.submit(node, ReportMachine { body }, None, move |cluster, response| {
+        self.submit(node, ReportMachine { body, scope: Scope::ALL }, None, move |cluster, response| {
             let site = &cluster.sites[&node];
             if !site.is_uplink_cut || lists_peers(cluster.agent(node).engine()) != Some(true) {
                 cluster.deploy_observer.observe_contact(site, cluster.now);
@@ -201,7 +201,7 @@ impl Cluster {
         }
         let Some(body) = self.site(node).neighbour.next_report(now) else { return };
         let phase = body.trial.as_ref().expect("the neighbour reports its progress").phase;
-        self.submit(node, ReportMachine { body }, None, move |cluster, response| {
+        self.submit(node, ReportMachine { body, scope: Scope::ALL }, None, move |cluster, response| {
             let now = cluster.now;
             if let Ok(response) = response {
                 cluster.site(node).neighbour.handle_response(phase, &response, now);
