@@ -29,6 +29,7 @@ mod incidents;
 mod diagnosis;
 mod recovery;
 mod agent;
+pub mod revisions;
 pub mod request;
 pub mod observe;
 #[cfg(any(test, feature = "imitation"))]

@@ -171,8 +171,8 @@ pub struct PrefixPurgeView {
 #[serde(default, deny_unknown_fields)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct KeyRollback {
-    /// ID of the version to restore. Defaults to the latest version that differs from the current one. Without
-    /// it, the rollback of a key with a running rollout only aborts the rollout.
+    /// ID of the version to restore. Defaults to the latest version that differs from the current one, or for a
+    /// bundle to the target of `POST rollback/bundles/{key}`. Without it, the rollback of a key with a running rollout only aborts the rollout.
     pub version: Option<String>,
     /// Only report the change.
     pub dry_run: bool,

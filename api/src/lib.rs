@@ -25,6 +25,7 @@ pub mod inventory;
 pub mod observe;
 #[doc(hidden)]
 pub mod reports;
+pub mod revisions;
 pub mod role;
 pub mod rollouts;
 #[cfg_attr(not(semver_checks), doc(hidden))]

@@ -165,6 +165,28 @@ pub enum HistoryError {
         /// ID of the version before the stable value, if this node knows it.
         older_version: Option<String>,
     },
+    /// The key has or had a bundle, and all of its earlier bundles have the same files or were withdrawn by a rollback.
+    #[error(
+        "'{key}' has no earlier revision whose files differ and were not withdrawn; list the revisions with \
+         `rumormill deploy history`"
+    )]
+    #[non_exhaustive]
+    NoEarlierRevision {
+        /// The key.
+        key: String,
+    },
+    /// The key has or had a bundle, and this node may have missed a deployment or a rollback of it.
+    #[error(
+        "this node cannot know the previous revision of '{key}', because {reason}; use another node, or select a \
+         revision from `rumormill deploy history` and pass it to `rumormill deploy rollback --to`"
+    )]
+    #[non_exhaustive]
+    RevisionUnknown {
+        /// The key.
+        key: String,
+        /// The description of the cause.
+        reason: &'static str,
+    },
 }
 
 impl HistoryError {
@@ -231,14 +253,17 @@ fn describe_missing_version(key: &str, version: Option<&str>) -> String {
 
 fn describe_older_version(key: &str, version: Option<&str>) -> String {
     let Some(version) = version else { return "this node does not know the previous value".to_owned() };
+    format!(
+        "to restore the previous value anyway, run `rumormill rollback {}`",
+        command_arguments(key, version)
+    )
+}
+
+/// Returns the arguments of a rollback of `key` to `version`, quoted for a shell.
+pub(crate) fn command_arguments(key: &str, version: &str) -> String {
     let is_plain = key.chars().all(|c| c.is_ascii_alphanumeric() || "/-_.:".contains(c));
     let word = if is_plain { key.to_owned() } else { format!("'{}'", key.replace('\'', r"'\''")) };
-    let arguments = if key.starts_with('-') {
-        format!("--to {version} -- {word}")
-    } else {
-        format!("{word} --to {version}")
-    };
-    format!("to restore the previous value anyway, run `rumormill rollback {arguments}`")
+    if key.starts_with('-') { format!("--to {version} -- {word}") } else { format!("{word} --to {version}") }
 }
 
 impl From<Stopped> for HistoryError {

@@ -42,6 +42,9 @@ pub(crate) mod imitation;
 #[cfg(test)]
 mod tests;
 
+pub(crate) use error::command_arguments;
+pub(crate) use version::format_id;
+
 pub use error::{HistoryError, UsableTimes, format_time};
 pub use file::FILE;
 pub use journal::HistoryBatch;

@@ -65,10 +65,7 @@ impl RollbackPlan {
         key: &Key,
         version: Option<&str>,
     ) -> Result<Self, HistoryError> {
-        if let Some(kind) = store.get(key).map(|reading| reading.kind()).find(|kind| *kind != Kind::Register)
-        {
-            return Err(HistoryError::NotRegister { key: key.to_string(), kind });
-        }
+        require_register(key, store)?;
         let timeline = KeyTimeline::new(state, store, key, |_| true);
         let target = match version {
             Some(id) => {
@@ -148,6 +145,14 @@ impl RollbackPlan {
         aborted.rollouts.clone_from(&self.rollouts);
         view.aborted = Some(aborted);
         view
+    }
+}
+
+/// Fails if the key is a counter, a set or a multi-value register.
+pub(crate) fn require_register(key: &Key, store: &Store) -> Result<(), HistoryError> {
+    match store.get(key).map(|reading| reading.kind()).find(|kind| *kind != Kind::Register) {
+        Some(kind) => Err(HistoryError::NotRegister { key: key.to_string(), kind }),
+        None => Ok(()),
     }
 }
 

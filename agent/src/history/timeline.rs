@@ -2,9 +2,9 @@
 
 use super::state::HistoryState;
 use super::version::{Author, PriorRead, Version, VersionKind};
-use rumormill_api::history::{ChangeCounts, ChangeList, VersionView};
-use rumormill_core::Store;
-use rumormill_core::store::Key;
+use rumormill_api::history::{ChangeCounts, ChangeList, VersionState, VersionView};
+use rumormill_core::store::{Key, Value};
+use rumormill_core::{NodeId, Store};
 use std::cmp::Reverse;
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
@@ -96,6 +96,49 @@ pub(crate) fn key_versions(state: &HistoryState, store: &Store, key: &Key, limit
     let timeline = KeyTimeline::new(state, store, key, |_| true);
     let versions = timeline.newest_first().filter(|version| version.is_listed()).take(limit);
     versions.map(|version| timeline.view(state, key, version)).collect()
+}
+
+/// A write of a key, or the start of a period in which the key had a TTL.
+#[derive(Debug)]
+pub(crate) struct KeyWrite {
+    pub(crate) id: u64,
+    /// `None` for a delete, or for a value with a TTL.
+    pub(crate) value: Option<Value>,
+    pub(crate) is_delete: bool,
+    pub(crate) is_creation: bool,
+    /// Whether writes may be missing directly before this one.
+    pub(crate) has_gap_before: bool,
+    pub(crate) state: VersionState,
+    /// The time on the writer's clock.
+    pub(crate) written_at_us: u64,
+    pub(crate) node: Option<NodeId>,
+    pub(crate) token_name: Option<String>,
+}
+
+/// Returns all known writes of `key`, from the oldest to the current one.
+pub(crate) fn key_writes(state: &HistoryState, store: &Store, key: &Key) -> Vec<KeyWrite> {
+    let timeline = KeyTimeline::new(state, store, key, |_| true);
+    let purged_until = state.table.get(key.as_str()).map(|list| list.removal_cutoffs.purged_until);
+    let mut writes: Vec<KeyWrite> = Vec::new();
+    for version in timeline.newest_first() {
+        // A purge can keep a version, and remove one that followed it.
+        if let Some(next) = writes.last_mut() {
+            next.has_gap_before |= purged_until > Some(version.affected_reads_until());
+        }
+        writes.push(KeyWrite {
+            id: version.id,
+            value: version.value.clone(),
+            is_delete: matches!(version.kind, VersionKind::Delete | VersionKind::UnrecordedDelete(_)),
+            is_creation: version.is_creation,
+            has_gap_before: version.has_gap_before,
+            state: version.state(Some(version.id) == timeline.current_version_id),
+            written_at_us: version.written_at_us,
+            node: version.author.writer.as_ref().map(|writer| writer.node.clone()),
+            token_name: version.author.token_name.as_deref().map(str::to_owned),
+        });
+    }
+    writes.reverse();
+    writes
 }
 
 /// Returns the latest versions under `prefix` before `before_us`.

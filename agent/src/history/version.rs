@@ -158,13 +158,17 @@ impl Version {
         view.local_us = local_us;
         view.node = self.author.writer.as_ref().map(|writer| writer.node.clone());
         view.token = self.author.token_name.as_deref().map(str::to_owned);
-        view.state = match (is_current, self.has_lost_conflict) {
+        view.state = self.state(is_current);
+        view.gap_before = self.has_gap_before;
+        view
+    }
+
+    pub(super) fn state(&self, is_current: bool) -> VersionState {
+        match (is_current, self.has_lost_conflict) {
             (true, _) => VersionState::Current,
             (false, true) => VersionState::Lost,
             (false, false) => VersionState::Replaced,
-        };
-        view.gap_before = self.has_gap_before;
-        view
+        }
     }
 }
 
@@ -173,7 +177,7 @@ pub(super) fn is_value_without_ttl(write: &RegisterWrite<'_>) -> bool {
     write.value.is_some() && !write.expires
 }
 
-pub(super) fn format_id(id: u64) -> String {
+pub(crate) fn format_id(id: u64) -> String {
     format!("{id:016x}")
 }
 

@@ -11,6 +11,7 @@ mod rollback;
 mod purge;
 mod start_rollout;
 mod deploy;
+mod revisions;
 mod inventory;
 mod revoke;
 mod instances;
@@ -25,6 +26,7 @@ pub use instances::{
 pub use inventory::{ForgetMachine, ReportMachine};
 pub use membership::{AcceptDataLoss, Drain, Forget, Leave, SetTags};
 pub use purge::{PurgeKey, PurgePrefix};
+pub use revisions::RollBackBundle;
 pub use revoke::Revoke;
 pub use rollback::{RollBackKey, RollBackPrefix};
 pub use session::{ENTRIES_PER_CALL, Request, Session, WAIT_MAX, require_ready, require_seed_contact};
@@ -57,6 +59,7 @@ list_requests! {
     StartRollout,
     AbortRollout,
     Deploy,
+    RollBackBundle,
     ReportMachine,
     ForgetMachine,
     Revoke,

@@ -7,6 +7,7 @@ use crate::history::HistoryError;
 use crate::history::plan::{RollbackPlan, RollbackStep};
 use crate::history::prefix_plan::PrefixRollbackPlanner;
 use crate::history::state::HistoryState;
+use crate::revisions::plan::{contains_bundle, plan_plain_rollback, remove_failure_limits};
 use crate::write::{self, ChangeError, ValidatedChange};
 use rumormill_api::history::{KeyRollback, PrefixRollback, RollbackView};
 use rumormill_core::engine::SyncState;
@@ -36,6 +37,7 @@ impl Request for RollBackKey {
         // One call plans and aborts, so that no commit comes between the two.
         let plan = call(&session, move |agent, now| {
             let mut plan = plan_key_rollback(&key, version.as_deref(), agent, now)?;
+            remove_failure_limits(&mut plan, agent.engine.state());
             let running = Status::read(agent.engine.state(), &key).filter(Status::is_running);
             plan.rollouts = if dry_run {
                 abort::describe(running.as_slice(), agent, now)
@@ -90,6 +92,7 @@ async fn plan_and_abort(
         if running_before.iter().any(has_ended) {
             return Ok(None);
         }
+        remove_failure_limits(&mut plan, agent.engine.state());
         plan.rollouts = abort::describe(&running, agent, now);
         if request.plan.is_some_and(|expected| expected != plan.hash()) {
             return Err(HistoryError::PlanChanged);
@@ -158,9 +161,12 @@ fn plan_key_rollback(
     agent: &Agent,
     now: Instant,
 ) -> Result<RollbackPlan, HistoryError> {
+    let store = agent.engine.state();
+    if version.is_none() && contains_bundle(key, store) {
+        return plan_plain_rollback(key, agent, now);
+    }
     let guard = agent.history_state(now);
     let state = guard.as_deref();
-    let store = agent.engine.state();
     match version {
         Some(_) => RollbackPlan::for_key(state.ok_or(HistoryError::Disabled)?, store, key, version),
         None => RollbackPlan::for_latest_change(state, store, key, now),

@@ -41,6 +41,9 @@ impl NodeHandle {
     /// A running [rollout](crate::rollouts) of the key is aborted. Unless the request names a version, the key then
     /// keeps its stable value.
     ///
+    /// If the key contains a bundle and the request names no version, each rollback goes one step further back, and skips the
+    /// files that earlier rollbacks have replaced.
+    ///
     /// # Errors
     /// Fails if this node does not have the version, if the write fails, or if the request names no version and a
     /// rollout [has just been stopped](HistoryError::RolloutStopped). See [`HistoryError`].

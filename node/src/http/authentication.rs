@@ -221,13 +221,14 @@ impl Authenticator {
         };
         let is_new = fresh.is_some();
         let token = fresh.unwrap_or_else(|| presented.to_owned());
-        let (Claims { role, name, scope, staged_service }, credential) =
+        let (Claims { role, name, scope, staged_service, can_roll_back }, credential) =
             proofs.verify_token(&token, node, now).map_err(Refusal::Token)?;
         Ok(Permissions {
             role: Some(role),
             token_name: name,
             scope,
             staged_service,
+            can_roll_back,
             credential: Some(credential),
             has_cluster_key: false,
             token: Some(token),

@@ -38,6 +38,8 @@ pub(crate) struct Permissions {
     pub(super) scope: Scope,
     /// The service for which a read token may act as a consumer of rollouts.
     pub(super) staged_service: Option<Arc<str>>,
+    /// Whether a write token may list and roll back the revisions of bundles.
+    pub(super) can_roll_back: bool,
     /// The credential that the permissions depend on. `None` if the cluster has no key.
     pub(super) credential: Option<Credential>,
     /// Whether the client has the cluster key itself.
@@ -62,6 +64,7 @@ impl Permissions {
         token_name: None,
         scope: Scope::ALL,
         staged_service: None,
+        can_roll_back: false,
         credential: None,
         has_cluster_key: true,
         token: None,
@@ -74,6 +77,7 @@ impl Permissions {
         token_name: None,
         scope: Scope::ALL,
         staged_service: None,
+        can_roll_back: false,
         credential: None,
         has_cluster_key: false,
         token: None,
@@ -141,6 +145,8 @@ impl Permissions {
                 return Err(problem(StatusCode::FORBIDDEN, "no-key", "Cluster key required", detail));
             }
             AllowedClients::Members => Role::Write,
+            AllowedClients::RollbackClaim if self.can_roll_back => Role::Write,
+            AllowedClients::RollbackClaim => Role::Admin,
             AllowedClients::Role(needed) => needed,
         };
         let Some(role) = self.role else {
@@ -149,6 +155,13 @@ impl Permissions {
                  `Authorization: Bearer`";
             return Err(problem(StatusCode::UNAUTHORIZED, "no-token", "Authentication required", detail));
         };
+        if role < needed && clients == AllowedClients::RollbackClaim {
+            let detail = format!(
+                "this request requires the role 'admin' or a write token with the rollback claim, but the token has \
+                 the role '{role}'; create a new one with `rumormill token --role write --rollback`"
+            );
+            return Err(problem(StatusCode::FORBIDDEN, "role", "Insufficient role", detail));
+        }
         if role < needed {
             let detail = format!(
                 "this request requires the role '{needed}', but the token has the role '{role}'; create a new one \

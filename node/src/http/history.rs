@@ -3,11 +3,11 @@
 #![allow(unused_qualifications, reason = "the utoipa macro generates qualified paths")]
 
 use super::authorization::AttributedHandle;
+use super::history_common::{HistoryQuery, history_failure, validate_limit};
 use super::policy::{RoutePolicy, ScopeRule};
-use super::problem::{Body, Failure, PathParams, QueryString, problem, unmapped_error};
+use super::problem::{Body, Failure, PathParams, QueryString, problem};
 use super::routes::{Routes, endpoint};
 use crate::handle::NodeHandle;
-use crate::history::HistoryError;
 use crate::runtime::gate::SyncRequirement;
 use axum::Json;
 use axum::extract::State;
@@ -21,12 +21,6 @@ use rumormill_core::Service;
 use serde::Deserialize;
 use utoipa::IntoParams;
 
-/// Maximum value of the `limit` parameter.
-const LIMIT_MAX: u32 = 1_000;
-
-/// Default value of the `limit` parameter.
-const LIMIT_DEFAULT: u32 = 100;
-
 pub(super) fn routes() -> Routes {
     // Even reads require the admin role, because the history contains deleted values.
     let policy = RoutePolicy::new(Role::Admin, ScopeRule::Refused, SyncRequirement::Ready);
@@ -39,15 +33,7 @@ pub(super) fn routes() -> Routes {
         .api_route(endpoint!(diagnose), policy)
         .api_route(endpoint!(rollback_key), policy)
         .api_route(endpoint!(rollback_prefix), policy)
-}
-
-#[derive(Debug, Deserialize, IntoParams)]
-#[serde(deny_unknown_fields)]
-#[into_params(parameter_in = Query)]
-struct HistoryQuery {
-    /// Maximum number of versions. The default is 100.
-    #[param(minimum = 1, maximum = 1_000)]
-    limit: Option<u32>,
+        .merge(super::revisions::routes())
 }
 
 #[derive(Debug, Deserialize, IntoParams)]
@@ -79,56 +65,6 @@ struct PurgeQuery {
 struct DiagnosisQuery {
     /// Name of the failing service.
     service: String,
-}
-
-fn validate_limit(limit: Option<u32>) -> Result<usize, Failure> {
-    match limit.unwrap_or(LIMIT_DEFAULT) {
-        limit @ 1..=LIMIT_MAX => Ok(limit as usize),
-        _ => {
-            let detail = format!("limit must be 1 to {LIMIT_MAX}");
-            Err(problem(StatusCode::BAD_REQUEST, "invalid-query", "Invalid query", detail))
-        }
-    }
-}
-
-fn history_failure(error: HistoryError) -> Failure {
-    let detail = error.to_string();
-    let usable = error.usable_times().unwrap_or_default();
-    let reason = match error {
-        HistoryError::Unrecorded { .. } => Some("unrecorded"),
-        HistoryError::AmbiguousTime { .. } => Some("ambiguous-time"),
-        HistoryError::Gap { .. } => Some("evicted"),
-        HistoryError::Behind { .. } => Some("behind"),
-        _ => None,
-    };
-    #[warn(clippy::wildcard_enum_match_arm)]
-    let (status, kind, title) = match error {
-        HistoryError::Change(error) => return error.into(),
-        HistoryError::Disabled => (StatusCode::CONFLICT, "history-disabled", "History is disabled"),
-        HistoryError::NoSuchVersion { .. } => (StatusCode::NOT_FOUND, "no-such-version", "No such version"),
-        HistoryError::PlanChanged => (StatusCode::CONFLICT, "plan-changed", "Keys have changed"),
-        HistoryError::RolloutStopped { .. } | HistoryError::Repaired { .. } => {
-            (StatusCode::CONFLICT, "rollout-ended", "The rollout has ended")
-        }
-        HistoryError::Interrupted { .. } => {
-            (StatusCode::CONFLICT, "rollback-interrupted", "Rollback interrupted")
-        }
-        HistoryError::NotRegister { .. } => (StatusCode::CONFLICT, "wrong-kind", "Wrong kind of value"),
-        HistoryError::TooOld { .. } => (StatusCode::CONFLICT, "history-too-short", "History is too short"),
-        HistoryError::InvalidPrefix { .. } => (StatusCode::BAD_REQUEST, "invalid-query", "Invalid query"),
-        HistoryError::PurgeNotSaved { .. } => {
-            (StatusCode::INSUFFICIENT_STORAGE, "purge-not-saved", "Purge is not on disk")
-        }
-        HistoryError::PreviousUnknown { .. }
-        | HistoryError::Unrecorded { .. }
-        | HistoryError::AmbiguousTime { .. }
-        | HistoryError::Behind { .. }
-        | HistoryError::PreviousHadTtl { .. }
-        | HistoryError::Gap { .. }
-        | HistoryError::NotSynced => (StatusCode::CONFLICT, "history-incomplete", "History is incomplete"),
-        _ => return unmapped_error(detail),
-    };
-    problem(status, kind, title, detail).with_reason(reason).with_usable_rollback_times(usable)
 }
 
 /// Lists the versions of a register that this node has seen.
@@ -215,7 +151,8 @@ async fn diagnose(
 
 /// Writes an earlier version of a register as a new write.
 ///
-/// A running rollout of the key is aborted. Without a `version`, the key then keeps its stable value.
+/// A running rollout of the key is aborted. Without a `version`, the key then keeps its stable value. A bundle
+/// without a `version` goes one step further back each time, and skips withdrawn files.
 #[utoipa::path(post, path = "/rollback/keys/{*key}", tag = "store", request_body = KeyRollback, params(
     ("key" = String, Path, description = "The key, percent-encoded"),
 ), responses(

@@ -23,7 +23,9 @@ mod authentication;
 pub(crate) mod frontend;
 mod fragments;
 mod gossip;
+mod history_common;
 mod history;
+mod revisions;
 mod rollouts;
 mod inventory;
 #[cfg(feature = "deploy")]

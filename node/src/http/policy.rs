@@ -39,6 +39,8 @@ pub(super) enum AllowedClients {
     Anonymous,
     /// Clients with at least this role.
     Role(Role),
+    /// Clients with the admin role, and write tokens with the rollback claim.
+    RollbackClaim,
     /// Clients with the cluster key.
     KeyHolders,
     /// Clients with the cluster key, and browser clients with the write role.

@@ -12,6 +12,10 @@ const NAME_BYTES_MAX: usize = 64;
 /// Separates the items of a field in a token. It is valid in a bearer token and in a WebSocket subprotocol.
 const SEPARATOR: &str = "~";
 
+/// The third item of a token's name field, which grants the rollback of bundles. Releases before 0.5.0 fail to decode a third
+/// item, and reject the token.
+const ROLLBACK_CLAIM: &str = "rollback";
+
 /// The string is not a valid name for a token.
 #[non_exhaustive]
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
@@ -41,12 +45,14 @@ pub struct Claims {
     pub(crate) scope: Scope,
     /// The service for which the token may act as a consumer of rollouts.
     pub(crate) staged_service: Option<Arc<str>>,
+    /// Whether a write token may list and roll back the revisions of the bundles in its scope.
+    pub(crate) can_roll_back: bool,
 }
 
 impl Claims {
     /// Creates the claims of an unnamed token that has `role` for all keys.
     pub fn new(role: Role) -> Self {
-        Self { role, name: None, scope: Scope::ALL, staged_service: None }
+        Self { role, name: None, scope: Scope::ALL, staged_service: None, can_roll_back: false }
     }
 
     /// Sets the name that the history records for the token's writes. Names need not be unique.
@@ -84,26 +90,44 @@ impl Claims {
         Ok(Self { staged_service: Some(service.into()), ..self })
     }
 
-    /// Encodes the name with the staged service, and the scope, as two fields that are each preceded by a dot. Returns an
-    /// empty string if the token has none of them.
+    /// Lets a write token list and roll back the revisions of the bundles in its scope. Its holder can then read the files
+    /// of earlier bundles. The claim has no effect with another role. Releases before 0.5.0 reject such a token.
+    #[must_use]
+    pub fn with_rollback(self) -> Self {
+        Self { can_roll_back: true, ..self }
+    }
+
+    /// Encodes two fields that are each preceded by a dot: `NAME[~SERVICE[~rollback]]`, and the scope. Returns an empty
+    /// string if the token has only a role.
     pub(super) fn encode(&self) -> String {
-        if self.name.is_none() && !self.scope.is_limited() && self.staged_service.is_none() {
+        if *self == Self::new(self.role) {
             return String::new();
         }
         let encode = |text: &str| BASE64URL_NOPAD.encode(text.as_bytes());
         let prefixes: Vec<String> = self.scope.prefixes().iter().map(|prefix| encode(prefix)).collect();
         let mut names = vec![encode(self.name.as_deref().unwrap_or_default())];
-        names.extend(self.staged_service.as_deref().map(encode));
+        if self.can_roll_back {
+            names.push(encode(self.staged_service.as_deref().unwrap_or_default()));
+            names.push(ROLLBACK_CLAIM.to_owned());
+        } else {
+            names.extend(self.staged_service.as_deref().map(encode));
+        }
         format!(".{}.{}", names.join(SEPARATOR), prefixes.join(SEPARATOR))
     }
 
     /// Decodes and validates the fields of a token. An empty field means that there is no name, or no scope.
-    pub(super) fn decode(role: &str, mut name: &str, prefixes: &str) -> Option<Self> {
+    pub(super) fn decode(role: &str, names: &str, prefixes: &str) -> Option<Self> {
         let decode = |text: &str| String::from_utf8(BASE64URL_NOPAD.decode(text.as_bytes()).ok()?).ok();
         let mut claims = Self::new(role.parse().ok()?);
-        if let Some((token_name, service)) = name.split_once(SEPARATOR) {
+        let items: Vec<&str> = names.split(SEPARATOR).collect();
+        let (name, service) = match items[..] {
+            [name] | [name, "", ROLLBACK_CLAIM] => (name, None),
+            [name, service] | [name, service, ROLLBACK_CLAIM] => (name, Some(service)),
+            _ => return None,
+        };
+        claims.can_roll_back = items.get(2) == Some(&ROLLBACK_CLAIM);
+        if let Some(service) = service {
             claims = claims.staging(&decode(service)?).ok()?;
-            name = token_name;
         }
         if !name.is_empty() {
             claims = claims.named(&decode(name)?).ok()?;

@@ -308,9 +308,14 @@ mod tests {
         let ours = proofs(&Key::random(), "ours");
         let write = || Claims::new(Role::Write);
         let largest = write().named(&"n".repeat(64)).unwrap().scoped((0..16).map(|n| format!("{n:064}")));
-        for claims in
-            [write().named("a.b@c").unwrap(), write().scoped(["é.~/", "b"]).unwrap(), largest.unwrap()]
-        {
+        let largest = largest.unwrap();
+        for claims in [
+            write().named("a.b@c").unwrap(),
+            write().scoped(["é.~/", "b"]).unwrap(),
+            write().with_rollback(),
+            largest.clone().staging("shop").unwrap().with_rollback(),
+            largest,
+        ] {
             let token = ours.issue_token(&claims, HOUR, now);
             let derived = ours.derive_token_for_node(&token, &longest).expect("it is a token");
             let verify =
@@ -333,6 +338,14 @@ mod tests {
     }
 
     #[test]
+    fn only_the_rollback_claim_changes_the_released_format() {
+        let named = Claims::new(Role::Write).named("a").unwrap().scoped(["a"]).unwrap();
+        assert_eq!(named.encode(), ".YQ.YQ");
+        assert_eq!(named.clone().staging("a").unwrap().encode(), ".YQ~YQ.YQ");
+        assert_eq!(named.with_rollback().encode(), ".YQ~~rollback.YQ");
+    }
+
+    #[test]
     fn signed_token_with_invalid_claims_is_rejected() {
         let now = SystemTime::now();
         let ours = proofs(&Key::random(), "ours");
@@ -344,6 +357,10 @@ mod tests {
         };
         // `YQ` encodes `a`, `cg` encodes `r`, and `Cg` encodes a line feed.
         assert!(is_valid("write", "YQ.YQ"));
+        assert!(is_valid("write", "YQ~~rollback.YQ"));
+        for rest in ["YQ~.YQ", "YQ~~.YQ", "YQ~~purge.YQ", "YQ~~rollback~purge.YQ"] {
+            assert!(!is_valid("write", rest), "{rest}");
+        }
         assert!(!is_valid("admin", "YQ.YQ"));
         assert!(!is_valid("metrics", "YQ.YQ"));
         for rest in ["YQ.YQ~", "YQ.~", "YQ.cg", "YQ.!", "Cg.YQ", "YQ.YQ.YQ.YQ"] {

@@ -71,6 +71,8 @@ fn required_role(method: &str, path: &str) -> Option<Role> {
         )
         | ("DELETE", "/api/v1/history/keys/secret" | "/api/v1/history/changes")
         | ("POST", "/api/v1/rollback" | "/api/v1/rollback/keys/secret") => Role::Admin,
+        // The tests of revisions check the write tokens that have the rollback claim.
+        ("GET", "/api/v1/revisions/secret") | ("POST", "/api/v1/rollback/bundles/secret") => Role::Admin,
         ("GET", "/api/v1/rollouts" | "/api/v1/rollouts/secret")
         | ("PUT" | "DELETE", "/api/v1/consumers/secret") => Role::Read,
         ("GET", "/api/v1/deployments" | "/api/v1/deployments/secret")

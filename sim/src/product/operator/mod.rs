@@ -6,6 +6,7 @@ mod faults;
 mod requests;
 mod data;
 mod deployments;
+mod revisions;
 mod instances;
 
 pub(super) use run::run_seed;

@@ -28,6 +28,7 @@ impl Operator {
             RequestKind::Leave => 2 * u64::from(self.has(Fault::Join)),
             RequestKind::RollBackKey
             | RequestKind::RollBackPrefix
+            | RequestKind::RollBackBundle
             | RequestKind::Revoke
             | RequestKind::Forget => 5,
             _ => 2,
@@ -49,6 +50,7 @@ impl Operator {
             RequestKind::StartRollout => self.start_rollout(node),
             RequestKind::AbortRollout => return self.cluster.abort_rollout(node),
             RequestKind::Deploy => self.change_bundle(node),
+            RequestKind::RollBackBundle => return self.roll_back_bundle(node),
             // Each site reports continuously, so the operator changes the subject of the reports.
             RequestKind::ReportMachine => return self.change_files(node),
             RequestKind::ForgetMachine => return self.forget_machine(node),

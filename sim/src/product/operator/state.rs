@@ -1,5 +1,6 @@
 //! The operator's memory, and the setup of its cluster.
 
+use super::revisions::Withdrawal;
 use crate::product::cluster::{Cluster, Options};
 use crate::product::support::CONFIG;
 use crate::scenario::{Defect, Symptom};
@@ -73,6 +74,7 @@ pub(super) struct Operator {
     /// The symptoms that values can have. A harmful value starts with the name of its symptom.
     pub(super) symptoms: Vec<Symptom>,
     pub(super) revocations: Vec<Revocation>,
+    pub(super) withdrawals: Vec<Withdrawal>,
     pub(super) backup: Vec<(Key, Value)>,
     pub(super) counts: Counts,
 }
@@ -115,6 +117,7 @@ impl Operator {
             value_count: 0,
             symptoms,
             revocations: Vec::new(),
+            withdrawals: Vec::new(),
             backup: Vec::new(),
             counts: Counts::new(),
         }

@@ -3,7 +3,7 @@
 use super::client::parse_key;
 use super::deploy_apply::{DeployApplyArgs, DeployDiffArgs};
 use super::target::TargetNode;
-use clap::Subcommand;
+use clap::{Args, Subcommand};
 use rumormill_core::NodeId;
 
 #[derive(Debug, Subcommand)]
@@ -22,6 +22,19 @@ The exit status is 0 even if machines have drifted. It is 3 if KEY has neither a
         #[command(flatten)]
         target: TargetNode,
     },
+    /// List the revisions of a key that this node has seen
+    #[command(
+        after_help = "The command needs the admin role, or a token from `rumormill token --role write --rollback`."
+    )]
+    History(DeployHistoryArgs),
+    /// Return all machines to an earlier revision
+    #[command(after_help = "\
+Each rollback goes one step further back through different files, and skips the files that earlier rollbacks have withdrawn. If a
+deployment is running, a rollback without --to only aborts it.
+
+The command needs the admin role, or a token from `rumormill token --role write --rollback`. The exit status is 3 if there is no
+such revision.")]
+    Rollback(DeployRollbackArgs),
     /// Remove a machine that no longer uses a key from that key's inventory
     Forget {
         /// Key of the inventory
@@ -33,4 +46,34 @@ The exit status is 0 even if machines have drifted. It is 3 if KEY has neither a
         #[command(flatten)]
         target: TargetNode,
     },
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct DeployHistoryArgs {
+    /// Key of the bundle
+    #[arg(value_parser = parse_key)]
+    pub(crate) key: String,
+    /// Maximum number of rows
+    #[arg(long, default_value_t = 50, value_parser = clap::value_parser!(u32).range(1..=1_000))]
+    pub(crate) limit: u32,
+    #[command(flatten)]
+    pub(crate) target: TargetNode,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct DeployRollbackArgs {
+    /// Key of the bundle
+    #[arg(value_parser = parse_key)]
+    pub(crate) key: String,
+    /// A revision or a version from `deploy history` [default: one step back]
+    #[arg(long, value_name = "REVISION")]
+    pub(crate) to: Option<String>,
+    /// Show the preview without rolling back
+    #[arg(long)]
+    pub(crate) dry_run: bool,
+    /// Roll back without asking for confirmation
+    #[arg(long, short)]
+    pub(crate) yes: bool,
+    #[command(flatten)]
+    pub(crate) target: TargetNode,
 }

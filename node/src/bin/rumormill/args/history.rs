@@ -64,7 +64,8 @@ pub(crate) struct RollbackArgs {
     /// Like --prefix, for all keys
     #[arg(id = "all", long = "all", group = "subject", requires = "to")]
     pub(crate) all_keys: bool,
-    /// For a key, a version from `rumormill history` [default: the latest different value]. For a prefix, an age such as
+    /// For a key, a version from `rumormill history` [default: the latest different value, or for a bundle the target of
+    /// `deploy rollback`]. For a prefix, an age such as
     /// 10m, or a timestamp such as 2026-01-31T14:00:00Z
     #[arg(id = "to", long = "to", value_name = "VERSION|TIME")]
     pub(crate) to_version_or_time: Option<String>,

@@ -18,7 +18,8 @@ Roles (each includes the permissions of those above it):
            read the history, roll back
 
 A token with --prefix can read members and services, but cannot publish services, read /metrics or join as a browser client.
-Nodes older than 0.2.0 reject a token with --name or --prefix, and nodes older than 0.3.0 one with --staged.
+Nodes older than 0.2.0 reject a token with --name or --prefix, nodes older than 0.3.0 one with --staged, and nodes
+older than 0.5.0 one with --rollback.
 
 Examples:
   rumormill token --role read --for 30d
@@ -39,6 +40,9 @@ pub(crate) struct TokenArgs {
     /// Let a read token confirm and reject the staged values of this service, as `render --staged` does
     #[arg(id = "staged", long = "staged", value_name = "SERVICE", value_parser = parse::validated_service_name)]
     pub(crate) staged_service: Option<String>,
+    /// Let a write token run `deploy history` and `deploy rollback` in its scope, and so read earlier bundles
+    #[arg(long)]
+    pub(crate) rollback: bool,
     /// The token's lifetime, such as 30d, 12h or 15m; at most 365d
     #[arg(long = "for", value_name = "TIME", default_value = "1h", value_parser = parse_lifetime)]
     pub(crate) lifetime: std::time::Duration,

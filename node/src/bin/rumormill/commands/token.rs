@@ -33,6 +33,14 @@ pub(crate) fn run(args: TokenArgs) -> anyhow::Result<()> {
         }
         claims = claims.staging(service).map_err(|why| ExitError::usage(format!("--staged: {why}")))?;
     }
+    if args.rollback {
+        if args.role != Role::Write {
+            return Err(ExitError::usage(
+                "--rollback requires --role write; admin tokens can always roll back",
+            ));
+        }
+        claims = claims.with_rollback();
+    }
     let found = key_file::find_cluster_keys(args.key.key_file.as_deref())?;
     let (_, keys) = found.context(
         "failed to sign the token: no cluster key found; pass --key-file or run `rumormill keygen`",

@@ -1,10 +1,12 @@
-//! `rumormill deploy`: compares and deploys directories, and shows the inventory.
+//! `rumormill deploy`: compares, deploys and rolls back directories, and shows the inventory.
 
 mod directory;
 mod status;
 mod diff;
 mod wait;
 mod apply;
+mod history;
+mod rollback;
 
 use crate::args::DeployCommand;
 
@@ -13,6 +15,8 @@ pub(crate) async fn run(command: DeployCommand) -> anyhow::Result<()> {
         DeployCommand::Diff(args) => diff::run(&args).await,
         DeployCommand::Apply(args) => apply::run(&args).await,
         DeployCommand::Status { key, target } => status::print_inventory(key.as_deref(), &target).await,
+        DeployCommand::History(args) => history::run(&args).await,
+        DeployCommand::Rollback(args) => rollback::run(&args).await,
         DeployCommand::Forget { key, node, target } => status::forget(&key, &node, &target).await,
     }
 }

@@ -1,0 +1,63 @@
+//! `rumormill deploy history`.
+
+use crate::args::DeployHistoryArgs;
+use crate::commands::history::has_problem_type;
+use crate::support::connect::{client, explain_client_error, print_json};
+use crate::support::output::{print, table};
+use anyhow::anyhow;
+use rumormill_api::revisions::{RevisionList, RevisionState, RevisionView};
+use rumormill_node::client::{ClientError, key_path};
+use rumormill_node::history::format_time;
+
+pub(super) async fn run(args: &DeployHistoryArgs) -> anyhow::Result<()> {
+    let DeployHistoryArgs { key, limit, target } = args;
+    let path = format!("revisions/{}?limit={limit}", key_path(key));
+    let list: RevisionList = client(target)?.get(&path).await.map_err(explain_revision_error)?;
+    if target.json {
+        return print_json(&list);
+    }
+    let rows: Vec<_> = list.revisions.iter().map(format_row).collect();
+    print(&table(["TIME", "REVISION", "VERSION", "ACTION", "NODE", "TOKEN", "STATE"], &rows))?;
+    if rows.len() == *limit as usize {
+        eprintln!("note: older revisions may exist; list them with a higher --limit");
+    }
+    Ok(())
+}
+
+pub(super) fn explain_revision_error(error: ClientError) -> anyhow::Error {
+    if has_problem_type(&error, "no-such-route") {
+        return anyhow!("this node cannot list or roll back revisions; upgrade the node to 0.5.0 or later");
+    }
+    explain_client_error(error)
+}
+
+fn format_row(write: &RevisionView) -> [String; 7] {
+    let action = match &write.version {
+        Some(_) if write.is_rollback => "rollback",
+        Some(_) => "deploy",
+        None if write.deleted => "delete",
+        None => "overwrite",
+    };
+    let token = match write.token.as_deref() {
+        None => "(unknown)",
+        Some("") => "-",
+        Some(name) => name,
+    };
+    let state = match write.state {
+        RevisionState::Current => "current",
+        RevisionState::Replaced => "replaced",
+        RevisionState::Withdrawn => "withdrawn",
+        RevisionState::Lost => "lost a conflict",
+        _ => "unknown",
+    };
+    let gap = if write.gap_before { ", after a gap" } else { "" };
+    [
+        format_time(write.at_us),
+        write.revision.clone().unwrap_or("-".to_owned()),
+        write.version.clone().unwrap_or("-".to_owned()),
+        action.to_owned(),
+        write.node.as_ref().map_or("(unknown)".to_owned(), ToString::to_string),
+        token.to_owned(),
+        format!("{state}{gap}"),
+    ]
+}
