@@ -6,11 +6,11 @@
 
 use super::proof::KeyProofs;
 use super::tls::{Ca, Tls, certified_key, verify_certificate};
+use crate::os::small_file;
 use rumormill_core::NodeId;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, UnixTime};
 use rustls::{CertificateError as Flaw, Error, RootCertStore};
-use std::fs;
 use std::path::{Path, PathBuf};
 use std::pin::pin;
 use std::sync::Arc;
@@ -96,7 +96,7 @@ impl CertificateFiles {
 
     fn read(&self) -> Result<PemContents, CertificateError> {
         let read = |path: &PathBuf| {
-            fs::read(path).map(pem_as_utf8).map_err(|error| {
+            small_file::read(path).map(pem_as_utf8).map_err(|error| {
                 file_error(path, format!("{error}; specify a PEM file that the node can read"))
             })
         };
@@ -269,7 +269,7 @@ mod tests {
     #[test]
     fn invalid_certificate_file_is_reported_once() {
         let path = std::env::temp_dir().join(format!("rumormill-certificate-{}", std::process::id()));
-        let write = |text: &str| fs::write(&path, text).expect("a file for the test");
+        let write = |text: &str| std::fs::write(&path, text).expect("a file for the test");
         write("good");
         let files = CertificateFiles::new(&path, &path);
         let mut certificate = Certificate { last_read: files.read(), files };
@@ -277,7 +277,7 @@ mod tests {
         write("bad");
         assert!(matches!(certificate.reload_if_changed(), Some(Err(_))));
         assert!(certificate.reload_if_changed().is_none());
-        fs::remove_file(&path).expect("the test owns the file");
+        std::fs::remove_file(&path).expect("the test owns the file");
         assert!(matches!(certificate.reload_if_changed(), Some(Err(_))));
         assert!(certificate.reload_if_changed().is_none());
     }

@@ -202,6 +202,11 @@ mod tests {
             include_str!("../../../released/0.3.0/scoped-token"),
             1_798_523_648,
         );
+        assert_released_token(
+            include_str!("../../../released/0.4.0/test-cluster-key"),
+            include_str!("../../../released/0.4.0/scoped-token"),
+            1_798_692_448,
+        );
     }
 
     fn assert_released_token(key_file: &str, token: &str, created_s: u64) {
