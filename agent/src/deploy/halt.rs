@@ -32,11 +32,9 @@ pub(crate) struct Halt {
 
 /// The reason that [`lift_halt`] has changed nothing.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum LiftHaltError {
+pub(crate) enum LiftHaltError {
     #[error("the key has no bundle")]
     NoBundle,
-    #[error("the key has changed, and now has revision {revision}")]
-    OtherVersion { revision: String },
     #[error("revision {revision} is not halted")]
     NotHalted { revision: String },
 }
@@ -86,24 +84,15 @@ impl Halt {
     }
 }
 
-/// Permanently ends the halt of a key's present bundle, and returns that bundle. With `version`, the bundle must have that version.
-/// It succeeds without a write if the halt has been lifted before.
+/// Permanently ends the halt of a key's present bundle. It succeeds without a write if the halt has been lifted before.
 ///
 /// # Errors
-/// Fails if the key has no such bundle, or if the bundle is not halted.
-pub fn lift_halt(
-    key: &Key,
-    version: Option<&str>,
-    engine: &mut Engine<Store>,
-    now: Instant,
-) -> Result<Bundle, LiftHaltError> {
+/// Fails if the key has no bundle, or if the bundle is not halted.
+pub(crate) fn lift_halt(key: &Key, engine: &mut Engine<Store>, now: Instant) -> Result<(), LiftHaltError> {
     let bundle = Bundle::read(key, engine.state()).ok_or(LiftHaltError::NoBundle)?;
     let revision = bundle.fields.revision.clone();
-    if version.is_some_and(|version| version != bundle.version) {
-        return Err(LiftHaltError::OtherVersion { revision });
-    }
     if is_lifted(key, &bundle.version, engine.state()) {
-        return Ok(bundle);
+        return Ok(());
     }
     if Inventory::read(engine).halt(key, &bundle).is_none() {
         return Err(LiftHaltError::NotHalted { revision });
@@ -115,7 +104,7 @@ pub fn lift_halt(
         engine,
         now,
     );
-    Ok(bundle)
+    Ok(())
 }
 
 /// Adds the halt and the machine's place in the spread to the evidence for the report in `register`.

@@ -11,7 +11,6 @@ pub(crate) mod halt;
 pub(crate) mod slots;
 
 pub use bundle::*;
-pub use halt::{LiftHaltError, lift_halt};
 pub use registers::{KEYS_MAX, PATH_BYTES_MAX};
 
 #[cfg(test)]

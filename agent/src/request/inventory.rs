@@ -1,4 +1,4 @@
-//! Adds the reports of consumers to the inventory, and removes them.
+//! Adds the reports of consumers to the inventory, removes them, and lifts the halts that they cause.
 
 use super::abort::confirm_writes;
 use super::session::{Request, Session, call, require_ready};
@@ -86,6 +86,28 @@ impl Request for ForgetMachine {
         call(&session, move |agent, now| {
             agent.require_member()?;
             Ok(registers::remove_machine(&self.node, Some(&self.key), &mut agent.engine, now))
+        })
+        .await?
+    }
+}
+
+/// Lets the remaining machines try a halted bundle.
+#[derive(Debug, Clone)]
+pub struct ResumeDeployment {
+    pub key: String,
+}
+
+impl Request for ResumeDeployment {
+    type Response = ();
+    type Error = RolloutError;
+
+    async fn run<S: Session>(self, session: S) -> Result<(), RolloutError> {
+        let key = parse_client_key(&self.key)?;
+        require_ready(&session).await?;
+        call(&session, move |agent, now| {
+            agent.require_member()?;
+            let lifted = halt::lift_halt(&key, &mut agent.engine, now);
+            lifted.map_err(|error| RolloutError::Refused(format!("cannot resume '{key}': {error}")))
         })
         .await?
     }

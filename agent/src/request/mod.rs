@@ -23,7 +23,7 @@ pub use instances::{
     Deregister, DeregisterCheck, Heartbeat, Publish, Register, RegisterCheck, SetHealth, SetMaintenance,
     SetNodeMaintenance, Withdraw,
 };
-pub use inventory::{ForgetMachine, ReportMachine};
+pub use inventory::{ForgetMachine, ReportMachine, ResumeDeployment};
 pub use membership::{AcceptDataLoss, Drain, Forget, Leave, SetTags};
 pub use purge::{PurgeKey, PurgePrefix};
 pub use revisions::RollBackBundle;
@@ -62,6 +62,7 @@ list_requests! {
     RollBackBundle,
     ReportMachine,
     ForgetMachine,
+    ResumeDeployment,
     Revoke,
     Register,
     Deregister,

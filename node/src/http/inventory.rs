@@ -11,7 +11,7 @@ use crate::read::ScopedReader;
 use crate::runtime::gate::SyncRequirement;
 use axum::http::StatusCode;
 use axum::{Extension, Json};
-use rumormill_agent::request::{ForgetMachine, ReportMachine};
+use rumormill_agent::request::{ForgetMachine, ReportMachine, ResumeDeployment};
 use rumormill_agent::write::parse_client_key;
 use rumormill_api::Role;
 use rumormill_api::inventory::{DeploymentList, DeploymentView};
@@ -29,6 +29,7 @@ pub(super) fn routes() -> Routes {
         .api_route(endpoint!(list_deployments), policy(Role::Read, ScopeRule::Filtered))
         .api_route(endpoint!(read_deployment), policy(Role::Read, ScopeRule::PathKey))
         .api_route(endpoint!(forget_machine), policy(Role::Write, ScopeRule::PathKey))
+        .api_route(endpoint!(lift_halt), policy(Role::Write, ScopeRule::PathKey))
         .api_route(endpoint!(report_machine), policy(Role::Read, ScopeRule::Filtered))
 }
 
@@ -88,6 +89,23 @@ async fn forget_machine(
     if !reader.node().request(request).await? {
         return Err(not_listed(format!("{node} has not reported '{key}'")));
     }
+    inventory_of(&key, &reader).await
+}
+
+/// Lifts the halt of a key's bundle, so that the remaining machines try it.
+///
+/// That version is never halted again. Repeating the request has no further effect.
+#[utoipa::path(delete, path = "/halts/{*key}", tag = "store", params(
+    ("key" = String, Path, description = "The key, percent-encoded"),
+), responses(
+    (status = 200, description = "The inventory of the key", body = DeploymentView),
+    (status = 409, description = "The key has no bundle, or its bundle is not halted"),
+))]
+async fn lift_halt(
+    reader: ScopedReader,
+    PathParams(key): PathParams,
+) -> Result<Json<DeploymentView>, Failure> {
+    reader.node().request(ResumeDeployment { key: key.clone() }).await?;
     inventory_of(&key, &reader).await
 }
 

@@ -43,7 +43,7 @@ pub(crate) fn commands_lead_from_git_to_nginx() {
     let status = run(&operator, block("On any machine"), 0);
     assert!(status.contains(commit.trim()), "{status}");
 
-    run(&operator, block("With the cluster key or an admin token"), 0);
+    run(&operator, &with_tokens(block("Roll back")), 0);
     wait_until_all_serve("one");
 
     run(&operator, &with_tokens(block("A bad change")), 0);

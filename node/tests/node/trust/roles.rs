@@ -79,6 +79,7 @@ fn required_role(method: &str, path: &str) -> Option<Role> {
         | ("POST", "/api/v1/diffs/secret")
         | ("PUT", "/api/v1/inventory") => Role::Read,
         ("POST" | "DELETE", "/api/v1/rollouts/secret" | "/api/v1/deployments/secret") => Role::Write,
+        ("DELETE", "/api/v1/halts/secret") => Role::Write,
         other => panic!("{other:?} is a new route: add its required role here"),
     })
 }

@@ -164,6 +164,7 @@ fn expected_access(method: &str, route: &str) -> Expected {
         ("GET", "rollouts" | "deployments") => Expected::Status(200),
         ("GET" | "DELETE", "rollouts/{key}") => Expected::KeyedStatus(404),
         ("GET", "deployments/{key}") => Expected::KeyedStatus(404),
+        ("DELETE", "halts/{key}") => Expected::KeyedStatus(409),
         ("DELETE", "deployments/{key}") => Expected::KeyedStatus(400),
         ("POST", "rollouts/{key}" | "deployments/{key}" | "diffs/{key}") => Expected::KeyedStatus(422),
         // The tests of rollouts check what a consumer with a valid body receives.

@@ -40,8 +40,9 @@ impl Cluster {
             self.deploy_observer.versions[&target.version].accepted_on.contains(&site.node)
         });
         let node_checks = self.agent(site.node).registry().node_checks();
-        let awaits_trial =
-            !has_passed_target && node_checks.iter().any(|check| check.kind == CheckResult::MAINTENANCE);
+        let is_halted = self.agent(site.node).deployment(&key(BUNDLE)).halt.is_some();
+        let is_in_maintenance = node_checks.iter().any(|check| check.kind == CheckResult::MAINTENANCE);
+        let awaits_trial = !has_passed_target && (is_in_maintenance || is_halted);
         let has_node_check = node_checks.iter().any(|check| check.health != Health::Up);
         let is_state_true = match machine.state {
             MachineState::Current => runs_target && !site.is_edited(),
@@ -52,7 +53,8 @@ impl Cluster {
             MachineState::Failing => {
                 let has_flaw =
                     [linked, target].into_iter().flatten().any(|bundle| site.flaw_of(bundle).is_some());
-                (target.is_none() || has_flaw || has_node_check) && (runs_target || !has_passed_target)
+                (target.is_none() || has_flaw || has_node_check || is_halted)
+                    && (runs_target || !has_passed_target)
             }
             // A failed TTL check gives no new results, so the trial lasts until its time limit, which D3 covers.
             MachineState::Trying => runs_target && has_node_check,

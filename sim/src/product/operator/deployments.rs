@@ -3,7 +3,7 @@
 use super::state::{Fault, Operator};
 use crate::product::site::{Files, Flaw};
 use crate::product::support::{BUNDLE, SITE, key, node_id, text};
-use rumormill_agent::request::{Deploy, ForgetMachine, PurgeKey};
+use rumormill_agent::request::{Deploy, ForgetMachine, PurgeKey, ResumeDeployment};
 use rumormill_agent::tokens::TokenId;
 use rumormill_api::deployments::DeployRequest;
 use rumormill_api::inventory::{MachineCause, MachineState};
@@ -57,6 +57,13 @@ impl Operator {
         body.warm_up_ms = self.picker.pick(&[None, None, Some(500)]);
         body.spread_ms = self.picker.pick(&[None, Some(0), Some(4_000)]);
         body.force = self.picker.chance(8);
+        body.no_canaries = !body.force && self.picker.chance(20);
+        if body.no_canaries {
+            body.canaries = None;
+        }
+        if !body.force && body.spread_ms.is_some() && self.picker.chance(50) {
+            body.max_failures = Some(1);
+        }
         body.dry_run = self.picker.chance(5);
         self.send_deployment(node, body, &files);
     }
@@ -83,6 +90,18 @@ impl Operator {
         response == Some(Ok(true))
     }
 
+    pub(super) fn resume_deployment(&mut self, node: usize) -> bool {
+        let is_resumed = self.cluster.request(node, ResumeDeployment { key: BUNDLE.into() }) == Some(Ok(()));
+        if is_resumed {
+            assert_eq!(
+                self.cluster.agent(node).deployment(&key(BUNDLE)).halt,
+                None,
+                "n{node} is still halted"
+            );
+        }
+        is_resumed
+    }
+
     pub(super) fn disturb_site(&mut self, node: usize) {
         let now = self.cluster.now;
         let until = now + Duration::from_millis(self.picker.pick(&[0, 500, 3_000, 25_000]));
@@ -99,6 +118,10 @@ impl Operator {
     /// Lets the machines use up their attempts, and then ends the flaws that would keep the cluster from settling.
     pub(super) fn settle_sites(&mut self) {
         for _ in 0..ATTEMPTS_SECONDS {
+            let is_halted = self.cluster.agent(0).deployment(&key(BUNDLE)).halt.is_some();
+            if is_halted && self.resume_deployment(0) {
+                self.count("ResumeDeployment");
+            }
             if !self.cluster.sites.keys().any(|node| self.has_trial_ahead(*node)) {
                 break;
             }

@@ -29,6 +29,7 @@ impl Operator {
             RequestKind::RollBackKey
             | RequestKind::RollBackPrefix
             | RequestKind::RollBackBundle
+            | RequestKind::ResumeDeployment
             | RequestKind::Revoke
             | RequestKind::Forget => 5,
             _ => 2,
@@ -53,6 +54,7 @@ impl Operator {
             RequestKind::RollBackBundle => return self.roll_back_bundle(node),
             // Each site reports continuously, so the operator changes the subject of the reports.
             RequestKind::ReportMachine => return self.change_files(node),
+            RequestKind::ResumeDeployment => return self.resume_deployment(node),
             RequestKind::ForgetMachine => return self.forget_machine(node),
             RequestKind::Revoke => self.revoke(node),
             RequestKind::Register => return self.register(node),

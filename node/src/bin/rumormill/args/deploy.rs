@@ -35,6 +35,15 @@ deployment is running, a rollback without --to only aborts it.
 The command needs the admin role, or a token from `rumormill token --role write --rollback`. The exit status is 3 if there is no
 such revision.")]
     Rollback(DeployRollbackArgs),
+    /// Let the remaining machines try a bundle that --max-failures has halted
+    #[command(after_help = "Further failures do not halt this version again. Each machine still tests it.")]
+    Resume {
+        /// Key of the bundle
+        #[arg(value_parser = parse_key)]
+        key: String,
+        #[command(flatten)]
+        target: TargetNode,
+    },
     /// Remove a machine that no longer uses a key from that key's inventory
     Forget {
         /// Key of the inventory

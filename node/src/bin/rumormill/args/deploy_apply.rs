@@ -75,7 +75,7 @@ pub(crate) struct DeployApplyArgs {
     /// inventory, including offline machines
     #[arg(long, value_name = "MACHINES", value_parser = parse_quorum)]
     pub(crate) wait: Option<Quorum>,
-    /// Time limit of --wait [default: the spread, warm-up and soak times, plus 5m]
+    /// Time limit of --wait [default: the spread, warm-up and soak times, plus 8m]
     #[arg(long = "timeout", value_name = "TIME", requires = "wait", value_parser = parse::duration_ms)]
     pub(crate) timeout_ms: Option<u64>,
     /// Accept machines whose service has no health check

@@ -128,6 +128,9 @@ async fn follow_deployment(
     if can_roll_back && outcome.machines.iter().any(|machine| wait::has_failed_with(version, machine)) {
         message += &format!("; to undo the deployment, run `rumormill deploy rollback {key}`");
     }
+    if matches!(error, WaitError::Halted { .. }) {
+        message += &format!("; to let the other machines try it, run `rumormill deploy resume {key}`");
+    }
     Err(ExitError::with_code(EXIT_UNCONFIRMED, message))
 }
 

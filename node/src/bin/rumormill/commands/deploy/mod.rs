@@ -17,6 +17,7 @@ pub(crate) async fn run(command: DeployCommand) -> anyhow::Result<()> {
         DeployCommand::Status { key, target } => status::print_inventory(key.as_deref(), &target).await,
         DeployCommand::History(args) => history::run(&args).await,
         DeployCommand::Rollback(args) => rollback::run(&args).await,
+        DeployCommand::Resume { key, target } => status::resume(&key, &target).await,
         DeployCommand::Forget { key, node, target } => status::forget(&key, &node, &target).await,
     }
 }

@@ -1,9 +1,10 @@
-//! `rumormill deploy status` and `forget`.
+//! `rumormill deploy status`, `resume` and `forget`.
 
 use crate::args::TargetNode;
 use crate::support::connect::{client, count_with_noun, explain_deploy_error, print_json};
 use crate::support::output::{format_age, print, table};
-use hyper::Method;
+use anyhow::anyhow;
+use hyper::{Method, StatusCode};
 use rumormill_api::inventory::{DeploymentList, DeploymentView, MachineView};
 use rumormill_core::NodeId;
 use rumormill_node::client::key_path;
@@ -23,6 +24,18 @@ pub(super) async fn print_inventory(key: Option<&str>, target: &TargetNode) -> a
     }
     let sections: Vec<_> = list.deployments.iter().map(format_deployment).collect();
     print(&sections.join("\n"))
+}
+
+pub(super) async fn resume(key: &str, target: &TargetNode) -> anyhow::Result<()> {
+    let path = format!("halts/{}", key_path(key));
+    let response = client(target)?.send(Method::DELETE, &path, None::<&()>).await;
+    let view: DeploymentView = response.map_err(|error| match error.status() {
+        Some(StatusCode::NOT_FOUND) => {
+            anyhow!("this node does not support halts; upgrade it to 0.5.0 or later")
+        }
+        _ => explain_deploy_error(error),
+    })?;
+    if target.json { print_json(&view) } else { print(&format!("resumed {}", format_deployment(&view))) }
 }
 
 pub(super) async fn forget(key: &str, node: &NodeId, target: &TargetNode) -> anyhow::Result<()> {
@@ -53,8 +66,9 @@ pub(super) fn format_machines<'a>(machines: impl Iterator<Item = &'a MachineView
 fn format_deployment(view: &DeploymentView) -> String {
     let value =
         view.revision.as_ref().map_or("no value".to_owned(), |revision| format!("revision {revision}"));
+    let halt = if view.halt.is_some() { "; halted" } else { "" };
     format!(
-        "{}: {value}; {}\n{}",
+        "{}: {value}; {}{halt}\n{}",
         view.key,
         format_count(&view.machines),
         format_machines(view.machines.iter())

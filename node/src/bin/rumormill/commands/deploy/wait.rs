@@ -31,6 +31,8 @@ pub(super) enum WaitError {
     Timeout { limit: Duration, machines: Vec<MachineView> },
     #[error("{rejected} of {} machines rejected it: {}", .machines.len(), format_progress(.machines))]
     Rejected { rejected: usize, machines: Vec<MachineView> },
+    #[error("--max-failures has halted it: {}", format_progress(.machines))]
+    Halted { machines: Vec<MachineView> },
 }
 
 /// Waits for `quorum`, and keeps the latest inventory of `version` in `machines`.
@@ -49,7 +51,11 @@ pub(super) async fn wait_for_quorum(
                 log_recovery();
                 let has_progress = format_count(&view.machines) != format_count(machines);
                 *machines = view.machines;
-                if has_quorum(quorum, machines)? {
+                let quorum_result = has_quorum(quorum, machines);
+                if view.halt.is_some() && !matches!(quorum_result, Ok(true)) {
+                    return Err(WaitError::Halted { machines: machines.clone() });
+                }
+                if quorum_result? {
                     return Ok(());
                 }
                 if has_progress && !args.target.json {
@@ -85,12 +91,14 @@ pub(super) fn advise(key: &str, machines: &[MachineView]) -> String {
 
 /// Returns `true` if the machine has failed in a way that a return to the previous version can cure.
 pub(super) fn has_failed_with(version: &str, machine: &MachineView) -> bool {
-    use MachineCause::{Check, Command, Health, Invalid, Template, Uplink};
+    use MachineCause::{Check, Command, Health, Invalid, NewConnection, OldFiles, Template, Uplink};
     if machine.state == MachineState::Rejected {
         return true;
     }
-    let is_caused_by_files =
-        matches!(machine.cause, Some(Check | Command | Health | Invalid | Template | Uplink));
+    let is_caused_by_files = matches!(
+        machine.cause,
+        Some(Check | Command | Health | Invalid | NewConnection | OldFiles | Template | Uplink)
+    );
     // The last report of an offline machine can be about an earlier version.
     let has_seen_version = machine.is_online || machine.version.as_deref() == Some(version);
     machine.state == MachineState::Failing && is_caused_by_files && has_seen_version
