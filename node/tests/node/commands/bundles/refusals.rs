@@ -211,6 +211,8 @@ fn new_option_asks_for_an_upgrade_of_an_old_node() {
 #[test]
 fn failed_wait_names_a_departed_machine_and_advises_no_rollback() {
     let fixture = machine("departed");
+    // Without another peer, the node would be cut off, and refuse the deployment.
+    let _peer = fixture.peer("bundle-remaining", "");
     let mut retired = fixture.peer("bundle-retired", SERVICE);
     let _sync = retired.spawn(SYNC);
     wait_for(&retired, "state", "pending");

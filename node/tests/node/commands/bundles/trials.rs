@@ -106,7 +106,7 @@ fn changed_register_gets_a_trial_but_a_value_with_a_ttl_does_not() {
     // The earlier value also survives a restart.
     sync.stop();
     let _sync = fixture.spawn(SYNC);
-    fixture.run("rumormill set shop/lease held --ttl 10m");
+    fixture.run("rumormill set shop/lease held --ttl-ms 600000");
     fixture.holds("live/site", "good held");
 
     fixture.run("rumormill set shop/word better");

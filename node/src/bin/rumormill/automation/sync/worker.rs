@@ -151,9 +151,11 @@ impl<'a> Worker<'a> {
 
     fn compare_templates(&mut self) {
         let Some(Release { number, bundle }) = self.state.read().active().cloned() else { return };
-        if self.compared_release.replace(number) == Some(number) {
+        // The next inspection finds an incomplete release.
+        if self.compared_release == Some(number) || !self.releases.is_complete(number) {
             return;
         }
+        self.compared_release = Some(number);
         let pins_registers = self.state.read().pins_registers();
         let pins = if pins_registers { self.releases.read_pins(number) } else { Ok(Pins::default()) };
         let releases = Arc::clone(&self.releases);
