@@ -1,9 +1,9 @@
 //! Halts, the spread and the registers of reports, on one engine.
 
-use super::halt::{add_spread_evidence, remember_rejection};
+use super::halt::{LiftHaltError, add_spread_evidence, lift_halt, remember_rejection};
 use super::registers::{read_reports, write_report};
 use super::slots::{Slot, TooManyReports, find_slot};
-use super::{Bundle, BundleFields, BundleOptions, FORMAT, LiftHaltError, lift_halt};
+use super::{Bundle, BundleFields, BundleOptions, FORMAT};
 use crate::rollouts::local::apply_write;
 use crate::tokens::Scope;
 use rumormill_api::inventory::MachineState;
@@ -73,8 +73,8 @@ impl Node {
         self.report("/waiting", MachineState::Current, "old").is_halted
     }
 
-    fn lift(&mut self, version: Option<&str>) -> Result<String, LiftHaltError> {
-        lift_halt(&key(), version, &mut self.0, Instant::ZERO).map(|bundle| bundle.version)
+    fn lift(&mut self) -> Result<(), LiftHaltError> {
+        lift_halt(&key(), &mut self.0, Instant::ZERO)
     }
 }
 
@@ -125,21 +125,20 @@ fn rejection_counts_until_the_machine_passes_the_version() {
 #[test]
 fn lifting_is_permanent_and_applies_to_one_version() {
     let mut node = Node::new();
-    assert_eq!(node.lift(None), Err(LiftHaltError::NoBundle));
+    assert_eq!(node.lift(), Err(LiftHaltError::NoBundle));
     let version = node.deploy("v2", 1);
-    assert_eq!(node.lift(None), Err(LiftHaltError::NotHalted { revision: "v2".to_owned() }));
+    assert_eq!(node.lift(), Err(LiftHaltError::NotHalted { revision: "v2".to_owned() }));
     node.report("/1", MachineState::Rejected, &version);
-    assert_eq!(node.lift(Some("old")), Err(LiftHaltError::OtherVersion { revision: "v2".to_owned() }));
     assert!(node.is_halted());
-    assert_eq!(node.lift(Some(&version)), Ok(version.clone()));
-    assert_eq!(node.lift(None), Ok(version.clone()));
+    assert_eq!(node.lift(), Ok(()));
+    assert_eq!(node.lift(), Ok(()));
     node.report("/2", MachineState::Rejected, &version);
     assert!(!node.is_halted());
 
     let next = node.deploy("v3", 1);
     node.report("/3", MachineState::Rejected, &next);
     assert!(node.is_halted());
-    node.lift(None).expect("the bundle is halted");
+    node.lift().expect("the bundle is halted");
     node.deploy("v2", 1);
     assert!(!node.is_halted());
 }

@@ -64,6 +64,7 @@ impl Operator {
         if !body.force && body.spread_ms.is_some() && self.picker.chance(50) {
             body.max_failures = Some(1);
         }
+        body.repair = !body.force && !body.no_canaries && self.picker.chance(15);
         body.dry_run = self.picker.chance(5);
         self.send_deployment(node, body, &files);
     }
