@@ -5,3 +5,4 @@ mod rollbacks;
 mod determinism;
 mod diagnosis;
 mod clocks;
+mod connections;
