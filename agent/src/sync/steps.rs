@@ -22,6 +22,7 @@ impl SyncState {
         self.journal.previous_release = number_of(releases.previous.as_ref());
         self.journal.needs_reload =
             self.work.job.is_some() || releases.candidate.is_some() || !releases.is_loaded();
+        self.forget_obsolete_failures();
         self.work.running_step = self.select_step(now);
         self.work.running_step.clone()
     }
@@ -90,6 +91,19 @@ impl SyncState {
             && self.releases.good.is_some()
         {
             self.fail_trial(error.cause, &error.output, now);
+        }
+    }
+
+    /// Stops reporting the failure of a step that is no longer needed, and will therefore never succeed.
+    fn forget_obsolete_failures(&mut self) {
+        if self.saved_journal.as_ref() == Some(&self.journal) {
+            self.work.backoffs.save = Backoff::default();
+        }
+        let releases = &self.releases;
+        let is_complete =
+            releases.desired().is_none_or(|desired| !releases.observed.incomplete.contains(&desired.number));
+        if releases.is_switched() && is_complete && !releases.trial().is_some_and(Trial::must_retire) {
+            self.work.backoffs.switch = Backoff::default();
         }
     }
 

@@ -347,3 +347,17 @@ fn rejected_data_is_tried_again_only_while_the_service_is_unhealthy() {
     assert_eq!(count_trials(&steps), 1);
     assert_eq!(state_and_cause(&mut state), ("current", None));
 }
+
+#[test]
+fn failed_save_is_not_reported_once_the_journal_is_unchanged_again() {
+    let mut state = machine(0);
+    state.set_outdated(true);
+    assert!(matches!(state.next_step(Instant::ZERO), Some(Step::Save(_))));
+    state.finish_step(Err(StepError { cause: MachineCause::Disk, output: "full".into() }), Instant::ZERO);
+    assert_eq!(state_and_cause(&mut state), ("failing", Some(MachineCause::Disk)));
+
+    // This cancels the refresh, for which the journal had changed.
+    state.handle_stop(Instant::ZERO);
+    assert_eq!(state.next_step(Instant::ZERO), None);
+    assert_eq!(state_and_cause(&mut state), ("current", None));
+}
