@@ -40,7 +40,7 @@ pub(crate) enum LiftHaltError {
 }
 
 impl Inventory<'_> {
-    /// Returns the halt of `bundle`, which is the present value of `key`, or `None` if machines may start their trials.
+    /// Returns the halt of a bundle of `key`, or `None` if machines may start their trials.
     pub(crate) fn halt(&self, key: &Key, bundle: &Bundle) -> Option<Halt> {
         let limit = bundle.options.max_failures?.get();
         if is_lifted(key, &bundle.version, self.engine.state()) {
@@ -137,7 +137,7 @@ pub(crate) fn remember_rejection(report: &MachineReport, previous: Option<&Machi
 }
 
 /// Returns the version that a machine has rejected last. A node of 0.4.0 does not set `rejected_version`.
-pub(super) fn rejected_version(report: &MachineReport) -> Option<&String> {
+pub(crate) fn rejected_version(report: &MachineReport) -> Option<&String> {
     if report.state == MachineState::Rejected {
         report.failed_version.as_ref()
     } else {

@@ -4,6 +4,7 @@ use super::error::RevisionError;
 use super::lineage::{Lineage, NoTarget, Revision, looks_like_bundle, parse_bundle};
 use crate::agent::Agent;
 use crate::deploy::Bundle;
+use crate::deploy::halt::rejected_version;
 use crate::deploy::inventory::Inventory;
 use crate::deploy::registers::read_reports;
 use crate::history::plan::{RollbackPlan, require_register};
@@ -145,10 +146,15 @@ fn previous_revision<'a>(
         return Err(unknown("it has not received the latest deployment"));
     }
     let current = Bundle::read(key, agent.engine.state());
-    lineage.previous(current.as_ref()).map_err(|cause| match cause {
+    let previous = lineage.previous(current.as_ref()).map_err(|cause| match cause {
         NoTarget::Exhausted => HistoryError::NoEarlierRevision { key: key.to_string() },
         NoTarget::Unknown => unknown("earlier writes were missed, purged or evicted, or have expired"),
-    })
+    })?;
+    // Some machines run such a bundle and others its predecessor. A rollback would give it to those that the halt has protected.
+    if Inventory::read(&agent.engine).halt(key, previous.bundle).is_some() {
+        return Err(unknown("the preceding deployment was halted, and did not reach all machines"));
+    }
+    Ok(previous)
 }
 
 fn find_revision<'a>(name: &str, key: &Key, lineage: &'a Lineage) -> Result<Revision<'a>, RevisionError> {
@@ -179,8 +185,7 @@ fn rejecting_machines(key: &Key, target: &Bundle, store: &Store) -> Vec<MachineP
     let mut paths = Vec::new();
     for stored in read_reports(None, store) {
         let report = stored.report;
-        if report.state == MachineState::Rejected
-            && report.failed_version.as_ref() == Some(&target.version)
+        if rejected_version(&report) == Some(&target.version)
             && report.keys.iter().any(|installed| installed.key == key.as_str())
         {
             paths.push(machine_path(stored.node.to_string(), report.path));

@@ -92,7 +92,8 @@ impl ReadinessSurvey {
         let mut obstacles = Vec::new();
         if !response.has_consumer {
             let problem = format!(
-                "has no staged consumer of '{key}'; run `render` or `watch --exec` there with --staged {service}"
+                "has no staged consumer of '{key}'; run `sync` there for a bundle, and otherwise `render` or \
+                 `watch --exec` with --staged {service}"
             );
             obstacles.push(obstacle(node, "no-consumer", &problem));
         }

@@ -13,24 +13,49 @@ const SEARCH_TIME: Duration = Duration::from_secs(1);
 /// Maximum number of lines of a file whose changes are shown. The search needs memory for each line, however short.
 const LINES_MAX: usize = 100_000;
 
+#[derive(Clone, Copy)]
+struct Limits {
+    deadline: Instant,
+    /// Whether the file may be a secret although it has no mark.
+    hides_lines: bool,
+}
+
 impl Contents {
     /// Returns the changes that turn `base` into these files.
     pub fn diff_from(&self, base: &Self) -> BundleDiff {
         let deadline = Instant::now() + SEARCH_TIME;
         let paths: BTreeSet<&String> = base.entries().keys().chain(self.entries().keys()).collect();
+        let exposed = self.exposed_paths(base);
         let mut diff = BundleDiff::default();
         for path in paths {
             let old = base.entries().get(path);
             let new = self.entries().get(path);
             if old != new {
-                diff.files.push(diff_file(path, old, new, deadline));
+                let limits = Limits { deadline, hides_lines: exposed.contains(path) };
+                diff.files.push(diff_file(path, old, new, limits));
             }
         }
         diff
     }
+
+    /// Returns the paths of the files that are not private, but have the path or the content of a private file of `base`.
+    pub fn exposed_paths(&self, base: &Self) -> Vec<String> {
+        let private = base.entries().iter().filter(|(_, entry)| entry.marks().is_private);
+        let secrets: BTreeSet<&[u8]> =
+            private.map(|(_, entry)| entry.bytes()).filter(|bytes| !bytes.is_empty()).collect();
+        let mut exposed = Vec::new();
+        for (path, entry) in self.entries() {
+            let is_public = matches!(entry, Entry::File { marks, .. } if !marks.is_private);
+            let was_private = base.entries().get(path).is_some_and(|old| old.marks().is_private);
+            if is_public && (was_private || secrets.contains(entry.bytes())) {
+                exposed.push(path.clone());
+            }
+        }
+        exposed
+    }
 }
 
-fn diff_file(path: &str, old: Option<&Entry>, new: Option<&Entry>, deadline: Instant) -> FileDiff {
+fn diff_file(path: &str, old: Option<&Entry>, new: Option<&Entry>, limits: Limits) -> FileDiff {
     let change = match (old, new) {
         (None, _) => "added",
         (_, None) => "removed",
@@ -42,13 +67,13 @@ fn diff_file(path: &str, old: Option<&Entry>, new: Option<&Entry>, deadline: Ins
     file.diff = match (old, new) {
         // A patch cannot change the type of a file, so git removes the file and creates it again.
         (Some(old), Some(new)) if discriminant(old) != discriminant(new) => {
-            format_patch(path, Some(old), None, deadline) + &format_patch(path, None, Some(new), deadline)
+            format_patch(path, Some(old), None, limits) + &format_patch(path, None, Some(new), limits)
         }
         // Only the marks differ.
         (Some(old), Some(new)) if old.git_mode() == new.git_mode() && old.bytes() == new.bytes() => {
             String::new()
         }
-        _ => format_patch(path, old, new, deadline),
+        _ => format_patch(path, old, new, limits),
     };
     file.diff.insert_str(0, &format_marks(path, old, new));
     file
@@ -62,7 +87,7 @@ fn format_marks(path: &str, old: Option<&Entry>, new: Option<&Entry>) -> String 
     if old == new { String::new() } else { format!("Marks of {path} change from {old} to {new}\n") }
 }
 
-fn format_patch(path: &str, old: Option<&Entry>, new: Option<&Entry>, deadline: Instant) -> String {
+fn format_patch(path: &str, old: Option<&Entry>, new: Option<&Entry>, limits: Limits) -> String {
     let modes = match (old.map(Entry::git_mode), new.map(Entry::git_mode)) {
         (None, Some(mode)) => format!("new file mode {mode}\n"),
         (Some(mode), None) => format!("deleted file mode {mode}\n"),
@@ -75,12 +100,12 @@ fn format_patch(path: &str, old: Option<&Entry>, new: Option<&Entry>, deadline: 
     let hunks = match (text_of(old), text_of(new)) {
         _ if old.map(Entry::bytes) == new.map(Entry::bytes) => String::new(),
         // Diffs end up in the logs of CI jobs.
-        _ if is_private => format!("Private files {old_name} and {new_name} differ\n"),
+        _ if is_private || limits.hides_lines => format!("Private files {old_name} and {new_name} differ\n"),
         (Some(old), Some(new)) if count_lines(old).max(count_lines(new)) > LINES_MAX => {
             format!("Files {old_name} and {new_name} differ, and have too many lines to compare\n")
         }
         (Some(old), Some(new)) => {
-            let lines = TextDiff::configure().deadline(deadline).diff_lines(old, new);
+            let lines = TextDiff::configure().deadline(limits.deadline).diff_lines(old, new);
             lines.unified_diff().header(&old_name, &new_name).to_string()
         }
         _ => format!("Binary files {old_name} and {new_name} differ\n"),

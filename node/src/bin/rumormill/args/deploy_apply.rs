@@ -7,6 +7,8 @@ use clap::Args as ClapArgs;
 use ignore::gitignore::{Gitignore, GitignoreBuilder};
 use rumormill_core::NodeId;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 #[derive(Debug, ClapArgs)]
 #[command(after_help = "\
@@ -134,6 +136,8 @@ pub(crate) struct PackingArgs {
 pub(crate) struct Glob {
     pub(crate) text: String,
     matcher: Gitignore,
+    /// Shared with the clones that walk the directory.
+    has_matched: Arc<AtomicBool>,
 }
 
 impl Glob {
@@ -143,14 +147,21 @@ impl Glob {
             let err = "expected a pattern; write a leading `#` or `!` as `\\#` or `\\!`".to_owned();
             return Err(ignore::Error::Glob { glob: None, err });
         }
-        Ok(Self { text: text.to_owned(), matcher })
+        Ok(Self { text: text.to_owned(), matcher, has_matched: Arc::default() })
     }
 
     /// Returns `true` if the pattern matches a relative path, or one of its directories.
     pub(crate) fn matches(&self, path: &Path, is_directory: bool) -> bool {
         let mut directories = path.ancestors().skip(1).filter(|directory| *directory != Path::new(""));
-        self.matcher.matched(path, is_directory).is_ignore()
-            || directories.any(|directory| self.matcher.matched(directory, true).is_ignore())
+        let is_match = self.matcher.matched(path, is_directory).is_ignore()
+            || directories.any(|directory| self.matcher.matched(directory, true).is_ignore());
+        self.has_matched.fetch_or(is_match, Ordering::Relaxed);
+        is_match
+    }
+
+    /// Returns `true` if [`Self::matches`] has ever returned `true`.
+    pub(crate) fn has_matched(&self) -> bool {
+        self.has_matched.load(Ordering::Relaxed)
     }
 }
 

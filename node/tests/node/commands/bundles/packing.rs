@@ -236,3 +236,31 @@ fn link_that_git_has_written_as_text_stays_a_link() {
     run(&fixture, "git config core.symlinks true");
     fixture.fails(&format!("{DIFF} >&2"), 4, "deleted file mode 120000");
 }
+
+#[test]
+fn renamed_private_file_is_neither_printed_nor_exposed_silently() {
+    let fixture = machine("renamed-private");
+    let private = "--private '*.key' --force";
+    run(&fixture, &format!("echo other > src/a.key; echo s3cret > src/b.key; {APPLY} {private}"));
+    assert_eq!(preview(&fixture, private).1, "");
+
+    fixture.run("mv src/b.key src/b.pem");
+    assert_contains(&preview(&fixture, private).1, r#"will no longer be private: "b.pem""#);
+    let diff = fixture.run(&format!("{DIFF} --private '*.key' || [ $? = 4 ]"));
+    assert_contains(&diff, "b/b.pem differ");
+    assert!(!diff.contains("s3cret"), "{diff}");
+}
+
+#[test]
+fn pattern_without_effect_and_lfs_pointer_are_warnings() {
+    let fixture = repository("no-effect");
+    run(&fixture, "mkdir src/sub; touch src/sub/a src/b.j2; git add src; git commit -m two");
+    for source in ["", "--commit HEAD"] {
+        assert_eq!(preview(&fixture, &format!("{source} --exclude sub --literal b.j2")).1, "");
+        let (_, warnings) = preview(&fixture, &format!("{source} --exclude src/sub --literal b"));
+        assert_contains(&warnings, r#"--exclude have no effect: "src/sub""#);
+        assert_contains(&warnings, r#"--literal have no effect: "b""#);
+    }
+    fixture.write("src/conf", "version https://git-lfs.github.com/spec/v1\n");
+    assert_contains(&preview(&fixture, "").1, r#"LFS pointers instead of these files: "conf""#);
+}

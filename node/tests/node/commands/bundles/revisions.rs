@@ -338,3 +338,22 @@ fn preview_names_hand_edits_and_rejections() {
     assert!(preview.contains("keep their files:\n  bundle-edits-b  /"), "{preview}");
     fixture.holds("live/conf", "two\n");
 }
+
+#[test]
+fn halted_bundle_is_restored_only_with_to() {
+    let fixture = machine("halted-target");
+    let _sync = fixture.spawn(&format!("{SYNC} --check 'grep -qv v2 {{}}/conf'"));
+    force(&fixture, "v1", "v1");
+    wait_for(&fixture, "is_confirmed", true);
+    fixture.run(&format!("echo v2 > src/conf; {APPLY} --no-canaries --max-failures 1 --revision v2"));
+    wait_for(&fixture, "state", "rejected");
+    force(&fixture, "v3", "v3");
+    wait_for(&fixture, "is_confirmed", true);
+
+    for command in [ROLLBACK, PLAIN] {
+        fixture.fails(command, 1, "the preceding deployment was halted");
+    }
+    let preview = json_of(&fixture, &format!("{ROLLBACK} --to v2 --dry-run"));
+    assert_eq!(preview["rejected"][0]["node"], "bundle-halted-target");
+    assert_restores(&fixture, &format!("{ROLLBACK} --to v1"), "v1");
+}

@@ -20,6 +20,9 @@ const PATHS_SHOWN_MAX: usize = 20;
 /// The number of digits of a commit ID that serve as the default revision.
 const REVISION_DIGITS: usize = 12;
 
+/// The start of the text that git stores in place of a file of Git LFS.
+const LFS_POINTER_START: &[u8] = b"version https://git-lfs.github.com/spec/";
+
 pub(super) struct Packed {
     pub(super) contents: Contents,
     pub(super) archive: String,
@@ -41,9 +44,7 @@ impl Packed {
     }
 
     pub(super) fn warn_of_lost_privacy(&self, deployed: &Contents) {
-        let is_public = |entry: &Entry| matches!(entry, Entry::File { marks, .. } if !marks.is_private);
-        let mut exposed = deployed.private_paths();
-        exposed.retain(|path| self.contents.entries().get(path).is_some_and(is_public));
+        let exposed = self.contents.exposed_paths(deployed);
         warn("these deployed files will no longer be private", &exposed, "repeat --private to keep them so");
     }
 }
@@ -84,10 +85,15 @@ fn read_and_pack(directory: &Path, args: &PackingArgs) -> anyhow::Result<Packed>
     );
     ensure!(!entries.is_empty(), "it has no files, or all of them are ignored");
     mark_files(&mut entries, args)?;
+    warn_of_unused_patterns(args);
     let contents = Contents::new(entries)?;
+    warn_of_lfs_pointers(&contents);
     for (path, source) in contents.templates() {
         check_syntax(path, source).map_err(|error| {
-            anyhow!("{error:#}\nIf {path:?} is a template for another program, keep it unchanged with --literal '*.j2'")
+            anyhow!(
+                "{error:#}\nIf {path:?} is a template for another program, keep it unchanged with --literal and its path, \
+                 or all templates with --literal '*.j2'"
+            )
         })?;
     }
     warn_of_unmarked_private_files(&contents, directory);
@@ -115,11 +121,31 @@ fn mark_files(entries: &mut BTreeMap<String, Entry>, args: &PackingArgs) -> anyh
     // A misspelt pattern would expose the intended file on every machine.
     ensure!(
         unused.is_empty(),
-        "--private {} matches no regular file; correct or remove the pattern",
+        "--private {} matches no regular file of the bundle; correct or remove the pattern",
         format_paths(unused.iter().map(|glob| &glob.text))
     );
     warn("--private has no effect on these links", &links, "make sure that it matches their targets");
     Ok(())
+}
+
+fn warn_of_unused_patterns(args: &PackingArgs) {
+    for (flag, globs) in [("--exclude", &args.exclude), ("--literal", &args.literal)] {
+        let unused: Vec<_> =
+            globs.iter().filter(|glob| !glob.has_matched()).map(|glob| glob.text.clone()).collect();
+        let advice = "a pattern is relative to the directory, and does not start with `./`";
+        warn(&format!("these patterns of {flag} have no effect"), &unused, advice);
+    }
+}
+
+fn warn_of_lfs_pointers(contents: &Contents) {
+    let pointers =
+        contents.entries().iter().filter(|(_, entry)| entry.bytes().starts_with(LFS_POINTER_START));
+    let paths: Vec<_> = pointers.map(|(path, _)| path.clone()).collect();
+    warn(
+        "the bundle has Git LFS pointers instead of these files",
+        &paths,
+        "install git-lfs, and run `git lfs pull`",
+    );
 }
 
 fn warn_of_unmarked_private_files(contents: &Contents, directory: &Path) {
