@@ -173,9 +173,9 @@ pub enum MachineCause {
     Deleted,
     /// `render` could not update its file or its service.
     Render,
-    /// The service failed its health checks when the files of the previous bundle were removed.
+    /// The service failed when the files of the previous bundle were removed, or a mount still shows their directory.
     OldFiles,
-    /// The machine could no longer open a connection to a seed or hub.
+    /// The machine could no longer open a connection to a seed or hub, or accept one from a peer.
     NewConnection,
     /// The new values of the registers that the templates read failed their trial.
     Data,

@@ -34,6 +34,8 @@ pub struct TrialProgress {
     pub failures_count_from_us: Option<u64>,
     /// Whether the node must test new connections to its seeds or hubs.
     pub needs_dial: bool,
+    /// Whether the node must ask its peers to open new connections to it.
+    pub needs_dial_back: bool,
     /// Whether the node must compare its store with that of a peer.
     pub needs_catch_up: bool,
 }
@@ -161,6 +163,10 @@ pub struct TrialEvidence {
     pub dial_passed_since_us: Option<u64>,
     /// The connections that were opened at this time reached no seed or hub.
     pub dial_failed_since_us: Option<u64>,
+    /// When the node last accepted a connection from another node.
+    pub accepted_us: Option<u64>,
+    /// With `needs_dial_back`, whether the node accepts connections and has a peer that it can ask for one.
+    pub expects_dial_back: bool,
     /// When the node last had all writes of a peer. This is the present time if the cluster has no other node.
     pub caught_up_us: Option<u64>,
 }

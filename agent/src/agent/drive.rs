@@ -36,7 +36,7 @@ pub struct UncommittedChanges {
 impl Agent {
     /// Handles an event of a link, or the passing of the deadline.
     pub fn handle(&mut self, input: Input, now: Instant) {
-        if self.dial_test.handle(&input, &self.engine, now) {
+        if self.dial_test.handle(&input, &self.engine, now) || self.dial_back.handle(&input, now) {
             return;
         }
         let is_timeout = matches!(input, Input::Timeout);
@@ -72,6 +72,7 @@ impl Agent {
     pub fn poll(&mut self, now: Instant) -> Option<Output> {
         self.input_time.set(now);
         self.outputs.extend(self.dial_test.outputs.drain(..).map(Output::Engine));
+        self.outputs.extend(self.dial_back.outputs.drain(..).map(Output::Engine));
         while self.outputs.is_empty() {
             if let Some(output) = self.engine.poll() {
                 // A revocation must precede its event, which wakes watchers.
@@ -159,6 +160,9 @@ impl Agent {
             && self.revoked_tokens.insert(token.clone())
         {
             self.outputs.push_back(Output::Revoked(token));
+        }
+        if let Event::Changed { key, .. } = event {
+            self.dial_back.on_key_changed(key, &self.engine);
         }
         self.rollouts.on_event(event);
         self.incidents.on_event(event, self.engine.members(), self.engine.state().unix(now));

@@ -17,6 +17,7 @@ use rumormill_api::rollouts::{RolloutList, RolloutView};
 use rumormill_api::{ExtendedIncidentList, SyncView};
 use rumormill_core::engine::Readiness;
 use rumormill_core::rollout::{Status, planned_keys};
+use rumormill_core::sort::sort_by;
 use rumormill_core::store::Key;
 use rumormill_core::{Duration, Engine, Instant, Store};
 use std::cmp::Reverse;
@@ -126,7 +127,8 @@ impl Agent {
         let store = self.engine.state();
         let keys = scope.intersect_prefix("").into_iter().flat_map(|prefix| planned_keys(store, &prefix));
         let mut statuses: Vec<Status> = keys.filter_map(|key| Status::read(store, &key)).collect();
-        statuses.sort_unstable_by_key(|status| Reverse((status.is_running(), status.plan.id)));
+        let rank = |status: &Status| Reverse((status.is_running(), status.plan.id));
+        sort_by(&mut statuses, |a, b| rank(a).cmp(&rank(b)));
 
         let mut list = RolloutList::default();
         list.omitted = statuses.len().saturating_sub(LISTED_MAX) as u64;

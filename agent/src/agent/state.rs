@@ -2,6 +2,7 @@
 
 use super::output::Output;
 use crate::capacity::StoreCapacity;
+use crate::deploy::dial_back::DialBack;
 use crate::deploy::dial_test::DialTest;
 use crate::deploy::leases::ReportLeases;
 use crate::history::recorder::History;
@@ -41,6 +42,7 @@ pub struct Agent {
     pub(crate) rollouts: LocalRollouts,
     pub(crate) report_leases: ReportLeases,
     pub(crate) dial_test: DialTest,
+    pub(crate) dial_back: DialBack,
     /// Whether the node reports itself as not ready because it is about to leave. It still serves requests.
     pub(crate) is_draining: bool,
     pub(crate) survey_count: u64,
@@ -89,6 +91,7 @@ impl Agent {
             rollouts,
             report_leases: ReportLeases::default(),
             dial_test: DialTest::default(),
+            dial_back: DialBack::default(),
             is_draining: false,
             survey_count: 0,
             input_time,

@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use std::mem;
 
 /// The engine numbers its links from zero, and never reaches this number.
-const FIRST_LINK_NUMBER: u64 = 1 << 62;
+pub(super) const FIRST_LINK_NUMBER: u64 = 1 << 62;
 
 /// Maximum number of addresses in one round. After a failure, the next round continues with the others.
 const DIALS_MAX: usize = 8;
@@ -67,16 +67,7 @@ impl DialTest {
             self.close_links();
             self.fail_round();
         }
-        let (Input::LinkUp { link, .. }
-        | Input::Received { link, .. }
-        | Input::Invalid { link, .. }
-        | Input::LinkDown { link, .. }
-        | Input::LinkClosed { link, .. }
-        | Input::LinkFailed { link, .. }) = input
-        else {
-            return false;
-        };
-        let LinkId::Dialed(number @ FIRST_LINK_NUMBER..) = *link else { return false };
+        let Some(number @ FIRST_LINK_NUMBER..) = dialled_link_number(input) else { return false };
         let Some(codec) = self.links.get_mut(&number) else { return true };
         match (input, *codec) {
             (Input::LinkUp { codec: negotiated, .. }, _) => {
@@ -111,7 +102,24 @@ impl DialTest {
     }
 }
 
-fn close(number: u64) -> Output {
+/// Returns the number of the outgoing link that an input concerns.
+pub(super) fn dialled_link_number(input: &Input) -> Option<u64> {
+    let (Input::LinkUp { link, .. }
+    | Input::Received { link, .. }
+    | Input::Invalid { link, .. }
+    | Input::LinkDown { link, .. }
+    | Input::LinkClosed { link, .. }
+    | Input::LinkFailed { link, .. }) = input
+    else {
+        return None;
+    };
+    match link {
+        LinkId::Dialed(number) => Some(*number),
+        LinkId::Accepted(_) => None,
+    }
+}
+
+pub(super) fn close(number: u64) -> Output {
     // Peers neither count nor log this code as a failure.
     let refusal = Refusal::new(CloseCode::Idle, "the connection was only a test");
     Output::Close { link: LinkId::Dialed(number), refusal }

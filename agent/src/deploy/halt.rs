@@ -10,6 +10,7 @@ use crate::rollouts::local::apply_write;
 use rumormill_api::inventory::{HaltView, MachineState};
 use rumormill_api::reports::{Evidence, MachineReport};
 use rumormill_core::rollout::Write;
+use rumormill_core::sort::sort;
 use rumormill_core::store::{Key, Value};
 use rumormill_core::{Engine, Instant, NodeId, Store, hash};
 use serde_json::json;
@@ -54,7 +55,7 @@ impl Inventory<'_> {
                 nodes.insert(stored.node.clone());
             }
         }
-        rejected_at_us.sort_unstable();
+        sort(&mut rejected_at_us);
         let reported_us = *rejected_at_us.get(limit as usize - 1)?;
         Some(Halt { rejections: rejected_at_us.len() as u32, limit, nodes, reported_us })
     }

@@ -7,6 +7,7 @@ use crate::tokens::Scope;
 use rumormill_api::inventory::{DeploymentList, DeploymentView, MachineCause, MachineState, MachineView};
 use rumormill_api::reports::InstalledKey;
 use rumormill_core::rollout::{ValueVersion, running_generation};
+use rumormill_core::sort::sort_by;
 use rumormill_core::store::Key;
 use rumormill_core::{Engine, Health, NodeId, Status, Store, service_name};
 use std::cell::OnceCell;
@@ -88,7 +89,7 @@ impl<'a> Inventory<'a> {
             view.revision = Some(bundle.fields.revision.clone());
             view.version = Some(bundle.version.clone());
         }
-        view.machines.sort_by(|a, b| a.node.cmp(&b.node).then_with(|| a.path.cmp(&b.path)));
+        sort_by(&mut view.machines, |a, b| a.node.cmp(&b.node).then_with(|| a.path.cmp(&b.path)));
         view
     }
 
@@ -218,7 +219,9 @@ pub(crate) fn describe_cause(cause: MachineCause) -> &'static str {
         MachineCause::Health => "the service did not pass its health checks",
         MachineCause::Uplink => "the machine lost its connection during the trial",
         MachineCause::OldFiles => super::turns::OLD_FILES_ADVICE,
-        MachineCause::NewConnection => "the machine could no longer open a connection to a seed or hub",
+        MachineCause::NewConnection => {
+            "the machine could no longer open a connection to a seed or hub, or accept one from a peer"
+        }
         MachineCause::Data => {
             "new values of keys that the templates read have failed; the machine keeps the earlier ones"
         }

@@ -5,6 +5,7 @@ pub(crate) mod registers;
 pub(crate) mod leases;
 pub(crate) mod turns;
 pub(crate) mod dial_test;
+pub(crate) mod dial_back;
 pub(crate) mod inventory;
 mod canaries;
 pub(crate) mod halt;
@@ -12,6 +13,7 @@ pub(crate) mod slots;
 
 pub use bundle::*;
 pub use registers::{KEYS_MAX, PATH_BYTES_MAX};
+pub use turns::OLD_FILES_ADVICE;
 
 #[cfg(test)]
 mod inventory_tests;

@@ -2,6 +2,7 @@
 
 use super::coverage::{CoverageError, HistoryCoverage};
 use super::error::{HistoryError, UsableTimes};
+use rumormill_core::sort::{sort, sort_by};
 use rumormill_core::{Instant, NodeId};
 use std::ops::Range;
 
@@ -68,7 +69,7 @@ impl RollbackObstacles {
             range_edges.filter_map(|edge| coverage.to_wall_us(edge)).chain(coverage.period_boundaries_us());
         let mut candidates: Vec<u64> =
             edges_us.flat_map(|edge_us| [edge_us.saturating_sub(1), edge_us]).collect();
-        candidates.sort_unstable();
+        sort(&mut candidates);
         let now_us = coverage.unstepped_wall_us_at(coverage.now());
         let is_usable = |wall_us: &u64| {
             let Ok(time) = coverage.resolve_wall_time(*wall_us) else { return false };
@@ -85,7 +86,7 @@ impl RollbackObstacles {
 
 /// Returns the union of `ranges` as disjoint ranges in order.
 fn merge_ranges(mut ranges: Vec<Range<Instant>>) -> Vec<Range<Instant>> {
-    ranges.sort_unstable_by_key(|range| range.start);
+    sort_by(&mut ranges, |a, b| a.start.cmp(&b.start));
     let mut merged: Vec<Range<Instant>> = Vec::new();
     for range in ranges {
         match merged.last_mut() {

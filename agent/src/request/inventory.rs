@@ -181,6 +181,8 @@ fn assist_trial(
     if progress.needs_dial && !is_queued {
         agent.dial_test.start(&agent.engine, now);
     }
+    let expects_dial_back =
+        progress.needs_dial_back && !is_queued && agent.dial_back.request(&mut agent.engine, now);
     if progress.needs_catch_up && !is_queued {
         agent.engine.gossip_once(now);
     }
@@ -190,6 +192,8 @@ fn assist_trial(
     evidence.turn_since_us = turn_since.map(Instant::as_micros);
     evidence.dial_passed_since_us = agent.dial_test.passed_since.map(Instant::as_micros);
     evidence.dial_failed_since_us = agent.dial_test.failed_since.map(Instant::as_micros);
+    evidence.accepted_us = agent.dial_back.accepted_at.map(Instant::as_micros);
+    evidence.expects_dial_back = expects_dial_back;
     evidence.caught_up_us = caught_up_at.map(Instant::as_micros);
     Some(evidence)
 }

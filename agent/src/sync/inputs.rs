@@ -83,6 +83,11 @@ impl SyncState {
         self.releases.observed.is_modified = is_modified;
     }
 
+    /// Records whether a mount shows a directory that the active release has replaced.
+    pub fn set_stale_mount(&mut self, has_stale_mount: bool) {
+        self.releases.observed.has_stale_mount = has_stale_mount;
+    }
+
     /// Records whether the templates of the active release now fail or give another output. If the release
     /// [pins its registers](Self::pins_registers), this refers to the pinned values.
     pub fn set_outdated(&mut self, is_outdated: bool) {
@@ -95,10 +100,14 @@ impl SyncState {
     /// Records whether the latest register values would change the output of the active release. `data` identifies them.
     pub fn set_new_data(&mut self, data: Option<String>, now: Instant) {
         let is_good_release_active = self.releases.candidate.is_none() && self.releases.is_switched();
-        if !is_good_release_active || self.releases.observed.new_data == data {
+        if !is_good_release_active {
             return;
         }
-        let has_verdict = self.journal.data.take().is_some();
+        let has_verdict =
+            self.journal.data.take_if(|record| Some(&record.version) != data.as_ref()).is_some();
+        if self.releases.observed.new_data == data {
+            return;
+        }
         if has_verdict || self.releases.observed.new_data.is_none() {
             self.schedule.data_since = now;
         }

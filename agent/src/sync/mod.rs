@@ -8,6 +8,7 @@
 
 mod journal;
 mod backoff;
+mod reach;
 mod trial;
 mod releases;
 mod node_view;

@@ -54,6 +54,8 @@ pub(super) struct Observations {
     pub(super) is_outdated: bool,
     /// Identifies the register values that would change the output of the good release, and that need a trial.
     pub(super) new_data: Option<String>,
+    /// Whether a mount still shows the directory of another release.
+    pub(super) has_stale_mount: bool,
     /// The releases of which another program has removed a part.
     pub(super) incomplete: BTreeSet<u64>,
 }

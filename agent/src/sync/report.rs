@@ -1,6 +1,7 @@
 //! Builds the poller's requests.
 
 use super::journal::Change;
+use super::reach::Reach;
 use super::schedule::Turn;
 use super::state::SyncState;
 use super::trial::{Trial, TrialKind};
@@ -57,9 +58,13 @@ impl SyncState {
         };
         progress.turn_limit_ms = turn.map_or(0, |turn| turn.limit().as_millis());
         progress.failures_count_from_us = self.rollout_failures_count_from_us();
-        progress.needs_dial = progress.phase == TrialPhase::Waiting
-            || trial.is_some_and(Trial::needs_dial)
-            || self.verdict.needs_dial();
+        let reach = match trial {
+            _ if progress.phase == TrialPhase::Waiting => Reach::BOTH,
+            Some(trial) => trial.needed_reach(),
+            None => self.verdict.needed_reach(),
+        };
+        progress.needs_dial = reach.outgoing;
+        progress.needs_dial_back = reach.incoming;
         progress.needs_catch_up = turn.is_some_and(Turn::needs_catch_up);
         progress
     }
@@ -95,8 +100,15 @@ impl SyncState {
         let has_failed_data =
             wanted_data.as_ref().is_some_and(|change| self.journal.record(change.id()).failure.is_some());
         let data_failure = has_failed_data.then_some(MachineCause::Data);
+        let has_stale_mount = self.releases.observed.has_stale_mount && trial.is_none();
+        let mount_failure = has_stale_mount.then_some(MachineCause::OldFiles);
         let mut report = MachineReport::default();
-        report.cause = cause.or(key_failure).or(trial_failure).or(backoffs.refresh.cause).or(data_failure);
+        report.cause = cause
+            .or(key_failure)
+            .or(trial_failure)
+            .or(mount_failure)
+            .or(backoffs.refresh.cause)
+            .or(data_failure);
         report.state = if report.cause.is_some() {
             MachineState::Failing
         } else if self.releases.observed.is_modified {
@@ -130,8 +142,8 @@ impl SyncState {
         } else if record.was_tried() {
             report.cause = Some(record.failure.unwrap_or(MachineCause::Interrupted));
             // The last attempt may still be refunded.
-            let is_open =
-                self.verdict.needs_dial() && self.verdict.is_pending_for(&Change::of_bundle(bundle));
+            let is_open = !self.verdict.needed_reach().is_empty()
+                && self.verdict.is_pending_for(&Change::of_bundle(bundle));
             if !record.may_retry() && !is_open && self.releases.is_loaded() {
                 report.state = MachineState::Rejected;
             }

@@ -1,9 +1,10 @@
 //! Decides when the worker starts a job.
 //!
-//! A trial that is due first waits for its turn. With the turn, it learns whether the machine can open a connection, and
+//! A trial that is due first waits for its turn. With the turn, it learns whether new connections work, and
 //! whether the deployment has been halted. Jobs without a trial, first installations and restores need no turn.
 
 use super::journal::{Change, VersionRecord};
+use super::reach::Reach;
 use super::state::{SyncState, is_service_failure};
 use super::trial::{Before, TrialKind};
 use super::verdict::RECOVERY_TIME;
@@ -78,7 +79,7 @@ impl SyncState {
             }
             // A node of 0.4.0 has no turns.
             if self.releases.good.is_none() || self.node.evidence.trial.is_none() {
-                return self.start_trial(change, false);
+                return self.start_trial(change, Reach::default());
             }
             self.schedule.turn = Some(Turn { change, is_in_use: false });
         }
@@ -99,36 +100,31 @@ impl SyncState {
             return;
         }
         let Some(evidence) = self.node.evidence.trial else { return };
-        let since_us = evidence.turn_since_us;
-        let could_dial = evidence.dial_passed_since_us >= since_us;
-        let has_dialled = could_dial || evidence.dial_failed_since_us >= since_us;
-        let awaits_catch_up = turn.needs_catch_up() && !self.is_staged() && evidence.caught_up_us < since_us;
+        let Some(since_us) = evidence.turn_since_us else { return };
+        let Some(reach) = Reach::tested(&self.node.evidence, since_us) else { return };
+        let awaits_catch_up =
+            turn.needs_catch_up() && !self.is_staged() && evidence.caught_up_us < Some(since_us);
         let change = turn.change.clone();
-        if since_us.is_none()
-            || !has_dialled
-            || awaits_catch_up
-            || self.due_change(now).as_ref() != Some(&change)
-        {
+        if awaits_catch_up || self.due_change(now).as_ref() != Some(&change) {
             return;
         }
         // The earlier attempt may have left the damage, and a trial without this test would then accept it.
-        if !could_dial && self.journal.record(change.id()).failure == Some(MachineCause::NewConnection) {
+        if reach.is_empty() && self.journal.record(change.id()).failure == Some(MachineCause::NewConnection) {
             self.schedule.failed_at = now;
             self.schedule.turn = None;
             return;
         }
         self.schedule.turn = Some(Turn { change: change.clone(), is_in_use: true });
-        self.start_trial(change, could_dial);
+        self.start_trial(change, reach);
     }
 
-    fn start_trial(&mut self, change: Change, could_dial: bool) {
+    fn start_trial(&mut self, change: Change, reach: Reach) {
         let record = self.journal.record_mut(&change);
         record.attempts += 1;
         record.failure = None;
         let kind = if self.is_staged() { TrialKind::Staged } else { TrialKind::Local };
         let evidence = &self.node.evidence;
-        let before =
-            Before { was_healthy: evidence.is_healthy, could_dial, had_files: self.active().is_some() };
+        let before = Before { was_healthy: evidence.is_healthy, reach, had_files: self.active().is_some() };
         self.canary.started_us = Some(evidence.now_us);
         self.work.job = Some(Job { change, purpose: Purpose::Trial(kind, before) });
     }

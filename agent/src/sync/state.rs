@@ -128,7 +128,10 @@ impl SyncState {
     pub(super) fn accept(&mut self, release: Release) {
         info!(target: "rumormill::sync", revision = release.bundle.fields.revision, "accepted the files");
         self.journal.record_mut(&Change::of_bundle(&release.bundle)).has_passed = true;
-        self.journal.data = None;
+        // After a rollback, the verdict on the latest data still holds.
+        if self.releases.candidate.is_some() {
+            self.journal.data = None;
+        }
         self.releases.accept(release);
     }
 
@@ -154,7 +157,9 @@ impl SyncState {
         }
         let symptom = match cause {
             _ if is_service_failure(cause) && before.was_healthy => Symptom::Unhealthy,
-            MachineCause::Uplink | MachineCause::NewConnection if before.could_dial => Symptom::Disconnected,
+            MachineCause::Uplink | MachineCause::NewConnection if !before.reach.is_empty() => {
+                Symptom::Disconnected(before.reach)
+            }
             _ => return,
         };
         self.verdict.recovery = Some(Recovery { change, symptom, ends_at: now + RECOVERY_TIME });

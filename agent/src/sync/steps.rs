@@ -147,6 +147,7 @@ impl SyncState {
         self.releases.active = Some(release);
         self.releases.needs_reload = true;
         self.releases.observed.is_modified = false;
+        self.releases.observed.has_stale_mount = false;
         self.set_outdated(false);
         self.verdict.baseline = None;
         self.work.backoffs.reload = Backoff::default();

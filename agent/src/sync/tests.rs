@@ -361,3 +361,26 @@ fn failed_save_is_not_reported_once_the_journal_is_unchanged_again() {
     assert_eq!(state.next_step(Instant::ZERO), None);
     assert_eq!(state_and_cause(&mut state), ("current", None));
 }
+
+#[test]
+fn version_that_blocks_incoming_connections_is_rejected() {
+    let mut state = machine(0);
+    run(&mut state, &BUNDLE.replace("old", "new"), 0..600, |evidence, is_new| {
+        evidence.trial.as_mut().unwrap().accepted_us = (!is_new).then_some(evidence.now_us);
+    });
+    assert_eq!(state_and_cause(&mut state), ("rejected", Some(MachineCause::NewConnection)));
+}
+
+#[test]
+fn rollback_does_not_try_rejected_data_again() {
+    let bundle = BUNDLE.replace('}', r#","try_keys":true}"#);
+    let good = Bundle::parse(&bundle).map(|bundle| Release { number: 1, bundle });
+    let mut state = start(0, serde_json::from_str(JOURNAL).unwrap(), good);
+    state.set_new_data(Some("bad".into()), Instant::ZERO);
+    run(&mut state, &bundle, 0..200, set_failing);
+    let trusted = bundle.replace("false", "true");
+    run(&mut state, &trusted, 200..210, |_, _| ());
+    state.set_new_data(Some("bad".into()), Instant::ZERO + Duration::from_secs(210));
+    let steps = run(&mut state, &trusted, 210..400, |_, _| ());
+    assert!(times_of(&steps, |step| matches!(step, Step::Switch(_))).is_empty());
+}

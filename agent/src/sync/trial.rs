@@ -2,6 +2,7 @@
 //! connection to its cluster.
 
 use super::journal::Change;
+use super::reach::Reach;
 use crate::deploy::FINAL_CHECKS_LIMIT;
 use rumormill_api::inventory::MachineCause;
 use rumormill_api::reports::Evidence;
@@ -28,7 +29,7 @@ pub(super) enum TrialKind {
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Before {
     pub(super) was_healthy: bool,
-    pub(super) could_dial: bool,
+    pub(super) reach: Reach,
     pub(super) had_files: bool,
 }
 
@@ -144,8 +145,9 @@ impl Trial {
         )
     }
 
-    pub(super) fn needs_dial(&self) -> bool {
-        self.before.could_dial && matches!(self.stage, Stage::Confirming { .. })
+    /// Returns the directions in which the node must test new connections.
+    pub(super) fn needed_reach(&self) -> Reach {
+        if matches!(self.stage, Stage::Confirming { .. }) { self.before.reach } else { Reach::default() }
     }
 
     /// Fails if a time limit has expired.
@@ -208,9 +210,7 @@ impl Trial {
             Stage::FinalChecks { until_us } if has_passed_since(until_us) => confirming,
             Stage::Confirming { since_us, until, is_acknowledged } => {
                 let is_acknowledged = is_acknowledged || evidence.is_acknowledged;
-                let dial_passed_since_us = evidence.trial.and_then(|trial| trial.dial_passed_since_us);
-                let can_dial = dial_passed_since_us >= Some(since_us);
-                if is_acknowledged && (can_dial || !self.before.could_dial) {
+                if is_acknowledged && self.before.reach.unconfirmed(evidence, since_us).is_empty() {
                     Stage::Passed
                 } else {
                     Stage::Confirming { since_us, until, is_acknowledged }

@@ -2,6 +2,7 @@
 //! failure.
 
 use super::journal::{Change, Journal};
+use super::reach::Reach;
 use rumormill_api::reports::Evidence;
 use rumormill_core::{Duration, Instant};
 use tracing::warn;
@@ -9,8 +10,9 @@ use tracing::warn;
 /// How long a restored service has to recover, for the failure to count against the change.
 pub(super) const RECOVERY_TIME: Duration = Duration::from_secs(120);
 
-/// How long the network has to recover after a restore, for the attempt to count.
-const RECONNECT_TIME: Duration = Duration::from_secs(10);
+/// How long the network has to recover after a restore, for the attempt to count. It exceeds the time limit of a dial that
+/// started before the restore.
+const RECONNECT_TIME: Duration = Duration::from_secs(15);
 
 #[derive(Debug, Default)]
 pub(super) struct Verdict {
@@ -32,7 +34,8 @@ pub(super) struct Recovery {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Symptom {
     Unhealthy,
-    Disconnected,
+    /// New connections had worked in these directions before the trial.
+    Disconnected(Reach),
 }
 
 impl Verdict {
@@ -40,8 +43,12 @@ impl Verdict {
         self.recovery.as_ref().is_some_and(|recovery| recovery.change.id() == change.id())
     }
 
-    pub(super) fn needs_dial(&self) -> bool {
-        self.recovery.as_ref().is_some_and(|recovery| recovery.symptom == Symptom::Disconnected)
+    /// Returns the directions in which the node must test new connections.
+    pub(super) fn needed_reach(&self) -> Reach {
+        match self.recovery {
+            Some(Recovery { symptom: Symptom::Disconnected(reach), .. }) => reach,
+            _ => Reach::default(),
+        }
     }
 
     /// Handles the response to a request that was sent after the service had loaded the active release.
@@ -54,20 +61,17 @@ impl Verdict {
         }
         let Some(Recovery { change, symptom, .. }) = &self.recovery else { return };
         let revision = &change.bundle.fields.revision;
-        let dials = evidence.trial.unwrap_or_default();
         match symptom {
             Symptom::Unhealthy if has_passed_check => {
                 warn!(target: "rumormill::sync", revision, "rejected the change, because the restore cured the service");
                 journal.record_mut(change).is_rejected = true;
             }
-            Symptom::Disconnected if dials.dial_passed_since_us >= Some(loaded_us) => {}
-            Symptom::Disconnected
-                if dials.dial_failed_since_us >= Some(loaded_us + RECONNECT_TIME.as_micros()) =>
-            {
+            Symptom::Disconnected(reach) if reach.unconfirmed(evidence, loaded_us).is_empty() => {}
+            Symptom::Disconnected(_) if evidence.now_us >= loaded_us + RECONNECT_TIME.as_micros() => {
                 warn!(target: "rumormill::sync", revision, "the attempt does not count, because connecting also fails after the restore");
                 journal.record_mut(change).refund_attempt();
             }
-            Symptom::Unhealthy | Symptom::Disconnected => return,
+            Symptom::Unhealthy | Symptom::Disconnected(_) => return,
         }
         self.recovery = None;
     }

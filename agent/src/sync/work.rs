@@ -26,7 +26,7 @@ pub enum Step {
     Switch(Release),
     /// Run the user's command for the active release.
     Reload,
-    /// Move the files of all releases except this one out of their directories.
+    /// Move the files of all releases except this one out of their directories. Fail if one of those is mounted elsewhere.
     RetireAllBut(u64),
 }
 

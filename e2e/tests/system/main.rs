@@ -118,6 +118,8 @@ fn main() -> ExitCode {
         NGINX_MACHINES: deployments::recipes::nginx_serves_only_bundles_that_it_has_loaded,
         NGINX_MACHINES: deployments::recipes::bind_mount_serves_only_bundles_that_it_has_loaded,
         NAT: deployments::firewall::bundle_that_blocks_new_connections_fails_its_trial,
+        NAT: deployments::firewall::bundle_that_locks_out_the_sites_of_a_hub_fails_its_trial,
+        MOUNTS: deployments::mounts::mount_of_the_old_directory_is_a_failure,
         MOUNTS: deployments::full_disk::restore_and_rollback_need_no_space,
         PYTHON: tutorial::commands_print_the_documented_output,
     ];

@@ -13,20 +13,25 @@ use std::collections::{BTreeMap, BTreeSet};
 /// The time in which `sync` kills a command and switches the link.
 const RESTORE_TIME: Duration = Duration::from_secs(5);
 
+/// An attempt does not count if new connections still fail this long after its restore.
+const OUTAGE_TIME: Duration = Duration::from_secs(14);
+
 #[derive(Default)]
 pub(crate) struct DeployObserver {
     pub(crate) versions: BTreeMap<String, Version>,
     /// The latest switch of each machine to other files than its good ones.
     trials: BTreeMap<usize, ObservedTrial>,
     switched_at: BTreeMap<usize, Instant>,
-    /// The machines that could open a connection when they last waited for their turn.
-    can_dial: BTreeSet<usize>,
+    /// The flaws of a firewall that each machine would have noticed when it last waited for its turn.
+    noticeable_flaws: BTreeMap<usize, Vec<Flaw>>,
 }
 
 #[derive(Default)]
 struct ObservedTrial {
     version: String,
-    could_dial: bool,
+    noticeable_flaws: Vec<Flaw>,
+    /// The node's time at its first response after the restore.
+    restored_us: Option<u64>,
     /// Whether the trial counts towards D4. It does not if connecting also fails after the restore.
     counts: bool,
     /// Whether a health check has failed only because of the neighbour's trial.
@@ -73,16 +78,28 @@ impl DeployObserver {
     pub(crate) fn observe_dials(&mut self, progress: &TrialProgress, evidence: &Evidence, site: &Site) {
         let dials = evidence.trial.expect("the node supports turns");
         if progress.phase == TrialPhase::Waiting {
-            self.can_dial.remove(&site.node);
+            let mut flaws = Vec::new();
             if dials.turn_since_us.is_some() && dials.dial_passed_since_us >= dials.turn_since_us {
-                self.can_dial.insert(site.node);
+                flaws.push(Flaw::BlocksNewConnections);
             }
-        } else if progress.needs_dial
-            && dials.dial_failed_since_us > dials.dial_passed_since_us
-            && let Some(trial) = self.trials.get_mut(&site.node)
-            && site.loaded.as_ref().is_some_and(|loaded| loaded.bundle.version != trial.version)
-            && std::mem::take(&mut trial.counts)
-        {
+            if dials.turn_since_us.is_some() && dials.accepted_us >= dials.turn_since_us {
+                flaws.push(Flaw::BlocksIncomingConnections);
+            }
+            self.noticeable_flaws.insert(site.node, flaws);
+            return;
+        }
+        let Some(trial) = self.trials.get_mut(&site.node) else { return };
+        if site.linked().is_some_and(|linked| linked.bundle.version == trial.version) {
+            return;
+        }
+        let restored_us = *trial.restored_us.get_or_insert(evidence.now_us);
+        // `sync` starts to observe a little later, when its command has finished.
+        let observed_from_us = Some(restored_us + RESTORE_TIME.as_micros());
+        let cannot_dial = progress.needs_dial && dials.dial_passed_since_us < observed_from_us;
+        let cannot_accept = progress.needs_dial_back && dials.accepted_us < observed_from_us;
+        let is_outage = (cannot_dial || cannot_accept)
+            && evidence.now_us.abs_diff(restored_us) >= OUTAGE_TIME.as_micros();
+        if is_outage && std::mem::take(&mut trial.counts) {
             let version = self.versions.get_mut(&trial.version).expect("a request has created the version");
             version.trials_by_node.entry(site.node).and_modify(|count| *count -= 1);
         }
@@ -105,9 +122,9 @@ impl DeployObserver {
     /// Records that the machine has an uplink, or needs none.
     pub(crate) fn observe_contact(&mut self, site: &Site, now: Instant) {
         let Some(loaded) = &site.loaded else { return };
-        if site.blocks_new_connections(now)
-            && self.trials.get(&site.node).is_some_and(|trial| trial.could_dial)
-        {
+        let mut noticeable =
+            self.trials.get(&site.node).into_iter().flat_map(|trial| &trial.noticeable_flaws);
+        if noticeable.any(|flaw| site.blocks(*flaw, now)) {
             return;
         }
         let version = self.version(&loaded.bundle);
@@ -134,13 +151,15 @@ impl DeployObserver {
                 if site.linked().is_none_or(|linked| linked.bundle.version != release.bundle.version) =>
             {
                 self.switched_at.insert(node, now);
-                let could_dial = self.can_dial.remove(&node);
+                let noticeable_flaws = self.noticeable_flaws.remove(&node).unwrap_or_default();
                 let has_passed = self.version(&release.bundle).passed_on.contains(&node);
                 let counts = !release.bundle.fields.force && !has_passed;
                 if site.good().is_some_and(|good| good.bundle.version != release.bundle.version) {
                     let version = release.bundle.version.clone();
-                    self.trials
-                        .insert(node, ObservedTrial { version, could_dial, counts, was_disturbed: false });
+                    self.trials.insert(
+                        node,
+                        ObservedTrial { version, noticeable_flaws, counts, ..ObservedTrial::default() },
+                    );
                 }
                 let version = self.version(&release.bundle);
                 if counts {

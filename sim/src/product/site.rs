@@ -21,6 +21,7 @@ pub(crate) enum Flaw {
     CutsUplink,
     /// Established links stay up.
     BlocksNewConnections,
+    BlocksIncomingConnections,
     KillsSync,
 }
 
@@ -142,8 +143,9 @@ impl Site {
         self.loaded.as_ref().is_some_and(|loaded| loaded.flaw == Some(flaw) && now >= loaded.flaw_shows_at)
     }
 
-    pub(crate) fn blocks_new_connections(&self, now: Instant) -> bool {
-        self.shows(Flaw::BlocksNewConnections, now) && !self.is_hardened
+    /// Returns `true` if a flaw of the firewall is in effect.
+    pub(crate) fn blocks(&self, flaw: Flaw, now: Instant) -> bool {
+        self.shows(flaw, now) && !self.is_hardened
     }
 
     pub(crate) fn is_healthy(&self, now: Instant) -> bool {

@@ -49,5 +49,10 @@ pub(crate) fn restore_and_rollback_need_no_space() {
         fill_disk();
         fixture.run("rumormill rollback shop/conf");
         fixture.holds("loaded", "one\n");
+        // A restart would otherwise return to the withdrawn files.
+        until("the journal to be saved", || {
+            let journal = fixture.run(&format!("cat {disk}/.live.sync/journal.json"));
+            journal.contains(r#""good_release":1,"#).then_some(())
+        });
     }
 }

@@ -5,6 +5,7 @@ pub(crate) mod guide;
 pub(crate) mod recipes;
 pub(crate) mod firewall;
 pub(crate) mod full_disk;
+pub(crate) mod mounts;
 
 use crate::network::Network;
 use crate::{LIMIT, until_within};

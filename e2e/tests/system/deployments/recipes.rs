@@ -51,7 +51,7 @@ pub(crate) fn bind_mount_serves_only_bundles_that_it_has_loaded() {
             write_nginx_routes(operator, port);
         },
         spoil_files: listen_on_a_used_port,
-        refusal: "reports the revision 'two' instead of 'refused'",
+        refusal: "the service has not loaded revision refused",
     });
 }
 
@@ -65,7 +65,7 @@ pub(crate) fn traefik_serves_only_bundles_that_it_has_loaded() {
             operator.write("shop/routes.yaml.j2", &routes);
         },
         spoil_files: |operator| operator.write("shop/typo.yaml", "http: {router: {}}"),
-        refusal: "reports the revision 'two' instead of 'refused'",
+        refusal: "the service has not loaded revision refused",
     });
 }
 

@@ -2,6 +2,7 @@
 
 use super::state::Cluster;
 use crate::network::{FrameMetadata, LinkEnd};
+use crate::product::site::Flaw;
 use crate::product::support::address;
 use crate::queue::{CloseReason, Scheduled};
 use bytes::Bytes;
@@ -73,8 +74,10 @@ impl Cluster {
 
     fn on_dial_arrived(&mut self, link: u64) {
         let Some([dialler, target]) = self.connections.link(link).map(|link| link.ends) else { return };
-        if self.sites.get(&(dialler.node as usize)).is_some_and(|site| site.blocks_new_connections(self.now))
-        {
+        let blocks = |end: LinkEnd, flaw| {
+            self.sites.get(&(end.node as usize)).is_some_and(|site| site.blocks(flaw, self.now))
+        };
+        if blocks(dialler, Flaw::BlocksNewConnections) || blocks(target, Flaw::BlocksIncomingConnections) {
             return self.connections.schedule_dial_timeout(link, self.now, &mut self.queue);
         }
         let host = &mut self.hosts[target.node as usize];

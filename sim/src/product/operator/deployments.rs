@@ -41,7 +41,9 @@ impl Operator {
             Flaw::KillsSync,
         ];
         if self.has(Fault::Partition) {
-            flaws.extend([Flaw::CutsUplink, Flaw::BlocksNewConnections].repeat(2));
+            flaws.extend(
+                [Flaw::CutsUplink, Flaw::BlocksNewConnections, Flaw::BlocksIncomingConnections].repeat(2),
+            );
         }
         let mut files = Files { is_late: self.picker.chance(50), ..Files::default() };
         // Most first deployments are sound, so that machines have a bundle to restore.

@@ -9,8 +9,8 @@ use std::path::PathBuf;
 
 #[derive(Debug, ClapArgs)]
 #[command(mut_arg("json", |json| json.hide(true)), after_help = "\
-DIRECTORY becomes a symbolic link into `.NAME.sync` next to it. The commands find the bundle's revision in \
-RUMORMILL_REVISION, and --exec must fail unless the service has loaded the files. A client that can write KEY can read what this command's token can, \
+DIRECTORY becomes a symbolic link into `.NAME.sync` next to it. The commands receive \
+RUMORMILL_REVISION and RUMORMILL_CHECKSUM, and --exec must fail unless the service has loaded the files. A client that can write KEY can read what this command's token can, \
 and can run code as this command or its service.
 
 Example:

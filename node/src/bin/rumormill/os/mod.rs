@@ -8,6 +8,7 @@ mod init;
 #[cfg(target_os = "linux")]
 mod leftover;
 pub(crate) mod limited_process;
+pub(crate) mod mounts;
 pub(crate) mod process_group;
 pub(crate) mod signals;
 pub(crate) mod systemd;

@@ -116,3 +116,35 @@ fn token_that_expires_soon_is_logged() {
         fixture.spawn(&format!("export RUMORMILL_TOKEN=$(rumormill token --staged shop --for 20s); {SYNC}"));
     fixture.wait_for_text("log", "the token expires in");
 }
+
+#[test]
+fn checksum_follows_the_output_and_reaches_the_command() {
+    let fixture = machine("checksum");
+    fixture.run("rumormill set color red");
+    fixture.write("src/color.j2", "{{ key('color') }}");
+    fixture.write("src/checksum.j2", "{{ checksum() }}");
+    let _sync = start_sync(&fixture, r#"--exec sh -c 'printf %s "$RUMORMILL_CHECKSUM" > loaded'"#);
+    let red = fixture.read("live/checksum");
+    assert_eq!(red.len(), 32);
+    assert_eq!(fixture.read("loaded"), red);
+
+    fixture.run("rumormill set color blue");
+    fixture.holds("live/color", "blue");
+    let blue = fixture.read("live/checksum");
+    assert_ne!(blue, red);
+    fixture.holds("loaded", &blue);
+}
+
+#[test]
+fn restart_removes_the_dangling_links_of_a_switch_before_the_command_runs() {
+    let fixture = machine("dangling");
+    start_sync(&fixture, "--keep-directory").stop();
+    let journal = fixture.read(".live.sync/journal.json");
+    fixture.write(
+        ".live.sync/journal.json",
+        &journal.replace(r#""needs_reload":false"#, r#""needs_reload":true"#),
+    );
+    fixture.run("ln -s ..data/removed live/removed");
+    let _sync = fixture.spawn(&format!("{SYNC} --keep-directory --exec sh -c 'ls live >> listed'"));
+    fixture.holds("listed", "conf\n");
+}

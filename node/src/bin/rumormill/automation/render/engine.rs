@@ -7,6 +7,7 @@
 use super::missing::{self, MissingKey};
 use super::number::{self, LongNumber};
 use super::queries::{Query, Read, Reader, Response};
+use super::template::CHECKSUM_PLACEHOLDER;
 use super::{filters, hints, lint, methods};
 use anyhow::anyhow;
 use minijinja::syntax::SyntaxConfig;
@@ -134,8 +135,11 @@ impl<'a> Engine<'a> {
         if let Some(bundle) = &job.bundle {
             environment.set_fuel(Some(BUNDLED_FUEL));
             // Other templates may rely on the name being undefined, as in `revision | default("none")`.
-            if lint::calls_function(&environment.get_template(&job.name)?, "revision") {
-                add_revision_function(&mut environment, bundle.revision.clone(), pass.clone());
+            for (name, value) in [("revision", bundle.revision.as_str()), ("checksum", CHECKSUM_PLACEHOLDER)]
+            {
+                if lint::calls_function(&environment.get_template(&job.name)?, name) {
+                    add_constant_function(&mut environment, name, value.to_owned(), pass.clone());
+                }
             }
         }
         Ok(Self { job, environment, pass })
@@ -358,10 +362,15 @@ fn add_functions(environment: &mut Environment<'_>, shared_reader: &Reader, shar
     });
 }
 
-fn add_revision_function(environment: &mut Environment<'_>, revision: String, pass: SharedRenderPass) {
-    environment.add_function("revision", move || {
+fn add_constant_function(
+    environment: &mut Environment<'_>,
+    name: &'static str,
+    value: String,
+    pass: SharedRenderPass,
+) {
+    environment.add_function(name, move || {
         pass.lock().has_read_input = true;
-        revision.clone()
+        value.clone()
     });
 }
 

@@ -16,6 +16,9 @@ use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tracing::warn;
 
+/// The result of `checksum()`, which `sync` replaces in the output. It is a random number.
+pub(crate) const CHECKSUM_PLACEHOLDER: &str = "c7e41b9a5d20f836ae13d4c09b7f625e";
+
 /// Maximum number of different warnings of one kind. A template can compute the arguments of its functions from
 /// stored values, so their number has no other limit.
 const WARNINGS_MAX: usize = 64;

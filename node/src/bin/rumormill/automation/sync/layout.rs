@@ -15,6 +15,7 @@
 
 use super::tree::create_directory;
 use crate::os::files::create_symlink;
+use crate::os::mounts::{self, MountedPath};
 use crate::support::locked_file::hidden_sibling;
 use anyhow::{Context, bail, ensure};
 use rumormill_disk::sync_directory;
@@ -182,6 +183,23 @@ impl Layout {
         }
         let removed = list_names(&self.files(number))?.into_iter().filter(|name| !self.is_entry_link(name));
         Ok(self.foreign_entries()?.into_iter().chain(removed).next().map(PathBuf::from))
+    }
+
+    /// Fails if a process has mounted files that the release `active` has replaced, and therefore cannot see its files.
+    pub(super) fn check_mounts(&self, active: u64) -> anyhow::Result<()> {
+        let parent = self.path.parent().unwrap_or(&self.path);
+        let active_files = self.files(active);
+        for MountedPath { path, is_deleted } in mounts::find_below(parent) {
+            let path = parent.join(path);
+            let is_release = path.starts_with(&self.store) && path != self.store;
+            let is_stale = if is_deleted {
+                path.starts_with(&self.store) || path.starts_with(&self.path)
+            } else {
+                is_release && !path.starts_with(&active_files)
+            };
+            ensure!(!is_stale, "a container or another mount still shows {}", path.display());
+        }
+        Ok(())
     }
 
     /// Returns the highest number of a release in the store or in the kept directory.

@@ -34,13 +34,13 @@ pub(super) async fn install(
     releases.layout.check_paths(rendered.contents.entries().keys())?;
     releases.write(&release, &rendered).context("failed to write the files")?;
     let mut runner = CommandRunner::new(None, Some(args.command_timeout_ms))?;
-    if let Some(program) = check_command(bundle, &releases.layout.files(*number), args) {
+    if let Some(program) = check_command(&release, releases, args) {
         runner.run(program, "", None, &Unsupervised).await.context("the check failed")?;
         releases.record_checked_files(*number)?;
     }
     releases.switch(*number).context("failed to switch the link")?;
     info!(target: "rumormill::sync", revision = bundle.fields.revision, "switched the directory");
-    if let Some(program) = exec_command(bundle, args) {
+    if let Some(program) = exec_command(&release, releases, args) {
         runner.run(program, "", None, &Unsupervised).await?;
     }
     releases.remove_all_but(&[*number])

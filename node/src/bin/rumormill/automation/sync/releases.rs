@@ -3,9 +3,11 @@
 //! | Path | Content |
 //! |---|---|
 //! | `journal.json` | The good and the previous release, and the attempts of each version |
+//! | `reserve` | Space for the next journal, which is released if the disk is full |
 //! | `N/files` | The files of release N |
 //! | `N/retired` | Those files while the service must not use them. Their directories stay in `N/files`, because a service that holds one recovers only if the files return to it. |
 //! | `N/bundle.json`, `N/manifest.json` | Their source, and their state after rendering |
+//! | `N/checksum` | The value of `checksum()` in their templates |
 //! | `N/checked.json` | Their state after `--check`, if that has changed them |
 //! | `N/registers.json` | With `--try-keys`, the register values from which they were rendered |
 //! | `N/link`, `N/links` | The spare links of the [layout](super::layout) |
@@ -31,12 +33,17 @@ use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 const JOURNAL: &str = "journal.json";
+const RESERVE: &str = "reserve";
+const CHECKSUM: &str = "checksum";
 const BUNDLE: &str = "bundle.json";
 const MANIFEST: &str = "manifest.json";
 const CHECKED_MANIFEST: &str = "checked.json";
 const REGISTERS: &str = "registers.json";
 const RETIRED: &str = "retired";
 const UNFINISHED: &str = "unfinished";
+
+/// How much the journal can grow on a full disk.
+const RESERVE_MARGIN_BYTES: u64 = 4_096;
 
 pub(super) struct Releases {
     pub(super) layout: Layout,
@@ -47,6 +54,7 @@ pub(super) struct Releases {
 /// The output of a bundle's templates, together with its other files.
 pub(super) struct RenderedBundle {
     pub(super) contents: Contents,
+    pub(super) checksum: String,
     /// The registers that the templates have read. Empty without `--try-keys`.
     pub(super) pins: Pins,
 }
@@ -60,6 +68,8 @@ impl Releases {
         layout.create_kept_directory()?;
         layout.check_same_mount().map_err(ExitError::usage)?;
         sync_directory(&layout.path().with_file_name("."))?;
+        // A kill during a switch can leave dangling links, with which the first reload would fail. The cleanup reports an error.
+        let _ = layout.tidy();
         Ok(Self { layout, mode: args.mode, journal_file })
     }
 
@@ -81,7 +91,19 @@ impl Releases {
     }
 
     pub(super) fn save_journal(&self, journal: &Journal) -> anyhow::Result<()> {
-        write_json(&self.journal_path(), journal)
+        let path = self.journal_path();
+        let reserve = self.layout.store().join(RESERVE);
+        if write_json(&path, journal).is_err() {
+            // Otherwise a restart on a full disk would undo a rollback, or repeat a rejected trial.
+            remove_if_present(&reserve)?;
+            write_json(&path, journal)?;
+        }
+        // The replaced journal has freed its space, but another program can take that first.
+        let size = path.metadata()?.len() + RESERVE_MARGIN_BYTES;
+        if reserve.metadata().map_or(0, |metadata| metadata.len()) < size - RESERVE_MARGIN_BYTES / 2 {
+            let _ = fs::write(reserve, vec![b' '; size as usize]);
+        }
+        Ok(())
     }
 
     pub(super) fn has_journal(&self) -> bool {
@@ -127,10 +149,11 @@ impl Releases {
             fs::rename(unfinished, self.layout.files(number))?;
         }
         if !directory.join(MANIFEST).exists() {
-            write_json(&directory.join(MANIFEST), &Manifest::new(&rendered.contents, self.mode))?;
+            write_private(&directory.join(CHECKSUM), &rendered.checksum)?;
             if release.bundle.options.try_keys {
                 write_json(&directory.join(REGISTERS), &rendered.pins)?;
             }
+            write_json(&directory.join(MANIFEST), &Manifest::new(&rendered.contents, self.mode))?;
         }
         write_private(&directory.join(BUNDLE), &release.bundle.to_json())?;
         Ok(sync_directory(self.layout.store())?)
@@ -193,6 +216,11 @@ impl Releases {
     pub(super) fn has_contents(&self, number: u64, contents: &Contents) -> bool {
         let manifest = read_json(&self.layout.release_directory(number).join(MANIFEST));
         manifest.is_ok_and(|manifest| manifest == Some(Manifest::new(contents, self.mode)))
+    }
+
+    /// Returns an empty string for a release that 0.4.0 wrote.
+    pub(super) fn read_checksum(&self, number: u64) -> String {
+        fs::read_to_string(self.layout.release_directory(number).join(CHECKSUM)).unwrap_or_default()
     }
 
     /// Returns the register values of a release. Without them, its templates read the latest ones.

@@ -5,7 +5,7 @@ use crate::args::SyncArgs;
 use crate::automation::render::pins::Pins;
 use crate::automation::render::process::TemplateProcess;
 use crate::automation::render::sources::{Rendered, TemplateSources};
-use crate::automation::render::template::{BUNDLED_OUTPUT_BYTES_MAX, Template};
+use crate::automation::render::template::{BUNDLED_OUTPUT_BYTES_MAX, CHECKSUM_PLACEHOLDER, Template};
 use anyhow::{anyhow, ensure};
 use futures_util::FutureExt;
 use rumormill_agent::deploy::Bundle;
@@ -38,6 +38,11 @@ pub(super) struct Preview {
     /// `None` if a template fails.
     pub(super) contents: Option<Contents>,
     pub(super) pins: Pins,
+}
+
+struct Output {
+    contents: Contents,
+    checksum: String,
 }
 
 struct CompiledBundle {
@@ -79,7 +84,9 @@ impl BundleRenderer {
             loaded.map_err(|_| anyhow!("the node did not send the data that the templates read"))?;
         self.has_failed_watch |= rendered.is_err();
         let rendered = rendered?;
-        Ok(RenderedBundle { pins: self.pin(&rendered), contents: rendered.output? })
+        let pins = self.pin(&rendered);
+        let Output { contents, checksum } = rendered.output?;
+        Ok(RenderedBundle { contents, checksum, pins })
     }
 
     /// Like [`render`](Self::render), but returns `None` instead of waiting.
@@ -89,10 +96,13 @@ impl BundleRenderer {
         }
         self.sources.set_pins(pins);
         let rendered = self.sources.render_if_loaded(|| self.compiled.render_in_time())?;
-        Some(Preview { pins: self.pin(&rendered), contents: rendered.output.ok() })
+        Some(Preview {
+            pins: self.pin(&rendered),
+            contents: rendered.output.ok().map(|output| output.contents),
+        })
     }
 
-    fn pin(&self, rendered: &Rendered<Contents>) -> Pins {
+    fn pin(&self, rendered: &Rendered<Output>) -> Pins {
         if self.tries_keys { self.sources.pin(rendered) } else { Pins::default() }
     }
 
@@ -108,9 +118,9 @@ impl CompiledBundle {
     /// Renders on another thread, because the engine cannot be interrupted. An abandoned thread ends when its fuel does.
     ///
     /// This thread blocks, so that no watch changes the data between two templates.
-    fn render_in_time(self: &Arc<Self>) -> anyhow::Result<Contents> {
+    fn render_in_time(self: &Arc<Self>) -> anyhow::Result<Output> {
         if self.templates.is_empty() {
-            return Ok(self.contents.clone());
+            return self.assemble(BTreeMap::new());
         }
         let too_slow = || anyhow!("the templates did not finish within {RENDER_TIME_MAX:?}");
         // An abandoned thread still has its reference.
@@ -127,16 +137,28 @@ impl CompiledBundle {
         receiver.recv_timeout(RENDER_TIME_MAX).map_err(|_| too_slow())?
     }
 
-    fn render(&self) -> anyhow::Result<Contents> {
+    fn render(&self) -> anyhow::Result<Output> {
         let mut outputs = BTreeMap::new();
         let mut size = 0;
         let mut process = TemplateProcess::default();
         for (path, template) in &self.templates {
-            let bytes = template.render_in(&mut process)?.into_bytes();
-            size += bytes.len();
+            let text = template.render_in(&mut process)?;
+            size += text.len();
             ensure!(size <= BUNDLED_OUTPUT_BYTES_MAX, "the output exceeds {BUNDLED_OUTPUT_BYTES_MAX} bytes");
-            outputs.insert(path.clone(), bytes);
+            outputs.insert(path.clone(), text);
         }
-        Ok(self.contents.with_outputs(outputs)?)
+        self.assemble(outputs)
+    }
+
+    /// Combines the outputs with the other files. The checksum covers the outputs, and so can enter them only now.
+    fn assemble(&self, outputs: BTreeMap<String, String>) -> anyhow::Result<Output> {
+        let with_checksum = |checksum: &str| {
+            let replace = |text: &String| text.replace(CHECKSUM_PLACEHOLDER, checksum).into_bytes();
+            self.contents
+                .with_outputs(outputs.iter().map(|(path, text)| (path.clone(), replace(text))).collect())
+        };
+        let mut checksum = with_checksum(CHECKSUM_PLACEHOLDER)?.digest();
+        checksum.truncate(CHECKSUM_PLACEHOLDER.len());
+        Ok(Output { contents: with_checksum(&checksum)?, checksum })
     }
 }

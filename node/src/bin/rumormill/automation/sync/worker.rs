@@ -10,7 +10,7 @@ use crate::automation::render::pins::Pins;
 use crate::os::signals::Hangups;
 use crate::support::runner::{CommandRunner, Supervisor};
 use anyhow::{Context, anyhow};
-use rumormill_agent::deploy::Bundle;
+use rumormill_agent::deploy::{Bundle, OLD_FILES_ADVICE};
 use rumormill_agent::sync::{Release, Step, StepError, SyncState};
 use rumormill_api::inventory::MachineCause;
 use std::collections::BTreeMap;
@@ -31,8 +31,18 @@ pub(super) struct Worker<'a> {
     inspected_at: Instant,
     is_modified: bool,
     has_failed_cleanup: bool,
+    mounts: Mounts,
     /// Keeps SIGHUP from ending a trial without a restore.
     _hangups: Hangups,
+}
+
+/// What is known about the mounts of the directory. Finding them reads a file of every process, so that is not repeated
+/// until the next switch.
+#[derive(PartialEq, Eq)]
+enum Mounts {
+    Unchecked,
+    Stale,
+    Current,
 }
 
 /// What other programs have done to the files.
@@ -62,6 +72,7 @@ impl<'a> Worker<'a> {
             inspected_at: Instant::now(),
             is_modified: false,
             has_failed_cleanup: false,
+            mounts: Mounts::Unchecked,
             _hangups: Hangups::new()?,
         })
     }
@@ -94,6 +105,7 @@ impl<'a> Worker<'a> {
             // A restored release may have been edited. The inspection also postpones the removal of the replaced release,
             // which a program may still be reading.
             if is_switch {
+                self.mounts = Mounts::Unchecked;
                 self.inspect_files().await;
             }
         }
@@ -127,6 +139,22 @@ impl<'a> Worker<'a> {
         });
     }
 
+    /// Reports a mount that a switch without a trial has left behind.
+    async fn inspect_mounts(&mut self) {
+        let active = self.state.read().active().map(|release| release.number);
+        // During a trial, the old files are still in place.
+        let is_settled = self.state.read().used_releases().iter().all(|number| Some(*number) == active);
+        let Some(active) = active.filter(|_| is_settled && self.mounts != Mounts::Current) else { return };
+        let result = self.on_disk(move |releases| releases.layout.check_mounts(active)).await;
+        if let Err(error) = &result
+            && self.mounts != Mounts::Stale
+        {
+            warn!(target: "rumormill::sync", "{OLD_FILES_ADVICE}: {error:#}");
+        }
+        self.mounts = if result.is_ok() { Mounts::Current } else { Mounts::Stale };
+        self.state.modify(|state, _| state.set_stale_mount(result.is_err()));
+    }
+
     fn notice_stop_signal(&mut self) {
         if self.runner.is_stopping() {
             self.state.stop();
@@ -139,6 +167,7 @@ impl<'a> Worker<'a> {
         if self.inspected_at.elapsed() >= INSPECTION_INTERVAL {
             self.inspect_files().await;
             self.clean_up().await;
+            self.inspect_mounts().await;
         }
         for renderer in self.renderers.values_mut() {
             if renderer.take_change() {
@@ -201,14 +230,19 @@ impl<'a> Worker<'a> {
                 Ok(())
             }
             Step::Reload => {
-                let program =
-                    self.state.read().active().and_then(|active| exec_command(&active.bundle, self.args));
+                let program = self
+                    .state
+                    .read()
+                    .active()
+                    .and_then(|active| exec_command(active, &self.releases, self.args));
                 let Some(program) = program else { return Ok(()) };
                 self.runner.run(program, "", None, self.state).await.map_err(failure(MachineCause::Command))
             }
             Step::RetireAllBut(number) => {
                 let retired = self.on_disk(move |releases| releases.retire_all_but(&[number])).await;
-                retired.context("failed to move the old files away").map_err(failure(MachineCause::Disk))
+                retired.context("failed to move the old files away").map_err(failure(MachineCause::Disk))?;
+                let checked = self.on_disk(move |releases| releases.layout.check_mounts(number)).await;
+                checked.context(OLD_FILES_ADVICE).map_err(failure(MachineCause::OldFiles))
             }
         }
     }
@@ -262,8 +296,7 @@ impl<'a> Worker<'a> {
 
     async fn check(&mut self, release: &Release) -> Result<(), StepError> {
         let number = release.number;
-        let files = self.releases.layout.files(number);
-        let Some(program) = check_command(&release.bundle, &files, self.args) else { return Ok(()) };
+        let Some(program) = check_command(release, &self.releases, self.args) else { return Ok(()) };
         let checked = self.runner.run(program, "", None, self.state).await;
         checked.context("the check failed").map_err(failure(MachineCause::Check))?;
         self.on_disk(move |releases| releases.record_checked_files(number))

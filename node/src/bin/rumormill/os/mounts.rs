@@ -1,0 +1,90 @@
+//! Finds the bind mounts of a directory in the mount namespaces of all visible processes. Only Linux lists them, in `/proc`.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::{Path, PathBuf};
+
+/// The suffix of a mount whose source no longer has a name.
+const DELETED: &str = "//deleted";
+
+/// A mount of a file or directory.
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct MountedPath {
+    /// The source, relative to the directory that was searched.
+    pub(crate) path: PathBuf,
+    /// Whether the source has been removed. Something else may have its path now.
+    pub(crate) is_deleted: bool,
+}
+
+/// The fields of a line of `/proc/PID/mountinfo`.
+struct Mount<'a> {
+    device: &'a str,
+    /// The source, from the root of its file system.
+    source: String,
+    target: PathBuf,
+}
+
+/// Returns the mounted paths below `directory`. Without `/proc`, there are none.
+pub(crate) fn find_below(directory: &Path) -> BTreeSet<MountedPath> {
+    let mut found = BTreeSet::new();
+    let own_table = read_table(Path::new("/proc/self"));
+    let Ok(directory) = directory.canonicalize() else { return found };
+    let Some((device, source)) = locate(&directory, &own_table) else { return found };
+    for process in fs::read_dir("/proc").into_iter().flatten().flatten() {
+        let table = read_table(&process.path());
+        found.extend(
+            parse(&table).filter(|mount| mount.device == device).filter_map(|mount| mount.below(&source)),
+        );
+    }
+    found
+}
+
+/// Returns the device of a directory, and its path from the root of that file system.
+fn locate<'a>(directory: &Path, table: &'a str) -> Option<(&'a str, PathBuf)> {
+    // Of several mounts at one path, the last hides the others, and `max_by_key` returns the last.
+    let containing = parse(table).filter(|mount| directory.starts_with(&mount.target));
+    let mount = containing.max_by_key(|mount| mount.target.as_os_str().len())?;
+    Some((mount.device, Path::new(&mount.source).join(directory.strip_prefix(&mount.target).ok()?)))
+}
+
+impl Mount<'_> {
+    fn below(&self, directory: &Path) -> Option<MountedPath> {
+        let deleted = self.source.strip_suffix(DELETED);
+        let path = Path::new(deleted.unwrap_or(&self.source)).strip_prefix(directory).ok()?;
+        Some(MountedPath { path: path.to_owned(), is_deleted: deleted.is_some() })
+    }
+}
+
+fn read_table(process: &Path) -> String {
+    String::from_utf8_lossy(&fs::read(process.join("mountinfo")).unwrap_or_default()).into_owned()
+}
+
+fn parse(table: &str) -> impl Iterator<Item = Mount<'_>> {
+    table.lines().filter_map(|line| {
+        let mut fields = line.split(' ').skip(2);
+        let device = fields.next()?;
+        let source = unescape(fields.next()?);
+        let target = unescape(fields.next()?).into();
+        Some(Mount { device, source, target })
+    })
+}
+
+fn unescape(field: &str) -> String {
+    field.replace("\\040", " ").replace("\\011", "\t").replace("\\012", "\n").replace("\\134", "\\")
+}
+
+#[cfg(all(test, unix))]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn mounts_are_compared_by_their_paths_within_the_file_system() {
+        let own = "1 0 8:1 / / rw\n2 1 8:2 /my\\040data /srv rw\n";
+        let (device, source) = locate(Path::new("/srv/shop"), own).unwrap();
+        assert_eq!(device, "8:2");
+        let other =
+            "7 6 8:2 /my\\040data/shop/conf//deleted /volume rw\n8 6 8:2 /my\\040data/shops /other rw\n";
+        let found: Vec<_> = parse(other).filter_map(|mount| mount.below(&source)).collect();
+        assert_eq!(found, [MountedPath { path: "conf".into(), is_deleted: true }]);
+    }
+}
