@@ -1,4 +1,4 @@
-//! The questions that a new deployment asks of the inventory.
+//! Selects the canaries of a new deployment from the inventory.
 
 use super::inventory::{Inventory, PresentValue};
 use super::registers::StoredReport;

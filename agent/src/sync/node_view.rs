@@ -1,4 +1,4 @@
-//! What `sync` has learnt from its node.
+//! The node's latest responses, and the rollout that it stages.
 
 use crate::deploy::Bundle;
 use rumormill_api::inventory::MachineCause;

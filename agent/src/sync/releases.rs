@@ -1,4 +1,4 @@
-//! The releases on the disk, their roles, and what the driver has observed of them.
+//! The releases on the disk, their roles, and the driver's observations of them.
 
 use super::journal::Journal;
 use super::trial::Trial;
@@ -12,7 +12,7 @@ pub struct Release {
     pub bundle: Bundle,
 }
 
-/// What a new process finds on the disk.
+/// The state that a new process finds on the disk.
 #[derive(Debug, Clone, Default)]
 pub struct StoredReleases {
     pub journal: Journal,

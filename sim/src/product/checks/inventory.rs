@@ -27,7 +27,7 @@ impl Cluster {
 
     fn is_true_report(&self, machine: &MachineView, site: &Site, target: Option<&Bundle>) -> bool {
         let linked = site.linked().map(|release| &release.bundle);
-        // A service can refuse a forced bundle, and the report must then say so.
+        // A service can refuse a forced bundle, and the report must then name that failure.
         let is_refused = linked.is_some_and(|linked| site.flaw_of(linked) == Some(Flaw::IgnoredReload))
             && machine.cause == Some(MachineCause::Command);
         let linked_version = linked.map(|bundle| &bundle.version);

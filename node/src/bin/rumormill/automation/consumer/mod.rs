@@ -1,4 +1,4 @@
-//! What `sync` and `--staged` have in common. Each is a *consumer*: a state machine that a poller connects to the node,
+//! The parts that `sync` and `--staged` share. Each is a *consumer*: a state machine that a poller connects to the node,
 //! while a worker runs the user's commands.
 
 mod shared;

@@ -9,6 +9,7 @@ mod releases;
 mod templates;
 mod commands;
 mod token;
+mod upkeep;
 mod worker;
 mod once;
 

@@ -30,7 +30,7 @@ use serde::de::DeserializeOwned;
 use std::fs;
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 const JOURNAL: &str = "journal.json";
 const RESERVE: &str = "reserve";
@@ -71,6 +71,15 @@ impl Releases {
         // A kill during a switch can leave dangling links, with which the first reload would fail. The cleanup reports an error.
         let _ = layout.tidy();
         Ok(Self { layout, mode: args.mode, journal_file })
+    }
+
+    /// Runs `work` on another thread, so that a slow disk does not delay the poller.
+    pub(super) async fn on_disk<T: Send + 'static>(
+        self: &Arc<Self>,
+        work: impl FnOnce(&Self) -> anyhow::Result<T> + Send + 'static,
+    ) -> anyhow::Result<T> {
+        let releases = Arc::clone(self);
+        tokio::task::spawn_blocking(move || work(&releases)).await?
     }
 
     pub(super) fn journal_file(&self) -> MutexGuard<'_, LockedFile> {
