@@ -173,14 +173,15 @@ pub enum MachineCause {
     Deleted,
     /// `render` could not update its file or its service.
     Render,
-    /// The service failed when the files of the previous bundle were removed, or a mount still shows their directory.
-    OldFiles,
+    /// The service failed when the files of the previous bundle were removed, or it still holds their directory.
+    OldFiles = 12,
     /// The machine could no longer open a connection to a seed or hub, or accept one from a peer.
     NewConnection,
     /// The new values of the registers that the templates read failed their trial.
     Data,
     /// A cause that this version does not know.
+    // Programs can cast a variant to its discriminant, so this one keeps that of 0.4.0.
     #[default]
     #[serde(other)]
-    Unknown,
+    Unknown = 11,
 }

@@ -163,7 +163,7 @@ pub struct TrialEvidence {
     pub dial_passed_since_us: Option<u64>,
     /// The connections that were opened at this time reached no seed or hub.
     pub dial_failed_since_us: Option<u64>,
-    /// When the node last accepted a connection from another node.
+    /// When the node last accepted a connection that it had requested.
     pub accepted_us: Option<u64>,
     /// With `needs_dial_back`, whether the node accepts connections and has a peer that it can ask for one.
     pub expects_dial_back: bool,

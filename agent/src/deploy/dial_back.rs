@@ -2,15 +2,19 @@
 //!
 //! The node names a few of its peers in a reserved register. Each of them dials it, and closes the link as soon as it is up.
 
-use super::dial_test::{self, close, dialled_link_number};
+use super::dial_test::{self, dialled_link_number};
 use crate::rollouts::local::apply_write;
 use rumormill_core::engine::Output;
 use rumormill_core::rollout::Write;
 use rumormill_core::store::{Key, Value};
-use rumormill_core::{Address, Duration, Engine, Input, Instant, LinkId, NodeId, Store};
+use rumormill_core::wire::Refusal;
+use rumormill_core::{Address, CloseCode, Duration, Engine, Input, Instant, LinkId, Member, NodeId, Store};
 
 /// The requesting node's name follows. The value has the time of the request, and then the names of the peers.
 const PREFIX: &str = "rumormill:rollout:dial:";
+
+/// Distinguishes the requested links from those of other nodes. It is part of the wire protocol.
+const CLOSE_REASON: &str = "dial-back";
 
 const TTL: Duration = Duration::from_secs(10);
 
@@ -28,7 +32,7 @@ const REQUEST_INTERVAL: Duration = Duration::from_millis(900);
 
 #[derive(Debug, Default)]
 pub(crate) struct DialBack {
-    /// When this node last accepted a link from another node.
+    /// When this node last accepted a link that it had requested.
     pub(crate) accepted_at: Option<Instant>,
     requested_at: Option<Instant>,
     /// The position in the list of peers at which the next request starts.
@@ -42,11 +46,15 @@ pub(crate) struct DialBack {
 impl DialBack {
     /// Asks peers for a connection. Returns `false` if none could open one.
     pub(crate) fn request(&mut self, engine: &mut Engine<Store>, now: Instant) -> bool {
-        let is_node = |id: &&NodeId| {
-            engine.members().member(id).is_some_and(|member| member.is_outbound_only() || !member.is_client())
-        };
         let linked = engine.linked_peers();
-        let mut peers: Vec<&NodeId> = linked.iter().filter(is_node).collect();
+        let select = |is_wanted: fn(&Member) -> bool| -> Vec<&NodeId> {
+            linked.iter().filter(|id| engine.members().member(id).is_some_and(is_wanted)).collect()
+        };
+        // A firewall can admit the other hubs and still lock out the sites, which this node cannot dial.
+        let mut peers = select(Member::is_outbound_only);
+        if peers.is_empty() {
+            peers = select(|member| !member.is_client());
+        }
         if peers.is_empty() || engine.config().address.is_none() {
             return false;
         }
@@ -81,7 +89,9 @@ impl DialBack {
 
     /// Handles an input. Returns `true` if it concerns a link of this test, and is therefore not for the engine.
     pub(crate) fn handle(&mut self, input: &Input, now: Instant) -> bool {
-        if matches!(input, Input::LinkUp { link: LinkId::Accepted(_), .. }) {
+        if let Input::LinkClosed { link: LinkId::Accepted(_), refusal } = input
+            && refusal.reason == CLOSE_REASON
+        {
             self.accepted_at = Some(now);
         }
         let Some(number @ FIRST_LINK_NUMBER..dial_test::FIRST_LINK_NUMBER) = dialled_link_number(input)
@@ -90,7 +100,8 @@ impl DialBack {
         };
         self.links.retain(|open| *open != number);
         if matches!(input, Input::LinkUp { .. }) {
-            self.outputs.push(close(number));
+            let refusal = Refusal::new(CloseCode::Idle, CLOSE_REASON);
+            self.outputs.push(Output::Close { link: LinkId::Dialed(number), refusal });
         }
         true
     }

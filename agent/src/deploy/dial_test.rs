@@ -119,7 +119,7 @@ pub(super) fn dialled_link_number(input: &Input) -> Option<u64> {
     }
 }
 
-pub(super) fn close(number: u64) -> Output {
+fn close(number: u64) -> Output {
     // Peers neither count nor log this code as a failure.
     let refusal = Refusal::new(CloseCode::Idle, "the connection was only a test");
     Output::Close { link: LinkId::Dialed(number), refusal }

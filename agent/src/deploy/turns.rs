@@ -8,8 +8,8 @@ use rumormill_core::rollout::Checks;
 use rumormill_core::{Duration, Instant, service_name};
 use std::collections::BTreeMap;
 
-pub const OLD_FILES_ADVICE: &str = "the service depends on the old files; if it keeps its directory open or mounted, \
-    as containers and file watchers do, run `sync` with --keep-directory, and restart the service";
+pub const OLD_FILES_ADVICE: &str = "the service depends on the old files; if it keeps a directory open or mounted, as containers \
+    and file watchers do, it needs `sync --keep-directory`, and must use that whole directory; then restart the service";
 
 /// How long a node that has started grants no new turn. A consumer that had the turn before reports again meanwhile.
 const RECLAIM_TIME: Duration = Duration::from_secs(3);

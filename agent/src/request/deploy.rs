@@ -179,11 +179,15 @@ impl Deployment {
         Err(RolloutError::Refused(refusal))
     }
 
-    /// Fails if a rollout of the key is running, or if this node would not know of one.
+    /// Fails if a rollout of the key is running, or if this node would not know of one. A hub whose sites are all switched off
+    /// is also cut off, so `no_canaries` accepts that.
     fn require_no_conflict(&self, agent: &Agent) -> Result<(), RolloutError> {
         let key = &self.key;
-        if agent.rollouts.connectivity(&agent.engine) == Connectivity::CutOff {
-            let refusal = "this node is cut off from its cluster; use a connected node".to_owned();
+        let is_cut_off = agent.rollouts.connectivity(&agent.engine) == Connectivity::CutOff;
+        if is_cut_off && !self.body.no_canaries {
+            let refusal = "this node is cut off from its cluster; use a connected node; if all others are offline, pass \
+                           --no-canaries, and each machine tests the bundle when it returns"
+                .to_owned();
             return Err(RolloutError::Refused(refusal));
         }
         if Status::read(agent.engine.state(), key).is_some_and(|status| status.is_running()) {

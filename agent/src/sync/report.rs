@@ -40,6 +40,11 @@ impl SyncState {
         report.has_fallback = self.releases.good.is_some();
         report.needs_ack = self.releases.trial().is_some_and(Trial::needs_ack);
         report.knows_options = true;
+        // A node of 0.4.0 would store any newer cause in the position that now means `OldFiles`.
+        let is_old_node = self.node.target.is_some() && self.node.evidence.trial.is_none();
+        if is_old_node && matches!(report.cause, Some(MachineCause::NewConnection | MachineCause::Data)) {
+            report.cause = Some(MachineCause::Health);
+        }
         body
     }
 

@@ -120,6 +120,8 @@ fn main() -> ExitCode {
         NAT: deployments::firewall::bundle_that_blocks_new_connections_fails_its_trial,
         NAT: deployments::firewall::bundle_that_locks_out_the_sites_of_a_hub_fails_its_trial,
         MOUNTS: deployments::mounts::mount_of_the_old_directory_is_a_failure,
+        PYTHON: deployments::mounts::server_in_the_old_directory_is_a_failure_but_a_shell_is_not,
+        NAT: deployments::firewall::hub_that_admits_only_other_hubs_fails_its_trial,
         MOUNTS: deployments::full_disk::restore_and_rollback_need_no_space,
         PYTHON: tutorial::commands_print_the_documented_output,
     ];

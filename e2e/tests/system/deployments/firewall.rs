@@ -6,28 +6,37 @@ use crate::text;
 
 const SERVICE: &str = "services: [{name: shop, check: {command: ['true'], interval_ms: 500}}]";
 
-/// The policy applies only to new connections.
+/// The policy applies only to new connections, and not to those from a second hub.
 const RULES: &str = "flush ruleset
 table inet site {
   chain HOOK {
     type filter hook HOOK priority 0; policy POLICY;
     ip daddr 127.0.0.0/8 accept
+    ip saddr 203.0.113.8 accept
     ct state established accept
   }
 }
 ";
 
 pub(crate) fn bundle_that_blocks_new_connections_fails_its_trial() {
-    check_firewall("output", |_, site| site);
+    check_firewall("output", 1, |_, site| site);
 }
 
 pub(crate) fn bundle_that_locks_out_the_sites_of_a_hub_fails_its_trial() {
-    check_firewall("input", |hub, _| hub);
+    check_firewall("input", 1, |hub, _| hub);
+}
+
+pub(crate) fn hub_that_admits_only_other_hubs_fails_its_trial() {
+    check_firewall("input", 2, |hub, _| hub);
 }
 
 /// Deploys rules for a `hook` of nftables to the machine that `select` chooses from the hub and the site.
-fn check_firewall(hook: &str, select: for<'a> fn(&'a Machine<'a>, &'a Machine<'a>) -> &'a Machine<'a>) {
-    let network = Network::new(&format!("deploy-firewall-{hook}"));
+fn check_firewall(
+    hook: &str,
+    hub_count: usize,
+    select: for<'a> fn(&'a Machine<'a>, &'a Machine<'a>) -> &'a Machine<'a>,
+) {
+    let network = Network::new(&format!("deploy-firewall-{hook}-{hub_count}"));
     let hub = network.add_machine(9);
     let site = network.add_machine(1);
     let machine = select(&hub, &site);
@@ -38,6 +47,14 @@ fn check_firewall(hook: &str, select: for<'a> fn(&'a Machine<'a>, &'a Machine<'a
     let run = "exec rumormill run --config node.yaml";
     let _hub_node = hub.spawn(&format!("{run} --name web09 --listen 0.0.0.0:7700 --advertise {address}"));
     hub.wait_for("rumormill keys", "exit status: 0");
+    let other_hub = network.add_machine(8);
+    let _other_hub_node = (hub_count > 1).then(|| {
+        let node = other_hub.spawn(&format!(
+            "exec rumormill run --name web08 --listen 0.0.0.0:7700 --advertise http://203.0.113.8:7700 --join {address}"
+        ));
+        hub.wait_for("rumormill members", "web08");
+        node
+    });
     let _site_node = site.spawn(&format!("{run} --name web01 --outbound-only --join {address}"));
     hub.wait_for("rumormill members", "web01");
     let _sync =

@@ -1,4 +1,4 @@
-//! A container that has mounted the directory of `sync`, and whose service keeps running without its files.
+//! Services that hold the old directory of `sync`, and keep running without its files.
 
 use crate::fixture::Fixture;
 use crate::until;
@@ -41,4 +41,21 @@ pub(crate) fn mount_of_the_old_directory_is_a_failure() {
 
     fixture.run("rm -r live");
     wait_for_status("restart the service");
+}
+
+pub(crate) fn server_in_the_old_directory_is_a_failure_but_a_shell_is_not() {
+    let fixture = Fixture::new("sync-working-directory", SERVICE);
+    let _sync = fixture.spawn("exec rumormill sync shop/conf live --service shop");
+    fixture.run(&format!("mkdir .git src; echo one > src/conf; {APPLY} --wait 1"));
+    let _shell = fixture.spawn("cd live; sleep 600");
+    let server = fixture.spawn("cd live; exec python3 -u -m http.server --bind 127.0.0.1 0");
+    fixture.wait_for_text("out", "Serving HTTP");
+    let cause = format!("the working directory of process {}", server.0.id());
+    fixture.fails(&format!("echo two > src/conf; {APPLY}"), 1, &cause);
+
+    drop(server);
+    until("the restore", || {
+        fixture.run("rumormill deploy status").contains("1 of 1 machine confirmed").then_some(())
+    });
+    fixture.run(APPLY);
 }

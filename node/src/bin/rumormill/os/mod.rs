@@ -12,6 +12,7 @@ pub(crate) mod mounts;
 pub(crate) mod process_group;
 pub(crate) mod signals;
 pub(crate) mod systemd;
+pub(crate) mod working_directories;
 
 #[cfg(target_os = "linux")]
 pub(crate) use {init::supervise_if_pid_1, leftover::kill_leftover_command};

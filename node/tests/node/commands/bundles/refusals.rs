@@ -224,3 +224,16 @@ fn failed_wait_names_a_departed_machine_and_advises_no_rollback() {
     let output = check_failure(&fixture, "--retry --wait 100% --timeout 1s", 5, &parts);
     assert!(!output.contains("rollback"), "{output}");
 }
+
+#[test]
+fn node_whose_peers_are_all_offline_deploys_without_canaries() {
+    let fixture = machine("sites-off");
+    let mut site = fixture.peer("bundle-site-off", SERVICE);
+    fixture.run(APPLY);
+    site.node.running.kill();
+    fixture.node.holds("bundle-site-off", "down");
+    fixture.write("src/conf", "two\n");
+    check_failure(&fixture, "", 1, &["cut off from its cluster", "--no-canaries"]);
+    fixture.run(&format!("{APPLY} --no-canaries --revision two"));
+    assert_eq!(fixture.node.request(&["get", "shop/conf"])["value"]["revision"], "two");
+}

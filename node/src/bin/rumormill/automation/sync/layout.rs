@@ -16,6 +16,7 @@
 use super::tree::create_directory;
 use crate::os::files::create_symlink;
 use crate::os::mounts::{self, MountedPath};
+use crate::os::working_directories::{Server, find_servers_below};
 use crate::support::locked_file::hidden_sibling;
 use anyhow::{Context, bail, ensure};
 use rumormill_disk::sync_directory;
@@ -185,8 +186,8 @@ impl Layout {
         Ok(self.foreign_entries()?.into_iter().chain(removed).next().map(PathBuf::from))
     }
 
-    /// Fails if a process has mounted files that the release `active` has replaced, and therefore cannot see its files.
-    pub(super) fn check_mounts(&self, active: u64) -> anyhow::Result<()> {
+    /// Fails if a mount or a server holds a directory that the release `active` has replaced, and so cannot see its files.
+    pub(super) fn check_holders(&self, active: u64) -> anyhow::Result<()> {
         let parent = self.path.parent().unwrap_or(&self.path);
         let active_files = self.files(active);
         for MountedPath { path, is_deleted } in mounts::find_below(parent) {
@@ -198,6 +199,11 @@ impl Layout {
                 is_release && !path.starts_with(&active_files)
             };
             ensure!(!is_stale, "a container or another mount still shows {}", path.display());
+        }
+        for Server { process_id, path } in find_servers_below(&self.store) {
+            let path = self.store.join(path);
+            let is_stale = path != self.store && !path.starts_with(&active_files);
+            ensure!(!is_stale, "the working directory of process {process_id} is still {}", path.display());
         }
         Ok(())
     }

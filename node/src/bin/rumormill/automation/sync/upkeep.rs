@@ -92,13 +92,13 @@ impl<'a> Upkeep<'a> {
         });
     }
 
-    /// Reports a mount that a switch without a trial has left behind.
+    /// Reports a mount or a working directory that a switch without a trial has left behind.
     async fn inspect_mounts(&mut self) {
         let active = self.state.read().active().map(|release| release.number);
         // During a trial, the old files are still in place.
         let is_settled = self.state.read().used_releases().iter().all(|number| Some(*number) == active);
         let Some(active) = active.filter(|_| is_settled && self.mounts != Mounts::Current) else { return };
-        let result = self.releases.on_disk(move |releases| releases.layout.check_mounts(active)).await;
+        let result = self.releases.on_disk(move |releases| releases.layout.check_holders(active)).await;
         if let Err(error) = &result
             && self.mounts != Mounts::Stale
         {

@@ -171,7 +171,7 @@ impl<'a> Worker<'a> {
                 let retired = self.releases.on_disk(move |releases| releases.retire_all_but(&[number])).await;
                 retired.context("failed to move the old files away").map_err(failure(MachineCause::Disk))?;
                 let checked =
-                    self.releases.on_disk(move |releases| releases.layout.check_mounts(number)).await;
+                    self.releases.on_disk(move |releases| releases.layout.check_holders(number)).await;
                 checked.context(OLD_FILES_ADVICE).map_err(failure(MachineCause::OldFiles))
             }
         }
