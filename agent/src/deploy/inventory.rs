@@ -3,6 +3,7 @@
 use super::bundle::Bundle;
 use super::registers::{StoredReport, read_reports};
 use crate::history::format_time;
+use crate::rollouts::turns::OLD_FILES_ADVICE;
 use crate::tokens::Scope;
 use rumormill_api::inventory::{DeploymentList, DeploymentView, MachineCause, MachineState, MachineView};
 use rumormill_api::reports::InstalledKey;
@@ -218,7 +219,7 @@ pub(crate) fn describe_cause(cause: MachineCause) -> &'static str {
         MachineCause::Command => "the --exec command failed",
         MachineCause::Health => "the service did not pass its health checks",
         MachineCause::Uplink => "the machine lost its connection during the trial",
-        MachineCause::OldFiles => super::turns::OLD_FILES_ADVICE,
+        MachineCause::OldFiles => OLD_FILES_ADVICE,
         MachineCause::NewConnection => {
             "the machine could no longer open a connection to a seed or hub, or accept one from a peer"
         }

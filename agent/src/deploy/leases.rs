@@ -2,15 +2,13 @@
 
 use super::halt::rejected_version;
 use super::registers::{StoredReport, read_reports, write_report};
+use crate::rollouts::turns::LEASE;
 use crate::write::is_active_member;
 use rumormill_api::inventory::MachineState;
 use rumormill_core::store::Key;
 use rumormill_core::{Duration, Engine, Instant, Store};
 use std::collections::BTreeMap;
 use std::mem;
-
-/// How long a report stays valid without a request. It allows for a restart of the consumer.
-pub(super) const LEASE: Duration = Duration::from_secs(20);
 
 /// The expiry times of this node's reports, by register.
 #[derive(Debug, Default)]

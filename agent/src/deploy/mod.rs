@@ -3,7 +3,6 @@
 mod bundle;
 pub(crate) mod registers;
 pub(crate) mod leases;
-pub(crate) mod turns;
 pub(crate) mod dial_test;
 pub(crate) mod dial_back;
 pub(crate) mod inventory;
@@ -13,7 +12,6 @@ pub(crate) mod slots;
 
 pub use bundle::*;
 pub use registers::{KEYS_MAX, PATH_BYTES_MAX};
-pub use turns::OLD_FILES_ADVICE;
 
 #[cfg(test)]
 mod inventory_tests;

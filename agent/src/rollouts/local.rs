@@ -7,8 +7,8 @@ use super::consumers::{ConsumerDeclaration, ConsumerId, Consumers, TooManyConsum
 use super::counts::RolloutCounter;
 use super::marks::{MarkUpdate, RolloutStartMarks};
 use super::survey::{self, ReadinessSurvey};
+use super::turns::Turns;
 use super::view;
-use crate::deploy::turns::Turns;
 use crate::history::recorder::History;
 use crate::history::retention::HistoryLimits;
 use crate::services::{ServiceRegistry, evidence};

@@ -9,9 +9,11 @@ pub(crate) mod view;
 mod counts;
 pub(crate) mod survey;
 pub(crate) mod warnings;
+pub(crate) mod turns;
 pub(crate) mod local;
 
 pub use consumers::{ConsumerDeclaration, ConsumerId, TooManyConsumers, consumer_body, parse_offer};
 pub use counts::RolloutCounts;
 pub use error::RolloutError;
 pub use marks::{MarkUpdate, RolloutStartMarks};
+pub use turns::OLD_FILES_ADVICE;

@@ -14,6 +14,7 @@ mod releases;
 mod node_view;
 mod work;
 mod verdict;
+mod turn;
 mod state;
 mod schedule;
 mod steps;

@@ -2,9 +2,9 @@
 
 use super::journal::Change;
 use super::reach::Reach;
-use super::schedule::Turn;
 use super::state::SyncState;
 use super::trial::{Trial, TrialKind};
+use super::turn::Turn;
 use crate::rollouts::consumer_body;
 use rumormill_api::inventory::{MachineCause, MachineState};
 use rumormill_api::reports::{InstalledKey, MachineReport, ReportBody, TrialPhase, TrialProgress};

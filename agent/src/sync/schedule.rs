@@ -7,7 +7,7 @@ use super::journal::{Change, VersionRecord};
 use super::reach::Reach;
 use super::state::{SyncState, is_service_failure};
 use super::trial::{Before, TrialKind};
-use super::verdict::RECOVERY_TIME;
+use super::turn::{Schedule, Turn};
 use super::work::{Job, Purpose};
 use rumormill_api::inventory::MachineCause;
 use rumormill_api::reports::TrialPhase;
@@ -23,40 +23,6 @@ const UNHEALTHY_DELAY: Duration = Duration::from_secs(5);
 const DATA_RETRY_DELAY: Duration = Duration::from_secs(30);
 
 const MILLION: u64 = 1_000_000;
-
-#[derive(Debug)]
-pub(super) struct Schedule {
-    pub(super) target_since: Instant,
-    /// When the data first differed from that of the good release. Further changes do not postpone its trial.
-    pub(super) data_since: Instant,
-    /// When the latest trial failed, or the process started.
-    pub(super) failed_at: Instant,
-    pub(super) turn: Option<Turn>,
-}
-
-#[derive(Debug)]
-pub(super) struct Turn {
-    pub(super) change: Change,
-    /// Whether the trial has started. Until then, the consumer waits for the turn or for the node's tests.
-    pub(super) is_in_use: bool,
-}
-
-impl Schedule {
-    pub(super) fn new(now: Instant) -> Self {
-        Self { target_since: now, data_since: now, failed_at: now, turn: None }
-    }
-}
-
-impl Turn {
-    pub(super) fn limit(&self) -> Duration {
-        self.change.bundle.trial_limit() + RECOVERY_TIME
-    }
-
-    /// Returns `true` if the trial waits for a test of the node, and can be halted.
-    pub(super) fn needs_catch_up(&self) -> bool {
-        !self.is_in_use && self.change.data.is_none() && self.change.bundle.options.max_failures.is_some()
-    }
-}
 
 impl SyncState {
     /// Starts a job that needs no turn, or asks for a turn, or releases it.

@@ -1,6 +1,6 @@
 //! A set of files that is safe to write below a directory.
 
-use super::error::{ArchiveError, InvalidEntry};
+use super::error::{ArchiveError, FILES_MAX, InvalidEntry, PATH_BYTES_MAX};
 use data_encoding::HEXLOWER;
 use ring::digest::{Context, SHA256};
 use rumormill_agent::deploy::Bundle;
@@ -9,10 +9,6 @@ use std::collections::BTreeMap;
 
 /// Maximum total size of the files.
 pub const CONTENT_BYTES_MAX: u64 = 2 << 20;
-
-pub(super) const FILES_MAX: usize = 1_000;
-
-pub(super) const PATH_BYTES_MAX: usize = 255;
 
 /// Number of files that an error about the size names.
 const LARGEST_FILES_SHOWN: usize = 5;

@@ -1,7 +1,10 @@
-//! The reasons that files cannot form a bundle.
+//! The reasons that files cannot form a bundle, and the limits that they name.
 
-use super::contents::{FILES_MAX, PATH_BYTES_MAX};
 use std::collections::BTreeMap;
+
+pub(super) const FILES_MAX: usize = 1_000;
+
+pub(super) const PATH_BYTES_MAX: usize = 255;
 
 #[derive(Debug, thiserror::Error)]
 pub enum ArchiveError {

@@ -4,9 +4,9 @@
 //! so an archive from another program has no marks, whatever the permissions of its files.
 
 use super::contents::{
-    CONTENT_BYTES_MAX, Contents, Entry, FILES_MAX, Marks, check_characters, check_sizes, describe_largest,
+    CONTENT_BYTES_MAX, Contents, Entry, Marks, check_characters, check_sizes, describe_largest,
 };
-use super::error::{ArchiveError, InvalidEntry};
+use super::error::{ArchiveError, FILES_MAX, InvalidEntry};
 use data_encoding::BASE64;
 use flate2::Compression;
 use flate2::read::MultiGzDecoder;

@@ -7,7 +7,6 @@
 use super::missing::{self, MissingKey};
 use super::number::{self, LongNumber};
 use super::queries::{Query, Read, Reader, Response};
-use super::template::CHECKSUM_PLACEHOLDER;
 use super::{filters, hints, lint, methods};
 use anyhow::anyhow;
 use minijinja::syntax::SyntaxConfig;
@@ -17,6 +16,9 @@ use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use std::io;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+
+/// The result of `checksum()`, which `sync` replaces in the output. It is a random number.
+pub(crate) const CHECKSUM_PLACEHOLDER: &str = "c7e41b9a5d20f836ae13d4c09b7f625e";
 
 /// Maximum number of instructions in one pass over a template from a bundle.
 const BUNDLED_FUEL: u64 = 10_000_000;

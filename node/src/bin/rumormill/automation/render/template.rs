@@ -1,6 +1,6 @@
 //! A template, and the data that it reads. `engine` implements the language, and `process` limits its memory.
 
-pub(crate) use super::engine::BUNDLED_OUTPUT_BYTES_MAX;
+pub(crate) use super::engine::{BUNDLED_OUTPUT_BYTES_MAX, CHECKSUM_PLACEHOLDER};
 use super::engine::{BundleContext, Job, Outcome, Task};
 use super::hints;
 use super::process::TemplateProcess;
@@ -15,9 +15,6 @@ use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tracing::warn;
-
-/// The result of `checksum()`, which `sync` replaces in the output. It is a random number.
-pub(crate) const CHECKSUM_PLACEHOLDER: &str = "c7e41b9a5d20f836ae13d4c09b7f625e";
 
 /// Maximum number of different warnings of one kind. A template can compute the arguments of its functions from
 /// stored values, so their number has no other limit.

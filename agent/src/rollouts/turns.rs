@@ -2,7 +2,6 @@
 //!
 //! A canary's rollout also waits here for the consumer's own trial, which tests more than the health checks.
 
-use super::leases::LEASE;
 use rumormill_api::reports::{TrialPhase, TrialProgress};
 use rumormill_core::rollout::Checks;
 use rumormill_core::{Duration, Instant, service_name};
@@ -10,6 +9,9 @@ use std::collections::BTreeMap;
 
 pub const OLD_FILES_ADVICE: &str = "the service depends on the old files; if it keeps a directory open or mounted, as containers \
     and file watchers do, it needs `sync --keep-directory`, and must use that whole directory; then restart the service";
+
+/// How long a report stays valid without a request. It allows for a restart of the consumer.
+pub(crate) const LEASE: Duration = Duration::from_secs(20);
 
 /// How long a node that has started grants no new turn. A consumer that had the turn before reports again meanwhile.
 const RECLAIM_TIME: Duration = Duration::from_secs(3);
