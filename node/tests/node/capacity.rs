@@ -158,12 +158,16 @@ mod memory {
     fn memory_limit_stops_a_client_that_writes_tiny_keys() {
         const LIMIT: u64 = 2 << 20;
         // The caches of recent rumors, changes and trace records, whose size does not depend on the limit.
-        const CACHES: u64 = 8 << 20;
+        const CACHES: u64 = 5 << 20;
+        // The history has a limit of its own, and would take as much memory as everything else.
+        const FLAGS: [&str; 3] = ["--insecure", "--history-bytes-max", "0"];
         let limit = LIMIT.to_string();
-        let first = Process::start("a", "127.0.0.1:0", &["--insecure", "--store-memory-max", &limit]);
+        let first =
+            Process::start("a", "127.0.0.1:0", &[&FLAGS[..], &["--store-memory-max", &limit]].concat());
         let mut command = rumormill(&[]);
         command.env("RUMORMILL_STORE_MEMORY_MAX", &limit);
-        let second = Process::start_by(command, "b", "127.0.0.1:0", &["--insecure", "--join", &first.url]);
+        let second =
+            Process::start_by(command, "b", "127.0.0.1:0", &[&FLAGS[..], &["--join", &first.url]].concat());
         let status = |node: &Process| -> Value { node.request(&["status", "--insecure"]) };
         let nodes = [&first, &second].map(|node| (node, anonymous_memory(node)));
 
