@@ -6,7 +6,7 @@ use crate::rollouts::turns::LEASE;
 use crate::write::is_active_member;
 use rumormill_api::inventory::MachineState;
 use rumormill_core::store::Key;
-use rumormill_core::{Duration, Engine, Instant, Store};
+use rumormill_core::{Engine, Instant, Store};
 use std::collections::BTreeMap;
 use std::mem;
 
