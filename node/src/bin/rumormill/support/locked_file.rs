@@ -9,9 +9,16 @@ use std::ffi::{OsStr, OsString};
 use std::fs::{self, File, TryLockError};
 use std::io;
 use std::path::{Path, PathBuf};
+use std::thread;
+use std::time::{Duration, Instant};
 
 /// Maximum length of a chain of symbolic links, the same as on Linux.
 const LINKS_MAX: usize = 40;
+
+/// How long a lock can outlast its killed owner. A child that has been forked shares the lock until it starts its program.
+const RELEASE_DELAY_MAX: Duration = Duration::from_secs(2);
+
+const RETRY_INTERVAL: Duration = Duration::from_millis(20);
 
 pub(crate) struct LockedFile {
     path: PathBuf,
@@ -35,7 +42,7 @@ impl LockedFile {
             path = path.with_file_name(target);
         }
         ensure!(given.is_file() || !(given.exists() || path.is_symlink()), "{name} is not a regular file");
-        let lock = try_lock(&hidden_sibling(&path, "lock"));
+        let lock = lock_after_predecessor(&hidden_sibling(&path, "lock"));
         let Some(lock) =
             lock.with_context(|| format!("failed to create a lock file in the directory of {name}"))?
         else {
@@ -65,6 +72,18 @@ impl LockedFile {
     }
 }
 
+/// Like [`try_lock`], but waits briefly for the lock of a process that has just been killed.
+fn lock_after_predecessor(path: &Path) -> io::Result<Option<File>> {
+    let started = Instant::now();
+    loop {
+        let lock = try_lock(path)?;
+        if lock.is_some() || started.elapsed() >= RELEASE_DELAY_MAX {
+            return Ok(lock);
+        }
+        thread::sleep(RETRY_INTERVAL);
+    }
+}
+
 /// Locks the file at `path`, creating it if necessary. Returns `None` if another process holds the lock.
 pub(crate) fn try_lock(path: &Path) -> io::Result<Option<File>> {
     // Windows cannot lock a file that is open only for appending.
@@ -87,6 +106,19 @@ pub(crate) fn hidden_sibling(path: &Path, extension: &str) -> PathBuf {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn lock_that_is_released_a_moment_later_is_acquired() {
+        let path = std::env::temp_dir().join(format!("rumormill-released-lock-{}", std::process::id()));
+        let predecessor = try_lock(&path).expect("the directory is writable").expect("the lock is free");
+        let release = thread::spawn(move || {
+            thread::sleep(RETRY_INTERVAL);
+            drop(predecessor);
+        });
+        assert!(lock_after_predecessor(&path).expect("the file exists").is_some());
+        release.join().expect("the thread ends");
+        fs::remove_file(path).expect("the file exists");
+    }
 
     #[test]
     fn lock_is_exclusive_and_has_the_read_access_that_windows_requires() {

@@ -29,7 +29,8 @@ fn removed_parts_are_recreated() {
         let fixture = machine(&format!("removed{layout}"));
         let sync = start_sync(&fixture, layout);
         for removed in ["live", ".live.sync", "live .live.sync"] {
-            fixture.run(&format!("rm -r {removed}"));
+            // `rm -r` would fail if `sync` wrote a file meanwhile.
+            fixture.run(&format!("mv {removed} $(mktemp -d removed-XXXXXX)"));
             fixture.wait_for_text(".live.sync/1/bundle.json", "first");
             fixture.wait_for_text(".live.sync/journal.json", r#""good_release":1,"needs_reload":false"#);
             fixture.holds("live/conf", "one\n");
