@@ -1,6 +1,7 @@
 //! Defines the command line.
 
 use clap::{Parser, ValueEnum};
+use std::path::PathBuf;
 
 /// Development commands for Rumormill. Each command installs the tools that it needs.
 #[derive(Debug, PartialEq, Eq, Parser)]
@@ -90,6 +91,9 @@ pub(crate) enum Command {
     /// Post-process the bundle. Only Trunk runs this command.
     #[command(hide = true)]
     FinishPage,
+    /// Pack the tools and the compiled third-party packages. Only `.ci/run` runs this command.
+    #[command(hide = true)]
+    PackCache { archive: PathBuf },
 }
 
 /// A group of tests that can be run separately.

@@ -71,7 +71,7 @@ fn precompile(project: &Project) -> Result<()> {
         let mut command = project.cargo();
         command.args(["build", "--locked", "--package", package, "--bins"]);
         command.args(["--target", "wasm32-unknown-unknown", "--profile", profile]);
-        remap_source_paths(project, &mut command);
+        remap_source_paths(&mut command);
         process::run_step("compiling the dashboard", &mut command)?;
     }
     Ok(())
@@ -92,7 +92,7 @@ pub(crate) fn ensure(project: &Project, tools: &Tools) -> Result<()> {
     if !is_fresh(project, &inputs, with) {
         let mut command = trunk(project, tools);
         command.args(["build", "--locked", "--release"]);
-        remap_source_paths(project, &mut command);
+        remap_source_paths(&mut command);
         process::run_step("bundling the dashboard", &mut command)?;
         fs::write(stamp_file(project), stamp_content(project, &inputs, with)?)
             .context("failed to write the bundle's stamp file")?;
@@ -103,15 +103,15 @@ pub(crate) fn ensure(project: &Project, tools: &Tools) -> Result<()> {
     Ok(())
 }
 
-/// Strips machine-specific directories from the source paths that panic messages embed.
-fn remap_source_paths(project: &Project, command: &mut Command) {
+/// Strips machine-specific directories from the source paths that panic messages embed. The paths of the workspace's own
+/// sources are already relative. The flags do not depend on the clone's location, so that clones can share compiled packages.
+fn remap_source_paths(command: &mut Command) {
     let home = env::var_os("CARGO_HOME").map(PathBuf::from);
     let home = home.or_else(|| Some(env::home_dir()?.join(".cargo")));
     // Cargo keeps one source directory for each registry, named after the registry's host.
     let registries = home.and_then(|home| fs::read_dir(home.join("registry/src")).ok());
     let registries = registries.into_iter().flatten().filter_map(|entry| Some(entry.ok()?.path()));
-    let folders =
-        registries.chain([project.root().to_owned()]).map(|folder| format!("{}/", folder.display()));
+    let folders = registries.map(|folder| format!("{}/", folder.display()));
     // `RUSTFLAGS` separates flags with spaces and has no escape syntax, so directories with spaces are
     // not remapped.
     let flags =

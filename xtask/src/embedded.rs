@@ -44,6 +44,10 @@ fn build_library(project: &Project) -> Result<Vec<Value>> {
         "--lib",
         "--no-default-features",
     ]);
+    // The example runs little code, so optimisation costs more time than it saves.
+    for package in ["rumormill-core", "rumormill-agent"] {
+        command.arg(format!("--config=profile.dev.package.{package}.opt-level=0"));
+    }
     let output = command.arg("--message-format=json-render-diagnostics").stderr(Stdio::inherit()).output()?;
     ensure!(output.status.success(), "failed to build the library without default features");
     let messages = serde_json::Deserializer::from_slice(&output.stdout).into_iter();

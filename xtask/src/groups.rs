@@ -36,11 +36,12 @@ const NATIVE_THREADS: usize = 8;
 const BROWSER_THREADS: usize = 2;
 
 /// The arguments that select the tests of [`Group::Wasm`].
-const WASM_TRACES: [&str; 4] = ["--lib", "--test", "sim", "determinism"];
+const WASM_TRACES: [&str; 5] = ["--package=rumormill-sim", "--lib", "--test", "sim", "determinism"];
 
 /// The arguments that select the tests of [`Group::WasmCore`]. They can fail on wasm32 alone, which has a 32-bit
 /// `usize` and less memory.
-const WASM_CORE: [&str; 3] = ["--lib", "--test", "core"];
+const WASM_CORE: [&str; 5] =
+    ["--package=rumormill-core", "--package=rumormill-sim", "--lib", "--test", "core"];
 
 /// Runs the groups and prints the totals last. Fails if a test failed or a group could not run.
 pub(crate) fn run(project: &Project, groups: &[Group]) -> Result<()> {
@@ -177,8 +178,8 @@ pub(crate) fn build(project: &Project, groups: &[Group]) -> Result<Programs> {
         process::run(test_command(project).arg("--no-run"))?;
     }
     let mut command = test_command(project);
-    // Selecting an integration test of the node makes cargo build the `rumormill` binary.
-    command.args(["--no-run", "--test", "reference"]).args(E2E_TARGETS);
+    // Selecting a small integration test of the node makes cargo build the `rumormill` binary.
+    command.args(["--no-run", "--test", "hundred"]).args(E2E_TARGETS);
     let output = command.arg("--message-format=json-render-diagnostics").stderr(Stdio::inherit()).output()?;
     ensure!(output.status.success(), "failed to build the end-to-end tests");
     let messages = serde_json::Deserializer::from_slice(&output.stdout).into_iter::<Value>();
@@ -219,7 +220,7 @@ fn wasm_command(project: &Project, tools: &Tools, tests: &[&str]) -> Command {
     let script = project.root().join("xtask").join("wasi.py");
     let mut command = project.cargo();
     command.args(["test", "--locked", "--no-fail-fast", "--target", targets::TESTS]);
-    command.args(["--package", "rumormill-core", "--package", "rumormill-sim"]).args(tests);
+    command.args(tests);
     command.env("CARGO_TARGET_WASM32_WASIP1_RUNNER", format!("python3 {}", script.display()));
     if let Some(wasmtime) = &tools.wasmtime {
         command.env("PYTHONPATH", wasmtime);

@@ -6,6 +6,7 @@ mod args;
 mod dependencies;
 mod bench;
 mod bundle;
+mod cache;
 mod checks;
 #[cfg(test)]
 mod cycles;
@@ -52,6 +53,7 @@ fn run(command: Command) -> anyhow::Result<()> {
     let project = Project::find;
     match command {
         Command::FinishPage => finish::run(),
+        Command::PackCache { archive } => cache::pack(&project()?, &archive),
         Command::Setup => tools::ensure(&project()?, &tools::Need::ALL).map(drop),
         Command::Bundle => bundle::run(&project()?),
         Command::PackPage => dist::pack_page(&project()?),

@@ -14,6 +14,8 @@ mod consul;
 mod keep_alive;
 /// The HTTP API and metrics.
 mod http;
+/// The generated pages of the manual.
+mod reference;
 /// The dashboard's files.
 mod page;
 /// Floods of unauthenticated and slow connections.

@@ -33,10 +33,11 @@ fn overloaded_cluster_forms_and_marks_no_member_down() {
     }
 }
 
-/// The limit is the measured rate that `docs/limits.md` states.
+/// The limit is the measured rate that `docs/limits.md` states. Only the nightly run has enough seeds to exceed it.
 #[test]
 fn severe_overload_detects_a_frozen_member_and_spares_the_others_in_most_runs() {
-    let seeds: Vec<u64> = (1..=30).filter(|seed| severe_overload_marks_a_running_node_down(*seed)).collect();
+    let seeds: Vec<u64> =
+        cases(4, 1..=30).filter(|seed| severe_overload_marks_a_running_node_down(*seed)).collect();
     println!("a running node was marked as down with the seeds {seeds:?}");
     assert!(seeds.len() <= 13, "{seeds:?}");
 }

@@ -1,0 +1,122 @@
+//! Packs the installed tools and the compiled third-party packages, which `.ci/run` restores in a fresh clone.
+//!
+//! The archive has no output of the workspace's own packages, so every run builds them from its sources.
+
+use crate::{process, project::Project};
+use anyhow::{Context, Result};
+use std::{
+    collections::BTreeSet,
+    fs,
+    path::{Path, PathBuf},
+    process::Command,
+};
+
+/// The directories in which cargo keeps the files of each compilation unit. Their names contain the unit's hash.
+const UNIT_DIRECTORIES: [&str; 3] = [".fingerprint", "build", "deps"];
+
+/// Replaces `archive` atomically. Its paths are relative to the target directory.
+pub(crate) fn pack(project: &Project, archive: &Path) -> Result<()> {
+    let metadata = project.metadata()?;
+    let packages = metadata["packages"].as_array().context("cargo metadata has no packages")?;
+    let own_packages: Vec<&str> = packages.iter().filter_map(|package| package["name"].as_str()).collect();
+    let mut paths = third_party_outputs(project.target(), &own_packages)?;
+    // The stamp describes `dist/`, which is not in the archive.
+    paths.extend(entries(&project.tools())?.into_iter().filter(|path| !name_of(path).starts_with("bundle.")));
+
+    let mut list = String::new();
+    for path in paths {
+        list += &format!("{}\n", path.strip_prefix(project.target())?.display());
+    }
+    let list_file = project.target().join("cache-list.txt");
+    fs::write(&list_file, list)?;
+    let partial = archive.with_extension(format!("partial-{}", std::process::id()));
+    let mut tar = Command::new("tar");
+    // Cargo compares modification times, which the default format rounds to seconds.
+    tar.args(["--create", "--format=posix", "--file"]).arg(&partial);
+    tar.arg("--directory").arg(project.target()).arg("--files-from").arg(list_file);
+    if let Err(error) = process::run(&mut tar) {
+        // The partial archive may be what has filled the disk.
+        let _ = fs::remove_file(&partial);
+        return Err(error);
+    }
+    fs::rename(&partial, archive).with_context(|| format!("failed to write {}", archive.display()))
+}
+
+/// Returns the files and directories of the units that belong to other packages than `own_packages`.
+fn third_party_outputs(target: &Path, own_packages: &[&str]) -> Result<Vec<PathBuf>> {
+    // A profile's directory is in the target directory, or in the directory of a compilation target.
+    let mut profiles = entries(target)?;
+    for directory in profiles.clone() {
+        profiles.extend(entries(&directory)?);
+    }
+    let mut outputs = Vec::new();
+    for profile in profiles {
+        let mut hashes = BTreeSet::new();
+        for fingerprint in entries(&profile.join(".fingerprint"))? {
+            if let Some((package, hash)) = name_of(&fingerprint).rsplit_once('-')
+                && !own_packages.contains(&package)
+            {
+                hashes.insert(hash.to_owned());
+            }
+        }
+        for directory in UNIT_DIRECTORIES {
+            let mut paths = entries(&profile.join(directory))?;
+            paths.retain(|path| unit_hash(name_of(path)).is_some_and(|hash| hashes.contains(hash)));
+            outputs.extend(paths);
+        }
+    }
+    Ok(outputs)
+}
+
+/// Returns the hash in a name such as `libserde-0123abcd.rlib`.
+fn unit_hash(name: &str) -> Option<&str> {
+    let stem = name.split('.').next()?;
+    Some(stem.rsplit_once('-')?.1)
+}
+
+fn name_of(path: &Path) -> &str {
+    path.file_name().and_then(|name| name.to_str()).unwrap_or_default()
+}
+
+/// Returns the sorted entries of a directory, or none if `path` is not one.
+fn entries(path: &Path) -> Result<Vec<PathBuf>> {
+    if !path.is_dir() {
+        return Ok(Vec::new());
+    }
+    let mut paths = Vec::new();
+    for entry in fs::read_dir(path).with_context(|| format!("cannot read {}", path.display()))? {
+        paths.push(entry?.path());
+    }
+    paths.sort();
+    Ok(paths)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn outputs_of_own_packages_are_omitted() {
+        let target = std::env::temp_dir().join(format!("rumormill-cache-{}", std::process::id()));
+        let kept = [
+            "debug/.fingerprint/serde-json-aa",
+            "debug/build/serde-json-aa",
+            "debug/deps/libserde_json-aa.rlib",
+            "wasm32-wasip1/debug/.fingerprint/bytes-cc",
+            "wasm32-wasip1/debug/deps/bytes-cc.d",
+        ];
+        let omitted = [
+            "debug/.fingerprint/rumormill-core-bb",
+            "debug/deps/librumormill_core-bb.rlib",
+            // An integration test is named after its file, and not after its package.
+            "debug/deps/bytes-bb",
+            "debug/rumormill",
+        ];
+        for path in kept.into_iter().chain(omitted) {
+            fs::create_dir_all(target.join(path)).unwrap();
+        }
+        let outputs = third_party_outputs(&target, &["rumormill-core"]).unwrap();
+        fs::remove_dir_all(&target).unwrap();
+        assert_eq!(outputs, kept.map(|path| target.join(path)));
+    }
+}
