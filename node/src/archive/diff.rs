@@ -1,8 +1,8 @@
 //! Compares two sets of files, in the format of `git diff`.
 
 use super::contents::{Contents, Entry};
+use super::hunks::{format_hunks, split_lines};
 use rumormill_api::deployments::{BundleDiff, FileDiff};
-use similar::TextDiff;
 use std::collections::BTreeSet;
 use std::mem::discriminant;
 use std::time::{Duration, Instant};
@@ -101,21 +101,17 @@ fn format_patch(path: &str, old: Option<&Entry>, new: Option<&Entry>, limits: Li
         _ if old.map(Entry::bytes) == new.map(Entry::bytes) => String::new(),
         // Diffs end up in the logs of CI jobs.
         _ if is_private || limits.hides_lines => format!("Private files {old_name} and {new_name} differ\n"),
-        (Some(old), Some(new)) if count_lines(old).max(count_lines(new)) > LINES_MAX => {
+        // An empty file has been added or removed.
+        (Some(""), Some("")) => String::new(),
+        (Some(old), Some(new)) if split_lines(old).count().max(split_lines(new).count()) > LINES_MAX => {
             format!("Files {old_name} and {new_name} differ, and have too many lines to compare\n")
         }
         (Some(old), Some(new)) => {
-            let lines = TextDiff::configure().deadline(limits.deadline).diff_lines(old, new);
-            lines.unified_diff().header(&old_name, &new_name).to_string()
+            format!("--- {old_name}\n+++ {new_name}\n{}", format_hunks(old, new, limits.deadline))
         }
         _ => format!("Binary files {old_name} and {new_name} differ\n"),
     };
     format!("diff --git a/{path} b/{path}\n{modes}{hunks}")
-}
-
-/// Counts the line endings as the search does, for which a single carriage return is one too.
-fn count_lines(text: &str) -> usize {
-    text.matches(['\r', '\n']).count() - text.matches("\r\n").count()
 }
 
 /// Returns `None` for a binary file. A missing file is empty.

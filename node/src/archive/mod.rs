@@ -5,6 +5,7 @@
 mod error;
 mod contents;
 mod tar_gz;
+mod hunks;
 mod diff;
 #[cfg(test)]
 mod tests;
