@@ -1,6 +1,7 @@
 //! The data and the commands of observers, such as the dashboard. A driver adds the transport and the permissions.
 
 mod trace;
+mod catalog;
 mod minutes;
 mod status;
 mod facts;
@@ -9,6 +10,7 @@ mod commands;
 mod source;
 mod queries;
 
+pub use catalog::{CatalogPart, CatalogSnapshot};
 pub use commands::validate_write;
 pub use facts::{FACTS_MAX, FactFilter, FactMessage, WRITER_RANDOM_BITS, facts_after, seen_sequence};
 pub use minutes::MinuteStats;

@@ -51,10 +51,20 @@ impl NodeHandle {
     /// Fails if the node has stopped.
     pub async fn catalog_changes(&self) -> Result<Updates<()>, Stopped> {
         let changes = self.call_driver(|driver| driver.machine.events.watch_cluster()).await?;
-        let next = |mut changes: watch::Receiver<_>| async move {
-            changes.changed().await.ok().map(|()| ((), changes))
+        Ok(to_updates(changes))
+    }
+
+    /// Like [`catalog_changes`](Self::catalog_changes), for one part of the catalog.
+    #[cfg(feature = "consul")]
+    pub(crate) async fn catalog_part_changes(
+        &self,
+        part: rumormill_agent::observe::CatalogPart,
+    ) -> Result<Updates<()>, Stopped> {
+        let watch = |driver: &mut StoreDriver| {
+            let now = driver.now();
+            driver.machine.events.catalog_watchers.watch(part, driver.machine.agent.engine(), now)
         };
-        Ok(Updates(stream::unfold(changes, next).fuse().boxed()))
+        Ok(to_updates(self.call_driver(watch).await?))
     }
 
     /// Calls `read` after each change to the member list, and yields the results that differ from the
@@ -89,6 +99,12 @@ impl NodeHandle {
         let is_new = move |value: &T| std::future::ready(last.replace(value.clone()).as_ref() != Some(value));
         Ok(Updates(readings.filter(is_new).fuse().boxed()))
     }
+}
+
+fn to_updates<T: Send + Sync + 'static>(changes: watch::Receiver<T>) -> Updates<()> {
+    let next =
+        |mut changes: watch::Receiver<T>| async move { changes.changed().await.ok().map(|()| ((), changes)) };
+    Updates(stream::unfold(changes, next).fuse().boxed())
 }
 
 fn catalog(driver: &mut StoreDriver) -> Arc<Catalog> {

@@ -11,6 +11,8 @@ use super::{catalog, health, keys};
 use crate::read::{ReadInterrupted, ScopedReader};
 use futures_util::StreamExt;
 use futures_util::stream::BoxStream;
+use rumormill_agent::observe::CatalogPart;
+use rumormill_core::service_name;
 use serde_json::{Value, json};
 use std::sync::Arc;
 
@@ -63,8 +65,22 @@ impl Query {
     ) -> Result<BoxStream<'static, ()>, ReadInterrupted> {
         Ok(match self {
             Self::Keys(read) => read.changes(reader).await?.boxed(),
-            Self::Cluster(..) => reader.node().catalog_changes().await?.boxed(),
+            Self::Cluster(view, ..) => reader.node().catalog_part_changes(part_read_by(view)).await?.boxed(),
         })
+    }
+}
+
+/// Returns the part of the catalog on which [`catalog_body`] depends.
+fn part_read_by(view: &CatalogView) -> CatalogPart {
+    match view {
+        CatalogView::Datacenters | CatalogView::Nodes => CatalogPart::Members,
+        CatalogView::Node(name) | CatalogView::NodeServices(name) | CatalogView::NodeChecks(name) => {
+            CatalogPart::Member(name.clone())
+        }
+        CatalogView::Service(name) | CatalogView::ServiceHealth(name) | CatalogView::ServiceChecks(name) => {
+            CatalogPart::Service(service_name::normalize(name))
+        }
+        CatalogView::Services | CatalogView::State(_) => CatalogPart::Everything,
     }
 }
 

@@ -4,6 +4,7 @@
 //! and dropped trace records are counted. This module affects the engine only by enabling tracing and sending
 //! status requests while the node is observed.
 
+use super::catalog_watchers::CatalogWatchers;
 use crate::observability::subscription::{
     KeyChange, PendingChanges, SubscriberKind, Subscription, Subscriptions, Topic, has_any_prefix,
 };
@@ -12,7 +13,7 @@ use rumormill_agent::convert;
 use rumormill_agent::convert::KeyEvent;
 use rumormill_agent::observe::{FACTS_MAX, MinuteStats, SURVEY_INTERVAL, SURVEYED, TraceBuffer};
 use rumormill_api::Catalog;
-use rumormill_core::engine::Notice;
+use rumormill_core::engine::{Notice, SyncState};
 use rumormill_core::{Duration, Engine, Event, Instant, NodeId, Store, TraceEvent, TraceRecord, rollout};
 use std::collections::VecDeque;
 use std::hash::{BuildHasher, RandomState};
@@ -71,6 +72,7 @@ pub(crate) struct EventHub {
     member_list_hash_and_len: watch::Sender<(u64, usize)>,
     /// The latest catalog, if it has been read since the last change.
     cached_catalog: Option<Arc<Catalog>>,
+    pub(crate) catalog_watchers: CatalogWatchers,
     /// A random ID that distinguishes this process's change numbers from those of other nodes and
     /// generations.
     stream_id: u64,
@@ -100,6 +102,7 @@ impl EventHub {
             subscriptions: Subscriptions::new(pending_bytes_max),
             member_list_hash_and_len: watch::Sender::default(),
             cached_catalog: None,
+            catalog_watchers: CatalogWatchers::default(),
             stream_id: RandomState::new().hash_one(std::process::id()),
             recent_key_changes: VecDeque::new(),
             last_change_number: 0,
@@ -194,7 +197,13 @@ impl EventHub {
 
     /// Returns the members and instances. All callers share one copy until either changes.
     pub(crate) fn catalog(&mut self, engine: &Engine<Store>, now: Instant) -> Arc<Catalog> {
+        self.catalog_watchers.notify(engine, now);
         self.cached_catalog.get_or_insert_with(|| Arc::new(convert::catalog(engine, now))).clone()
+    }
+
+    fn invalidate_catalog(&mut self) {
+        self.cached_catalog = None;
+        self.catalog_watchers.mark_outdated();
     }
 
     /// Numbers a key change and keeps it for watchers that resume. Watchers do not see the keys of rollouts.
@@ -256,12 +265,16 @@ impl EventHub {
 
     pub(super) fn on_event(&mut self, event: Event, engine: &Engine<Store>, now: Instant) {
         let now = engine.state().unix(now);
-        if let Event::Changed { key, kind, from } = &event {
+        // The writes of a long first sync are old, so their age would only cost a lookup each.
+        let is_copying = engine.sync_status().state == SyncState::Syncing && engine.repair().is_some();
+        if let Event::Changed { key, kind, from } = &event
+            && !is_copying
+        {
             self.timings.record_propagation(key, *kind, from.as_ref(), engine.state(), now);
         }
         // Notify unconditionally, because the hash ignores members that are gone.
         if matches!(event, Event::Member { .. } | Event::Service { .. }) {
-            self.cached_catalog = None;
+            self.invalidate_catalog();
             self.member_list_hash_and_len.send_modify(|_| {});
         }
         let change = self.record_change(&event, now);
@@ -272,7 +285,7 @@ impl EventHub {
     pub(super) fn on_notice(&mut self, notice: &Notice) {
         // A burst of merge reports could displace the other notice from the engine's queue.
         if matches!(notice, Notice::NodeChecksChanged { .. } | Notice::ClustersMerged { .. }) {
-            self.cached_catalog = None;
+            self.invalidate_catalog();
             self.member_list_hash_and_len.send_modify(|_| {});
         }
     }
@@ -281,19 +294,25 @@ impl EventHub {
     pub(super) fn on_drained(&mut self, engine: &Engine<Store>) {
         let list = (engine.members().hash().0, engine.members().len());
         if self.member_list_hash_and_len.send_if_modified(|last| mem::replace(last, list) != list) {
-            self.cached_catalog = None;
+            self.invalidate_catalog();
         }
     }
 
     pub(super) fn deadline(&self) -> Option<Instant> {
-        [self.next_status_request_at, self.trace_until, Some(self.minutes.deadline())]
-            .into_iter()
-            .flatten()
-            .min()
+        [
+            self.next_status_request_at,
+            self.trace_until,
+            self.catalog_watchers.deadline(),
+            Some(self.minutes.deadline()),
+        ]
+        .into_iter()
+        .flatten()
+        .min()
     }
 
     pub(super) fn tick(&mut self, engine: &mut Engine<Store>, now: Instant) {
         self.minutes.tick(engine, now);
+        self.catalog_watchers.notify(engine, now);
         if self.next_status_request_at.is_some_and(|at| at <= now) {
             self.next_status_request_at = None;
             if self.observer_sender.as_ref().is_some_and(|observed| observed.receiver_count() > 0) {

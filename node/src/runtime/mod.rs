@@ -3,6 +3,7 @@
 pub(crate) mod driver;
 pub(crate) mod machine;
 pub mod events;
+mod catalog_watchers;
 pub(crate) mod status;
 pub(crate) mod gate;
 pub(crate) mod acks;

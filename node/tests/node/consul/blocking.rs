@@ -89,14 +89,50 @@ async fn unrelated_writes_and_unchanged_heartbeats_wake_no_query() {
 }
 
 #[tokio::test]
-async fn change_of_another_service_does_not_end_a_query() {
+async fn service_change_wakes_only_the_queries_of_that_service() {
     let agent = Agent::start(node("a")).await;
-    let query = agent.start_blocking_query("health/service/web").await;
     agent.register(json!({ "Name": "db" })).await;
-    until("the query to be evaluated", async || (agent.metric("wakeups_total").await > 0).then_some(()))
-        .await;
-    agent.register(json!({ "Name": "web" })).await;
-    assert_eq!(column(&query.await.expect("a response").json(), "/Service/ID"), json!(["web"]));
+    let mut unrelated = Vec::new();
+    for path in
+        ["health/service/db", "health/checks/db", "catalog/service/db", "catalog/nodes", "health/node/b"]
+    {
+        unrelated.push(agent.start_blocking_query(path).await);
+    }
+    let query = agent.start_blocking_query("health/service/web").await;
+    agent.register(json!({ "Name": "cache" })).await;
+    agent.register(json!({ "Name": "Web" })).await;
+    assert_eq!(column(&query.await.expect("a response").json(), "/Service/ID"), json!(["Web"]));
+    assert_eq!(agent.metric("wakeups_total").await, 1);
+}
+
+#[tokio::test]
+async fn instance_that_changes_its_service_ends_the_queries_of_both() {
+    let agent = Agent::start(node("a")).await;
+    agent.register(json!({ "ID": "one", "Name": "web" })).await;
+    let old = agent.start_blocking_query("catalog/service/web").await;
+    let new = agent.start_blocking_query("catalog/service/db").await;
+    agent.register(json!({ "ID": "one", "Name": "db" })).await;
+    assert_eq!(old.await.expect("a response").json(), json!([]));
+    assert_eq!(column(&new.await.expect("a response").json(), "/ServiceID"), json!(["one"]));
+}
+
+#[tokio::test]
+async fn failed_node_wakes_only_the_queries_of_its_services() {
+    let agent = Agent::start(node("a")).await;
+    let other = Agent::start(node("b").join(agent.node.local_addr().to_string())).await;
+    agent.register(json!({ "Name": "db" })).await;
+    other.register(json!({ "Name": "web" })).await;
+    let path = "health/service/web?passing";
+    until("the instance", async || (agent.get(path).await.json() != json!([])).then_some(())).await;
+    let mut unrelated = Vec::new();
+    for number in 0..20 {
+        unrelated.push(agent.start_blocking_query(&format!("health/service/db?tag={number}")).await);
+    }
+    let query = agent.start_blocking_query(path).await;
+    other.node.shutdown().await;
+    assert_eq!(query.await.expect("a response").json(), json!([]));
+    // The node is suspected first, and then marked as down.
+    assert!(agent.metric("wakeups_total").await <= 2);
 }
 
 #[tokio::test]
