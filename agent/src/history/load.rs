@@ -87,10 +87,10 @@ fn load_format_2(state: &mut HistoryState, frames: &[SavedFrame<'_>], store: &St
     let frames = &frames[..frames.len() - ahead.unwrap_or(0)];
     let Some(last) = frames.last() else { return true };
     let mut are_valid = true;
-    for frame in frames {
-        let read = frame.for_each_record(HistoryRecord::version_mut, |key, record| {
-            apply_saved_record(state, key, record)
-        });
+    for (number, frame) in frames.iter().enumerate() {
+        // The first frame is a snapshot, whose lists must be complete before any is evicted.
+        let apply = if number == 0 { apply_saved_record } else { apply_appended_record };
+        let read = frame.for_each_record(HistoryRecord::version_mut, |key, record| apply(state, key, record));
         if read.is_none() {
             are_valid = false;
             break;
@@ -145,6 +145,18 @@ fn apply_saved_record(state: &mut HistoryState, key: &str, mut record: HistoryRe
         version.author = state.table.intern_author(Author::clone(&version.author));
     }
     state.apply(key, record);
+}
+
+/// Applies a record that follows the snapshot, and evicts as the running node did. The file does not record evictions, and
+/// its records take several times their size in memory.
+fn apply_appended_record(state: &mut HistoryState, key: &str, mut record: HistoryRecord) {
+    if let HistoryRecord::Coverage(saved) = &mut record {
+        // The running node may not have evicted the same deletes.
+        saved.deletes_complete_since =
+            saved.deletes_complete_since.max(state.coverage.deletes_complete_since);
+    }
+    apply_saved_record(state, key, record);
+    state.enforce_limit();
 }
 
 /// Corrects the lists after the store has changed without the history.

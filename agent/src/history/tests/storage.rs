@@ -56,6 +56,23 @@ fn steady_overwrites_of_a_full_history_need_no_further_evictions() {
     assert_eq!(a.versions("key/7").len(), 101);
 }
 
+/// A table that has held all records of the file would keep fewer or other lists, because it would evict only once.
+#[test]
+fn restart_evicts_while_it_loads_and_keeps_what_the_running_node_had() {
+    let directory = Directory::default();
+    let mut a = Replica::open(store("a"), Some(&directory), SMALL);
+    a.save(&directory);
+    for number in 0..500 {
+        a.set(&format!("key/{number}"), "value");
+        if number % 20 == 19 {
+            a.save(&directory);
+        }
+    }
+    let keys = |replica: &Replica| replica.history.lock().table.keys_from("").cloned().collect::<Vec<_>>();
+    assert!(keys(&a).len() < 250, "the running node has evicted lists");
+    assert_eq!(keys(&a.restarted(&directory)), keys(&a));
+}
+
 #[test]
 fn damaged_or_outdated_file_keeps_intact_versions_but_is_not_trusted() {
     let directory = Directory::default();
