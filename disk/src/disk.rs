@@ -2,7 +2,7 @@
 //! written are kept and retried with the next commit.
 
 use crate::Medium;
-use crate::file::{Failure, File, Owner};
+use crate::file::{Failure, File, Metadata, Owner};
 use redb::StorageBackend;
 use rumormill_core::store::{Limits, Saved, Store};
 use rumormill_core::{Address, Writer};
@@ -225,6 +225,9 @@ impl<M: Medium> Disk<M> {
         if self.file.is_some() && !self.medium.is_in_place() {
             return Err(Failure::Damaged("the file was removed or replaced".into()));
         }
+        // A failed commit may have reached the file, and a file that is opened again may have been replaced.
+        let has_metadata = self.has_commit && self.file.is_some() && self.contacts == contacts;
+        let metadata = if has_metadata { None } else { Some(Metadata { owner: &self.owner, contacts }) };
         let file = match self.file.take() {
             Some(file) => file,
             None => self.open_file()?,
@@ -233,10 +236,10 @@ impl<M: Medium> Disk<M> {
         // Release the reserved disk space only if the previous commit failed and this commit shrinks the
         // data. Any other commit would use that space up permanently, leaving none for later deletes.
         if !(self.is_failing && file.shrinks_with(&self.pending)?) {
-            return file.commit(&self.owner, &self.pending, contacts, false);
+            return file.commit(&self.pending, metadata, false);
         }
         self.medium.release_space();
-        let result = file.commit(&self.owner, &self.pending, contacts, true);
+        let result = file.commit(&self.pending, metadata, true);
         if result.is_err() || file.compact().is_err() {
             self.file = None;
         }

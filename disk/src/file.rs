@@ -60,6 +60,13 @@ pub(crate) struct Owner {
     pub(crate) node: String,
 }
 
+/// The part of the file that rarely changes.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Metadata<'a> {
+    pub(crate) owner: &'a Owner,
+    pub(crate) contacts: &'a [Address],
+}
+
 /// An open state file.
 #[derive(Debug)]
 pub(crate) struct File(Option<Database>);
@@ -160,12 +167,11 @@ impl File {
         catch_corruption(|| Ok(database.compact(redb::CompactionMode::Balanced).map(drop)?))
     }
 
-    /// Commits the store's records, the cluster and node names, and the peer addresses in one transaction.
+    /// Commits the store's records and any new metadata in one transaction.
     pub(crate) fn commit(
         &self,
-        owner: &Owner,
         records: &BTreeMap<Vec<u8>, Option<Vec<u8>>>,
-        contacts: &[Address],
+        metadata: Option<Metadata<'_>>,
         is_short_of_space: bool,
     ) -> Result<(), Failure> {
         catch_corruption(|| {
@@ -186,6 +192,8 @@ impl File {
                         None => drop(table.remove(key.as_slice())?),
                     }
                 }
+            }
+            if let Some(Metadata { owner, contacts }) = metadata {
                 let contacts = postcard::to_allocvec(contacts).expect("encoding to memory does not fail");
                 let mut about = transaction.open_table(ABOUT)?;
                 about.insert("format", FORMAT.to_le_bytes().as_slice())?;

@@ -51,7 +51,7 @@ pub(super) fn record_unseen_deletes(state: &mut HistoryState, range: KeyRange<'_
         let has_gap =
             !matches!(delete.note.previous, PreviousVersion::Id(id) if recorder.is_recent_version(id));
         let version = recorder.noted_delete_version(delete, has_gap);
-        recorder.store_records(vec![HistoryRecord::Added(version)]);
+        recorder.store_records([HistoryRecord::Added(version)]);
     }
 }
 
@@ -86,7 +86,7 @@ impl<'a> KeyRecorder<'a> {
         Self { state, key, now, now_us, purged_until_us: until_us, replaced_value_stamp_us: None }
     }
 
-    fn build_records(&mut self, change: &RegisterChange<'_>) -> Vec<HistoryRecord> {
+    fn build_records(&mut self, change: &RegisterChange<'_>) -> impl Iterator<Item = HistoryRecord> + use<> {
         let ended: Vec<Version> =
             change.removed().filter_map(|write| self.removed_version(change, &write)).collect();
         let undo = read_before_change(change);
@@ -109,14 +109,10 @@ impl<'a> KeyRecorder<'a> {
         if let Some(Version { arrival: Some(arrival), .. }) = added.get_mut(winner.unwrap_or(0)) {
             arrival.prior_read = undo;
         }
-        ended
-            .into_iter()
-            .map(HistoryRecord::Ended)
-            .chain(added.into_iter().map(HistoryRecord::Added))
-            .collect()
+        ended.into_iter().map(HistoryRecord::Ended).chain(added.into_iter().map(HistoryRecord::Added))
     }
 
-    fn store_records(self, records: Vec<HistoryRecord>) {
+    fn store_records(self, records: impl IntoIterator<Item = HistoryRecord>) {
         let mut has_purged = false;
         for record in records {
             has_purged |= record.version().is_some_and(|version| version.is_purged(self.purged_until_us));

@@ -104,6 +104,13 @@ impl FrameBuilder {
         self.last_author_number
     }
 
+    /// Returns the frame, and starts another one with room for a similar number of records.
+    pub(super) fn take(&mut self) -> Self {
+        let mut bytes = Vec::with_capacity(self.bytes.len() + self.bytes.len() / 4);
+        bytes.resize(EMPTY_BYTES, 0);
+        std::mem::replace(self, Self { bytes, ..Self::default() })
+    }
+
     /// Removes and returns the encoded records. Further records continue the same frame.
     pub(super) fn take_records(&mut self) -> Vec<u8> {
         self.bytes.split_off(EMPTY_BYTES)

@@ -71,7 +71,7 @@ impl HistoryJournal {
             Some(frame) if frame.is_empty() && is_recent && !is_last => UnsavedRecords::Unchanged,
             Some(frame) => {
                 self.last_checkpoint = Some(checkpoint);
-                UnsavedRecords::Frame(std::mem::take(frame))
+                UnsavedRecords::Frame(frame.take())
             }
         };
         let snapshot_removals = self.begin_rewrite(checkpoint.at, is_last).then_some(self.removal_count);

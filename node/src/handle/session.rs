@@ -8,38 +8,56 @@ use rumormill_agent::{Agent, FlushError, Stopped};
 use rumormill_core::engine::AckId;
 use rumormill_core::{Engine, Instant, Store};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use tokio::time::{sleep, timeout};
 
 /// A separate type keeps the methods of [`Session`] out of the handle's public interface.
 #[derive(Clone)]
-struct NodeSession(NodeHandle);
+struct NodeSession {
+    node: NodeHandle,
+    /// Receives the number of the commit batch that contains the latest step.
+    last_batch: Option<Arc<AtomicU64>>,
+}
 
 impl NodeHandle {
     pub(crate) fn request<R: Request>(
         &self,
         request: R,
     ) -> impl Future<Output = Result<R::Response, R::Error>> + Send + use<R> {
-        request.run(NodeSession(self.clone()))
+        request.run(NodeSession { node: self.clone(), last_batch: None })
+    }
+
+    /// Like [`request`](Self::request), but also returns the number of the commit batch that contains its changes.
+    ///
+    /// A commit often begins before the request's task resumes. A plain flush would then wait for the following commit too.
+    pub(crate) async fn request_with_batch<R: Request>(
+        &self,
+        request: R,
+    ) -> Result<(R::Response, u64), R::Error> {
+        let last_batch = Arc::<AtomicU64>::default();
+        let response =
+            request.run(NodeSession { node: self.clone(), last_batch: Some(last_batch.clone()) }).await?;
+        Ok((response, last_batch.load(Ordering::SeqCst)))
     }
 
     /// Waits briefly for the gate. Fails with [`ChangeError::NotReady`] or [`ChangeError::Stopped`].
     pub(crate) async fn require_ready(&self) -> Result<(), ChangeError> {
-        request::require_ready(&NodeSession(self.clone())).await
+        request::require_ready(&NodeSession { node: self.clone(), last_batch: None }).await
     }
 }
 
 impl Session for NodeSession {
     fn token_name(&self) -> Option<Arc<str>> {
-        self.0.author_token_name()
+        self.node.author_token_name()
     }
 
     fn requires_seed(&self) -> bool {
-        self.0.0.requires_seed
+        self.node.0.requires_seed
     }
 
     fn check_unreserved(&self, instance_id: &str) -> Result<(), InstanceError> {
-        self.0.check_unreserved(instance_id)
+        self.node.check_unreserved(instance_id)
     }
 
     fn with_agent<T, F>(&self, step: F) -> impl Future<Output = Result<T, Stopped>> + Send
@@ -47,7 +65,14 @@ impl Session for NodeSession {
         T: Send + 'static,
         F: FnOnce(&mut Agent, Instant) -> T + Send + 'static,
     {
-        self.0.call_agent(step)
+        let last_batch = self.last_batch.clone();
+        self.node.call_driver(move |driver| {
+            let result = step(&mut driver.machine.agent, driver.clock.now());
+            if let Some((last_batch, disk)) = last_batch.zip(driver.machine.disk.as_ref()) {
+                last_batch.store(disk.next_batch(), Ordering::SeqCst);
+            }
+            result
+        })
     }
 
     async fn run_to_end<F>(&self, work: F) -> Result<F::Output, Stopped>
@@ -62,20 +87,20 @@ impl Session for NodeSession {
     }
 
     async fn wait_until_ready(&self, limit: Duration) -> Result<bool, Stopped> {
-        let Ok(opened) = timeout(limit, self.0.wait_until_ready()).await else { return Ok(false) };
+        let Ok(opened) = timeout(limit, self.node.wait_until_ready()).await else { return Ok(false) };
         opened?;
         Ok(true)
     }
 
     async fn wait_for_acks(&self, start: fn(&mut Engine<Store>, Instant) -> AckId) -> Result<u32, Stopped> {
-        self.0.start_ack_wait(start).await
+        self.node.start_ack_wait(start).await
     }
 
     async fn flush(&self) -> Result<(), FlushError> {
-        self.0.flush().await
+        self.node.flush().await
     }
 
     async fn wait_for_history_rewrite(&self, removal_count: u64) -> Result<(), FlushError> {
-        self.0.disk()?.wait_for_history_rewrite(removal_count).await
+        self.node.disk()?.wait_for_history_rewrite(removal_count).await
     }
 }

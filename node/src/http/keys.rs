@@ -18,6 +18,7 @@ use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use rumormill_agent::convert::{Entry, ExtendedEntry};
+use rumormill_agent::request::WriteKey;
 use rumormill_agent::write::{ValidatedChange, parse_byte_list, to_store_value};
 use rumormill_api::{
     CounterBody, CounterView, DeleteView, EntryExtension, EntryView, KeyList, Role, SeenView, SetBody,
@@ -140,12 +141,14 @@ async fn write_and_wait(
         let detail = format!("acks must be 1 to {ACKS_MAX}; omit it to respond without waiting");
         return Err(problem(StatusCode::BAD_REQUEST, "invalid-query", "Invalid query", detail));
     }
-    if durable {
-        // Fail before writing if the node cannot make the write durable.
-        node.disk()?;
-    }
-    let written = node.change_client_key(key, change, condition).await?;
-    let flushed = async { if durable { Ok(node.flush().await?) } else { Ok::<_, Failure>(()) } };
+    // Fail before writing if the node cannot make the write durable.
+    let disk = if durable { Some(node.disk()?) } else { None };
+    let (written, batch) =
+        node.request_with_batch(WriteKey { key: key.to_owned(), change, condition }).await?;
+    let flushed = async {
+        let Some(disk) = disk else { return Ok(()) };
+        Ok::<_, Failure>(disk.flush_batch(batch).await?)
+    };
     let acked = async {
         let Some(wanted) = acks else { return Ok(None) };
         Ok(Some(AckCounts { requested: wanted, received: node.wait_for_acks(wanted).await? }))

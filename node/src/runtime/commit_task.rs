@@ -205,6 +205,8 @@ impl CommitTask {
 mod tests {
     use super::*;
     use crate::Node;
+    use rumormill_agent::request::WriteKey;
+    use rumormill_agent::write::{Condition, ValidatedChange};
 
     #[tokio::test]
     async fn purge_is_on_disk_when_it_returns() {
@@ -222,6 +224,29 @@ mod tests {
         node.purge_history("password").await.expect("purge");
         assert!(contains("state.redb", "rumormill:purged:"));
         assert!(!contains("history.log", "hunter2"));
+        node.shutdown().await;
+        std::fs::remove_dir_all(&directory).expect("remove the data directory");
+    }
+
+    #[tokio::test]
+    async fn durable_write_needs_only_the_commit_that_follows_it() {
+        let directory = std::env::temp_dir().join(format!("rumormill-batch-{}", std::process::id()));
+        let mut builder = Node::builder().listen("127.0.0.1:0").data_dir(&directory);
+        builder.commit_schedule.commit_interval = Duration::from_secs(24 * 3_600);
+        let node = builder.start().await.expect("start");
+        let disk = node.disk().expect("a data directory");
+        let change = ValidatedChange::Delete;
+        let write = WriteKey { key: "k".to_owned(), change, condition: Condition::Always };
+        node.set("k", 1).await.expect("set");
+        let (_, batch) = node.request_with_batch(write).await.expect("delete");
+        assert_eq!(disk.view().commits, 0);
+        // The commit for another client takes the write before its own task waits.
+        node.flush().await.expect("flush");
+        node.set("later", 1).await.expect("set");
+        disk.flush_batch(batch).await.expect("flush");
+        assert_eq!(disk.view().commits, 1);
+        disk.flush_batch(disk.next_batch()).await.expect("flush");
+        assert_eq!(disk.view().commits, 2);
         node.shutdown().await;
         std::fs::remove_dir_all(&directory).expect("remove the data directory");
     }

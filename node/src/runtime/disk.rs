@@ -52,15 +52,26 @@ impl CommitHandle {
 
     /// Waits until all earlier writes are on disk. Fails immediately while the disk is failing.
     pub(crate) async fn flush(&self) -> Result<(), FlushError> {
-        let next = self.batches_taken.load(Ordering::SeqCst) + 1;
-        self.commit_requested.notify_one();
+        self.flush_batch(self.next_batch()).await
+    }
+
+    /// Returns the number of the batch that will contain all changes so far.
+    pub(crate) fn next_batch(&self) -> u64 {
+        self.batches_taken.load(Ordering::SeqCst) + 1
+    }
+
+    /// Like [`flush`](Self::flush), but waits only for the batch `batch`, whose commit may have begun.
+    pub(crate) async fn flush_batch(&self, batch: u64) -> Result<(), FlushError> {
+        if batch >= self.next_batch() {
+            self.commit_requested.notify_one();
+        }
         let mut progress = self.progress.clone();
         let done = progress
-            .wait_for(|progress| progress.last_committed_batch >= next || progress.write_error.is_some())
+            .wait_for(|progress| progress.last_committed_batch >= batch || progress.write_error.is_some())
             .await;
         let done = done.map_err(|_| Stopped)?;
         match &done.write_error {
-            Some(why) if done.last_committed_batch < next => Err(FlushError::Refused(why.clone())),
+            Some(why) if done.last_committed_batch < batch => Err(FlushError::Refused(why.clone())),
             _ => Ok(()),
         }
     }
@@ -80,7 +91,7 @@ impl CommitHandle {
 
     /// Commits the last changes before a shutdown, waiting at most [`LAST_COMMIT_MAX`].
     pub(crate) async fn commit_before_shutdown(&self) {
-        let final_batch = *self.final_batch.get_or_init(|| self.batches_taken.load(Ordering::SeqCst) + 1);
+        let final_batch = *self.final_batch.get_or_init(|| self.next_batch());
         self.commit_requested.notify_one();
         let mut progress = self.progress.clone();
         // Unlike `flush`, wait for one more attempt if the disk is failing: space may have been freed since the last.
