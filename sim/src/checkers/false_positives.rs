@@ -112,14 +112,20 @@ impl Checker for FalsePositiveChecker {
         self.record_cut_paths(context.sim);
         for node in context.sim.iter() {
             let Some(engine) = node.engine else { continue };
-            for other in context.sim.iter().filter(|other| other.up) {
-                let is_marked_down = engine.members().member(other.id).is_some_and(|member| {
-                    // A down record from before the member's last restart is not a false positive.
-                    member.status == Status::Down && member.generation == other.generation
-                });
+            let members = engine.members();
+            if members.active_count() as usize == members.len() {
+                continue;
+            }
+            for member in members.iter().filter(|member| member.status == Status::Down) {
+                let Some(other) = context.sim.index_of(&member.id).map(|index| context.sim.node(index))
+                else {
+                    continue;
+                };
+                // A down record from before the member's last restart is not a false positive.
+                let is_running = other.up && member.generation == other.generation;
                 let was_first_seen_as_down =
                     || self.first_seen_as_down.contains(&(node.id.clone(), other.id.clone()));
-                if is_marked_down && self.could_always_reach(node.id, other.id) && !was_first_seen_as_down() {
+                if is_running && self.could_always_reach(node.id, other.id) && !was_first_seen_as_down() {
                     down_verdicts.push(DownVerdict { member: other.id.clone(), observer: node.id.clone() });
                 }
             }

@@ -34,6 +34,8 @@ mod synced;
 
 pub use bounds::Bounds;
 pub use run::{Checked, check, check_extended, check_extended_until_settled, check_on, check_until_settled};
+#[doc(hidden)]
+pub use run::{TracedRun, check_and_trace};
 
 use crate::machine::MachineRecord;
 use crate::scenario::Act;

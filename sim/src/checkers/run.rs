@@ -92,8 +92,37 @@ pub fn check_on(scenario: &Scenario, storage: Storage) -> Result<Checked, Scenar
     Ok(CheckedRun::new(&scenario.clone().into(), storage)?.run_to_result(true))
 }
 
-struct CheckedRun {
+/// The result of [`check_and_trace`].
+///
+/// This type is internal, and is not covered by the compatibility promise.
+#[doc(hidden)]
+#[derive(Debug)]
+pub struct TracedRun {
+    pub checked: Checked,
+    /// The simulation at the end of the scenario, with the same trace hash as without checkers.
+    pub sim: Sim,
+}
+
+/// Like [`check_extended`], but also hashes the trace, and passes each record to `on_record`. After a violation, the run continues
+/// without checkers.
+///
+/// This function is internal, and is not covered by the compatibility promise.
+#[doc(hidden)]
+pub fn check_and_trace(
+    scenario: &ExtendedScenario,
+    on_record: &mut dyn FnMut(&TraceRecord),
+) -> Result<TracedRun, ScenarioError> {
+    let mut run = CheckedRun::new(scenario, disk::honest)?;
+    run.sim.set_hashing(true);
+    run.on_record = Some(on_record);
+    let checked = run.run_to_result(false);
+    run.finish_unchecked();
+    Ok(TracedRun { checked, sim: run.sim })
+}
+
+struct CheckedRun<'a> {
     sim: Sim,
+    on_record: Option<&'a mut dyn FnMut(&TraceRecord)>,
     remaining_acts: std::iter::Peekable<std::vec::IntoIter<Timed>>,
     ends_at: Instant,
     next_check_at: Instant,
@@ -111,17 +140,19 @@ struct CheckedRun {
     messages_when_settled: u64,
 }
 
-impl CheckedRun {
+impl CheckedRun<'_> {
     fn new(extended: &ExtendedScenario, storage: Storage) -> Result<Self, ScenarioError> {
         extended.check()?;
         let scenario = &extended.base;
-        // Clock actions at time zero stay in the scenario, so that the simulator applies them before the
-        // nodes start.
-        let at_start = |timed: &Timed| {
+        let mut acts = scenario.acts.clone();
+        acts.sort_by_key(|timed| timed.at_us);
+        // The clock actions with which the run begins stay in the scenario, so that the simulator applies them
+        // before the nodes do anything.
+        let at_start = |timed: &&Timed| {
             timed.at_us.is_zero() && matches!(timed.act, Act::Clock { .. } | Act::Drift { .. })
         };
-        let (clocks, mut acts): (Vec<Timed>, Vec<Timed>) = scenario.acts.iter().cloned().partition(at_start);
-        acts.sort_by_key(|timed| timed.at_us);
+        let clock_count = acts.iter().take_while(at_start).count();
+        let clocks: Vec<Timed> = acts.drain(..clock_count).collect();
         let mut fault_history = FaultHistory::new(scenario);
         extended.conditions.iter().for_each(|timed| fault_history.record_scheduled_condition(timed));
         let mut checkers = cluster_checkers(extended);
@@ -145,6 +176,7 @@ impl CheckedRun {
         sim.set_hashing(false);
         sim.keep_trace(u32::MAX);
         Ok(Self {
+            on_record: None,
             ends_at: Instant::ZERO + scenario.until_us,
             next_check_at: Instant::ZERO + CHECK_INTERVAL,
             ledger,
@@ -159,7 +191,7 @@ impl CheckedRun {
         })
     }
 
-    fn run_to_result(mut self, stop_when_settled: bool) -> Checked {
+    fn run_to_result(&mut self, stop_when_settled: bool) -> Checked {
         let violation = self.run_until_end_or_violation(stop_when_settled).err();
         let Totals { events, messages, .. } = self.sim.totals();
         let deadlines = self.fault_history.convergence_deadlines(&self.sim);
@@ -203,6 +235,37 @@ impl CheckedRun {
                 }
             }
         }
+    }
+
+    /// Runs the part of the scenario that follows a violation.
+    fn finish_unchecked(&mut self) {
+        while let Some(Timed { at_us, act }) = self.remaining_acts.next()
+            && Instant::ZERO + at_us <= self.ends_at
+        {
+            self.run_unchecked_until(Instant::ZERO + at_us);
+            // A refused action has no effect.
+            let _ = self.sim.apply(act);
+        }
+        self.run_unchecked_until(self.ends_at);
+    }
+
+    fn run_unchecked_until(&mut self, at: Instant) {
+        loop {
+            let event_count = self.sim.run_until(at, EVENTS_MAX);
+            self.take_trace();
+            if event_count < EVENTS_MAX {
+                return;
+            }
+        }
+    }
+
+    /// Takes the new trace records, and passes them to the caller's function.
+    fn take_trace(&mut self) -> Vec<TraceRecord> {
+        let records = self.sim.take_trace();
+        if let Some(on_record) = &mut self.on_record {
+            records.iter().for_each(on_record);
+        }
+        records
     }
 
     /// Updates `settled_at`, and returns `true` if all liveness properties have held for long enough.
@@ -293,7 +356,7 @@ impl CheckedRun {
 
     fn check_new_records(&mut self) -> Result<(), Violation> {
         let mut stopped = Vec::new();
-        for record in self.sim.take_trace() {
+        for record in self.take_trace() {
             self.fault_history.on_trace_record(&record);
             for checker in &mut self.checkers {
                 let property = checker.property();
@@ -449,6 +512,29 @@ mod tests {
     use super::*;
     use crate::swarm;
     use rumormill_core::{Strategy, Tuning};
+
+    #[test]
+    fn violation_does_not_shorten_the_trace() {
+        let write = |at_s| Timed {
+            at_us: Duration::from_secs(at_s),
+            act: Act::Set { node: 0, key: "k".into(), value: at_s.into() },
+        };
+        let acts = vec![write(10), write(20), write(40)];
+        let expected = Scenario { nodes: 30, acts, until_us: Duration::from_secs(26), ..Scenario::default() };
+        let actual = Scenario {
+            tuning: Tuning { strategy: Strategy::Tree, arity: 1, ..expected.tuning },
+            ..expected.clone()
+        };
+        let mut run = CheckedRun::new(&actual.clone().into(), disk::honest).expect("the scenario is valid");
+        run.checkers = vec![Box::new(BroadcastChecker::new(&expected.into()))];
+        run.sim.set_hashing(true);
+        let violation = run.run_to_result(false).violation.expect("the chain is too long");
+        assert!(violation.at_us < Duration::from_secs(20));
+        run.finish_unchecked();
+        let mut plain = Sim::new(actual).expect("the scenario is valid");
+        plain.run_to_end();
+        assert_eq!(run.sim.trace_hash(), plain.trace_hash());
+    }
 
     /// Runs the nodes with a worse strategy than the hybrid one that the broadcast checker expects, so the
     /// checker must report violations. This also shows that the checker's preconditions hold in most

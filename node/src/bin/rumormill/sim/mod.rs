@@ -13,6 +13,7 @@ use crate::support::exit::ExitError;
 use crate::support::output::print;
 use anyhow::anyhow;
 use play::{Failure, SeedResults};
+use rumormill_sim::checkers::TracedRun;
 use rumormill_sim::{ExtendedScenario, shrink, swarm};
 use serde::Serialize;
 use std::path::PathBuf;
@@ -70,11 +71,22 @@ fn run_scenario(args: &SimRunArgs) -> anyhow::Result<()> {
             scenario.base.seed
         ))
     })?;
-    let is_single = seeds.end - seeds.first == 1;
-    let single = is_single.then(|| with_seed(&scenario, seeds.first));
-    let hash = single.map(|single| trace::run_and_hash_trace(&single, args.trace.as_deref())).transpose()?;
+    if seeds.end - seeds.first == 1 {
+        return run_single_seed(with_seed(&scenario, seeds.first), args);
+    }
     let summary = play::run_seeds(seeds, None, |seed| with_seed(&scenario, seed));
-    report_results(summary, hash, args.json)
+    report_results(summary, None, args.json)
+}
+
+fn run_single_seed(scenario: ExtendedScenario, args: &SimRunArgs) -> anyhow::Result<()> {
+    let started = Instant::now();
+    let TracedRun { checked, sim } = trace::run_traced(&scenario, args.trace.as_deref())?;
+    for refused in sim.refused_conditions() {
+        eprintln!("condition {} was refused: {}", refused.index, refused.error);
+    }
+    let mut summary = SeedResults { elapsed: started.elapsed(), ..SeedResults::default() };
+    summary.record(scenario, checked);
+    report_results(summary, Some(sim.trace_hash()), args.json)
 }
 
 fn with_seed(scenario: &ExtendedScenario, seed: u64) -> ExtendedScenario {

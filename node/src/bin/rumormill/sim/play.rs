@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(2);
 
 /// The result of running a range of seeds.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct SeedResults {
     pub(crate) seed_count: u64,
     pub(crate) settled_runs: u64,
@@ -39,7 +39,7 @@ pub(crate) fn run_seeds(
     let next = AtomicU64::new(seeds.first);
     let has_failed = AtomicBool::new(false);
     let (sender, results) = mpsc::sync_channel(threads);
-    let mut summary = SeedResults { seed_count: 0, settled_runs: 0, elapsed: Duration::ZERO, failure: None };
+    let mut summary = SeedResults::default();
     thread::scope(|scope| {
         for _ in 0..threads {
             let sender = sender.clone();
@@ -81,7 +81,7 @@ pub(crate) fn run_seeds(
 }
 
 impl SeedResults {
-    fn record(&mut self, scenario: ExtendedScenario, checked: Checked) {
+    pub(crate) fn record(&mut self, scenario: ExtendedScenario, checked: Checked) {
         self.seed_count += 1;
         self.settled_runs += u64::from(checked.settled);
         let Some(violation) = checked.violation else { return };

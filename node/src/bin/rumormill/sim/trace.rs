@@ -1,50 +1,29 @@
-//! Computes the trace hash of a single run, and writes trace files for the dashboard's Replay view.
+//! Checks a single run, computes its trace hash, and writes its trace file for the dashboard's Replay view.
 
 use anyhow::Context;
-use rumormill_core::Instant;
-use rumormill_sim::{ExtendedScenario, Sim};
+use rumormill_sim::ExtendedScenario;
+use rumormill_sim::checkers::{TracedRun, check_and_trace};
 use serde::Serialize;
 use std::fs::File;
 use std::io::{BufWriter, Write};
 use std::path::Path;
 
-/// Number of events simulated between writes to the trace file, which bounds memory use.
-const BATCH: u32 = 10_000;
-
-/// Runs `scenario` to completion and returns the hash of its trace. Also writes the trace to `file`, if
-/// given.
-pub(crate) fn run_and_hash_trace(scenario: &ExtendedScenario, file: Option<&Path>) -> anyhow::Result<u64> {
-    let mut sim = Sim::extended(scenario.clone())?;
-    let Some(path) = file else {
-        sim.keep_trace(0);
-        sim.run_to_end();
-        report_refused_conditions(&sim);
-        return Ok(sim.trace_hash());
-    };
+/// Runs `scenario` to its end with all checkers. Also writes the trace to `file`, if given.
+pub(crate) fn run_traced(scenario: &ExtendedScenario, file: Option<&Path>) -> anyhow::Result<TracedRun> {
+    let Some(path) = file else { return Ok(check_and_trace(scenario, &mut |_| ())?) };
     let failed = || format!("failed to write {}", path.display());
     let mut file = BufWriter::new(File::create(path).with_context(failed)?);
     let header = scenario.base.trace_header(&format!("the scenario “{}”", scenario.base.name));
     write_line(&mut file, &header).with_context(failed)?;
-    sim.keep_trace(u32::MAX);
-    let end = Instant::ZERO + scenario.base.until_us;
-    loop {
-        let is_over = sim.run_until(end, BATCH) < BATCH;
-        for record in sim.take_trace() {
-            write_line(&mut file, &record).with_context(failed)?;
+    let mut written = Ok(());
+    let run = check_and_trace(scenario, &mut |record| {
+        if written.is_ok() {
+            written = write_line(&mut file, record);
         }
-        if is_over {
-            break;
-        }
-    }
+    })?;
+    written.with_context(failed)?;
     file.flush().with_context(failed)?;
-    report_refused_conditions(&sim);
-    Ok(sim.trace_hash())
-}
-
-fn report_refused_conditions(sim: &Sim) {
-    for refused in sim.refused_conditions() {
-        eprintln!("condition {} was refused: {}", refused.index, refused.error);
-    }
+    Ok(run)
 }
 
 fn write_line(file: &mut impl Write, line: &impl Serialize) -> anyhow::Result<()> {
@@ -64,9 +43,9 @@ mod tests {
         let scenario =
             Scenario { name: "short".to_owned(), until_us: Duration::from_secs(3), ..Scenario::default() };
         let path = std::env::temp_dir().join(format!("rumormill-trace-{}.jsonl", std::process::id()));
-        let with = run_and_hash_trace(&scenario.clone().into(), Some(&path)).unwrap();
-        let without = run_and_hash_trace(&scenario.clone().into(), None).unwrap();
-        assert_eq!(with, without);
+        let with = run_traced(&scenario.clone().into(), Some(&path)).unwrap();
+        let without = run_traced(&scenario.clone().into(), None).unwrap();
+        assert_eq!(with.sim.trace_hash(), without.sim.trace_hash());
         let text = std::fs::read_to_string(&path).unwrap();
         std::fs::remove_file(&path).unwrap();
         let (header, records) = text.split_once('\n').unwrap();
@@ -81,9 +60,8 @@ mod tests {
 
     #[test]
     fn write_error_names_the_file() {
-        let error =
-            run_and_hash_trace(&ExtendedScenario::default(), Some(Path::new("/no/such/folder/trace.jsonl")))
-                .unwrap_err();
+        let error = run_traced(&ExtendedScenario::default(), Some(Path::new("/no/such/folder/trace.jsonl")))
+            .unwrap_err();
         assert!(format!("{error:#}").contains("/no/such/folder/trace.jsonl"), "{error:#}");
     }
 }
