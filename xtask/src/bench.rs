@@ -55,6 +55,12 @@ enum Section {
     Deploy,
     /// Memory and sync time of a large store
     Store,
+    /// Memory before and after a restart
+    Restart,
+    /// The first sync over a distant link
+    Sync,
+    /// CPU time of a service change, while Consul's clients watch other services
+    Queries,
     /// The cost of the history
     History,
     /// Peak memory during large reads
@@ -67,6 +73,8 @@ enum Section {
     Checks,
     /// Hot paths and the simulator
     Paths,
+    /// The time of `sim run` for 1,000 nodes
+    Simulator,
 }
 
 impl Section {

@@ -4,6 +4,7 @@ use anyhow::{Result, ensure};
 use bytes::Bytes;
 use http_body_util::{BodyExt, Full};
 use hyper::StatusCode;
+use hyper::body::Incoming;
 use hyper::client::conn::http1::{self, SendRequest};
 use hyper_util::rt::TokioIo;
 use std::time::Duration;
@@ -35,12 +36,17 @@ impl Connection {
     /// Returns the body of the response. Any status other than 200 is an error, which includes the 202 of a
     /// write with too few acknowledgements.
     pub(crate) async fn send(&mut self, request: Request) -> Result<Bytes> {
-        self.0.ready().await?;
-        let response = timeout(REQUEST_TIMEOUT, self.0.send_request(request)).await??;
+        let response = timeout(REQUEST_TIMEOUT, self.start(request)).await??;
         let status = response.status();
         let body = response.into_body().collect().await?.to_bytes();
         ensure!(status == StatusCode::OK, "status {status}: {}", String::from_utf8_lossy(&body));
         Ok(body)
+    }
+
+    /// Waits for the head of the response, without a time limit.
+    pub(crate) async fn start(&mut self, request: Request) -> Result<hyper::Response<Incoming>> {
+        self.0.ready().await?;
+        Ok(self.0.send_request(request).await?)
     }
 
     pub(crate) async fn json(&mut self, request: Request) -> Result<serde_json::Value> {

@@ -7,10 +7,13 @@ mod deploy;
 mod formation;
 mod memory;
 mod paired;
+mod queries;
 mod servers;
+mod simulator;
 mod spread;
 mod stalls;
 mod store;
+mod sync;
 // Helpers
 mod cluster;
 mod load;
@@ -38,6 +41,14 @@ enum Benchmark {
     Servers,
     /// Memory and sync time of a large store
     Store,
+    /// The first sync over a distant link
+    Sync,
+    /// Memory before and after a restart
+    Restart,
+    /// CPU time of a service change, while Consul's clients watch other services
+    Queries,
+    /// The time of `sim run` for 1,000 nodes
+    Simulator,
     /// Write throughput and memory with and without the history
     History,
     /// Propagation to all nodes, and the cost of an idle node
@@ -70,6 +81,11 @@ enum Benchmark {
         /// The other binary
         other: PathBuf,
     },
+    /// Write throughput, compared with another binary
+    Writes {
+        /// The other binary
+        other: PathBuf,
+    },
 }
 
 #[tokio::main(flavor = "current_thread")]
@@ -79,6 +95,10 @@ pub(crate) async fn run(options: &Options) -> Result<()> {
     let table = match &options.benchmark {
         Benchmark::Servers => servers::run(program, quick).await?,
         Benchmark::Store => store::run(program, quick).await?,
+        Benchmark::Sync => sync::run(program, quick).await?,
+        Benchmark::Restart => store::restart_memory(program, quick).await?,
+        Benchmark::Queries => queries::run(program, quick).await?,
+        Benchmark::Simulator => simulator::run(program, quick)?,
         Benchmark::History => paired::history_cost(program, quick).await?,
         Benchmark::Spread => spread::run(program, quick)?,
         Benchmark::Formation { nodes: Some(nodes), layout } => {
@@ -93,6 +113,7 @@ pub(crate) async fn run(options: &Options) -> Result<()> {
         Benchmark::Busy => busy::run(program, quick).await?,
         Benchmark::Checks => checks::run(program, quick).await?,
         Benchmark::Reads { other } => paired::read_rates(program, other, quick).await?,
+        Benchmark::Writes { other } => paired::write_rates(program, other, quick).await?,
     };
     println!("{}", serde_json::to_string(&table)?);
     Ok(())

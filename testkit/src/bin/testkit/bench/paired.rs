@@ -55,6 +55,22 @@ pub(crate) async fn read_rates(program: &Path, other: &Path, quick: bool) -> Res
     Ok(table)
 }
 
+/// Measures the writes per second of two binaries.
+pub(crate) async fn write_rates(program: &Path, other: &Path, quick: bool) -> Result<Table> {
+    let rounds = if quick { 1 } else { 3 };
+    let mut table = Table::new(&["Writes per second", "The other binary", "This binary"]);
+    for system in [System::Plain, System::Acknowledged] {
+        let mut rates = Vec::new();
+        for _ in 0..rounds {
+            let clusters =
+                [Cluster::start_three(system, other).await?, Cluster::start_three(system, program).await?];
+            rates.push(alternate(clusters, Cluster::write, quick).await?);
+        }
+        table.add_row(&system.title(program)?, format_means(&rates));
+    }
+    Ok(table)
+}
+
 /// Formats the mean rate of each cluster, and the change from the first to the second.
 fn format_means(rounds: &[[f64; 2]]) -> [String; 2] {
     let count = rounds.len() as f64;
