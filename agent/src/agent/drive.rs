@@ -170,7 +170,7 @@ impl Agent {
         if matches!(event, Event::Round { .. }) {
             self.incidents.classify_service_incidents(self.engine.instances());
             self.report_leases.expire(&mut self.engine, now);
-            self.deployment_incidents.refresh(&self.engine, now);
+            self.deployment_incidents.on_round(&self.engine, now);
         }
     }
 

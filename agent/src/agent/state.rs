@@ -12,6 +12,7 @@ use crate::recovery::{InputTime, Recovered};
 use crate::rollouts::local::LocalRollouts;
 use crate::services::ServiceRegistry;
 use crate::tokens::{TokenId, protect_revocations, stored_revocations};
+use rumormill_core::config::BatchSize;
 use rumormill_core::{Engine, Instant, Store};
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -77,6 +78,7 @@ impl Agent {
         let revoked_tokens = stored_revocations(&store).collect();
         let capacity = StoreCapacity::new(config.store_bytes_max, config.store_memory_max, &mut store);
         let mut engine = create_engine(store)?;
+        engine.set_batch_size(BatchSize::Growing);
 
         registry.network_checks_max = config.network_checks_max;
         registry.check_clock_behind_us = config.check_clock_behind_us;

@@ -15,6 +15,12 @@ const RESOLVED_MAX: usize = 64;
 /// Maximum number of nodes that a resolved incident lists.
 const RESOLVED_NODES_MAX: usize = 32;
 
+/// An update reads all reports, so the next periodic one waits an additional round for this many.
+const REPORTS_PER_SKIPPED_ROUND: usize = 50;
+
+/// Maximum number of rounds without a periodic update. It bounds the error in the times of an incident.
+const SKIPPED_ROUNDS_MAX: usize = 5;
+
 #[derive(Debug, Default)]
 pub(crate) struct DeploymentIncidents {
     open: BTreeMap<Subject, OpenIncident>,
@@ -24,6 +30,7 @@ pub(crate) struct DeploymentIncidents {
     reported_keys: Option<BTreeSet<Key>>,
     /// Whether no event since the last update can have changed an incident.
     is_up_to_date: bool,
+    rounds_to_skip: usize,
 }
 
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -58,8 +65,15 @@ impl DeploymentIncidents {
         self.is_up_to_date &= !is_relevant;
     }
 
-    /// Updates the incidents if an event may have changed them. An update reads all reports, so this runs once per round and
-    /// before a query, instead of once per event.
+    pub(crate) fn on_round(&mut self, engine: &Engine<Store>, now: Instant) {
+        if self.rounds_to_skip > 0 {
+            self.rounds_to_skip -= 1;
+        } else {
+            self.refresh(engine, now);
+        }
+    }
+
+    /// Updates the incidents if an event may have changed them. This runs in rounds and before a query, instead of once per event.
     pub(crate) fn refresh(&mut self, engine: &Engine<Store>, now: Instant) {
         // An incomplete store can have a report without its key.
         if !self.is_up_to_date && engine.sync_status().is_ready {
@@ -83,6 +97,8 @@ impl DeploymentIncidents {
         let now_us = engine.state().unix(now).as_micros();
         let inventory = Inventory::read(engine);
         let keys: BTreeSet<Key> = inventory.keys().collect();
+        let report_count: usize = keys.iter().map(|key| inventory.reports_of(key).count()).sum();
+        self.rounds_to_skip = (report_count / REPORTS_PER_SKIPPED_ROUND).min(SKIPPED_ROUNDS_MAX);
         let mut previous = mem::take(&mut self.open);
         for (subject, mut found) in
             keys.iter().flat_map(|key| find_incidents(key, &inventory, engine.state()))

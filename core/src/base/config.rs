@@ -104,6 +104,22 @@ impl CrashDetection {
     }
 }
 
+/// The size of the batches in which a node sends the data that a peer is missing. A peer requests one batch in each round trip.
+///
+/// See [`Engine::set_batch_size`](crate::Engine::set_batch_size).
+#[non_exhaustive]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub enum BatchSize {
+    /// Batches have the state's own size, which is [`Limits::page_bytes`](crate::store::Limits::page_bytes) for a store.
+    #[default]
+    Fixed,
+    /// Batches grow up to 512 KiB on a link that delivers them within 0.4 s. They grow only while the batches in flight on all
+    /// links have less than 4 MiB.
+    ///
+    /// Both ends of a link need this setting. Batches do not grow on a link with the JSON codec.
+    Growing,
+}
+
 /// Whether the rate limiter applies to the messages that carry acknowledged writes.
 ///
 /// See [`Engine::set_ack_limit`](crate::Engine::set_ack_limit).

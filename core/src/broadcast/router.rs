@@ -43,6 +43,8 @@ pub(crate) type Targets = Vec<(NodeId, Option<NodeId>)>;
 pub(crate) trait Peers {
     /// Returns the connected peers, sorted by name.
     fn all(&self) -> Vec<NodeId>;
+    /// Returns the connected peers that do not support range broadcast.
+    fn without_range_support(&self) -> Vec<NodeId>;
     /// Returns `true` if the peer is connected.
     fn contains(&self, id: &NodeId) -> bool;
     /// Returns `true` if the peer is connected and supports range broadcast.
@@ -89,7 +91,7 @@ impl<S: State> Router<'_, S> {
     /// Returns `true` if a connected member does not support range broadcast.
     pub(crate) fn has_peer_without_range_support(&self) -> bool {
         let is_on_ring = |id: &NodeId| self.members.member(id).is_some_and(Member::is_in_tree);
-        self.peers.all().iter().any(|id| !self.peers.supports_ranges(id) && is_on_ring(id))
+        self.peers.without_range_support().iter().any(is_on_ring)
     }
 
     /// Returns the members to which this node keeps a link open because it broadcasts to them.

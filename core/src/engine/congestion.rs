@@ -22,6 +22,7 @@ impl<S: State> Engine<S> {
         let Some(link) = self.links.get_mut(id) else { return };
         let Some(peer) = link.peer().cloned() else { return };
         link.flow.on_late_delivery(now);
+        link.flow.slow_frame_since.get_or_insert(now);
         self.links.on_received(id, now);
         self.resolve_probe(&peer);
         self.repairs.on_slow_delivery(&peer, now);
@@ -29,6 +30,7 @@ impl<S: State> Engine<S> {
             self.first_sync.on_slow_delivery(now);
         }
         self.send_message(id, &peer, OutgoingMessage::empty(Cause::Receipt));
+        self.protect_against_blocked_downlink(id, now);
     }
 
     /// Updates flow control with a received frame. A receipt precedes any other response to that frame.
@@ -40,6 +42,7 @@ impl<S: State> Engine<S> {
         bytes: usize,
     ) {
         let Some(link) = self.links.get_mut(id) else { return };
+        link.flow.slow_frame_since = None;
         if link.flow.is_receipt_late(self.now) {
             link.flow.on_late_delivery(self.now);
         }

@@ -24,7 +24,12 @@ const FORWARDED_SHARE: usize = 8;
 
 impl Peers for Links {
     fn all(&self) -> Vec<NodeId> {
-        self.peers().into_iter().collect()
+        self.peers_with_features().map(|(peer, _)| peer.clone()).collect()
+    }
+
+    fn without_range_support(&self) -> Vec<NodeId> {
+        let peers = self.peers_with_features().filter(|(_, features)| features & wire::RANGES == 0);
+        peers.map(|(peer, _)| peer.clone()).collect()
     }
 
     fn contains(&self, id: &NodeId) -> bool {
@@ -139,6 +144,9 @@ impl<S: State> Engine<S> {
     /// Handles an announcement, and requests the writes if they are missing.
     pub(super) fn on_announce(&mut self, from: &NodeId, writes: &[WriteId], now: Instant) {
         let Some(peer) = self.broadcast.on_announce(from, writes, &self.config.tuning, now) else { return };
+        if self.postpone_comparison_if_paused(&peer) {
+            return;
+        }
         if self.router().delivers_over_single_path() && self.is_up_to_date() {
             // An announcement names few writes. Receiving those writes twice is cheaper than waiting for a
             // repair batch that may be lost.

@@ -56,6 +56,9 @@ impl<S: State> Engine<S> {
         // rejects a node whose name is in use.
         self.is_admitted_to_cluster |= kind != MessageKind::Members;
         self.stats.count_received(kind, bytes);
+        if kind == MessageKind::Digest {
+            self.comparison_pause.on_digest(bytes);
+        }
         if let Some(incarnation) = self.links.incarnation(from) {
             self.on_message_from(from, incarnation);
         }
@@ -133,7 +136,9 @@ impl<S: State> Engine<S> {
                         self.instance_lists.drop_targets_of_unknown_members(self.membership.list());
                     }
                     self.on_down_members_hash(from, extensions.down_members_hash);
-                } else if self.broadcast.throttle.should_send_member_list(from, self.throttle_inputs(), now) {
+                } else if !self.leaves_member_lists_to_hubs()
+                    && self.broadcast.throttle.should_send_member_list(from, self.throttle_inputs(), now)
+                {
                     self.outbox(from).member_list_step = Some(MemberListSyncStep::Parts);
                 }
             }
@@ -251,6 +256,9 @@ impl<S: State> Engine<S> {
             return self.send_control(from, Message::Deferred, Cause::Answer);
         }
         let is_leaving = self.membership.list().status(from) == Some(Status::Leaving);
+        if !is_leaving && self.postpone_comparison_if_paused(from) {
+            return self.send_control(from, Message::Deferred, Cause::Answer);
+        }
         if !is_leaving && (!self.repairs.may_begin(from, now) || self.repairs.awaits_batch(from, now)) {
             self.repairs.defer(from, Some(hash));
             return self.send_control(from, Message::Deferred, Cause::Answer);
@@ -300,6 +308,7 @@ impl<S: State> Engine<S> {
         if !older {
             self.on_caught_up_with_peer(from, flag);
             self.repairs.on_empty_response(from);
+            self.comparison_pause.on_compared(from, now);
         }
         // A leaving node does not request data. A second request is also unnecessary if the peer has this
         // node's digest and is about to respond to it.

@@ -6,6 +6,7 @@ use super::event::Event;
 use super::send::OutgoingMessage;
 use super::{Engine, Lifecycle};
 use crate::base::record::Record;
+use crate::config::BatchSize;
 use crate::id::{Incarnation, LinkId, NodeId};
 use crate::membership::member::{AHEAD_MAX, Member, Status};
 use crate::membership::{OUTBOUND_ONLY_TAG, Tags};
@@ -45,6 +46,7 @@ impl<S: State> Engine<S> {
                 | wire::HUB
                 | wire::ESTIMATES
                 | wire::RECEIPTS
+                | if self.batch_size == BatchSize::Growing { wire::GROWN_BATCHES } else { 0 }
                 | if self.is_outbound_only() { wire::OUTBOUND_ONLY } else { 0 }
                 | if self.instance_lists.is_empty() { 0 } else { wire::INSTANCES }
                 | if self.state.uses_notes() { wire::NOTES } else { 0 }
@@ -130,8 +132,7 @@ impl<S: State> Engine<S> {
         self.close_earlier_incarnation_links(&peer, incarnation);
         let dialed = matches!(id, LinkId::Dialed(_));
         let was = self.membership.list().status(&peer);
-        self.links.establish(id, &own.id, &peer, incarnation);
-        self.links.set_peer_features(id, features);
+        self.links.establish(id, &own.id, &peer, incarnation, features);
         if (is_outbound_only || self.is_outbound_only())
             && let Some(link) = self.links.get_mut(id)
             && link.has_receipts()

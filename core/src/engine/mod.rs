@@ -6,8 +6,9 @@
 //! |---|---|
 //! | `io`, `dispatch`, `settings` | inputs and outputs, the calls of a driver, seeds and tuning |
 //! | `links`, `handshake`, `name_conflict`, `redial` | link lifecycle, handshake, name conflicts, reconnecting |
-//! | `congestion` | receipts, and timeouts on slow links |
+//! | `congestion`, `grown_batches` | receipts, timeouts on slow links, large batches on fast ones |
 //! | `outbound_only`, `hub`, `undiallable` | nodes that accept no links, their hubs, members behind NAT |
+//! | `comparison_pause` | fewer digests from an outbound-only node while many nodes write |
 //! | `down_members`, `challenge` | replicating `Down` records, and making unreachable members refute them |
 //! | `exchange`, `members`, `merge` | received messages, member records, detecting merged clusters |
 //! | `rounds`, `detect`, `deadline` | gossip rounds, failure detection, timers |
@@ -15,12 +16,13 @@
 //! | `dissemination`, `send`, `acks` | choosing recipients, building messages, acknowledgements |
 //! | `readiness`, `leave`, `save` | first sync, graceful leave, persistence |
 //! | `event`, `notice`, `introspection`, `stats`, `status` | reporting to the driver and to observers |
-//! | `compat` | released methods that wrap newer ones |
+//! | `compat`, `instantiate` | released methods that wrap newer ones, shorter debug builds |
 
 mod acks;
 mod challenge;
 mod commands;
 mod compat;
+mod comparison_pause;
 mod congestion;
 mod leave;
 mod detect;
@@ -30,9 +32,12 @@ mod down_members;
 mod deadline;
 pub mod event;
 mod exchange;
+mod grown_batches;
 mod handshake;
 mod hub;
 mod instances;
+#[cfg(all(debug_assertions, not(test)))]
+mod instantiate;
 mod introspection;
 mod io;
 mod links;
@@ -72,7 +77,7 @@ pub use readiness::Readiness;
 pub use stats::{Stats, Tally};
 
 use crate::broadcast::Broadcast;
-use crate::config::{AckLimit, ConfigError, EngineConfig, FirstRound};
+use crate::config::{AckLimit, BatchSize, ConfigError, EngineConfig, FirstRound};
 use crate::engine::event::Event;
 use crate::id::{Address, NodeId};
 use crate::membership::{Member, MemberMap, Members, Membership, Status};
@@ -130,6 +135,7 @@ pub struct Engine<S: State> {
     seeds: Seeds,
     /// Set if this node is outbound-only.
     uplinks: Option<outbound_only::Uplinks>,
+    comparison_pause: comparison_pause::ComparisonPause,
     hub: hub::Hub,
     failed_dials: Map<NodeId, undiallable::FailedDials>,
     /// Down members that a peer lists as alive, each with the round from which a peer is asked to probe it.
@@ -138,6 +144,9 @@ pub struct Engine<S: State> {
     ack_waits: AckWaits,
     ack_requests: AckRequests,
     ack_limit: AckLimit,
+    batch_size: BatchSize,
+    /// When this node last refuted suspicions that it could not receive.
+    last_blind_refutation_at: Instant,
     /// The lost member that the current round is trying to reach.
     probed_lost_member: Option<NodeId>,
     last_down_records_response: Option<down_members::DownRecordsResponse>,
@@ -214,6 +223,7 @@ impl<S: State> Engine<S> {
             broadcast: Broadcast::new(now),
             seeds: Seeds::default(),
             uplinks: None,
+            comparison_pause: comparison_pause::ComparisonPause::default(),
             hub: hub::Hub::default(),
             failed_dials: Map::default(),
             disputed_death_probe_rounds: Map::default(),
@@ -221,6 +231,8 @@ impl<S: State> Engine<S> {
             ack_waits: AckWaits::default(),
             ack_requests: AckRequests::default(),
             ack_limit: AckLimit::default(),
+            batch_size: BatchSize::default(),
+            last_blind_refutation_at: now,
             probed_lost_member: None,
             last_down_records_response: None,
             status_reports: BTreeMap::new(),
@@ -260,6 +272,7 @@ impl<S: State> Engine<S> {
     /// there is no other active member.
     pub fn gossip_once(&mut self, now: Instant) -> Option<NodeId> {
         self.advance_time(now);
+        self.comparison_pause.end();
         self.sync_random_partners(1).pop()
     }
 

@@ -142,7 +142,8 @@ impl<S: State> Engine<S> {
         let is_synced = self.sync_status().state == SyncState::Synced && self.repair().is_none();
         let hash = self.state.version().hash;
         let Some(uplinks) = &mut self.uplinks else { return };
-        let is_idle = is_synced && hash == uplinks.exchanged_hash;
+        let has_postponed = core::mem::take(&mut self.comparison_pause.has_postponed);
+        let is_idle = is_synced && hash == uplinks.exchanged_hash && !has_postponed;
         if is_idle && now < uplinks.next_heartbeat_at {
             return;
         }
@@ -154,7 +155,12 @@ impl<S: State> Engine<S> {
             hubs.reverse();
         }
         for hub in hubs.iter().take(self.config.tuning.fanout as usize) {
-            self.queue_round_summary(hub);
+            if self.postpone_comparison_if_paused(hub) {
+                self.outbox(hub)
+                    .queue_summary(PendingSummary { includes_state_hash: false, cause: Cause::Round });
+            } else {
+                self.queue_round_summary(hub);
+            }
         }
     }
 
@@ -247,6 +253,7 @@ impl<S: State> Engine<S> {
             return;
         }
         let hubs = uplinks.connected_hubs.clone();
+        self.comparison_pause.end();
         if let Some(relay) = hubs.first()
             && self.membership.own().relay.as_ref() != Some(relay)
         {

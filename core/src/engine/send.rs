@@ -272,7 +272,7 @@ impl<S: State> Engine<S> {
                 ));
             }
             let window_bytes = self.links.flow(id).map_or(usize::MAX, Flow::window_bytes);
-            let part = self.state.delta_within(&peer_digest, window_bytes, now);
+            let part = self.state.grown_delta(&peer_digest, self.grown_batch_bytes(id), window_bytes, now);
             let notes = match &part {
                 Some(part) if has_notes => Some(self.state.notes(&part.delta, Some(&peer_digest))),
                 _ => None,
@@ -412,6 +412,10 @@ impl<S: State> Engine<S> {
             if extensions.requests_receipt {
                 state.flow.expect_receipt(self.last_frame_number, self.now);
             }
+        }
+        if kind == MessageKind::Digest {
+            self.comparison_pause.on_digest(frame.len());
+            self.comparison_pause.on_compared(to, self.now);
         }
         self.send_frame(link, Some(to), (self.last_frame_number, kind, write_count as u32, cause), frame);
     }

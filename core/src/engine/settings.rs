@@ -1,7 +1,7 @@
 //! Changes the seeds and the settings of a running engine.
 
 use super::{Engine, Lifecycle};
-use crate::config::{ConfigError, CrashDetection, Tuning};
+use crate::config::{BatchSize, ConfigError, CrashDetection, Tuning};
 use crate::id::{Address, NodeId};
 use crate::state::State;
 use crate::time::Instant;
@@ -97,6 +97,14 @@ impl<S: State> Engine<S> {
     /// peers' reports that a member is down.
     pub fn set_crash_detection(&mut self, detection: CrashDetection) {
         self.membership.crash_detection = detection;
+    }
+
+    /// Sets whether the batches of first syncs, repairs and handoffs grow on fast links. Defaults to [`BatchSize::Fixed`].
+    ///
+    /// Call this before the first input, because the handshake announces the setting. With [`BatchSize::Growing`], the driver must
+    /// call [`on_link_progress`](Self::on_link_progress), because a link can slow down while it carries a large batch.
+    pub fn set_batch_size(&mut self, size: BatchSize) {
+        self.batch_size = size;
     }
 
     /// Enables or disables the events for sent and received messages.

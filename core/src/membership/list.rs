@@ -3,6 +3,7 @@
 //! The list is a CRDT: nodes that merge the same records in any order have the same list. Failure detection,
 //! dissemination and purging are handled elsewhere.
 
+use super::instance_list::version_has_instance_list;
 use super::member::{Member, Status};
 use crate::hash::{self, StateHash};
 use crate::id::NodeId;
@@ -38,6 +39,10 @@ fn hash_of(id: &NodeId) -> u64 {
     hash::part(id.as_str(), &[])
 }
 
+fn may_have_instances(member: &Member) -> bool {
+    !member.metadata.services.is_empty() || version_has_instance_list(member.metadata.version)
+}
+
 /// The change that a merge made to a member's record.
 #[doc(alias = "member change")]
 #[derive(Debug, Clone)]
@@ -69,6 +74,8 @@ struct MemberList {
     /// The number of active records, and the number of records that have tags.
     active_count: u32,
     tagged_count: u32,
+    /// The number of records that have services or an instance list.
+    with_instances_count: u32,
     /// Hash of all records except those that are down or have left. Nodes purge those at different times,
     /// which must not make their lists differ.
     live_members_hash: StateHash,
@@ -123,6 +130,11 @@ impl Members {
     /// Returns `true` if any member has tags. Lets most clusters skip a scan of the list.
     pub(crate) fn has_tags(&self) -> bool {
         self.0.tagged_count > 0
+    }
+
+    /// Returns `true` if any member may have service instances. Lets other clusters skip a scan of the list.
+    pub(crate) fn has_instances(&self) -> bool {
+        self.0.with_instances_count > 0
     }
 
     /// Returns the number of members on the ring, from which broadcast trees are built. These are the active
@@ -317,6 +329,7 @@ impl MemberList {
         let member = &self.records[at];
         self.active_count += u32::from(member.status.is_active());
         self.tagged_count += u32::from(!member.metadata.tags.is_empty());
+        self.with_instances_count += u32::from(may_have_instances(member));
         if member.is_in_tree()
             && let Err(place) = self.ring_record_indices.binary_search(&(at as u32))
         {
@@ -331,6 +344,7 @@ impl MemberList {
         self.toggle_record_in_hashes(at);
         self.active_count -= u32::from(self.records[at].status.is_active());
         self.tagged_count -= u32::from(!self.records[at].metadata.tags.is_empty());
+        self.with_instances_count -= u32::from(may_have_instances(&self.records[at]));
         if let Ok(place) = self.ring_record_indices.binary_search(&(at as u32)) {
             self.ring_record_indices.remove(place);
         }

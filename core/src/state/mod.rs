@@ -197,6 +197,21 @@ pub trait State: Sized {
         self.delta(theirs, now)
     }
 
+    /// Like [`delta_within`](Self::delta_within), but the result may have `grown_bytes` if its usual size is smaller.
+    ///
+    /// This method is not covered by the compatibility promise.
+    #[doc(hidden)]
+    fn grown_delta(
+        &self,
+        theirs: &Self::Digest,
+        grown_bytes: usize,
+        bytes_max: usize,
+        now: Instant,
+    ) -> Option<Part<Self::Delta>> {
+        let _ = grown_bytes;
+        self.delta_within(theirs, bytes_max, now)
+    }
+
     /// Returns the number of keys for which the state with the digest `theirs` is missing a write, or the
     /// total number of keys if `theirs` is `None`.
     ///

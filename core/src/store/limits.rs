@@ -9,7 +9,8 @@ use serde::{Deserialize, Serialize};
 #[serde(default, deny_unknown_fields)]
 pub struct Limits {
     /// Target size of a repair batch, in bytes. The default of 64 KiB takes 50 ms at 10 Mbit/s, so a batch
-    /// does not delay other messages for long.
+    /// does not delay other messages for long. With [`BatchSize::Growing`](crate::config::BatchSize::Growing), batches
+    /// on fast links are larger.
     pub page_bytes: u32,
     /// Maximum size of an entry in a repair batch, in bytes. The default of 8 MiB allows about a hundred
     /// concurrent values of the maximum size.

@@ -498,7 +498,18 @@ impl State for Store {
     }
 
     fn delta_within(&self, theirs: &Question, bytes_max: usize, now: Instant) -> Option<Part<Delta>> {
-        self.next_repair_batch(theirs, bytes_max.min(self.limits.page_bytes as usize), now)
+        self.grown_delta(theirs, 0, bytes_max, now)
+    }
+
+    fn grown_delta(
+        &self,
+        theirs: &Question,
+        grown_bytes: usize,
+        bytes_max: usize,
+        now: Instant,
+    ) -> Option<Part<Delta>> {
+        let bytes = grown_bytes.max(self.limits.page_bytes as usize);
+        self.next_repair_batch(theirs, bytes.min(bytes_max), now)
     }
 
     fn lacking(&self, theirs: Option<&Question>, with_deletes: bool) -> u64 {

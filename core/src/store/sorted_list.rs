@@ -55,6 +55,14 @@ impl<K: Ord, T: Copy> SortedList<K, T> {
 
     /// Returns the position of the item with the given key, or else the position at which it belongs.
     pub(super) fn search(&self, key: &K, order: &impl Order<K, T>) -> Result<Position, Position> {
+        // A sync delivers keys in ascending order, and a writer's sequence numbers ascend too.
+        if let Some(items) = self.chunks.last()
+            && let Some(last) = items.last()
+            && self.chunk_separator_keys.last().is_some_and(|bound| bound <= key)
+            && order.compare_to(key, self.chunk_separator_keys.last())(*last) == Ordering::Less
+        {
+            return Err(Position { chunk: self.chunks.len() - 1, offset: items.len() });
+        }
         let chunk = self.chunk_separator_keys.partition_point(|bound| bound <= key);
         let compare = order.compare_to(key, self.chunk_separator_keys[..chunk].last());
         let items = self.chunks.get(chunk).map_or(&[][..], Vec::as_slice);

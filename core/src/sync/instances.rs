@@ -183,7 +183,9 @@ impl InstanceLists {
         members: &Members,
     ) -> Vec<InstanceListVersion> {
         let offers = |member: &&Member| publishes_instance_list(member) || !member.services().is_empty();
-        let known = members.iter().filter(|member| member.status.is_active()).filter(offers);
+        let scanned_count = if members.has_instances() { members.len() } else { 0 };
+        let known =
+            members.iter().take(scanned_count).filter(|member| member.status.is_active()).filter(offers);
         let known = known
             .filter(|member| !member.is_client() || (supports_outbound_only && member.is_outbound_only()));
         let known = known.map(|member| (&member.id, (member.generation, member.metadata.version)));

@@ -11,12 +11,14 @@ use crate::state::State;
 use crate::time::Instant;
 use crate::transport::limiter::{Limiter, Purpose};
 use crate::wire::Cause;
+use alloc::boxed::Box;
 use alloc::collections::VecDeque;
 
 /// The outboxes of all peers, and the rate limiter that they share.
 #[derive(Debug, Clone)]
 pub(crate) struct Outboxes<S: State> {
-    by_peer: Map<NodeId, Outbox<S>>,
+    /// The outboxes are boxed, so that a search reads few cache lines.
+    by_peer: Map<NodeId, Box<Outbox<S>>>,
     /// Peers whose outbox or link has changed since their last flush.
     peers_to_flush: Set<NodeId>,
     /// Peers that are waiting for a token, in one FIFO queue for each purpose.
@@ -46,11 +48,11 @@ impl<S: State> Outboxes<S> {
     }
 
     pub(crate) fn get(&self, peer: &NodeId) -> Option<&Outbox<S>> {
-        self.by_peer.get(peer)
+        self.by_peer.get(peer).map(Box::as_ref)
     }
 
     pub(crate) fn get_mut(&mut self, peer: &NodeId) -> Option<&mut Outbox<S>> {
-        self.by_peer.get_mut(peer)
+        self.by_peer.get_mut(peer).map(Box::as_mut)
     }
 
     /// Discards all pending work for `peer`.
@@ -193,7 +195,7 @@ impl<S: State> Outboxes<S> {
 
     /// Returns `true` if updates or a repair batch are pending for any peer.
     pub(crate) fn has_updates_or_repair_batch(&self) -> bool {
-        self.by_peer.values().any(Outbox::has_updates_or_repair_batch)
+        self.by_peer.values().any(|outbox| outbox.has_updates_or_repair_batch())
     }
 }
 

@@ -4,6 +4,9 @@
 //! contain minutes of traffic. The sender of writes therefore requests *receipts*, and limits its unconfirmed bytes to a
 //! *window*: the amount that the link delivers in [`QUEUE_DELAY_TARGET`].
 //!
+//! A peer requests one repair batch in each round trip, so a batch must be large to fill a distant link. Its receipt shows how
+//! large the next one may be.
+//!
 //! A link is *congested* if it delivers data late. That distinguishes a slow link from a dead one, which delivers nothing.
 
 use crate::time::{Duration, Instant};
@@ -34,6 +37,12 @@ const INITIAL_UPLINK_WINDOW_BYTES: u64 = 16 * 1_024;
 /// Size from which a second copy of a repair batch costs more than its receipt.
 const LARGE_BATCH_BYTES: u64 = 4 * 1_024;
 
+/// Time in which a link should deliver a grown batch. Gossip waits behind the batch, and its receipt should not be late.
+const BATCH_DELAY_TARGET: Duration = Duration::from_millis(400);
+
+/// Maximum size of a grown batch. The receiver merges a batch without a pause.
+const GROWN_BATCH_BYTES_MAX: u64 = 512 * 1_024;
+
 /// Number of bytes that a link delivers in [`PROGRESS_INTERVAL`] at 32 kbit/s. Less traffic cannot delay a probe.
 const BURST_BYTES_MIN: u64 = 1_000;
 
@@ -48,10 +57,14 @@ pub(crate) struct Flow {
     confirmed_bytes: u64,
     /// The value of `sent_bytes` after the latest large repair batch.
     sent_bytes_after_batch: u64,
+    /// The size to which the next repair batch may grow, or 0 if no batch has been confirmed.
+    grown_batch_bytes: u64,
     /// The requests that have no receipt yet, oldest first.
     requests: VecDeque<ReceiptRequest>,
     congested_until: Instant,
     burst: Option<Burst>,
+    /// When the driver first reported the frame that is arriving slowly.
+    pub(crate) slow_frame_since: Option<Instant>,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -61,6 +74,13 @@ struct ReceiptRequest {
     /// The totals of the link after this frame.
     sent_bytes: u64,
     unconfirmed_bytes: u64,
+}
+
+impl ReceiptRequest {
+    /// Returns the amount that the link delivers in `span`, if the receipt took `delay`.
+    fn bytes_deliverable_in(self, span: Duration, delay: Duration) -> u64 {
+        self.unconfirmed_bytes * span.as_micros() / delay.as_micros().max(1)
+    }
 }
 
 /// Data that has arrived without a pause since the last keep-alive.
@@ -78,9 +98,11 @@ impl Default for Flow {
             sent_bytes: 0,
             confirmed_bytes: 0,
             sent_bytes_after_batch: 0,
+            grown_batch_bytes: 0,
             requests: VecDeque::new(),
             congested_until: Instant::ZERO,
             burst: None,
+            slow_frame_since: None,
         }
     }
 }
@@ -107,6 +129,15 @@ impl Flow {
     /// Returns `true` if the peer has not received the latest large repair batch yet.
     pub(crate) fn has_batch_in_flight(&self) -> bool {
         self.confirmed_bytes < self.sent_bytes_after_batch
+    }
+
+    /// Returns the unconfirmed bytes up to the end of the latest large repair batch.
+    pub(crate) fn batch_bytes_in_flight(&self) -> u64 {
+        self.sent_bytes_after_batch.saturating_sub(self.confirmed_bytes)
+    }
+
+    pub(crate) fn grown_batch_bytes(&self) -> u64 {
+        self.grown_batch_bytes
     }
 
     pub(crate) fn is_receipt_late(&self, now: Instant) -> bool {
@@ -145,12 +176,17 @@ impl Flow {
     pub(crate) fn on_receipt(&mut self, frame_number: u64, now: Instant) {
         let confirmed_count = self.requests.partition_point(|request| request.frame_number <= frame_number);
         let Some(request) = self.requests.drain(..confirmed_count).next_back() else { return };
+        let had_batch_in_flight = self.has_batch_in_flight();
         self.confirmed_bytes = request.sent_bytes;
         let delay = now.since(request.sent_at);
+        if had_batch_in_flight && !self.has_batch_in_flight() {
+            let deliverable = request.bytes_deliverable_in(BATCH_DELAY_TARGET, delay);
+            self.grown_batch_bytes =
+                deliverable.min(2 * request.unconfirmed_bytes).min(GROWN_BATCH_BYTES_MAX);
+        }
         // A quick receipt for a few bytes does not show the link's capacity.
         if delay > QUEUE_DELAY_TARGET || request.unconfirmed_bytes >= self.window_bytes / 2 {
-            let capacity =
-                request.unconfirmed_bytes * QUEUE_DELAY_TARGET.as_micros() / delay.as_micros().max(1);
+            let capacity = request.bytes_deliverable_in(QUEUE_DELAY_TARGET, delay);
             self.window_bytes =
                 capacity.min(2 * self.window_bytes).clamp(WINDOW_BYTES_MIN, FRAME_BYTES_MAX as u64);
         }

@@ -12,6 +12,7 @@ use crate::ordered::{Map, Set};
 use crate::sort::{sort, sort_by};
 use crate::time::{Duration, Instant};
 use crate::wire::{self, CloseCode, Codec, Refusal};
+use alloc::boxed::Box;
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
@@ -116,12 +117,24 @@ impl Link {
     }
 }
 
+/// The established links of a peer. The other fields are copied from those links, because each frame needs them several times.
+#[derive(Debug, Clone)]
+struct PeerLinks {
+    /// The preferred link is first.
+    ids: Vec<LinkId>,
+    preferred: LinkId,
+    /// The values from the handshake on the preferred link.
+    incarnation: Incarnation,
+    feature_bits: u64,
+    is_browser_client: bool,
+}
+
 /// All links of a node.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Links {
-    table: Map<LinkId, Link>,
-    /// The established links of each peer, with the preferred link first.
-    by_peer: Map<NodeId, Vec<LinkId>>,
+    /// The links are boxed, so that a search reads few cache lines.
+    table: Map<LinkId, Box<Link>>,
+    by_peer: Map<NodeId, PeerLinks>,
     dial_count: u64,
     /// The number of links that have ever been established.
     established_count: u64,
@@ -170,11 +183,11 @@ impl Links {
     }
 
     pub(crate) fn get(&self, id: LinkId) -> Option<&Link> {
-        self.table.get(&id)
+        self.table.get(&id).map(Box::as_ref)
     }
 
     pub(crate) fn get_mut(&mut self, id: LinkId) -> Option<&mut Link> {
-        self.table.get_mut(&id)
+        self.table.get_mut(&id).map(Box::as_mut)
     }
 
     /// Returns the flow control state of the link on which this node sends to the peer.
@@ -182,10 +195,21 @@ impl Links {
         Some(&self.table.get(&self.preferred(peer)?)?.flow)
     }
 
+    /// Returns when a link other than `id` last received anything.
+    pub(crate) fn last_received_except_on(&self, id: LinkId) -> Instant {
+        let others = self.table.iter().filter(|(other, link)| **other != id && link.peer().is_some());
+        others.map(|(_, link)| link.last_received_at).fold(Instant::ZERO, Instant::max)
+    }
+
+    /// Returns the unconfirmed bytes of the repair batches on all links.
+    pub(crate) fn batch_bytes_in_flight(&self) -> u64 {
+        self.table.values().map(|link| link.flow.batch_bytes_in_flight()).sum()
+    }
+
     /// Returns the peers that have a link whose flow control state satisfies the predicate.
     pub(crate) fn peers_by_flow(&self, predicate: &dyn Fn(&Flow) -> bool) -> Vec<NodeId> {
         let links = self.table.values().filter(|link| predicate(&link.flow));
-        links.filter_map(Link::peer).cloned().collect()
+        links.filter_map(|link| link.peer()).cloned().collect()
     }
 
     /// Returns the peers that have an established link.
@@ -193,22 +217,24 @@ impl Links {
         self.by_peer.keys().cloned().collect()
     }
 
+    /// Returns the peers that have an established link, sorted by name, each with its feature bits.
+    pub(crate) fn peers_with_features(&self) -> impl Iterator<Item = (&NodeId, u64)> {
+        self.by_peer.iter().map(|(peer, links)| (peer, links.feature_bits))
+    }
+
     /// Returns the established links to a peer, with the preferred link first.
     pub(crate) fn established_to(&self, peer: &NodeId) -> &[LinkId] {
-        self.by_peer.get(peer).map_or(&[], Vec::as_slice)
+        self.by_peer.get(peer).map_or(&[], |links| &links.ids)
     }
 
     /// Returns the link to send on. Both ends choose the same one.
     pub(crate) fn preferred(&self, peer: &NodeId) -> Option<LinkId> {
-        self.established_to(peer).first().copied()
+        Some(self.by_peer.get(peer)?.preferred)
     }
 
     /// Returns the incarnation from the peer's handshake on the preferred link.
     pub(crate) fn incarnation(&self, peer: &NodeId) -> Option<Incarnation> {
-        match &self.table.get(&self.preferred(peer)?)?.state {
-            LinkState::Established { incarnation, .. } => Some(*incarnation),
-            _ => None,
-        }
+        Some(self.by_peer.get(peer)?.incarnation)
     }
 
     /// Returns `true` if a link to the peer is established or being dialled.
@@ -239,7 +265,7 @@ impl Links {
         let unsent = VecDeque::new();
         self.table.insert(
             id,
-            Link {
+            Box::new(Link {
                 codec,
                 state,
                 target,
@@ -252,7 +278,7 @@ impl Links {
                 is_first_contact: false,
                 establishment_order: 0,
                 flow: Flow::default(),
-            },
+            }),
         );
     }
 
@@ -274,7 +300,7 @@ impl Links {
         self.table.get_mut(&id).is_some_and(|link| !core::mem::replace(&mut link.has_sent_hello, true))
     }
 
-    /// Marks the link as belonging to the browser client `name`.
+    /// Marks a link that is not established yet as belonging to the browser client `name`.
     pub(crate) fn mark_as_browser_client(&mut self, id: LinkId, name: NodeId) {
         if let Some(link) = self.table.get_mut(&id) {
             link.browser_peer = Some(name);
@@ -283,9 +309,7 @@ impl Links {
 
     /// Returns `true` if any link to the peer marks it as a browser client.
     pub(crate) fn is_browser_client(&self, peer: &NodeId) -> bool {
-        self.established_to(peer)
-            .iter()
-            .any(|id| self.table.get(id).is_some_and(|link| link.browser_peer.is_some()))
+        self.by_peer.get(peer).is_some_and(|links| links.is_browser_client)
     }
 
     /// Resets the link's idle timer.
@@ -318,26 +342,48 @@ impl Links {
     }
 
     /// Marks the link as established after the peer's `Hello`.
-    pub(crate) fn establish(&mut self, id: LinkId, own: &NodeId, peer: &NodeId, incarnation: Incarnation) {
+    pub(crate) fn establish(
+        &mut self,
+        id: LinkId,
+        own: &NodeId,
+        peer: &NodeId,
+        incarnation: Incarnation,
+        features: u64,
+    ) {
         self.established_count += 1;
         if let Some(link) = self.table.get_mut(&id) {
             link.state = LinkState::Established { peer: peer.clone(), incarnation };
             link.establishment_order = self.established_count;
+            link.peer_feature_bits = features;
         }
         self.dial_backoff_until.remove(peer);
         self.addresses_taken_by_other_nodes.remove(peer);
         let dialed_here_is_preferred = own < peer;
-        let links = self.by_peer.or_default(peer.clone());
+        let mut links = self.established_to(peer).to_vec();
         links.push(id);
         let rank = |id: &LinkId| (matches!(id, LinkId::Dialed(_)) != dialed_here_is_preferred, *id);
-        sort_by(links, |a, b| rank(a).cmp(&rank(b)));
+        sort_by(&mut links, |a, b| rank(a).cmp(&rank(b)));
+        self.set_peer_links(peer, links);
     }
 
-    /// Records the feature bits from the peer's `Hello`.
-    pub(crate) fn set_peer_features(&mut self, id: LinkId, features: u64) {
-        if let Some(link) = self.table.get_mut(&id) {
-            link.peer_feature_bits = features;
-        }
+    /// Replaces the established links of a peer. The preferred one is first.
+    fn set_peer_links(&mut self, peer: &NodeId, ids: Vec<LinkId>) {
+        let link = ids.first().and_then(|id| self.get(*id));
+        let Some(&Link { state: LinkState::Established { incarnation, .. }, peer_feature_bits, .. }) = link
+        else {
+            self.by_peer.remove(peer);
+            return;
+        };
+        let is_browser_client =
+            ids.iter().any(|id| self.get(*id).is_some_and(|link| link.browser_peer.is_some()));
+        let links = PeerLinks {
+            preferred: ids[0],
+            ids,
+            incarnation,
+            feature_bits: peer_feature_bits,
+            is_browser_client,
+        };
+        self.by_peer.insert(peer.clone(), links);
     }
 
     /// Sets whether the link is the first contact with its peer, and returns the previous value.
@@ -347,8 +393,7 @@ impl Links {
 
     /// Returns `true` if the peer announced all of these features on the preferred link.
     pub(crate) fn supports(&self, peer: &NodeId, features: u64) -> bool {
-        let link = self.preferred(peer).and_then(|link| self.table.get(&link));
-        link.is_some_and(|link| link.peer_feature_bits & features == features)
+        self.by_peer.get(peer).is_some_and(|links| links.feature_bits & features == features)
     }
 
     /// Records that an established link broke. Returns `true` if it is the first since a message was last
@@ -368,15 +413,12 @@ impl Links {
 
     pub(crate) fn remove(&mut self, id: LinkId) -> Option<Link> {
         let link = self.table.remove(&id)?;
-        if let Some(peer) = link.peer()
-            && let Some(links) = self.by_peer.get_mut(peer)
-        {
+        if let Some(peer) = link.peer() {
+            let mut links = self.established_to(peer).to_vec();
             links.retain(|other| *other != id);
-            if links.is_empty() {
-                self.by_peer.remove(peer);
-            }
+            self.set_peer_links(peer, links);
         }
-        Some(link)
+        Some(*link)
     }
 
     /// Removes all links and returns their IDs.
@@ -507,7 +549,7 @@ mod tests {
             links.accept(link, since);
         }
         assert!(links.on_up(link, Codec::default(), since));
-        links.establish(link, &id("m"), &id(peer), Incarnation(1));
+        links.establish(link, &id("m"), &id(peer), Incarnation(1), 0);
         link
     }
 

@@ -71,6 +71,9 @@ pub(crate) const ESTIMATES: u64 = 8_192;
 /// Feature bit in a [`Hello`]: the sender responds to `Extensions::requests_receipt`, and understands [`SiteDetails`].
 pub(crate) const RECEIPTS: u64 = 16_384;
 
+/// Feature bit in a [`Hello`]: the sender accepts [grown](crate::config::BatchSize::Growing) repair batches.
+pub(crate) const GROWN_BATCHES: u64 = 32_768;
+
 /// Maximum number of writers in a [`DependencyRequest`]. It exceeds the fifty thousand node starts for which
 /// [`FRAME_BYTES_MAX`] leaves room.
 const DEPENDENCIES_MAX: usize = 1 << 16;

@@ -19,8 +19,8 @@ pub(crate) use codec::{
 pub(crate) use instances::{InstanceListVersion, InstanceSync};
 pub(crate) use message::{
     ACKS, ClusterMergeReport, ClusterOrigin, DEPENDENCIES, DOWN_RECORDS, DependencyRequest, DownRecords,
-    ESTIMATES, Extensions, HUB, INSTANCES, NOTES, ORIGIN_MAX, ORIGINS, OUTBOUND_ONLY, RECEIPTS, SiteDetails,
-    SyncFlag, WritePrefix,
+    ESTIMATES, Extensions, GROWN_BATCHES, HUB, INSTANCES, NOTES, ORIGIN_MAX, ORIGINS, OUTBOUND_ONLY,
+    RECEIPTS, SiteDetails, SyncFlag, WritePrefix,
 };
 pub use message::{Cause, FRAME_BYTES_MAX, MessageKind, Report, VERSION, VERSION_OLDEST};
 #[cfg_attr(not(semver_checks), doc(hidden))]

@@ -91,6 +91,7 @@ fn main() -> ExitCode {
         NAT: nat::recipe_connects_three_sites_through_two_hubs,
         NAT: nat::site_with_private_addresses_survives_the_loss_of_its_uplink,
         SHAPING: slow_links::transfers_at_256_kbit,
+        SHAPING: slow_links::link_that_slows_down_during_a_first_sync_marks_no_node_down,
         SHAPING: slow_links::handoff_to_slow_sites_loses_nothing,
         SHAPING: slow_links::handoff_to_slow_members_loses_nothing,
         PROXIES: proxies::site_and_commands_work_through_both_proxies,

@@ -1,6 +1,6 @@
 //! Sites on slow and metered links. The tests print their measurements, which `docs/nat.md` reports.
 
-use crate::machines::{Node, add_machine, add_router, directory, in_namespace, run, start_hubs};
+use crate::machines::{Node, add_machine, add_router, directory, in_namespace, recipe, run, start_hubs};
 use crate::{until, until_within};
 use base64::prelude::{BASE64_STANDARD, Engine};
 use rumormill_core::rng::Rng;
@@ -102,6 +102,37 @@ pub(crate) fn transfers_at_256_kbit() {
 
 pub(crate) fn transfers_at_2000_kbit() {
     in_namespace("slow_links::transfers_at_2000_kbit", || check_transfers(2_000, 300));
+}
+
+/// The queue is so deep that a whole batch waits in it, in front of the probes of the other hub.
+pub(crate) fn link_that_slows_down_during_a_first_sync_marks_no_node_down() {
+    in_namespace("slow_links::link_that_slows_down_during_a_first_sync_marks_no_node_down", || {
+        let keys = 400;
+        let hubs = start_hubs();
+        hubs[0].wait_for_output("members", "alive", 2);
+        write_random_values(&hubs[0], "key", keys, 50_000);
+        until("the second hub's copy", || (key_count(&hubs[1]) == keys).then_some(()));
+        let address = "203.0.113.21";
+        add_machine("member", "internet", address);
+        let set_rate = |rate: &str| {
+            run(&format!(
+                "tc -n internet qdisc replace dev to-member root tbf rate {rate} burst 16k limit 2m"
+            ))
+        };
+        set_rate("12mbit");
+        let member = Node::spawn("member", "member", address, recipe("On each hub"));
+        member.wait_for_output("members", "alive", 3);
+        until("the batches to grow", || (key_count(&member) >= keys / 10).then_some(()));
+
+        set_rate("256kbit");
+        sleep(Duration::from_secs(25));
+        assert!(key_count(&member) < keys, "the sync ended before the link slowed down");
+        set_rate("100mbit");
+        until("the rest of the sync", || (key_count(&member) == keys).then_some(()));
+        for node in [&hubs[0], &hubs[1], &member] {
+            assert!(!node.log().contains("status=down"), "{}", node.log());
+        }
+    });
 }
 
 fn check_handoff(peer_recipe: &str) {

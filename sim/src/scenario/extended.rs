@@ -83,6 +83,9 @@ pub enum Condition {
         /// The interval, in microseconds.
         interval_us: Duration,
     },
+    /// Lets the repair batches of all nodes [grow](rumormill_core::config::BatchSize::Growing), as those of native nodes do.
+    /// It affects the links that are established afterwards.
+    GrowingBatches,
 }
 
 impl ExtendedScenario {
@@ -165,7 +168,7 @@ impl Condition {
     /// Returns the nodes that the condition names.
     fn referenced_nodes(&self) -> &[u32] {
         match self {
-            Self::SharedCpu { .. } => &[],
+            Self::SharedCpu { .. } | Self::GrowingBatches => &[],
             Self::Nat { nodes } => nodes,
             Self::Rollout(step) => step.referenced_nodes(),
             Self::Public { node }

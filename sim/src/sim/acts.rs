@@ -168,6 +168,7 @@ impl Sim {
         };
         let mut engine = engine.expect("the scenario was validated");
         engine.set_zone_tag(ZONE_TAG);
+        engine.set_batch_size(self.batch_size);
         engine.rejoin(host.saved_peer_addresses.clone(), now);
         if recovered {
             for watch in &mut self.tracked_writes {

@@ -3,6 +3,7 @@
 use super::Sim;
 use crate::scenario::{Condition, ExtendedScenario, ScenarioError, TimedCondition};
 use rumormill_core::Instant;
+use rumormill_core::config::BatchSize;
 
 /// A scheduled condition that was not applicable at its time.
 #[non_exhaustive]
@@ -78,6 +79,14 @@ impl Sim {
                     engine.set_heartbeat(interval_us);
                 }
                 self.execute_engine_outputs(node);
+            }
+            Condition::GrowingBatches => {
+                self.batch_size = BatchSize::Growing;
+                for node in 0..self.nodes() {
+                    if let Some(engine) = &mut self.hosts[node].engine {
+                        engine.set_batch_size(self.batch_size);
+                    }
+                }
             }
             Condition::Public { node } => self.connections.paths.remove_from_nat(node),
             Condition::ForgetMappings { node } => {

@@ -31,6 +31,7 @@ use crate::queue::{EventQueue, Scheduled};
 use crate::scenario::{Act, ExtendedScenario, Scenario, ScenarioError, Start, Timed, TimedCondition};
 use crate::trace::Tracer;
 use crate::watch::Watch;
+use rumormill_core::config::BatchSize;
 use rumormill_core::engine::{Due, Tally};
 use rumormill_core::event::Fate;
 use rumormill_core::sort::sort_by;
@@ -156,6 +157,7 @@ pub struct Sim {
     disk_recovery: Option<Storage>,
     /// The current gossip settings.
     tuning: Tuning,
+    batch_size: BatchSize,
     /// The initial member list for `Start::Known`.
     initial_members: Members,
     /// A pool of member records. The engines share identical records through this pool to save memory.
@@ -226,6 +228,7 @@ impl Sim {
             hosts,
             disk_recovery: storage,
             tuning: scenario.tuning,
+            batch_size: BatchSize::Fixed,
             initial_members,
             shared_member_records: MemberMap::default(),
             flap_schedules: flapping::FlapSchedules::default(),

@@ -46,5 +46,9 @@ mod overload;
 mod nat;
 /// Slow and metered uplinks.
 mod uplinks;
+/// The size of repair batches on distant, slow and numerous links.
+mod batches;
+/// The digests of outbound-only nodes while many of them write.
+mod busy_sites;
 /// Staged rollouts, and the need for each of their rules.
 mod rollouts;

@@ -1,6 +1,8 @@
-use crate::support::{cases, start, swarm_seeds};
+use crate::support::{cases, ms, start, swarm_seeds};
+use rumormill_core::Duration;
+use rumormill_sim::checkers::check_and_trace;
 use rumormill_sim::{
-    ExtendedScenario, Scenario, Sim, check, check_extended, check_extended_until_settled,
+    Condition, ExtendedScenario, Scenario, Sim, check, check_extended, check_extended_until_settled,
     check_until_settled, swarm,
 };
 
@@ -175,6 +177,19 @@ fn every_property_holds_with_thousands_of_keys() {
 }
 
 #[test]
+fn every_property_holds_with_growing_batches() {
+    for seed in cases(1, [7, 3, 6, 16, 18, 19]) {
+        let mut scenario = ExtendedScenario::from(swarm::large_scenario(seed));
+        // Only a batch of at least 4 KiB gets the receipt that lets the next one grow.
+        scenario.base.limits.page_bytes = 5_000;
+        scenario.schedule(Duration::ZERO, Condition::GrowingBatches);
+        let checked = check_extended_until_settled(&scenario).expect("generated scenarios are valid");
+        assert_eq!(checked.violation, None, "seed {seed}");
+        assert!(checked.settled, "seed {seed}: {checked:?}");
+    }
+}
+
+#[test]
 fn generated_scenarios_are_valid_deterministic_and_serializable() {
     for seed in 0..300 {
         let scenario = swarm::scenario(seed);
@@ -201,5 +216,22 @@ fn checkers_do_not_affect_the_run() {
         let refused = sim.acts_refused().len() as u64;
         assert_eq!(checked.events + refused, sim.totals().events, "seed {seed}");
         assert_eq!(checked.messages, sim.totals().messages, "seed {seed}");
+    }
+}
+
+#[test]
+fn checked_run_has_the_trace_of_a_plain_run() {
+    for seed in swarm_seeds(8, 200) {
+        let mut scenario =
+            if seed % 4 == 0 { swarm::rollout_scenario(seed) } else { swarm::extended_scenario(seed) };
+        scenario.base.until_us = scenario.base.until_us.min(ms(20_000));
+        let mut plain = Sim::extended(scenario.clone()).expect("the scenario is valid");
+        plain.keep_trace(u32::MAX);
+        plain.run_to_end();
+        let mut records = Vec::new();
+        let run = check_and_trace(&scenario, &mut |record| records.push(record.clone()))
+            .expect("the scenario is valid");
+        assert_eq!(run.sim.trace_hash(), plain.trace_hash(), "seed {seed}");
+        assert!(records == plain.take_trace(), "seed {seed}");
     }
 }

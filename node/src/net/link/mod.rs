@@ -5,6 +5,7 @@
 //! the frames and decides which links should exist.
 
 mod dial;
+mod fragments;
 mod socket;
 
 pub(crate) use dial::{DialError, Dialler, OutboundConnection, dial};
@@ -15,7 +16,8 @@ use super::progress::ReadProgress;
 use crate::clock::ClockOffset;
 use crate::trust::{Credential, invalidated};
 use bytes::Bytes;
-use futures_util::{FutureExt, Sink, SinkExt, Stream};
+use fragments::Fragmenter;
+use futures_util::{FutureExt, SinkExt, Stream};
 use rumormill_core::engine::LinkFailure;
 use rumormill_core::transport::CONTROL_FRAMES_MAX;
 use rumormill_core::wire::{FRAME_BYTES_MAX, Refusal};
@@ -23,7 +25,7 @@ use rumormill_core::{CloseCode, Codec, LinkId};
 use std::borrow::Cow;
 use std::future::poll_fn;
 use std::pin::Pin;
-use std::task::{Context, Poll};
+use std::task::{Context, Poll, ready};
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::sync::{mpsc, oneshot};
@@ -131,12 +133,12 @@ pub(crate) async fn run_link<T: AsyncRead + AsyncWrite + Unpin>(
 ) {
     let cut = close_conditions.wait_for_any();
     tokio::pin!(cut);
-    let mut written = 0;
+    let mut writer = FrameWriter { fragmenter: Fragmenter::new(codec), unreported_frames: 0 };
     let (failure, reason) = loop {
         let step = tokio::select! {
             biased;
             why = &mut cut => LinkStep::Termination(None, why),
-            step = poll_fn(|cx| poll_step(cx, &mut socket, &mut progress, codec, &mut inbox, &mut written)) => step,
+            step = poll_fn(|cx| poll_step(cx, &mut socket, &mut progress, codec, &mut inbox, &mut writer)) => step,
         };
         let report = match step {
             LinkStep::Received(Ok(frame)) => LinkEvent::Received { link, frame },
@@ -145,18 +147,20 @@ pub(crate) async fn run_link<T: AsyncRead + AsyncWrite + Unpin>(
                 if reports.send(LinkEvent::Broke { link, refusal }).await.is_ok()
                     && let Ok(refusal) = (&mut inbox.close_request).await
                 {
-                    flush_and_close(socket, codec, inbox, Some(refusal)).await;
+                    flush_and_close(socket, writer.fragmenter, inbox, Some(refusal)).await;
                 }
                 return;
             }
             LinkStep::Progress => LinkEvent::Progress { link },
             LinkStep::Sent(frames) => LinkEvent::Sent { link, frames },
-            LinkStep::Close(refusal) => return flush_and_close(socket, codec, inbox, Some(refusal)).await,
+            LinkStep::Close(refusal) => {
+                return flush_and_close(socket, writer.fragmenter, inbox, Some(refusal)).await;
+            }
             LinkStep::Abandoned => return,
             LinkStep::Termination(failure, reason) => break (failure, reason),
             LinkStep::Closed(frame) => {
                 if reports.send(closed_by_peer(link, frame)).await.is_ok() {
-                    flush_and_close(socket, codec, inbox, None).await;
+                    flush_and_close(socket, writer.fragmenter, inbox, None).await;
                 }
                 return;
             }
@@ -184,6 +188,43 @@ enum LinkStep {
     Termination(Option<LinkFailure>, Cow<'static, str>),
 }
 
+/// The sending half of a link's state.
+struct FrameWriter {
+    fragmenter: Fragmenter,
+    /// The number of frames that have been taken from the queue since the last [`LinkStep::Sent`].
+    unreported_frames: u16,
+}
+
+impl FrameWriter {
+    /// Writes queued frames, and returns their number once they are flushed.
+    fn poll_write<T: AsyncRead + AsyncWrite + Unpin>(
+        &mut self,
+        cx: &mut Context<'_>,
+        socket: &mut WebSocketStream<T>,
+        queue: &mut mpsc::Receiver<Bytes>,
+    ) -> Poll<Result<u16, Error>> {
+        loop {
+            if self.unreported_frames > 0 {
+                ready!(socket.poll_flush_unpin(cx))?;
+                if let Some(fragment) = self.fragmenter.next_fragment() {
+                    socket.start_send_unpin(fragment)?;
+                    continue;
+                }
+                return Poll::Ready(Ok(std::mem::take(&mut self.unreported_frames)));
+            }
+            while self.fragmenter.is_frame_complete()
+                && let Poll::Ready(Some(frame)) = queue.poll_recv(cx)
+            {
+                socket.start_send_unpin(self.fragmenter.start_frame(frame))?;
+                self.unreported_frames += 1;
+            }
+            if self.unreported_frames == 0 {
+                return Poll::Pending;
+            }
+        }
+    }
+}
+
 /// Polls reading and writing together. If a link stopped reading while it wrote, two peers could deadlock.
 fn poll_step<T: AsyncRead + AsyncWrite + Unpin>(
     cx: &mut Context<'_>,
@@ -191,30 +232,17 @@ fn poll_step<T: AsyncRead + AsyncWrite + Unpin>(
     progress: &mut ReadProgress,
     codec: Codec,
     inbox: &mut LinkInbox,
-    written: &mut u16,
+    writer: &mut FrameWriter,
 ) -> Poll<LinkStep> {
     match inbox.close_request.poll_unpin(cx) {
         Poll::Ready(Ok(refusal)) => return Poll::Ready(LinkStep::Close(refusal)),
         Poll::Ready(Err(_)) => return Poll::Ready(LinkStep::Abandoned),
         Poll::Pending => {}
     }
-    loop {
-        if *written > 0 {
-            match Pin::new(&mut *socket).poll_flush(cx) {
-                Poll::Ready(Ok(())) => return Poll::Ready(LinkStep::Sent(std::mem::take(written))),
-                Poll::Ready(Err(error)) => return Poll::Ready(step_for_error(&error)),
-                Poll::Pending => break,
-            }
-        }
-        while let Poll::Ready(Some(frame)) = inbox.outgoing_frames.poll_recv(cx) {
-            if let Err(error) = Pin::new(&mut *socket).start_send(frame_to_message(frame, codec)) {
-                return Poll::Ready(step_for_error(&error));
-            }
-            *written += 1;
-        }
-        if *written == 0 {
-            break;
-        }
+    match writer.poll_write(cx, socket, &mut inbox.outgoing_frames) {
+        Poll::Ready(Ok(frames)) => return Poll::Ready(LinkStep::Sent(frames)),
+        Poll::Ready(Err(error)) => return Poll::Ready(step_for_error(&error)),
+        Poll::Pending => {}
     }
     loop {
         let Poll::Ready(read) = Pin::new(&mut *socket).poll_next(cx) else {
@@ -248,17 +276,19 @@ fn poll_step<T: AsyncRead + AsyncWrite + Unpin>(
 /// immediately could make the kernel discard unread data.
 async fn flush_and_close<T: AsyncRead + AsyncWrite + Unpin>(
     mut socket: WebSocketStream<T>,
-    codec: Codec,
+    mut fragmenter: Fragmenter,
     mut inbox: LinkInbox,
     refusal: Option<Refusal>,
 ) {
     let closing = async {
-        while let Ok(frame) = inbox.outgoing_frames.try_recv() {
-            if refusal.is_some() {
-                socket.feed(frame_to_message(frame, codec)).await.ok()?;
-            }
-        }
         if let Some(Refusal { code, reason }) = refusal {
+            loop {
+                while let Some(fragment) = fragmenter.next_fragment() {
+                    socket.feed(fragment).await.ok()?;
+                }
+                let Ok(frame) = inbox.outgoing_frames.try_recv() else { break };
+                socket.feed(fragmenter.start_frame(frame)).await.ok()?;
+            }
             let reason = Utf8Bytes::from(reason.as_ref());
             let frame = CloseFrame { code: code.number().into(), reason };
             socket.feed(Message::Close(Some(frame))).await.ok()?;
@@ -272,13 +302,6 @@ async fn flush_and_close<T: AsyncRead + AsyncWrite + Unpin>(
     };
     // Errors are irrelevant, because the connection is dropped next.
     let _ = timeout(CLOSE_TIMEOUT, closing).await;
-}
-
-fn frame_to_message(frame: Bytes, codec: Codec) -> Message {
-    match codec {
-        Codec::Postcard => Message::Binary(frame),
-        Codec::Json => Message::Text(Utf8Bytes::try_from(frame).expect("the JSON codec encodes to UTF-8")),
-    }
 }
 
 fn wrong_frame_type(codec: Codec) -> Refusal {
