@@ -35,7 +35,7 @@ pub(crate) fn pack(project: &Project, archive: &Path) -> Result<()> {
     tar.args(["--create", "--format=posix", "--file"]).arg(&partial);
     tar.arg("--directory").arg(project.target()).arg("--files-from").arg(list_file);
     if let Err(error) = process::run(&mut tar) {
-        // The partial archive may be what has filled the disk.
+        // If the disk is full, removing the partial archive frees its space.
         let _ = fs::remove_file(&partial);
         return Err(error);
     }

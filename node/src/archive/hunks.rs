@@ -8,7 +8,7 @@ use std::time::Instant;
 /// Number of unchanged lines around each change, as in `git diff`.
 const CONTEXT_LINES: usize = 3;
 
-/// Returns the hunks that turn `old` into `new`. After `deadline`, they are still correct but no longer minimal.
+/// Returns the hunks that turn `old` into `new`. If the search reaches `deadline`, they are correct but may not be minimal.
 pub(super) fn format_hunks(old: &str, new: &str, deadline: Instant) -> String {
     let old: Vec<&str> = split_lines(old).collect();
     let new: Vec<&str> = split_lines(new).collect();
