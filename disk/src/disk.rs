@@ -137,6 +137,8 @@ pub struct Disk<M: Medium> {
     has_commit: bool,
     /// `true` if the last commit failed with [`CommitError::Refused`].
     is_failing: bool,
+    /// The size of the records that have been removed since the last compaction, less that of later ones.
+    freed_bytes: usize,
     /// Records that have not been committed yet.
     pending: BTreeMap<Vec<u8>, Option<Vec<u8>>>,
     /// The peer addresses that the last commit saved for rejoining the cluster.
@@ -148,10 +150,16 @@ impl<M: Medium> Disk<M> {
     /// generation), which must never have been used for a write before.
     pub fn open(medium: M, cluster: &str, writer: Writer, limits: Limits) -> Result<Opened<M>, OpenError> {
         let owner = Owner { cluster: cluster.to_owned(), node: writer.node.as_str().to_owned() };
-        let pending = BTreeMap::new();
-        let contacts = Vec::new();
-        let mut disk =
-            Self { file: None, medium, owner, has_commit: false, is_failing: false, pending, contacts };
+        let mut disk = Self {
+            file: None,
+            medium,
+            owner,
+            has_commit: false,
+            is_failing: false,
+            freed_bytes: 0,
+            pending: BTreeMap::new(),
+            contacts: Vec::new(),
+        };
         let mut set_aside = None;
         loop {
             match disk.read(writer.clone(), limits) {
@@ -173,7 +181,19 @@ impl<M: Medium> Disk<M> {
         if self.pending.is_empty() && self.contacts == contacts {
             return Ok(());
         }
-        let result = self.write(contacts);
+        let mut result = self.write(contacts);
+        // The file is sparse, so a commit can need new blocks although deletes have freed pages.
+        if matches!(result, Err(Failure::Refused(_))) && self.freed_bytes > 0 {
+            self.file = None;
+            self.medium.release_space();
+            let compacted = self.compact();
+            self.medium.reserve_space();
+            if compacted.is_ok() {
+                // The failed commit may have changed the metadata.
+                self.file = None;
+                result = self.write(contacts);
+            }
+        }
         self.is_failing = matches!(result, Err(Failure::Refused(_)));
         let why = match result {
             Ok(()) => {
@@ -236,15 +256,29 @@ impl<M: Medium> Disk<M> {
         // Release the reserved disk space only if the previous commit failed and this commit shrinks the
         // data. Any other commit would use that space up permanently, leaving none for later deletes.
         if !(self.is_failing && file.shrinks_with(&self.pending)?) {
-            return file.commit(&self.pending, metadata, false);
+            let change = file.commit(&self.pending, metadata, false)?;
+            self.freed_bytes = (self.freed_bytes + change.removed_bytes).saturating_sub(change.added_bytes);
+            return Ok(());
         }
         self.medium.release_space();
         let result = file.commit(&self.pending, metadata, true);
-        if result.is_err() || file.compact().is_err() {
+        if result.is_err() || self.compact().is_err() {
             self.file = None;
         }
         self.medium.reserve_space();
-        result
+        result.map(drop)
+    }
+
+    /// Returns the file's unused pages to the file system. The file is closed if that fails.
+    fn compact(&mut self) -> Result<(), Failure> {
+        self.freed_bytes = 0;
+        let mut file = match self.file.take() {
+            Some(file) => file,
+            None => self.open_file()?,
+        };
+        file.compact()?;
+        self.file = Some(file);
+        Ok(())
     }
 
     fn set_aside(&mut self, why: String) -> io::Result<SetAside> {

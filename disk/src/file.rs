@@ -67,6 +67,13 @@ pub(crate) struct Metadata<'a> {
     pub(crate) contacts: &'a [Address],
 }
 
+/// The total size of the records that a commit has replaced, and of those that it has written.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct SizeChange {
+    pub(crate) removed_bytes: usize,
+    pub(crate) added_bytes: usize,
+}
+
 /// An open state file.
 #[derive(Debug)]
 pub(crate) struct File(Option<Database>);
@@ -173,8 +180,9 @@ impl File {
         records: &BTreeMap<Vec<u8>, Option<Vec<u8>>>,
         metadata: Option<Metadata<'_>>,
         is_short_of_space: bool,
-    ) -> Result<(), Failure> {
+    ) -> Result<SizeChange, Failure> {
         catch_corruption(|| {
+            let mut change = SizeChange::default();
             let transaction = self.database().begin_write()?;
             {
                 let mut table = transaction.open_table(RECORDS)?;
@@ -183,14 +191,17 @@ impl File {
                     // pages on removal. Overwriting a large value in place would leave its small tombstone
                     // occupying a whole page.
                     for key in records.keys() {
-                        table.remove(key.as_slice())?;
+                        let old = table.remove(key.as_slice())?;
+                        change.removed_bytes += old.map_or(0, |old| key.len() + old.value().len());
                     }
                 }
                 for (key, value) in records {
-                    match value {
-                        Some(value) => drop(table.insert(key.as_slice(), value.as_slice())?),
-                        None => drop(table.remove(key.as_slice())?),
-                    }
+                    let old = match value {
+                        Some(value) => table.insert(key.as_slice(), value.as_slice())?,
+                        None => table.remove(key.as_slice())?,
+                    };
+                    change.removed_bytes += old.map_or(0, |old| key.len() + old.value().len());
+                    change.added_bytes += value.as_ref().map_or(0, |new| key.len() + new.len());
                 }
             }
             if let Some(Metadata { owner, contacts }) = metadata {
@@ -201,7 +212,8 @@ impl File {
                 about.insert("node", owner.node.as_bytes())?;
                 about.insert("contacts", contacts.as_slice())?;
             }
-            Ok(transaction.commit()?)
+            transaction.commit()?;
+            Ok(change)
         })
     }
 }

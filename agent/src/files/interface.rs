@@ -31,4 +31,7 @@ pub trait Files: Debug + Send + Sync {
 pub trait OpenFile: Write + Seek + Debug + Send {
     /// Waits until the contents are on disk.
     fn sync(&self) -> io::Result<()>;
+
+    /// Returns the space that is available on the file's disk, if it is known.
+    fn free_disk_bytes(&self) -> Option<u64>;
 }

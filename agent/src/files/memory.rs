@@ -88,6 +88,10 @@ impl OpenFile for MemoryFile {
         contents.synced_len = contents.bytes.get_ref().len();
         Ok(())
     }
+
+    fn free_disk_bytes(&self) -> Option<u64> {
+        None
+    }
 }
 
 impl Write for MemoryFile {

@@ -18,6 +18,9 @@ const FORMAT_2: &[u8] = b"rumormill history 2\n";
 /// The first line of a file from 0.2.0, whose frames contain versions without arrival times.
 const FORMAT_1: &[u8] = b"rumormill history 1\n";
 
+/// Disk space that the history leaves to the store. It would otherwise fill the space that deletes free with the deleted values.
+const SPARE_DISK_BYTES: u64 = 1 << 20;
+
 /// The intact part of a file.
 #[derive(Debug, Default)]
 pub(super) struct HistoryFileContents<'a> {
@@ -70,7 +73,7 @@ impl HistoryFile {
         for part in std::iter::once(checkpoint.to_bytes().to_vec()).chain(parts) {
             len += part.len();
             hash.update(&part);
-            file.write_all(&part)?;
+            write_if_space_remains(&mut *file, &part)?;
         }
         file.seek(SeekFrom::Start(FORMAT_2.len() as u64))?;
         file.write_all(&encode_frame_header(len, hash.digest())?)?;
@@ -87,11 +90,18 @@ impl HistoryFile {
 
     pub(super) fn append(&mut self, frames: &[u8]) -> io::Result<()> {
         self.size += frames.len();
-        self.file.write_all(frames)
+        write_if_space_remains(&mut *self.file, frames)
     }
 
     /// Waits until the appended frames are on disk.
     pub(super) fn sync(&self) -> io::Result<()> {
         self.file.sync()
     }
+}
+
+fn write_if_space_remains(file: &mut dyn OpenFile, bytes: &[u8]) -> io::Result<()> {
+    if file.free_disk_bytes().is_some_and(|free| free < bytes.len() as u64 + SPARE_DISK_BYTES) {
+        return Err(io::Error::new(io::ErrorKind::StorageFull, "the disk is nearly full"));
+    }
+    file.write_all(bytes)
 }

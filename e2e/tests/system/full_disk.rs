@@ -65,10 +65,13 @@ impl SmallDisk {
 
 /// Writes a value of this size and waits until it is on disk. Returns `false` if the node responds with 507.
 fn write_durably(node: &Process, key: &str, bytes: usize) -> bool {
+    change_durably(node, Method::PUT, key, Some(&json!({ "value": "x".repeat(bytes) })))
+}
+
+fn change_durably(node: &Process, method: Method, key: &str, body: Option<&Value>) -> bool {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
     let path = format!("keys/{key}?durable=true");
-    let body = json!({ "value": "x".repeat(bytes) });
-    let result = runtime.block_on(client(&node.url).send::<Value>(Method::PUT, &path, Some(&body)));
+    let result = runtime.block_on(client(&node.url).send::<Value>(method, &path, body));
     result.inspect_err(|error| assert_eq!(error.status().map(u16::from), Some(507), "{error}")).is_ok()
 }
 
@@ -99,6 +102,37 @@ pub(crate) fn deleting_keys_frees_a_disk_that_the_state_file_filled() {
     let before = keys(&node);
     assert_eq!(exit_code_after_sigterm(&mut node), Some(0));
     assert_eq!(keys(&Process::start_with_data("a", "127.0.0.1:0", &disk.path, &[])), before);
+}
+
+/// Only the first of these commits follows a failure, and the later ones free pages within the file.
+pub(crate) fn deletes_in_several_commits_free_a_full_disk() {
+    for first_count in [2, 3, 5, 8, 13] {
+        let disk = SmallDisk::mount("several", 4_096);
+        let node = Process::start_with_data("a", "127.0.0.1:0", &disk.path, &[]);
+        let keys = fill(&node, 50_000);
+        let delete = |key: usize| change_durably(&node, Method::DELETE, &key.to_string(), None);
+        // The disk is still full, so these deletes take effect without being saved.
+        (0..first_count).for_each(|key| _ = delete(key));
+        until("a durable write", || write_durably(&node, "after", 10).then_some(()));
+        for key in first_count..keys {
+            until("a durable delete", || delete(key).then_some(()));
+        }
+        let saved_count = fill(&node, 50_000) - 1;
+        assert!(saved_count >= 10, "{saved_count} of {keys} keys fit again, after {first_count}");
+    }
+}
+
+pub(crate) fn history_leaves_the_last_space_to_the_store() {
+    let disk = SmallDisk::mount("history", 4_096);
+    let node = Process::start_with_data("a", "127.0.0.1:0", &disk.path, &[]);
+    // Each overwrite moves the previous value to the history.
+    for number in 0..100 {
+        assert!(write_durably(&node, "busy", 50_000 + number), "write {number}");
+        let history_bytes = disk.path.join("history.log").metadata().map_or(0, |file| file.len());
+        // The reserve and the spare space take 1 MiB each.
+        assert!(history_bytes <= 2 << 20, "{history_bytes} bytes after write {number}");
+    }
+    node.logged("failed to save the history").expect("the failure is logged");
 }
 
 pub(crate) fn failed_first_start_on_a_full_disk_leaves_no_damaged_file() {

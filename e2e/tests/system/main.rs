@@ -84,6 +84,8 @@ fn main() -> ExitCode {
         MOUNTS: consumers::restore_works_on_a_disk_without_free_inodes,
         MOUNTS: full_disk::node_with_a_full_disk_keeps_serving_and_reports_it,
         MOUNTS: full_disk::deleting_keys_frees_a_disk_that_the_state_file_filled,
+        MOUNTS: full_disk::deletes_in_several_commits_free_a_full_disk,
+        MOUNTS: full_disk::history_leaves_the_last_space_to_the_store,
         MOUNTS: full_disk::failed_first_start_on_a_full_disk_leaves_no_damaged_file,
         MOUNTS: full_disk::sigterm_exits_with_1_only_if_changes_remain_unsaved,
         NETWORK: names::node_joins_by_name_despite_unresponsive_name_server,

@@ -56,6 +56,18 @@ impl OpenFile for DataFile {
     fn sync(&self) -> io::Result<()> {
         self.0.sync_data()
     }
+
+    #[cfg(unix)]
+    fn free_disk_bytes(&self) -> Option<u64> {
+        let disk = rustix::fs::fstatvfs(&self.0).ok()?;
+        // Some network and user-space file systems report no sizes.
+        (disk.f_blocks > 0).then(|| disk.f_bavail.saturating_mul(disk.f_frsize))
+    }
+
+    #[cfg(not(unix))]
+    fn free_disk_bytes(&self) -> Option<u64> {
+        None
+    }
 }
 
 impl Write for DataFile {
