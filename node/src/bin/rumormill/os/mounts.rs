@@ -24,14 +24,30 @@ struct Mount<'a> {
     target: PathBuf,
 }
 
+/// What determines the mount table of a process. Most processes share it, and the kernel takes long to print a table.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct View {
+    namespace: PathBuf,
+    root: PathBuf,
+}
+
 /// Returns the mounted paths below `directory`. Without `/proc`, there are none.
 pub(crate) fn find_below(directory: &Path) -> BTreeSet<MountedPath> {
     let mut found = BTreeSet::new();
     let own_table = read_table(Path::new("/proc/self"));
     let Ok(directory) = directory.canonicalize() else { return found };
     let Some((device, source)) = locate(&directory, &own_table) else { return found };
+    let mut searched_views = BTreeSet::new();
     for process in fs::read_dir("/proc").into_iter().flatten().flatten() {
+        let view = read_view(&process.path());
+        if view.as_ref().is_some_and(|view| searched_views.contains(view)) {
+            continue;
+        }
         let table = read_table(&process.path());
+        // The table of a process that has just exited is empty.
+        if !table.is_empty() {
+            searched_views.extend(view);
+        }
         found.extend(
             parse(&table).filter(|mount| mount.device == device).filter_map(|mount| mount.below(&source)),
         );
@@ -53,6 +69,13 @@ impl Mount<'_> {
         let path = Path::new(deleted.unwrap_or(&self.source)).strip_prefix(directory).ok()?;
         Some(MountedPath { path: path.to_owned(), is_deleted: deleted.is_some() })
     }
+}
+
+/// Returns `None` for the process of another user, whose table is readable nevertheless.
+fn read_view(process: &Path) -> Option<View> {
+    let namespace = fs::read_link(process.join("ns/mnt")).ok()?;
+    let root = fs::read_link(process.join("root")).ok()?;
+    Some(View { namespace, root })
 }
 
 fn read_table(process: &Path) -> String {
