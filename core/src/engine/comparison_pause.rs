@@ -11,7 +11,7 @@ use crate::state::State;
 use crate::time::{Duration, Instant};
 
 /// Size from which a digest starts a pause. Such a digest lists about 25 writers.
-const LARGE_DIGEST_BYTES: usize = 512;
+pub(super) const LARGE_DIGEST_BYTES: usize = 512;
 
 /// Length of the pause for the hub of the last comparison. With the next round and the exchange, a lost rumor is repaired
 /// within ten seconds.

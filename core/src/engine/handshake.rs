@@ -46,6 +46,7 @@ impl<S: State> Engine<S> {
                 | wire::HUB
                 | wire::ESTIMATES
                 | wire::RECEIPTS
+                | wire::DIGEST_PATCHES
                 | if self.batch_size == BatchSize::Growing { wire::GROWN_BATCHES } else { 0 }
                 | if self.is_outbound_only() { wire::OUTBOUND_ONLY } else { 0 }
                 | if self.instance_lists.is_empty() { 0 } else { wire::INSTANCES }

@@ -316,7 +316,7 @@ impl<S: State> Engine<S> {
             LinkState::Established { peer, .. } => {
                 let peer = peer.clone();
                 self.on_peer_activity(id, &peer, now);
-                wire::decode_with_extensions(frame, codec).and_then(|decoded| match decoded {
+                self.decode_frame(id, &peer, frame).and_then(|decoded| match decoded {
                     Some(decoded) => {
                         self.update_flow(id, &peer, &decoded, frame.len());
                         self.on_cluster_merge_extensions(id, &peer, &decoded.1);

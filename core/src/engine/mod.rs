@@ -8,7 +8,7 @@
 //! | `links`, `handshake`, `name_conflict`, `redial` | link lifecycle, handshake, name conflicts, reconnecting |
 //! | `congestion`, `grown_batches` | receipts, timeouts on slow links, large batches on fast ones |
 //! | `outbound_only`, `hub`, `undiallable` | nodes that accept no links, their hubs, members behind NAT |
-//! | `comparison_pause` | fewer digests from an outbound-only node while many nodes write |
+//! | `comparison_pause`, `digest_patches` | fewer and smaller digests from an outbound-only node while many nodes write |
 //! | `down_members`, `challenge` | replicating `Down` records, and making unreachable members refute them |
 //! | `exchange`, `members`, `merge` | received messages, member records, detecting merged clusters |
 //! | `rounds`, `detect`, `deadline` | gossip rounds, failure detection, timers |
@@ -26,6 +26,7 @@ mod comparison_pause;
 mod congestion;
 mod leave;
 mod detect;
+mod digest_patches;
 mod dispatch;
 mod dissemination;
 mod down_members;

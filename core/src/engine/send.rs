@@ -416,6 +416,7 @@ impl<S: State> Engine<S> {
         if kind == MessageKind::Digest {
             self.comparison_pause.on_digest(frame.len());
             self.comparison_pause.on_compared(to, self.now);
+            frame = self.patch_digest(link, frame);
         }
         self.send_frame(link, Some(to), (self.last_frame_number, kind, write_count as u32, cause), frame);
     }

@@ -183,9 +183,10 @@ impl InstanceLists {
         members: &Members,
     ) -> Vec<InstanceListVersion> {
         let offers = |member: &&Member| publishes_instance_list(member) || !member.services().is_empty();
-        let scanned_count = if members.has_instances() { members.len() } else { 0 };
-        let known =
-            members.iter().take(scanned_count).filter(|member| member.status.is_active()).filter(offers);
+        if !members.has_instances() && self.first_sync_target_versions.is_empty() {
+            return Vec::new();
+        }
+        let known = members.iter().filter(|member| member.status.is_active()).filter(offers);
         let known = known
             .filter(|member| !member.is_client() || (supports_outbound_only && member.is_outbound_only()));
         let known = known.map(|member| (&member.id, (member.generation, member.metadata.version)));

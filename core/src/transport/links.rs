@@ -11,7 +11,7 @@ use crate::id::{Address, Incarnation, LinkId, NodeId};
 use crate::ordered::{Map, Set};
 use crate::sort::{sort, sort_by};
 use crate::time::{Duration, Instant};
-use crate::wire::{self, CloseCode, Codec, Refusal};
+use crate::wire::{self, CloseCode, Codec, PatchDictionary, Refusal};
 use alloc::boxed::Box;
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
@@ -81,6 +81,8 @@ pub(crate) struct Link {
     /// The link's position in the order in which links were established.
     establishment_order: u64,
     pub(crate) flow: Flow,
+    /// The digests that the outbound-only end has sent as patches.
+    pub(crate) digest_dictionary: PatchDictionary,
 }
 
 impl Link {
@@ -93,6 +95,10 @@ impl Link {
     /// Returns `true` if the peer responds to requests for receipts.
     pub(crate) fn has_receipts(&self) -> bool {
         self.peer_feature_bits & wire::RECEIPTS != 0
+    }
+
+    pub(crate) fn accepts_digest_patches(&self) -> bool {
+        self.peer_feature_bits & wire::DIGEST_PATCHES != 0
     }
 
     /// Returns `true` if so many frames are unwritten that the peer is evidently not reading.
@@ -278,6 +284,7 @@ impl Links {
                 is_first_contact: false,
                 establishment_order: 0,
                 flow: Flow::default(),
+                digest_dictionary: PatchDictionary::default(),
             }),
         );
     }

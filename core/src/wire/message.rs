@@ -74,6 +74,9 @@ pub(crate) const RECEIPTS: u64 = 16_384;
 /// Feature bit in a [`Hello`]: the sender accepts [grown](crate::config::BatchSize::Growing) repair batches.
 pub(crate) const GROWN_BATCHES: u64 = 32_768;
 
+/// Feature bit in a [`Hello`]: the sender understands `Extensions::digest_patch`.
+pub(crate) const DIGEST_PATCHES: u64 = 65_536;
+
 /// Maximum number of writers in a [`DependencyRequest`]. It exceeds the fifty thousand node starts for which
 /// [`FRAME_BYTES_MAX`] leaves room.
 const DEPENDENCIES_MAX: usize = 1 << 16;
@@ -191,6 +194,12 @@ pub(crate) struct Extensions {
     /// Sent by an outbound-only node after the handshake.
     #[serde(default)]
     pub(crate) site: Option<Record<SiteDetails>>,
+    /// A `Digest` frame, which replaces the empty `Members` frame that carries it. See `engine::digest_patches`.
+    #[serde(default)]
+    pub(crate) digest_patch: Vec<u8>,
+    /// Whether the sender could not apply a `digest_patch`. The receiver must empty its dictionary.
+    #[serde(default)]
+    pub(crate) rejects_digest_patch: bool,
 }
 
 /// The properties of an outbound-only node that are not in its member record.

@@ -8,22 +8,25 @@ mod close;
 mod codec;
 mod instances;
 mod message;
+mod patch;
 
 pub use close::{CloseCode, Refusal};
 pub use codec::Codec;
+pub(crate) use codec::{
+    Extended, decode_with_extensions, encode_unknown_message, encode_with_extensions,
+    encode_with_unknown_field,
+};
 #[cfg_attr(not(semver_checks), doc(hidden))]
 pub use codec::{decode_frame, decode_hello, encode, encode_hello};
-pub(crate) use codec::{
-    decode_with_extensions, encode_unknown_message, encode_with_extensions, encode_with_unknown_field,
-};
 pub(crate) use instances::{InstanceListVersion, InstanceSync};
 pub(crate) use message::{
-    ACKS, ClusterMergeReport, ClusterOrigin, DEPENDENCIES, DOWN_RECORDS, DependencyRequest, DownRecords,
-    ESTIMATES, Extensions, GROWN_BATCHES, HUB, INSTANCES, NOTES, ORIGIN_MAX, ORIGINS, OUTBOUND_ONLY,
-    RECEIPTS, SiteDetails, SyncFlag, WritePrefix,
+    ACKS, ClusterMergeReport, ClusterOrigin, DEPENDENCIES, DIGEST_PATCHES, DOWN_RECORDS, DependencyRequest,
+    DownRecords, ESTIMATES, Extensions, GROWN_BATCHES, HUB, INSTANCES, NOTES, ORIGIN_MAX, ORIGINS,
+    OUTBOUND_ONLY, RECEIPTS, SiteDetails, SyncFlag, WritePrefix,
 };
 pub use message::{Cause, FRAME_BYTES_MAX, MessageKind, Report, VERSION, VERSION_OLDEST};
 #[cfg_attr(not(semver_checks), doc(hidden))]
 pub use message::{
     Compare, Frame, Hello, JOINS, LEAVES_OUT, MemberUpdate, Message, RANGES, update_bytes_max,
 };
+pub(crate) use patch::{PATCHED_BYTES_MAX, PatchDictionary};

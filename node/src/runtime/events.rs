@@ -266,9 +266,9 @@ impl EventHub {
     pub(super) fn on_event(&mut self, event: Event, engine: &Engine<Store>, now: Instant) {
         let now = engine.state().unix(now);
         // The writes of a long first sync are old, so their age would only cost a lookup each.
-        let is_copying = engine.sync_status().state == SyncState::Syncing && engine.repair().is_some();
+        let is_copying = || engine.sync_status().state == SyncState::Syncing && engine.repair().is_some();
         if let Event::Changed { key, kind, from } = &event
-            && !is_copying
+            && !is_copying()
         {
             self.timings.record_propagation(key, *kind, from.as_ref(), engine.state(), now);
         }
