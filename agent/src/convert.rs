@@ -1,10 +1,13 @@
 //! Pure conversions from engine state to API types.
 
 use rumormill_api::exact::{self, Json};
-use rumormill_api::{Catalog, EntryView, InstanceView, MemberView, ReportView};
+use rumormill_api::{
+    Catalog, EntryView, ExtendedMemberList, InstanceView, MemberList, MemberListExtension, MemberView,
+    ReportView,
+};
 use rumormill_core::store::{Key, Reading};
 use rumormill_core::wire::Report;
-use rumormill_core::{Engine, Instant, Kind, NodeId, State, Store};
+use rumormill_core::{Engine, Instant, Kind, NodeId, State, Status, Store};
 use serde::Serialize;
 use serde_json::value::{RawValue, to_raw_value};
 use std::collections::BTreeMap;
@@ -29,6 +32,14 @@ pub fn members(engine: &Engine<Store>, now: Instant) -> Vec<MemberView> {
         report: engine.reports().get(&member.id).map(|(at, report)| report_view(engine, *at, report)),
     };
     engine.members().iter().map(view).collect()
+}
+
+pub fn member_list(engine: &Engine<Store>, now: Instant) -> ExtendedMemberList {
+    let mut extension = MemberListExtension::default();
+    for member in engine.members().iter().filter(|member| member.status == Status::Down) {
+        extension.down_for_ms.insert(member.id.to_string(), engine.inactive_for(&member.id, now).as_millis());
+    }
+    ExtendedMemberList::new(MemberList { members: members(engine, now) }, extension)
 }
 
 pub fn instances(engine: &Engine<Store>) -> Vec<InstanceView> {

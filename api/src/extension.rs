@@ -7,6 +7,7 @@
 use crate::Role;
 use crate::incidents::{DeploymentIncident, NodeMaintenance};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 
 /// A released response struct and its extension, serialised as a single JSON object.
 #[non_exhaustive]
@@ -57,6 +58,19 @@ pub struct StatusExtension {
     /// The outbound-only nodes that are connected to this node, except those that run version 0.3.0.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub outbound_peers: Vec<OutboundPeerView>,
+}
+
+/// The complete response of `GET members`.
+pub type ExtendedMemberList = Extended<crate::MemberList, MemberListExtension>;
+
+/// The fields of `GET members` that [`MemberList`](crate::MemberList) does not contain.
+#[non_exhaustive]
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct MemberListExtension {
+    /// For each member that is down, the time since it was marked as down, in milliseconds. Absent if there is none.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub down_for_ms: BTreeMap<String, u64>,
 }
 
 /// A failed attempt to connect to another node.

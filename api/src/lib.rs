@@ -40,8 +40,8 @@ pub use cluster::{ClusterView, DnsView, OwnerList};
 pub use extension::NamedCodeBody;
 pub use extension::{
     CapacityLevel, CapacityView, DialErrorView, EntryExtension, Extended, ExtendedIncident,
-    ExtendedIncidentList, ExtendedStatus, IncidentExtension, OutboundPeerView, ProblemExtension,
-    StatusExtension,
+    ExtendedIncidentList, ExtendedMemberList, ExtendedStatus, IncidentExtension, MemberListExtension,
+    OutboundPeerView, ProblemExtension, StatusExtension,
 };
 #[cfg_attr(not(semver_checks), doc(hidden))]
 pub use facts::ArrivalRequest;

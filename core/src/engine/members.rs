@@ -28,6 +28,14 @@ pub enum ForgetError {
 }
 
 impl<S: State> Engine<S> {
+    /// Returns how long a member has been down or gone, or zero if it is active.
+    ///
+    /// This method is internal, and is not covered by the compatibility promise.
+    #[doc(hidden)]
+    pub fn inactive_for(&self, id: &NodeId, now: Instant) -> Duration {
+        self.membership.inactive_for(id, now)
+    }
+
     /// Removes a member that is down or has left from all nodes.
     ///
     /// The member is marked as left and is purged 30 seconds later, after which no node redials it. This also

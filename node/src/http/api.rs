@@ -19,10 +19,11 @@ use crate::trust::{Claims, InvalidTokenId, TokenId};
 use axum::extract::State;
 use axum::http::StatusCode;
 use axum::{Extension, Json};
+use rumormill_agent::convert;
 use rumormill_api::rollouts::RevocationExtension;
 use rumormill_api::{
-    CodeView, Extended, ExtendedIncidentList, ExtendedStatus, JoinBody, JoiningView, MemberList, MinuteList,
-    NamedCodeBody, Problem, RevokeBody, Role, StatusView,
+    CodeView, Extended, ExtendedIncidentList, ExtendedMemberList, ExtendedStatus, JoinBody, JoiningView,
+    MemberList, MinuteList, NamedCodeBody, Problem, RevokeBody, Role, StatusView,
 };
 use rumormill_core::NodeId;
 use serde::Deserialize;
@@ -104,8 +105,8 @@ async fn status(reader: ScopedReader) -> Result<Json<ExtendedStatus>, Failure> {
 #[utoipa::path(get, path = "/members", tag = "cluster", responses(
     (status = 200, description = "The members, ordered by name", body = MemberList),
 ))]
-async fn members(State(node): State<NodeHandle>) -> Result<Json<MemberList>, Failure> {
-    Ok(Json(MemberList { members: node.members().await? }))
+async fn members(State(node): State<NodeHandle>) -> Result<Json<ExtendedMemberList>, Failure> {
+    Ok(Json(node.call_agent(|agent, now| convert::member_list(agent.engine(), now)).await?))
 }
 
 /// Removes a member that is permanently down from all nodes.
@@ -122,7 +123,7 @@ async fn members(State(node): State<NodeHandle>) -> Result<Json<MemberList>, Fai
 async fn forget(
     State(node): State<NodeHandle>,
     PathParams(member): PathParams,
-) -> Result<Json<MemberList>, Failure> {
+) -> Result<Json<ExtendedMemberList>, Failure> {
     node.forget(&parse_member_name(&member)?).await?;
     members(State(node)).await
 }

@@ -20,8 +20,8 @@ use super::routes::{API_BASE, Routes};
 use axum::Json;
 use rumormill_api::rollouts::RevocationExtension;
 use rumormill_api::{
-    EntryExtension, EntryView, IncidentExtension, IncidentView, Problem, ProblemExtension, RevokeBody,
-    SetBody, StatusExtension, StatusView,
+    EntryExtension, EntryView, IncidentExtension, IncidentView, MemberList, MemberListExtension, Problem,
+    ProblemExtension, RevokeBody, SetBody, StatusExtension, StatusView,
 };
 use serde_json::{Map, Value, json};
 use std::borrow::Cow;
@@ -39,7 +39,7 @@ use utoipa::{OpenApi, ToSchema};
         (name = "cluster", description = "Node status, membership, services and run-time settings"),
         (name = "access", description = "Login codes and token revocation, for clusters with a key"),
     ),
-    components(schemas(EntryExtension, IncidentExtension, Problem, ProblemExtension, RevocationExtension, StatusExtension)),
+    components(schemas(EntryExtension, IncidentExtension, MemberListExtension, Problem, ProblemExtension, RevocationExtension, StatusExtension)),
 )]
 struct Document;
 
@@ -64,6 +64,7 @@ fn complete_document(document: &mut Value) {
     schemas[RevokeBody::name().as_ref()]["properties"]["rollouts"]["readOnly"] = true.into();
     merge_extension_schema::<StatusExtension>(schemas, &[StatusView::name()]);
     merge_extension_schema::<IncidentExtension>(schemas, &[IncidentView::name()]);
+    merge_extension_schema::<MemberListExtension>(schemas, &[MemberList::name()]);
     merge_extension_schema::<EntryExtension>(schemas, &[EntryView::name(), SetBody::name()]);
     document["components"]["schemas"][Configuration::name().as_ref()] = config::tuning_schema();
     document["components"]["securitySchemes"]["token"] = json!({ "type": "http", "scheme": "bearer" });

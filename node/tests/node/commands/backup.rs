@@ -1,4 +1,4 @@
-use super::{Running, rumormill};
+use super::{Process, Running, rumormill, text};
 use crate::support::node;
 use serde_json::Value;
 use std::io::{BufRead, BufReader};
@@ -26,4 +26,13 @@ async fn backup_does_not_read_far_ahead_of_its_output() {
     let listed: Vec<&str> = entries.iter().map(|entry| entry["key"].as_str().expect("a key")).collect();
     assert_eq!(listed, keys);
     assert!(entries[50]["value"] == "late", "the command had already read the key");
+}
+
+#[test]
+fn restore_warns_about_an_empty_file() {
+    let node = Process::start("a", "127.0.0.1:0", &[]);
+    let restored =
+        rumormill(&["restore", "--url", &node.url]).stdin(Stdio::null()).output().expect("run the binary");
+    assert!(restored.status.success(), "{restored:?}");
+    assert!(text(&restored.stderr).contains("contains no keys"), "{restored:?}");
 }

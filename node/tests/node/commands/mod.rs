@@ -79,6 +79,8 @@ mod bundles;
 mod recipes;
 /// Nodes that are still syncing, or that cannot finish.
 mod first_sync;
+/// Removing several members.
+mod forget;
 
 pub(super) use rumormill_testkit::testing::*;
 

@@ -135,14 +135,8 @@ pub(crate) enum ClientCommand {
                       restore a backup and repeat any token revocations that may have been lost."
     )]
     AcceptLoss(TargetNode),
-    /// Remove a permanently failed member from the member list of all nodes
-    #[command(after_help = "Examples:\n  rumormill forget db-7")]
-    Forget {
-        /// Name of the member, which must be down
-        node: String,
-        #[command(flatten)]
-        target: TargetNode,
-    },
+    /// Remove permanently failed members and their inventory reports from all nodes
+    Forget(ForgetArgs),
     /// Collect diagnostics from all nodes and print them as JSON
     #[command(
         after_help = "Examples:\n  rumormill report > report.json\n\nThe report contains node names and addresses, key names, tags and service \
@@ -158,6 +152,22 @@ pub(crate) enum ClientCommand {
         #[command(flatten)]
         target: TargetNode,
     },
+}
+
+#[derive(Debug, Clone, ClapArgs)]
+#[command(after_help = "Examples:\n  rumormill forget db-7 db-8\n  rumormill forget --down-for 2h")]
+pub(crate) struct ForgetArgs {
+    /// Names of the members, which must be down
+    #[arg(value_name = "NODE", required_unless_present = "down_for_ms", conflicts_with = "down_for_ms")]
+    pub(crate) nodes: Vec<String>,
+    /// List the members that have been down for at least this time, and remove them after confirmation
+    #[arg(long = "down-for", value_name = "TIME", value_parser = parse::duration_ms)]
+    pub(crate) down_for_ms: Option<u64>,
+    /// Remove those members without asking for confirmation
+    #[arg(long)]
+    pub(crate) yes: bool,
+    #[command(flatten)]
+    pub(crate) target: TargetNode,
 }
 
 #[derive(Debug, Clone, ClapArgs)]

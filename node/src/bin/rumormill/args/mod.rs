@@ -16,7 +16,9 @@ pub(crate) mod sim;
 mod target;
 mod token;
 
-pub(crate) use client::{BackupArgs, ClientCommand, OwnersArgs, RenderArgs, RestoreArgs, WatchArgs};
+pub(crate) use client::{
+    BackupArgs, ClientCommand, ForgetArgs, OwnersArgs, RenderArgs, RestoreArgs, WatchArgs,
+};
 pub(crate) use deploy::*;
 pub(crate) use deploy_apply::*;
 pub(crate) use history::{HistoryArgs, RollbackArgs, Time, parse_prefix_to_purge};

@@ -4,7 +4,7 @@
 mod incidents;
 mod status;
 
-use super::{backup, delete, keyring, owners, revoke, service};
+use super::{backup, delete, forget, keyring, owners, revoke, service};
 use crate::args::{ClientCommand, TargetNode, WatchArgs};
 use crate::automation::{exec, render, subscription};
 use crate::os::files::stdout_closed;
@@ -89,7 +89,7 @@ pub(crate) async fn run(command: ClientCommand) -> anyhow::Result<()> {
         ClientCommand::AcceptLoss(target) => accept_data_loss(&target).await,
         ClientCommand::Restore(args) => backup::restore(&args).await,
         ClientCommand::Keyring(target) => keyring::print_cluster_key_usage(&target).await,
-        ClientCommand::Forget { node, target } => forget_member(&node, &target).await,
+        ClientCommand::Forget(args) => forget::run(&args).await,
         ClientCommand::Report(target) => print_cluster_diagnostics(&target).await,
         ClientCommand::Leave(target) => leave(&target).await,
         ClientCommand::Join { other, target } => join(other, &target).await,
@@ -316,16 +316,6 @@ fn format_change(json: &Json) -> anyhow::Result<String> {
         Some(entry) => format!("{time}  {key}{kind} = {}  {from}\n", preview_value(&entry.value, is_binary)),
         None => format!("{time}  {key}{kind} is gone  {from}\n"),
     })
-}
-
-async fn forget_member(node: &str, target: &TargetNode) -> anyhow::Result<()> {
-    let path = format!("members/{}", key_path(node));
-    let list: MemberList =
-        client(target)?.send(Method::DELETE, &path, None::<&()>).await.map_err(explain_client_error)?;
-    if target.json {
-        return print_json(&list);
-    }
-    print(&format!("{node} is marked as left and will be removed from all member lists within 30 s\n"))
 }
 
 /// Collects diagnostics from all members. The result has an error in place of each member that did not

@@ -5,6 +5,7 @@ mod aborts;
 mod backup;
 pub(crate) mod dashboard;
 mod delete;
+mod forget;
 pub(crate) mod history;
 pub(crate) mod rollback;
 pub(crate) mod rollout;

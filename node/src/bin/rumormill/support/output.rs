@@ -76,7 +76,12 @@ pub(crate) fn replace_control_characters(text: &str) -> String {
 /// Formats the time since a Unix time in milliseconds.
 pub(crate) fn format_age(at_ms: u64) -> String {
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_millis();
-    let ago = u64::try_from(now).unwrap_or(u64::MAX).saturating_sub(at_ms) / 1_000;
+    format_age_of(u64::try_from(now).unwrap_or(u64::MAX).saturating_sub(at_ms))
+}
+
+/// Formats the age of an event, such as `3 min ago`.
+pub(crate) fn format_age_of(age_ms: u64) -> String {
+    let ago = age_ms / 1_000;
     match ago {
         0..60 => format!("{ago} s ago"),
         60..3_600 => format!("{} min ago", ago / 60),

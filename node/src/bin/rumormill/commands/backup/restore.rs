@@ -44,6 +44,9 @@ struct Report {
 /// Restores the missing keys of a backup, or all keys with `--overwrite`. Writes nothing if the file is invalid.
 pub(crate) async fn restore(args: &RestoreArgs) -> anyhow::Result<()> {
     let source = read_source(args)?;
+    if source.lines.is_empty() && source.skipped_keys.is_empty() {
+        eprintln!("warning: the file contains no keys; check that the backup has succeeded");
+    }
     let client = client(&args.target)?;
     let progress = Progress::start_counter("restoring", Some(source.lines.len()));
     wait_for_sync(&client, "restore", args.allow_incomplete_store).await?;
