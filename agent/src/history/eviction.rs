@@ -1,8 +1,9 @@
 //! Keeps the table within its memory limit.
 //!
 //! When the table is full, an eviction frees an eighth of it, so that the cost per write is small. It first
+//! removes the lists of short-lived keys beyond their share, which protects lasting keys from churn. It then
 //! shortens the longest lists to a common size, which protects quiet keys from busy ones. Only if that is not
-//! enough does it remove whole lists, starting with the key that changed least recently.
+//! enough does it remove other lists, starting with the key that changed least recently.
 //!
 //! The common size then stays in effect while the table is nearly full. A list of that size drops its oldest version
 //! for each new one, so a steady load needs neither further evictions, which visit every list, nor reallocations.
@@ -46,7 +47,11 @@ pub(super) fn enforce_limit(table: &mut HistoryTable, bytes_max: usize) -> Evict
         table.evicted.enforce_limit(bytes_max / SUMMARY_DIVISOR);
     }
     if table.memory_bytes() > bytes_max {
-        shorten_lists(table, table.memory_bytes() - 7 * eighth);
+        evict_short_lived_lists(table, table.memory_bytes() - 7 * eighth, eighth, &mut evicted);
+        table.evicted.enforce_limit(bytes_max / SUMMARY_DIVISOR);
+        if table.memory_bytes() > 7 * eighth + eighth / 2 {
+            shorten_lists(table, table.memory_bytes() - 7 * eighth);
+        }
         // Evicting lists also frees their authors, so one pass is enough.
         if table.memory_bytes() > 7 * eighth + eighth / 2 {
             evict_lists(table, table.memory_bytes() - 7 * eighth, |_| true, &mut evicted);
@@ -57,6 +62,21 @@ pub(super) fn enforce_limit(table: &mut HistoryTable, bytes_max: usize) -> Evict
         table.list_bytes_max = None;
     }
     evicted
+}
+
+/// Frees up to `excess` bytes by removing the oldest lists of short-lived keys. The latest `kept_bytes` of them remain, so
+/// that a recent delete can still be undone.
+fn evict_short_lived_lists(
+    table: &mut HistoryTable,
+    excess: usize,
+    kept_bytes: usize,
+    evicted: &mut Evicted,
+) {
+    let bytes: usize =
+        table.lists().filter(|list| list.is_short_lived()).map(VersionList::memory_bytes).sum();
+    if bytes > kept_bytes {
+        evict_lists(table, excess.min(bytes - kept_bytes), VersionList::is_short_lived, evicted);
+    }
 }
 
 /// Frees up to `excess` bytes by shortening the largest lists to a common size.

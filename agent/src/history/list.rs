@@ -1,8 +1,8 @@
 //! The undo log of one key: its versions in the order in which this node recorded them.
 
 use super::version::{PriorRead, Version, VersionKind, allocation_size};
-use rumormill_core::Instant;
 use rumormill_core::store::Key;
+use rumormill_core::{Duration, Instant};
 use serde::{Deserialize, Serialize};
 use std::collections::VecDeque;
 
@@ -23,6 +23,9 @@ const VERSIONS_MIN: usize = 4;
 /// Number of versions that are searched for a write that is being sent or received. The limit bounds the work
 /// per write for a busy key.
 pub(super) const RECENT_MAX: usize = 64;
+
+/// Maximum time between the creation and the delete of a key that counts as short-lived, such as a job or a session.
+const SHORT_LIFE: Duration = Duration::from_secs(3_600);
 
 /// The times before which a list no longer shows what reads returned.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -205,6 +208,17 @@ impl VersionList {
     /// Returns `true` if the list contains no information.
     pub(super) fn is_empty(&self) -> bool {
         self.versions.is_empty() && self.removal_cutoffs.purged_until == Instant::ZERO
+    }
+
+    /// Returns `true` if the key was deleted soon after its latest creation.
+    pub(super) fn is_short_lived(&self) -> bool {
+        let Some(last) = self.last_write().filter(|last| last.kind == VersionKind::Delete) else {
+            return false;
+        };
+        let creation = self.versions.iter().rfind(|version| version.is_creation);
+        creation.is_some_and(|first| {
+            last.written_at_us.saturating_sub(first.written_at_us) < SHORT_LIFE.as_micros()
+        })
     }
 
     /// Returns `true` if the list at most describes the current value, and so has nothing to restore.

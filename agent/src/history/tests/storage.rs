@@ -1,6 +1,6 @@
 //! The limits of the history, and its file.
 
-use super::replica::{Replica, now, store};
+use super::replica::{Replica, now, store, wait};
 use super::{DEFAULT, Directory, SMALL};
 use crate::history::state::HistorySettings;
 use crate::history::{FILE, HistoryError, imitation, load};
@@ -28,6 +28,26 @@ fn busy_key_stays_within_the_limit_and_does_not_evict_quiet_keys() {
     let busy = a.versions(&busy);
     assert!(busy.len() > 50, "{}", busy.len());
     assert!(busy[busy.len() - 1].ends_with("/gap"), "{}", busy.len());
+}
+
+#[test]
+fn short_lived_keys_do_not_evict_the_versions_of_lasting_keys() {
+    let mut a = Replica::open(store("a"), None, SMALL);
+    a.set("app/retired", "lasting");
+    wait(3_600);
+    a.delete("app/retired");
+    a.set("app/config", "old");
+    a.set("app/config", "new");
+    for number in 0..5_000 {
+        let job = format!("jobs/{number}");
+        a.set(&job, "queued");
+        a.set(&job, "running");
+        a.delete(&job);
+        assert!(a.history.lock().table.memory_bytes() <= SMALL.bytes_max);
+    }
+    for (key, previous) in [("app/config", "old"), ("app/retired", "lasting"), ("jobs/4999", "running")] {
+        assert_eq!(a.previous(key).expect(key), format!("{previous:?}"));
+    }
 }
 
 #[test]
