@@ -58,6 +58,9 @@ pub struct StatusExtension {
     /// The outbound-only nodes that are connected to this node, except those that run version 0.3.0.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub outbound_peers: Vec<OutboundPeerView>,
+    /// Whether the current or the latest commit to the data directory has taken more than 5 s. Absent if false.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub disk_stalled: bool,
 }
 
 /// The complete response of `GET members`.

@@ -108,6 +108,14 @@ groups:
           summary: "{{ $labels.instance }} cannot write to its data directory"
           description: "Recent changes are only in memory, and durable writes fail. `rumormill status` shows the error. Free disk space or delete keys."
 
+      - alert: RumormillDiskStalled
+        expr: rumormill_disk_stalled == 1
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "The disk of {{ $labels.instance }} has stalled"
+          description: "Commits take more than 5 s, so recent changes are only in memory. Check the disk or the volume."
+
       - alert: RumormillRolloutStalled
         expr: max by (job) (rumormill_rollouts{state="stalled"}) > 0
         labels: { severity: warning }

@@ -118,6 +118,21 @@ tests:
               description: "Recent changes are only in memory, and durable writes fail. `rumormill status` shows the error. Free disk space or delete keys."
       - { alertname: RumormillDiskWritesFailing, eval_time: 15m, exp_alerts: [] }
 
+  - name: one commit is slow, and then the disk stalls for ten minutes
+    interval: 1m
+    input_series:
+      - { series: 'rumormill_disk_stalled{job="rumormill",instance="a"}', values: "0 1 0 1x9 0x5" }
+    alert_rule_test:
+      - { alertname: RumormillDiskStalled, eval_time: 1m, exp_alerts: [] }
+      - alertname: RumormillDiskStalled
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: { severity: critical, job: rumormill, instance: a }
+            exp_annotations:
+              summary: "The disk of a has stalled"
+              description: "Commits take more than 5 s, so recent changes are only in memory. Check the disk or the volume."
+      - { alertname: RumormillDiskStalled, eval_time: 15m, exp_alerts: [] }
+
   - name: a rollout stalls and then fails, with one alert for all nodes
     interval: 1m
     input_series:

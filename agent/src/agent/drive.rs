@@ -104,6 +104,16 @@ impl Agent {
         UncommittedChanges { store: self.engine.save(), history }
     }
 
+    /// Records why commits fail or stall, or with `None` that they succeed.
+    pub fn set_disk_fault(&mut self, fault: Option<&str>, now: Instant) {
+        self.incidents.on_disk_fault(
+            self.engine.id(),
+            fault,
+            self.engine.members(),
+            self.engine.state().unix(now),
+        );
+    }
+
     /// Applies the results of checks, and publishes them as one update.
     pub fn handle_check_reports(&mut self, reports: Vec<CheckReport>, now: Instant) {
         self.input_time.set(now);

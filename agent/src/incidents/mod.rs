@@ -1,5 +1,5 @@
-//! The incident history: one entry for each period in which a member or a service was unhealthy, and for each
-//! merge of two clusters.
+//! The incident history: one entry for each period in which a member or a service was unhealthy or this node's
+//! disk failed, and for each merge of two clusters.
 //!
 //! On a busy node the trace covers only seconds, whereas incidents are still available when an operator
 //! investigates hours later.
@@ -30,6 +30,9 @@ const REMOVED: &str = "removed";
 /// The `service` of a merge incident. The dashboard shows an incident without a service as an outage of its
 /// node. The space prevents a collision with a real service.
 const MERGE_SUBJECT: &str = "cluster data";
+
+/// The `service` of an incident of this node's disk.
+const DISK_SUBJECT: &str = "data directory";
 
 /// How long a merge incident stays open. A merge has no natural end, and must not need attention forever.
 const MERGE_OPEN_FOR: Duration = Duration::from_secs(3_600);
@@ -242,6 +245,22 @@ impl Incidents {
         );
         let reason = format!("{via} connected to {peer}, which joined two clusters that both had data");
         self.set_reason(IncidentSubject::service(via, MERGE_SUBJECT), &reason);
+    }
+
+    /// Opens or updates the incident of this node's disk, or closes it if there is no fault.
+    pub(crate) fn on_disk_fault(
+        &mut self,
+        node: &NodeId,
+        fault: Option<&str>,
+        members: &Members,
+        now: Instant,
+    ) {
+        let subject = IncidentSubject::service(node, DISK_SUBJECT);
+        let Some(reason) = fault else {
+            return self.record_state(subject, Health::Up.as_str(), false, members, now);
+        };
+        self.record_state(subject, "disk-fault", true, members, now);
+        self.set_reason(subject, reason);
     }
 
     /// Adds service names to the open incidents, and starts a new incident if maintenance has begun or ended. Events

@@ -83,7 +83,8 @@ fn assess(group: &mut Group, state: State, services: &Services<'_>) {
         }
     }
     let is_node_down = group.cause == Cause::Unreachable && state == State::Down;
-    let is_critical = group.outage_size > 0 || is_node_down || state == State::Merged;
+    let is_critical =
+        group.outage_size > 0 || is_node_down || matches!(state, State::Merged | State::DiskFault);
     group.severity = if is_critical { Severity::Critical } else { Severity::Warning };
 }
 
@@ -113,6 +114,7 @@ fn headline(group: &Group, state: State) -> String {
     let subject = if let [node] = nodes[..] { node.to_string() } else { format_count(nodes.len(), "node") };
     let is = if group.is_open() { "is" } else { "was" };
     match &group.cause {
+        Cause::Disk(node) => format!("The disk of {node} {is} failing"),
         Cause::Merge => "Clusters merged".to_owned(),
         Cause::Service(name) if group.outage_size > 0 => format!("{name} is down"),
         Cause::Service(name) if state == State::Degraded => format!("{name} {is} degraded"),

@@ -49,6 +49,7 @@ fn cause_of(symptom: &Symptom, partitions: &[Partition], hosts: &[NodeId], input
     let is_open = symptom.until_us.is_none();
     match symptom.state {
         State::Merged => Cause::Merge,
+        State::DiskFault => Cause::Disk(node.clone()),
         State::Left => Cause::Leave,
         State::Restarted => Cause::Restart,
         State::Maintenance if is_open && input.maintenance.iter().any(|entry| entry.node == *node) => {

@@ -61,7 +61,7 @@ impl Record {
 /// How urgently a failure needs attention. The most urgent sorts first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Severity {
-    /// A node is down, a service has no usable instance, or two clusters have merged.
+    /// A node is down or cannot write to its disk, a service has no usable instance, or two clusters have merged.
     Critical,
     /// Any other open failure.
     Warning,
@@ -94,12 +94,20 @@ pub enum State {
     Left,
     /// The node or instance is in maintenance.
     Maintenance,
+    /// Writes to the node's disk fail or stall.
+    DiskFault,
 }
 
 impl State {
     /// Returns the name in lower case.
     pub fn as_str(self) -> &'static str {
-        ["merged", "down", "suspected", "degraded", "restarted", "left", "maintenance"][self as usize]
+        ["merged", "down", "suspected", "degraded", "restarted", "left", "maintenance", "disk fault"]
+            [self as usize]
+    }
+
+    /// Returns `true` for a state of a node that the lists of members and instances do not show.
+    pub(super) fn is_only_recorded(self) -> bool {
+        matches!(self, Self::Merged | Self::DiskFault)
     }
 }
 
@@ -151,6 +159,8 @@ pub enum Cause {
     NodeMaintenance(NodeId),
     /// Instances are in maintenance for this reason.
     Maintenance(String),
+    /// Writes to this node's disk fail or stall.
+    Disk(NodeId),
 }
 
 /// The symptoms that have one cause. They are either all open or all resolved.

@@ -15,7 +15,7 @@ pub(super) fn collect(input: &Input<'_>) -> Vec<Symptom> {
     sort(&mut recorded);
     let mut symptoms = current(input);
     for mut record in join_across_restarts(&recorded) {
-        if record.until_us.is_some() || record.state == State::Merged {
+        if record.until_us.is_some() || record.state.is_only_recorded() {
             symptoms.push(record);
             continue;
         }
@@ -124,6 +124,7 @@ fn from_record(record: &Record, input: &Input<'_>) -> Symptom {
     let state = match view.state.as_str() {
         _ if extension.maintenance => State::Maintenance,
         "merged" => State::Merged,
+        "disk-fault" => State::DiskFault,
         "left" => State::Left,
         _ if is_instant && view.then.as_deref() == Some("restarted") => State::Restarted,
         "suspect" => State::Suspect,
@@ -140,7 +141,7 @@ fn from_record(record: &Record, input: &Input<'_>) -> Symptom {
         ..undated(&view.node, state, &view.reason)
     };
     match &view.service {
-        Some(id) if state != State::Merged => {
+        Some(id) if !state.is_only_recorded() => {
             // Older nodes record only the ID of the instance.
             let name = extension.service_name.as_ref().or_else(|| {
                 let mut on_node = input.instances.iter().filter(|instance| instance.node == view.node);

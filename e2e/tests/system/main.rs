@@ -15,6 +15,7 @@ mod proxies;
 mod recipes;
 mod rollouts;
 mod slow_links;
+mod stalled_disk;
 mod tutorial;
 
 use libtest_mimic::{Completion, Trial};
@@ -40,6 +41,10 @@ const ROOT: Requirement = Requirement { description: "root, to switch users", pr
 const MOUNTS: Requirement = Requirement {
     description: "permission to mount a tmpfs in a user namespace",
     probe: "unshare --map-root-user --mount mount -t tmpfs none /tmp",
+};
+const FREEZING: Requirement = Requirement {
+    description: "curl, mkfs.ext4, fsfreeze and root, to mount a loop device",
+    probe: "PATH=$PATH:/usr/sbin sh -ec 'test $(id -u) = 0; test -b $(losetup --find); curl --version; mkfs.ext4 -V; fsfreeze --version'",
 };
 const NETWORK: Requirement = Requirement {
     description: "`ip` and permission to create a network namespace",
@@ -88,6 +93,7 @@ fn main() -> ExitCode {
         MOUNTS: full_disk::history_leaves_the_last_space_to_the_store,
         MOUNTS: full_disk::failed_first_start_on_a_full_disk_leaves_no_damaged_file,
         MOUNTS: full_disk::sigterm_exits_with_1_only_if_changes_remain_unsaved,
+        FREEZING: stalled_disk::stalled_disk_is_reported_and_no_request_waits_forever,
         NETWORK: names::node_joins_by_name_despite_unresponsive_name_server,
         NETWORK: names::dns_reply_comes_from_the_queried_address,
         NAT: nat::recipe_connects_three_sites_through_two_hubs,

@@ -141,8 +141,8 @@ impl NodeHandle {
     /// them within 100 ms.
     ///
     /// # Errors
-    /// Fails if the node has no data directory or the disk write fails. The writes remain in memory and are
-    /// still replicated.
+    /// Fails if the node has no data directory, or if the disk write fails or has not finished after 8 s. The writes
+    /// remain in memory and are still replicated.
     pub async fn flush(&self) -> Result<(), FlushError> {
         self.disk()?.flush().await
     }

@@ -166,6 +166,10 @@ fn render_metrics(
             refuses,
         )?;
     }
+    if let Some(disk) = &driver.machine.disk {
+        let help = "1 while commits to the data directory take more than 5 s.";
+        page.add_gauge("disk_stalled", help, u64::from(disk.is_stalled()))?;
+    }
     if let Some(left) =
         driver.proofs.as_ref().and_then(|proofs| proofs.tls().time_until_expiry(SystemTime::now()))
     {

@@ -12,6 +12,8 @@ use rumormill_agent::history::RewriteResult;
 use rumormill_agent::{Savers, UncommittedChanges};
 use rumormill_core::NodeId;
 use rumormill_disk::{CommitError, Disk, Folder};
+use std::mem;
+use std::pin::pin;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -30,6 +32,9 @@ const CHANGES_MAX: usize = 1_000;
 
 /// Interval between retries after a failed commit.
 const RETRY_AFTER: Duration = Duration::from_secs(1);
+
+/// Duration from which a commit counts as stalled. A healthy disk takes milliseconds.
+const STALLED_AFTER: Duration = Duration::from_secs(5);
 
 /// The conditions that trigger a commit.
 #[derive(Debug, Clone, Copy)]
@@ -110,6 +115,7 @@ impl CommitTask {
             progress,
         } = self;
         let mut rewriting = None;
+        let mut reported_fault = None;
         // The size of the store when the last batch was taken.
         let mut batch_size = (0, 0);
         loop {
@@ -143,14 +149,26 @@ impl CommitTask {
             batch_size = size;
             let has_changes = is_refused || !changes.store.is_empty();
             let saver = saver.clone();
-            let committed = spawn_blocking(move || {
+            let mut committed = spawn_blocking(move || {
                 let rewrite = saver.zip(changes.history).and_then(|(saver, batch)| saver.append(batch));
                 let outcome = disk.commit(changes.store, &contacts);
                 let outcome = outcome.and_then(|()| saved.save(instances).map_err(CommitError::Refused));
                 ((disk, saved), rewrite, outcome)
             });
+            let prompt = timeout(STALLED_AFTER, &mut committed).await;
+            let is_stalled = prompt.is_err();
+            if progress
+                .send_if_modified(|progress| mem::replace(&mut progress.is_stalled, is_stalled) != is_stalled)
+            {
+                log_stall(&node, is_stalled);
+                report_fault(&progress, &mut reported_fault, &caller).await;
+            }
+            let committed = match prompt {
+                Ok(committed) => committed,
+                Err(_) => committed.await,
+            };
             // The runtime is shutting down.
-            let Ok((back, rewrite, outcome)) = committed.await else { return };
+            let Ok((back, rewrite, outcome)) = committed else { return };
             (disk, saved) = back;
             if let Some(rewrite) = rewrite {
                 let results = history_rewrites.clone();
@@ -185,35 +203,76 @@ impl CommitTask {
                     commit_requested.notify_one();
                 }
             }
+            report_fault(&progress, &mut reported_fault, &caller).await;
         }
-        // These tasks fail only if the runtime is shutting down.
-        if let Some(rewriting) = rewriting {
-            let _ = rewriting.await;
+        let mut closing = pin!(async {
+            // These tasks fail only if the runtime is shutting down.
+            if let Some(rewriting) = rewriting {
+                let _ = rewriting.await;
+            }
+            if let Some(saver) = saver
+                && let Ok(Some(result)) = spawn_blocking(move || saver.save()).await
+            {
+                history_rewrites.send_replace(result);
+            }
+            // Closing the file can block too.
+            let _ = spawn_blocking(move || drop(disk)).await;
+        });
+        if timeout(STALLED_AFTER, &mut closing).await.is_err() {
+            progress.send_modify(|progress| progress.is_stalled = true);
+            closing.await;
         }
-        if let Some(saver) = saver
-            && let Ok(Some(result)) = spawn_blocking(move || saver.save()).await
-        {
-            history_rewrites.send_replace(result);
+    }
+}
+
+fn log_stall(node: &NodeId, is_stalled: bool) {
+    if is_stalled {
+        let seconds = STALLED_AFTER.as_secs();
+        error!(target: "rumormill_node::disk", %node, "the disk has stalled: a commit has taken more than {seconds} s; serving from memory");
+    } else {
+        info!(target: "rumormill_node::disk", %node, "the disk responds again");
+    }
+}
+
+/// Passes the disk's fault to the agent, unless it equals `reported`.
+async fn report_fault(
+    progress: &watch::Sender<CommitProgress>,
+    reported: &mut Option<String>,
+    caller: &StoreCaller,
+) {
+    let fault = match &*progress.borrow() {
+        CommitProgress { is_stalled: true, .. } => {
+            Some(format!("a commit has taken more than {} s", STALLED_AFTER.as_secs()))
         }
-        // Closing the file can block too.
-        let _ = spawn_blocking(move || drop(disk)).await;
-        drop(progress);
+        CommitProgress { write_error, .. } => write_error.clone(),
+    };
+    if fault != *reported {
+        reported.clone_from(&fault);
+        // A stopped node needs no incident.
+        let _ = caller.call_agent(move |agent, now| agent.set_disk_fault(fault.as_deref(), now)).await;
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::Node;
+    use crate::{Node, NodeHandle};
     use rumormill_agent::request::WriteKey;
     use rumormill_agent::write::{Condition, ValidatedChange};
+    use std::path::PathBuf;
+
+    /// Starts a node that never commits because of the interval, and returns it with its data directory.
+    async fn start(name: &str, pending_changes_max: usize) -> (NodeHandle, PathBuf) {
+        let directory = std::env::temp_dir().join(format!("rumormill-{name}-{}", std::process::id()));
+        let mut builder = Node::builder().listen("127.0.0.1:0").data_dir(&directory);
+        builder.commit_schedule =
+            CommitSchedule { commit_interval: Duration::from_secs(24 * 3_600), pending_changes_max };
+        (builder.start().await.expect("start"), directory)
+    }
 
     #[tokio::test]
     async fn purge_is_on_disk_when_it_returns() {
-        let directory = std::env::temp_dir().join(format!("rumormill-purge-{}", std::process::id()));
-        let mut builder = Node::builder().listen("127.0.0.1:0").data_dir(&directory);
-        builder.commit_schedule.commit_interval = Duration::from_secs(24 * 3_600);
-        let node = builder.start().await.expect("start");
+        let (node, directory) = start("purge", CHANGES_MAX).await;
         let contains = |file: &str, text: &str| {
             let bytes = std::fs::read(directory.join(file)).expect("read the file");
             String::from_utf8_lossy(&bytes).contains(text)
@@ -230,10 +289,7 @@ mod tests {
 
     #[tokio::test]
     async fn durable_write_needs_only_the_commit_that_follows_it() {
-        let directory = std::env::temp_dir().join(format!("rumormill-batch-{}", std::process::id()));
-        let mut builder = Node::builder().listen("127.0.0.1:0").data_dir(&directory);
-        builder.commit_schedule.commit_interval = Duration::from_secs(24 * 3_600);
-        let node = builder.start().await.expect("start");
+        let (node, directory) = start("batch", CHANGES_MAX).await;
         let disk = node.disk().expect("a data directory");
         let change = ValidatedChange::Delete;
         let write = WriteKey { key: "k".to_owned(), change, condition: Condition::Always };
@@ -253,11 +309,7 @@ mod tests {
 
     #[tokio::test]
     async fn burst_of_changes_triggers_a_commit() {
-        let folder = std::env::temp_dir().join(format!("rumormill-burst-{}", std::process::id()));
-        let mut builder = Node::builder().listen("127.0.0.1:0").data_dir(&folder);
-        builder.commit_schedule =
-            CommitSchedule { commit_interval: Duration::from_secs(24 * 3_600), pending_changes_max: 10 };
-        let node = builder.start().await.expect("start");
+        let (node, directory) = start("burst", 10).await;
         let commits = async || node.status().await.expect("status").disk.expect("disk status").commits;
         for burst in 1..=3 {
             for at in 0..10 {
@@ -272,6 +324,6 @@ mod tests {
             timeout(Duration::from_secs(30), committed).await.expect("the tenth change triggers a commit");
         }
         node.shutdown().await;
-        std::fs::remove_dir_all(&folder).expect("remove the data directory");
+        std::fs::remove_dir_all(&directory).expect("remove the data directory");
     }
 }

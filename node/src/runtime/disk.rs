@@ -12,8 +12,8 @@ use tracing::error;
 
 pub use rumormill_agent::FlushError;
 
-/// Maximum time for which a purge waits for the history file. No rewrite starts while the store's commits fail.
-const REWRITE_TIMEOUT: Duration = Duration::from_secs(20);
+/// Maximum time for which a request waits for the disk. The response must arrive before a client gives up after 10 s.
+const WAIT_MAX: Duration = Duration::from_secs(8);
 
 /// Maximum time that a shutdown waits for the last commit before it stops the node.
 const LAST_COMMIT_MAX: Duration = Duration::from_secs(5);
@@ -27,6 +27,8 @@ pub(super) struct CommitProgress {
     /// Number of commits that have failed.
     pub(super) failure_count: u64,
     pub(super) write_error: Option<String>,
+    /// Whether the current or the latest commit has taken too long.
+    pub(super) is_stalled: bool,
 }
 
 /// A handle for observing the commit task and requesting commits. Cloning is cheap.
@@ -50,7 +52,7 @@ impl CommitHandle {
         }
     }
 
-    /// Waits until all earlier writes are on disk. Fails immediately while the disk is failing.
+    /// Waits until all earlier writes are on disk. Fails immediately while the disk is failing, and otherwise after [`WAIT_MAX`].
     pub(crate) async fn flush(&self) -> Result<(), FlushError> {
         self.flush_batch(self.next_batch()).await
     }
@@ -67,8 +69,8 @@ impl CommitHandle {
         }
         let mut progress = self.progress.clone();
         let done = progress
-            .wait_for(|progress| progress.last_committed_batch >= batch || progress.write_error.is_some())
-            .await;
+            .wait_for(|progress| progress.last_committed_batch >= batch || progress.write_error.is_some());
+        let done = timeout(WAIT_MAX, done).await.map_err(|_| wait_timed_out())?;
         let done = done.map_err(|_| Stopped)?;
         match &done.write_error {
             Some(why) if done.last_committed_batch < batch => Err(FlushError::Refused(why.clone())),
@@ -80,9 +82,7 @@ impl CommitHandle {
     pub(crate) async fn wait_for_history_rewrite(&self, removal_count: u64) -> Result<(), FlushError> {
         let mut rewrites = self.history_rewrites.clone();
         let rewritten = rewrites.wait_for(|rewritten| rewritten.included_removal_count >= removal_count);
-        let Ok(rewritten) = timeout(REWRITE_TIMEOUT, rewritten).await else {
-            return Err(FlushError::Refused("rewriting the history file timed out".to_owned()));
-        };
+        let rewritten = timeout(WAIT_MAX, rewritten).await.map_err(|_| wait_timed_out())?;
         match &rewritten.map_err(|_| Stopped)?.failure {
             Some(reason) => Err(FlushError::Refused(reason.clone())),
             None => Ok(()),
@@ -115,14 +115,27 @@ impl CommitHandle {
         Err(progress.write_error.clone().map_or(Stopped.into(), FlushError::Refused))
     }
 
-    /// Waits until the file is closed.
+    /// Waits until the file is closed, or for at most [`WAIT_MAX`] once the disk has stalled.
     pub(crate) async fn closed(&self) {
         let mut progress = self.progress.clone();
-        while progress.changed().await.is_ok() {}
+        // The sender is dropped when the file is closed.
+        let _ = progress.wait_for(|progress| progress.is_stalled).await;
+        let _ = timeout(WAIT_MAX, progress.wait_for(|_| false)).await;
+    }
+
+    pub(crate) fn is_stalled(&self) -> bool {
+        self.progress.borrow().is_stalled
     }
 
     pub(crate) fn view(&self) -> DiskView {
         let progress = self.progress.borrow();
         DiskView { commits: progress.commit_count, refused: progress.write_error.clone() }
     }
+}
+
+fn wait_timed_out() -> FlushError {
+    FlushError::Refused(format!(
+        "the disk of the data directory has not responded for {} s",
+        WAIT_MAX.as_secs()
+    ))
 }

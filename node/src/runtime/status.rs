@@ -11,6 +11,7 @@ pub(crate) fn extended_status(driver: &StoreDriver) -> ExtendedStatus {
     let mut status = observe::extend_status(status(driver), &driver.machine.agent, driver.now());
     status.extension.dial_errors = driver.dial_errors.views(driver.engine(), driver.now());
     status.extension.clock_ahead_ms = driver.clock_ahead_of_peers_s().map(|seconds| (seconds * 1e3) as i64);
+    status.extension.disk_stalled = driver.machine.disk.as_ref().is_some_and(CommitHandle::is_stalled);
     status
 }
 

@@ -145,6 +145,7 @@ fn packages(project: &Project, path: &OsStr, needs: &[Need]) -> Result<Tools> {
             ("ip", "iproute2"),
             ("nft", "nftables"),
             ("tinyproxy", "tinyproxy-bin"),
+            ("mkfs.ext4", "e2fsprogs"),
         ];
         wanted.extend(
             programs

@@ -56,7 +56,7 @@ pub(super) async fn print_status(target: &TargetNode) -> anyhow::Result<()> {
             extension.sync.as_ref().map_or_else(|| "not reported by this version".to_owned(), describe_sync),
         ),
         ("repair", describe_repair(store)),
-        ("disk", describe_disk(status.disk.as_ref())),
+        ("disk", describe_disk(status.disk.as_ref(), &extension)),
         ("sent", format!("{} messages, {} bytes", totals.sent_messages, totals.sent_bytes)),
         ("received", format!("{} messages, {} bytes", totals.received_messages, totals.received_bytes)),
         ("limiter", describe_limiter(totals.tokens, totals.throttled)),
@@ -130,9 +130,12 @@ fn describe_capacity(store: &StoreView, capacity: Option<&CapacityView>) -> Stri
     format!("{warning}, {usage}; delete keys, or raise the limit on all nodes")
 }
 
-fn describe_disk(disk: Option<&DiskView>) -> String {
+fn describe_disk(disk: Option<&DiskView>, extension: &StatusExtension) -> String {
     match disk {
         None => "none; data is kept in memory only".to_owned(),
+        Some(_) if extension.disk_stalled => {
+            "STALLED: recent changes are only in memory; check the disk".to_owned()
+        }
         Some(DiskView { refused: Some(why), .. }) => format!("WRITES ARE FAILING: {why}"),
         Some(DiskView { commits, .. }) => format!("{commits} commits"),
     }
