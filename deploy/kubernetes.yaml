@@ -74,6 +74,12 @@ spec:
               value: http://$(RUMORMILL_NAME).rumormill:7700
             - name: RUMORMILL_JOIN
               value: http://rumormill:7700
+            # A new pod stays unready while it cannot reach the pods that have the data, which stops a rolling update.
+            # Remove both variables if you run a single replica.
+            - name: RUMORMILL_REQUIRE_SEED
+              value: "true"
+            - name: RUMORMILL_REQUIRE_ALL_SEEDS
+              value: "true"
             - name: POD_NAMESPACE
               valueFrom: { fieldRef: { fieldPath: metadata.namespace } }
             # Clients can send tokens to these names over plain HTTP. Remove this variable to require TLS.
@@ -90,7 +96,7 @@ spec:
           ports:
             - { name: gossip, containerPort: 7700 }
           readinessProbe:
-            httpGet: { path: /readyz, port: gossip }
+            httpGet: { path: "/readyz?complete", port: gossip }
             periodSeconds: 5
           livenessProbe:
             httpGet: { path: /healthz, port: gossip }

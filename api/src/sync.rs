@@ -28,6 +28,12 @@ pub struct SyncView {
     /// Milliseconds since the sync last made progress. Absent when the node is synced or has found no peer.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stalled_ms: Option<u64>,
+    /// Whether the node has seeds and has reached none of them. Absent if false.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub no_seed_reached: bool,
+    /// Whether that may be the reason why the node has no data, although it is `synced`. Absent if false.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub may_lack_data: bool,
 }
 
 impl SyncView {
@@ -41,6 +47,8 @@ impl SyncView {
             keys: status.progress.map(|progress| progress.here),
             of: status.progress.map(|progress| progress.there),
             stalled_ms: progressed_at.map(|at| now.since(at).as_micros() / 1_000),
+            no_seed_reached: false,
+            may_lack_data: false,
         }
     }
 }
@@ -52,7 +60,9 @@ impl fmt::Display for SyncView {
         let stall =
             self.stalled_ms.filter(|ms| *ms >= 2_000).map(|ms| format!("no progress for {} s", ms / 1_000));
         let alone = (self.state == SyncState::Starting).then(|| "no peer found yet".to_owned());
-        let details: Vec<String> = [progress, stall, alone].into_iter().flatten().collect();
+        let empty =
+            self.may_lack_data.then(|| "but it has no data and has reached none of its seeds".to_owned());
+        let details: Vec<String> = [progress, stall, alone, empty].into_iter().flatten().collect();
         match details.is_empty() {
             true => write!(f, "{}", self.state),
             false => write!(f, "{} ({})", self.state, details.join(", ")),

@@ -13,6 +13,7 @@ mod demo;
 mod ports;
 mod wait;
 pub mod http;
+pub mod kubernetes;
 #[cfg(unix)]
 pub mod usage;
 #[cfg(unix)]

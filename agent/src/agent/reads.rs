@@ -15,7 +15,7 @@ use rumormill_api::incidents::DeploymentIncident;
 use rumormill_api::inventory::{DeploymentList, DeploymentView};
 use rumormill_api::rollouts::{RolloutList, RolloutView};
 use rumormill_api::{ExtendedIncidentList, SyncView};
-use rumormill_core::engine::Readiness;
+use rumormill_core::engine::{Readiness, SyncState};
 use rumormill_core::rollout::{Status, planned_keys};
 use rumormill_core::sort::sort_by;
 use rumormill_core::store::Key;
@@ -55,7 +55,10 @@ impl Agent {
     }
 
     pub fn sync_view(&self, now: Instant) -> SyncView {
-        SyncView::new(self.engine.sync_status(), now)
+        let mut view = SyncView::new(self.engine.sync_status(), now);
+        view.no_seed_reached = self.engine.has_reached_no_seed();
+        view.may_lack_data = view.state == SyncState::Synced && self.engine.may_lack_data_of_seeds();
+        view
     }
 
     /// Returns all incidents that are kept, and the nodes that are in maintenance.

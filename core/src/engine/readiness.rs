@@ -1,7 +1,7 @@
 //! Connects the first sync (`sync::first_sync`) to the engine, and reports readiness to drivers.
 
 use super::{Engine, Notice};
-use crate::id::NodeId;
+use crate::id::{Address, NodeId};
 use crate::membership::Status;
 use crate::state::State;
 use crate::store::Store;
@@ -29,6 +29,40 @@ impl<S: State> Engine<S> {
     /// By default, a node that finds no peer assumes that it is the first of its cluster. Call this before the first input.
     pub fn set_require_seed(&mut self, is_required: bool) {
         self.first_sync.requires_seed = is_required;
+    }
+
+    /// Sets whether a node that [requires a seed](Self::set_require_seed) also waits while any seed has not responded,
+    /// unless it has found a synced peer. Two empty nodes that reach only each other then do not become ready.
+    pub fn set_require_all_seeds(&mut self, is_required: bool) {
+        self.first_sync.requires_all_seeds = is_required;
+    }
+
+    /// Sets whether the name of a seed has not been resolved, and so may stand for further seeds.
+    ///
+    /// This method is internal, and is not covered by the compatibility promise.
+    #[doc(hidden)]
+    pub fn set_has_unresolved_seed(&mut self, is_unresolved: bool) {
+        self.seeds.has_unresolved_name = is_unresolved;
+    }
+
+    /// Returns `true` if the node has seeds other than itself, and has reached none of them.
+    ///
+    /// This method is internal, and is not covered by the compatibility promise.
+    #[doc(hidden)]
+    pub fn has_reached_no_seed(&self) -> bool {
+        !self.seeds.are_all_self()
+            && !self.seeds.has_any_responded()
+            && !self.seeds.unanswered().any(|seed| self.is_member_address(seed))
+    }
+
+    /// Returns `true` if the store may be empty only because the node has reached no seed. A node that is one of its
+    /// own seeds may be the first of its cluster.
+    ///
+    /// This method is internal, and is not covered by the compatibility promise.
+    #[doc(hidden)]
+    pub fn may_lack_data_of_seeds(&self) -> bool {
+        let has_data = self.state.version().writes > self.first_sync.own_write_count;
+        !has_data && self.has_reached_no_seed() && !self.seeds.contains_self()
     }
 
     /// Gives up on the missing data of an [incomplete](SyncState::Incomplete) node, which becomes synced. The
@@ -64,6 +98,7 @@ impl<S: State> Engine<S> {
             is_joining: self.membership.own().status == Status::Joining,
             is_alone: self.members().active_count() <= 1,
             has_reached_seed: self.has_reached_seed(),
+            has_reached_all_seeds: !self.first_sync.requires_all_seeds || self.has_reached_all_seeds(),
             has_deficit: self.state.has_deficit(),
             awaits_service_instances: !self.is_light_client()
                 && self.instance_lists.blocks_first_sync(self.members()),
@@ -79,6 +114,17 @@ impl<S: State> Engine<S> {
         let peers = self.links.peers();
         let mut addresses = peers.iter().filter_map(|peer| self.members().member(peer)?.address.as_ref());
         addresses.any(|address| self.seeds.unanswered().any(|seed| seed == address))
+    }
+
+    fn has_reached_all_seeds(&self) -> bool {
+        !self.seeds.has_unresolved_name && self.seeds.unanswered().all(|seed| self.is_member_address(seed))
+    }
+
+    /// Returns `true` if another active member has this address. Such a seed is not dialled.
+    fn is_member_address(&self, address: &Address) -> bool {
+        let mut others =
+            self.members().iter().filter(|member| member.id != self.config.id && member.status.is_active());
+        others.any(|member| member.address.as_ref() == Some(address))
     }
 
     pub(super) fn first_sync_flag(&self) -> SyncFlag {

@@ -12,7 +12,7 @@
 //! A node that finds no peer becomes synced after a short wait, because it may be the first of its cluster.
 //! That result is provisional, and so is a sync that leaves the store empty: if a multi-batch transfer starts
 //! later, the node returns to syncing. Readiness is never withdrawn. A node that requires a seed makes no such
-//! assumption while it has no data.
+//! assumption while it has no data. One that requires all seeds also does not accept another starting node as proof.
 
 use crate::id::NodeId;
 use crate::state::{Batch, Progress};
@@ -101,6 +101,8 @@ pub(crate) struct SyncConditions {
     pub(crate) is_alone: bool,
     /// Whether a seed has responded, or the node needs no response from one.
     pub(crate) has_reached_seed: bool,
+    /// Whether all seeds have responded, or the node does not need that.
+    pub(crate) has_reached_all_seeds: bool,
     pub(crate) has_deficit: bool,
     /// Whether the instances of an active member are known to be missing.
     pub(crate) awaits_service_instances: bool,
@@ -124,6 +126,8 @@ pub(crate) struct FirstSync {
     pub(crate) timeout: Duration,
     /// Whether a node without data waits for a seed without a time limit.
     pub(crate) requires_seed: bool,
+    /// Whether that wait lasts until all seeds have responded, unless a synced peer exists.
+    pub(crate) requires_all_seeds: bool,
     /// Number of local writes since the start. These writes do not show that the cluster's data has arrived.
     pub(crate) own_write_count: u64,
     best_compared_peer: ComparedPeerKind,
@@ -153,6 +157,7 @@ impl FirstSync {
             deadline: Some(now + ALONE_MIN),
             timeout: STALL_TIMEOUT,
             requires_seed: false,
+            requires_all_seeds: false,
             own_write_count: 0,
             best_compared_peer: ComparedPeerKind::None,
             knows_synced_peer: false,
@@ -194,7 +199,9 @@ impl FirstSync {
 
     fn awaits_seed(&self, facts: SyncConditions) -> bool {
         let has_data = facts.seen_write_count > self.own_write_count;
-        let has_joined = facts.has_reached_seed && self.status.progressed_at.is_some();
+        // A seed that has not responded may be the only node that has the data.
+        let is_conclusive = facts.has_reached_all_seeds || self.knows_synced_peer;
+        let has_joined = facts.has_reached_seed && is_conclusive && self.status.progressed_at.is_some();
         self.requires_seed && !self.status.is_ready && !has_data && !has_joined
     }
 
@@ -356,6 +363,7 @@ mod tests {
         is_joining: false,
         is_alone: false,
         has_reached_seed: true,
+        has_reached_all_seeds: true,
         has_deficit: false,
         awaits_service_instances: false,
         seen_write_count: 5,

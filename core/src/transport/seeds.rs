@@ -11,9 +11,13 @@ use alloc::vec::Vec;
 /// Maximum delay between two attempts to dial a seed.
 const PAUSE_MAX: Duration = Duration::from_secs(30);
 
-/// The seeds, in the order in which they were added.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Seeds(Vec<Seed>);
+pub(crate) struct Seeds {
+    /// The seeds, in the order in which they were added.
+    list: Vec<Seed>,
+    /// Whether one of them is a name that the driver could not resolve to its addresses.
+    pub(crate) has_unresolved_name: bool,
+}
 
 /// A join address.
 #[derive(Debug, Clone)]
@@ -34,7 +38,7 @@ pub(crate) struct Seed {
 impl Seeds {
     pub(crate) fn add(&mut self, address: Address) {
         if !self.contains(&address) {
-            self.0.push(Seed {
+            self.list.push(Seed {
                 address,
                 last_responder: None,
                 failures: 0,
@@ -47,16 +51,16 @@ impl Seeds {
     }
 
     pub(crate) fn contains(&self, address: &Address) -> bool {
-        self.0.iter().any(|seed| seed.address == *address)
+        self.list.iter().any(|seed| seed.address == *address)
     }
 
     pub(crate) fn remove(&mut self, address: &Address) {
-        self.0.retain(|seed| seed.address != *address);
+        self.list.retain(|seed| seed.address != *address);
     }
 
     /// Returns the seeds that are not in backoff.
     pub(crate) fn due_for_dial(&self, now: Instant) -> impl Iterator<Item = &Seed> {
-        self.0.iter().filter(move |seed| !seed.is_self && now >= seed.retry_at)
+        self.list.iter().filter(move |seed| !seed.is_self && now >= seed.retry_at)
     }
 
     /// Records a failed attempt and schedules the next one with exponential backoff.
@@ -97,7 +101,7 @@ impl Seeds {
 
     /// Ends the backoff of [`Self::on_duplicate_link`].
     pub(crate) fn forget_duplicate_links(&mut self) {
-        for seed in &mut self.0 {
+        for seed in &mut self.list {
             seed.duplicate_links = 0;
             seed.next_duplicate_dial_at = Instant::ZERO;
         }
@@ -112,32 +116,39 @@ impl Seeds {
 
     /// Returns the node that last responded at the address.
     pub(crate) fn last_responder_at<'a>(&'a self, address: &Address, own: &'a NodeId) -> Option<&'a NodeId> {
-        let seed = self.0.iter().find(|seed| seed.address == *address)?;
+        let seed = self.list.iter().find(|seed| seed.address == *address)?;
         if seed.is_self { Some(own) } else { seed.last_responder.as_ref() }
     }
 
     /// Returns the addresses that are not known to lead to this node itself.
     pub(crate) fn other_addresses(&self) -> impl Iterator<Item = &Address> {
-        self.0.iter().filter(|seed| !seed.is_self).map(|seed| &seed.address)
+        self.list.iter().filter(|seed| !seed.is_self).map(|seed| &seed.address)
     }
 
     /// Returns the addresses at which no node has responded yet.
     pub(crate) fn unanswered(&self) -> impl Iterator<Item = &Address> {
-        self.0.iter().filter(|seed| !seed.is_self && seed.last_responder.is_none()).map(|seed| &seed.address)
+        self.list
+            .iter()
+            .filter(|seed| !seed.is_self && seed.last_responder.is_none())
+            .map(|seed| &seed.address)
     }
 
     /// Returns `true` if every seed leads to this node itself.
     pub(crate) fn are_all_self(&self) -> bool {
-        self.0.iter().all(|seed| seed.is_self)
+        self.list.iter().all(|seed| seed.is_self)
+    }
+
+    pub(crate) fn contains_self(&self) -> bool {
+        self.list.iter().any(|seed| seed.is_self)
     }
 
     /// Returns `true` if another node has responded at one of the addresses.
     pub(crate) fn has_any_responded(&self) -> bool {
-        self.0.iter().any(|seed| seed.last_responder.is_some())
+        self.list.iter().any(|seed| seed.last_responder.is_some())
     }
 
     fn find_mut(&mut self, address: &Address) -> Option<&mut Seed> {
-        self.0.iter_mut().find(|seed| seed.address == *address)
+        self.list.iter_mut().find(|seed| seed.address == *address)
     }
 }
 

@@ -276,3 +276,60 @@ fn node_with_data_does_not_wait_for_a_required_seed() {
     net.command("b", |engine, _| engine.set_require_seed(true));
     run_until_synced(&mut net, "b");
 }
+
+fn start_requiring_all_seeds(net: &mut Net, name: &str, seeds: &[&str]) {
+    net.start(config(name, seeds, paced()), 1);
+    net.command(name, |engine, _| {
+        engine.set_require_seed(true);
+        engine.set_require_all_seeds(true);
+    });
+}
+
+#[test]
+fn empty_nodes_that_require_all_seeds_do_not_confirm_each_other() {
+    let mut net = filled(&["a"], paced(), KEYS);
+    net.cut(&["a"], &["b", "c"]);
+    for name in ["b", "c"] {
+        start_requiring_all_seeds(&mut net, name, &["a", "b", "c", "retired"]);
+    }
+    net.run(STALL_TIMEOUT * 2);
+    assert!(!is_ready(&net, "b"));
+    assert!(!is_ready(&net, "c"));
+
+    net.cuts.clear();
+    for name in ["b", "c"] {
+        net.run_until("the node is ready", |net| is_ready(net, name));
+        assert_eq!(net.engine(name).state().len(), KEYS);
+    }
+}
+
+#[test]
+fn new_cluster_that_requires_all_seeds_is_ready_with_the_last_of_them() {
+    let mut net = Net::joined(&[], paced());
+    for name in ["c", "a", "b"] {
+        assert!(net.engines.keys().all(|node| !is_ready(&net, node.as_str())));
+        start_requiring_all_seeds(&mut net, name, &["a", "b", "c"]);
+        net.run(Duration::from_secs(40));
+    }
+    // A synced peer shows that the cluster is empty, even if a seed is gone.
+    start_requiring_all_seeds(&mut net, "d", &["a", "retired"]);
+    net.run(Duration::from_secs(5));
+    for name in ["a", "b", "c", "d"] {
+        assert_eq!(state(&net, name), SyncState::Synced, "{name}");
+    }
+}
+
+#[test]
+fn only_an_empty_node_that_is_not_its_own_seed_may_lack_the_data_of_its_seeds() {
+    let store = filled(&["with-data"], paced(), 1).engine("with-data").state().clone();
+    let mut net = Net::joined(&[], paced());
+    net.add(config("with-data", &["a"], paced()), store);
+    net.start(config("own-seed", &["a", "own-seed"], paced()), 1);
+    net.start(config("empty", &["a"], paced()), 1);
+    write(&mut net, "empty", "local");
+    net.run(Duration::from_secs(11));
+    for name in ["with-data", "own-seed", "empty"] {
+        assert!(net.engine(name).has_reached_no_seed(), "{name}");
+        assert_eq!(net.engine(name).may_lack_data_of_seeds(), name == "empty", "{name}");
+    }
+}

@@ -13,6 +13,7 @@ mod network;
 mod processes;
 mod proxies;
 mod recipes;
+mod rolling_updates;
 mod rollouts;
 mod slow_links;
 mod stalled_disk;
@@ -98,6 +99,10 @@ fn main() -> ExitCode {
         NETWORK: names::dns_reply_comes_from_the_queried_address,
         NAT: nat::recipe_connects_three_sites_through_two_hubs,
         NAT: nat::site_with_private_addresses_survives_the_loss_of_its_uplink,
+        NGINX_MACHINES: rolling_updates::update_with_a_wrong_key_keeps_the_data,
+        NGINX_MACHINES: rolling_updates::update_with_a_wrong_cluster_name_keeps_the_data,
+        NGINX_MACHINES: rolling_updates::update_during_a_dns_outage_keeps_the_data,
+        NGINX_MACHINES: rolling_updates::update_with_blocked_gossip_keeps_the_data,
         SHAPING: slow_links::transfers_at_256_kbit,
         SHAPING: slow_links::link_that_slows_down_during_a_first_sync_marks_no_node_down,
         SHAPING: slow_links::handoff_to_slow_sites_loses_nothing,

@@ -70,6 +70,7 @@ pub struct NodeBuilder {
     pub(super) advertise: Option<String>,
     pub(super) join: Vec<String>,
     pub(super) require_seed: Option<bool>,
+    pub(super) require_all_seeds: bool,
     pub(super) outbound_only: bool,
     pub(super) outbound_peers_max: Option<u32>,
     pub(super) heartbeat: std::time::Duration,
@@ -202,8 +203,19 @@ impl NodeBuilder {
         self
     }
 
+    /// Sets whether a node without data stays unready until it has found a synced peer, or until every address of every seed
+    /// has responded. This implies [`require_seed`](Self::require_seed).
+    ///
+    /// Use it if the seeds include new nodes, as the name of a Kubernetes service does. Two of them could otherwise reach only each
+    /// other, and become ready without data.
+    #[must_use]
+    pub fn require_all_seeds(mut self, is_required: bool) -> Self {
+        self.require_all_seeds = is_required;
+        self
+    }
+
     pub(super) fn is_seed_required(&self) -> bool {
-        self.require_seed.unwrap_or(self.outbound_only)
+        self.require_all_seeds || self.require_seed.unwrap_or(self.outbound_only)
     }
 
     /// Sets whether the node is outbound-only, so that it needs no open port and can run behind NAT.

@@ -103,7 +103,11 @@ impl NodeBuilder {
         if self.outbound_only && !expects_peers {
             return Err(StartError::NoHub);
         }
-        let prepared = self.prepare_agent(storage, seeds, expects_peers, &endpoint, clock)?;
+        let mut prepared = self.prepare_agent(storage, seeds, expects_peers, &endpoint, clock)?;
+        prepared
+            .agent
+            .engine_mut(clock.now())
+            .set_has_unresolved_seed(discovery::has_unresolved(&seed_names));
 
         let proofs =
             self.cluster_keys.as_ref().map(|keys| Arc::new(KeyProofs::new(keys, self.cluster_name())));
@@ -199,6 +203,7 @@ impl NodeBuilder {
         engine.set_crash_detection(self.crash_detection);
         engine.set_ack_limit(self.ack_limit);
         engine.set_require_seed(self.is_seed_required());
+        engine.set_require_all_seeds(self.require_all_seeds);
         engine.set_heartbeat(to_engine_duration(self.heartbeat));
         engine.set_dials_only_seeds(dials_only_seeds);
         if !dials_only_seeds {

@@ -20,7 +20,8 @@ pub(super) fn routes() -> Routes {
     Routes::new().api_route(endpoint!(accept_loss), policy)
 }
 
-/// Responds with 200 if the node should receive traffic. With `?complete`, the node must also be synced.
+/// Responds with 200 if the node should receive traffic. With `?complete`, the node must also be synced, and not merely
+/// have found no peer.
 pub(super) async fn readyz(
     State(node): State<NodeHandle>,
     Extension(permissions): Extension<Permissions>,
@@ -33,7 +34,7 @@ pub(super) async fn readyz(
     if !permissions.can_see_store_size() {
         hide_entry_counts(&mut sync);
     }
-    let is_lacking = sync.state != SyncState::Synced;
+    let is_lacking = sync.state != SyncState::Synced || sync.may_lack_data;
     let detail = match ready {
         Err(_) if !sync.ready && sync.state == SyncState::Syncing => format!("the node is {sync}"),
         Err(reason) => reason.to_owned(),

@@ -18,10 +18,10 @@ use std::time::Duration;
 use tokio::time::sleep;
 use tracing::debug;
 
-/// Resolution interval while the node has no active peers. Service records typically have a TTL of 5 to 30 s.
+/// Resolution interval while the node is not ready or has no active peers. Service records typically have a TTL of 5 to 30 s.
 const LOOKUP_INTERVAL: Duration = Duration::from_secs(5);
 
-/// Resolution interval while the node has active peers, as a multiple of [`LOOKUP_INTERVAL`].
+/// Resolution interval at other times, as a multiple of [`LOOKUP_INTERVAL`].
 const LOOKUP_INTERVAL_FACTOR: u32 = 4;
 
 /// Maximum number of addresses used per name. The lowest are kept, so that all nodes choose the same ones.
@@ -87,6 +87,11 @@ pub(crate) struct ResolvedSeed {
     current_seeds: Vec<Address>,
 }
 
+/// Returns `true` if one of the names has never resolved, and so is still a seed itself.
+pub(crate) fn has_unresolved(names: &[ResolvedSeed]) -> bool {
+    names.iter().any(|name| name.current_seeds.contains(&name.host.address))
+}
+
 /// Resolves the join addresses at startup. Returns the initial seeds and the names to pass to
 /// [`refresh_seeds_periodically`]. A name that does not resolve yet is used as a seed itself.
 pub(crate) async fn resolve_seeds(join: Vec<Address>, look_up: Lookup) -> (Vec<Address>, Vec<ResolvedSeed>) {
@@ -113,8 +118,8 @@ pub(crate) async fn refresh_seeds_periodically(
             () = sleep(LOOKUP_INTERVAL) => {}
             () = caller.exited() => return,
         }
-        match caller.call(|driver| is_alone(driver.engine())).await {
-            Some(is_alone) if is_alone || turn % LOOKUP_INTERVAL_FACTOR == 0 => {}
+        match caller.call(|driver| needs_seeds(driver.engine())).await {
+            Some(needs_seeds) if needs_seeds || turn % LOOKUP_INTERVAL_FACTOR == 0 => {}
             Some(_) => continue,
             None => return,
         }
@@ -125,7 +130,7 @@ pub(crate) async fn refresh_seeds_periodically(
             }
             let before = std::mem::take(current_seeds);
             let join = caller.call_agent(move |agent, now| {
-let engine = agent.engine_mut(now);
+                let engine = agent.engine_mut(now);
                 let (kept, gone): (Vec<_>, Vec<_>) =
                     before.into_iter().partition(|address| found.contains(address));
                 gone.iter().for_each(|address| engine.forget_seed(address));
@@ -145,12 +150,20 @@ let engine = agent.engine_mut(now);
                 Err(_) => return,
             }
         }
+        let is_unresolved = has_unresolved(&names);
+        if caller
+            .call_agent(move |agent, now| agent.engine_mut(now).set_has_unresolved_seed(is_unresolved))
+            .await
+            .is_err()
+        {
+            return;
+        }
     }
 }
 
-fn is_alone(engine: &Engine<Store>) -> bool {
+fn needs_seeds(engine: &Engine<Store>) -> bool {
     let mut others = engine.members().iter().filter(|member| member.id != *engine.id());
-    !others.any(|member| member.status.is_active())
+    !engine.sync_status().is_ready || !others.any(|member| member.status.is_active())
 }
 
 /// Returns the socket addresses of the active members that have one.

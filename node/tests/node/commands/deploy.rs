@@ -2,7 +2,8 @@
 //! addresses and directories are replaced, so these tests fail if a file uses a name that no longer exists.
 
 use super::operations::code;
-use super::{Process, Running, free_ports, home, output, rumormill, succeeds, text, until};
+use super::{Process, Running, data_directory, free_ports, home, output, rumormill, succeeds, text, until};
+use rumormill_testkit::kubernetes;
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader, Write};
@@ -12,7 +13,6 @@ use std::time::Duration;
 
 const DOCKERFILE: &str = include_str!("../../../../deploy/Dockerfile");
 const COMPOSE: &str = include_str!("../../../../deploy/compose.yaml");
-const KUBERNETES: &str = include_str!("../../../../deploy/kubernetes.yaml");
 #[cfg(unix)]
 const UNIT: &str = include_str!("../../../../deploy/rumormill.service");
 const NODE: &str = include_str!("../../../../deploy/node.yaml");
@@ -76,6 +76,7 @@ fn start(service: &str, containers: Vec<(String, Environment)>) -> Vec<Container
         let here = |value: String| match value.as_str() {
             "[::]:7700" => url.replace("http://", ""),
             "/etc/rumormill/key" => key.clone(),
+            "/var/lib/rumormill" => data_directory(&format!("container-{name}")).display().to_string(),
             list if list.starts_with("http://") => {
                 let found = |url| {
                     urls.get(url)
@@ -130,6 +131,12 @@ impl Container {
 fn compose_nodes_form_a_healthy_cluster() {
     let file: Value = serde_saphyr::from_str(COMPOSE).expect("YAML");
     let services = file["services"].as_object().expect("services by name");
+    for (name, service) in services {
+        let volume =
+            format!("{name}:{}", service["environment"]["RUMORMILL_DATA_DIR"].as_str().expect("a path"));
+        assert!(service["volumes"].as_array().expect("a list").contains(&volume.into()), "{name}");
+        assert!(file["volumes"].get(name).is_some(), "{name}");
+    }
     let environment =
         |service: &Value| serde_json::from_value(service["environment"].clone()).expect("variables");
     let nodes = services.iter().map(|(name, service)| (name.clone(), environment(service))).collect();
@@ -142,26 +149,13 @@ fn compose_nodes_form_a_healthy_cluster() {
 
 #[test]
 fn kubernetes_pods_form_a_ready_cluster() {
-    let parts: Vec<Value> = serde_saphyr::from_multiple(KUBERNETES).expect("YAML");
+    let parts = kubernetes::resources();
     let set = parts.iter().find(|part| part["kind"] == "StatefulSet").expect("a StatefulSet");
-    let container = &set["spec"]["template"]["spec"]["containers"][0];
+    let container = kubernetes::container();
     let service = set["spec"]["serviceName"].as_str().expect("a name");
     let pod = |number| {
         let pod = format!("rumormill-{number}");
-        let mut environment = Environment::new();
-        for variable in container["env"].as_array().expect("a list") {
-            let name = variable["name"].as_str().expect("a name").to_owned();
-            let mut value = match variable["valueFrom"]["fieldRef"]["fieldPath"].as_str() {
-                Some("metadata.name") => pod.clone(),
-                Some("metadata.namespace") => "shop".to_owned(),
-                _ => variable["value"].as_str().expect("a literal value").to_owned(),
-            };
-            for (name, known) in &environment {
-                value = value.replace(&format!("$({name})"), known);
-            }
-            environment.insert(name, value);
-        }
-        (format!("{pod}.{service}"), environment)
+        (format!("{pod}.{service}"), kubernetes::pod_environment(&pod, "shop"))
     };
     let for_clients = parts
         .iter()

@@ -274,3 +274,18 @@ fn rolling_update_with_stalled_syncs_loses_nothing() {
         nodes.push(new);
     }
 }
+
+#[test]
+fn empty_node_that_has_reached_no_seed_is_not_complete() {
+    let seed_address = super::free_ports(1);
+    let node = Process::start("b", "127.0.0.1:0", &["--join", &format!("http://{seed_address}")]);
+    let probe = |path| code(&node.url, "GET", path, "");
+    until("readiness", || (probe("/readyz") == Some(200)).then_some(()));
+    assert_eq!(probe("/readyz?complete"), Some(503));
+    let status = succeeds(&["status", "--url", &node.url]);
+    assert!(status.contains("has reached none of its seeds"), "{status}");
+    fails(&["backup", "--url", &node.url], 1, &["none of its seeds", "--force"]);
+
+    let _seed = Process::start("a", &seed_address, &[]);
+    until("completeness", || (probe("/readyz?complete") == Some(200)).then_some(()));
+}

@@ -28,6 +28,11 @@ pub(crate) async fn backup(args: &BackupArgs) -> anyhow::Result<()> {
     // On a terminal, the output itself shows the progress.
     let progress = (!stdout().is_terminal()).then(|| Progress::start_counter("backing up", None));
     let before = wait_for_sync(&client, "back up", args.allow_incomplete_store).await?;
+    ensure!(
+        args.allow_incomplete_store || before.extension.sync.as_ref().is_none_or(|sync| !sync.may_lack_data),
+        "cannot back up: the node has reached none of its seeds, so it may lack the cluster's data; use another node \
+         with --url, or --force to continue anyway"
+    );
     if let Some(scope) = scope_hiding_part_of_prefix(&before, args.prefix.as_str()) {
         warn!(target: "rumormill::backup", ?scope, "the backup contains only the keys in the token's scope");
     }

@@ -103,6 +103,7 @@ pub(crate) fn all_keys() -> Vec<ConfigKey> {
         node("ca_file", AllowedValues::Path, None),
         node("tunnel", AllowedValues::Bool, Some(false.into())),
         node("require_seed", AllowedValues::Bool, None),
+        node("require_all_seeds", AllowedValues::Bool, Some(false.into())),
         node("tags", AllowedValues::List("tags, such as zone=eu-1"), Some(json!([]))),
         node("zone_tag", AllowedValues::Text, Some(DEFAULT_ZONE_TAG.into())),
         node("services", AllowedValues::Services, Some(json!([]))),

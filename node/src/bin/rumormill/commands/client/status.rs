@@ -146,6 +146,8 @@ fn describe_sync(sync: &SyncView) -> String {
         SyncState::Incomplete => format!(
             "{sync}; DATA IS MISSING, do not restart other nodes (see `rumormill accept-loss --help`)"
         ),
+        _ if sync.may_lack_data => format!("{sync}; DATA MAY BE MISSING, do not restart other nodes"),
+        _ if sync.no_seed_reached => format!("{sync}; no seed has responded"),
         _ => sync.to_string(),
     }
 }
