@@ -23,11 +23,8 @@ pub enum OpenError {
          the node fetches its state from its peers"
     )]
     Format(u32),
-    /// The data belongs to another node or cluster.
-    #[error(
-        "the data belongs to node '{node}' of cluster '{cluster}'; start with these names, or choose another \
-         data directory"
-    )]
+    /// The data belongs to another node or cluster. [`Disk::adopt`] opens it nevertheless.
+    #[error("the data belongs to node '{node}' of cluster '{cluster}'")]
     Foreign {
         /// The cluster name stored in the file.
         cluster: String,
@@ -174,6 +171,17 @@ impl<M: Medium> Disk<M> {
         }
     }
 
+    /// Like [`open`](Self::open), but also opens the data of another node or cluster, which then belongs to this one.
+    /// The saved peer addresses are removed, so that a copy does not rejoin the cluster of its original.
+    pub fn adopt(medium: M, cluster: &str, writer: Writer, limits: Limits) -> Result<Opened<M>, OpenError> {
+        let owner = Owner { cluster: cluster.to_owned(), node: writer.node.as_str().to_owned() };
+        match replace_owner(&medium, &owner) {
+            // Opening detects the damage again, and quarantines the file.
+            Ok(()) | Err(Failure::Damaged(_)) => Self::open(medium, cluster, writer, limits),
+            Err(failure) => Err(failure.into()),
+        }
+    }
+
     /// Commits `changes`, together with the changes of earlier commits that failed. On success the data is
     /// durable. This call blocks, possibly for a long time.
     pub fn commit(&mut self, changes: Vec<Saved>, contacts: &[Address]) -> Result<(), CommitError> {
@@ -287,4 +295,17 @@ impl<M: Medium> Disk<M> {
         self.has_commit = false;
         Ok(SetAside { name, why })
     }
+}
+
+fn replace_owner(medium: &impl Medium, owner: &Owner) -> Result<(), Failure> {
+    let backend = medium.open().map_err(redb::Error::Io)?;
+    if backend.len().is_ok_and(|len| len == 0) {
+        return Ok(());
+    }
+    let file = File::open(backend)?;
+    let Some(previous) = file.owner()? else { return Ok(()) };
+    if previous != *owner || !file.contacts()?.is_empty() {
+        file.commit(&BTreeMap::new(), Some(Metadata { owner, contacts: &[] }), false)?;
+    }
+    Ok(())
 }

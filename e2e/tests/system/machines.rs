@@ -5,7 +5,11 @@ use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-const GUIDE: &str = concat!(include_str!("../../../docs/nat.md"), include_str!("../../../docs/proxies.md"));
+const GUIDE: &str = concat!(
+    include_str!("../../../docs/nat.md"),
+    include_str!("../../../docs/proxies.md"),
+    include_str!("../../../docs/recovery.md")
+);
 
 /// Environment variable that is set when the test re-executes itself in a private network namespace.
 const INSIDE: &str = "INSIDE_NAT_NAMESPACE";

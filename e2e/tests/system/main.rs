@@ -13,6 +13,7 @@ mod network;
 mod processes;
 mod proxies;
 mod recipes;
+mod recovery;
 mod rolling_updates;
 mod rollouts;
 mod slow_links;
@@ -103,6 +104,9 @@ fn main() -> ExitCode {
         NGINX_MACHINES: rolling_updates::update_with_a_wrong_cluster_name_keeps_the_data,
         NGINX_MACHINES: rolling_updates::update_during_a_dns_outage_keeps_the_data,
         NGINX_MACHINES: rolling_updates::update_with_blocked_gossip_keeps_the_data,
+        NAT: recovery::tests_of_a_backup_and_of_a_copy_do_not_reach_production,
+        NAT: recovery::machines_from_an_image_join_under_their_own_names,
+        NAT: recovery::old_machine_does_not_change_a_rebuilt_cluster,
         SHAPING: slow_links::transfers_at_256_kbit,
         SHAPING: slow_links::link_that_slows_down_during_a_first_sync_marks_no_node_down,
         SHAPING: slow_links::handoff_to_slow_sites_loses_nothing,

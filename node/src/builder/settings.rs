@@ -85,6 +85,7 @@ pub struct NodeBuilder {
     pub(super) allowed_check_networks: Vec<CheckNetwork>,
     pub(super) dashboard_dir: Option<PathBuf>,
     pub(super) data_dir: Option<PathBuf>,
+    pub(super) adopts_data: bool,
     pub(crate) commit_schedule: CommitSchedule,
     /// Replaces the system's name resolution in tests.
     pub(crate) resolver_override: Option<Lookup>,
@@ -298,6 +299,16 @@ impl NodeBuilder {
     #[must_use]
     pub fn data_dir(mut self, folder: impl Into<PathBuf>) -> Self {
         self.data_dir = Some(folder.into());
+        self
+    }
+
+    /// Sets whether the node takes over a [data directory](Self::data_dir) that belongs to another node or cluster.
+    ///
+    /// The directory then belongs to this node. Its saved peer addresses are removed, so the node joins only its
+    /// [seeds](Self::join). Use this to open a copy, or to rename a node.
+    #[must_use]
+    pub fn adopt_data(mut self, adopts: bool) -> Self {
+        self.adopts_data = adopts;
         self
     }
 

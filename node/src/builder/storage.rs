@@ -38,6 +38,15 @@ pub(super) struct DataFiles {
     pub(super) savers: Savers,
 }
 
+/// What a node does with the names that its data directory contains.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum StoredIdentity {
+    MustMatch,
+    /// The node has no configured name, and its host name or port may have changed.
+    TakeName,
+    Replace,
+}
+
 impl NodeBuilder {
     pub(super) async fn open_storage(
         &self,
@@ -51,7 +60,12 @@ impl NodeBuilder {
             let recovered = Recovered::in_memory(store, settings, clock.now());
             return Ok(Storage { recovered, rejoin_addresses: Vec::new(), files: None });
         };
-        let (store, rejoin_addresses, disk) = open_disk(folder, cluster, writer, self.name.is_some()).await?;
+        let identity = match (self.adopts_data, &self.name) {
+            (true, _) => StoredIdentity::Replace,
+            (false, Some(_)) => StoredIdentity::MustMatch,
+            (false, None) => StoredIdentity::TakeName,
+        };
+        let (store, rejoin_addresses, disk) = open_disk(folder, cluster, writer, identity).await?;
         let directory = Arc::new(DataDirectory(disk.directory().to_owned()));
         let files = directory.clone();
         let opened = spawn_blocking(move || Recovered::open(store, files, settings, clock.now()));
@@ -72,20 +86,24 @@ impl NodeBuilder {
     }
 }
 
-/// Opens the data directory, and returns the store, the rejoin addresses and the disk. A node without a
-/// configured name takes the stored name, because the host name or the port may have changed.
+/// Opens the data directory, and returns the store, the rejoin addresses and the disk.
 async fn open_disk(
     folder: PathBuf,
     cluster: &str,
     writer: Writer,
-    is_named: bool,
+    identity: StoredIdentity,
 ) -> Result<(Store, Vec<Address>, Disk<Folder>), StartError> {
     let path = folder.clone();
     let cluster = cluster.to_owned();
     let open = move || {
+        if identity == StoredIdentity::Replace {
+            return Disk::adopt(Folder::take(&path)?, &cluster, writer, Limits::default());
+        }
         let open_as = |writer| Disk::open(Folder::take(&path)?, &cluster, writer, Limits::default());
         match open_as(writer.clone()) {
-            Err(OpenError::Foreign { cluster: theirs, node }) if !is_named && theirs == cluster => {
+            Err(OpenError::Foreign { cluster: theirs, node })
+                if identity == StoredIdentity::TakeName && theirs == cluster =>
+            {
                 let node = NodeId::new(&node).map_err(|error| OpenError::Refused(error.to_string()))?;
                 open_as(Writer { node, ..writer })
             }

@@ -85,6 +85,7 @@ pub(crate) fn all_keys() -> Vec<ConfigKey> {
         node("tls.ca", AllowedValues::Path, None),
         node("insecure", AllowedValues::Bool, Some(false.into())),
         node("data_dir", AllowedValues::Path, None),
+        node("adopt_data", AllowedValues::Bool, Some(false.into())),
         node("listen", AllowedValues::Text, Some(DEFAULT_LISTEN.into())),
         node("advertise", AllowedValues::Text, None),
         node("join", AllowedValues::List("node URLs, such as http://127.0.0.1:7700"), Some(json!([]))),

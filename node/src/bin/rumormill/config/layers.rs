@@ -223,6 +223,9 @@ pub(crate) fn read_flags(args: &RunArgs, paths: &mut Paths) -> ConfigLayer {
             layer.put(key, flag, values.clone().into());
         }
     }
+    if args.adopt_data {
+        layer.put("adopt_data", "--adopt-data", true.into());
+    }
     if args.tunnel {
         layer.put("tunnel", "--tunnel", true.into());
     }

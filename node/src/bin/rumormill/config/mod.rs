@@ -45,6 +45,7 @@ pub(crate) struct Settings {
     /// `true` if the node runs without a cluster key.
     pub(crate) insecure: bool,
     pub(crate) data_dir: Option<PathBuf>,
+    pub(crate) adopt_data: bool,
     pub(crate) listen: String,
     pub(crate) advertise: Option<String>,
     pub(crate) join: Vec<String>,
@@ -256,6 +257,7 @@ fn build_settings(given: BTreeMap<String, Value>, paths: &Paths) -> Result<Setti
         certificate: certificate_files(&given, path)?,
         insecure: is_set("insecure"),
         data_dir: path("data_dir")?,
+        adopt_data: is_set("adopt_data"),
         listen: text("listen").unwrap_or_else(|| DEFAULT_LISTEN.to_owned()),
         advertise,
         outbound_only,

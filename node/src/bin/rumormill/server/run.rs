@@ -62,7 +62,7 @@ pub(crate) async fn run(args: RunArgs, mut settings: Settings, log: Arc<LogHandl
         builder = builder.name(name);
     }
     if let Some(folder) = &settings.data_dir {
-        builder = builder.data_dir(folder);
+        builder = builder.data_dir(folder).adopt_data(settings.adopt_data);
     }
     if let Some(bytes) = settings.store_memory_max {
         builder = builder.store_memory_max(bytes);
@@ -241,7 +241,8 @@ async fn start_with_dns(
 fn name_conflict_error(node: &NodeHandle, other: Option<Address>) -> anyhow::Error {
     let at = other.map_or_else(String::new, |other| format!(" at {other}"));
     anyhow!(
-        "the cluster has another node{at} with the name '{}'; start this one with another --name",
+        "the cluster has another node{at} with the name '{}'; start this one with another --name, and add \
+         --adopt-data once if it has a data directory",
         node.id()
     )
 }

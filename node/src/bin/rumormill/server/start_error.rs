@@ -2,6 +2,7 @@
 
 use crate::support::exit::ExitError;
 use anyhow::anyhow;
+use rumormill_disk::OpenError;
 use rumormill_node::StartError;
 use std::io;
 
@@ -13,6 +14,10 @@ pub(crate) fn explain(error: StartError) -> anyhow::Error {
         StartError::Listen { listen, source } => {
             anyhow!("cannot listen on {listen} ({source}); choose another address with --listen")
         }
+        StartError::Disk { source: OpenError::Foreign { ref cluster, ref node }, .. } => anyhow!(
+            "{error}. If this is that node, start it with `--name {node} --cluster {cluster}`. To open a copy or to rename the \
+             node, add --adopt-data. If the cluster was rebuilt from a backup, move the directory away instead"
+        ),
         StartError::Disk { .. } => anyhow!("{error}"),
         StartError::Name { .. } => ExitError::usage(format!("{error}; choose another with --name")),
         StartError::Advertise(local) => {
