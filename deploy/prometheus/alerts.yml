@@ -116,6 +116,14 @@ groups:
           summary: "The disk of {{ $labels.instance }} has stalled"
           description: "Commits take more than 5 s, so recent changes are only in memory. Check the disk or the volume."
 
+      - alert: RumormillCertificateExpires
+        expr: rumormill_certificate_expires_in_seconds < 2 * 86400
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "The certificate of {{ $labels.instance }} expires within two days"
+          description: "Browsers and clients with a token will reject the node. Renew the certificate; the node reloads its files automatically."
+
       - alert: RumormillRolloutStalled
         expr: max by (job) (rumormill_rollouts{state="stalled"}) > 0
         labels: { severity: warning }

@@ -133,6 +133,20 @@ tests:
               description: "Commits take more than 5 s, so recent changes are only in memory. Check the disk or the volume."
       - { alertname: RumormillDiskStalled, eval_time: 15m, exp_alerts: [] }
 
+  - name: one of two certificates is not renewed
+    interval: 1m
+    input_series:
+      - { series: 'rumormill_certificate_expires_in_seconds{job="rumormill",instance="a"}', values: "86400-60x20" }
+      - { series: 'rumormill_certificate_expires_in_seconds{job="rumormill",instance="b"}', values: "7776000-60x20" }
+    alert_rule_test:
+      - alertname: RumormillCertificateExpires
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: rumormill, instance: a }
+            exp_annotations:
+              summary: "The certificate of a expires within two days"
+              description: "Browsers and clients with a token will reject the node. Renew the certificate; the node reloads its files automatically."
+
   - name: a rollout stalls and then fails, with one alert for all nodes
     interval: 1m
     input_series:

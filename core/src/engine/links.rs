@@ -170,7 +170,14 @@ impl<S: State> Engine<S> {
         }
         let expected = matches!(code, Some(CloseCode::Idle | CloseCode::Superseded | CloseCode::Busy));
         let is_persistent = code.is_some_and(CloseCode::would_recur_on_redial);
-        self.back_off_seed(link.target.as_ref(), now);
+        match &link.target {
+            Some(DialTarget::Seed(address))
+                if matches!(code, None | Some(CloseCode::GoingAway)) && self.may_be_proxy_reload(&link) =>
+            {
+                self.seeds.postpone(address, now + self.rng.jitter(DIAL_INTERVAL, 100));
+            }
+            target => self.back_off_seed(target.as_ref(), now),
+        }
         let peer = link.peer_or_target().cloned();
         // Dials to absent and purged members are expected to fail, so they are not counted or reported.
         let is_absent = link.state == LinkState::Dialing

@@ -161,7 +161,7 @@ pub struct Engine<S: State> {
     /// The address of another node with this node's name, as reported before this node was admitted.
     name_conflict_address: Option<Address>,
     /// Joining nodes that wait while the member with the same name is probed.
-    name_claimants: Map<NodeId, NameClaimant>,
+    name_claimants: Vec<NameClaimant>,
     /// When the engine last handled a timeout or detected a suspension.
     last_timeout_handled_at: Instant,
     /// Until when received frames may have been queued during a suspension.
@@ -241,7 +241,7 @@ impl<S: State> Engine<S> {
             next_round_at: now + first,
             is_admitted_to_cluster: config.join.is_empty(),
             name_conflict_address: None,
-            name_claimants: Map::default(),
+            name_claimants: Vec::new(),
             last_timeout_handled_at: now,
             frames_may_be_stale_until: now,
             peers_with_discarded_data: Set::default(),

@@ -61,29 +61,27 @@ impl<S: State> Engine<S> {
                 .queue_summary(PendingSummary { includes_state_hash: false, cause: Cause::Greeting });
         }
         let until = self.now + self.config.tuning.probe_us;
-        self.name_claimants.insert(
-            name,
-            NameClaimant {
-                link,
-                hello: hello.clone(),
-                hello_size_bytes: bytes,
-                buffered_frames: Vec::new(),
-                admit_at: until,
-            },
-        );
+        // A node can arrive on several links, for example through a seed's name and a saved address.
+        self.name_claimants.push(NameClaimant {
+            link,
+            hello: hello.clone(),
+            hello_size_bytes: bytes,
+            buffered_frames: Vec::new(),
+            admit_at: until,
+        });
         true
     }
 
     /// Buffers a frame from a waiting node. Returns `false` if the link is not waiting or the buffer is full.
     pub(super) fn buffer_name_claimant_frame(&mut self, link: LinkId, frame: &Bytes) -> bool {
-        let claimant = self.name_claimants.values_mut().find(|claimant| claimant.link == link);
+        let claimant = self.name_claimants.iter_mut().find(|claimant| claimant.link == link);
         let claimant = claimant.filter(|claimant| claimant.buffered_frames.len() < FRAMES_MAX);
         claimant.map(|claimant| claimant.buffered_frames.push(frame.clone())).is_some()
     }
 
     /// Rejects any node that is waiting for this name, because the member has responded.
     pub(super) fn reject_name_claimant(&mut self, name: &NodeId) {
-        if let Some(claimant) = self.name_claimants.remove(name) {
+        for claimant in self.take_name_claimants(name) {
             let records =
                 self.membership.list().member(name).map(|member| Record(self.to_member_update(member)));
             let holder = Message::Members { records: records.into_iter().collect(), compare: None };
@@ -95,28 +93,35 @@ impl<S: State> Engine<S> {
 
     /// Admits any node that is waiting for this name, because the member is unreachable.
     pub(super) fn admit_name_claimant(&mut self, name: &NodeId) {
-        if let Some(NameClaimant { link, mut hello, hello_size_bytes, buffered_frames, .. }) =
-            self.name_claimants.remove(name)
-            && self.links.get(link).is_some()
-        {
-            hello.features &= !wire::JOINS;
-            if let Err(refusal) = self.on_hello(link, hello, hello_size_bytes) {
-                return self.close(link, refusal);
-            }
-            buffered_frames.iter().for_each(|frame| self.on_frame_received(link, frame, self.now));
+        let mut claimants = self.take_name_claimants(name);
+        claimants.retain(|claimant| self.links.get(claimant.link).is_some());
+        // The others wait again if they are from another process than the first.
+        if let Some(first) = claimants.first_mut() {
+            first.hello.features &= !wire::JOINS;
         }
+        for NameClaimant { link, hello, hello_size_bytes, buffered_frames, .. } in claimants {
+            match self.on_hello(link, hello, hello_size_bytes) {
+                Ok(()) => {
+                    buffered_frames.iter().for_each(|frame| self.on_frame_received(link, frame, self.now))
+                }
+                Err(refusal) => self.close(link, refusal),
+            }
+        }
+    }
+
+    fn take_name_claimants(&mut self, name: &NodeId) -> Vec<NameClaimant> {
+        self.name_claimants.extract_if(.., |claimant| claimant.hello.node == *name).collect()
     }
 
     /// Returns when the next waiting node is admitted.
     pub(super) fn name_claimants_deadline(&self) -> Option<Instant> {
-        self.name_claimants.values().map(|claimant| claimant.admit_at).min()
+        self.name_claimants.iter().map(|claimant| claimant.admit_at).min()
     }
 
     /// Admits the nodes whose wait has expired.
     pub(super) fn admit_overdue_name_claimants(&mut self, now: Instant) {
-        let due = self.name_claimants.iter().filter(|(_, claimant)| now >= claimant.admit_at);
-        for name in due.map(|(name, _)| name.clone()).collect::<Vec<_>>() {
-            self.admit_name_claimant(&name);
+        while let Some(due) = self.name_claimants.iter().find(|claimant| now >= claimant.admit_at) {
+            self.admit_name_claimant(&due.hello.node.clone());
         }
     }
 }

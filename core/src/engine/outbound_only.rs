@@ -18,7 +18,7 @@ use crate::ordered::Map;
 use crate::state::State;
 use crate::sync::PendingSummary;
 use crate::time::{Duration, Instant};
-use crate::transport::links::DialTarget;
+use crate::transport::links::{DialTarget, Link};
 use crate::transport::seeds::Seed;
 use crate::wire::{self, Cause, CloseCode, Extensions, Refusal, SiteDetails};
 use alloc::string::String;
@@ -30,6 +30,9 @@ const HUBS: usize = 2;
 /// How long a node without a hub dials its former hubs at [`DIAL_INTERVAL`]. A hub that restarts without data must be
 /// dialled before it concludes that it is alone.
 const FAST_REDIAL_PERIOD: Duration = Duration::from_secs(600);
+
+/// How long a node that has lost all hubs dials its seeds without a backoff, if it can dial nothing else.
+const PROXY_RELOAD_MAX: Duration = Duration::from_secs(5);
 
 /// Number of probe periods for which a node does not dial a member that has no room for it.
 const FULL_HUB_PERIODS: u64 = 16;
@@ -120,6 +123,18 @@ impl<S: State> Engine<S> {
 
     pub(super) fn dials_only_seeds(&self) -> bool {
         self.uplinks.as_ref().is_some_and(|uplinks| uplinks.dials_only_seeds)
+    }
+
+    /// Returns `true` if a link may have failed only because a reverse proxy is reloading. A backoff would then keep this node
+    /// without a hub until it marks all members as down.
+    pub(super) fn may_be_proxy_reload(&self, link: &Link) -> bool {
+        let Some(uplinks) = self.uplinks.as_ref().filter(|uplinks| uplinks.dials_only_seeds) else {
+            return false;
+        };
+        let has_just_lost_hubs = uplinks.connected_hubs.is_empty()
+            && !uplinks.former_hubs.is_empty()
+            && self.now.since(uplinks.last_hub_lost_at) < PROXY_RELOAD_MAX;
+        link.peer().is_some() || has_just_lost_hubs
     }
 
     pub(super) fn send_site_details(&mut self, hub: &NodeId) {

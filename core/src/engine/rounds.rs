@@ -149,7 +149,8 @@ impl<S: State> Engine<S> {
         if self.membership.absent_dial_deadline().is_none_or(|at| now < at) {
             return;
         }
-        for id in self.membership.take_absent_members_to_dial(now) {
+        for id in self.membership.take_absent_members_to_dial(&|id| self.links.is_linked_or_dialling(id), now)
+        {
             // These dials never evict another link.
             let has_room = self.links.node_link_count() < self.config.tuning.links_max;
             if has_room && self.links.preferred(&id).is_none() {

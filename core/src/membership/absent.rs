@@ -6,6 +6,7 @@
 use super::data::Membership;
 use super::member::{Member, Status};
 use crate::id::NodeId;
+use crate::sort::sort_by;
 use crate::time::{Duration, Instant};
 use alloc::vec::Vec;
 
@@ -19,6 +20,13 @@ pub(crate) const DIAL_INTERVAL: Duration = Duration::from_millis(250);
 /// Number of members that dial each absent member. One of them keeps dialling even if the other two are
 /// restarted next.
 const DIALLERS: u32 = 3;
+
+/// Number of members that are dialled at every interval, because they have disappeared last.
+const LATEST_MAX: usize = 8;
+
+/// Maximum number of concurrent dials to the other absent members, which take turns. Each dial occupies a link, for several
+/// seconds if the address no longer responds.
+const EARLIER_DIALS_MAX: usize = 16;
 
 impl Membership {
     /// Updates the set of absent members from a changed record.
@@ -51,16 +59,31 @@ impl Membership {
     }
 
     /// Returns the absent members to dial now, and schedules the next attempt.
-    pub(crate) fn take_absent_members_to_dial(&mut self, now: Instant) -> Vec<NodeId> {
+    pub(crate) fn take_absent_members_to_dial(
+        &mut self,
+        has_link: &dyn Fn(&NodeId) -> bool,
+        now: Instant,
+    ) -> Vec<NodeId> {
         self.absent.absent_since.retain(|_, since| now.since(*since) < DIAL_PERIOD);
-        let wanted = self
+        let mut wanted: Vec<NodeId> = self
             .absent
             .absent_since
             .keys()
             .filter(|id| self.is_responsible_for_dialling(id))
             .cloned()
-            .collect::<Vec<_>>();
+            .collect();
         self.absent.next_dial_at = (!wanted.is_empty()).then_some(now + DIAL_INTERVAL);
+        if wanted.len() <= LATEST_MAX + EARLIER_DIALS_MAX {
+            return wanted;
+        }
+        let since = |id: &NodeId| self.absent.absent_since.get(id);
+        sort_by(&mut wanted, |a, b| since(b).cmp(&since(a)));
+        let mut earlier = wanted.split_off(LATEST_MAX);
+        let free_dials = EARLIER_DIALS_MAX.saturating_sub(earlier.iter().filter(|id| has_link(id)).count());
+        let first = self.absent.next_turn % earlier.len();
+        earlier.rotate_left(first);
+        self.absent.next_turn = first + free_dials;
+        wanted.extend(earlier.into_iter().take(free_dials));
         wanted
     }
 

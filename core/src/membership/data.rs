@@ -50,6 +50,8 @@ impl Membership {
 #[derive(Debug, Clone, Default)]
 pub(super) struct AbsentMembers {
     pub(super) absent_since: Map<NodeId, Instant>,
+    /// The position of the next member among those that take turns.
+    pub(super) next_turn: usize,
     pub(super) next_dial_at: Option<Instant>,
 }
 

@@ -265,6 +265,22 @@ fn restart_at_a_new_address_is_not_a_name_conflict() {
     );
 }
 
+#[test]
+fn moved_node_that_arrives_on_two_links_is_admitted_on_both() {
+    let mut net = Net::joined(&["a", "b"], Tuning::default());
+    net.cut(&["a"], &["b"]);
+    let mut twin =
+        EngineConfig { id: id("b"), generation: Generation(2), ..config("twin", &["a"], Tuning::default()) };
+    twin.join.push(rumormill_core::Address::new("ws://a/gossip#alias").expect("a valid address"));
+    net.add_as(id("twin"), twin, Store::new(id("b"), Generation(2)));
+    net.run_until("a knows the new address of b", |net| {
+        record(net, "a", "b").address == Some(address("twin"))
+    });
+    net.run(Duration::from_secs(10));
+    let is_error = |code| matches!(code, CloseCode::Version | CloseCode::Malformed | CloseCode::Timeout);
+    assert!(!net.closes.iter().any(|close| is_error(close.code)), "{:?}", net.closes);
+}
+
 /// A node that replaces a failed member keeps that member's name (hashicorp/consul #4879).
 #[test]
 fn replacement_keeps_the_name_when_the_old_node_resumes() {

@@ -54,6 +54,10 @@ pub(crate) struct Net<S: State = Store> {
     pub(crate) dials: Vec<Address>,
     /// Ordered pairs of partitioned nodes. Frames between them are dropped silently and dials time out.
     pub(crate) cuts: BTreeSet<(NodeId, NodeId)>,
+    /// Addresses to which a dial fails only after five seconds.
+    pub(crate) silent_addresses: BTreeSet<Address>,
+    /// The pending dials to those addresses, with the times at which they fail.
+    silent_dials: VecDeque<(Instant, End)>,
     /// Live nodes whose address refuses all connections.
     pub(crate) refused: BTreeSet<NodeId>,
     /// Ordered pairs of nodes between which a firewall rejects new connections.
@@ -133,6 +137,8 @@ impl<S: State> Net<S> {
             closes: Vec::new(),
             dials: Vec::new(),
             cuts: BTreeSet::new(),
+            silent_addresses: BTreeSet::new(),
+            silent_dials: VecDeque::new(),
             refused: BTreeSet::new(),
             rejected: BTreeSet::new(),
             nodes_on_0_1: BTreeSet::new(),
@@ -240,6 +246,13 @@ impl<S: State> Net<S> {
             let next = self.engines.values().filter_map(Engine::deadline).min();
             let Some(at) = next.filter(|at| *at <= end) else { break };
             self.now = self.now.max(at);
+            while let Some((_, (node, link))) =
+                self.silent_dials.pop_front_if(|(fails_at, _)| *fails_at <= at)
+            {
+                let failed =
+                    Input::LinkFailed { link, failure: LinkFailure::NoAnswer, reason: "no response".into() };
+                self.queue.push_back((node, failed));
+            }
             let due: Vec<NodeId> = self
                 .engines
                 .iter()
@@ -323,9 +336,14 @@ impl<S: State> Net<S> {
 
     fn dial(&mut self, from: NodeId, link: LinkId, to: &Address) {
         self.dials.push(to.clone());
+        if self.silent_addresses.contains(to) {
+            return self.silent_dials.push_back((self.now + Duration::from_secs(5), (from, link)));
+        }
         let is_rejected = |id: &NodeId| self.rejected.contains(&(from.clone(), id.clone()));
         let mut listeners = self.engines.keys().filter(|id| !self.refused.contains(id) && !is_rejected(id));
-        let listener = listeners.find(|id| address(id.as_str()) == *to).cloned();
+        // A fragment distinguishes several addresses of one node.
+        let place = to.as_str().split('#').next();
+        let listener = listeners.find(|id| Some(address(id.as_str()).as_str()) == place).cloned();
         let failure = if listener.is_none() { LinkFailure::Refused } else { LinkFailure::NoAnswer };
         let reachable = listener.filter(|peer| !self.cuts.contains(&(from.clone(), peer.clone())));
         let Some(peer) = reachable else {

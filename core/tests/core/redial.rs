@@ -1,9 +1,11 @@
-//! Partitions that outlast `forget_us` heal, because purged members are dialled again.
+//! Lost peers are dialled again: purged members after a long partition, restarted members, and hubs behind a proxy.
 
 use crate::net::{LinkClose, Net, address, config, id};
 use rumormill_core::engine::ForgetError;
 use rumormill_core::store::Key;
-use rumormill_core::{CloseCode, Duration, EngineConfig, Generation, Status, Store, Tuning, Value};
+use rumormill_core::{
+    CloseCode, Duration, Engine, EngineConfig, Event, Generation, Status, Store, Tuning, Value,
+};
 
 const MINUTE: Duration = Duration::from_secs(60);
 
@@ -124,4 +126,43 @@ fn node_that_missed_a_removal_learns_of_it_and_stops_redialling() {
     net.cuts.clear();
     net.run(MINUTE * 2);
     assert_eq!(dials_to(&mut net, "d"), 0);
+}
+
+#[test]
+fn restarted_first_node_is_dialled_although_many_departed_members_do_not_respond() {
+    let mut net = Net::joined(&["server-1", "server-2"], Tuning::default());
+    for number in 0..80 {
+        let worker = format!("app-{number}");
+        net.start(config(&worker, &["server-2"], Tuning::default()), 1);
+        net.run(Duration::from_millis(500));
+        leave(&mut net, &worker);
+        net.silent_addresses.insert(address(&worker));
+    }
+    net.run(Duration::from_secs(3));
+    let link_count = net.engine("server-2").link_count();
+    assert!(link_count <= 32, "{link_count}");
+
+    leave(&mut net, "server-1");
+    net.start(config("server-1", &[], Tuning::default()), 2);
+    net.run(Duration::from_secs(1));
+    assert_eq!(net.engine("server-1").members().status(&id("server-2")), Some(Status::Alive));
+}
+
+#[test]
+fn site_behind_a_reloading_proxy_reconnects_before_it_marks_members_as_down() {
+    let mut net = Net::joined(&["hub"], Tuning::default());
+    let store = Store::new(id("site"), Generation(1));
+    let site = Engine::outbound_only(config("site", &["hub"], Tuning::default()), store, 1, net.now);
+    net.engines.insert(id("site"), site.expect("a valid configuration"));
+    net.command("site", |engine, _| engine.set_dials_only_seeds(true));
+    for outage_ms in (0..2_500).step_by(125) {
+        net.run(Duration::from_secs(10));
+        net.reject("site", "hub");
+        net.run(Duration::from_millis(outage_ms));
+        net.rejected.clear();
+        net.run(Duration::from_secs(1));
+        assert_eq!(net.engine("site").linked_peers().len(), 1, "after {outage_ms} ms");
+    }
+    let is_down = |event: &Event| matches!(event, Event::Member { status: Status::Down, .. });
+    assert!(!net.events.iter().any(|emitted| is_down(&emitted.event)));
 }

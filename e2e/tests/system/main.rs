@@ -112,6 +112,7 @@ fn main() -> ExitCode {
         SHAPING: slow_links::handoff_to_slow_sites_loses_nothing,
         SHAPING: slow_links::handoff_to_slow_members_loses_nothing,
         PROXIES: proxies::site_and_commands_work_through_both_proxies,
+        PROXIES: proxies::restarts_of_the_reverse_proxy_mark_no_member_as_down,
         PROXIES: proxies::reverse_proxy_cannot_read_the_tunnel,
         PROXIES: proxies::each_fault_has_its_own_message,
         MOUNTS: processes::error_for_a_mounted_output_file_names_a_remedy_that_works,

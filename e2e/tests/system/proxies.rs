@@ -32,7 +32,10 @@ impl Servers {
             ip netns exec gateway sh -c 'echo 0 > /proc/sys/net/ipv4/ip_unprivileged_port_start'
             echo 203.0.113.2 gossip.example other.example > hosts");
         write_certificates();
+        // Like a web application firewall, the proxy rejects requests that have no `User-Agent`.
         let server = recipe("In the http block of nginx").replace("/etc/ssl/gossip/", "");
+        let server =
+            server.replace("server_name", r#"if ($http_user_agent = "") { return 403; } server_name"#);
         let temporary = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"]
             .map(|kind| format!("{kind}_temp_path .;"))
             .concat();
@@ -155,6 +158,22 @@ pub(crate) fn site_and_commands_work_through_both_proxies() {
         run_remotely("rollout start shop/rules two --service shop --unchecked --soak 1s --yes");
         assert_eq!(run("cat consumer/staged"), "two");
         watch.wait_for_log("two");
+    });
+}
+
+pub(crate) fn restarts_of_the_reverse_proxy_mark_no_member_as_down() {
+    in_namespace("proxies::restarts_of_the_reverse_proxy_mark_no_member_as_down", || {
+        let mut servers = Servers::start();
+        let site = start_site("");
+        for round in 0..5 {
+            site.wait_for_output("members", ", hub", 1);
+            servers.nginx.running.kill();
+            servers.nginx = start_nginx();
+            site.assert_write_reaches(&servers.hubs[0], &format!("round{round}"));
+        }
+        for node in servers.hubs.iter().chain([&site]) {
+            assert!(!node.log().contains("status=down"), "{}", node.log());
+        }
     });
 }
 

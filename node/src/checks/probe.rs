@@ -3,17 +3,20 @@
 use super::http::{self, Response};
 use super::policy::{CheckPolicy, Forbidden};
 use super::{lookup, redirect, tls};
-use crate::net::resolver;
+use crate::net::{resolver, tcp};
 use crate::trust::Stream;
 use rumormill_agent::checks::{CheckRequester, Outcome, Target};
 use rumormill_core::Health;
 use std::error::Error;
 use std::net::SocketAddr;
+use std::pin::pin;
 use std::time::Duration;
-use tokio::net::TcpStream;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 
 const REDIRECTS_MAX: u32 = 5;
+
+/// The steps in which a check's time limit is counted.
+const TIME_SLICE: Duration = Duration::from_millis(100);
 
 /// The source of a check, which determines its restrictions.
 #[derive(Clone, Copy)]
@@ -40,17 +43,38 @@ pub(crate) async fn run_registered_check(
 async fn run_check(target: &Target, limit: Duration, source: CheckOrigin<'_>) -> Outcome {
     // The lookup has its own time limit, because a slow name server does not mean that the service is down.
     let mut outcome = match resolve_allowed_addresses(target, source).await {
-        Ok(addresses) => match timeout(limit, connect_and_probe(target, &addresses, source)).await {
-            Ok(Ok(outcome)) => outcome,
-            Ok(Err(cause)) => Outcome::new(Health::Down, cause),
-            Err(_) => Outcome::timed_out(limit),
-        },
+        Ok(addresses) => {
+            match timeout_without_pauses(limit, connect_and_probe(target, &addresses, source)).await {
+                Some(Ok(outcome)) => outcome,
+                Some(Err(cause)) => Outcome::new(Health::Down, cause),
+                None => Outcome::timed_out(limit),
+            }
+        }
         Err(why) => Outcome::new(Health::Down, format!("cannot connect to {}: {why}", target.address())),
     };
     if target.http.is_some() {
         outcome.cause = format!("{} ({target})", outcome.cause);
     }
     outcome
+}
+
+/// Runs `work` for at most `limit`. The time for which this process does not run is not the service's fault, and does not count.
+async fn timeout_without_pauses<T>(limit: Duration, work: impl Future<Output = T>) -> Option<T> {
+    let mut work = pin!(work);
+    let mut remaining = limit;
+    while !remaining.is_zero() {
+        let slice = remaining.min(TIME_SLICE);
+        let started = Instant::now();
+        if let Ok(result) = timeout(slice, &mut work).await {
+            return Some(result);
+        }
+        let elapsed = started.elapsed();
+        // A step that was interrupted still counts for a little, so that the check ends on a starved machine too.
+        let counted =
+            if elapsed > slice + TIME_SLICE { slice / 2 + Duration::from_millis(1) } else { elapsed };
+        remaining = remaining.saturating_sub(counted);
+    }
+    None
 }
 
 /// Returns the addresses to which the check may connect.
@@ -120,7 +144,7 @@ async fn connect(
     addresses: &[SocketAddr],
     source: CheckOrigin<'_>,
 ) -> Result<Stream, String> {
-    let connected = TcpStream::connect(addresses).await;
+    let connected = tcp::connect(addresses).await;
     let stream = connected.map_err(|error| format!("cannot connect to {}: {error}", target.address()))?;
     let Some(http) = target.http.as_ref().filter(|http| http.is_tls()) else { return Ok(Box::new(stream)) };
     let is_declared = matches!(source, CheckOrigin::Declared { .. });
@@ -145,5 +169,26 @@ fn outcome_of_response(response: &Response, source: CheckOrigin<'_>) -> Outcome 
             outcome.with_output(String::from_utf8_lossy(&response.body_start).into_owned())
         }
         _ => outcome,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use tokio::time::{advance, sleep};
+
+    const LIMIT: Duration = Duration::from_secs(2);
+
+    #[tokio::test(start_paused = true)]
+    async fn pause_of_the_process_does_not_count_towards_the_time_limit() {
+        let paused = async {
+            advance(2 * LIMIT).await;
+            sleep(LIMIT / 2).await;
+        };
+        assert_eq!(timeout_without_pauses(LIMIT, paused).await, Some(()));
+
+        let started = Instant::now();
+        assert_eq!(timeout_without_pauses(LIMIT, sleep(2 * LIMIT)).await, None);
+        assert_eq!(started.elapsed(), LIMIT);
     }
 }

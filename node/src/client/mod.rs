@@ -8,10 +8,14 @@ mod error;
 mod keys;
 mod pool;
 mod requests;
+mod reconnect;
 mod rollouts;
+mod services;
 mod watch;
 
 pub use error::ClientError;
+#[doc(hidden)]
+pub use reconnect::{RECONNECT_PAUSE, retry_connecting};
 pub(crate) use requests::NODE;
 pub use requests::{ANSWER_BYTES_MAX, ANSWER_TIMEOUT, Client, key_path, query_value};
 pub(crate) use watch::KEEP_ALIVE_INTERVAL;

@@ -4,7 +4,8 @@ use super::error::ClientError;
 use super::pool::{Connection, ConnectionPool};
 use crate::net::address::is_loopback;
 use crate::net::connector::{ConnectError, Connector, Server};
-use crate::trust::{self, KEY, KeyProofs, Keys, NoKey, ROLE};
+use crate::net::user_agent::USER_AGENT;
+use crate::trust::{self, KEY, KeyFileError, KeyProofs, Keys, NoKey, ROLE};
 use bytes::Bytes;
 use http_body_util::{BodyExt, Full, LengthLimitError, Limited};
 use hyper::body::Incoming;
@@ -12,13 +13,14 @@ use hyper::client::conn::http1;
 use hyper::header::{HeaderName, HeaderValue};
 use hyper::{Method, Request, Response, StatusCode, Uri, header};
 use hyper_util::rt::TokioIo;
-use rumormill_api::{InstanceBody, InstanceList, InstanceView, Problem, Role};
+use rumormill_api::{Problem, Role};
 use rumormill_core::NodeId;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::fmt::Write as _;
 use std::future::Future;
 use std::io;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::timeout;
@@ -64,6 +66,8 @@ pub struct Client {
     expected_node: Option<HeaderValue>,
     /// The keys for mutual authentication.
     proofs: Option<Arc<KeyProofs>>,
+    /// The file from which `proofs` are updated before each connection.
+    key_file: Option<PathBuf>,
     /// The role to request when authenticating with a key.
     requested_role: Role,
     /// The connections that are available for reuse. `None` if each request uses its own connection.
@@ -99,6 +103,7 @@ impl Client {
             authorization: None,
             expected_node: None,
             proofs: None,
+            key_file: None,
             requested_role: Role::Admin,
             idle_connections: None,
         })
@@ -154,9 +159,22 @@ impl Client {
         self.with_proofs(Some(Arc::new(KeyProofs::new(keys, cluster))), Role::Admin)
     }
 
+    /// Like [`with_keys`](Self::with_keys), but reads the keys from a file, and again for each connection. The client and its
+    /// watches therefore follow a rotation of the key. The previous keys stay in use while the file is unreadable.
+    ///
+    /// # Errors
+    /// Fails if the file cannot be read now.
+    pub fn with_key_file(self, path: impl AsRef<Path>, cluster: &str) -> Result<Self, KeyFileError> {
+        let path = path.as_ref();
+        let client = self.with_keys(&trust::file::read(path)?, cluster);
+        // A pipe can be read only once.
+        Ok(Self { key_file: path.is_file().then(|| path.to_owned()), ..client })
+    }
+
     /// Sets the keys, and limits requests to the permissions of `role`.
     pub(crate) fn with_proofs(mut self, proofs: Option<Arc<KeyProofs>>, role: Role) -> Self {
         self.proofs = proofs;
+        self.key_file = None;
         self.requested_role = role;
         self.idle_connections = None;
         self
@@ -241,6 +259,14 @@ impl Client {
     ) -> Result<T, ClientError> {
         let body = body.map(|body| serde_json::to_vec(body).expect("request bodies always encode"));
         let (response, connection) = self.request(method, &format!("/api/v1/{path}"), headers, body).await?;
+        self.read_json(response, connection).await
+    }
+
+    pub(super) async fn read_json<T: DeserializeOwned>(
+        &self,
+        response: Response<Incoming>,
+        connection: Connection,
+    ) -> Result<T, ClientError> {
         let bytes = self.read_body(response).await?;
         self.return_to_pool(connection);
         serde_json::from_slice(&bytes)
@@ -261,30 +287,6 @@ impl Client {
         }
     }
 
-    /// Returns the service instances of all members (`GET /api/v1/services`).
-    ///
-    /// # Errors
-    /// See [`ClientError`].
-    pub async fn instances(&self) -> Result<Vec<InstanceView>, ClientError> {
-        Ok(self.get::<InstanceList>("services").await?.instances)
-    }
-
-    /// Registers an instance on the node, or replaces the one with the same ID (`POST /api/v1/services`).
-    ///
-    /// # Errors
-    /// See [`ClientError`]. Releases before 0.2.0 reject `id`, `labels` and `persist`.
-    pub async fn register(&self, instance: &InstanceBody) -> Result<InstanceList, ClientError> {
-        self.send(Method::POST, "services", Some(instance)).await
-    }
-
-    /// Removes an instance from the node (`DELETE /api/v1/services/{id}`).
-    ///
-    /// # Errors
-    /// See [`ClientError`].
-    pub async fn deregister(&self, id: &str) -> Result<InstanceList, ClientError> {
-        self.send(Method::DELETE, &format!("services/{}", query_value(id)), None::<&()>).await
-    }
-
     /// Sends a request, and converts a response without a success status to an error.
     pub(super) async fn request(
         &self,
@@ -293,8 +295,23 @@ impl Client {
         headers: &[(HeaderName, &str)],
         body: Option<Vec<u8>>,
     ) -> Result<(Response<Incoming>, Connection), ClientError> {
+        let (response, connection) = self.exchange(method, path, headers, body).await?;
+        self.check_status(response, connection).await
+    }
+
+    /// Sends a request, and returns a response with any status.
+    pub(super) async fn exchange(
+        &self,
+        method: Method,
+        path: &str,
+        headers: &[(HeaderName, &str)],
+        body: Option<Vec<u8>>,
+    ) -> Result<(Response<Incoming>, Connection), ClientError> {
         let mut request =
             Request::builder().method(method).uri(path).header(header::HOST, self.server.host_header());
+        if headers.iter().all(|(name, _)| name != header::USER_AGENT) {
+            request = request.header(header::USER_AGENT, USER_AGENT);
+        }
         if self.idle_connections.is_none() {
             request = request.header(header::CONNECTION, "close");
         }
@@ -313,7 +330,14 @@ impl Client {
         let request = request
             .body(Full::new(Bytes::from(body.unwrap_or_default())))
             .map_err(|_| self.unexpected_response_error("invalid request path".to_owned()))?;
-        let (response, connection) = self.with_timeout(self.send_request(request)).await?;
+        self.with_timeout(self.send_request(request)).await
+    }
+
+    pub(super) async fn check_status(
+        &self,
+        response: Response<Incoming>,
+        connection: Connection,
+    ) -> Result<(Response<Incoming>, Connection), ClientError> {
         if response.status().is_success() {
             return Ok((response, connection));
         }
@@ -353,6 +377,11 @@ impl Client {
     }
 
     async fn connect(&self) -> Result<Connection, ClientError> {
+        if let (Some(path), Some(proofs)) = (&self.key_file, &self.proofs)
+            && let Ok(keys) = trust::file::read_again(path)
+        {
+            proofs.replace_keys(&keys);
+        }
         let route = self
             .connector
             .route(self.server.clone(), None)
@@ -397,8 +426,7 @@ impl Client {
 
     async fn read_error(&self, response: Response<Incoming>) -> ClientError {
         let status = response.status();
-        let kind = response.headers().get(header::CONTENT_TYPE).cloned();
-        let is_problem = kind.is_some_and(|kind| kind == "application/problem+json");
+        let is_problem = is_problem(&response);
         let body = match self.read_body(response).await {
             Ok(body) => body,
             Err(error) => return error,
@@ -483,6 +511,11 @@ impl Client {
     pub(super) fn unexpected_response_error(&self, why: String) -> ClientError {
         ClientError::UnexpectedResponse { url: self.url.clone(), why }
     }
+}
+
+/// Returns `true` if an error response is from a node, and not from a proxy.
+pub(super) fn is_problem(response: &Response<Incoming>) -> bool {
+    response.headers().get(header::CONTENT_TYPE).is_some_and(|kind| kind == "application/problem+json")
 }
 
 /// Percent-encodes a key for use in a URL path. Slashes are preserved.

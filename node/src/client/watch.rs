@@ -36,6 +36,19 @@ impl Client {
         self.follow("watch/cluster", None).await
     }
 
+    /// Like [`follow`](Self::follow), but fails with the status 503 unless the node is ready.
+    ///
+    /// # Errors
+    /// See [`ClientError`].
+    #[doc(hidden)]
+    pub async fn follow_if_ready(&self, path: &str) -> Result<WatchStream, ClientError> {
+        self.request(Method::GET, "/readyz", &[], None).await?;
+        let stream = self.follow(path, None).await?;
+        // Check again, because the node may have restarted between the two requests.
+        self.request(Method::GET, "/readyz", &[], None).await?;
+        Ok(stream)
+    }
+
     /// Subscribes to the server-sent events of `GET /api/v1/{path}`. Read them with [`WatchStream::next_as`].
     ///
     /// # Errors
@@ -99,8 +112,12 @@ impl WatchStream {
     /// # Errors
     /// See [`ClientError`]. The call can be retried.
     pub async fn resume(&mut self) -> Result<(), ClientError> {
-        *self = self.client.follow(&self.path, self.last_event_id.as_deref()).await?;
+        *self = self.reopen().await?;
         Ok(())
+    }
+
+    pub(super) async fn reopen(&self) -> Result<Self, ClientError> {
+        self.client.follow(&self.path, self.last_event_id.as_deref()).await
     }
 
     /// Waits for the next item. Returns `None` when the node ends the stream.

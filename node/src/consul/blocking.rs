@@ -71,7 +71,7 @@ impl BlockingQueries {
             cache_budget: MemoryBudget::new(context.node.0.large_page_budget.bytes_max),
             context,
             watchers: Arc::default(),
-            blocked_request_quota: Quota::new(blocked_max),
+            blocked_request_quota: Quota::new("blocking queries", blocked_max),
             blocked_requests_max: blocked_max,
             stale_indexes: Arc::default(),
         }

@@ -45,9 +45,9 @@ struct ConnectionSlot {
 impl ConnectionPools {
     pub(super) fn new(limits: ConnectionLimits, unauthenticated_max: usize) -> Arc<Self> {
         Arc::new(Self {
-            connections: Quota::new(limits.connections),
-            token_connections: Quota::new(limits.token_connections),
-            watches: Quota::new(limits.token_connections / 2),
+            connections: Quota::new("connections", limits.connections),
+            token_connections: Quota::new("connections without the cluster key", limits.token_connections),
+            watches: Quota::new("watches", limits.token_connections / 2),
             unauthenticated_eviction_signals: Mutex::default(),
             unauthenticated_max,
         })

@@ -3,6 +3,7 @@
 //! All clients share the limit, and one client may use all of it. Beyond the limit, a small reserve admits tokens that
 //! hold only a few permits.
 
+use crate::observability::log::warn_once;
 use crate::trust::TokenId;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -16,6 +17,8 @@ const RESERVE_SHARES: usize = 4;
 /// A pool of permits with a reserve.
 #[derive(Debug)]
 pub(crate) struct Quota {
+    /// What the permits stand for, such as `watches`.
+    subject: &'static str,
     limit: usize,
     usage: Mutex<PermitsInUse>,
 }
@@ -37,12 +40,24 @@ pub(crate) struct Permit {
 }
 
 impl Quota {
-    pub(crate) fn new(limit: usize) -> Arc<Self> {
-        Arc::new(Self { limit, usage: Mutex::default() })
+    pub(crate) fn new(subject: &'static str, limit: usize) -> Arc<Self> {
+        Arc::new(Self { subject, limit, usage: Mutex::default() })
     }
 
     /// Returns a permit, or `None` if none is available. A client without a token cannot use the reserve.
     pub(crate) fn acquire(self: &Arc<Self>, token: Option<&TokenId>) -> Option<Permit> {
+        let permit = self.try_acquire(token);
+        if permit.is_none() {
+            let Self { subject, limit, .. } = &**self;
+            warn_once!(
+                target: "rumormill_node::http", "limit", subject, limit,
+                "rejecting clients, because the node has reached its limit of {subject}; see docs/limits.md"
+            );
+        }
+        permit
+    }
+
+    fn try_acquire(self: &Arc<Self>, token: Option<&TokenId>) -> Option<Permit> {
         let mut usage = self.usage();
         let is_reserved = usage.shared >= self.limit;
         if is_reserved {
@@ -101,7 +116,7 @@ mod tests {
 
     #[test]
     fn first_token_gets_the_limit_and_others_share_the_reserve() {
-        let quota = Quota::new(64);
+        let quota = Quota::new("tests", 64);
         // The second round shows that all permits are returned.
         for _ in 0..2 {
             let permits = [0, 1, 2, 3, 4, 5].map(|token_number| acquire_all(&quota, token_number));
@@ -112,7 +127,7 @@ mod tests {
 
     #[test]
     fn client_without_a_token_cannot_use_the_reserve() {
-        let quota = Quota::new(64);
+        let quota = Quota::new("tests", 64);
         let _permits = acquire_all(&quota, 0);
         assert!(quota.acquire(None).is_none());
     }

@@ -101,7 +101,7 @@ async fn publish(
 }
 
 /// Deregisters a service instance from this node.
-#[utoipa::path(delete, path = "/services/{name}", tag = "cluster", params(
+#[utoipa::path(delete, path = "/services/{*name}", tag = "cluster", params(
     ("name" = String, Path, description = "The instance's ID, percent-encoded. It defaults to the service's name"),
     ("Prefer" = Option<String>, Header, description = "With `return=minimal`, the response lists no instances"),
 ), responses(

@@ -4,8 +4,8 @@
 use super::address::TUNNEL_PATH;
 use super::progress::ReadProgress;
 use super::proxy::{self, InvalidProxy, Proxy, ProxyError};
-use super::resolver;
 use super::tunnel::{self, TunnelError};
+use super::{resolver, tcp};
 use crate::os::small_file;
 use crate::trust::https::{self, NoRoots};
 use crate::trust::{self, Stream};
@@ -16,7 +16,6 @@ use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 
 /// Maximum size of a TLS record to a reverse proxy. The proxy forwards only complete records, and the hub must notice
@@ -164,7 +163,7 @@ impl Connector {
     /// Connects to the server. With a cluster key, an HTTPS connection continues through the node's tunnel.
     pub(crate) async fn connect(&self, route: &Route, has_key: bool) -> Result<Transport, ConnectError> {
         let unreachable = |error| first_hop_error(route.proxy.as_ref(), error);
-        let socket = TcpStream::connect(&route.first_hop[..]).await.map_err(unreachable)?;
+        let socket = tcp::connect(&route.first_hop).await.map_err(unreachable)?;
         // Handshakes, requests and most frames are small, so Nagle's algorithm would only delay them.
         socket.set_nodelay(true).map_err(unreachable)?;
         let first_hop = socket.peer_addr().map_err(unreachable)?;

@@ -1,6 +1,7 @@
 //! Forward proxies, which open a connection with `CONNECT` (RFC 9110, section 9.3.6) and resolve its host name.
 
 use super::address::is_loopback;
+use super::user_agent::USER_AGENT;
 use crate::trust::Stream;
 use bytes::Bytes;
 use http_body_util::Full;
@@ -48,7 +49,8 @@ impl FromStr for Proxy {
     type Err = InvalidProxy;
 
     fn from_str(url: &str) -> Result<Self, InvalidProxy> {
-        let url = url.trim();
+        // The user of a Windows domain is written as `CORP\user`.
+        let url = url.trim().replace('\\', "%5C");
         // An unescaped slash would turn a part of the password into the host.
         let parsed: Uri = url.parse().map_err(|_| InvalidProxy)?;
         if !matches!(parsed.path(), "" | "/") || url.contains(['?', '#']) {
@@ -92,7 +94,9 @@ impl Proxy {
 
     /// Turns a connection to this proxy into one to `authority`.
     pub(super) async fn connect(&self, stream: Stream, authority: &str) -> Result<Stream, ProxyError> {
-        let mut request = Request::connect(authority).header(header::HOST, authority);
+        let mut request = Request::connect(authority)
+            .header(header::HOST, authority)
+            .header(header::USER_AGENT, USER_AGENT);
         if let Some(authorization) = &self.authorization {
             request = request.header(header::PROXY_AUTHORIZATION, authorization);
         }
@@ -156,6 +160,12 @@ mod tests {
         assert_eq!(proxy.to_string(), "http://proxy.test:3128");
         assert!(!format!("{proxy:?}").contains("Basic"));
         assert_eq!(proxy.authorization.unwrap(), "Basic dXNlcjpwQHNz");
+    }
+
+    #[test]
+    fn user_of_a_windows_domain_needs_no_escape() {
+        let proxy: Proxy = r"http://CORP\user:pass@proxy.test:3128".parse().unwrap();
+        assert_eq!(proxy.authorization.unwrap(), "Basic Q09SUFx1c2VyOnBhc3M=");
     }
 
     #[test]

@@ -3,6 +3,7 @@
 //! The stream carries the same TLS connection and key proof as a direct connection. A proxy can therefore delay or drop
 //! the traffic, but cannot read or change it.
 
+use super::user_agent::USER_AGENT;
 use crate::trust::Stream;
 use bytes::Bytes;
 use futures_util::{SinkExt, StreamExt};
@@ -66,6 +67,7 @@ pub(crate) fn socket_config() -> WebSocketConfig {
 pub(super) async fn open(stream: Stream, url: &str) -> Result<Stream, TunnelError> {
     let mut request = url.into_client_request().map_err(|error| TunnelError::Handshake(error.into()))?;
     request.headers_mut().insert(header::SEC_WEBSOCKET_PROTOCOL, HeaderValue::from_static(SUBPROTOCOL));
+    request.headers_mut().insert(header::USER_AGENT, USER_AGENT);
     match client_async_with_config(request, stream, Some(socket_config())).await {
         Ok((socket, _)) => Ok(into_stream(socket)),
         Err(Error::Http(response)) => Err(classify_response(response.status(), response.headers())),

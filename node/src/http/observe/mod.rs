@@ -37,7 +37,7 @@ const BUFFER_BYTES: usize = 16 * 1024;
 
 const SUBPROTOCOLS: &[&str] = &[OBSERVE_SUBPROTOCOL];
 
-static SLOTS: LazyLock<Arc<Quota>> = LazyLock::new(|| Quota::new(OBSERVERS_MAX));
+static SLOTS: LazyLock<Arc<Quota>> = LazyLock::new(|| Quota::new("dashboard connections", OBSERVERS_MAX));
 
 pub(super) fn routes() -> Routes {
     Routes::new().get(

@@ -6,6 +6,7 @@ use crate::net::address::{self, GOSSIP_PATH, pin_to_ip, split_pinned_ip};
 use crate::net::connector::{ConnectError, Connector, Route, Server, Transport};
 use crate::net::faults::NetworkPath;
 use crate::net::progress::ReadProgress;
+use crate::net::user_agent::USER_AGENT;
 use crate::trust::{self, Credential, KEY, KeyProofs, NoKey, Stream};
 use hyper::{StatusCode, Uri, header};
 use rumormill_api::Problem;
@@ -152,6 +153,7 @@ fn handshake_request(uri: &Uri) -> Result<Request, String> {
     let offered = Codec::ALL.map(Codec::subprotocol).join(", ");
     let offered = offered.parse().expect("subprotocol names are valid in headers");
     request.headers_mut().insert(header::SEC_WEBSOCKET_PROTOCOL, offered);
+    request.headers_mut().insert(header::USER_AGENT, USER_AGENT);
     Ok(request)
 }
 

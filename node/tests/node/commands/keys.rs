@@ -124,4 +124,34 @@ fn watchers_do_not_starve_other_token_clients() {
     let watchers: Vec<_> = (0..60).map(|_| request("/api/v1/watch")).collect();
     assert_eq!(watchers.iter().filter(|(status, _)| status.ends_with("200")).count(), 24);
     assert!(request("/api/v1/status").0.ends_with("200"), "other requests are still served");
+    until("the warning", || node.logged("has reached its limit of watches"));
+}
+
+#[test]
+fn watch_continues_after_a_rotation_of_the_key() {
+    use std::io::{BufRead, BufReader};
+
+    let key_file = folder("watch-rotation").join("key").display().to_string();
+    succeeds(&["keygen", "--key-file", &key_file]);
+    let listen = super::free_ports(1);
+    let start = || Process::start("a", &listen, &["--key-file", &key_file]);
+    let node = start();
+    let mut command = rumormill(&["watch", "--key-file", &key_file, "--url", &node.url]);
+    let mut watch =
+        super::Running(command.stdout(std::process::Stdio::piped()).spawn().expect("run the binary"));
+    let output = BufReader::new(watch.0.stdout.take().expect("piped"));
+    let (sender, lines) = std::sync::mpsc::channel();
+    std::thread::spawn(move || output.lines().map_while(Result::ok).try_for_each(|line| sender.send(line)));
+    let write_until_printed = |node: &Process, value| {
+        until(value, || {
+            node.request(&["set", "k", value, "--key-file", &key_file]);
+            lines.try_iter().find(|line| line.contains(value))
+        })
+    };
+    write_until_printed(&node, "before");
+
+    drop(node);
+    fs::remove_file(&key_file).expect("the file exists");
+    succeeds(&["keygen", "--key-file", &key_file]);
+    write_until_printed(&start(), "after");
 }

@@ -8,16 +8,13 @@ use crate::support::connect::{client, explain_client_error};
 use rumormill_api::exact::{EntryView, WatchEvent};
 use rumormill_api::{Catalog, InstanceView, NOT_CHECKED};
 use rumormill_core::Kind;
-use rumormill_node::client::{Client, ClientError, WatchStream, query_value};
+use rumormill_node::client::{ClientError, RECONNECT_PAUSE, WatchStream, query_value, retry_connecting};
 use serde::de::DeserializeOwned;
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::ControlFlow;
 use std::sync::{Mutex, MutexGuard, PoisonError};
-use std::time::Duration;
 use tokio::time::sleep;
 use tracing::warn;
-
-/// Delay between reconnection attempts, roughly the startup time of a node.
-pub(super) const RECONNECT_PAUSE: Duration = Duration::from_millis(250);
 
 /// A local copy of the keys under one prefix.
 #[derive(Debug, Default)]
@@ -122,49 +119,47 @@ async fn watch_events<T: DeserializeOwned>(
     mut emit: impl FnMut(Option<T>, &WatchStream),
 ) -> anyhow::Error {
     let mut was_connected = false;
+    let mut latest_client = match client(target) {
+        Ok(client) => client,
+        Err(error) => return error,
+    };
     loop {
-        // Reread the key file on every attempt, because the cluster key may have been rotated.
-        let client = match client(target) {
-            Ok(client) => client,
-            Err(error) => return error,
+        let connect = || {
+            // The default key file may have been created, or the CA file renewed, since the last attempt.
+            if let Ok(renewed) = client(target) {
+                latest_client = renewed;
+            }
+            let client = latest_client.clone();
+            async move { client.follow_if_ready(path).await }
         };
-        let why = match open_stream_if_ready(path, &client).await {
-            Ok(Ok(mut stream)) => {
-                was_connected = true;
-                log_recovery();
-                loop {
-                    match stream.next_as().await {
-                        Ok(Some(event)) => emit(event, &stream),
-                        Ok(None) => break format!("{} closed the watch stream", target.url),
-                        Err(error) => break error.to_string(),
-                    }
-                }
+        let on_failure = |error: &ClientError| match error {
+            ClientError::Untrusted { .. } | ClientError::Route { .. } if !was_connected => {
+                ControlFlow::Break(())
             }
-            Ok(Err(not_ready)) => not_ready,
-            Err(error @ (ClientError::Untrusted { .. } | ClientError::Route { .. })) if !was_connected => {
-                return explain_client_error(error);
+            _ => log_failed_attempt(error),
+        };
+        let mut stream = match retry_connecting(connect, on_failure).await {
+            Ok(stream) => stream,
+            Err(error) => return explain_client_error(error),
+        };
+        was_connected = true;
+        log_recovery();
+        let why = loop {
+            match stream.next_as().await {
+                Ok(Some(event)) => emit(event, &stream),
+                Ok(None) => break format!("{} closed the watch stream", target.url),
+                Err(error) => break error.to_string(),
             }
-            Err(error) if error.status().is_some_and(|status| status.is_client_error()) => {
-                return explain_client_error(error);
-            }
-            Err(error) => error.to_string(),
         };
         log_outage(&why);
         sleep(RECONNECT_PAUSE).await;
     }
 }
 
-/// Opens the stream if the node is ready. The inner error is the reason why the node is not ready.
-async fn open_stream_if_ready(
-    path: &str,
-    client: &Client,
-) -> Result<Result<WatchStream, String>, ClientError> {
-    if let Err(why) = client.readiness().await? {
-        return Ok(Err(why));
-    }
-    let stream = client.follow(path, None).await?;
-    // Check again, because the node may have restarted between the two requests.
-    Ok(client.readiness().await?.map(|()| stream))
+/// Logs a failed attempt to reconnect, and continues with the next one.
+pub(crate) fn log_failed_attempt(error: &ClientError) -> ControlFlow<()> {
+    log_outage(&error.to_string());
+    ControlFlow::Continue(())
 }
 
 /// Logs why the node is unavailable. Each distinct reason is logged once per outage, regardless of the number

@@ -32,12 +32,7 @@ use serde_json::{Value, json};
 use status::format_seconds;
 use std::io::{IsTerminal, stderr};
 use std::path::PathBuf;
-use std::time::Duration;
-use tokio::time::sleep;
 use tracing::warn;
-
-/// Delay between the attempts of `watch` to reconnect.
-const RECONNECT_DELAY: Duration = Duration::from_secs(1);
 
 /// Number of members that `report` queries concurrently, so that a few unreachable ones do not delay the
 /// others.
@@ -283,13 +278,7 @@ async fn watch(prefix: &str, target: &TargetNode) -> anyhow::Result<()> {
             Err(error) => error.to_string(),
         };
         subscription::log_outage(&why);
-        while let Err(error) = changes.resume().await {
-            if matches!(error, ClientError::Refused(ref problem) if problem.status < 500) {
-                return Err(explain_client_error(error));
-            }
-            subscription::log_outage(&error.to_string());
-            sleep(RECONNECT_DELAY).await;
-        }
+        changes.reconnect(subscription::log_failed_attempt).await.map_err(explain_client_error)?;
         subscription::log_recovery();
     }
 }

@@ -44,12 +44,10 @@ pub(crate) fn client(target: &TargetNode) -> anyhow::Result<Client> {
     if let Some(token) = &target.token {
         return client.with_token(token).map_err(explain_client_error);
     }
-    let keys =
-        if target.insecure { None } else { key_file::find_cluster_keys(target.key.key_file.as_deref())? };
-    Ok(match keys {
-        Some((_, keys)) => client.with_keys(&keys, &target.cluster),
-        None => client,
-    })
+    match key_file::find_path(target.key.key_file.as_deref()) {
+        Some(path) if !target.insecure => Ok(client.with_key_file(path, &target.cluster)?),
+        _ => Ok(client),
+    }
 }
 
 pub(crate) fn connector(proxy: Option<Proxy>, ca_file: Option<&Path>) -> anyhow::Result<Connector> {

@@ -17,12 +17,16 @@ const POLL_INTERVAL: Duration = Duration::from_secs(5);
 /// Reads the keys from `named`, or from the default location. Returns `None` if no path is given and the
 /// default file does not exist.
 pub(crate) fn find_cluster_keys(named: Option<&Path>) -> anyhow::Result<Option<(PathBuf, Keys)>> {
-    let path = match named {
+    let read = |path: PathBuf| file::read(&path).map(|keys| (path, keys));
+    Ok(find_path(named).map(read).transpose()?)
+}
+
+/// Returns `named`, or else the default location if a file exists there.
+pub(crate) fn find_path(named: Option<&Path>) -> Option<PathBuf> {
+    match named {
         Some(path) => Some(path.to_owned()),
         None => file::default_path().filter(|path| path.exists()),
-    };
-    let read = |path: PathBuf| file::read(&path).map(|keys| (path, keys));
-    Ok(path.map(read).transpose()?)
+    }
 }
 
 /// Polls the key file for changes. Polling is needed because Kubernetes updates a mounted secret without

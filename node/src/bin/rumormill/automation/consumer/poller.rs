@@ -1,10 +1,11 @@
 //! Exchanges the state of a consumer with its node, about once per second. It continues while the worker runs a command.
 
 use crate::args::TargetNode;
-use crate::automation::subscription::{RECONNECT_PAUSE, log_outage, log_recovery};
+use crate::automation::subscription::{log_outage, log_recovery};
 use crate::support::connect::client;
 use rumormill_api::rollouts::{ConsumerBody, ConsumerView};
 use rumormill_core::rollout::consumer::{RESPONSE_TIMEOUT, Reconnect};
+use rumormill_node::client::RECONNECT_PAUSE;
 use rumormill_node::client::{Client, ClientError};
 use std::time::Duration;
 use tokio::time::{sleep, timeout};
