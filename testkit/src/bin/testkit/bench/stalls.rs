@@ -42,9 +42,10 @@ pub(crate) async fn run(program: &Path, quick: bool) -> Result<Table> {
     for path in native_paths(&openapi)?.into_iter().chain(consul_paths()) {
         stalls.push(measure(&reader, &path, || {
             let status = reader.get(&path)?;
-            // Some routes need a higher role or a WebSocket, and no key has a rollout.
-            let is_missing_rollout = status == 404 && path.contains("/rollouts/");
-            ensure!(matches!(status, 200 | 403 | 426) || is_missing_rollout, "status {status}");
+            // Some routes need a higher role or a WebSocket, and no key has a rollout or a deployment.
+            let is_missing =
+                status == 404 && ["/rollouts/", "/deployments/"].iter().any(|route| path.contains(route));
+            ensure!(matches!(status, 200 | 403 | 426) || is_missing, "status {status}");
             Ok(())
         })?);
     }
