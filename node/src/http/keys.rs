@@ -143,10 +143,16 @@ async fn write_and_wait(
     }
     // Fail before writing if the node cannot make the write durable.
     let disk = if durable { Some(node.disk()?) } else { None };
-    let (written, batch) =
-        node.request_with_batch(WriteKey { key: key.to_owned(), change, condition }).await?;
+    let write = WriteKey { key: key.to_owned(), change, condition };
+    let (written, awaited_commit) = match disk {
+        None => (node.request(write).await?, None),
+        Some(disk) => {
+            let (written, batch) = node.request_with_batch(write).await?;
+            (written, Some((disk, batch)))
+        }
+    };
     let flushed = async {
-        let Some(disk) = disk else { return Ok(()) };
+        let Some((disk, batch)) = awaited_commit else { return Ok(()) };
         Ok::<_, Failure>(disk.flush_batch(batch).await?)
     };
     let acked = async {
