@@ -24,7 +24,10 @@ pub enum OpenError {
     )]
     Format(u32),
     /// The data belongs to another node or cluster. [`Disk::adopt`] opens it nevertheless.
-    #[error("the data belongs to node '{node}' of cluster '{cluster}'")]
+    #[error(
+        "the data belongs to node '{node}' of cluster '{cluster}'; start with these names, or choose another \
+         data directory"
+    )]
     Foreign {
         /// The cluster name stored in the file.
         cluster: String,

@@ -11,6 +11,7 @@
 use super::list::VersionList;
 use super::table::HistoryTable;
 use rumormill_core::Instant;
+use std::collections::BTreeMap;
 
 /// The presence events may use the limit divided by this number.
 const PRESENCE_DIVISOR: usize = 16;
@@ -41,20 +42,34 @@ pub(super) fn enforce_limit(table: &mut HistoryTable, bytes_max: usize) -> Evict
         evict_lists(
             table,
             table.memory_use.metadata_bytes - 3 * eighth,
-            VersionList::has_only_metadata,
+            &VersionList::has_only_metadata,
             &mut evicted,
         );
         table.evicted.enforce_limit(bytes_max / SUMMARY_DIVISOR);
     }
     if table.memory_bytes() > bytes_max {
-        evict_short_lived_lists(table, table.memory_bytes() - 7 * eighth, eighth, &mut evicted);
-        table.evicted.enforce_limit(bytes_max / SUMMARY_DIVISOR);
+        // Churn under one prefix must not evict a young key that was deleted by mistake under another.
+        let segment = busiest_segment(table);
+        let selections: [&dyn Fn(&VersionList) -> bool; 2] =
+            [&|list| first_segment(list) == segment, &|_| true];
+        for matches in selections {
+            if table.memory_bytes() > 7 * eighth + eighth / 2 {
+                evict_short_lived_lists(
+                    table,
+                    table.memory_bytes() - 7 * eighth,
+                    eighth,
+                    matches,
+                    &mut evicted,
+                );
+                table.evicted.enforce_limit(bytes_max / SUMMARY_DIVISOR);
+            }
+        }
         if table.memory_bytes() > 7 * eighth + eighth / 2 {
             shorten_lists(table, table.memory_bytes() - 7 * eighth);
         }
         // Evicting lists also frees their authors, so one pass is enough.
         if table.memory_bytes() > 7 * eighth + eighth / 2 {
-            evict_lists(table, table.memory_bytes() - 7 * eighth, |_| true, &mut evicted);
+            evict_lists(table, table.memory_bytes() - 7 * eighth, &|_| true, &mut evicted);
         }
         table.evicted.enforce_limit(bytes_max / SUMMARY_DIVISOR);
     }
@@ -64,19 +79,35 @@ pub(super) fn enforce_limit(table: &mut HistoryTable, bytes_max: usize) -> Evict
     evicted
 }
 
-/// Frees up to `excess` bytes by removing the oldest lists of short-lived keys. The latest `kept_bytes` of them remain, so
-/// that a recent delete can still be undone.
+/// Frees up to `excess` bytes by removing the oldest lists of the short-lived keys that match. The latest `kept_bytes` of
+/// them remain, so that a recent delete can still be undone.
 fn evict_short_lived_lists(
     table: &mut HistoryTable,
     excess: usize,
     kept_bytes: usize,
+    matches: &dyn Fn(&VersionList) -> bool,
     evicted: &mut Evicted,
 ) {
-    let bytes: usize =
-        table.lists().filter(|list| list.is_short_lived()).map(VersionList::memory_bytes).sum();
+    let matches = |list: &VersionList| list.is_short_lived() && matches(list);
+    let bytes: usize = table.lists().filter(|list| matches(list)).map(VersionList::memory_bytes).sum();
     if bytes > kept_bytes {
-        evict_lists(table, excess.min(bytes - kept_bytes), VersionList::is_short_lived, evicted);
+        evict_lists(table, excess.min(bytes - kept_bytes), &matches, evicted);
     }
+}
+
+/// Returns the first segment of a key, or an empty string if the key has no slash.
+fn first_segment(list: &VersionList) -> &str {
+    list.key.as_str().split_once('/').map_or("", |(segment, _)| segment)
+}
+
+/// Returns the first segment under which short-lived keys use the most memory.
+fn busiest_segment(table: &HistoryTable) -> String {
+    let mut bytes_by_segment = BTreeMap::<&str, usize>::new();
+    for list in table.lists().filter(|list| list.is_short_lived()) {
+        *bytes_by_segment.entry(first_segment(list)).or_default() += list.memory_bytes();
+    }
+    let busiest = bytes_by_segment.into_iter().max_by_key(|(_, bytes)| *bytes);
+    busiest.map_or("", |(segment, _)| segment).to_owned()
 }
 
 /// Frees up to `excess` bytes by shortening the largest lists to a common size.
@@ -103,7 +134,7 @@ fn shorten_lists(table: &mut HistoryTable, excess: usize) {
 fn evict_lists(
     table: &mut HistoryTable,
     excess: usize,
-    matches: fn(&VersionList) -> bool,
+    matches: &dyn Fn(&VersionList) -> bool,
     evicted: &mut Evicted,
 ) {
     let candidates = table.lists().filter(|list| matches(list));

@@ -395,8 +395,12 @@ impl<S: State> Engine<S> {
             code: Some(refusal.code),
             reason: refusal.reason.clone(),
         });
+        // A superseded link is closed just before its replacement is established.
+        let is_replaced = refusal.code == CloseCode::Superseded;
         self.outputs.push_back(Output::Close { link: id, refusal });
-        if let Some(peer) = peer {
+        if let Some(peer) = peer
+            && !is_replaced
+        {
             self.drop_refused_handoff_target(&peer, self.now);
         }
     }

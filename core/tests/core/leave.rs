@@ -254,3 +254,20 @@ fn three_peers_redial_departed_member_for_ten_minutes() {
     assert_eq!(dialled(&mut net, Duration::from_secs(10)).iter().sum::<u64>(), 0);
     assert_eq!(net.engine("b").members().status(&id("a")), Some(Status::Left));
 }
+
+#[test]
+fn handoff_continues_when_its_only_target_replaces_the_link() {
+    let mut net = Net::joined(&["b", "a"], Tuning::default());
+    net.cut(&["a"], &["b"]);
+    fill(&mut net, "a", 10);
+    net.command("a", |engine, now| engine.leave_within(Duration::from_secs(5), now))
+        .expect("the node is running");
+    net.run(Duration::from_millis(500));
+
+    // `a` has not noticed the end of the old link when the new one arrives.
+    net.cuts.clear();
+    restart(&mut net, "b", &["a"], 2, Tuning::default());
+    net.run(Duration::from_millis(1));
+    assert_eq!(stop_after(&mut net, "a"), 0);
+    assert_eq!(net.engine("b").state().len(), 10);
+}

@@ -15,7 +15,7 @@ use rumormill_disk::{Disk, Folder, OpenError, Opened};
 use std::path::PathBuf;
 use std::sync::Arc;
 use tokio::task::spawn_blocking;
-use tracing::error;
+use tracing::{error, warn};
 
 pub(super) const LOG_TARGET: &str = "rumormill_node::builder";
 
@@ -96,9 +96,6 @@ async fn open_disk(
     let path = folder.clone();
     let cluster = cluster.to_owned();
     let open = move || {
-        if identity == StoredIdentity::Replace {
-            return Disk::adopt(Folder::take(&path)?, &cluster, writer, Limits::default());
-        }
         let open_as = |writer| Disk::open(Folder::take(&path)?, &cluster, writer, Limits::default());
         match open_as(writer.clone()) {
             Err(OpenError::Foreign { cluster: theirs, node })
@@ -106,6 +103,18 @@ async fn open_disk(
             {
                 let node = NodeId::new(&node).map_err(|error| OpenError::Refused(error.to_string()))?;
                 open_as(Writer { node, ..writer })
+            }
+            Err(OpenError::Foreign { cluster: theirs, node }) if identity == StoredIdentity::Replace => {
+                let opened = Disk::adopt(Folder::take(&path)?, &cluster, writer, Limits::default())?;
+                warn!(target: LOG_TARGET, previous_node = node, previous_cluster = theirs, "adopted the data directory, and removed its saved peer addresses");
+                if theirs == cluster {
+                    warn!(target: LOG_TARGET, "the cluster name is unchanged, so this node's writes reach every member that it meets; give a copy another cluster name, and a renamed node a seed");
+                }
+                Ok(opened)
+            }
+            // The next commit replaces the saved addresses.
+            Ok(opened) if identity == StoredIdentity::Replace => {
+                Ok(Opened { contacts: Vec::new(), ..opened })
             }
             opened => opened,
         }

@@ -31,7 +31,8 @@ async fn dashboard_and_alerts_use_existing_metrics() {
     let peer = node("peer").start().await.expect("start");
     let node = node("monitored").data_dir(data).join(peer.url()).start().await.expect("start");
     ahead_s(&node).await;
-    let page = request(&node, "GET", "/metrics", &[], "").await.body;
+    let mut page = request(&node, "GET", "/metrics", &[], "").await.body;
+    page += &crate::trust::certificates::metrics_with_certificate().await;
     let exported: BTreeSet<&str> = page
         .lines()
         .filter(|line| !line.starts_with('#'))

@@ -36,6 +36,8 @@ fn short_lived_keys_do_not_evict_the_versions_of_lasting_keys() {
     a.set("app/retired", "lasting");
     wait(3_600);
     a.delete("app/retired");
+    a.set("app/young", "mistake");
+    a.delete("app/young");
     a.set("app/config", "old");
     a.set("app/config", "new");
     for number in 0..5_000 {
@@ -45,7 +47,12 @@ fn short_lived_keys_do_not_evict_the_versions_of_lasting_keys() {
         a.delete(&job);
         assert!(a.history.lock().table.memory_bytes() <= SMALL.bytes_max);
     }
-    for (key, previous) in [("app/config", "old"), ("app/retired", "lasting"), ("jobs/4999", "running")] {
+    for (key, previous) in [
+        ("app/config", "old"),
+        ("app/retired", "lasting"),
+        ("app/young", "mistake"),
+        ("jobs/4999", "running"),
+    ] {
         assert_eq!(a.previous(key).expect(key), format!("{previous:?}"));
     }
 }

@@ -182,11 +182,23 @@ async fn expired_certificate_does_not_stop_cluster() {
         200,
         "an expired certificate does not affect readiness"
     );
-    let token = Keys::from(key).token(CLUSTER, Role::Metrics, DAY);
-    let bearer = [("authorization", format!("Bearer {token}"))];
-    let headers = bearer.each_ref().map(|(name, value)| (*name, value.as_str()));
-    let metrics = request(&nodes[0], "GET", "/metrics", &headers, "").await.body;
+    let metrics = read_metrics(&nodes[0], key).await;
     assert!(metrics.contains("\nrumormill_certificate_expires_in_seconds 0\n"), "{metrics}");
+}
+
+async fn read_metrics(node: &NodeHandle, key: Key) -> String {
+    let bearer = format!("Bearer {}", Keys::from(key).token(CLUSTER, Role::Metrics, DAY));
+    request(node, "GET", "/metrics", &[("authorization", &bearer)], "").await.body
+}
+
+/// Returns the metrics of a node that has a certificate.
+#[cfg(target_os = "linux")]
+pub(crate) async fn metrics_with_certificate() -> String {
+    let key = Key::random();
+    let certificate = Authority::new("monitored").sign("monitored", in_days(90));
+    let node = node_with_certificate("monitored", &key, certificate).await;
+    node.ready().await.expect("the node is running");
+    read_metrics(&node, key).await
 }
 
 #[tokio::test]

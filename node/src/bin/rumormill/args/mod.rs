@@ -326,8 +326,8 @@ pub(crate) struct RunArgs {
     /// automatically [default: keep data in memory only]
     #[arg(long, value_name = "DIR", value_parser = parse::path_value_parser())]
     pub(crate) data_dir: Option<PathBuf>,
-    /// Open the data directory under this node's name and cluster, and remove its saved peer addresses. Use it for a copy,
-    /// or to rename a node
+    /// Open the data directory under this node's name and cluster, and remove its saved peer addresses. Use it with another
+    /// --cluster to inspect a copy, or with --join to rename a node
     #[arg(long)]
     pub(crate) adopt_data: bool,
     /// Limit on the total size of keys and values [default: 1073741824]

@@ -1,7 +1,9 @@
 //! `rumormill forget`, which removes members by name or by the time for which they have been down.
 
 use crate::args::ForgetArgs;
-use crate::support::connect::{Method, client, count_with_noun, explain_client_error, print_json};
+use crate::support::connect::{
+    Method, client, count_with_noun, explain_client_error, explain_deploy_error, print_json,
+};
 use crate::support::output::{format_age_of, print, replace_control_characters};
 use crate::support::terminal::confirm;
 use anyhow::Context;
@@ -64,11 +66,12 @@ async fn select_down_members(
             selected.push((member.id.to_string(), age_ms));
         }
     }
+    let inventory: DeploymentList = client.get("deployments").await.map_err(explain_deploy_error)?;
+    mention_unlisted_machines(&list.base, &inventory);
     if selected.is_empty() {
         eprintln!("no member has been down for that long");
         return Ok(Vec::new());
     }
-    let inventory: DeploymentList = client.get("deployments").await.map_err(explain_client_error)?;
     for (node, age_ms) in &selected {
         eprintln!("  {node}: went down {}{}", format_age_of(*age_ms), describe_reports(node, &inventory));
     }
@@ -76,6 +79,21 @@ async fn select_down_members(
         confirm(&format!("forget {}", count_with_noun(selected.len() as u64, "member")))?;
     }
     Ok(selected.into_iter().map(|(node, _)| node).collect())
+}
+
+/// Reports outlast the record of their member, so the time for which such a machine has been down is unknown.
+fn mention_unlisted_machines(list: &MemberList, inventory: &DeploymentList) {
+    let machines = inventory.deployments.iter().flat_map(|deployment| &deployment.machines);
+    let mut unlisted: BTreeSet<&str> = machines.map(|machine| machine.node.as_str()).collect();
+    for member in &list.members {
+        unlisted.remove(member.id.as_str());
+    }
+    if !unlisted.is_empty() {
+        let names = Vec::from_iter(unlisted).join(" ");
+        eprintln!(
+            "note: these machines have reports but are no longer members, so name them to remove them: {names}"
+        );
+    }
 }
 
 fn describe_reports(node: &str, inventory: &DeploymentList) -> String {

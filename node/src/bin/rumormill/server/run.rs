@@ -242,7 +242,7 @@ fn name_conflict_error(node: &NodeHandle, other: Option<Address>) -> anyhow::Err
     let at = other.map_or_else(String::new, |other| format!(" at {other}"));
     anyhow!(
         "the cluster has another node{at} with the name '{}'; start this one with another --name, and add \
-         --adopt-data once if it has a data directory",
+         --adopt-data and --join once if it has a data directory",
         node.id()
     )
 }

@@ -14,9 +14,11 @@ pub(crate) fn explain(error: StartError) -> anyhow::Error {
         StartError::Listen { listen, source } => {
             anyhow!("cannot listen on {listen} ({source}); choose another address with --listen")
         }
-        StartError::Disk { source: OpenError::Foreign { ref cluster, ref node }, .. } => anyhow!(
-            "{error}. If this is that node, start it with `--name {node} --cluster {cluster}`. To open a copy or to rename the \
-             node, add --adopt-data. If the cluster was rebuilt from a backup, move the directory away instead"
+        StartError::Disk { folder, source: OpenError::Foreign { cluster, node } } => anyhow!(
+            "{}: the data belongs to node '{node}' of cluster '{cluster}'; start with these names only if this is that node. \
+             To inspect a copy, add --adopt-data and another --cluster. To rename the node, add --adopt-data and --join. \
+             If the cluster was rebuilt from a backup, move the directory away instead",
+            folder.display()
         ),
         StartError::Disk { .. } => anyhow!("{error}"),
         StartError::Name { .. } => ExitError::usage(format!("{error}; choose another with --name")),
