@@ -18,6 +18,7 @@ use machines::{Exposure, describe_edits};
 use rumormill_api::ExtendedIncident;
 use rumormill_api::history::{Candidate, Diagnosis, VersionState};
 use rumormill_core::rollout::{LatestChange, Status, planned_keys};
+use rumormill_core::sort::sort_by;
 use rumormill_core::{Engine, Instant, Store, service_name};
 use std::cmp::Reverse;
 
@@ -97,9 +98,10 @@ fn related_changes<'a>(
         }
     }
     // New keys come last, because a service can create them by the thousand.
-    related.sort_unstable_by_key(|RelatedChange { change, evidence, failure_count, .. }| {
+    let rank = |RelatedChange { change, evidence, failure_count, .. }: &RelatedChange<'a>| {
         (*evidence, change.is_creation, Reverse(*failure_count), Reverse(change.arrived_at_us), change.key)
-    });
+    };
+    sort_by(&mut related, |a, b| rank(a).cmp(&rank(b)));
     related
 }
 

@@ -3,6 +3,7 @@
 use super::state::HistoryState;
 use super::version::{Author, PriorRead, Version, VersionKind};
 use rumormill_api::history::{ChangeCounts, ChangeList, VersionState, VersionView};
+use rumormill_core::sort::sort_by;
 use rumormill_core::store::{Key, Value};
 use rumormill_core::{NodeId, Store};
 use std::cmp::Reverse;
@@ -57,7 +58,7 @@ impl KeyTimeline {
         }
         let order = skew_corrected_stamps_by_id(recorded.clone());
         let sort_key = |version: &Version| order.get(&version.id).copied().unwrap_or(version.written_at_us);
-        versions.sort_by_key(sort_key);
+        sort_by(&mut versions, |a, b| sort_key(a).cmp(&sort_key(b)));
         let last = recorded.max_by_key(|version| sort_key(version));
         let deleted = last.filter(|last| last.kind == VersionKind::Delete);
         Self { versions, current_version_id: winner.or(deleted.map(|last| last.id)) }
@@ -170,7 +171,7 @@ pub(crate) fn recent_changes(
         let versions = timeline.versions.iter().filter(|version| is_wanted(version));
         changes.extend(versions.map(|version| timeline.view(state, key, version)));
     }
-    changes.sort_by_key(|change| Reverse(change.at_us));
+    sort_by(&mut changes, |a, b| b.at_us.cmp(&a.at_us));
     let mut list = ChangeList::default();
     list.enabled = true;
     list.since_us = state.coverage.recorded_since_us();
