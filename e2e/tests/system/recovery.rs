@@ -1,7 +1,7 @@
 //! The procedures of `docs/recovery.md`.
 
 use crate::machines::{Node, add_machine, in_namespace, recipe, run, shell};
-use crate::{terminate, text, until};
+use crate::{text, until};
 
 const TEST_NODE: &str = "--cluster try --url http://127.0.0.1:7799";
 
@@ -37,8 +37,7 @@ fn start_production() -> [Node; 3] {
 }
 
 fn stop(mut node: Node) {
-    terminate(&node.running.0);
-    node.running.0.wait().expect("the node exits");
+    node.running.stop().expect("the node exits");
 }
 
 /// Runs a block of the manual on a machine, and returns its output.

@@ -1,6 +1,6 @@
 //! Rolling updates of pods without volumes, with the settings and the readiness probe of `deploy/kubernetes.yaml`.
 //!
-//! Each pod is a machine with a new address. A hosts file stands in for the DNS records of the headless service.
+//! Each pod is a machine with a new address. A hosts file replaces the DNS records of the headless service.
 
 use crate::machines::{Node, add_machine, directory, in_namespace, run, shell};
 use crate::{home, until};
@@ -63,8 +63,10 @@ impl StatefulSet {
     fn publish_records(&self, starting: Option<(usize, &str)>) {
         let running = self.pods.iter().map(|(number, pod)| (*number, pod.address.as_str()));
         let mut records = String::new();
-        for (number, address) in running.chain(starting).filter(|_| !self.is_dns_down) {
-            records += &format!("{address} rumormill\n{address} rumormill-{number}.rumormill\n");
+        if !self.is_dns_down {
+            for (number, address) in running.chain(starting) {
+                records += &format!("{address} rumormill\n{address} rumormill-{number}.rumormill\n");
+            }
         }
         fs::write(directory().join("hosts"), records).expect("write the records");
     }

@@ -38,7 +38,7 @@ pub(super) struct DataFiles {
     pub(super) savers: Savers,
 }
 
-/// What a node does with the names that its data directory contains.
+/// The policy for the node name and cluster name that are stored in a data directory.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum StoredIdentity {
     MustMatch,

@@ -15,6 +15,7 @@ use super::requests::{RemoteAddr, RequestMetrics, Tunnelled};
 use super::routes::{API_BASE, RouteTable};
 use crate::client;
 use crate::handle::NodeHandle;
+use crate::net::user_agent::USER_AGENT;
 use crate::observability::log;
 use crate::read::admit_response;
 use crate::runtime::gate::SyncRequirement;
@@ -244,8 +245,7 @@ fn add_common_headers(response: &mut Response) {
     }
     // Responses reflect current state, so disable heuristic caching.
     headers.entry(header::CACHE_CONTROL).or_insert(HeaderValue::from_static("no-cache"));
-    let server = HeaderValue::from_static(concat!("rumormill/", env!("CARGO_PKG_VERSION")));
-    headers.insert(header::SERVER, server);
+    headers.insert(header::SERVER, USER_AGENT);
     page::add_security_headers(headers);
     headers.append(header::VARY, HeaderValue::from_static("origin"));
 }

@@ -17,7 +17,7 @@ const RESERVE_SHARES: usize = 4;
 /// A pool of permits with a reserve.
 #[derive(Debug)]
 pub(crate) struct Quota {
-    /// What the permits stand for, such as `watches`.
+    /// The name of the limited resource, such as `watches`.
     subject: &'static str,
     limit: usize,
     usage: Mutex<PermitsInUse>,

@@ -1,4 +1,6 @@
-//! The `User-Agent` of outgoing requests. Web application firewalls reject requests that have none.
+//! The product name and version, sent as `User-Agent` in requests and as `Server` in responses.
+//!
+//! Web application firewalls reject requests that have no `User-Agent`.
 
 use hyper::header::HeaderValue;
 

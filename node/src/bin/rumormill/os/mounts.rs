@@ -24,7 +24,9 @@ struct Mount<'a> {
     target: PathBuf,
 }
 
-/// What determines the mount table of a process. Most processes share it, and the kernel takes long to print a table.
+/// The mount namespace and root directory of a process, which determine its mount table.
+///
+/// Reading a table is slow, and most processes share one, so each view is read once.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct View {
     namespace: PathBuf,

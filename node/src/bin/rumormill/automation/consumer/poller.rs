@@ -5,8 +5,7 @@ use crate::automation::subscription::{log_outage, log_recovery};
 use crate::support::connect::client;
 use rumormill_api::rollouts::{ConsumerBody, ConsumerView};
 use rumormill_core::rollout::consumer::{RESPONSE_TIMEOUT, Reconnect};
-use rumormill_node::client::RECONNECT_PAUSE;
-use rumormill_node::client::{Client, ClientError};
+use rumormill_node::client::{Client, ClientError, RECONNECT_PAUSE};
 use std::time::Duration;
 use tokio::time::{sleep, timeout};
 
