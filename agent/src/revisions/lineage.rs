@@ -22,12 +22,17 @@ pub(super) struct Lineage {
     entries: Vec<Entry>,
     stack: Vec<Level>,
     withdrawn_digests: BTreeSet<String>,
+    /// The versions that a rollback which lost a conflict has removed from the stack. The winner's node still had them on
+    /// its stack, so a later write of one may be a step back.
+    contested_versions: BTreeSet<String>,
     /// The position of the latest write of each version.
     positions_by_version: BTreeMap<String, usize>,
     /// The digest of the latest bundle that did not lose a conflict.
     served_digest: Option<String>,
     /// The position at which the latest span starts. `None` if it starts with the creation of the key.
     span_start: Option<usize>,
+    /// The wall-clock time before which writes may have expired, including those that preceded the creation of the key.
+    retained_since_us: u64,
 }
 
 #[derive(Debug)]
@@ -64,8 +69,8 @@ pub(super) enum NoTarget {
 
 impl Lineage {
     /// Replays `writes`, which must start with the oldest.
-    pub(super) fn new(writes: Vec<KeyWrite>) -> Self {
-        let mut lineage = Self::default();
+    pub(super) fn new(writes: Vec<KeyWrite>, retained_since_us: u64) -> Self {
+        let mut lineage = Self { retained_since_us, ..Self::default() };
         if !writes.first().is_some_and(|first| first.is_creation) {
             lineage.span_start = Some(0);
         }
@@ -139,7 +144,7 @@ impl Lineage {
         let position = self.entries.len();
         let bundle = write.value.as_ref().and_then(parse_bundle);
         let is_in_doubt = match &bundle {
-            Some(bundle) => self.may_precede_span(bundle),
+            Some(bundle) => self.contested_versions.remove(&bundle.version) || self.may_precede_span(bundle),
             // A bundle in a later format is a deployment too, but its files are unknown.
             None => write.value.as_ref().is_some_and(looks_like_bundle),
         };
@@ -151,7 +156,7 @@ impl Lineage {
             let is_repeated = self.positions_by_version.insert(bundle.version.clone(), position).is_some();
             is_rollback = is_repeated && self.stack.last().is_some_and(|top| top.version != bundle.version);
             let has_won = write.state != VersionState::Lost;
-            let is_on_stack = is_repeated && self.return_to(&bundle.version);
+            let is_on_stack = is_repeated && self.return_to(&bundle.version, has_won);
             if !is_on_stack {
                 let digest = bundle.fields.digest.clone();
                 self.stack.push(Level { version: bundle.version.clone(), digest, position: None });
@@ -165,7 +170,7 @@ impl Lineage {
 
     /// Returns `true` if the next write, of `bundle`, may be a rollback to a version from before the latest span.
     fn may_precede_span(&self, bundle: &Bundle) -> bool {
-        if self.span_start.is_none() {
+        if self.span_start.is_none() && bundle.fields.created_us >= self.retained_since_us {
             return false;
         }
         if let Some(position) = self.positions_by_version.get(&bundle.version) {
@@ -178,9 +183,12 @@ impl Lineage {
     }
 
     /// Withdraws the levels above `version`. Returns `false` if it is not on the stack.
-    fn return_to(&mut self, version: &str) -> bool {
+    fn return_to(&mut self, version: &str, has_won: bool) -> bool {
         let Some(index) = self.stack.iter().rposition(|level| level.version == version) else { return false };
         for level in self.stack.split_off(index + 1) {
+            if !has_won {
+                self.contested_versions.insert(level.version);
+            }
             if level.digest != self.stack[index].digest {
                 self.withdrawn_digests.insert(level.digest);
             }

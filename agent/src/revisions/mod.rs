@@ -13,6 +13,7 @@ pub use error::RevisionError;
 
 use crate::agent::Agent;
 use crate::history::HistoryError;
+use crate::history::retention::HistoryLimits;
 use lineage::Lineage;
 use rumormill_api::revisions::RevisionList;
 use rumormill_core::Instant;
@@ -34,7 +35,10 @@ impl Agent {
     }
 
     fn lineage(&self, key: &Key, now: Instant) -> Result<Lineage, HistoryError> {
+        let store = self.engine.state();
+        let retention = HistoryLimits::new(self.history.as_deref(), store).retention();
+        let retained_since_us = store.unix(now).as_micros().saturating_sub(retention.as_micros());
         let state = self.history_state(now).ok_or(HistoryError::Disabled)?;
-        Ok(Lineage::new(crate::history::timeline::key_writes(&state, self.engine.state(), key)))
+        Ok(Lineage::new(crate::history::timeline::key_writes(&state, store, key), retained_since_us))
     }
 }

@@ -55,7 +55,7 @@ fn writes(script: &str) -> Vec<KeyWrite> {
 fn check(script: &str, expected: Result<&str, NoTarget>) {
     let writes = writes(script);
     let current = writes.last().unwrap().value.as_ref().and_then(parse_bundle);
-    let lineage = Lineage::new(writes);
+    let lineage = Lineage::new(writes, 0);
     let target = lineage.previous(current.as_ref()).map(|target| target.bundle.fields.revision.as_str());
     assert_eq!(target, expected, "{script}");
 }
@@ -117,6 +117,13 @@ fn older_bundle_after_a_gap_may_be_a_rollback() {
 }
 
 #[test]
+fn bundle_from_before_the_retention_may_be_a_rollback_after_the_key_was_created_again() {
+    let current = parse_bundle(&bundle("b2", 1));
+    let lineage = Lineage::new(writes("c3 b2"), 250);
+    assert_eq!(lineage.previous(current.as_ref()).err(), Some(NoTarget::Unknown));
+}
+
+#[test]
 fn bundle_in_an_unknown_format_is_not_skipped() {
     check("a1 ?b2 c3", Err(NoTarget::Unknown));
     check("a1 ?b2", Err(NoTarget::Unknown));
@@ -130,4 +137,6 @@ fn write_that_lost_a_conflict_is_no_target_but_withdraws() {
     check("a1 b2 a1 (b2) c3", Ok("a1"));
     check("a1 b2 (b2) c3", Ok("b2"));
     check("a1 b2 (c3) c3", Ok("a1"));
+    // The node that deployed c3 has not seen the concurrent rollback, and steps back to b2.
+    check("a1 b2 (a1) c3 b2", Err(NoTarget::Unknown));
 }
