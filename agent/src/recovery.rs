@@ -4,6 +4,7 @@ use crate::files::Files;
 use crate::history::load::open_history;
 use crate::history::recorder::History;
 use crate::history::{HistorySaver, HistorySettings};
+use crate::rebuild::CopySaver;
 use crate::rollouts::RolloutStartMarks;
 use crate::services::{SavedInstances, ServiceRegistry};
 use rumormill_core::{Instant, Store};
@@ -27,6 +28,7 @@ pub struct Savers {
     pub instances: SavedInstances,
     /// `None` if the history is disabled.
     pub history: Option<HistorySaver>,
+    pub copies: CopySaver,
 }
 
 /// The time of the agent's latest input. The history reads it when the store calls it without a time.
@@ -63,8 +65,9 @@ impl Recovered {
         let mut recovered = Self::with_history(store, Some(&*files), settings, now);
         recovered.registry = registry;
         recovered.start_marks = RolloutStartMarks::open(&*files);
+        let copies = CopySaver::new(files.clone());
         let history = recovered.history.clone().map(|history| HistorySaver::new(history, files));
-        Ok((recovered, Savers { instances, history }))
+        Ok((recovered, Savers { instances, history, copies }))
     }
 
     fn with_history(

@@ -11,6 +11,9 @@ use std::time::Duration;
 /// The prefix of keys that only nodes may write. Clients can read them.
 pub use rumormill_core::store::RESERVED_PREFIX as OWN_PREFIX;
 
+/// Number of random bits in the number of a writer. The remaining bits are the generation of its node.
+pub const WRITER_RANDOM_BITS: u32 = 15;
+
 /// Maximum TTL: one year.
 pub const TTL_MAX: Duration = Duration::from_secs(365 * 24 * 3_600);
 

@@ -26,8 +26,8 @@ pub struct IncidentView {
     /// The affected service, or null if the incident concerns the member itself. For a merge it is `cluster
     /// data`, which is not a valid service name.
     pub service: Option<String>,
-    /// `suspect`, `down` or `left` for a member, `degraded` or `down` for a service, and `merged` for a
-    /// merge.
+    /// `suspect`, `down` or `left` for a member, `degraded` or `down` for a service, `merged` for a merge,
+    /// `disk-fault` for the service `data directory`, and `held` for the service `old data`.
     pub state: String,
     /// The latest connection error for a member, the latest reason that a service reported, or a description
     /// of the merge. Empty if unknown.
@@ -40,7 +40,7 @@ pub struct IncidentView {
     /// When the incident ended, in microseconds since the Unix epoch, or null while it is open.
     pub until_us: Option<u64>,
     /// The state that followed: a member's status, a service's health, `restarted`, `withdrawn`, `gone with
-    /// its node`, `maintenance`, `removed` if the member was purged, or `expired` for a merge. Null while the
+    /// its node`, `maintenance`, `removed` if the member was purged, `released` for a held node, or `expired` for a merge. Null while the
     /// incident is open.
     pub then: Option<String>,
 }

@@ -17,6 +17,7 @@ pub mod deployments;
 pub mod diff;
 mod extension;
 mod facts;
+pub mod held;
 pub mod history;
 pub mod incidents;
 mod instances;

@@ -34,6 +34,10 @@ pub struct SyncView {
     /// Whether that may be the reason why the node has no data, although it is `synced`. Absent if false.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub may_lack_data: bool,
+    /// The node whose cluster holds this one back, because its data is older than a restore. Absent if there is none.
+    #[cfg_attr(feature = "openapi", schema(value_type = Option<String>))]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub held_by: Option<NodeId>,
 }
 
 impl SyncView {
@@ -49,6 +53,7 @@ impl SyncView {
             stalled_ms: progressed_at.map(|at| now.since(at).as_micros() / 1_000),
             no_seed_reached: false,
             may_lack_data: false,
+            held_by: None,
         }
     }
 }
@@ -56,12 +61,16 @@ impl SyncView {
 /// Formats as, for example, `syncing (26 of 1500 entries, no progress for 11 s)`.
 impl fmt::Display for SyncView {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if let Some(peer) = &self.held_by {
+            return write!(f, "{} (held back by {peer})", self.state);
+        }
         let progress = self.keys.zip(self.of).map(|(keys, of)| format!("{keys} of {of} entries"));
         let stall =
             self.stalled_ms.filter(|ms| *ms >= 2_000).map(|ms| format!("no progress for {} s", ms / 1_000));
         let alone = (self.state == SyncState::Starting).then(|| "no peer found yet".to_owned());
-        let empty =
-            self.may_lack_data.then(|| "but it has no data and has reached none of its seeds".to_owned());
+        let empty = self
+            .may_lack_data
+            .then(|| "but it has received no data and has reached none of its seeds".to_owned());
         let details: Vec<String> = [progress, stall, alone, empty].into_iter().flatten().collect();
         match details.is_empty() {
             true => write!(f, "{}", self.state),

@@ -103,6 +103,10 @@ impl Session for NodeHandle {
         false
     }
 
+    fn has_disk(&self) -> bool {
+        false
+    }
+
     fn check_unreserved(&self, _instance_id: &str) -> Result<(), InstanceError> {
         // The nodes have no configuration file.
         Ok(())
@@ -129,7 +133,10 @@ impl Session for NodeHandle {
         self.wait_for(|node| node.has_been_ready, limit).await
     }
 
-    async fn wait_for_acks(&self, start: fn(&mut Engine<Store>, Instant) -> AckId) -> Result<u32, Stopped> {
+    async fn wait_for_acks(
+        &self,
+        start: impl FnOnce(&mut Engine<Store>, Instant) -> AckId + Send + 'static,
+    ) -> Result<u32, Stopped> {
         let id = self.call_agent(|agent, now| start(agent.engine_mut(now), now))?;
         until(|| self.call(|node, _| node.finished_acks.remove(&id)).transpose()).await
     }

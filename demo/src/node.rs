@@ -77,7 +77,7 @@ impl Node {
 
     /// Performs the agent's outputs, and returns the next one that needs the network.
     pub(crate) fn poll(&mut self, now: Instant) -> Option<EngineOutput> {
-        while let Some(output) = self.agent.poll(now) {
+        while let Some(output) = self.agent.poll_unguarded(now) {
             match output {
                 Output::Engine(EngineOutput::Event(event)) => self.record(TraceEvent::Node(event), now),
                 Output::Engine(output) => return Some(output),

@@ -116,6 +116,14 @@ groups:
           summary: "The disk of {{ $labels.instance }} has stalled"
           description: "Commits take more than 5 s, so recent changes are only in memory. Check the disk or the volume."
 
+      - alert: RumormillNodesHeld
+        expr: max by (job) (rumormill_held_nodes) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "Nodes with data from before a restore are held back"
+          description: "They serve their old data, and their writes reach no member. `rumormill held` lists them and the choices."
+
       - alert: RumormillCertificateExpires
         expr: rumormill_certificate_expires_in_seconds < 2 * 86400
         for: 10m

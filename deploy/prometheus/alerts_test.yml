@@ -133,6 +133,21 @@ tests:
               description: "Commits take more than 5 s, so recent changes are only in memory. Check the disk or the volume."
       - { alertname: RumormillDiskStalled, eval_time: 15m, exp_alerts: [] }
 
+  - name: an old node is held back for ten minutes, which two nodes report
+    interval: 1m
+    input_series:
+      - { series: 'rumormill_held_nodes{job="rumormill",instance="a"}', values: "0 1x9 0x5" }
+      - { series: 'rumormill_held_nodes{job="rumormill",instance="c"}', values: "0 1x9 0x5" }
+    alert_rule_test:
+      - alertname: RumormillNodesHeld
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: { severity: critical, job: rumormill }
+            exp_annotations:
+              summary: "Nodes with data from before a restore are held back"
+              description: "They serve their old data, and their writes reach no member. `rumormill held` lists them and the choices."
+      - { alertname: RumormillNodesHeld, eval_time: 14m, exp_alerts: [] }
+
   - name: one of two certificates is not renewed
     interval: 1m
     input_series:

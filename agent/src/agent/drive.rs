@@ -4,6 +4,7 @@ use super::output::Output;
 use super::state::Agent;
 use crate::checks::{RecentRuns, Report};
 use crate::history::HistoryBatch;
+use crate::rebuild::DiscardedCopy;
 use crate::rollouts::{ConsumerDeclaration, ConsumerId, RolloutStartMarks, TooManyConsumers};
 use crate::services::MonitorOwner;
 use crate::tokens::revoked_token_id;
@@ -26,16 +27,19 @@ pub struct CheckReport {
     pub report: Report,
 }
 
-/// The changes of the store and of its history up to the same moment. The driver must save the history first.
+/// The changes of the store and of its history up to the same moment. The driver must save the history and the
+/// copies first.
 #[derive(Debug, Default)]
 pub struct UncommittedChanges {
     pub store: Vec<Saved>,
     pub history: Option<HistoryBatch>,
+    pub discarded_copies: Vec<DiscardedCopy>,
 }
 
 impl Agent {
-    /// Handles an event of a link, or the passing of the deadline.
-    pub fn handle(&mut self, input: Input, now: Instant) {
+    /// Like [`handle`](Self::handle), for a driver whose nodes can never meet old data. The browser's demo omits the guard
+    /// to stay small.
+    pub fn handle_unguarded(&mut self, input: Input, now: Instant) {
         if self.dial_test.handle(&input, &self.engine, now) || self.dial_back.handle(&input, now) {
             return;
         }
@@ -68,8 +72,8 @@ impl Agent {
         .min()
     }
 
-    /// Returns the next output.
-    pub fn poll(&mut self, now: Instant) -> Option<Output> {
+    /// Like [`poll`](Self::poll), for a driver that calls [`handle_unguarded`](Self::handle_unguarded).
+    pub fn poll_unguarded(&mut self, now: Instant) -> Option<Output> {
         self.input_time.set(now);
         self.outputs.extend(self.dial_test.outputs.drain(..).map(Output::Engine));
         self.outputs.extend(self.dial_back.outputs.drain(..).map(Output::Engine));
@@ -98,10 +102,10 @@ impl Agent {
     }
 
     /// Takes the changes for the next commit. `is_last` is set for the commit of a shutdown.
-    pub fn take_uncommitted_changes(&mut self, is_last: bool, now: Instant) -> UncommittedChanges {
+    pub(crate) fn take_uncommitted_changes(&mut self, is_last: bool, now: Instant) -> UncommittedChanges {
         self.input_time.set(now);
         let history = self.history.as_ref().map(|history| history.take_unsaved_batch(is_last));
-        UncommittedChanges { store: self.engine.save(), history }
+        UncommittedChanges { store: self.engine.save(), history, discarded_copies: self.discarded.take() }
     }
 
     /// Records why commits fail or stall, or with `None` that they succeed.

@@ -3,6 +3,7 @@
 mod state;
 mod output;
 mod drive;
+mod guarded;
 mod reads;
 mod changes;
 

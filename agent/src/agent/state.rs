@@ -8,6 +8,7 @@ use crate::deploy::leases::ReportLeases;
 use crate::history::recorder::History;
 use crate::incidents::Incidents;
 use crate::incidents::deployments::DeploymentIncidents;
+use crate::rebuild::{DiscardedData, EpochGuard};
 use crate::recovery::{InputTime, Recovered};
 use crate::rollouts::local::LocalRollouts;
 use crate::services::ServiceRegistry;
@@ -44,6 +45,8 @@ pub struct Agent {
     pub(crate) report_leases: ReportLeases,
     pub(crate) dial_test: DialTest,
     pub(crate) dial_back: DialBack,
+    pub(crate) guard: EpochGuard,
+    pub(super) discarded: DiscardedData,
     /// Whether the node reports itself as not ready because it is about to leave. It still serves requests.
     pub(crate) is_draining: bool,
     pub(crate) survey_count: u64,
@@ -86,6 +89,8 @@ impl Agent {
         let mut rollouts = LocalRollouts::default();
         rollouts.set_start_marks(start_marks);
         Ok(Self {
+            guard: EpochGuard::new(&mut engine),
+            discarded: DiscardedData::default(),
             engine,
             capacity,
             history,

@@ -107,6 +107,11 @@ impl DialBack {
     }
 }
 
+/// Returns `true` if this node has dialled the link for one of its two tests of connections.
+pub(crate) fn is_test_link(link: LinkId) -> bool {
+    matches!(link, LinkId::Dialed(FIRST_LINK_NUMBER..))
+}
+
 fn requested_addresses(key: &Key, engine: &Engine<Store>) -> Option<Vec<Address>> {
     let requester = NodeId::new(key.as_str().strip_prefix(PREFIX)?).ok()?;
     let Value::Bytes(bytes) = engine.state().register(key)? else { return None };

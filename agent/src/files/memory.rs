@@ -29,6 +29,10 @@ impl MemoryFiles {
         lock(&self.0).get(name).map(|file| lock(&file.0).bytes.get_ref().clone())
     }
 
+    pub fn names(&self) -> Vec<String> {
+        lock(&self.0).keys().cloned().collect()
+    }
+
     /// Returns the size of a file, or 0 if it does not exist.
     pub fn size(&self, name: &str) -> usize {
         lock(&self.0).get(name).map_or(0, |file| lock(&file.0).bytes.get_ref().len())

@@ -164,6 +164,14 @@ impl HistoryCoverage {
         self.deletes_complete_since = self.now();
     }
 
+    /// Ends the current period, and marks all periods as not recorded.
+    pub(super) fn restart_unrecorded(&mut self) {
+        let now = self.now();
+        self.earlier_periods.push(ClockPeriod { end: now, ..self.current_period });
+        self.begin_period(now, self.current_period.wall_offset_us, false);
+        self.mark_past_unrecorded();
+    }
+
     /// Forgets the time before `cutoff`.
     pub(super) fn expire(&mut self, cutoff: Instant) {
         self.earlier_periods.retain(|period| period.end > cutoff);

@@ -61,6 +61,23 @@ pub(crate) fn open_history(
     Some(history)
 }
 
+impl History {
+    /// Continues with a store that has replaced the recorded one. As after a power failure, the history keeps its versions
+    /// but no longer covers any earlier time.
+    pub(crate) fn on_store_replaced(&self, store: &Store) {
+        let state = &mut *self.lock_and_advance();
+        state.purge_marks = PurgeMarks::from_store(store);
+        state.store_hash = registers_hash(store) ^ unversioned_values_hash(store);
+        state.coverage.restart_unrecorded();
+        state.is_coverage_unsaved = true;
+        reconcile_with_store(state, store, state.coverage.unstepped_wall_us_at(state.coverage.now()));
+        apply_purge_marks(state);
+        // No record describes this change, so the file must not continue.
+        state.journal.pause_until_snapshot();
+        state.journal.removal_count += 1;
+    }
+}
+
 /// Loads the intact part of a file. Fails if that is not all of it.
 fn load_file(
     state: &mut HistoryState,

@@ -19,7 +19,7 @@ mod frame;
 mod snapshot;
 mod table;
 mod eviction;
-mod purge;
+pub(crate) mod purge;
 mod notes;
 mod journal;
 pub(crate) mod state;

@@ -8,8 +8,8 @@
 //! keeps them within the key length limit.
 
 use super::table::KeyHash;
-use rumormill_core::Store;
 use rumormill_core::store::{Key, RegisterWrite, Value};
+use rumormill_core::{Engine, Instant, Store};
 use serde::Deserialize;
 use serde_json::json;
 use std::collections::{BTreeSet, HashMap};
@@ -33,7 +33,7 @@ struct PrefixPurgeMark {
 }
 
 /// The keys that a mark covers.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum PurgeSubject {
     Key(KeyHash),
     Prefix(String),
@@ -94,12 +94,8 @@ impl PurgeMarks {
     /// Reads the marks in a store.
     pub(super) fn from_store(store: &Store) -> Self {
         let mut marks = Self::default();
-        for start in [KEY_MARKS, PREFIX_MARKS] {
-            for (key, write) in
-                store.register_writes_from(start).take_while(|(key, _)| key.starts_with(start))
-            {
-                marks.add(key, &write);
-            }
+        for (key, write) in mark_writes(store) {
+            marks.add(key, &write);
         }
         marks
     }
@@ -144,6 +140,24 @@ impl PurgeMarks {
     pub(super) fn purged_until_us_max(&self) -> u64 {
         self.overall.purged_until_us()
     }
+}
+
+/// Repeats the marks of a discarded store that the engine's store lacks.
+pub(crate) fn carry_over_purge_marks(discarded: &Store, engine: &mut Engine<Store>, now: Instant) {
+    let parse = |(key, write): (&str, RegisterWrite<'_>)| parse_purge_mark(key, &write);
+    let mut known: BTreeSet<_> = mark_writes(engine.state()).filter_map(parse).collect();
+    for (subject, until_us) in mark_writes(discarded).filter_map(parse) {
+        if known.insert((subject.clone(), until_us)) {
+            let (key, value) = subject.encode_mark(until_us, engine.state());
+            // Only a key of another kind fails, and no node writes one.
+            let _ = engine.set(&key, value, None, now);
+        }
+    }
+}
+
+fn mark_writes(store: &Store) -> impl Iterator<Item = (&str, RegisterWrite<'_>)> {
+    let under = |start| store.register_writes_from(start).take_while(move |(key, _)| key.starts_with(start));
+    under(KEY_MARKS).chain(under(PREFIX_MARKS))
 }
 
 /// Returns the subject and the time of a write to `key`, if it is a mark.

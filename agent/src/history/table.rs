@@ -22,7 +22,7 @@ use xxhash_rust::xxh3::xxh3_128;
 const AUTHOR_BYTES: usize = 256;
 
 /// The hash by which the table and purge marks identify a key.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) struct KeyHash(pub(super) u128);
 
 impl KeyHash {

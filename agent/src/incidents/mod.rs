@@ -1,11 +1,12 @@
 //! The incident history: one entry for each period in which a member or a service was unhealthy or this node's
-//! disk failed, and for each merge of two clusters.
+//! disk failed or a node was held back, and for each merge of two clusters.
 //!
 //! On a busy node the trace covers only seconds, whereas incidents are still available when an operator
 //! investigates hours later.
 
 pub(crate) mod deployments;
 
+use rumormill_api::held::HeldView;
 use rumormill_api::incidents::NodeMaintenance;
 use rumormill_api::{Extended, ExtendedIncident, ExtendedIncidentList, IncidentExtension, IncidentView};
 use rumormill_core::{
@@ -33,6 +34,9 @@ const MERGE_SUBJECT: &str = "cluster data";
 
 /// The `service` of an incident of this node's disk.
 const DISK_SUBJECT: &str = "data directory";
+
+/// The `service` of the incident of a held node, which need not be a member.
+const HELD_SUBJECT: &str = "old data";
 
 /// How long a merge incident stays open. A merge has no natural end, and must not need attention forever.
 const MERGE_OPEN_FOR: Duration = Duration::from_secs(3_600);
@@ -213,12 +217,9 @@ impl Incidents {
             Event::LinkUp { peer, .. } => self.failed_links.retain(|link| link.peer != *peer),
             Event::Round { .. } => {
                 // Neither the expiry of a merge incident nor the purge of a member has an event of its own.
-                for open in self
-                    .retained
-                    .iter_mut()
-                    .map(|incident| &mut incident.base)
-                    .filter(|incident| incident.until_us.is_none())
-                {
+                for open in self.retained.iter_mut().map(|incident| &mut incident.base).filter(|incident| {
+                    incident.until_us.is_none() && incident.service.as_deref() != Some(HELD_SUBJECT)
+                }) {
                     let then = if open.service.as_deref() == Some(MERGE_SUBJECT) {
                         (now.since(Instant::from_micros(open.since_us)) >= MERGE_OPEN_FOR)
                             .then_some("expired")
@@ -261,6 +262,38 @@ impl Incidents {
         };
         self.record_state(subject, "disk-fault", true, members, now);
         self.set_reason(subject, reason);
+    }
+
+    /// Opens an incident for each held node, including this one, and closes those of other nodes.
+    pub(crate) fn on_holds(&mut self, own: &NodeId, view: &HeldView, members: &Members, now: Instant) {
+        let mut reasons = BTreeMap::new();
+        for held in &view.nodes {
+            let address = held.address.as_deref().unwrap_or("outbound-only");
+            let reason = format!(
+                "old data, from before this cluster's restore from a backup ({address}); see `rumormill held`"
+            );
+            reasons.insert(&held.node, reason);
+        }
+        if let Some(peer) = &view.held_by {
+            let reason = format!(
+                "old data, from before the restore of the cluster of {peer}; run `rumormill held` there"
+            );
+            reasons.insert(own, reason);
+        }
+        for incident in self.retained.iter_mut().map(|incident| &mut incident.base) {
+            let is_open_hold =
+                incident.until_us.is_none() && incident.service.as_deref() == Some(HELD_SUBJECT);
+            if is_open_hold && !reasons.contains_key(&incident.node) {
+                incident.until_us = Some(now.as_micros());
+                incident.then = Some("released".to_owned());
+            }
+        }
+        // The incidents of a large fleet would evict each other in every round.
+        for (node, reason) in reasons.into_iter().take(KEPT_MAX / 4) {
+            let subject = IncidentSubject::service(node, HELD_SUBJECT);
+            self.record_state(subject, "held", true, members, now);
+            self.set_reason(subject, &reason);
+        }
     }
 
     /// Adds service names to the open incidents, and starts a new incident if maintenance has begun or ended. Events

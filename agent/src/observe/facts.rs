@@ -1,5 +1,6 @@
 //! Queries for the writes that a store has applied.
 
+use crate::write::WRITER_RANDOM_BITS;
 use rumormill_api::{FactList, SeenView};
 use rumormill_core::store::{Fact, FactRecord};
 use rumormill_core::{Instant, Store, Writer};
@@ -7,9 +8,6 @@ use serde::Serialize;
 
 /// Number of facts that the store retains. A write causes about two, and each takes about 100 bytes.
 pub const FACTS_MAX: usize = 4_096;
-
-/// Number of random bits in the number of a writer. The remaining bits are the generation of its node.
-pub const WRITER_RANDOM_BITS: u32 = 15;
 
 /// Selects the facts that match all fields that are set.
 #[derive(Debug, Default)]

@@ -12,7 +12,7 @@ mod queries;
 
 pub use catalog::{CatalogPart, CatalogSnapshot};
 pub use commands::validate_write;
-pub use facts::{FACTS_MAX, FactFilter, FactMessage, WRITER_RANDOM_BITS, facts_after, seen_sequence};
+pub use facts::{FACTS_MAX, FactFilter, FactMessage, facts_after, seen_sequence};
 pub use minutes::MinuteStats;
 pub use queries::{evaluate, find_write_arrival, to_json, to_reply};
 pub use settings::{patch_tuning, tuning_to_json};

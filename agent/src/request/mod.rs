@@ -6,6 +6,7 @@
 
 mod session;
 mod write_key;
+mod confirmed_write;
 mod abort;
 mod rollback;
 mod purge;
@@ -16,9 +17,12 @@ mod inventory;
 mod revoke;
 mod instances;
 mod membership;
+mod held;
 
 pub use abort::AbortRollout;
+pub use confirmed_write::{ACKS_MAX, AckCounts, ConfirmError, Confirmed, ConfirmedWrite};
 pub use deploy::Deploy;
+pub use held::{BeginRestore, DecideError, DecideHeld};
 pub use instances::{
     Deregister, DeregisterCheck, Heartbeat, Publish, Register, RegisterCheck, SetHealth, SetMaintenance,
     SetNodeMaintenance, Withdraw,
@@ -52,6 +56,7 @@ macro_rules! list_requests {
 
 list_requests! {
     WriteKey,
+    ConfirmedWrite,
     RollBackKey,
     RollBackPrefix,
     PurgeKey,
@@ -79,4 +84,6 @@ list_requests! {
     Leave,
     Forget,
     AcceptDataLoss,
+    BeginRestore,
+    DecideHeld,
 }

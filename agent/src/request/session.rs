@@ -35,6 +35,9 @@ pub trait Session: Clone + Send + Sync + 'static {
     /// Returns `true` if the node must reach a seed before it accepts writes.
     fn requires_seed(&self) -> bool;
 
+    /// Returns `true` if the node has a data directory.
+    fn has_disk(&self) -> bool;
+
     /// Fails if the node's configuration manages the instance with this ID.
     fn check_unreserved(&self, instance_id: &str) -> Result<(), InstanceError>;
 
@@ -57,10 +60,10 @@ pub trait Session: Clone + Send + Sync + 'static {
     /// Starts a wait for acknowledgements with `start`, and returns their number when the engine ends it.
     fn wait_for_acks(
         &self,
-        start: fn(&mut Engine<Store>, Instant) -> AckId,
+        start: impl FnOnce(&mut Engine<Store>, Instant) -> AckId + Send + 'static,
     ) -> impl Future<Output = Result<u32, Stopped>> + Send;
 
-    /// Waits until the store and the saved instances are on disk.
+    /// Waits until the request's changes to the store and to the saved instances are on disk.
     fn flush(&self) -> impl Future<Output = Result<(), FlushError>> + Send;
 
     /// Waits until the history file, if there is one, [includes](crate::history::RewriteResult) this number of removals.

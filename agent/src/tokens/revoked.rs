@@ -1,7 +1,8 @@
 //! The keys in the store that record revoked tokens.
 
 use super::id::{InvalidTokenId, TokenId};
-use rumormill_core::{Duration, Instant, Store};
+use rumormill_core::store::Reading;
+use rumormill_core::{Duration, Engine, Instant, Store};
 
 /// Maximum lifetime of an access token, and therefore the time for which a revocation is stored.
 pub const TOKEN_LIFETIME_MAX: std::time::Duration = std::time::Duration::from_secs(365 * 24 * 3_600);
@@ -22,4 +23,19 @@ pub(crate) fn protect_revocations(store: &mut Store, now: Instant) {
 /// Returns the tokens whose revocations the store contains.
 pub(crate) fn stored_revocations(store: &Store) -> impl Iterator<Item = TokenId> {
     store.iter_from(REVOKED_PREFIX).map_while(|entry| revoked_token_id(entry.key.as_str())).flatten()
+}
+
+/// Repeats the revocations of a discarded store that the engine's store lacks.
+pub(crate) fn carry_over_revocations(discarded: &Store, engine: &mut Engine<Store>, now: Instant) {
+    let ttl = Duration::from_secs(TOKEN_LIFETIME_MAX.as_secs());
+    for entry in
+        discarded.iter_from(REVOKED_PREFIX).take_while(|entry| entry.key.as_str().starts_with(REVOKED_PREFIX))
+    {
+        if let Reading::Register { value, .. } = entry.reading
+            && engine.state().register(&entry.key).is_none()
+        {
+            // Only a key of another kind fails, and no node writes one.
+            let _ = engine.set(&entry.key, value.clone(), Some(ttl), now);
+        }
+    }
 }

@@ -83,8 +83,9 @@ fn assess(group: &mut Group, state: State, services: &Services<'_>) {
         }
     }
     let is_node_down = group.cause == Cause::Unreachable && state == State::Down;
-    let is_critical =
-        group.outage_size > 0 || is_node_down || matches!(state, State::Merged | State::DiskFault);
+    let is_critical = group.outage_size > 0
+        || is_node_down
+        || matches!(state, State::Merged | State::DiskFault | State::Held);
     group.severity = if is_critical { Severity::Critical } else { Severity::Warning };
 }
 
@@ -115,6 +116,8 @@ fn headline(group: &Group, state: State) -> String {
     let is = if group.is_open() { "is" } else { "was" };
     match &group.cause {
         Cause::Disk(node) => format!("The disk of {node} {is} failing"),
+        Cause::Held if nodes.len() == 1 => format!("{subject} {is} held back"),
+        Cause::Held => format!("{subject} held back"),
         Cause::Merge => "Clusters merged".to_owned(),
         Cause::Service(name) if group.outage_size > 0 => format!("{name} is down"),
         Cause::Service(name) if state == State::Degraded => format!("{name} {is} degraded"),

@@ -50,6 +50,7 @@ fn cause_of(symptom: &Symptom, partitions: &[Partition], hosts: &[NodeId], input
     match symptom.state {
         State::Merged => Cause::Merge,
         State::DiskFault => Cause::Disk(node.clone()),
+        State::Held => Cause::Held,
         State::Left => Cause::Leave,
         State::Restarted => Cause::Restart,
         State::Maintenance if is_open && input.maintenance.iter().any(|entry| entry.node == *node) => {

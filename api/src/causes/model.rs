@@ -61,7 +61,7 @@ impl Record {
 /// How urgently a failure needs attention. The most urgent sorts first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Severity {
-    /// A node is down or cannot write to its disk, a service has no usable instance, or two clusters have merged.
+    /// A node is down, is held back or cannot write to its disk, a service has no usable instance, or two clusters have merged.
     Critical,
     /// Any other open failure.
     Warning,
@@ -96,18 +96,29 @@ pub enum State {
     Maintenance,
     /// Writes to the node's disk fail or stall.
     DiskFault,
+    /// The node's data is older than the cluster's restore from a backup.
+    Held,
 }
 
 impl State {
     /// Returns the name in lower case.
     pub fn as_str(self) -> &'static str {
-        ["merged", "down", "suspected", "degraded", "restarted", "left", "maintenance", "disk fault"]
-            [self as usize]
+        [
+            "merged",
+            "down",
+            "suspected",
+            "degraded",
+            "restarted",
+            "left",
+            "maintenance",
+            "disk fault",
+            "held back",
+        ][self as usize]
     }
 
     /// Returns `true` for a state of a node that the lists of members and instances do not show.
     pub(super) fn is_only_recorded(self) -> bool {
-        matches!(self, Self::Merged | Self::DiskFault)
+        matches!(self, Self::Merged | Self::DiskFault | Self::Held)
     }
 }
 
@@ -161,6 +172,8 @@ pub enum Cause {
     Maintenance(String),
     /// Writes to this node's disk fail or stall.
     Disk(NodeId),
+    /// Nodes are held back, because their data is older than a restore.
+    Held,
 }
 
 /// The symptoms that have one cause. They are either all open or all resolved.

@@ -125,6 +125,7 @@ fn from_record(record: &Record, input: &Input<'_>) -> Symptom {
         _ if extension.maintenance => State::Maintenance,
         "merged" => State::Merged,
         "disk-fault" => State::DiskFault,
+        "held" => State::Held,
         "left" => State::Left,
         _ if is_instant && view.then.as_deref() == Some("restarted") => State::Restarted,
         "suspect" => State::Suspect,

@@ -97,6 +97,12 @@ impl<S: State> Broadcast<S> {
         };
     }
 
+    /// Forgets the writes that could be sent again, apart from those of Plumtree.
+    pub(crate) fn forget_writes(&mut self) {
+        self.recently_forwarded.clear();
+        self.recent_writes = RecentWrites::default();
+    }
+
     /// Sets the name of the zone tag. It takes effect on the next call to `refresh_zones`.
     pub(crate) fn set_zone_tag(&mut self, tag: &str) {
         self.zones.set_tag(tag);

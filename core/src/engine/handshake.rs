@@ -14,7 +14,7 @@ use crate::state::State;
 use crate::sync::PendingSummary;
 use crate::transport::flow::Flow;
 use crate::transport::links::{DialTarget, LinkState};
-use crate::wire::{self, Cause, CloseCode, Hello, Message, MessageKind, Refusal, SyncFlag};
+use crate::wire::{self, Cause, CloseCode, Codec, Hello, Message, MessageKind, Refusal, SyncFlag};
 
 /// Number of members introduced to a joining node that is rejected at the link limit. Their records take a
 /// few kilobytes.
@@ -47,6 +47,7 @@ impl<S: State> Engine<S> {
                 | wire::ESTIMATES
                 | wire::RECEIPTS
                 | wire::DIGEST_PATCHES
+                | if codec == Codec::Postcard { wire::epoch_features(self.epoch_id) } else { 0 }
                 | if self.batch_size == BatchSize::Growing { wire::GROWN_BATCHES } else { 0 }
                 | if self.is_outbound_only() { wire::OUTBOUND_ONLY } else { 0 }
                 | if self.instance_lists.is_empty() { 0 } else { wire::INSTANCES }

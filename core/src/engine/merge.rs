@@ -73,6 +73,12 @@ impl<S: State> Engine<S> {
         self.add_store_writers_to_origin();
     }
 
+    /// Forgets the origin of data that has been replaced.
+    pub(super) fn restart_cluster_origin(&mut self) {
+        self.cluster_merge_detection.oldest_writer_hashes.clear();
+        self.add_store_writers_to_origin();
+    }
+
     /// Updates the origin (the hashes of the oldest writers) from the store, unless this node is
     /// still joining.
     pub(super) fn update_cluster_origin(&mut self) {

@@ -16,6 +16,7 @@
 //! | `dissemination`, `send`, `acks` | choosing recipients, building messages, acknowledgements |
 //! | `readiness`, `leave`, `save` | first sync, graceful leave, persistence |
 //! | `event`, `notice`, `introspection`, `stats`, `status` | reporting to the driver and to observers |
+//! | `guard_hooks` | the calls with which the agent holds back old data |
 //! | `compat`, `instantiate` | released methods that wrap newer ones, shorter debug builds |
 
 mod acks;
@@ -34,6 +35,7 @@ mod deadline;
 pub mod event;
 mod exchange;
 mod grown_batches;
+mod guard_hooks;
 mod handshake;
 mod hub;
 mod instances;
@@ -146,6 +148,8 @@ pub struct Engine<S: State> {
     ack_requests: AckRequests,
     ack_limit: AckLimit,
     batch_size: BatchSize,
+    /// `None` if the driver does not compare epochs.
+    epoch_id: Option<u32>,
     /// When this node last refuted suspicions that it could not receive.
     last_blind_refutation_at: Instant,
     /// The lost member that the current round is trying to reach.
@@ -233,6 +237,7 @@ impl<S: State> Engine<S> {
             ack_requests: AckRequests::default(),
             ack_limit: AckLimit::default(),
             batch_size: BatchSize::default(),
+            epoch_id: None,
             last_blind_refutation_at: now,
             probed_lost_member: None,
             last_down_records_response: None,

@@ -37,7 +37,7 @@ impl<S: State> Engine<S> {
         self.first_sync.requires_all_seeds = is_required;
     }
 
-    /// Sets whether the name of a seed has not been resolved, and so may stand for further seeds.
+    /// Sets whether the name of a seed has not been resolved, and so may have further addresses.
     ///
     /// This method is internal, and is not covered by the compatibility promise.
     #[doc(hidden)]

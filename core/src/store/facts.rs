@@ -94,6 +94,11 @@ pub(super) struct FactLog {
 }
 
 impl FactLog {
+    /// Prepares the log for a store that numbers its writers differently.
+    pub(super) fn forget_writer_indexes(&mut self) {
+        self.reported_sequences_by_writer.clear();
+    }
+
     fn push(&mut self, at: Instant, fact: Fact) {
         if self.records.len() >= self.capacity {
             self.last_evicted_fact_at = self.records.pop_front().map(|record| record.at);

@@ -44,6 +44,10 @@ pub(super) struct MemoryUsage {
 }
 
 impl MemoryUsage {
+    pub(super) fn inherit_limit(&mut self, other: &Self) {
+        self.bytes_max = other.bytes_max;
+    }
+
     pub(super) fn add(&mut self, place: &Place, write: &Write) {
         *self.byte_total_for(write) += estimated_write_size(place, write);
     }

@@ -14,7 +14,7 @@
 //! their writes), `entries` (the table that stores them), `delta` (the transfer format), `rumors` (broadcast
 //! of single writes), `repair` and `sync_request` (anti-entropy in batches), `edit` (local writes), `counter`,
 //! `expiry` (expiry and tombstone collection), `memory` (the memory estimate), `unconfirmed`, `estimates`,
-//! `expiry_queries`, `read`, `dependencies`, `save` and `facts`.
+//! `expiry_queries`, `read`, `dependencies`, `save`, `replacement` and `facts`.
 //!
 //! The tests check these invariants after every step:
 //!
@@ -55,6 +55,7 @@ mod limits;
 mod memory;
 mod read;
 mod recorder;
+mod replacement;
 mod reserved_changes;
 mod save;
 #[cfg(test)]
@@ -182,6 +183,7 @@ pub struct Store {
     first_sync_deficit: SyncDeficit,
     removals: RemovalDependencies,
     unsaved: UnsavedChanges,
+    annotation: Vec<u8>,
     unconfirmed: UnconfirmedWrites,
     estimates: Estimates,
     expiry_queries: ExpiryQueries,
@@ -261,6 +263,7 @@ impl Store {
             first_sync_deficit: SyncDeficit::default(),
             removals: RemovalDependencies::default(),
             unsaved: UnsavedChanges::default(),
+            annotation: Vec::new(),
             unconfirmed,
             estimates: Estimates::default(),
             expiry_queries: ExpiryQueries::default(),
@@ -477,8 +480,7 @@ impl State for Store {
     }
 
     fn writers(&self) -> Vec<&Writer> {
-        let seen = self.context.iter().filter(|(_, known)| !self.is_empty() && !known.seen.is_empty());
-        seen.map(|(_, known)| &known.writer).collect()
+        if self.is_empty() { Vec::new() } else { self.seen_writers().collect() }
     }
 
     fn digest(&mut self, theirs: Option<&Question>) -> Question {

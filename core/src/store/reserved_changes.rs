@@ -18,6 +18,14 @@ pub(super) struct ReservedChanges {
     dropped: u64,
 }
 
+impl ReservedChanges {
+    /// Makes the readers of `previous` find that any key may have changed.
+    pub(super) fn continue_after(&mut self, previous: &Self) {
+        self.latest.clear();
+        self.dropped = previous.dropped + previous.latest.len() as u64 + 1;
+    }
+}
+
 /// A reader's position in the log of one store.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct ChangeCursor(Option<u64>);

@@ -40,6 +40,7 @@ pub(super) struct UnsavedChanges {
     /// The number of writer IDs that were known at the last save. Writers with a higher index have not been
     /// saved yet.
     saved_writer_count: u32,
+    has_annotation_changed: bool,
 }
 
 impl UnsavedChanges {
@@ -62,7 +63,7 @@ impl UnsavedChanges {
     }
 }
 
-/// The storage key of the record that contains the hybrid logical clock.
+/// The storage key of the record that contains the hybrid logical clock and the annotation.
 const CLOCK: u8 = 0;
 /// The first byte of the storage key of a writer's causal context. The writer's local index follows.
 const WRITER: u8 = 1;
@@ -97,7 +98,8 @@ impl Store {
             writers.insert(id);
         }
         self.unsaved.saved_writer_count = self.context.writer_count();
-        if writers.is_empty() && places.is_empty() {
+        let has_annotation_changed = core::mem::take(&mut self.unsaved.has_annotation_changed);
+        if writers.is_empty() && places.is_empty() && !has_annotation_changed {
             return Vec::new();
         }
         let places = places.iter().map(|place| self.entry_record(place, self.entry(place)));
@@ -117,6 +119,30 @@ impl Store {
     /// Makes the next [`save`](Self::save) return the whole store. Call it if the saved records were lost.
     pub fn forget_saved(&mut self) {
         self.unsaved = UnsavedChanges::default();
+    }
+
+    /// Returns the bytes that the node saves atomically with its data. They are not replicated.
+    ///
+    /// This method is internal, and is not covered by the compatibility promise.
+    #[doc(hidden)]
+    pub fn annotation(&self) -> &[u8] {
+        &self.annotation
+    }
+
+    pub(crate) fn set_annotation(&mut self, annotation: Vec<u8>) {
+        self.annotation = annotation;
+        self.unsaved.has_annotation_changed = true;
+    }
+
+    /// Makes the next save replace the saved records of `previous` with those of this store.
+    pub(super) fn inherit_saved_records(&mut self, previous: &mut Self) {
+        self.unsaved = core::mem::take(&mut previous.unsaved);
+        for (place, _) in previous.entries.iter().chain(self.entries.iter()) {
+            self.unsaved.note_entry_changed(place);
+        }
+        for id in 0..self.unsaved.saved_writer_count {
+            self.unsaved.note_writer_changed(id);
+        }
     }
 
     /// Restores a store from its saved records, which must be in key order.
@@ -170,12 +196,20 @@ impl Store {
     }
 
     fn clock_record(&self) -> Saved {
-        encode_record(CLOCK, &[], Some(&self.clock))
+        if self.annotation.is_empty() {
+            return encode_record(CLOCK, &[], Some(&self.clock));
+        }
+        // Releases before 0.5.0 ignore these trailing bytes.
+        encode_record(CLOCK, &[], Some(&(self.clock, &self.annotation)))
     }
 
     fn writer_record(&self, id: u32) -> Saved {
-        let known = self.context.get(id);
         let key = id.to_be_bytes();
+        if id >= self.context.writer_count() {
+            // The record belongs to data that has been replaced.
+            return encode_record(WRITER, &key, None::<&Hlc>);
+        }
+        let known = self.context.get(id);
         let base = (&known.writer, &*self.seen_including_unconfirmed(id), known.tombstones_purged_up_to);
         // If the first sync still expects writes from this writer, append their sequence numbers to the
         // record. Releases before 0.2.0 ignore these trailing bytes.
@@ -209,7 +243,13 @@ impl Store {
 
     fn load_record(&mut self, kind: u8, key: &[u8], value: &[u8]) -> Result<(), DecodeError> {
         match kind {
-            CLOCK => self.clock = decode::<Hlc>(value)?,
+            CLOCK => {
+                let (clock, rest): (Hlc, _) = postcard::take_from_bytes(value).map_err(|_| DecodeError)?;
+                self.clock = clock;
+                if !rest.is_empty() {
+                    self.annotation = decode(rest)?;
+                }
+            }
             WRITER => {
                 let ((writer, seen, purged), target): ((Writer, SeenSequences, u32), _) =
                     postcard::take_from_bytes(value).map_err(|_| DecodeError)?;

@@ -144,6 +144,12 @@ pub(crate) struct AckWaits {
 }
 
 impl AckWaits {
+    /// Forgets the dependencies on writes that the store no longer has.
+    pub(crate) fn forget_dependencies(&mut self) {
+        self.dependencies = AckDependencies::default();
+        self.peers = Map::default();
+    }
+
     /// Starts a wait for the writes in `prefix`, for `dependencies`, and for the dependencies of all earlier waits.
     pub(crate) fn begin(
         &mut self,

@@ -77,6 +77,13 @@ pub(crate) const GROWN_BATCHES: u64 = 32_768;
 /// Feature bit in a [`Hello`]: the sender understands `Extensions::digest_patch`.
 pub(crate) const DIGEST_PATCHES: u64 = 65_536;
 
+/// Feature bit in a [`Hello`]: the upper 32 bits are the ID of the sender's epoch, or 0 if it has none.
+const EPOCHS: u64 = 131_072;
+
+pub(crate) fn epoch_features(epoch_id: Option<u32>) -> u64 {
+    epoch_id.map_or(0, |id| EPOCHS | u64::from(id) << 32)
+}
+
 /// Maximum number of writers in a [`DependencyRequest`]. It exceeds the fifty thousand node starts for which
 /// [`FRAME_BYTES_MAX`] leaves room.
 const DEPENDENCIES_MAX: usize = 1 << 16;
@@ -112,6 +119,17 @@ pub struct Hello {
     /// this is not the receiver's name, the receiver has taken over that member's address, and may belong to
     /// another cluster.
     pub to: Option<NodeId>,
+}
+
+impl Hello {
+    /// Returns the ID of the sender's epoch, which changes when a cluster is restored from a backup. Returns `None` if
+    /// the sender does not compare epochs.
+    ///
+    /// This method is internal, and is not covered by the compatibility promise.
+    #[doc(hidden)]
+    pub fn epoch_id(&self) -> Option<u32> {
+        (self.features & EPOCHS != 0).then_some((self.features >> 32) as u32)
+    }
 }
 
 /// A frame that follows the handshake.

@@ -22,7 +22,7 @@ pub(crate) use instances::{InstanceListVersion, InstanceSync};
 pub(crate) use message::{
     ACKS, ClusterMergeReport, ClusterOrigin, DEPENDENCIES, DIGEST_PATCHES, DOWN_RECORDS, DependencyRequest,
     DownRecords, ESTIMATES, Extensions, GROWN_BATCHES, HUB, INSTANCES, NOTES, ORIGIN_MAX, ORIGINS,
-    OUTBOUND_ONLY, RECEIPTS, SiteDetails, SyncFlag, WritePrefix,
+    OUTBOUND_ONLY, RECEIPTS, SiteDetails, SyncFlag, WritePrefix, epoch_features,
 };
 pub use message::{Cause, FRAME_BYTES_MAX, MessageKind, Report, VERSION, VERSION_OLDEST};
 #[cfg_attr(not(semver_checks), doc(hidden))]

@@ -111,19 +111,25 @@ pub(crate) fn old_machine_does_not_change_a_rebuilt_cluster() {
             )
         };
         let rebuilt = [1, 2].map(rebuild);
-        rebuilt[0].wait_for_output(&format!("members --cluster shop-2 {}", at(1)), "alive", 2);
+        rebuilt[0].wait_for_output(&format!("members {}", at(1)), "alive", 2);
         run_block("On one machine", 1);
 
         let old = start_production_node(3);
-        old.wait_for_output(&format!("status {}", at(3)), "no key matched", 2);
-        stop(old);
-        let mut refused = rebuild(3);
-        until("the refusal", || refused.running.0.try_wait().expect("wait"));
-        assert!(refused.log().contains("move the directory away"), "{}", refused.log());
-        run("mv n3/data n3/old-data");
-        let third = rebuild(3);
-        let keys = format!("keys --cluster shop-2 {}", at(3));
-        third.wait_for_output(&keys, " 100", 1);
-        assert!(!third.run(&keys).contains("production"));
+        until("the hold", || {
+            run_block("List the held nodes, on any member of the rebuilt cluster", 2)
+                .contains("HELD NODE")
+                .then_some(())
+        });
+        old.wait_for_output(&format!("status {}", at(3)), "is held back", 1);
+        assert_eq!(old.run(&format!("get db {}", at(3))), "production\n");
+
+        run_block("Replace their data with the cluster's", 2);
+        rebuilt[0].wait_for_output(&format!("members {}", at(1)), "alive", 3);
+        for (number, node) in [(1, &rebuilt[0]), (3, &old)] {
+            assert_eq!(node.run(&format!("get orders {}", at(number))), "100\n");
+            assert!(!node.run(&format!("keys {}", at(number))).contains("production"));
+        }
+        old.wait_for_log("saved the discarded data");
+        assert!(run("cat n3/data/discarded-*.jsonl").contains("production"));
     });
 }

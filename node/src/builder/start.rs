@@ -25,6 +25,7 @@ use crate::trust::{Certificate, CertificateError, KeyProofs};
 use prometheus::Registry;
 use rumormill_agent::capacity::default_memory_max;
 use rumormill_agent::rollouts::RolloutStartMarks;
+use rumormill_agent::seeds::report_unresolved;
 use rumormill_agent::services::network_checks_max;
 use rumormill_agent::write::to_engine_duration;
 use rumormill_agent::{Agent, AgentConfig};
@@ -104,10 +105,7 @@ impl NodeBuilder {
             return Err(StartError::NoHub);
         }
         let mut prepared = self.prepare_agent(storage, seeds, expects_peers, &endpoint, clock)?;
-        prepared
-            .agent
-            .engine_mut(clock.now())
-            .set_has_unresolved_seed(discovery::has_unresolved(&seed_names));
+        report_unresolved(seed_names.iter().map(|seed| &seed.name), &mut prepared.agent, clock.now());
 
         let proofs =
             self.cluster_keys.as_ref().map(|keys| Arc::new(KeyProofs::new(keys, self.cluster_name())));

@@ -70,12 +70,7 @@ impl NodeHandle {
             check_reachable_from_seeds(&self.0.advertised_address, &seeds)?;
         }
         let addresses = seeds.clone();
-        self.call_agent(move |agent, now| {
-            for address in addresses {
-                agent.engine_mut(now).join(address, now);
-            }
-        })
-        .await?;
+        self.call_agent(move |agent, now| agent.join(addresses, now)).await?;
         let found = async {
             loop {
                 let addresses = seeds.clone();

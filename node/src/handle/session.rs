@@ -28,17 +28,14 @@ impl NodeHandle {
         request.run(NodeSession { node: self.clone(), last_batch: None })
     }
 
-    /// Like [`request`](Self::request), but also returns the number of the commit batch that contains its changes.
+    /// Like [`request`](Self::request), but its flush waits only for the commit batch that contains its changes.
     ///
     /// A commit often begins before the request's task resumes. A plain flush would then wait for the following commit too.
-    pub(crate) async fn request_with_batch<R: Request>(
+    pub(crate) fn request_tracking_batch<R: Request>(
         &self,
         request: R,
-    ) -> Result<(R::Response, u64), R::Error> {
-        let last_batch = Arc::<AtomicU64>::default();
-        let response =
-            request.run(NodeSession { node: self.clone(), last_batch: Some(last_batch.clone()) }).await?;
-        Ok((response, last_batch.load(Ordering::SeqCst)))
+    ) -> impl Future<Output = Result<R::Response, R::Error>> + Send + use<R> {
+        request.run(NodeSession { node: self.clone(), last_batch: Some(Arc::default()) })
     }
 
     /// Waits briefly for the gate. Fails with [`ChangeError::NotReady`] or [`ChangeError::Stopped`].
@@ -54,6 +51,10 @@ impl Session for NodeSession {
 
     fn requires_seed(&self) -> bool {
         self.node.0.requires_seed
+    }
+
+    fn has_disk(&self) -> bool {
+        self.node.0.disk.is_some()
     }
 
     fn check_unreserved(&self, instance_id: &str) -> Result<(), InstanceError> {
@@ -92,12 +93,18 @@ impl Session for NodeSession {
         Ok(true)
     }
 
-    async fn wait_for_acks(&self, start: fn(&mut Engine<Store>, Instant) -> AckId) -> Result<u32, Stopped> {
+    async fn wait_for_acks(
+        &self,
+        start: impl FnOnce(&mut Engine<Store>, Instant) -> AckId + Send + 'static,
+    ) -> Result<u32, Stopped> {
         self.node.start_ack_wait(start).await
     }
 
     async fn flush(&self) -> Result<(), FlushError> {
-        self.node.flush().await
+        match &self.last_batch {
+            Some(batch) => self.node.disk()?.flush_batch(batch.load(Ordering::SeqCst)).await,
+            None => self.node.flush().await,
+        }
     }
 
     async fn wait_for_history_rewrite(&self, removal_count: u64) -> Result<(), FlushError> {

@@ -72,6 +72,7 @@ pub(super) fn routes() -> Routes {
             RoutePolicy::new(Role::Admin, ScopeRule::Refused, SyncRequirement::Revocations),
         )
         .merge(super::readiness::routes())
+        .merge(super::held::routes())
         .merge(super::trace::routes())
         .api_route(
             endpoint!(minutes),

@@ -18,7 +18,7 @@ use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use rumormill_agent::convert::{Entry, ExtendedEntry};
-use rumormill_agent::request::WriteKey;
+use rumormill_agent::request::{AckCounts, ConfirmError, Confirmed, ConfirmedWrite, WriteKey};
 use rumormill_agent::write::{ValidatedChange, parse_byte_list, to_store_value};
 use rumormill_api::{
     CounterBody, CounterView, DeleteView, EntryExtension, EntryView, KeyList, Role, SeenView, SetBody,
@@ -32,9 +32,6 @@ use utoipa::IntoParams;
 
 /// Maximum value of the `limit` parameter when listing keys.
 pub const PAGE_MAX: u32 = 10_000;
-
-/// Maximum value of the `acks` parameter. A write may need a link to each node that acknowledges it.
-const ACKS_MAX: u32 = 16;
 
 pub(super) fn routes() -> Routes {
     Routes::new()
@@ -110,13 +107,6 @@ struct ExtendedSetBody {
     binary: bool,
 }
 
-/// The requested and received numbers of acknowledgements.
-#[derive(Debug, Clone, Copy)]
-struct AckCounts {
-    requested: u32,
-    received: u32,
-}
-
 /// Builds the response to a write, with the acknowledgement count if the request asked for acknowledgements.
 fn response_with_acks(acks: Option<AckCounts>, answer: impl IntoResponse) -> Response {
     let mut response = answer.into_response();
@@ -136,31 +126,19 @@ async fn write_and_wait(
     change: ValidatedChange,
     condition: Condition,
     WriteQuery { durable, acks }: WriteQuery,
-) -> Result<((bool, Option<Entry>), Option<AckCounts>), Failure> {
-    if acks.is_some_and(|acks| !(1..=ACKS_MAX).contains(&acks)) {
-        let detail = format!("acks must be 1 to {ACKS_MAX}; omit it to respond without waiting");
-        return Err(problem(StatusCode::BAD_REQUEST, "invalid-query", "Invalid query", detail));
-    }
-    // Fail before writing if the node cannot make the write durable.
-    let disk = if durable { Some(node.disk()?) } else { None };
+) -> Result<Confirmed, Failure> {
     let write = WriteKey { key: key.to_owned(), change, condition };
-    let (written, awaited_commit) = match disk {
-        None => (node.request(write).await?, None),
-        Some(disk) => {
-            let (written, batch) = node.request_with_batch(write).await?;
-            (written, Some((disk, batch)))
+    let request = ConfirmedWrite { write, is_durable: durable, acks };
+    let result =
+        if durable { node.request_tracking_batch(request).await } else { node.request(request).await };
+    result.map_err(|error| match error {
+        ConfirmError::InvalidAcks => {
+            problem(StatusCode::BAD_REQUEST, "invalid-query", "Invalid query", error.to_string())
         }
-    };
-    let flushed = async {
-        let Some((disk, batch)) = awaited_commit else { return Ok(()) };
-        Ok::<_, Failure>(disk.flush_batch(batch).await?)
-    };
-    let acked = async {
-        let Some(wanted) = acks else { return Ok(None) };
-        Ok(Some(AckCounts { requested: wanted, received: node.wait_for_acks(wanted).await? }))
-    };
-    let ((), acks) = tokio::try_join!(flushed, acked)?;
-    Ok((written, acks))
+        ConfirmError::Change(error) => error.into(),
+        ConfirmError::Flush(error) => error.into(),
+        ConfirmError::Stopped(error) => error.into(),
+    })
 }
 
 /// Lists entries, ordered by key.
@@ -251,11 +229,13 @@ async fn set_key(
             return Err(invalid("only registers support a TTL; omit ttl_ms or kind"));
         }
     };
-    let (written, acks) = write_and_wait(&node, &key, change, wanted.into(), query).await?;
-    let mut entry =
-        ExtendedEntry::new(written.1.expect("the entry exists after the write"), EntryExtension::default());
+    let written = write_and_wait(&node, &key, change, wanted.into(), query).await?;
+    let mut entry = ExtendedEntry::new(
+        written.entry.expect("the entry exists after the write"),
+        EntryExtension::default(),
+    );
     entry.extension.binary = binary;
-    Ok(response_with_acks(acks, with_etag(&entry.base, Json(&entry))))
+    Ok(response_with_acks(written.acks, with_etag(&entry.base, Json(&entry))))
 }
 
 /// Deletes a key of any kind.
@@ -274,8 +254,8 @@ async fn delete_key(
     wanted: WritePrecondition,
     QueryString(query): QueryString<WriteQuery>,
 ) -> Result<Response, Failure> {
-    let (written, acks) = write_and_wait(&node, &key, ValidatedChange::Delete, wanted.into(), query).await?;
-    Ok(response_with_acks(acks, Json(DeleteView { key, deleted: written.0 })))
+    let written = write_and_wait(&node, &key, ValidatedChange::Delete, wanted.into(), query).await?;
+    Ok(response_with_acks(written.acks, Json(DeleteView { key, deleted: written.has_changed })))
 }
 
 /// Reads a counter.
@@ -309,9 +289,11 @@ async fn increment(
     QueryString(query): QueryString<WriteQuery>,
     problem::Body(CounterBody { by }): problem::Body<CounterBody>,
 ) -> Result<Response, Failure> {
-    let (written, acks) =
-        write_and_wait(&node, &name, ValidatedChange::Increment(by), wanted.into(), query).await?;
-    Ok(response_with_acks(acks, Json(CounterView { name, value: counter_value(written.1.as_ref()) })))
+    let written = write_and_wait(&node, &name, ValidatedChange::Increment(by), wanted.into(), query).await?;
+    Ok(response_with_acks(
+        written.acks,
+        Json(CounterView { name, value: counter_value(written.entry.as_ref()) }),
+    ))
 }
 
 /// Reads a set.
@@ -350,8 +332,8 @@ async fn change_set(
         exact::SetChange::Add(element) => ValidatedChange::Add(to_store_value(&element)?),
         exact::SetChange::Remove(element) => ValidatedChange::Remove(to_store_value(&element)?),
     };
-    let (written, acks) = write_and_wait(&node, &name, change, wanted.into(), query).await?;
-    Ok(response_with_acks(acks, Json(SetChanged { name, changed: written.0 })))
+    let written = write_and_wait(&node, &name, change, wanted.into(), query).await?;
+    Ok(response_with_acks(written.acks, Json(SetChanged { name, changed: written.has_changed })))
 }
 
 /// Returns how many writes of one generation of a node this node has received without gaps.

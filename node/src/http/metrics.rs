@@ -170,6 +170,9 @@ fn render_metrics(
         let help = "1 while commits to the data directory take more than 5 s.";
         page.add_gauge("disk_stalled", help, u64::from(disk.is_stalled()))?;
     }
+    let held = driver.machine.agent.held_view();
+    let help = "Nodes whose data is older than a restore from a backup, as far as this node knows, including itself.";
+    page.add_gauge("held_nodes", help, held.nodes.len() as u64 + u64::from(held.held_by.is_some()))?;
     if let Some(left) =
         driver.proofs.as_ref().and_then(|proofs| proofs.tls().time_until_expiry(SystemTime::now()))
     {

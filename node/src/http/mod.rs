@@ -23,6 +23,7 @@ mod authentication;
 pub(crate) mod frontend;
 mod fragments;
 mod gossip;
+mod held;
 mod history_common;
 mod history;
 mod revisions;

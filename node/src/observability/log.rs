@@ -182,10 +182,14 @@ pub(crate) fn closed_by_peer(node: &NodeId, remote: &str, Refusal { code, reason
     if is_routine_close(*code) || *code == CloseCode::Myself {
         debug!(target: TARGET, %node, remote, %code, %reason, "the peer closed a link");
     } else {
+        // Each incoming link has another port.
+        let source = remote
+            .parse::<std::net::SocketAddr>()
+            .map_or_else(|_| remote.to_owned(), |socket| socket.ip().to_string());
         warn_once!(
             target: TARGET,
             "was refused",
-            format_args!("{node} {remote} {code}"),
+            format_args!("{node} {source} {code}"),
             %node, remote, %code, number = code.number(), %reason, "the peer rejected the connection"
         );
     }

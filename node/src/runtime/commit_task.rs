@@ -6,10 +6,13 @@
 //!
 //! The task also saves the history, so that its file has a checkpoint for each commit.
 
-use super::disk::{CommitHandle, CommitProgress};
+use super::disk::CommitHandle;
 use super::machine::StoreCaller;
+use rumormill_agent::Savers;
+use rumormill_agent::commit::{
+    BatchSelector, COMMIT_INTERVAL, CommitProgress, RETRY_INTERVAL, STALLED_AFTER,
+};
 use rumormill_agent::history::RewriteResult;
-use rumormill_agent::{Savers, UncommittedChanges};
 use rumormill_core::NodeId;
 use rumormill_disk::{CommitError, Disk, Folder};
 use std::mem;
@@ -22,19 +25,9 @@ use tokio::task::spawn_blocking;
 use tokio::time::{sleep, timeout};
 use tracing::{error, info};
 
-/// Interval between commits. It bounds the unreplicated writes that a power failure can lose. A disk that
-/// syncs in 10 ms is busy for a tenth of the time.
-const COMMIT_EVERY: Duration = Duration::from_millis(100);
-
 /// Number of pending changes that triggers an immediate commit. It bounds the loss in a burst, apart from the
 /// changes that arrive during a commit.
 const CHANGES_MAX: usize = 1_000;
-
-/// Interval between retries after a failed commit.
-const RETRY_AFTER: Duration = Duration::from_secs(1);
-
-/// Duration from which a commit counts as stalled. A healthy disk takes milliseconds.
-const STALLED_AFTER: Duration = Duration::from_secs(5);
 
 /// The conditions that trigger a commit.
 #[derive(Debug, Clone, Copy)]
@@ -47,7 +40,7 @@ pub(crate) struct CommitSchedule {
 
 impl Default for CommitSchedule {
     fn default() -> Self {
-        Self { commit_interval: COMMIT_EVERY, pending_changes_max: CHANGES_MAX }
+        Self { commit_interval: COMMIT_INTERVAL, pending_changes_max: CHANGES_MAX }
     }
 }
 
@@ -106,7 +99,7 @@ impl CommitTask {
         let Self {
             node,
             mut disk,
-            savers: Savers { instances: mut saved, history: saver },
+            savers: Savers { instances: mut saved, history: saver, mut copies },
             history_rewrites,
             commit_interval,
             batches_taken,
@@ -116,12 +109,11 @@ impl CommitTask {
         } = self;
         let mut rewriting = None;
         let mut reported_fault = None;
-        // The size of the store when the last batch was taken.
-        let mut batch_size = (0, 0);
+        let mut selector = BatchSelector::default();
         loop {
             let is_refused = progress.borrow().write_error.is_some();
             if is_refused {
-                sleep(RETRY_AFTER).await;
+                sleep(RETRY_INTERVAL).await;
             } else {
                 // Wait for the interval, a durable write or a burst of changes.
                 tokio::select! {
@@ -129,8 +121,6 @@ impl CommitTask {
                     () = caller.exited() => break,
                 }
             }
-            // While the disk is failing, only the failed batch is retried, because taking more changes would copy them
-            // in memory. The exception is a store that has shrunk: its deletes may be what makes the commit fit.
             let count = batches_taken.clone();
             let is_last = final_batch.get().is_some();
             let read_instances = saved.snapshot_taker(is_last);
@@ -138,22 +128,21 @@ impl CommitTask {
                 let store = agent.engine().state();
                 let contacts = agent.engine().contacts();
                 let instances = read_instances(agent.registry(), store.unix(now), now);
-                let size = (store.bytes(), store.deletes());
-                if is_refused && size >= batch_size {
-                    return (UncommittedChanges::default(), contacts, instances, batch_size);
-                }
-                count.fetch_add(1, Ordering::SeqCst);
-                (agent.take_uncommitted_changes(is_last, now), contacts, instances, size)
+                let changes = selector.take(agent, is_refused, is_last, now);
+                count.fetch_add(u64::from(changes.is_some()), Ordering::SeqCst);
+                (changes.unwrap_or_default(), contacts, instances, selector)
             });
-            let Ok((changes, contacts, instances, size)) = pending.await else { break };
-            batch_size = size;
-            let has_changes = is_refused || !changes.store.is_empty();
+            let Ok((changes, contacts, instances, next_selector)) = pending.await else { break };
+            selector = next_selector;
+            let has_changes = !changes.store.is_empty();
             let saver = saver.clone();
             let mut committed = spawn_blocking(move || {
                 let rewrite = saver.zip(changes.history).and_then(|(saver, batch)| saver.append(batch));
-                let outcome = disk.commit(changes.store, &contacts);
+                let records =
+                    copies.save(changes.discarded_copies, changes.store).map_err(CommitError::Refused);
+                let outcome = records.and_then(|records| disk.commit(records, &contacts));
                 let outcome = outcome.and_then(|()| saved.save(instances).map_err(CommitError::Refused));
-                ((disk, saved), rewrite, outcome)
+                ((disk, saved, copies), rewrite, outcome)
             });
             let prompt = timeout(STALLED_AFTER, &mut committed).await;
             let is_stalled = prompt.is_err();
@@ -169,7 +158,7 @@ impl CommitTask {
             };
             // The runtime is shutting down.
             let Ok((back, rewrite, outcome)) = committed else { return };
-            (disk, saved) = back;
+            (disk, saved, copies) = back;
             if let Some(rewrite) = rewrite {
                 let results = history_rewrites.clone();
                 rewriting = Some(spawn_blocking(move || results.send_replace(rewrite.run())));
@@ -179,20 +168,14 @@ impl CommitTask {
                     if is_refused {
                         info!(target: "rumormill_node::disk", %node, "disk writes succeed again");
                     }
-                    progress.send_modify(|progress| {
-                        progress.last_committed_batch = batches_taken.load(Ordering::SeqCst);
-                        progress.commit_count += u64::from(has_changes);
-                        progress.write_error = None;
-                    });
+                    let batch = batches_taken.load(Ordering::SeqCst);
+                    progress.send_modify(|progress| progress.on_committed(batch, has_changes));
                 }
                 Err(CommitError::Refused(why)) => {
                     if !is_refused {
                         error!(target: "rumormill_node::disk", %node, %why, "failed to write to disk; serving from memory and retrying");
                     }
-                    progress.send_modify(|progress| {
-                        progress.failure_count += 1;
-                        progress.write_error = Some(why);
-                    });
+                    progress.send_modify(|progress| progress.on_failed(why));
                 }
                 Err(lost @ CommitError::Lost(_)) => {
                     error!(target: "rumormill_node::disk", %node, "{lost}");
@@ -240,12 +223,7 @@ async fn report_fault(
     reported: &mut Option<String>,
     caller: &StoreCaller,
 ) {
-    let fault = match &*progress.borrow() {
-        CommitProgress { is_stalled: true, .. } => {
-            Some(format!("a commit has taken more than {} s", STALLED_AFTER.as_secs()))
-        }
-        CommitProgress { write_error, .. } => write_error.clone(),
-    };
+    let fault = progress.borrow().fault();
     if fault != *reported {
         reported.clone_from(&fault);
         // A stopped node needs no incident.
@@ -257,7 +235,8 @@ async fn report_fault(
 mod tests {
     use super::*;
     use crate::{Node, NodeHandle};
-    use rumormill_agent::request::WriteKey;
+    use futures_util::FutureExt;
+    use rumormill_agent::request::{ConfirmedWrite, WriteKey};
     use rumormill_agent::write::{Condition, ValidatedChange};
     use std::path::PathBuf;
 
@@ -291,15 +270,17 @@ mod tests {
     async fn durable_write_needs_only_the_commit_that_follows_it() {
         let (node, directory) = start("batch", CHANGES_MAX).await;
         let disk = node.disk().expect("a data directory");
-        let change = ValidatedChange::Delete;
+        let change = ValidatedChange::Increment(1);
         let write = WriteKey { key: "k".to_owned(), change, condition: Condition::Always };
-        node.set("k", 1).await.expect("set");
-        let (_, batch) = node.request_with_batch(write).await.expect("delete");
+        let mut durable =
+            pin!(node.request_tracking_batch(ConfirmedWrite { write, is_durable: true, acks: None }));
+        // The request queues its write, and is not polled again until the commit for another client has taken it.
+        assert!(durable.as_mut().now_or_never().is_none());
+        assert!(node.get("k").await.expect("get").is_some());
         assert_eq!(disk.view().commits, 0);
-        // The commit for another client takes the write before its own task waits.
         node.flush().await.expect("flush");
         node.set("later", 1).await.expect("set");
-        disk.flush_batch(batch).await.expect("flush");
+        durable.await.expect("a durable write");
         assert_eq!(disk.view().commits, 1);
         disk.flush_batch(disk.next_batch()).await.expect("flush");
         assert_eq!(disk.view().commits, 2);

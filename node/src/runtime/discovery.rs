@@ -1,9 +1,4 @@
-//! DNS-based discovery of seed nodes.
-//!
-//! The host name in a join address may resolve to many nodes, including this one (a headless service or a
-//! round-robin record). Names are resolved periodically for the lifetime of the node. Their records change,
-//! and a new name may be incomplete at first, which would otherwise leave early nodes isolated permanently.
-//! The engine decides which of the seeds to join.
+//! Resolves the names of seeds. [`rumormill_agent::seeds`] decides when, and which addresses the node joins.
 
 use super::machine::StoreCaller;
 use crate::net::address::{pin_to_ip, socket_address};
@@ -11,18 +6,11 @@ use crate::net::resolver;
 use crate::observability::log::warn_once;
 use futures_util::future::BoxFuture;
 use hyper::Uri;
-use rumormill_core::{Address, Engine, Store};
+use rumormill_agent::seeds::{LOOKUP_INTERVAL, SeedName, is_lookup_due, report_unresolved};
+use rumormill_core::Address;
 use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
-use std::time::Duration;
 use tokio::time::sleep;
-use tracing::debug;
-
-/// Resolution interval while the node is not ready or has no active peers. Service records typically have a TTL of 5 to 30 s.
-const LOOKUP_INTERVAL: Duration = Duration::from_secs(5);
-
-/// Resolution interval at other times, as a multiple of [`LOOKUP_INTERVAL`].
-const LOOKUP_INTERVAL_FACTOR: u32 = 4;
 
 /// Maximum number of addresses used per name. The lowest are kept, so that all nodes choose the same ones.
 /// One reachable seed is enough to learn the other members.
@@ -80,96 +68,54 @@ fn pinned_addresses(name: &SeedHost, found: impl Iterator<Item = SocketAddr>) ->
     numbers.into_iter().take(NUMBERS_MAX).filter_map(|number| pin_to_ip(&name.address, number)).collect()
 }
 
-/// A seed name and those of its addresses that have been passed to the engine.
+/// A seed name and its latest addresses.
 #[derive(Debug)]
 pub(crate) struct ResolvedSeed {
     host: SeedHost,
-    current_seeds: Vec<Address>,
-}
-
-/// Returns `true` if one of the names has never resolved, and so is still a seed itself.
-pub(crate) fn has_unresolved(names: &[ResolvedSeed]) -> bool {
-    names.iter().any(|name| name.current_seeds.contains(&name.host.address))
+    pub(crate) name: SeedName,
 }
 
 /// Resolves the join addresses at startup. Returns the initial seeds and the names to pass to
-/// [`refresh_seeds_periodically`]. A name that does not resolve yet is used as a seed itself.
+/// [`refresh_seeds_periodically`].
 pub(crate) async fn resolve_seeds(join: Vec<Address>, look_up: Lookup) -> (Vec<Address>, Vec<ResolvedSeed>) {
     let looked_up = join.into_iter().map(|address| async move {
-        let Some(name) = seed_host(&address) else { return (vec![address], None) };
-        let found = resolve_seed_host(&name, look_up).await;
-        let found = if found.is_empty() { vec![address] } else { found };
-        (found.clone(), Some(ResolvedSeed { host: name, current_seeds: found }))
+        let Some(host) = seed_host(&address) else { return (vec![address], None) };
+        let name = SeedName::new(address, resolve_seed_host(&host, look_up).await);
+        (name.seeds().to_vec(), Some(ResolvedSeed { host, name }))
     });
     let (addresses, names): (Vec<_>, Vec<_>) =
         futures_util::future::join_all(looked_up).await.into_iter().unzip();
     (addresses.concat(), names.into_iter().flatten().collect())
 }
 
-/// Resolves the names periodically until the node stops. New addresses are added as seeds, and addresses that
-/// have disappeared are removed.
+/// Resolves the names periodically until the node stops.
 pub(crate) async fn refresh_seeds_periodically(
-    mut names: Vec<ResolvedSeed>,
+    seeds: Vec<ResolvedSeed>,
     look_up: Lookup,
     caller: StoreCaller,
 ) {
-    for turn in 1.. {
+    let (hosts, mut names): (Vec<_>, Vec<_>) = seeds.into_iter().map(|seed| (seed.host, seed.name)).unzip();
+    for interval_count in 1.. {
         tokio::select! {
             () = sleep(LOOKUP_INTERVAL) => {}
             () = caller.exited() => return,
         }
-        match caller.call(|driver| needs_seeds(driver.engine())).await {
-            Some(needs_seeds) if needs_seeds || turn % LOOKUP_INTERVAL_FACTOR == 0 => {}
-            Some(_) => continue,
+        match caller.call(move |driver| is_lookup_due(interval_count, driver.engine())).await {
+            Some(true) => {}
+            Some(false) => continue,
             None => return,
         }
-        for ResolvedSeed { host, current_seeds } in &mut names {
+        for (position, host) in hosts.iter().enumerate() {
             let found = resolve_seed_host(host, look_up).await;
-            if found.is_empty() {
-                continue;
-            }
-            let before = std::mem::take(current_seeds);
-            let join = caller.call_agent(move |agent, now| {
-                let engine = agent.engine_mut(now);
-                let (kept, gone): (Vec<_>, Vec<_>) =
-                    before.into_iter().partition(|address| found.contains(address));
-                gone.iter().for_each(|address| engine.forget_seed(address));
-                let members = member_socket_addresses(engine);
-                let is_member =
-                    |address: &Address| socket_address(address).is_some_and(|place| members.contains(&place));
-                let new = found.into_iter().filter(|address| !kept.contains(address) && !is_member(address));
-                let new: Vec<Address> = new.collect();
-                for address in &new {
-                    debug!(target: "rumormill_node::discovery", %address, "the seed name resolved to a new address; joining");
-                    engine.join(address.clone(), now);
-                }
-                [kept, new].concat()
+            let updated = caller.call_agent(move |agent, now| {
+                names[position].update(found, socket_address, agent, now);
+                report_unresolved(&names, agent, now);
+                names
             });
-            match join.await {
-                Ok(seeds) => *current_seeds = seeds,
-                Err(_) => return,
-            }
-        }
-        let is_unresolved = has_unresolved(&names);
-        if caller
-            .call_agent(move |agent, now| agent.engine_mut(now).set_has_unresolved_seed(is_unresolved))
-            .await
-            .is_err()
-        {
-            return;
+            let Ok(updated) = updated.await else { return };
+            names = updated;
         }
     }
-}
-
-fn needs_seeds(engine: &Engine<Store>) -> bool {
-    let mut others = engine.members().iter().filter(|member| member.id != *engine.id());
-    !engine.sync_status().is_ready || !others.any(|member| member.status.is_active())
-}
-
-/// Returns the socket addresses of the active members that have one.
-fn member_socket_addresses(engine: &Engine<Store>) -> BTreeSet<SocketAddr> {
-    let active = engine.members().iter().filter(|member| member.status.is_active());
-    active.filter_map(|member| socket_address(member.address.as_ref()?)).collect()
 }
 
 #[cfg(test)]

@@ -1,6 +1,7 @@
 //! Waits for the commits of the data directory.
 
 use rumormill_agent::Stopped;
+use rumormill_agent::commit::{CommitProgress, DISK_WAIT_MAX, wait_timed_out};
 use rumormill_agent::history::RewriteResult;
 use rumormill_api::DiskView;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -12,24 +13,8 @@ use tracing::error;
 
 pub use rumormill_agent::FlushError;
 
-/// Maximum time for which a request waits for the disk. The response must arrive before a client gives up after 10 s.
-const WAIT_MAX: Duration = Duration::from_secs(8);
-
 /// Maximum time that a shutdown waits for the last commit before it stops the node.
 const LAST_COMMIT_MAX: Duration = Duration::from_secs(5);
-
-/// The state of the commit task.
-#[derive(Debug, Clone, Default)]
-pub(super) struct CommitProgress {
-    /// Number of the last batch that is on disk.
-    pub(super) last_committed_batch: u64,
-    pub(super) commit_count: u64,
-    /// Number of commits that have failed.
-    pub(super) failure_count: u64,
-    pub(super) write_error: Option<String>,
-    /// Whether the current or the latest commit has taken too long.
-    pub(super) is_stalled: bool,
-}
 
 /// A handle for observing the commit task and requesting commits. Cloning is cheap.
 #[derive(Debug, Clone)]
@@ -52,7 +37,7 @@ impl CommitHandle {
         }
     }
 
-    /// Waits until all earlier writes are on disk. Fails immediately while the disk is failing, and otherwise after [`WAIT_MAX`].
+    /// Waits until all earlier writes are on disk. Fails immediately while the disk is failing, and otherwise after [`DISK_WAIT_MAX`].
     pub(crate) async fn flush(&self) -> Result<(), FlushError> {
         self.flush_batch(self.next_batch()).await
     }
@@ -68,21 +53,16 @@ impl CommitHandle {
             self.commit_requested.notify_one();
         }
         let mut progress = self.progress.clone();
-        let done = progress
-            .wait_for(|progress| progress.last_committed_batch >= batch || progress.write_error.is_some());
-        let done = timeout(WAIT_MAX, done).await.map_err(|_| wait_timed_out())?;
-        let done = done.map_err(|_| Stopped)?;
-        match &done.write_error {
-            Some(why) if done.last_committed_batch < batch => Err(FlushError::Refused(why.clone())),
-            _ => Ok(()),
-        }
+        let done = progress.wait_for(|progress| progress.flush_result(batch).is_some());
+        let done = timeout(DISK_WAIT_MAX, done).await.map_err(|_| wait_timed_out())?;
+        done.map_err(|_| Stopped)?.flush_result(batch).expect("the wait has ended")
     }
 
     /// Waits until the history file includes this number of removals.
     pub(crate) async fn wait_for_history_rewrite(&self, removal_count: u64) -> Result<(), FlushError> {
         let mut rewrites = self.history_rewrites.clone();
         let rewritten = rewrites.wait_for(|rewritten| rewritten.included_removal_count >= removal_count);
-        let rewritten = timeout(WAIT_MAX, rewritten).await.map_err(|_| wait_timed_out())?;
+        let rewritten = timeout(DISK_WAIT_MAX, rewritten).await.map_err(|_| wait_timed_out())?;
         match &rewritten.map_err(|_| Stopped)?.failure {
             Some(reason) => Err(FlushError::Refused(reason.clone())),
             None => Ok(()),
@@ -115,12 +95,12 @@ impl CommitHandle {
         Err(progress.write_error.clone().map_or(Stopped.into(), FlushError::Refused))
     }
 
-    /// Waits until the file is closed, or for at most [`WAIT_MAX`] once the disk has stalled.
+    /// Waits until the file is closed, or for at most [`DISK_WAIT_MAX`] once the disk has stalled.
     pub(crate) async fn closed(&self) {
         let mut progress = self.progress.clone();
         // The sender is dropped when the file is closed.
         let _ = progress.wait_for(|progress| progress.is_stalled).await;
-        let _ = timeout(WAIT_MAX, progress.wait_for(|_| false)).await;
+        let _ = timeout(DISK_WAIT_MAX, progress.wait_for(|_| false)).await;
     }
 
     pub(crate) fn is_stalled(&self) -> bool {
@@ -131,11 +111,4 @@ impl CommitHandle {
         let progress = self.progress.borrow();
         DiskView { commits: progress.commit_count, refused: progress.write_error.clone() }
     }
-}
-
-fn wait_timed_out() -> FlushError {
-    FlushError::Refused(format!(
-        "the disk of the data directory has not responded for {} s",
-        WAIT_MAX.as_secs()
-    ))
 }

@@ -15,4 +15,5 @@ mod deploy_observer;
 mod cluster;
 mod checks;
 mod operator;
+mod recovery;
 mod tests;

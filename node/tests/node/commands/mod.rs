@@ -81,6 +81,8 @@ mod recipes;
 mod first_sync;
 /// Removing several members.
 mod forget;
+/// Nodes that return with old data after a restore.
+mod held;
 
 pub(super) use rumormill_testkit::testing::*;
 

@@ -79,7 +79,9 @@ fn required_role(method: &str, path: &str) -> Option<Role> {
         | ("POST", "/api/v1/diffs/secret")
         | ("PUT", "/api/v1/inventory") => Role::Read,
         ("POST" | "DELETE", "/api/v1/rollouts/secret" | "/api/v1/deployments/secret") => Role::Write,
-        ("DELETE", "/api/v1/halts/secret") => Role::Write,
+        ("DELETE", "/api/v1/halts/secret") | ("POST", "/api/v1/restores") => Role::Write,
+        ("GET", "/api/v1/held") => Role::Read,
+        ("PUT", "/api/v1/held") | ("GET", "/api/v1/held/copy") => Role::Admin,
         other => panic!("{other:?} is a new route: add its required role here"),
     })
 }

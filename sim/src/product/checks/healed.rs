@@ -3,7 +3,9 @@
 use crate::product::cluster::Cluster;
 use crate::product::support::{CONFIG, SHOP, key, node_id};
 use rumormill_agent::convert;
+use rumormill_agent::request::DecideHeld;
 use rumormill_agent::tokens::REVOKED_PREFIX;
+use rumormill_api::held::Decision;
 use rumormill_api::rollouts::RolloutState;
 use rumormill_core::rollout::{self, RolloutId};
 use rumormill_core::{Duration, Health, NodeId, Status};
@@ -37,6 +39,16 @@ impl Cluster {
         }
     }
 
+    /// Decides to merge on each node that lists a held one.
+    pub(crate) fn merge_held_nodes(&mut self) {
+        for node in self.running() {
+            let view = self.agent(node).held_view();
+            if !view.nodes.is_empty() && view.decision != Decision::Merge && self.accepts_requests(node) {
+                self.request(node, DecideHeld { decision: Decision::Merge });
+            }
+        }
+    }
+
     /// Fails unless `node` agrees with all other nodes, which must be running.
     pub(crate) fn check_healed(&mut self, node: usize) -> Result<(), String> {
         if self.has_pending_requests() {
@@ -50,7 +62,7 @@ impl Cluster {
         self.check_incidents(node)
     }
 
-    fn check_members(&self, node: usize) -> Result<(), String> {
+    pub(crate) fn check_members(&self, node: usize) -> Result<(), String> {
         let engine = self.agent(node).engine();
         for other in 0..self.hosts.len() {
             if !self.accepts_requests(other) {
@@ -72,7 +84,7 @@ impl Cluster {
         Ok(())
     }
 
-    fn check_keys(&self, node: usize) -> Result<(), String> {
+    pub(crate) fn check_keys(&self, node: usize) -> Result<(), String> {
         let entries = self.entries(node);
         if let Some(entry) = entries.symmetric_difference(&self.entries(0)).next() {
             return Err(format!("only one of n0 and n{node} returns {entry}"));

@@ -1,6 +1,7 @@
 //! Requests that check their own effect, and the checks of a healed cluster.
 
 mod writes;
+mod confirmations;
 mod rollbacks;
 mod purges;
 mod rollouts;

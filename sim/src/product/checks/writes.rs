@@ -30,8 +30,7 @@ impl Cluster {
             if let Err(error) = response {
                 return assert!(!must_accept || matches!(error, ChangeError::Write(_)), "n{node}: {error}");
             }
-            let store =
-                cluster.hosts[node].process.as_ref().expect("the node responded").agent.engine().state();
+            let store = cluster.store(node);
             let has_effect = match &change {
                 ValidatedChange::Set(value, _) => store.register(&key) == Some(value),
                 ValidatedChange::Put(value) => store.values(&key) == [value],
@@ -45,7 +44,7 @@ impl Cluster {
             };
             assert!(has_effect, "n{node} reported {change:?} of {key} without its effect");
             if key.as_str() == CONFIG && matches!(change, ValidatedChange::Set(..)) {
-                cluster.observer.observe_override(store);
+                cluster.observe_override(node);
             }
         });
     }

@@ -7,14 +7,15 @@ use crate::product::truth::NodeTruth;
 use crate::queue::Scheduled;
 use rumormill_agent::{Agent, Output};
 use rumormill_core::engine::{AckEvent, Notice};
-use rumormill_core::{Duration, Event, Input, Instant, Output as EngineOutput};
+use rumormill_core::{Cause, Duration, Event, Input, Instant, MessageKind, Output as EngineOutput};
 use std::mem;
-
-/// The interval of the commit task.
-const COMMIT_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Maximum number of outputs after one input. More indicate an endless loop.
 const OUTPUTS_MAX: u32 = 100_000;
+
+/// Describes the frames that no event precedes: those of the guard against old data, and those that it has delayed.
+const GUARD_FRAME: FrameMetadata =
+    FrameMetadata { message_number: 0, kind: MessageKind::Members, cause: Cause::Greeting, write_count: 0 };
 
 impl Cluster {
     /// Advances the time, with all deliveries, timers and commits on the way.
@@ -31,7 +32,6 @@ impl Cluster {
         self.now = self.now + TICK;
         let host = &mut self.hosts[node];
         let process = host.process.as_mut().expect("the node is running");
-        process.tasks.next_commit_at = self.now + COMMIT_INTERVAL;
         process.commit(&mut host.disk, false, self.now);
     }
 
@@ -73,6 +73,7 @@ impl Cluster {
         let is_due = process.agent.deadline().is_some_and(|at| at <= engine_time);
         if process.tasks.next_commit_at <= self.now {
             self.commit(node);
+            self.refresh_seeds_if_due(node);
         }
         if is_due {
             self.step(node, |agent, now| agent.handle(Input::Timeout, now));
@@ -114,7 +115,7 @@ impl Cluster {
                 }
                 Output::Engine(EngineOutput::Dial { link, address }) => self.dial(node, link, &address),
                 Output::Engine(EngineOutput::Send { link, frame }) => {
-                    self.send(node, link, metadata.take().expect("an event precedes each frame"), frame);
+                    self.send(node, link, metadata.take().unwrap_or(GUARD_FRAME), frame);
                     self.process_mut(node).agent.handle(Input::Sent { link }, now);
                 }
                 Output::Engine(EngineOutput::Close { link, refusal }) => self.close(node, link, refusal),
@@ -139,6 +140,12 @@ impl Cluster {
         self.truth.observe_writes(node, engine.state(), self.now);
         self.truth.observe_progress(node, engine.state(), process.is_synced(), self.now);
         self.schedule_timer(node);
+    }
+
+    /// Records that a client has replaced the consumers' value.
+    pub(crate) fn observe_override(&mut self, node: usize) {
+        let process = self.hosts[node].process.as_ref().expect("the node is running");
+        self.observer.observe_override(process.agent.engine().state());
     }
 
     pub(super) fn observe_store(&mut self, node: usize) {

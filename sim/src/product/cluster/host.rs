@@ -1,9 +1,11 @@
-//! One machine with its disk, and the process that runs on it. This file imitates the builder and the commit task.
+//! One machine with its disk, and the process that runs on it. This file imitates the builder.
 
+use super::discovery::Discovery;
+use super::disk::Disk;
 use crate::machine::Machine;
 use crate::product::support::{address, node_id, shifted};
 use rumormill_agent::checks::{CheckTracker, Outcome};
-use rumormill_agent::files::MemoryFiles;
+use rumormill_agent::commit::{BatchSelector, CommitProgress};
 use rumormill_agent::history::{self, FileRewrite, HistorySettings, RewriteResult};
 use rumormill_agent::rollouts::{MarkUpdate, RolloutStartMarks};
 use rumormill_agent::services::network_checks_max;
@@ -13,8 +15,6 @@ use rumormill_core::rollout::RolloutId;
 use rumormill_core::store::{Limits, Saved};
 use rumormill_core::{Address, Duration, Engine, EngineConfig, Generation, Instant, LinkId, Store, Writer};
 use std::collections::{BTreeMap, BTreeSet};
-use std::mem;
-use std::sync::Arc;
 
 /// The settings that all machines share.
 #[derive(Debug, Clone, Copy)]
@@ -63,21 +63,15 @@ pub(crate) enum Stop {
 }
 
 #[derive(Default)]
-pub(crate) struct Disk {
-    pub(crate) files: Arc<MemoryFiles>,
-    /// The committed records of the store.
-    records: BTreeMap<Vec<u8>, Vec<u8>>,
-    contacts: Vec<Address>,
-    /// The time up to which the history file is certain to describe the node's clock.
-    pub(super) history_saved_until: Instant,
-}
-
-#[derive(Default)]
 pub(crate) struct Host {
     pub(crate) disk: Disk,
     pub(crate) service: Machine,
     pub(crate) process: Option<Process>,
     pub(crate) is_outbound_only: bool,
+    pub(crate) is_diskless: bool,
+    /// Whether the node has the settings of the Kubernetes manifest: no disk, a new address at each start, and a name as its seed.
+    pub(crate) is_pod: bool,
+    pub(crate) has_had_disk_fault: bool,
     pub(crate) wall_offset_us: i64,
     pub(crate) start_count: u64,
     /// Number of stops that may have lost writes.
@@ -90,7 +84,8 @@ pub(crate) struct Process {
     pub(crate) release: Release,
     /// The engine's time minus true time.
     pub(super) offset_us: i64,
-    savers: Savers,
+    pub(super) has_disk: bool,
+    pub(super) savers: Savers,
     pub(super) start_marks: RolloutStartMarks,
     pub(super) tasks: DriverTasks,
 }
@@ -107,9 +102,18 @@ pub(super) struct DriverTasks {
     pub(super) has_been_ready: bool,
     pub(super) finished_acks: Vec<(AckId, u32)>,
     pub(super) next_commit_at: Instant,
-    pub(super) commit_count: u64,
+    pub(super) selector: BatchSelector,
+    pub(super) batch_count: u64,
+    pub(super) progress: CommitProgress,
+    /// The start of a commit that has not returned.
+    pub(super) commit_started_at: Option<Instant>,
+    /// The records of a commit that is in progress or has failed.
+    pub(super) uncommitted_records: Vec<Saved>,
+    /// When the history last grew for these records.
+    pub(super) history_appended_at: Option<Instant>,
+    pub(super) discovery: Option<Discovery>,
     /// The rewrite that the last commit has started. It finishes with the next one.
-    pending_rewrite: Option<FileRewrite>,
+    pub(super) pending_rewrite: Option<FileRewrite>,
     pub(super) last_rewrite: RewriteResult,
     pub(super) mark_updates: Vec<MarkUpdate>,
     pub(super) staged: Vec<RolloutId>,
@@ -127,14 +131,24 @@ pub(super) struct RunningCheck {
 }
 
 impl Host {
+    /// Returns the address of the running process, or else that of the next one.
+    pub(super) fn address(&self, node: usize) -> Address {
+        if !self.is_pod {
+            return address(node);
+        }
+        let start_number = self.start_count + u64::from(self.process.is_none());
+        Address::new(&format!("ws://n{node}-{start_number}/gossip")).expect("a valid address")
+    }
+
     pub(super) fn start(
         &mut self,
         node: usize,
-        seeds: &[usize],
+        seeds: Vec<Address>,
         release: Release,
         options: &Options,
         now: Instant,
     ) {
+        let own_address = self.address(node);
         self.start_count += 1;
         let wall = shifted(now, self.wall_offset_us);
         let generation = Generation(wall.as_micros() / 1_000);
@@ -149,13 +163,13 @@ impl Host {
             store_bytes_max: u64::MAX,
             store_memory_max: None,
             network_checks_max: network_checks_max(None),
-            expects_peers: !seeds.is_empty() || contacts.iter().any(|contact| *contact != address(node)),
+            expects_peers: !seeds.is_empty() || contacts.iter().any(|contact| *contact != own_address),
             check_clock_behind_us: self.wall_offset_us,
         };
         let engine_config = EngineConfig {
-            address: Some(address(node)),
+            address: Some(own_address),
             generation,
-            join: seeds.iter().copied().map(address).collect(),
+            join: seeds,
             // The network needs the kind of each frame.
             tracing: true,
             ..EngineConfig::new("test", node_id(node))
@@ -164,11 +178,21 @@ impl Host {
         let create_engine = |store| new_engine(engine_config, store, options.seed ^ now.as_micros(), wall);
         let mut agent =
             Agent::new(recovered, agent_config, create_engine, wall).expect("a valid configuration");
+        agent.engine_mut(wall).set_require_seed(self.is_pod);
+        agent.engine_mut(wall).set_require_all_seeds(self.is_pod);
         agent.engine_mut(wall).rejoin(contacts, wall);
 
         let offset_us = self.wall_offset_us;
-        self.process =
-            Some(Process { agent, release, offset_us, savers, start_marks, tasks: DriverTasks::default() });
+        let has_disk = !self.is_diskless && !self.is_pod;
+        self.process = Some(Process {
+            agent,
+            release,
+            offset_us,
+            has_disk,
+            savers,
+            start_marks,
+            tasks: DriverTasks::default(),
+        });
         self.disk.history_saved_until = now;
     }
 
@@ -203,13 +227,13 @@ impl Host {
         match stop {
             Stop::Shutdown => process.shut_down(&mut self.disk, now),
             Stop::Kill | Stop::Wipe => {}
-            Stop::KillDuringCommit => drop(process.append_history(false, now)),
+            Stop::KillDuringCommit => process.begin_commit(&mut self.disk, false, now),
             Stop::PowerFailure { kept_percent } => {
                 self.disk.files.cut_power(kept_percent);
                 self.disk.history_saved_until = Instant::ZERO;
             }
         }
-        if stop == Stop::Wipe {
+        if stop == Stop::Wipe || !process.has_disk {
             self.disk = Disk::default();
             self.wipe_count += 1;
         } else if process.release == Release::V0_2 {
@@ -233,49 +257,5 @@ impl Process {
     pub(super) fn deadline(&self) -> Instant {
         let engine_times = self.agent.deadline().into_iter().chain(self.tasks.wakeups.first().copied());
         engine_times.map(|at| shifted(at, -self.offset_us)).fold(self.tasks.next_commit_at, Instant::min)
-    }
-
-    pub(super) fn commit(&mut self, disk: &mut Disk, is_last: bool, now: Instant) {
-        let is_rewriting = self.tasks.pending_rewrite.is_some();
-        let history_size = disk.files.size(history::FILE);
-        for Saved { key, value } in self.append_history(is_last, now) {
-            match value {
-                Some(value) => disk.records.insert(key, value),
-                None => disk.records.remove(&key),
-            };
-        }
-        if disk.files.size(history::FILE) > history_size && !is_rewriting {
-            disk.history_saved_until = now;
-        }
-        disk.contacts = self.agent.engine().contacts();
-
-        let engine_time = self.engine_time(now);
-        let unix = self.agent.engine().state().unix(engine_time);
-        let update = self.savers.instances.snapshot_taker(is_last)(self.agent.registry(), unix, engine_time);
-        self.savers.instances.save(update).expect("a file in memory is writable");
-        self.tasks.commit_count += 1;
-    }
-
-    /// Runs the first half of a commit, and returns the store's changes.
-    fn append_history(&mut self, is_last: bool, now: Instant) -> Vec<Saved> {
-        let changes = self.agent.take_uncommitted_changes(is_last, self.engine_time(now));
-        if let Some(saver) = &self.savers.history
-            && let Some(batch) = changes.history
-            && let Some(rewrite) = mem::replace(&mut self.tasks.pending_rewrite, saver.append(batch))
-        {
-            self.tasks.last_rewrite = rewrite.run();
-        }
-        changes.store
-    }
-
-    fn shut_down(&mut self, disk: &mut Disk, now: Instant) {
-        self.commit(disk, true, now);
-        if let Some(rewrite) = self.tasks.pending_rewrite.take() {
-            rewrite.run();
-        }
-        if let Some(saver) = &self.savers.history {
-            saver.save();
-            disk.history_saved_until = now;
-        }
     }
 }

@@ -3,17 +3,17 @@
 use super::state::Cluster;
 use crate::network::{FrameMetadata, LinkEnd};
 use crate::product::site::Flaw;
-use crate::product::support::address;
 use crate::queue::{CloseReason, Scheduled};
 use bytes::Bytes;
 use rumormill_core::engine::LinkFailure;
 use rumormill_core::wire::Refusal;
-use rumormill_core::{Address, Codec, Input, LinkId};
+use rumormill_core::{Address, CloseCode, Codec, Input, LinkId};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 impl Cluster {
     pub(super) fn dial(&mut self, node: usize, id: LinkId, target: &Address) {
-        let to = (0..self.hosts.len() as u32).find(|other| address(*other as usize) == *target);
+        let to = (0..self.hosts.len() as u32)
+            .find(|other| self.hosts[*other as usize].address(*other as usize) == *target);
         let link = self.connections.dial(node as u32, id, to, self.now, &mut self.queue);
         self.process_mut(node).tasks.links.insert(id, (link, 0));
     }
@@ -26,6 +26,10 @@ impl Cluster {
     }
 
     pub(super) fn close(&mut self, node: usize, id: LinkId, refusal: Refusal) {
+        if refusal.code == CloseCode::Cluster {
+            self.log(node, format_args!("closes a link: {refusal}"));
+            self.has_held_node = true;
+        }
         if let Some(end) = self.process_mut(node).tasks.links.remove(&id) {
             self.connections.close_end(end, Some(refusal), self.now, &mut self.queue);
         }

@@ -1,6 +1,9 @@
 //! A driver for agents. It does what the tasks of a native node do, in one event queue.
 
+mod disk;
 mod host;
+mod discovery;
+mod restore;
 mod session;
 mod state;
 mod drive;
@@ -9,5 +12,7 @@ mod services;
 mod sites;
 mod requests;
 
+pub(crate) use disk::{Disk, DiskFault};
 pub(super) use host::{Options, Release, Stop};
+pub(crate) use restore::RestoreRun;
 pub(super) use state::{Cluster, TICK};

@@ -27,6 +27,8 @@ impl Cluster {
         self.log(node, format_args!("{request:?}"));
         let mut session = SimSession::default();
         session.token_name = token_name.map(Into::into);
+        session.has_disk = self.process(node).has_disk;
+        session.requires_seed = self.hosts[node].is_pod;
         let response = request.run(session.clone());
         let future = Box::pin(async move {
             let response = response.await;

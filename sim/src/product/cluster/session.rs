@@ -1,7 +1,8 @@
-//! Runs a request of the agent without a runtime. The request leaves a condition in its session, and the cluster polls it
-//! again when the condition holds.
+//! Runs a request of the agent without a runtime. The request leaves conditions in its session, and the cluster polls it
+//! again when one of them holds.
 
 use super::host::Process;
+use rumormill_agent::commit::{DISK_WAIT_MAX, wait_timed_out};
 use rumormill_agent::request::Session;
 use rumormill_agent::services::InstanceError;
 use rumormill_agent::write::to_engine_duration;
@@ -19,19 +20,22 @@ type Condition = Box<dyn FnMut(&mut Process, Instant) -> bool + Send>;
 #[derive(Clone, Default)]
 pub(super) struct SimSession {
     pub(super) token_name: Option<Arc<str>>,
-    condition: Arc<Mutex<Option<Condition>>>,
+    pub(super) has_disk: bool,
+    pub(super) requires_seed: bool,
+    conditions: Arc<Mutex<Vec<Condition>>>,
 }
 
 impl SimSession {
     /// Returns `true` if the request should be polled. The condition may have called the agent.
     pub(super) fn try_resume(&self, process: &mut Process, now: Instant) -> bool {
-        let mut condition = self.condition();
-        condition.take_if(|condition| condition(process, now));
-        condition.is_none()
+        let mut conditions = self.conditions();
+        let count = conditions.len();
+        conditions.retain_mut(|condition| !condition(process, now));
+        count == 0 || conditions.len() < count
     }
 
-    fn condition(&self) -> MutexGuard<'_, Option<Condition>> {
-        self.condition.lock().expect("a panic ends the run")
+    fn conditions(&self) -> MutexGuard<'_, Vec<Condition>> {
+        self.conditions.lock().expect("a panic ends the run")
     }
 
     async fn until<T: Send + 'static>(
@@ -39,22 +43,26 @@ impl SimSession {
         mut check: impl FnMut(&mut Process, Instant) -> Option<T> + Send + 'static,
     ) -> T {
         let (sender, receiver) = mpsc::sync_channel(1);
-        *self.condition() = Some(Box::new(move |process, now| {
+        self.conditions().push(Box::new(move |process, now| {
             check(process, now).is_some_and(|result| sender.send(result).is_ok())
         }));
         poll_fn(move |_| receiver.try_recv().map_or(Poll::Pending, Poll::Ready)).await
     }
 
-    /// Waits until `is_done`. Returns `false` after `limit`.
-    async fn until_or_timeout(&self, is_done: fn(&Process) -> bool, limit: Duration) -> bool {
+    /// Waits until `check` has a result. Returns `None` after `limit`.
+    async fn until_or_timeout<T: Send + 'static>(
+        &self,
+        check: impl Fn(&Process) -> Option<T> + Send + 'static,
+        limit: Duration,
+    ) -> Option<T> {
         let mut deadline = None;
         let outcome = self.until(move |process, now| {
-            if is_done(process) {
-                return Some(true);
+            if let Some(result) = check(process) {
+                return Some(Some(result));
             }
             let deadline = *deadline.get_or_insert(now + to_engine_duration(limit));
             if now >= deadline {
-                return Some(false);
+                return Some(None);
             }
             process.tasks.wakeups.insert(deadline);
             None
@@ -69,7 +77,11 @@ impl Session for SimSession {
     }
 
     fn requires_seed(&self) -> bool {
-        false
+        self.requires_seed
+    }
+
+    fn has_disk(&self) -> bool {
+        self.has_disk
     }
 
     fn check_unreserved(&self, _instance_id: &str) -> Result<(), InstanceError> {
@@ -95,14 +107,17 @@ impl Session for SimSession {
     }
 
     async fn sleep(&self, duration: Duration) {
-        self.until_or_timeout(|_| false, duration).await;
+        self.until_or_timeout(|_| None::<()>, duration).await;
     }
 
     async fn wait_until_ready(&self, limit: Duration) -> Result<bool, Stopped> {
-        Ok(self.until_or_timeout(|process| process.tasks.has_been_ready, limit).await)
+        Ok(self.until_or_timeout(|process| process.tasks.has_been_ready.then_some(()), limit).await.is_some())
     }
 
-    async fn wait_for_acks(&self, start: fn(&mut Engine<Store>, Instant) -> AckId) -> Result<u32, Stopped> {
+    async fn wait_for_acks(
+        &self,
+        start: impl FnOnce(&mut Engine<Store>, Instant) -> AckId + Send + 'static,
+    ) -> Result<u32, Stopped> {
         let id = self.with_agent(move |agent, now| start(agent.engine_mut(now), now)).await?;
         let finished = self.until(move |process, _| {
             process.tasks.finished_acks.extract_if(.., |(other, _)| *other == id).next()
@@ -112,11 +127,19 @@ impl Session for SimSession {
     }
 
     async fn flush(&self) -> Result<(), FlushError> {
-        let before = self.until(|process, _| Some(process.tasks.commit_count)).await;
-        self.until(move |process, _| (process.tasks.commit_count > before).then_some(Ok(()))).await
+        if !self.has_disk {
+            return Err(FlushError::NoDisk);
+        }
+        let batch = self.until(|process, _| Some(process.tasks.batch_count + 1)).await;
+        let result =
+            self.until_or_timeout(move |process| process.tasks.progress.flush_result(batch), DISK_WAIT_MAX);
+        result.await.unwrap_or_else(|| Err(wait_timed_out()))
     }
 
     async fn wait_for_history_rewrite(&self, removal_count: u64) -> Result<(), FlushError> {
+        if !self.has_disk {
+            return Ok(());
+        }
         self.until(move |process, _| {
             (process.tasks.last_rewrite.included_removal_count >= removal_count).then_some(Ok(()))
         })

@@ -1,5 +1,6 @@
 //! The state of a cluster, and the faults that a test can inject.
 
+use super::disk::{Disk, DiskFault};
 use super::host::{Host, Options, Process, Release, Stop};
 use super::session::SimSession;
 use crate::latency::Latency;
@@ -8,10 +9,11 @@ use crate::network::Connections;
 use crate::product::deploy_observer::DeployObserver;
 use crate::product::rollout_observer::RolloutObserver;
 use crate::product::site::Site;
-use crate::product::support::{key, shifted};
+use crate::product::support::{address, key, shifted};
 use crate::product::truth::Truth;
 use crate::queue::EventQueue;
 use crate::scenario::{Act, Network};
+use rumormill_agent::seeds::report_unresolved;
 use rumormill_agent::{Agent, history};
 use rumormill_core::{Duration, Instant, Store};
 use std::collections::BTreeMap;
@@ -43,6 +45,9 @@ pub(crate) struct Cluster {
     pub(crate) sites: BTreeMap<usize, Site>,
     pub(crate) deploy_observer: DeployObserver,
     pub(crate) has_run_older_release: bool,
+    /// Whether any node has been held back.
+    pub(crate) has_held_node: bool,
+    pub(crate) is_dns_down: bool,
     /// A hash of all frames and responses, with their times.
     pub(crate) trace_hash: u64,
     pub(crate) is_verbose: bool,
@@ -68,6 +73,8 @@ impl Cluster {
             truth: Truth::new(size, keys.iter().map(|name| key(name)).collect()),
             observer: RolloutObserver::new(options.command_duration),
             has_run_older_release: false,
+            has_held_node: false,
+            is_dns_down: false,
             sites: BTreeMap::new(),
             deploy_observer: DeployObserver::default(),
             trace_hash: 0,
@@ -91,12 +98,19 @@ impl Cluster {
         self.now = self.now + Duration::from_millis(1);
         self.has_run_older_release |= release != Release::Current;
         let diallable = (0..self.hosts.len()).filter(|other| !self.hosts[*other].is_outbound_only);
-        let seeds: Vec<usize> =
-            diallable.filter(|other| self.hosts[node].is_outbound_only || self.is_running(*other)).collect();
-        self.hosts[node].start(node, &seeds, release, &self.options, self.now);
+        let seeds = diallable.filter(|other| self.hosts[node].is_outbound_only || self.is_running(*other));
+        let discovery = self.hosts[node].is_pod.then(|| self.start_discovery(node));
+        let seeds = match &discovery {
+            Some(discovery) => discovery.name.seeds().to_vec(),
+            None => seeds.map(address).collect(),
+        };
+        self.hosts[node].start(node, seeds, release, &self.options, self.now);
         self.truth.on_start(node, self.hosts[node].wall_offset_us, self.now);
         self.observe_store(node);
-        self.step(node, |_, _| ());
+        self.step(node, |agent, now| {
+            report_unresolved(discovery.iter().map(|discovery| &discovery.name), agent, now)
+        });
+        self.process_mut(node).tasks.discovery = discovery;
         self.start_service(node);
     }
 
@@ -111,6 +125,30 @@ impl Cluster {
         self.truth.on_stop(node, self.hosts[node].disk.history_saved_until, self.now);
         self.disconnect_service(node, stop);
         self.disconnect_site(node, stop);
+    }
+
+    /// Stops a machine, and gives it another disk.
+    pub(crate) fn replace_disk(&mut self, node: usize, disk: Disk) {
+        if self.is_running(node) {
+            self.stop(node, Stop::Kill);
+        }
+        self.log(node, format_args!("gets an old disk"));
+        self.hosts[node].wipe_count += 1;
+        self.hosts[node].disk = disk;
+    }
+
+    pub(crate) fn set_disk_fault(&mut self, node: usize, fault: Option<DiskFault>) {
+        self.log(node, format_args!("has the disk fault {fault:?}"));
+        self.hosts[node].has_had_disk_fault |= fault.is_some();
+        self.hosts[node].disk.fault = fault;
+    }
+
+    /// Returns the backups of the data that a running node has discarded.
+    pub(crate) fn discarded_copies(&self, node: usize) -> Vec<String> {
+        let files = &self.hosts[node].disk.files;
+        let names = files.names().into_iter().filter(|name| name.starts_with("discarded-"));
+        let saved = names.map(|name| String::from_utf8(files.get(&name).expect("a file")).expect("JSON"));
+        saved.chain(self.agent(node).discarded_copy().map(|copy| copy.to_backup())).collect()
     }
 
     /// Sets the offset of a machine's wall clock from true time.

@@ -2,16 +2,18 @@
 
 use super::state::{Fault, KEYS, Operator, Revocation};
 use crate::product::checks::Verdict;
-use crate::product::cluster::{Release, TICK};
+use crate::product::cluster::{Release, RestoreRun, TICK};
 use crate::product::support::{CONFIG, SHOP, dry_run, key, node_id, text};
 use rumormill_agent::history::HistoryError;
+use rumormill_agent::request::DecideHeld;
 use rumormill_agent::tokens::TokenId;
 use rumormill_agent::write::ValidatedChange;
 use rumormill_api::exact::Json;
+use rumormill_api::held::Decision;
 use rumormill_api::history::{PrefixRollback, RollbackView};
 use rumormill_api::rollouts::RolloutRequest;
-use rumormill_core::store::{Key, Value};
-use rumormill_core::{Duration, Instant};
+use rumormill_core::store::{Key, Reading, Value};
+use rumormill_core::{Duration, Instant, Kind};
 
 const PREFIXES: [&str; 4] = ["", "app/", "app/a", "web/"];
 
@@ -54,7 +56,7 @@ impl Operator {
             93 => ValidatedChange::Add(text("x")),
             94 => ValidatedChange::Remove(text("x")),
             95 => ValidatedChange::Put(text("x")),
-            96..99 => return self.back_up_or_restore(node),
+            96..99 => return self.back_up(node),
             _ => return self.burst(node),
         };
         self.cluster.change(node, &key, change, None);
@@ -82,24 +84,41 @@ impl Operator {
         }
     }
 
-    /// Like `rumormill restore`, a restore writes the saved values that differ from the node's.
-    fn back_up_or_restore(&mut self, node: usize) {
+    pub(super) fn write_confirmed(&mut self, node: usize) {
+        let name = self.picker.pick(&KEYS[..KEYS.len() - 1]);
+        let is_register = |reading: Reading<'_>| reading.kind() == Kind::Register;
+        if self.cluster.store(node).get(&key(name)).all(is_register) {
+            let change = ValidatedChange::Set(self.next_value("value"), None);
+            let acks = self.picker.pick(&[None, Some(1), Some(3)]);
+            self.cluster.write_confirmed(node, &key(name), change, self.picker.chance(60), acks);
+        }
+    }
+
+    fn back_up(&mut self, node: usize) {
+        self.backup = self.cluster.back_up(node);
+        self.backup.retain(|line| KEYS.contains(&line.key.as_str()));
+    }
+
+    /// Runs `rumormill restore`. Returns `false` if it has failed.
+    pub(super) fn restore(&mut self, node: usize) -> bool {
         if self.backup.is_empty() {
-            for key in KEYS.map(key) {
-                if let Some(value) = self.cluster.store(node).register(&key)
-                    && *value != text("lease")
-                {
-                    self.backup.push((key, value.clone()));
-                }
-            }
-            return;
+            self.back_up(node);
         }
-        for (key, value) in std::mem::take(&mut self.backup) {
-            if self.cluster.store(node).register(&key) != Some(&value) {
-                self.cluster.write(node, &key, Some(value));
-            }
+        // A node without the cluster's first write has lost its data, or has a wrong idea of the cluster's age.
+        let has_first_write = self.cluster.truth.nodes[node].arrivals[0].is_some();
+        self.may_hold_nodes |= !has_first_write || self.has(Fault::WrongClock);
+        let round_trip = Duration::from_millis(self.picker.pick(&[0, 5]));
+        let run = RestoreRun { overwrites: self.picker.chance(70), round_trip, writes_max: usize::MAX };
+        let is_restored = self.cluster.restore(node, self.backup.clone(), run).is_ok();
+        if is_restored {
+            self.count("restore");
         }
-        self.count("restore");
+        is_restored
+    }
+
+    /// Lets held nodes merge. The swarm for recovery tests the other decision.
+    pub(super) fn merge_held(&mut self, node: usize) -> bool {
+        matches!(self.cluster.request(node, DecideHeld { decision: Decision::Merge }), Some(Ok(_)))
     }
 
     pub(super) fn start_rollout(&mut self, node: usize) {

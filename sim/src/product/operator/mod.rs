@@ -9,5 +9,5 @@ mod deployments;
 mod revisions;
 mod instances;
 
-pub(super) use run::run_seed;
+pub(super) use run::{Outcome, run_seed};
 pub(super) use state::Counts;

@@ -31,6 +31,7 @@ impl Operator {
             | RequestKind::RollBackBundle
             | RequestKind::ResumeDeployment
             | RequestKind::Revoke
+            | RequestKind::ConfirmedWrite
             | RequestKind::Forget => 5,
             _ => 2,
         }
@@ -40,6 +41,9 @@ impl Operator {
     fn send(&mut self, kind: RequestKind, node: usize) -> bool {
         match kind {
             RequestKind::WriteKey => self.write(node),
+            RequestKind::ConfirmedWrite => self.write_confirmed(node),
+            RequestKind::BeginRestore => return self.restore(node),
+            RequestKind::DecideHeld => return self.merge_held(node),
             RequestKind::RollBackKey => return self.roll_back_key(node),
             RequestKind::RollBackPrefix => return self.roll_back_prefix(node),
             RequestKind::PurgeKey => {

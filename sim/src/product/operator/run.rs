@@ -37,6 +37,7 @@ pub(crate) fn run_seed(seed: u64, is_verbose: bool) -> Outcome {
         }
     }
     operator.heal();
+    operator.cluster.merge_held_nodes();
     operator.settle_sites();
     operator.check_healed();
     operator.check_rollbacks();
@@ -101,8 +102,10 @@ impl Operator {
     fn check_healed(&mut self) {
         // Without a note from its writer, only the timestamp shows that a write preceded a purge.
         let are_purges_exact = !(self.has(Fault::Upgrade) && self.has(Fault::WrongClock));
+        assert!(self.may_hold_nodes || !self.cluster.has_held_node, "an ordinary run has held a node back");
         self.cluster.run_until_all_pass(|cluster, node| {
             cluster.abort_deployments();
+            cluster.merge_held_nodes();
             cluster.check_healed(node)?;
             if are_purges_exact && cluster.process(node).is_synced() {
                 cluster.check_purges(node)?;
@@ -124,8 +127,12 @@ impl Operator {
             return self.check_lasting_crash();
         }
         let config = key(CONFIG);
+        // A node can accept a loss only after its own first sync has timed out.
+        self.cluster.run_until_all_pass(|cluster, node| {
+            cluster.request(node, AcceptDataLoss);
+            if cluster.process(node).is_synced() { Ok(()) } else { Err(format!("n{node} is not synced")) }
+        });
         for node in self.cluster.running() {
-            self.cluster.request(node, AcceptDataLoss);
             self.clear_obstacles(node);
         }
         self.cluster.write(0, &config, None);

@@ -5,8 +5,8 @@ use crate::product::cluster::{Cluster, Options};
 use crate::product::support::CONFIG;
 use crate::scenario::{Defect, Symptom};
 use crate::swarm::picker::Picker;
+use rumormill_agent::backup::BackupLine;
 use rumormill_agent::tokens::TokenId;
-use rumormill_core::store::{Key, Value};
 use rumormill_core::{Duration, Instant};
 use std::collections::BTreeMap;
 
@@ -75,7 +75,9 @@ pub(super) struct Operator {
     pub(super) symptoms: Vec<Symptom>,
     pub(super) revocations: Vec<Revocation>,
     pub(super) withdrawals: Vec<Withdrawal>,
-    pub(super) backup: Vec<(Key, Value)>,
+    pub(super) backup: Vec<BackupLine>,
+    /// Whether a restore may have been taken for a rebuild.
+    pub(super) may_hold_nodes: bool,
     pub(super) counts: Counts,
 }
 
@@ -120,6 +122,7 @@ impl Operator {
             revocations: Vec::new(),
             withdrawals: Vec::new(),
             backup: Vec::new(),
+            may_hold_nodes: false,
             counts: Counts::new(),
         }
     }

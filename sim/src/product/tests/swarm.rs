@@ -1,6 +1,7 @@
 //! Random runs. `PRODUCT_SEEDS=0..20000` selects other seeds, and a run of one seed prints its events.
 
-use crate::product::operator::{Counts, run_seed};
+use crate::product::operator::{self, Counts, Outcome};
+use crate::product::recovery;
 use rumormill_agent::request::RequestKind;
 use std::ops::Range;
 use std::panic::catch_unwind;
@@ -18,6 +19,15 @@ fn seeds() -> Range<u64> {
 
 #[test]
 fn all_features_keep_their_guarantees_together() {
+    run_swarm(operator::run_seed, check_coverage);
+}
+
+#[test]
+fn updates_disks_and_rebuilds_keep_the_data() {
+    run_swarm(recovery::run_seed, check_recovery_coverage);
+}
+
+fn run_swarm(run_seed: fn(u64, bool) -> Outcome, check_coverage: fn(&Counts, u64)) {
     let seeds = seeds();
     let seed_count = seeds.end - seeds.start;
     let mut totals = Counts::new();
@@ -56,5 +66,26 @@ fn check_coverage(totals: &Counts, seed_count: u64) {
         "deployment: canaries",
     ] {
         assert!(totals[name] > seed_count / 4, "too few of {name}");
+    }
+}
+
+fn check_recovery_coverage(totals: &Counts, seed_count: u64) {
+    for name in [
+        "rolling update",
+        "DNS outage",
+        "evicted pod",
+        "durable write",
+        "Failing disk",
+        "Stalled disk",
+        "disk rolled back",
+        "restore into a running cluster",
+        "interrupted restore",
+        "founder missed the restore",
+        "copied disk",
+        "hold",
+        "discard",
+        "merge",
+    ] {
+        assert!(totals[name] > seed_count / 50, "too few of {name}");
     }
 }

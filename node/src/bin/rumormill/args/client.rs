@@ -135,6 +135,8 @@ pub(crate) enum ClientCommand {
                       restore a backup and repeat any token revocations that may have been lost."
     )]
     AcceptLoss(TargetNode),
+    /// List the nodes whose data is older than a restore, or decide what happens to it
+    Held(HeldArgs),
     /// Remove permanently failed members and their inventory reports from all nodes
     Forget(ForgetArgs),
     /// Collect diagnostics from all nodes and print them as JSON
@@ -152,6 +154,33 @@ pub(crate) enum ClientCommand {
         #[command(flatten)]
         target: TargetNode,
     },
+}
+
+#[derive(Debug, Clone, ClapArgs)]
+#[command(
+    after_help = "Examples:\n  rumormill held\n  rumormill held discard\n\nRun this on a node of the rebuilt cluster. A decision \
+                        also applies to the nodes that return later."
+)]
+pub(crate) struct HeldArgs {
+    /// What to do [default: list the held nodes]
+    pub(crate) action: Option<HeldAction>,
+    /// Merge or discard without asking for confirmation
+    #[arg(long, requires = "action")]
+    pub(crate) yes: bool,
+    #[command(flatten)]
+    pub(crate) target: TargetNode,
+}
+
+#[derive(Debug, Clone, Copy, clap::ValueEnum)]
+pub(crate) enum HeldAction {
+    /// Replace their data with the cluster's. Each node keeps a copy
+    Discard,
+    /// Merge their data. Counters are added up, and deleted keys return
+    Merge,
+    /// Withdraw the decision, so that further nodes are held back
+    Hold,
+    /// Print, as a backup, the data that a node without a data directory has discarded
+    Copy,
 }
 
 #[derive(Debug, Clone, ClapArgs)]

@@ -24,7 +24,7 @@ const GROUPS: [(&str, &[&str]); 8] = [
     ),
     ("Deployment commands", &["deploy", "sync"]),
     ("Service discovery commands", &["service", "render", "owners"]),
-    ("Cluster commands", &["status", "members", "join", "leave", "forget", "report", "accept-loss"]),
+    ("Cluster commands", &["status", "members", "join", "leave", "forget", "report", "accept-loss", "held"]),
     ("Security commands", &["keygen", "keyring", "token", "revoke"]),
     ("Testing commands", &["sim", "bench", "maelstrom"]),
     ("Other commands", &[]),

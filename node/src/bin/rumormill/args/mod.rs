@@ -17,7 +17,8 @@ mod target;
 mod token;
 
 pub(crate) use client::{
-    BackupArgs, ClientCommand, ForgetArgs, OwnersArgs, RenderArgs, RestoreArgs, WatchArgs,
+    BackupArgs, ClientCommand, ForgetArgs, HeldAction, HeldArgs, OwnersArgs, RenderArgs, RestoreArgs,
+    WatchArgs,
 };
 pub(crate) use deploy::*;
 pub(crate) use deploy_apply::*;

@@ -16,7 +16,7 @@ use crate::support::connect::{
 use crate::support::output::print_streaming;
 use crate::support::terminal::Progress;
 use anyhow::ensure;
-use file::{BackupLine, EntryView};
+use rumormill_agent::backup::{BackupLine, StoredEntry};
 use rumormill_api::StatusView;
 use rumormill_node::trust::REVOKED_PREFIX;
 use rumormill_node::write::OWN_PREFIX;
@@ -33,23 +33,26 @@ pub(crate) async fn backup(args: &BackupArgs) -> anyhow::Result<()> {
         "cannot back up: the node has reached none of its seeds, so it may lack the cluster's data; use another node \
          with --url, or --force to continue anyway"
     );
+    if let Some(peer) = before.extension.sync.as_ref().and_then(|sync| sync.held_by.as_ref()) {
+        warn!(target: "rumormill::backup", %peer, "the node is held back, so this backup has data from before the restore of the peer's cluster");
+    }
     if let Some(scope) = scope_hiding_part_of_prefix(&before, args.prefix.as_str()) {
         warn!(target: "rumormill::backup", ?scope, "the backup contains only the keys in the token's scope");
     }
-    let export = |keys: Vec<EntryView>| {
+    let export = |keys: Vec<StoredEntry>| {
         if let Some(progress) = &progress {
             progress.advance(keys.len());
         }
         let mut lines = String::new();
-        for EntryView { key, kind, value, expires_us, binary, .. } in keys {
-            lines += &(serde_json::to_string(&BackupLine { key, kind, value, expires_us, binary })? + "\n");
+        for entry in keys {
+            lines += &(serde_json::to_string(&BackupLine::from(entry))? + "\n");
         }
         print_streaming(&lines)
     };
     let mut revocations = Vec::new();
     // A scoped token cannot read revocations.
     if args.include_revocations || before.extension.scope.is_none() {
-        for_each_entry_page(&client, REVOKED_PREFIX, |keys: Vec<EntryView>| {
+        for_each_entry_page(&client, REVOKED_PREFIX, |keys: Vec<StoredEntry>| {
             revocations.extend(keys);
             Ok(())
         })
@@ -65,7 +68,7 @@ pub(crate) async fn backup(args: &BackupArgs) -> anyhow::Result<()> {
              use --revocations to include them"
         );
     }
-    for_each_entry_page(&client, args.prefix.as_str(), |mut keys: Vec<EntryView>| {
+    for_each_entry_page(&client, args.prefix.as_str(), |mut keys: Vec<StoredEntry>| {
         keys.retain(|entry| !entry.key.starts_with(OWN_PREFIX));
         export(keys)
     })

@@ -4,7 +4,7 @@
 mod incidents;
 mod status;
 
-use super::{backup, delete, forget, keyring, owners, revoke, service};
+use super::{backup, delete, forget, held, keyring, owners, revoke, service};
 use crate::args::{ClientCommand, TargetNode, WatchArgs};
 use crate::automation::{exec, render, subscription};
 use crate::os::files::stdout_closed;
@@ -84,6 +84,7 @@ pub(crate) async fn run(command: ClientCommand) -> anyhow::Result<()> {
         ClientCommand::AcceptLoss(target) => accept_data_loss(&target).await,
         ClientCommand::Restore(args) => backup::restore(&args).await,
         ClientCommand::Keyring(target) => keyring::print_cluster_key_usage(&target).await,
+        ClientCommand::Held(args) => held::run(&args).await,
         ClientCommand::Forget(args) => forget::run(&args).await,
         ClientCommand::Report(target) => print_cluster_diagnostics(&target).await,
         ClientCommand::Leave(target) => leave(&target).await,
@@ -358,6 +359,10 @@ async fn join(other: String, target: &TargetNode) -> anyhow::Result<()> {
     }
     let JoinBody { url } = body;
     match joining.found {
+        None if held::concerns_node(&client(target)?).await => Err(anyhow!(
+            "the join through {url} has not succeeded: data from before a restore is held back; see `rumormill held --url {}`",
+            target.url
+        )),
         None => Err(anyhow!(
             "the join through {url} has not succeeded yet; {} keeps retrying, and its log shows the cause",
             target.url

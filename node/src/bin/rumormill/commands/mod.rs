@@ -6,6 +6,7 @@ mod backup;
 pub(crate) mod dashboard;
 mod delete;
 mod forget;
+mod held;
 pub(crate) mod history;
 pub(crate) mod rollback;
 pub(crate) mod rollout;

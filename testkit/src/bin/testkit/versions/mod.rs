@@ -77,6 +77,7 @@ fn check_all(released: &Binary, current: &Binary) -> anyhow::Result<()> {
         }
     })?;
     check("new tokens on a released node", || tokens::released_node_enforces_claims(released, current))?;
+    check("a restore into a mixed cluster", || restore_reaches_a_mixed_cluster(released, current))?;
     check("current node with released data", || updates::open_stored_data(released, current))?;
     [2, 3, 5].into_iter().try_for_each(|count| {
         let what = format!("{count} released nodes without data directories, rolling update");
@@ -107,4 +108,24 @@ fn mixed_cluster_converges(released: &Binary, current: &Binary) -> anyhow::Resul
     let keys = 2 * 50 * nodes.len() + 1;
     wait_for_same_keys(&nodes, keys)?;
     Ok(format!("{keys} keys on each of {} nodes", nodes.len()))
+}
+
+/// Restores a current backup with each version, and joins the nodes through the released one.
+fn restore_reaches_a_mixed_cluster(released: &Binary, current: &Binary) -> anyhow::Result<String> {
+    let lost = Node::start(current, "lost", &[])?;
+    lost.write("restored", 10)?;
+    let backup = current.home().join("lost.jsonl");
+    std::fs::write(&backup, lost.backup()?)?;
+    let restore = format!("restore {}", backup.display());
+    let inspection = Node::start(released, "inspection", &[])?;
+    inspection.run(&restore)?;
+    wait_for_same_keys(&[lost, inspection], 11)?;
+
+    let first = Node::start(current, "a", &[])?;
+    first.run(&restore)?;
+    let second = Node::start(released, "b", &["--join", first.url()])?;
+    let nodes = [Node::start(current, "c", &["--join", second.url()])?, first, second];
+    wait_for_cluster(&nodes)?;
+    wait_for_same_keys(&nodes, 11)?;
+    Ok("the released version restores a current backup, and joins a restored cluster".to_owned())
 }

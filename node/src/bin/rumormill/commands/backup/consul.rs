@@ -2,9 +2,9 @@
 //!
 //! An export is one JSON array of keys, each with its flags and its value in Base64.
 
-use super::file::BackupLine;
 use crate::support::connect::count_with_noun;
 use crate::support::input::{decode_base64, describe_json_error};
+use rumormill_agent::backup::BackupLine;
 use rumormill_api::exact::Json;
 use rumormill_core::Kind;
 use rumormill_core::store::{Key, Value};

@@ -1,50 +1,14 @@
-//! The format of a backup file.
+//! Parses and validates a backup file.
 
 use crate::support::input::describe_json_error;
+use rumormill_agent::backup::{BackupLine, array_elements, counter_value};
 use rumormill_api::exact::Json;
 use rumormill_core::Kind;
 use rumormill_core::store::{self, Key};
-use rumormill_node::trust::{REVOKED_PREFIX, TokenId};
 use rumormill_node::write::OWN_PREFIX;
-use serde::{Deserialize, Serialize};
 
 /// Maximum number of errors reported for an invalid file.
 const ERRORS_MAX: usize = 10;
-
-/// One entry of a backup.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub(super) struct BackupLine {
-    pub(super) key: String,
-    pub(super) kind: Kind,
-    pub(super) value: Json,
-    /// Expiry time, in microseconds since the Unix epoch.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(super) expires_us: Option<u64>,
-    /// Whether `value` lists the raw bytes of a register.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub(super) binary: bool,
-}
-
-/// The fields of an API entry that a backup or a restore needs.
-#[derive(Debug, Clone, Deserialize)]
-pub(super) struct EntryView {
-    pub(super) key: String,
-    pub(super) kind: Kind,
-    pub(super) value: Json,
-    pub(super) expires_us: Option<u64>,
-    #[serde(default)]
-    pub(super) version: String,
-    #[serde(default)]
-    pub(super) binary: bool,
-}
-
-impl BackupLine {
-    /// Returns the token that this line revokes, if it is a revocation.
-    pub(super) fn revoked_token(&self) -> Option<TokenId> {
-        self.key.strip_prefix(REVOKED_PREFIX)?.parse().ok()
-    }
-}
 
 /// Parses a backup. Accepts JSON Lines, pretty-printed objects, or a single array.
 pub(super) fn parse_backup(text: &str) -> Result<Vec<BackupLine>, String> {
@@ -82,15 +46,6 @@ pub(super) fn parse_backup(text: &str) -> Result<Vec<BackupLine>, String> {
         false if more == 0 => Err(errors.join("; ")),
         false => Err(format!("{}; and {more} more", errors.join("; "))),
     }
-}
-
-/// Returns the elements of a JSON array, or `None` for any other value.
-pub(super) fn array_elements(value: &Json) -> Option<Vec<Json>> {
-    serde_json::from_str(value.0.get()).ok()
-}
-
-pub(super) fn counter_value(value: &Json) -> Option<i64> {
-    serde_json::from_str(value.0.get()).ok()
 }
 
 /// Validates an entry and normalises its value, so that it compares equal to the node's encoding.

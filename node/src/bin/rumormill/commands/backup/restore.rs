@@ -1,44 +1,26 @@
-//! The steps of `rumormill restore`: read the file, write its keys, delete the surplus ones, and report.
+//! `rumormill restore`: reads the file, runs the restore, and reports.
 
-use super::file::{BackupLine, parse_backup};
-use super::restorer::{RestoreOutcome, Restorer};
-use super::{consul, rollouts};
+use super::consul;
+use super::file::parse_backup;
+use super::restorer::{Report, Restorer};
 use crate::args::RestoreArgs;
-use crate::commands::aborts;
 use crate::commands::delete;
-use crate::support::connect::{
-    CONCURRENCY, client, count_with_noun, explain_client_error, print_json, wait_for_sync,
-};
+use crate::support::connect::{client, count_with_noun, print_json, wait_for_sync};
 use crate::support::exit::ExitError;
 use crate::support::input;
 use crate::support::output::print;
 use crate::support::terminal::Progress;
 use anyhow::bail;
-use futures_util::{StreamExt, stream};
-use rumormill_api::rollouts::AbortedRollouts;
-use rumormill_node::client::{Client, ClientError};
-use rumormill_node::trust::REVOKED_PREFIX;
+use rumormill_agent::backup::BackupLine;
+use rumormill_node::client::Client;
 use serde_json::json;
 use std::collections::BTreeSet;
 use std::path::Path;
-use tracing::warn;
 
 /// The content of a backup or of a Consul export.
 struct Source {
     lines: Vec<BackupLine>,
     skipped_keys: Vec<String>,
-}
-
-#[derive(Default)]
-struct Report {
-    written: Vec<String>,
-    replaced: Vec<String>,
-    deleted: Vec<String>,
-    kept: usize,
-    expired: usize,
-    refused: usize,
-    skipped: usize,
-    aborted: AbortedRollouts,
 }
 
 /// Restores the missing keys of a backup, or all keys with `--overwrite`. Writes nothing if the file is invalid.
@@ -49,28 +31,18 @@ pub(crate) async fn restore(args: &RestoreArgs) -> anyhow::Result<()> {
     }
     let client = client(&args.target)?;
     let progress = Progress::start_counter("restoring", Some(source.lines.len()));
-    wait_for_sync(&client, "restore", args.allow_incomplete_store).await?;
+    let status = wait_for_sync(&client, "restore", args.allow_incomplete_store).await?;
     // Prompts and reports would otherwise share a line with the progress.
     drop(progress);
+    if status.extension.sync.is_some_and(|sync| sync.may_lack_data) {
+        eprintln!(
+            "warning: the node has reached none of its seeds, so this restore begins a new cluster; if they still have their data, \
+             they will be held back; see `rumormill held`"
+        );
+    }
     let surplus = confirm_surplus_keys(&client, &source, args).await?;
-    let mut aborted = AbortedRollouts::default();
-    if args.overwrite {
-        let keys = source.lines.iter().map(|line| line.key.clone()).collect();
-        aborted = rollouts::abort(&client, &keys, args.dry_run).await?;
-        aborts::report(&aborted, args.target.json)?;
-    }
-    let report = write_keys(&client, source.lines, args).await?;
-    let mut report = Report { aborted, skipped: source.skipped_keys.len(), ..report };
-    if report.refused == 0 && !surplus.is_empty() {
-        let aborted = rollouts::abort(&client, &surplus.iter().cloned().collect(), args.dry_run).await?;
-        aborts::report(&aborted, args.target.json)?;
-        report.aborted.unconfirmed |= aborted.unconfirmed;
-        report.aborted.rollouts.extend(aborted.rollouts);
-        if !args.dry_run {
-            delete::delete_keys(&client, &surplus).await?;
-        }
-        report.deleted = surplus;
-    }
+    let mut report = Restorer::new(&client, args).run(source.lines, surplus).await?;
+    report.skipped = source.skipped_keys.len();
     if args.target.json {
         report.print_json(args)?;
     } else {
@@ -120,57 +92,6 @@ async fn confirm_surplus_keys(
         delete::confirm_deletion(&keys, prefix)?;
     }
     Ok(keys)
-}
-
-async fn write_keys(client: &Client, lines: Vec<BackupLine>, args: &RestoreArgs) -> anyhow::Result<Report> {
-    let all = lines.len();
-    let progress = Progress::start_counter("restoring", Some(all));
-    let restorer = &Restorer::new(client, args, all).await?;
-    let restore_all = |lines: Vec<BackupLine>| {
-        let done = stream::iter(lines).map(|line| async move { (restorer.restore(&line).await, line.key) });
-        done.buffer_unordered(CONCURRENCY)
-    };
-    // Revocations come first, so that a client without the admin role fails before it has restored any data.
-    let (revocations, data) = lines.into_iter().partition(|line| line.revoked_token().is_some());
-    let mut done = std::pin::pin!(restore_all(revocations).chain(restore_all(data)));
-    let mut report = Report::default();
-    while let Some((restored, key)) = done.next().await {
-        progress.advance(1);
-        match restored {
-            Ok(RestoreOutcome::Written) => report.written.push(key),
-            Ok(RestoreOutcome::Replaced) => report.replaced.push(key),
-            Ok(RestoreOutcome::Kept) => report.kept += 1,
-            Ok(RestoreOutcome::Expired) => report.expired += 1,
-            Err(error) => {
-                // Authorisation, readiness and connection errors would affect every remaining key.
-                let ends = match error.downcast_ref() {
-                    Some(ClientError::Refused(problem)) => [401, 403, 503].contains(&problem.status),
-                    Some(_) => true,
-                    None => false,
-                };
-                let is_forbidden =
-                    error.downcast_ref().and_then(ClientError::status).is_some_and(|status| status == 403);
-                let error = error.downcast::<ClientError>().map_or_else(|other| other, explain_client_error);
-                if ends {
-                    let changed = report.written.len() + report.replaced.len();
-                    let what = if key.starts_with(REVOKED_PREFIX) {
-                        "a revocation".to_owned()
-                    } else {
-                        format!("'{key}'")
-                    };
-                    let how = if is_forbidden { "with another token" } else { "again" };
-                    bail!(
-                        "failed to restore {what}: {error}; {changed} of {all} keys were written; run the command {how} to resume"
-                    );
-                }
-                report.refused += 1;
-                warn!(target: "rumormill::backup", "'{key}': {error}");
-            }
-        }
-    }
-    report.written.sort_unstable();
-    report.replaced.sort_unstable();
-    Ok(report)
 }
 
 impl Report {

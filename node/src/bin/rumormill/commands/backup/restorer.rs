@@ -1,185 +1,267 @@
-//! Restores single keys, with conditional writes.
+//! Performs the steps of a restore through the HTTP API.
 
-use super::file::{BackupLine, EntryView, array_elements, counter_value};
+use super::rollouts;
 use crate::args::RestoreArgs;
-use crate::support::connect::{Method, for_each_entry_page};
-use anyhow::bail;
+use crate::commands::{aborts, delete};
+use crate::support::connect::{CONCURRENCY, Method, explain_client_error, for_each_entry_page};
+use crate::support::terminal::Progress;
+use anyhow::anyhow;
+use futures_util::{StreamExt, stream};
 use hyper::{StatusCode, header};
-use rumormill_api::exact::{Json, SetBody, SetChange};
+use rumormill_agent::backup::{
+    BackupLine, RestoreOptions, RestoreOutcome, RestoreStep, RestoreTarget, StoredEntry, restore, restore_key,
+};
+use rumormill_agent::write::Condition;
+use rumormill_api::exact::{SetBody, SetChange};
+use rumormill_api::rollouts::AbortedRollouts;
 use rumormill_api::{CounterBody, EntryExtension, Extended, RevokeBody, SetKind};
 use rumormill_core::Kind;
 use rumormill_node::client::{Client, ClientError, key_path};
+use rumormill_node::trust::REVOKED_PREFIX;
+use serde::Serialize;
 use serde_json::Value;
-use std::collections::HashMap;
+use std::cell::{OnceCell, RefCell};
+use std::collections::{BTreeSet, HashMap};
+use std::pin::pin;
 use std::time::{SystemTime, UNIX_EPOCH};
-
-/// Number of attempts to restore a key that another client keeps changing.
-const TRIES: usize = 5;
+use tracing::warn;
 
 /// Backups with at least this many keys are compared with one full listing instead of one read per key.
 const LISTED_MIN: usize = 100;
 
-/// The outcome of restoring one key.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum RestoreOutcome {
-    Written,
-    /// The key had a different value, which was overwritten.
-    Replaced,
-    /// The key already has the value from the backup, or has another value that must not be overwritten.
-    Kept,
-    /// The entry's TTL has expired.
-    Expired,
-}
-
-/// Returns all entries of the node, by key.
-async fn existing_entries(client: &Client) -> anyhow::Result<HashMap<String, EntryView>> {
-    let mut all = HashMap::new();
-    for_each_entry_page(client, "", |keys: Vec<EntryView>| {
-        // If concurrent writes gave a key two kinds, reads return the first.
-        for entry in keys {
-            all.entry(entry.key.clone()).or_insert(entry);
-        }
-        Ok(())
-    })
-    .await?;
-    Ok(all)
+#[derive(Default)]
+pub(super) struct Report {
+    pub(super) written: Vec<String>,
+    pub(super) replaced: Vec<String>,
+    pub(super) deleted: Vec<String>,
+    pub(super) kept: usize,
+    pub(super) expired: usize,
+    pub(super) refused: usize,
+    pub(super) skipped: usize,
+    pub(super) aborted: AbortedRollouts,
 }
 
 pub(super) struct Restorer {
     client: Client,
-    /// The node's entries at the start of the restore, if they were listed.
-    existing_entries: Option<HashMap<String, EntryView>>,
-    overwrite: bool,
-    dry_run: bool,
+    options: RestoreOptions,
+    prints_json: bool,
+    /// The node's entries before the first write, if they were listed.
+    listed_entries: OnceCell<HashMap<String, StoredEntry>>,
+    report: RefCell<Report>,
 }
 
 impl Restorer {
-    pub(super) async fn new(client: &Client, args: &RestoreArgs, key_count: usize) -> anyhow::Result<Self> {
-        let existing_entries =
-            if key_count < LISTED_MIN { None } else { Some(existing_entries(client).await?) };
-        Ok(Self {
+    pub(super) fn new(client: &Client, args: &RestoreArgs) -> Self {
+        Self {
             client: client.clone().reusing_connections(),
-            existing_entries,
-            overwrite: args.overwrite,
-            dry_run: args.dry_run,
+            options: RestoreOptions { overwrites: args.overwrite, is_dry_run: args.dry_run },
+            prints_json: args.target.json,
+            listed_entries: OnceCell::new(),
+            report: RefCell::default(),
+        }
+    }
+
+    pub(super) async fn run(self, lines: Vec<BackupLine>, surplus: Vec<String>) -> anyhow::Result<Report> {
+        let deleted = restore(&self, lines, surplus, self.options).await?;
+        let mut report = Report { deleted, ..self.report.into_inner() };
+        report.written.sort_unstable();
+        report.replaced.sort_unstable();
+        Ok(report)
+    }
+
+    async fn list_entries(&self) -> anyhow::Result<()> {
+        let mut all = HashMap::new();
+        for_each_entry_page(&self.client, "", |entries: Vec<StoredEntry>| {
+            // If concurrent writes gave a key two kinds, reads return the first.
+            for entry in entries {
+                all.entry(entry.key.clone()).or_insert(entry);
+            }
+            Ok(())
         })
+        .await?;
+        self.listed_entries.get_or_init(|| all);
+        Ok(())
     }
 
-    pub(super) async fn restore(&self, line: &BackupLine) -> anyhow::Result<RestoreOutcome> {
-        let mut tries = 0;
-        loop {
-            tries += 1;
-            match self.try_restore(line, tries == 1).await {
-                // Another client has changed the key since it was read.
-                Err(error) if is_concurrent_change_error(&error) && tries < TRIES => {}
-                done => return done,
+    /// Adds the result for one key to the report. Fails if its error would affect every remaining key.
+    fn record(
+        &self,
+        key: String,
+        result: anyhow::Result<RestoreOutcome>,
+        line_count: usize,
+    ) -> anyhow::Result<()> {
+        let mut report = self.report.borrow_mut();
+        match result {
+            Ok(RestoreOutcome::Written) => report.written.push(key),
+            Ok(RestoreOutcome::Replaced) => report.replaced.push(key),
+            Ok(RestoreOutcome::Kept) => report.kept += 1,
+            Ok(RestoreOutcome::Expired) => report.expired += 1,
+            Err(error) if ends_restore(&error) => {
+                let subject = if key.starts_with(REVOKED_PREFIX) {
+                    "a revocation".to_owned()
+                } else {
+                    format!("'{key}'")
+                };
+                let is_forbidden = status_of(&error) == Some(StatusCode::FORBIDDEN);
+                let how = if is_forbidden { "with another token" } else { "again" };
+                let changed = report.written.len() + report.replaced.len();
+                return Err(anyhow!(
+                    "failed to restore {subject}: {}; {changed} of {line_count} keys were written; run the command {how} to resume",
+                    explain(error)
+                ));
+            }
+            Err(error) => {
+                report.refused += 1;
+                warn!(target: "rumormill::backup", "'{key}': {}", explain(error));
             }
         }
+        Ok(())
     }
 
-    async fn try_restore(&self, line: &BackupLine, is_first: bool) -> anyhow::Result<RestoreOutcome> {
-        let BackupLine { key, kind, value, expires_us, binary } = line;
-        let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_micros();
-        let left = expires_us.map(|at| u128::from(at).saturating_sub(now) / 1_000);
-        if left == Some(0) {
-            return Ok(RestoreOutcome::Expired);
-        }
-        let name = key_path(key);
-        let current = match &self.existing_entries {
-            Some(existing) if is_first => existing.get(key).cloned(),
-            _ => match self.client.get::<EntryView>(&format!("keys/{name}")).await {
-                Ok(entry) => Some(entry),
-                Err(error) if error.status() == Some(StatusCode::NOT_FOUND) => None,
-                Err(error) => return Err(error.into()),
-            },
+    async fn send(
+        &self,
+        method: Method,
+        path: &str,
+        condition: Condition,
+        body: Option<&impl Serialize>,
+    ) -> anyhow::Result<()> {
+        let precondition = match condition {
+            Condition::Absent => Some((header::IF_NONE_MATCH, "*".to_owned())),
+            Condition::OneOf(versions) => {
+                Some((header::IF_MATCH, format!("\"{}\"", versions.join("\", \""))))
+            }
+            Condition::Always => None,
+            other => unreachable!("a restore does not plan {other:?}"),
         };
-        if let Some(token) = line.revoked_token() {
-            if current.is_none() && !self.dry_run {
+        let headers: Vec<_> =
+            precondition.iter().map(|(name, value)| (name.clone(), value.as_str())).collect();
+        self.client.send_with::<Value>(method, path, &headers, body).await?;
+        Ok(())
+    }
+}
+
+impl RestoreTarget for Restorer {
+    type Error = anyhow::Error;
+
+    fn is_concurrent_change(error: &anyhow::Error) -> bool {
+        status_of(error) == Some(StatusCode::PRECONDITION_FAILED)
+    }
+
+    fn now_us(&self) -> u64 {
+        let since_epoch = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+        u64::try_from(since_epoch.as_micros()).unwrap_or(u64::MAX)
+    }
+
+    async fn begin(&self) -> anyhow::Result<()> {
+        let Err(error) = self.client.send::<Value>(Method::POST, "restores", None::<&()>).await else {
+            return Ok(());
+        };
+        match error.status() {
+            // A token that may not write fails at the first missing key, with a more specific message.
+            Some(StatusCode::FORBIDDEN) => Ok(()),
+            Some(StatusCode::NOT_FOUND) => {
+                warn!(target: "rumormill::backup", "the node runs a version before 0.5.0, so nodes with data from before this restore will not be held back");
+                Ok(())
+            }
+            _ => Err(explain_client_error(error).context("failed to begin the restore; nothing was written")),
+        }
+    }
+
+    async fn abort_rollouts(&self, keys: &BTreeSet<String>) -> anyhow::Result<()> {
+        let aborted = rollouts::abort(&self.client, keys, self.options.is_dry_run).await?;
+        aborts::report(&aborted, self.prints_json)?;
+        let all = &mut self.report.borrow_mut().aborted;
+        all.unconfirmed |= aborted.unconfirmed;
+        all.rollouts.extend(aborted.rollouts);
+        Ok(())
+    }
+
+    async fn restore_lines(
+        &self,
+        revocations: Vec<BackupLine>,
+        data: Vec<BackupLine>,
+    ) -> anyhow::Result<usize> {
+        let line_count = revocations.len() + data.len();
+        let progress = Progress::start_counter("restoring", Some(line_count));
+        if line_count >= LISTED_MIN {
+            self.list_entries().await?;
+        }
+        let restore_all = |lines: Vec<BackupLine>| {
+            let results = stream::iter(lines)
+                .map(|line| async move { (restore_key(self, &line, self.options).await, line.key) });
+            results.buffer_unordered(CONCURRENCY)
+        };
+        let mut results = pin!(restore_all(revocations).chain(restore_all(data)));
+        while let Some((result, key)) = results.next().await {
+            progress.advance(1);
+            self.record(key, result, line_count)?;
+        }
+        Ok(self.report.borrow().refused)
+    }
+
+    async fn read(&self, key: &str, is_retry: bool) -> anyhow::Result<Option<StoredEntry>> {
+        if !is_retry && let Some(listed) = self.listed_entries.get() {
+            return Ok(listed.get(key).cloned());
+        }
+        match self.client.get(&format!("keys/{}", key_path(key))).await {
+            Ok(entry) => Ok(Some(entry)),
+            Err(error) if error.status() == Some(StatusCode::NOT_FOUND) => Ok(None),
+            Err(error) => Err(error.into()),
+        }
+    }
+
+    async fn apply(&self, line: &BackupLine, step: RestoreStep) -> anyhow::Result<()> {
+        let path = |collection: &str| format!("{collection}/{}", key_path(&line.key));
+        match step {
+            RestoreStep::Revoke(token) => {
                 let body = RevokeBody { token: token.to_string() };
-                self.client.send::<Value>(Method::POST, "revocations", Some(&body)).await?;
+                self.send(Method::POST, "revocations", Condition::Always, Some(&body)).await
             }
-            return Ok(if current.is_none() { RestoreOutcome::Written } else { RestoreOutcome::Kept });
+            RestoreStep::Delete(condition) => {
+                self.send(Method::DELETE, &path("keys"), condition, None::<&()>).await
+            }
+            RestoreStep::Set { ttl_ms, condition } => {
+                let kind = if line.kind == Kind::Register { SetKind::Register } else { SetKind::Conflict };
+                let mut body = Extended::new(
+                    SetBody { value: line.value.clone(), ttl_ms, kind },
+                    EntryExtension::default(),
+                );
+                body.extension.binary = line.binary;
+                self.send(Method::PUT, &path("keys"), condition, Some(&body)).await
+            }
+            RestoreStep::Increment { by, condition } => {
+                self.send(Method::POST, &path("counters"), condition, Some(&CounterBody { by })).await
+            }
+            RestoreStep::Add(element) => {
+                self.send(Method::POST, &path("sets"), Condition::Always, Some(&SetChange::Add(element)))
+                    .await
+            }
+            RestoreStep::Remove(element) => {
+                self.send(Method::POST, &path("sets"), Condition::Always, Some(&SetChange::Remove(element)))
+                    .await
+            }
         }
-        let is_same_kind = current.as_ref().is_some_and(|entry| entry.kind == *kind);
-        let existing = current.as_ref().filter(|entry| entry.kind == *kind).map(|entry| &entry.value);
-        let mut missing = Vec::new();
-        let mut surplus = Vec::new();
-        if *kind == Kind::Set {
-            let wanted = array_elements(value).unwrap_or_default();
-            let present = existing.and_then(array_elements).unwrap_or_default();
-            missing = difference(&wanted, &present);
-            surplus = difference(&present, &wanted);
-        }
-        let restored = match &current {
-            None => RestoreOutcome::Written,
-            Some(entry) if existing == Some(value) && entry.binary == *binary => {
-                return Ok(RestoreOutcome::Kept);
-            }
-            // Missing set elements are always added. Surplus ones are removed only with `--overwrite`.
-            Some(_) if is_same_kind && *kind == Kind::Set && !self.overwrite => match missing.is_empty() {
-                true => return Ok(RestoreOutcome::Kept),
-                false => RestoreOutcome::Written,
-            },
-            Some(_) if self.overwrite => RestoreOutcome::Replaced,
-            Some(_) if is_same_kind => return Ok(RestoreOutcome::Kept),
-            Some(entry) => {
-                bail!(
-                    "the key is a {} in the cluster and a {kind} in the backup; use --overwrite to replace it",
-                    entry.kind
-                )
-            }
-        };
-        if self.dry_run {
-            return Ok(restored);
-        }
-        let mut condition = match &current {
-            Some(entry) => (header::IF_MATCH, format!("\"{}\"", entry.version)),
-            None => (header::IF_NONE_MATCH, "*".to_owned()),
-        };
-        if current.is_some() && !is_same_kind {
-            let is_still = [(condition.0, condition.1.as_str())];
-            self.client
-                .send_with::<Value>(Method::DELETE, &format!("keys/{name}"), &is_still, None::<&()>)
-                .await?;
-            condition = (header::IF_NONE_MATCH, "*".to_owned());
-        }
-        let condition = [(condition.0, condition.1.as_str())];
-        let kind = match kind {
-            Kind::Register => SetKind::Register,
-            Kind::MultiValue => SetKind::Conflict,
-            Kind::Set => {
-                let surplus = if self.overwrite { surplus } else { Vec::new() };
-                let changes =
-                    missing.into_iter().map(SetChange::Add).chain(surplus.into_iter().map(SetChange::Remove));
-                for change in changes {
-                    self.client.send::<Value>(Method::POST, &format!("sets/{name}"), Some(&change)).await?;
-                }
-                return Ok(restored);
-            }
-            Kind::Counter => {
-                let wanted = counter_value(value).unwrap_or(0);
-                let existing = existing.and_then(counter_value).unwrap_or(0);
-                let body = CounterBody { by: wanted.wrapping_sub(existing) };
-                let path = format!("counters/{name}");
-                self.client.send_with::<Value>(Method::POST, &path, &condition, Some(&body)).await?;
-                return Ok(restored);
-            }
-        };
-        let ttl_ms = left.map(|ms| u64::try_from(ms).unwrap_or(u64::MAX));
-        let mut body =
-            Extended::new(SetBody { value: value.clone(), ttl_ms, kind }, EntryExtension::default());
-        body.extension.binary = *binary;
-        self.client.send_with::<Value>(Method::PUT, &format!("keys/{name}"), &condition, Some(&body)).await?;
-        Ok(restored)
+    }
+
+    async fn delete_keys(&self, keys: &[String]) -> anyhow::Result<()> {
+        delete::delete_keys(&self.client, keys).await?;
+        Ok(())
     }
 }
 
-/// Returns the elements of `set` that `other` does not contain.
-fn difference(set: &[Json], other: &[Json]) -> Vec<Json> {
-    set.iter().filter(|element| !other.contains(element)).cloned().collect()
+/// Returns `true` for errors of authorisation, readiness and the connection.
+fn ends_restore(error: &anyhow::Error) -> bool {
+    match error.downcast_ref() {
+        Some(ClientError::Refused(problem)) => [401, 403, 503].contains(&problem.status),
+        Some(_) => true,
+        None => false,
+    }
 }
 
-fn is_concurrent_change_error(error: &anyhow::Error) -> bool {
-    let status = error.downcast_ref().and_then(ClientError::status);
-    status == Some(StatusCode::PRECONDITION_FAILED)
+fn status_of(error: &anyhow::Error) -> Option<StatusCode> {
+    error.downcast_ref().and_then(ClientError::status)
+}
+
+fn explain(error: anyhow::Error) -> anyhow::Error {
+    error.downcast::<ClientError>().map_or_else(|other| other, explain_client_error)
 }

@@ -1,5 +1,4 @@
-//! Aborts the rollouts of the keys in a backup. A write would cancel them too, but a restore does not write a key that
-//! already has the value.
+//! Aborts the rollouts of the keys in a backup.
 
 use crate::commands::aborts::{if_found, is_running};
 use crate::commands::history::has_problem_type;

@@ -24,13 +24,13 @@ const TIME_LIMIT: Duration = Duration::from_secs(3);
 
 /// Returns one line for each open incident. A failed request is reported in a line, because `status` must also work
 /// on a node that is not ready.
-pub(super) async fn incident_lines(client: &Client, status: &StatusView) -> Vec<String> {
+pub(super) async fn incident_lines(client: &Client, status: &StatusView, is_held: bool) -> Vec<String> {
     let mut lines = match timeout(TIME_LIMIT, describe_open_incidents(client, status)).await {
         Ok(Ok(lines)) => lines,
         Ok(Err(error)) => vec![format!("unknown: {error}")],
         Err(_) => vec!["unknown: the node did not list its instances in time".to_owned()],
     };
-    if status.status == Status::Joining {
+    if status.status == Status::Joining && !is_held {
         lines.insert(
             0,
             "unknown: the node has not reached another member; the `connect` lines and its log show the cause".to_owned(),

@@ -74,7 +74,8 @@ pub(super) async fn print_status(target: &TargetNode) -> anyhow::Result<()> {
         ("process", format!("{}, rumormill {}", status.pid, status.version)),
     ];
     let rows = rows.into_iter().chain(dns.map(|dns| ("dns", describe_dns(dns))));
-    let incidents = incidents::incident_lines(&client, &status).await;
+    let is_held = extension.sync.as_ref().is_some_and(|sync| sync.held_by.is_some());
+    let incidents = incidents::incident_lines(&client, &status, is_held).await;
     let rows = incidents
         .into_iter()
         .map(|line| ("incident", line))

@@ -1,0 +1,437 @@
+//! Passes the engine's frames only between nodes in the same epoch.
+//!
+//! Each handshake carries the ID of its sender's epoch. If the IDs differ, or either epoch changes later, the link is paused and
+//! both ends send an offer. The node in the earlier epoch then decides, because only it knows its data. A node that enters an
+//! epoch pauses its other links in turn, so that an empty node never connects old data to the cluster.
+
+use super::admission::{Admission, admit, sample_keys};
+use super::epoch::Epoch;
+use super::link::{GuardedLink, GuardedLinks, Stage, held_refusal};
+use super::message::{GuardFrame, HeldRecord, Offer, TransferMessage};
+use super::registers::{self, HOLD_TTL};
+use super::transfer::{self, Download};
+use crate::deploy::dial_back;
+use crate::write::is_active_member;
+use bytes::Bytes;
+use rumormill_api::held::{Decision, HeldView};
+use rumormill_core::wire::{self, Message, Refusal};
+use rumormill_core::{
+    Address, CloseCode, Codec, Duration, Engine, Generation, Input, Instant, LinkId, NodeId, Output, Store,
+};
+use tracing::{info, warn};
+
+const LOG_TARGET: &str = "rumormill_node::rebuild";
+
+/// Time without progress after which a paused or transferring link is closed. A batch takes 8 s at 64 kbit/s.
+const STALL_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// Time for which the links of an operator's `join` count as deliberate. The command waits for less.
+const JOIN_DURATION: Duration = Duration::from_secs(15);
+
+/// The latest refusal of this node's data.
+#[derive(Debug)]
+struct Hold {
+    peer: NodeId,
+    peer_generation: Generation,
+    at: Instant,
+}
+
+impl Hold {
+    /// Returns `true` if the peer has not been reached for long, or has restarted and joined this node's cluster.
+    fn has_ended(&self, engine: &Engine<Store>, now: Instant) -> bool {
+        let peer = engine.members().member(&self.peer).filter(|peer| peer.id != *engine.id());
+        now >= self.at + HOLD_TTL || peer.is_some_and(|peer| peer.generation > self.peer_generation)
+    }
+}
+
+#[derive(Debug)]
+struct DeliberateJoin {
+    addresses: Vec<Address>,
+    links: Vec<LinkId>,
+    until: Instant,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct EpochGuard {
+    epoch: Option<Epoch>,
+    links: GuardedLinks,
+    download: Option<Download>,
+    /// The data that a finished download has replaced, until the agent takes it.
+    pub(crate) replaced_store: Option<Store>,
+    hold: Option<Hold>,
+    deliberate_join: Option<DeliberateJoin>,
+}
+
+impl EpochGuard {
+    pub(crate) fn new(engine: &mut Engine<Store>) -> Self {
+        let guard = Self { epoch: Epoch::load(engine.state()), ..Self::default() };
+        engine.set_epoch_id(guard.epoch_id());
+        guard
+    }
+
+    /// Begins an epoch for a restore, unless the store's data already belongs to one.
+    pub(crate) fn begin_restore(&mut self, engine: &mut Engine<Store>, now: Instant) {
+        if self.epoch.as_ref().is_some_and(|epoch| epoch.is_anchored_in(engine.state())) {
+            return;
+        }
+        let epoch = Epoch::begin(self.epoch.as_ref(), engine, now);
+        self.enter(epoch, engine, now);
+    }
+
+    /// Records the operator's decision. Returns `false` if there is no epoch.
+    pub(crate) fn decide(&self, decision: Decision, engine: &mut Engine<Store>, now: Instant) -> bool {
+        let Some(epoch) = &self.epoch else { return false };
+        registers::set_decision(epoch.id, decision, engine, now);
+        true
+    }
+
+    /// Records that an operator is joining this node to these seeds.
+    pub(crate) fn on_deliberate_join(&mut self, addresses: Vec<Address>, now: Instant) {
+        self.deliberate_join =
+            Some(DeliberateJoin { addresses, links: Vec::new(), until: now + JOIN_DURATION });
+    }
+
+    pub(crate) fn held_by(&self) -> Option<&NodeId> {
+        self.hold.as_ref().map(|hold| &hold.peer)
+    }
+
+    pub(crate) fn view(&self, store: &Store) -> HeldView {
+        let mut view = HeldView::default();
+        view.restored_us = self.epoch.as_ref().map(|epoch| epoch.restored_ms.saturating_mul(1_000));
+        view.decision = self.decision(store);
+        view.nodes = registers::held_nodes(store);
+        view.held_by = self.held_by().cloned();
+        view
+    }
+
+    /// Handles an input of the driver. The inputs for the engine follow from [`next_input`](Self::next_input).
+    pub(crate) fn handle(&mut self, input: Input, engine: &mut Engine<Store>, now: Instant) {
+        match &input {
+            Input::LinkUp { link, codec: Codec::Postcard } if !dial_back::is_test_link(*link) => {
+                self.links.table.insert(*link, GuardedLink::default());
+            }
+            Input::Received { link, frame } if self.links.table.contains_key(link) => {
+                if let Err(refusal) = self.on_frame(*link, frame.clone(), engine, now) {
+                    self.links.close(*link, refusal, engine, now);
+                }
+                return;
+            }
+            Input::Sent { link } => {
+                if let Some(link) = self.links.table.get_mut(link)
+                    && link.unwritten_guard_frames > 0
+                {
+                    link.unwritten_guard_frames -= 1;
+                    return;
+                }
+            }
+            Input::Invalid { link, refusal } if self.links.is_transferring(*link) => {
+                return self.links.close(*link, refusal.clone(), engine, now);
+            }
+            Input::LinkDown { link, .. }
+            | Input::LinkClosed { link, .. }
+            | Input::LinkFailed { link, .. } => {
+                self.links.table.remove(link);
+            }
+            _ => {}
+        }
+        self.links.engine_inputs.push_back(input);
+    }
+
+    pub(crate) fn next_input(&mut self) -> Option<Input> {
+        self.links.engine_inputs.pop_front()
+    }
+
+    /// Returns the next output that precedes those of the engine.
+    pub(crate) fn next_output(&mut self) -> Option<Output> {
+        self.links.driver_outputs.pop_front()
+    }
+
+    /// Returns an output of the engine, unless it is a frame that must not be sent yet.
+    pub(crate) fn filter_output(&mut self, output: Output) -> Option<Output> {
+        match &output {
+            Output::Send { link, frame } => {
+                match self.links.table.get_mut(link).map(|link| &mut link.stage) {
+                    Some(Stage::Paused(pause)) => {
+                        pause.unsent.push(frame.clone());
+                        return None;
+                    }
+                    Some(Stage::Transferring { .. }) => return None,
+                    Some(Stage::Open) | None => {}
+                }
+            }
+            Output::Close { link, .. } => {
+                self.links.table.remove(link);
+            }
+            Output::Dial { link, address } => {
+                if let Some(join) = &mut self.deliberate_join
+                    && join.addresses.contains(address)
+                {
+                    join.links.push(*link);
+                }
+            }
+            Output::Event(_) => {}
+        }
+        Some(output)
+    }
+
+    /// Repeats unanswered offers, and expires whatever has a time limit.
+    pub(crate) fn on_round(&mut self, engine: &mut Engine<Store>, now: Instant) {
+        self.hold.take_if(|hold| hold.has_ended(engine, now));
+        self.deliberate_join.take_if(|join| now >= join.until);
+        if self.hold.is_none() {
+            self.download = None;
+        }
+        for id in self.links.ids() {
+            match self.links.table[&id].stage {
+                Stage::Open => {}
+                Stage::Paused(ref pause) if now < pause.since + STALL_TIMEOUT => {
+                    self.send_offer(id, true, engine)
+                }
+                Stage::Transferring { last_frame_at } if now < last_frame_at + STALL_TIMEOUT => {}
+                _ => {
+                    let refusal = Refusal::new(CloseCode::Timeout, "the comparison of epochs has stalled");
+                    self.links.close(id, refusal, engine, now);
+                }
+            }
+        }
+        if self.epoch.is_some() && self.hold.is_none() {
+            registers::remove_own_record(engine, now);
+        }
+    }
+
+    fn on_frame(
+        &mut self,
+        id: LinkId,
+        frame: Bytes,
+        engine: &mut Engine<Store>,
+        now: Instant,
+    ) -> Result<(), Refusal> {
+        match GuardFrame::decode(&frame)? {
+            Some(GuardFrame::Offer(offer)) => return self.on_offer(id, &offer, engine, now),
+            Some(GuardFrame::Transfer(message)) => {
+                return self.on_transfer_message(id, *message, engine, now);
+            }
+            None => {}
+        }
+        let link = self.links.table.get_mut(&id).expect("the caller has found the link");
+        let is_hello = !std::mem::replace(&mut link.has_received_hello, true);
+        // An offer is more recent than a handshake that has waited. The engine rejects a handshake that is not valid.
+        if is_hello
+            && link.peer_epoch_id.is_none()
+            && let Ok(hello) = wire::decode_hello(&frame, Codec::Postcard, &engine.config().cluster)
+            && engine.connects_intended_nodes(id, &hello)
+        {
+            link.peer_epoch_id = hello.epoch_id();
+            if self.links.update_stage(id, self.epoch_id(), now) {
+                self.send_offer(id, true, engine);
+            }
+        }
+        match &mut self.links.table.get_mut(&id).expect("the link has not been closed").stage {
+            Stage::Open => self.links.engine_inputs.push_back(Input::Received { link: id, frame }),
+            Stage::Paused(pause) => {
+                if !pause.keep(frame) {
+                    return Err(Refusal::new(CloseCode::Stalled, "the peer has not compared its epoch"));
+                }
+            }
+            Stage::Transferring { .. } => {}
+        }
+        Ok(())
+    }
+
+    fn on_offer(
+        &mut self,
+        id: LinkId,
+        offer: &Offer,
+        engine: &mut Engine<Store>,
+        now: Instant,
+    ) -> Result<(), Refusal> {
+        if offer.cluster != engine.config().cluster {
+            return Err(Refusal::new(CloseCode::Cluster, "the peer belongs to another cluster"));
+        }
+        if self.links.is_transferring(id) {
+            return Ok(());
+        }
+        if let Some(record) = &offer.held {
+            self.on_held_peer(&offer.node, record, engine, now);
+            return if offer.is_discarding { Ok(()) } else { Err(held_refusal()) };
+        }
+        let link = self.links.table.get_mut(&id).expect("the caller has found the link");
+        link.is_deliberate_join |= offer.is_deliberate_join;
+        link.peer_epoch_id = Some(offer.epoch.as_ref().map_or(0, |epoch| epoch.id));
+        match &offer.epoch {
+            Some(epoch) if epoch.is_later_than(self.epoch.as_ref()) => {
+                self.links.update_stage(id, self.epoch_id(), now);
+                self.on_later_epoch(id, epoch.clone(), offer, engine, now)
+            }
+            _ => {
+                // The reply must precede the frames that have waited.
+                if offer.requests_offer {
+                    self.send_offer(id, false, engine);
+                }
+                self.links.update_stage(id, self.epoch_id(), now);
+                Ok(())
+            }
+        }
+    }
+
+    fn on_later_epoch(
+        &mut self,
+        id: LinkId,
+        epoch: Epoch,
+        offer: &Offer,
+        engine: &mut Engine<Store>,
+        now: Instant,
+    ) -> Result<(), Refusal> {
+        let node = engine.id().clone();
+        let peer = &offer.node;
+        let is_deliberate_join = self.is_deliberate_join(id) && self.hold.is_none();
+        let admission = admit(&epoch, offer, engine.state(), self.epoch.as_ref(), is_deliberate_join);
+        match admission {
+            Admission::Enter => self.enter(epoch, engine, now),
+            Admission::Merge => {
+                warn!(target: LOG_TARGET, %node, %peer, "merging this node's old data into the rebuilt cluster, as an operator has decided");
+                self.enter(epoch, engine, now);
+            }
+            Admission::Join => self.enter(epoch.extended_to(engine.state()), engine, now),
+            Admission::AwaitSample => {}
+            Admission::Hold | Admission::Discard => {
+                let hold = Hold { peer: peer.clone(), peer_generation: offer.generation, at: now };
+                if self.hold.replace(hold).is_none() {
+                    warn!(target: LOG_TARGET, %node, %peer, "this node is held back, because its data is older than the peer's cluster, which was restored from a backup; it serves its own data meanwhile; run `rumormill held` on the peer");
+                }
+                let is_discarding = admission == Admission::Discard && self.can_start_download(engine);
+                self.report_hold(id, is_discarding, engine);
+                if !is_discarding {
+                    return Err(held_refusal());
+                }
+                let mut download = Download::new(epoch, id, self.download.take(), engine.state());
+                self.links.transfer(id, download.request(None), engine, now);
+                self.download = Some(download);
+            }
+        }
+        Ok(())
+    }
+
+    fn can_start_download(&self, engine: &Engine<Store>) -> bool {
+        let is_running =
+            self.download.as_ref().is_some_and(|download| self.links.is_transferring(download.link));
+        !is_running && is_active_member(engine)
+    }
+
+    fn report_hold(&mut self, id: LinkId, is_discarding: bool, engine: &Engine<Store>) {
+        let record = HeldRecord {
+            generation: engine.config().generation,
+            address: engine.config().address.clone(),
+            entries: engine.state().len() as u64,
+            members: engine.members().active_count() as u64,
+        };
+        let offer = Offer { held: Some(record), is_discarding, ..self.offer(id, false, engine) };
+        self.links.send(id, GuardFrame::Offer(Box::new(offer)));
+    }
+
+    fn on_transfer_message(
+        &mut self,
+        id: LinkId,
+        message: TransferMessage,
+        engine: &mut Engine<Store>,
+        now: Instant,
+    ) -> Result<(), Refusal> {
+        let is_discarding = self.decision(engine.state()) == Decision::Discard;
+        let next = match (message, &mut self.download) {
+            (Message::Digest { digest, .. }, _) if is_discarding => {
+                Some(transfer::respond(&digest, engine, now).ok_or_else(held_refusal)?)
+            }
+            (Message::Delta { delta, digest }, Some(download)) if download.link == id => {
+                download.on_response(delta, digest, now)?
+            }
+            _ => return Err(held_refusal()),
+        };
+        match next {
+            Some(message) => self.links.transfer(id, message, engine, now),
+            None => self.finish_download(engine, now),
+        }
+        Ok(())
+    }
+
+    fn finish_download(&mut self, engine: &mut Engine<Store>, now: Instant) {
+        let Download { epoch, store, .. } = self.download.take().expect("the caller has found the download");
+        // A peer may have kept frames with the old data.
+        for id in self.links.ids() {
+            self.links.close(
+                id,
+                Refusal::new(CloseCode::Idle, "the node has discarded its data"),
+                engine,
+                now,
+            );
+        }
+        self.replaced_store = Some(engine.replace_store(store, now));
+        warn!(target: LOG_TARGET, node = %engine.id(), "replaced this node's old data with that of the rebuilt cluster, as an operator has decided");
+        self.enter(epoch, engine, now);
+    }
+
+    fn on_held_peer(&self, peer: &NodeId, record: &HeldRecord, engine: &mut Engine<Store>, now: Instant) {
+        if self.epoch.is_none() || engine.is_stopped() {
+            return;
+        }
+        if registers::held_nodes(engine.state()).iter().all(|held| held.node != *peer) {
+            warn!(target: LOG_TARGET, node = %engine.id(), %peer, "holding back a node whose data is older than this cluster, which was restored from a backup; see `rumormill held`");
+        }
+        registers::record_held(peer, record, engine, now);
+    }
+
+    /// Enters an epoch, and offers it to all peers.
+    fn enter(&mut self, epoch: Epoch, engine: &mut Engine<Store>, now: Instant) {
+        epoch.save(engine);
+        let epoch_id = epoch.id;
+        self.epoch = Some(epoch);
+        self.download = None;
+        if self.hold.take().is_some() {
+            info!(target: LOG_TARGET, node = %engine.id(), "this node is no longer held back");
+        }
+        for id in self.links.ids() {
+            if self.links.is_transferring(id) {
+                self.links.close(id, Refusal::new(CloseCode::Idle, "the epoch has changed"), engine, now);
+            } else if let Some(peer_epoch_id) = self.links.table[&id].peer_epoch_id {
+                self.send_offer(id, peer_epoch_id != epoch_id, engine);
+                self.links.update_stage(id, epoch_id, now);
+            }
+        }
+    }
+
+    fn send_offer(&mut self, id: LinkId, requests_offer: bool, engine: &Engine<Store>) {
+        let offer = self.offer(id, requests_offer, engine);
+        self.links.send(id, GuardFrame::Offer(Box::new(offer)));
+    }
+
+    fn offer(&self, id: LinkId, requests_offer: bool, engine: &Engine<Store>) -> Offer {
+        Offer {
+            cluster: engine.config().cluster.clone(),
+            node: engine.id().clone(),
+            generation: engine.config().generation,
+            epoch: self.epoch.clone(),
+            decision: self.decision(engine.state()),
+            requests_offer,
+            is_deliberate_join: self.has_dialled_for_join(id),
+            key_sample: self.is_deliberate_join(id).then(|| sample_keys(engine.state())),
+            held: None,
+            is_discarding: false,
+        }
+    }
+
+    fn decision(&self, store: &Store) -> Decision {
+        self.epoch.as_ref().map_or(Decision::Hold, |epoch| registers::decision(epoch.id, store))
+    }
+
+    fn epoch_id(&self) -> u32 {
+        self.epoch.as_ref().map_or(0, |epoch| epoch.id)
+    }
+
+    /// Returns `true` if an operator has told either end of the link to join the other.
+    fn is_deliberate_join(&self, id: LinkId) -> bool {
+        self.has_dialled_for_join(id) || self.links.table.get(&id).is_some_and(|link| link.is_deliberate_join)
+    }
+
+    fn has_dialled_for_join(&self, id: LinkId) -> bool {
+        self.deliberate_join.as_ref().is_some_and(|join| join.links.contains(&id))
+    }
+}

@@ -1,0 +1,87 @@
+//! The frames that two agents exchange about their epochs. They share a link with the frames of the engines.
+
+use super::epoch::Epoch;
+use bytes::Bytes;
+use rumormill_api::held::Decision;
+use rumormill_core::store::{Delta, Question};
+use rumormill_core::wire::{self, Frame, Message, Refusal};
+use rumormill_core::{Address, CloseCode, Codec, Generation, NodeId};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
+
+/// The first bytes of an offer. No handshake begins with 0, and an engine numbers its frames from 1.
+const OFFER: [u8; 2] = [0, 254];
+
+/// The first bytes of a message of a transfer.
+const TRANSFER: [u8; 2] = [0, 253];
+
+/// Maximum size of an offer. One with the longest lists has about 18 kB.
+const OFFER_BYTES_MAX: usize = 64 * 1024;
+
+/// The sender's epoch.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct Offer {
+    pub(super) cluster: String,
+    pub(super) node: NodeId,
+    pub(super) generation: Generation,
+    pub(super) epoch: Option<Epoch>,
+    pub(super) decision: Decision,
+    /// Whether the sender has paused the link, and waits for the receiver's offer.
+    pub(super) requests_offer: bool,
+    /// Whether an operator has just told the sender to join through this link.
+    pub(super) is_deliberate_join: bool,
+    /// A sample of the sender's keys, during such a join by either end.
+    pub(super) key_sample: Option<BTreeSet<u64>>,
+    /// Set if the receiver's epoch holds the sender back.
+    pub(super) held: Option<HeldRecord>,
+    /// Whether a held sender is about to download the receiver's data. Otherwise it closes the link.
+    pub(super) is_discarding: bool,
+}
+
+/// What a cluster knows about a node that it holds back.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct HeldRecord {
+    pub(super) generation: Generation,
+    pub(super) address: Option<Address>,
+    pub(super) entries: u64,
+    /// The number of active members on the node's side, including itself.
+    pub(super) members: u64,
+}
+
+pub(super) type TransferMessage = Message<Question, Delta>;
+
+#[derive(Debug)]
+pub(super) enum GuardFrame {
+    Offer(Box<Offer>),
+    Transfer(Box<TransferMessage>),
+}
+
+impl GuardFrame {
+    pub(super) fn encode(self) -> Bytes {
+        match self {
+            Self::Offer(offer) => {
+                let body = serde_json::to_vec(&offer).expect("an offer always encodes");
+                [&OFFER[..], &body].concat().into()
+            }
+            Self::Transfer(message) => {
+                let body = wire::encode(&Frame { number: 0, message: *message }, Codec::Postcard);
+                [&TRANSFER[..], &body].concat().into()
+            }
+        }
+    }
+
+    /// Returns `None` for a frame of the engine.
+    pub(super) fn decode(frame: &[u8]) -> Result<Option<Self>, Refusal> {
+        let malformed = || Refusal::new(CloseCode::Malformed, "failed to decode a message about epochs");
+        if let Some(body) = frame.strip_prefix(&OFFER) {
+            if body.len() > OFFER_BYTES_MAX {
+                return Err(malformed());
+            }
+            let offer = serde_json::from_slice(body).map_err(|_| malformed())?;
+            return Ok(Some(Self::Offer(offer)));
+        }
+        let Some(body) = frame.strip_prefix(&TRANSFER) else { return Ok(None) };
+        let frame = wire::decode_frame(body, Codec::Postcard)?.ok_or_else(malformed)?;
+        Ok(Some(Self::Transfer(Box::new(frame.message))))
+    }
+}

@@ -1,0 +1,73 @@
+//! The calls with which the agent keeps old data out of a rebuilt cluster. It inspects links before the engine does.
+//!
+//! These methods are internal, and are not covered by the compatibility promise.
+
+use super::Engine;
+use crate::id::LinkId;
+use crate::state::State;
+use crate::store::Store;
+use crate::sync::Repairs;
+use crate::time::{Duration, Instant};
+use crate::transport::links::DialTarget;
+use crate::wire::{Hello, Refusal};
+use alloc::vec::Vec;
+
+impl<S: State> Engine<S> {
+    /// Sets the epoch that further handshakes announce. See [`Hello::epoch_id`].
+    #[doc(hidden)]
+    pub fn set_epoch_id(&mut self, id: u32) {
+        self.epoch_id = Some(id);
+    }
+
+    /// Returns `false` if either end of the link has dialled a member, and has reached another node.
+    #[doc(hidden)]
+    pub fn connects_intended_nodes(&self, link: LinkId, hello: &Hello) -> bool {
+        let target = self.links.get(link).and_then(|link| link.target.as_ref());
+        let is_other_peer = matches!(target, Some(DialTarget::Peer(peer)) if *peer != hello.node);
+        !is_other_peer && hello.to.as_ref().is_none_or(|to| *to == self.config.id)
+    }
+
+    /// Returns this node's [digest](State::digest) in response to a peer's.
+    #[doc(hidden)]
+    pub fn digest_for(&mut self, theirs: &S::Digest) -> S::Digest {
+        self.state.digest(Some(theirs))
+    }
+
+    /// Forgets a link without closing it. If it leads to a seed, that seed is dialled again after about `pause`.
+    #[doc(hidden)]
+    pub fn release_link(&mut self, link: LinkId, refusal: Refusal, pause: Duration, now: Instant) {
+        self.advance_time(now);
+        let target = self.links.get(link).and_then(|link| link.target.clone());
+        self.on_link_down(link, Some(refusal.code), refusal.reason, now);
+        if let Some(DialTarget::Seed(address)) = target {
+            self.seeds.postpone(&address, now + self.rng.jitter(pause, 25));
+        }
+        self.update_hubs();
+    }
+}
+
+impl Engine<Store> {
+    /// Sets the store's [annotation](Store::annotation).
+    #[doc(hidden)]
+    pub fn set_store_annotation(&mut self, annotation: Vec<u8>) {
+        self.state.set_annotation(annotation);
+    }
+
+    /// Replaces the store with one that began as its [empty replica](Store::empty_replica), and returns the previous
+    /// data. The caller must have closed all links to other nodes.
+    #[doc(hidden)]
+    pub fn replace_store(&mut self, replica: Store, now: Instant) -> Store {
+        self.advance_time(now);
+        self.finish_ack_waits(true, now);
+        self.ack_waits.forget_dependencies();
+        // The outboxes and Plumtree's cache contain writes of the previous store.
+        self.outboxes.clear_all();
+        self.broadcast.reset_for_strategy(&self.config, self.membership.list());
+        self.broadcast.forget_writes();
+        self.repairs = Repairs::default();
+        let (previous, changes) = self.state.replace_data(replica);
+        self.restart_cluster_origin();
+        self.emit_changes(changes, None);
+        previous
+    }
+}

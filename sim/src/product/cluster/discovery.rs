@@ -1,0 +1,47 @@
+//! The name of a headless service, which resolves to the addresses of all pods.
+
+use super::state::Cluster;
+use rumormill_agent::seeds::{LOOKUP_INTERVAL, SeedName, is_lookup_due, report_unresolved};
+use rumormill_agent::write::to_engine_duration;
+use rumormill_core::{Address, Instant};
+
+/// The state of a pod's task that resolves the name.
+pub(super) struct Discovery {
+    pub(super) name: SeedName,
+    interval_count: u64,
+    next_at: Instant,
+}
+
+impl Cluster {
+    /// Resolves the name for a pod that is starting.
+    pub(super) fn start_discovery(&self, node: usize) -> Discovery {
+        let address = Address::new("ws://pods/gossip").expect("a valid address");
+        let name = SeedName::new(address, self.resolve(node));
+        Discovery { name, interval_count: 0, next_at: self.now + to_engine_duration(LOOKUP_INTERVAL) }
+    }
+
+    pub(super) fn refresh_seeds_if_due(&mut self, node: usize) {
+        let now = self.now;
+        let due = self.process_mut(node).tasks.discovery.take_if(|discovery| discovery.next_at <= now);
+        let Some(mut discovery) = due else { return };
+        discovery.interval_count += 1;
+        discovery.next_at = now + to_engine_duration(LOOKUP_INTERVAL);
+        if is_lookup_due(discovery.interval_count, self.agent(node).engine()) {
+            let found = self.resolve(node);
+            self.step(node, |agent, now| {
+                discovery.name.update(found, |address| Some(address.clone()), agent, now);
+                report_unresolved([&discovery.name], agent, now);
+            });
+        }
+        self.process_mut(node).tasks.discovery = Some(discovery);
+    }
+
+    /// Returns the addresses of the running pods and of `node`, or nothing during an outage.
+    fn resolve(&self, node: usize) -> Vec<Address> {
+        if self.is_dns_down {
+            return Vec::new();
+        }
+        let pods = (0..self.hosts.len()).filter(|other| *other == node || self.is_running(*other));
+        pods.map(|pod| self.hosts[pod].address(pod)).collect()
+    }
+}
