@@ -3,24 +3,40 @@
 const CACHE = `rumormill ${registration.scope}`;
 
 // Files with a content hash in their name are immutable. Trunk omits the hash's leading zeros.
+/** @type {(url: string) => boolean} */
 const isFixed = (url) => /-[0-9a-f]{12}/.test(url);
 
-// Caches the page and the files that it references, and evicts all others.
-const keep = async () => {
+// Returns the module that a file belongs to, if that module is cached only after its first use.
+/** @type {(url: string) => string | undefined} */
+const optionalModule = (url) => url.match(/\/(live|jobs|demo)-[^/]+$/)?.[1];
+
+// Caches the page, the files that it always needs, the module `used` and the current version of each module that is already
+// cached. Evicts all other files.
+/** @type {(used?: string) => Promise<void>} */
+const update = async (used) => {
   const cache = await caches.open(CACHE);
   const page = await fetch("./", { cache: "no-cache" });
   if (!page.ok) throw new Error(`failed to fetch the page: status ${page.status}`);
   const text = await page.clone().text();
-  if (text === (await (await cache.match(registration.scope))?.text())) return;
+  const isNew = text !== (await (await cache.match(registration.scope))?.text());
+  const kept = (await cache.keys()).map(({ url }) => url);
+  const modules = new Set([undefined, used, ...kept.map(optionalModule)]);
   const names = text.match(/[\w./-]+\.(?:js|wasm|css|svg|webmanifest)\b/g);
-  const files = new Set(names.map((name) => new URL(name, registration.scope).href));
-  const kept = new Set((await cache.keys()).map(({ url }) => url));
-  await cache.addAll([...files].filter((url) => !isFixed(url) || !kept.has(url)));
+  const urls = new Set(names.map((name) => new URL(name, registration.scope).href));
+  const files = [...urls].filter((url) => modules.has(optionalModule(url)));
+  await cache.addAll(files.filter((url) => !kept.includes(url) || (isNew && !isFixed(url))));
   await cache.put(registration.scope, page);
-  const old = [...kept].filter((url) => url !== registration.scope && !files.has(url));
+  const old = kept.filter((url) => url !== registration.scope && !files.includes(url));
   await Promise.all(old.map((url) => cache.delete(url)));
 };
 
+// Updates run in sequence, so that they neither fetch a file twice nor evict each other's files.
+/** @type {Promise<void>} */
+let updating = Promise.resolve();
+/** @type {(used?: string) => Promise<void>} */
+const keep = (used) => (updating = updating.catch(() => {}).then(() => update(used)));
+
+/** @type {(event: FetchEvent) => Promise<Response>} */
 const answer = async ({ request }) => {
   const cache = await caches.open(CACHE);
   // A node's responses vary by `origin`, which the page sends when it loads its code but this script does not.
@@ -33,6 +49,7 @@ const answer = async ({ request }) => {
 
 addEventListener("install", (event) => event.waitUntil(keep().then(() => skipWaiting())));
 addEventListener("activate", (event) => event.waitUntil(clients.claim()));
+addEventListener("message", (event) => event.waitUntil(keep(event.data).catch(() => {})));
 addEventListener("fetch", (event) => {
   const { method, mode, url } = event.request;
   if (method !== "GET" || !url.startsWith(registration.scope)) return;

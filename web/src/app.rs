@@ -1,21 +1,19 @@
-//! The application shell: top bar, theme and routing. Each top-level section is mounted when first
-//! shown and keeps its state afterwards.
+//! The application shell: top bar, theme and routing. It loads the module of each section when the section is first
+//! shown, and passes it the route through the [`bridge`](crate::bridge).
 
 use crate::{
+    bridge::{EncodedInput, RECORDING, REQUEST, Request, VIEW, View},
     browser::{
         files::{self, Dragged},
+        modules::{LATEST_LOAD, Module, Outcome},
         page,
     },
-    compare::Compare,
-    lab::{Lab, LabInput, NumberedInput, model::story},
-    live::{Link, Live, demo_address, dial::credentials},
-    replay::Replay,
+    lab::model::story,
+    live::{Link, demo_address, dial::credentials},
     route::{Route, Section},
-    start::start_screen,
     theme::Theme,
     ui::{Button, ButtonKind, IconName, Menu, Notice, Tone},
 };
-use web_sys::File;
 use yew::prelude::*;
 
 /// The local storage key under which the selected theme is saved.
@@ -28,17 +26,15 @@ pub struct App {
     route: Route,
     /// The most recent URL query of each dashboard section, in the order of [`Section::ALL`]; `None` until
     /// the section is visited.
-    visited: [Option<AttrValue>; Section::ALL.len()],
-    /// The file to open in the Replay section. The user dropped it on the page, or another section created
-    /// it.
-    dropped: Option<File>,
+    visited: [Option<String>; Section::ALL.len()],
+    /// The state of each module, indexed by [`Module`].
+    modules: [Load; Module::COUNT],
     /// Whether a file is being dragged over the page.
     is_dragging: bool,
     /// The node that served the dashboard, if any, as `ws://host:port`.
-    own_node: Option<AttrValue>,
-    /// The data that another section most recently passed to the Lab (the simulator), with a counter that
-    /// distinguishes it from earlier data.
-    input: Option<NumberedInput>,
+    own_node: Option<String>,
+    /// The data that another section most recently passed to the Lab (the simulator).
+    lab_input: Option<EncodedInput>,
     theme: Theme,
     /// Whether to warn that the browser's local storage is unavailable.
     warns_no_storage: bool,
@@ -46,6 +42,14 @@ pub struct App {
     _hash_listener: crate::browser::Listener,
     _dark_listener: Option<crate::browser::Listener>,
     _drop_listeners: [crate::browser::Listener; 3],
+    _module_listeners: [crate::browser::Listener; 3],
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Load {
+    Unused,
+    Pending,
+    Finished(Outcome),
 }
 
 /// Messages handled by the root component.
@@ -57,13 +61,12 @@ pub enum Msg {
     SystemDark(bool),
     /// The theme toggle was pressed.
     NextTheme,
-    /// A dashboard section changed its URL query. If the `bool` is `true`, the change adds a browser history
-    /// entry.
-    Query(Section, AttrValue, bool),
-    /// A section passes a cluster or a simulation run to the Lab (the simulator) to open.
-    ToLab(LabInput),
-    /// A dashboard section created a recording, which the Replay section is to play.
-    Play(File),
+    /// A section sent a request.
+    Request(Request),
+    /// An attempt to load a module has finished.
+    Loaded(Module, Outcome),
+    /// There is a new file for the Replay section to play.
+    Play,
     /// A file was dragged or dropped.
     Dragged(Dragged),
     /// The user dismissed the warning that local storage is unavailable.
@@ -83,16 +86,17 @@ impl Component for App {
         let mut app = Self {
             route: Route::to(Section::Lab, ""),
             visited: Default::default(),
-            dropped: None,
+            modules: [Load::Unused; Module::COUNT],
             is_dragging: false,
-            own_node: page::own_node().map(AttrValue::from),
-            input: None,
+            own_node: page::own_node(),
+            lab_input: None,
             theme,
             warns_no_storage: !page::can_store(),
             system_is_dark: page::matches(page::DARK),
             _hash_listener: page::on_hash_change(move |hash| on_hash.emit(hash)),
             _dark_listener: page::on_media_change(page::DARK, move |dark| on_dark.emit(dark)),
             _drop_listeners: files::on_drop(move |dragged| on_drag.emit(dragged)),
+            _module_listeners: listen_to_modules(ctx),
         };
         app.navigate(&credentials::take_from_url(page::hash()));
         app
@@ -105,15 +109,19 @@ impl Component for App {
             Msg::Dragged(Dragged::Away) => self.is_dragging = false,
             Msg::Dragged(Dragged::Dropped(file)) => {
                 self.is_dragging = false;
-                self.play(file);
+                RECORDING.set_file(&file);
             }
-            Msg::Play(file) => self.play(file),
-            Msg::Query(section, query, is_step) => self.set_route(Route::to(section, &query), is_step),
-            Msg::ToLab(input) => {
-                let sequence = self.input.as_ref().map_or(1, |previous| previous.sequence + 1);
-                self.input = Some(NumberedInput { sequence, input });
+            Msg::Play if self.is_visible(Section::Replay) => {}
+            Msg::Play => page::set_hash(&self.last(Section::Replay).to_string()),
+            Msg::Request(Request::Query { section, query, is_step }) => {
+                self.set_route(Route::to(section, &query), is_step)
+            }
+            Msg::Request(Request::OpenInLab(bytes)) => {
+                let sequence = self.lab_input.as_ref().map_or(1, |previous| previous.sequence + 1);
+                self.lab_input = Some(EncodedInput { sequence, bytes });
                 self.show_lab();
             }
+            Msg::Loaded(module, outcome) => return self.on_loaded(module, outcome),
             Msg::Hash(hash) => self.navigate(&credentials::take_from_url(hash)),
             Msg::Unstored => self.warns_no_storage = false,
             Msg::SystemDark(dark) => self.system_is_dark = dark,
@@ -136,7 +144,7 @@ impl Component for App {
         let to_section = Callback::from(|_: MouseEvent| page::focus("place"));
         let replay = self.last(Section::Replay).to_string();
         html! {
-            <div class={classes!("shell", page::is_embedded().then_some("is-embedded"))}>
+            <>
                 <a class="button skip" href="#place" onclick={Callback::from(skip_to_content)}>{ "Skip to content" }</a>
                 <header class="topbar">
                     <h1 class="brand">{ logo() }<span>{ "Rumormill" }</span></h1>
@@ -161,14 +169,25 @@ impl Component for App {
                         </Notice>
                     </div>
                 }
-                <main class="place-root" id="place" tabindex="-1" data-testid="place">
-                    { for Section::ALL.into_iter().filter_map(|section| self.section(ctx, section)) }
-                </main>
+                { self.load_status() }
                 if self.is_dragging {
                     <div class="drop-here" data-testid="drop-here"><p>{ "Drop a recording or a scenario file to open it" }</p></div>
                 }
-            </div>
+            </>
         }
+    }
+
+    fn rendered(&mut self, _ctx: &Context<Self>, _first: bool) {
+        let query = |section: Section| {
+            let query = self.visited[section as usize].as_ref()?;
+            Some(if self.is_visible(section) || keeps_query(section) { query.clone() } else { String::new() })
+        };
+        VIEW.set(&View {
+            visible: self.route.section,
+            queries: Section::ALL.map(query),
+            is_dark: self.theme.is_dark(self.system_is_dark),
+            lab_input: self.lab_input.clone(),
+        });
     }
 }
 
@@ -182,7 +201,7 @@ impl App {
     /// Saves `route` as the latest route of its dashboard section, and updates the URL if that section is
     /// visible. If `is_step` is set, the update adds a browser history entry.
     fn set_route(&mut self, route: Route, is_step: bool) {
-        self.visited[route.section as usize] = Some(route.query.clone().into());
+        self.visited[route.section as usize] = Some(route.query.clone());
         if self.route.section == route.section && self.route != route {
             // An iframe shares its history with the embedding page, so an embedded dashboard adds no history
             // entries.
@@ -192,16 +211,20 @@ impl App {
         }
     }
 
-    /// Opens `file` in the Replay section.
-    fn play(&mut self, file: File) {
-        self.dropped = Some(file);
-        if !self.is_visible(Section::Replay) {
-            page::set_hash(&self.last(Section::Replay).to_string());
+    /// Records the outcome of loading a module. Returns `true` if it differs from the previous one.
+    fn on_loaded(&mut self, module: Module, outcome: Outcome) -> bool {
+        if self.modules[module as usize] == Load::Finished(outcome) {
+            return false;
         }
+        self.modules[module as usize] = Load::Finished(outcome);
+        if outcome == Outcome::Started {
+            module.cache();
+        }
+        true
     }
 
     /// Navigates to the Lab (the simulator), which then opens the cluster or simulation stored in
-    /// `self.input`.
+    /// `self.lab_input`.
     fn show_lab(&mut self) {
         let lab = Route::to(Section::Lab, "");
         page::set_hash(&lab.to_string());
@@ -243,7 +266,12 @@ impl App {
         if self.route.section != route.section {
             page::to_top();
         }
-        self.visited[route.section as usize] = Some(route.query.clone().into());
+        self.visited[route.section as usize] = Some(route.query.clone());
+        let module = interface_module(route.section);
+        if self.modules[module as usize] == Load::Unused {
+            self.modules[module as usize] = Load::Pending;
+            module.load();
+        }
         page::set_title(&format!("{} · Rumormill", route.section.name()));
         self.route = route;
     }
@@ -265,34 +293,53 @@ impl App {
         self.route.section == section
     }
 
-    /// Renders the content of a dashboard section, or returns `None` if the user has not visited the section
-    /// yet.
-    fn section(&self, ctx: &Context<Self>, section: Section) -> Option<Html> {
-        let link = ctx.link();
-        let active = self.is_visible(section);
-        let is_dark = self.theme.is_dark(self.system_is_dark);
-        let query = self.visited[section as usize].clone()?;
-        let query = if active || keeps_query(section) { query } else { AttrValue::default() };
-        let on_query = link.callback(move |(query, is_step)| Msg::Query(section, query, is_step));
-        let on_run = link.callback(|run| Msg::ToLab(LabInput::Run(run)));
-        let on_cluster = link.callback(|cluster| Msg::ToLab(LabInput::Cluster(cluster)));
-        let content = match section {
-            Section::Start if active => start_screen(is_dark),
-            Section::Start => return None,
-            Section::Lab => html! {
-                <Lab {active} {is_dark} {query} {on_query} input={self.input.clone()} />
-            },
-            Section::Replay => html! {
-                <Replay {active} {is_dark} {query} {on_query} {on_run} file={self.dropped.clone()} />
-            },
-            Section::Compare => html! { <Compare {active} {query} {on_query} on_play={on_cluster} /> },
-            Section::Live => html! {
-                <Live {active} {is_dark} {query} {on_query} own_node={self.own_node.clone()} on_lab_copy={on_cluster}
-                    on_file={link.callback(Msg::Play)} />
-            },
-        };
-        Some(html! { <div key={section.as_str()} class="place-root" hidden={!active}>{ content }</div> })
+    /// Renders a placeholder while the visible section is loading, or a notice if one of its modules is missing.
+    fn load_status(&self) -> Html {
+        let section = self.route.section;
+        let interface = self.modules[interface_module(section) as usize];
+        let missing = Load::Finished(Outcome::Missing);
+        let lacks_worker =
+            worker_modules(section).iter().any(|module| self.modules[*module as usize] == missing);
+        html! {
+            if interface == Load::Pending {
+                <p class="boot" role="status">{ "Loading…" }</p>
+            } else if interface == missing || lacks_worker {
+                <div class="missing-module">
+                    <Notice tone={Tone::Bad} title="Failed to load a part of the dashboard" testid="missing-module">
+                        <p>{ "The server is unreachable, or has a newer version. Reloading discards unsaved input." }</p>
+                        <Button label="Reload" testid="reload" onclick={|()| page::reload()} />
+                    </Notice>
+                </div>
+            }
+        }
     }
+}
+
+/// Returns the module that renders `section`.
+fn interface_module(section: Section) -> Module {
+    if section == Section::Live { Module::Live } else { Module::Lab }
+}
+
+/// Returns the further modules that `section` can start as Web Workers.
+fn worker_modules(section: Section) -> &'static [Module] {
+    match section {
+        Section::Live => &[Module::Demo, Module::Jobs],
+        Section::Replay => &[Module::Jobs],
+        _ => &[],
+    }
+}
+
+fn listen_to_modules(ctx: &Context<App>) -> [crate::browser::Listener; 3] {
+    let on_request = ctx.link().batch_callback(|()| REQUEST.get().map(Msg::Request));
+    let on_load = ctx
+        .link()
+        .batch_callback(|()| LATEST_LOAD.get().map(|(module, outcome)| Msg::Loaded(module, outcome)));
+    let on_recording = ctx.link().callback(|()| Msg::Play);
+    [
+        REQUEST.on_change(move || on_request.emit(())),
+        LATEST_LOAD.on_change(move || on_load.emit(())),
+        RECORDING.on_change(move || on_recording.emit(())),
+    ]
 }
 
 /// Returns `true` if `section` keeps its URL query while it is hidden.

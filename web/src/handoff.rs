@@ -1,11 +1,42 @@
-//! A cluster description that another section of the dashboard passes to the Lab, which loads it like a
-//! preset.
+//! The data that other sections of the dashboard pass to the Lab.
 
+use crate::bridge::{EncodedInput, REQUEST, Request};
 use crate::protocol::TimedOperation;
 use crate::setup::Setup;
+use serde::{Deserialize, Serialize};
+use std::rc::Rc;
 
-/// A cluster for the Lab to simulate.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub enum LabInput {
+    /// A cluster to simulate.
+    Cluster(Rc<Handoff>),
+    /// The URL query that encodes a saved simulation, as read from its scenario file.
+    Run(String),
+}
+
+impl LabInput {
+    /// Navigates to the Lab, which opens this input.
+    pub fn open(&self) {
+        let bytes = postcard::to_allocvec(self).expect("serialising to memory cannot fail");
+        REQUEST.set(&Request::OpenInLab(bytes));
+    }
+}
+
+/// An input with a number that distinguishes it from an equal, earlier input.
 #[derive(Clone, Debug, PartialEq)]
+pub struct NumberedInput {
+    pub sequence: u32,
+    pub input: LabInput,
+}
+
+impl NumberedInput {
+    pub fn decode(encoded: &EncodedInput) -> Option<Self> {
+        Some(Self { sequence: encoded.sequence, input: postcard::from_bytes(&encoded.bytes).ok()? })
+    }
+}
+
+/// A cluster for the Lab to simulate, which it loads like a preset.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Handoff {
     /// The cluster's name, as shown in the Lab's preset selector.
     pub name: String,

@@ -2,7 +2,7 @@
 //!
 //! The modules are listed lowest layer first.
 
-#![allow(missing_docs, reason = "only the dashboard binary uses this library")]
+#![allow(missing_docs, reason = "only the dashboard binaries use this library")]
 
 pub mod format;
 pub mod route;
@@ -12,6 +12,7 @@ pub mod reserved;
 pub mod browser;
 pub mod theme;
 pub mod draw;
+pub mod bridge;
 
 pub mod setup;
 pub mod protocol;
@@ -24,7 +25,7 @@ pub mod compare;
 pub mod lab;
 pub mod replay;
 pub mod live;
-mod start;
+pub mod start;
 pub mod app;
 #[cfg(test)]
 mod released;

@@ -1,30 +1,14 @@
-//! The dashboard's entry point. In a window it renders the UI. In a Web Worker it runs simulations or
-//! joins a live cluster, which keeps the main thread responsive. Both use one binary, so shared
-//! code is downloaded once.
+//! The entry point of the shell, which loads the other modules on demand.
 
 use rumormill_web::app::App;
-use rumormill_web::browser::{Job, device, scope, time::now_ms};
-use rumormill_web::live::member::driver;
-use rumormill_web::live::member::room::{self, Room};
-use rumormill_web::worker::simulation::worker::SimWorker;
+use rumormill_web::browser::{modules::Module, page};
+use rumormill_web::live::member::room;
 
 fn main() {
-    if web_sys::window().is_none() {
-        scope::await_job(work);
-    } else if room::token().is_some() {
-        yew::Renderer::<Room>::new().render();
+    if room::token().is_some() {
+        // Audience mode replaces the whole page.
+        Module::Live.load_instead_of_shell();
     } else {
-        yew::Renderer::<App>::new().render();
-    }
-}
-
-fn work(job: Job) {
-    match job {
-        Job::Simulate => {
-            let mut machine = SimWorker::new(now_ms).on_device(device::memory_bytes());
-            scope::serve(move |bytes| machine.respond(&bytes));
-        }
-        Job::Join => driver::run(),
-        Job::Replay | Job::Demo => unreachable!("this job has its own module"),
+        yew::Renderer::<App>::with_root(page::root("shell-root")).render();
     }
 }

@@ -1,9 +1,10 @@
 //! Parses and formats routes. A route is a URL hash with a section and a section-specific query, such as `#/lab`
 //! or `#/live?node=ws://…`.
 
+use serde::{Deserialize, Serialize};
 use std::fmt;
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Section {
     /// The first screen on a static host.
     Start,

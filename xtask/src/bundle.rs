@@ -8,7 +8,6 @@ use crate::{
 };
 use anyhow::{Context, Result, ensure};
 use std::{
-    collections::BTreeMap,
     env, fs,
     hash::{DefaultHasher, Hash, Hasher},
     io,
@@ -34,17 +33,18 @@ const INPUTS: [&str; 11] = [
 /// Directories within the inputs that do not affect the bundle.
 const NOT_INPUTS: [&str; 3] = ["tests", "benches", "examples"];
 
-/// Maximum size of the files that the first screen needs, in bytes after Brotli compression.
+/// Maximum size of the files that the Lab or Live needs before it is usable, in bytes after Brotli compression.
 ///
 /// Much of the size is monomorphised code. To save space, `core` has its own sort and small maps
 /// (`base::sort`, `base::ordered`), the JSON wire format is a feature that the dashboard does not enable, and
 /// the simulator's presets are code instead of files.
-const BYTES_MAX: u64 = 1_000_000;
+const SECTION_BYTES_MAX: u64 = 800_000;
 
-/// Maximum size of each module that is loaded on demand.
-const ON_DEMAND_BYTES_MAX: u64 = 500_000;
+/// Maximum size of each module that runs only as a Web Worker.
+const WORKER_BYTES_MAX: u64 = 500_000;
 
-const FIRST_SCREEN: &str = "first screen";
+/// Maximum size of all files, which the binary embeds.
+const TOTAL_BYTES_MAX: u64 = 2_200_000;
 
 /// The packages that have WebAssembly binaries, and their cargo profiles.
 const PACKAGES: [(&str, &str); 2] = [("rumormill-web", "wasm"), ("rumormill-demo", "wasm-demo")];
@@ -97,8 +97,8 @@ pub(crate) fn ensure(project: &Project, tools: &Tools) -> Result<()> {
         fs::write(stamp_file(project), stamp_content(project, &inputs, with)?)
             .context("failed to write the bundle's stamp file")?;
     }
-    for (part, bytes) in compressed_sizes(&project.dist())? {
-        eprintln!("  bundle: {} KB with brotli for the {part}", bytes / 1_000);
+    for Part { name, bytes, .. } in parts(&project.dist())? {
+        eprintln!("  bundle: {} KB with brotli for {name}", bytes / 1_000);
     }
     Ok(())
 }
@@ -188,22 +188,39 @@ pub(crate) fn check_size(project: &Project) -> Result<()> {
     for path in finish::files(&project.dist())? {
         eprintln!("  {:>9} bytes with brotli  {}", sent_bytes(&path)?, path.display());
     }
-    for (part, bytes) in compressed_sizes(&project.dist())? {
-        let limit = if part == FIRST_SCREEN { BYTES_MAX } else { ON_DEMAND_BYTES_MAX };
-        ensure!(bytes <= limit, "the {part} is {bytes} bytes with brotli; the limit is {limit}");
+    for Part { name, bytes, bytes_max } in parts(&project.dist())? {
+        ensure!(bytes <= bytes_max, "{name} takes {bytes} bytes with brotli; the limit is {bytes_max}");
     }
     Ok(())
 }
 
-/// Returns the number of bytes that a server with Brotli support sends for each part of the dashboard.
-fn compressed_sizes(dist: &Path) -> Result<BTreeMap<&'static str, u64>> {
-    let mut sizes = BTreeMap::new();
+/// A set of files that has a size limit.
+struct Part {
+    name: &'static str,
+    /// The number of bytes that a server with Brotli support sends.
+    bytes: u64,
+    bytes_max: u64,
+}
+
+/// Measures the parts of the dashboard. The Lab and Live each include the shell: all files that belong to no other module.
+fn parts(dist: &Path) -> Result<[Part; 5]> {
+    let mut modules = [0; finish::ON_DEMAND.len()];
+    let mut shell = 0;
     for path in finish::files(dist)? {
-        let name = path.file_name().unwrap_or_default().to_string_lossy();
-        let module = finish::ON_DEMAND.into_iter().find(|module| name.starts_with(module));
-        *sizes.entry(module.unwrap_or(FIRST_SCREEN)).or_default() += sent_bytes(&path)?;
+        match finish::ON_DEMAND.iter().position(|module| finish::belongs_to(&path, module)) {
+            Some(index) => modules[index] += sent_bytes(&path)?,
+            None => shell += sent_bytes(&path)?,
+        }
     }
-    Ok(sizes)
+    let [lab, live, jobs, demo] = modules;
+    let total = shell + lab + live + jobs + demo;
+    Ok([
+        Part { name: "the Lab", bytes: shell + lab, bytes_max: SECTION_BYTES_MAX },
+        Part { name: "Live", bytes: shell + live, bytes_max: SECTION_BYTES_MAX },
+        Part { name: "Replay and the browser node", bytes: jobs, bytes_max: WORKER_BYTES_MAX },
+        Part { name: "the demo", bytes: demo, bytes_max: WORKER_BYTES_MAX },
+        Part { name: "the whole dashboard", bytes: total, bytes_max: TOTAL_BYTES_MAX },
+    ])
 }
 
 fn sent_bytes(path: &Path) -> Result<u64> {
@@ -214,6 +231,24 @@ fn sent_bytes(path: &Path) -> Result<u64> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn shell_counts_towards_both_sections_and_once_towards_the_total() {
+        let folder = env::temp_dir().join(format!("rumormill-xtask-parts-{}", std::process::id()));
+        fs::create_dir_all(&folder).unwrap();
+        for (name, bytes) in [
+            ("rumormill-lab.js", 1),
+            ("lab-1f_bg.wasm", 99),
+            ("lab-1f_bg.wasm.br", 20),
+            ("live-1f.js", 300),
+            ("jobs-worker-1f.js", 4_000),
+            ("demo-1f.js", 50_000),
+        ] {
+            fs::write(folder.join(name), vec![0; bytes]).unwrap();
+        }
+        assert_eq!(parts(&folder).unwrap().map(|part| part.bytes), [21, 301, 4_000, 50_000, 54_321]);
+        fs::remove_dir_all(&folder).unwrap();
+    }
 
     #[test]
     fn digest_covers_sources_but_not_tests() {

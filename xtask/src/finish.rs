@@ -14,11 +14,8 @@ use std::{
     path::{Path, PathBuf},
 };
 
-/// The placeholder for the worker script's name in `index.html`.
-const WORKER: &str = "./worker.js";
-
-/// The modules that the page loads on demand. The names of their files start with these words.
-pub(crate) const ON_DEMAND: [&str; 2] = ["demo", "replay"];
+/// The modules that the shell loads on demand. The names of their files start with these words and a hyphen.
+pub(crate) const ON_DEMAND: [&str; 4] = ["lab", "live", "jobs", "demo"];
 
 /// The extensions of the Brotli and gzip copies.
 pub(crate) const COMPRESSED: [&str; 2] = ["br", "gz"];
@@ -29,33 +26,27 @@ pub(crate) fn run() -> Result<()> {
         env::var_os(name).with_context(|| format!("{name} is not set; this command must be run by Trunk"))
     };
     let folder = PathBuf::from(variable("TRUNK_STAGING_DIR")?);
-    write_worker(&folder)?;
     for module in ON_DEMAND {
-        write_on_demand_worker(&folder, module)?;
+        write_worker(&folder, module)?;
     }
     if variable("TRUNK_PROFILE")? == "release" {
         join_styles(&folder)?;
-        imports::shorten(files(&folder)?)?;
+        for module in ON_DEMAND.into_iter().chain(["page"]) {
+            imports::shorten(files(&folder)?.into_iter().filter(|path| belongs_to(path, module)))?;
+        }
         compress_all(&folder)?;
     }
     Ok(())
 }
 
-/// Writes the worker script. Its name contains the hash of the WebAssembly module, so browsers can cache it
-/// indefinitely, and a page that stays open during a deployment never loads the worker of another build.
-fn write_worker(folder: &Path) -> Result<()> {
-    let files = files(folder)?;
-    let hash = files
-        .iter()
-        .find_map(|path| path.file_name()?.to_str()?.strip_prefix("page-")?.strip_suffix("_bg.wasm"));
-    let hash = hash.context("Trunk produced no WebAssembly module")?;
-    let name = format!("./worker-{hash}.js");
-    fs::write(folder.join(&name), start_script(&format!("page-{hash}")))?;
-    replace_in_page(folder, WORKER, &name)
+/// Returns `true` if `path` is a file of `module`.
+pub(crate) fn belongs_to(path: &Path, module: &str) -> bool {
+    path.file_name().is_some_and(|name| name.to_string_lossy().starts_with(&format!("{module}-")))
 }
 
-/// Does the same for a module that is loaded on demand. Trunk omits the hash from the names of its files, so this function adds it.
-fn write_on_demand_worker(folder: &Path, module: &str) -> Result<()> {
+/// Writes a module's worker script, and adds the module's hash to the names of its files. Browsers can therefore cache them
+/// indefinitely, and a page that stays open during a deployment never loads a module of another build.
+fn write_worker(folder: &Path, module: &str) -> Result<()> {
     let mut hasher = DefaultHasher::new();
     fs::read(folder.join(format!("{module}_bg.wasm")))
         .with_context(|| format!("Trunk produced no module {module}"))?
@@ -179,18 +170,22 @@ mod tests {
         let number = NUMBER.fetch_add(1, std::sync::atomic::Ordering::Relaxed);
         let folder = env::temp_dir().join(format!("rumormill-finish-{}-{number}", std::process::id()));
         fs::create_dir_all(&folder).unwrap();
-        fs::write(folder.join("index.html"), format!("<link href='{WORKER}'>")).unwrap();
-        fs::write(folder.join("page-1f_bg.wasm"), "again and ".repeat(100)).unwrap();
+        fs::write(folder.join("index.html"), "./lab-worker.js ./lab.js ./lab_bg.wasm").unwrap();
+        fs::write(folder.join("lab.js"), "").unwrap();
+        fs::write(folder.join("lab_bg.wasm"), "again and ".repeat(100)).unwrap();
         folder
     }
 
     #[test]
-    fn worker_script_name_contains_module_hash() {
+    fn names_of_a_module_contain_its_hash() {
         let folder = sample_bundle();
-        write_worker(&folder).unwrap();
-        let read = |name| fs::read_to_string(folder.join(name)).unwrap();
-        assert_eq!(read("index.html"), "<link href='./worker-1f.js'>");
-        assert!(read("worker-1f.js").contains("./page-1f_bg.wasm"));
+        write_worker(&folder, "lab").unwrap();
+        let read = |name: &str| fs::read_to_string(folder.join(name)).unwrap();
+        let page = read("index.html");
+        let hash = &page["./lab-worker-".len()..][..16];
+        assert_eq!(page, format!("./lab-worker-{hash}.js ./lab-{hash}.js ./lab-{hash}_bg.wasm"));
+        assert!(read(&format!("lab-worker-{hash}.js")).contains(&format!("./lab-{hash}_bg.wasm")));
+        assert!(read(&format!("lab-{hash}_bg.wasm")).starts_with("again"));
         fs::remove_dir_all(folder).unwrap();
     }
 
@@ -215,7 +210,7 @@ mod tests {
         fs::write(folder.join("short.txt"), "x").unwrap();
         compress_all(&folder).unwrap();
         for ending in COMPRESSED {
-            let copy = with_suffix(&folder.join("page-1f_bg.wasm"), ending);
+            let copy = with_suffix(&folder.join("lab_bg.wasm"), ending);
             assert!(fs::metadata(copy).unwrap().len() < 100);
             assert!(!with_suffix(&folder.join("short.txt"), ending).exists());
         }

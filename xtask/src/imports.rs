@@ -1,4 +1,4 @@
-//! Makes the import names of the dashboard's WebAssembly module compressible.
+//! Makes the import names of the dashboard's WebAssembly modules compressible.
 //!
 //! wasm-bindgen ends each name with a random-looking hash, as in `__wbg_fill_0123456789abcdef`, and writes it to
 //! both the module and its script. The hash only has to be unique, so it is replaced with a counter of the same
@@ -10,15 +10,13 @@ use std::{collections::BTreeMap, fs, path::PathBuf};
 const PREFIX: &[u8] = b"__wbg_";
 const HASH_DIGITS: usize = 16;
 
-/// Shortens the import names in the WebAssembly module among `files`, and in the script that loads it.
-pub(crate) fn shorten(files: Vec<PathBuf>) -> Result<()> {
+/// Shortens the import names in `files`: one WebAssembly module and the script that loads it.
+pub(crate) fn shorten(files: impl Iterator<Item = PathBuf>) -> Result<()> {
     let mut hashes = Hashes::default();
     for path in files {
-        if path.file_name().is_some_and(|name| name.to_string_lossy().starts_with("page-")) {
-            let mut bytes = fs::read(&path)?;
-            hashes.replace(&mut bytes);
-            fs::write(path, bytes)?;
-        }
+        let mut bytes = fs::read(&path)?;
+        hashes.replace(&mut bytes);
+        fs::write(path, bytes)?;
     }
     Ok(())
 }

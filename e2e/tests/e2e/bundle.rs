@@ -1,5 +1,6 @@
 //! Loading of the bundle from a static host and from a node.
 
+use crate::page_checks::{check, with_axe};
 use rumormill_e2e::{Browser, BundleCopy, Cluster, FileServer, settings, temp_dir, until};
 use std::{fs, time::Duration};
 
@@ -55,6 +56,7 @@ async fn first_screen_moves_without_the_module_of_the_demo_and_its_absence_is_re
     .await;
     browser.click("[data-testid=start-demo]").await;
     browser.text("[data-testid=live-failure]", |text| text.contains("the simulation failed")).await;
+    browser.text("[data-testid=missing-module] [data-testid=reload]", |text| text == "Reload").await;
 }
 
 #[tokio::test]
@@ -65,15 +67,45 @@ async fn load_failure_is_displayed() {
     let browser = Browser::start().await;
     browser.open(&server.url()).await;
     browser.text("body", |text| text.contains("Failed to load the dashboard. Reload the page.")).await;
+    browser.text(".boot button", |text| text == "Reload").await;
 }
 
-/// Covers everything that is fetched before the first render.
 #[tokio::test]
-async fn first_visit_fetches_each_file_once_and_compressed() {
-    let cluster = Cluster::demo(1, &[]).await;
+async fn missing_module_offers_a_reload_and_the_other_keeps_working() {
+    let copy = BundleCopy::new();
+    let code = copy.file("live-", ".wasm");
+    let away = copy.folder().join("away");
+    fs::rename(&code, &away).expect("failed to move the module");
+    let server = FileServer::start(copy.folder(), "/");
     let browser = Browser::start().await;
-    browser.open(&format!("{}#/lab", cluster.url(0))).await;
+    browser.open(&format!("{}#/live", server.url())).await;
+    browser.text("[data-testid=missing-module]", |text| text.contains("Failed to load")).await;
+    with_axe(&browser).await;
+    check(&browser, "missing-module").await;
+
+    browser.open(&format!("{}#/lab?story=1", server.url())).await;
     browser.text("[data-testid=status-chip]", |text| text == "Propagating, 1 of 5").await;
+    browser.text("body", |text| !text.contains("Failed to load")).await;
+
+    fs::rename(&away, &code).expect("failed to restore the module");
+    browser.click("[data-testid=place-live]").await;
+    browser.click("[data-testid=reload]").await;
+    browser.text("[data-testid=status-chip]", |text| text == "Not connected").await;
+}
+
+/// Covers everything that is fetched before the Lab or Live is usable.
+#[tokio::test]
+async fn first_visit_fetches_only_its_own_module_and_each_file_once_and_compressed() {
+    let cluster = Cluster::demo(1, &[]).await;
+    for (hash, status, module) in [("#/lab?story=1", "Propagating, 1 of 5", "lab"), ("", "Healthy", "live")] {
+        let browser = Browser::start().await;
+        browser.open(&format!("{}{hash}", cluster.url(0))).await;
+        browser.text("[data-testid=status-chip]", |text| text.starts_with(status)).await;
+        check_transfers(&browser, module).await;
+    }
+}
+
+async fn check_transfers(browser: &Browser, module: &str) {
     let fetched = browser
         .script(
             "return performance.getEntriesByType('resource').map((it) => [it.name, it.transferSize, it.encodedBodySize, it.decodedBodySize])",
@@ -82,10 +114,14 @@ async fn first_visit_fetches_each_file_once_and_compressed() {
         .await;
     let fetched: Vec<(String, u64, u64, u64)> =
         serde_json::from_value(fetched).expect("invalid resource timings");
+    let code = fetched.iter().filter(|(url, ..)| url.ends_with(".wasm"));
+    let modules: Vec<_> = code.filter_map(|(url, ..)| url.rsplit('/').next()?.split('-').next()).collect();
+    assert_eq!(modules, ["page", module]);
     // The browser counts 300 bytes for response headers. A transfer of no more than that came from the cache.
     let fetched: Vec<_> = fetched.into_iter().filter(|(_, sent, ..)| *sent > 300).collect();
     let sent: u64 = fetched.iter().map(|(_, sent, ..)| sent).sum();
-    println!("{} requests and {sent} bytes before the first render, excluding the HTML", fetched.len());
+    println!("{module}: {} requests and {sent} bytes, excluding the HTML", fetched.len());
+    assert!(sent <= 800_000, "{module} needs {sent} bytes");
     for (name, _, encoded, decoded) in &fetched {
         assert!(*decoded < 1_000 || encoded < decoded, "{name} was not compressed");
         assert_eq!(fetched.iter().filter(|other| other.0 == *name).count(), 1, "{name} was fetched twice");

@@ -1,5 +1,6 @@
 //! The main thread's side of a Web Worker: spawns it and exchanges opaque byte messages with it.
 
+use super::modules::{Module, Outcome};
 use super::page;
 use js_sys::{Array, Uint8Array};
 use std::{cell::RefCell, rc::Rc};
@@ -22,12 +23,12 @@ pub enum Job {
 impl Job {
     const ALL: [Self; 4] = [Self::Simulate, Self::Replay, Self::Join, Self::Demo];
 
-    /// Returns the `id` of the HTML `<link>` element that contains the URL of the worker's script.
-    fn script_id(self) -> &'static str {
+    /// Returns the module that contains the worker.
+    fn module(self) -> Module {
         match self {
-            Self::Simulate | Self::Join => "worker",
-            Self::Replay => "replay-worker",
-            Self::Demo => "demo-worker",
+            Self::Simulate => Module::Lab,
+            Self::Join | Self::Replay => Module::Jobs,
+            Self::Demo => Module::Demo,
         }
     }
 
@@ -78,7 +79,8 @@ impl Background {
         let options = WorkerOptions::new();
         options.set_type(WorkerType::Module);
         let refused = |error| SpawnError(format!("{error:?}"));
-        let script = page::link(job.script_id())
+        let module = job.module();
+        let script = page::link(&format!("{}-module", module.as_str()))
             .ok_or_else(|| SpawnError("the worker script is missing from the page".to_owned()))?;
         let worker = Worker::new_with_options(&script, &options).map_err(refused)?;
         let outbox = Rc::new(RefCell::new(Outbox::Waiting(vec![Uint8Array::from(&job.message()[..])])));
@@ -91,12 +93,17 @@ impl Background {
                 Err(_) => {
                     if let Outbox::Waiting(waiting) = outbox.replace(Outbox::Open) {
                         waiting.iter().for_each(|bytes| transfer(&worker, bytes));
+                        module.report(Outcome::Started);
                     }
                 }
             })
         };
+        let outbox_on_error = Rc::clone(&outbox);
         // If the worker's script fails to load, the browser fires an error event that has no message text.
         let on_error = Closure::new(move |event: Event| {
+            if matches!(*outbox_on_error.borrow(), Outbox::Waiting(_)) {
+                module.report(Outcome::Missing);
+            }
             let message = event.dyn_ref::<ErrorEvent>().map(ErrorEvent::message);
             on_error(message.unwrap_or_else(|| format!("failed to load {script}")));
         });

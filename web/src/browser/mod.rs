@@ -12,6 +12,8 @@ pub mod device;
 pub mod hook;
 pub mod files;
 pub mod math;
+pub mod modules;
+pub mod shared;
 pub mod socket;
 
 pub use background::{Background, Job, SpawnError};

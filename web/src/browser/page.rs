@@ -47,6 +47,12 @@ pub fn replace_hash(hash: &str) {
     }
 }
 
+/// Reloads the page.
+pub fn reload() {
+    // `reload` fails only for a window of another origin.
+    let _ = window().location().reload();
+}
+
 /// Calls `changed` when the user or [`set_hash`] changes the hash.
 pub fn on_hash_change(mut changed: impl FnMut(String) + 'static) -> Listener {
     Listener::new(&window(), "hashchange", move |_| changed(hash()))
@@ -324,6 +330,11 @@ pub fn reveal_within(container: &str, css: &str) {
 /// Returns the element with this `id` if it has type `T`.
 pub(super) fn element<T: JsCast>(id: &str) -> Option<T> {
     window().document()?.get_element_by_id(id)?.dyn_into().ok()
+}
+
+/// Returns the element of `index.html` with this `id`.
+pub fn root(id: &str) -> Element {
+    element(id).expect("index.html contains the element")
 }
 
 /// Returns `true` if the page has an element with this `id`.

@@ -11,7 +11,7 @@ use super::share_state::{ShareMsg, Sharing};
 use crate::browser::hook::Hook;
 use crate::browser::time::Timeout;
 use crate::browser::{Job, Listener, page};
-use crate::handoff::Handoff;
+use crate::handoff::{LabInput, NumberedInput};
 use crate::protocol::{Command, Report, SimCommand};
 use crate::viewer::driver::{Driver, DriverEvent, ViewerMsg};
 use crate::viewer::model::action::ViewAction;
@@ -31,7 +31,7 @@ const STORY_KEY: &str = "rumormill.story";
 
 /// The CSS selector for the time bar button that marks which of the simulation's alternative histories is
 /// being played.
-const BRANCH: &str = ".place-root > .place-root:not([hidden]) .branches [aria-pressed=true]";
+const BRANCH: &str = ".module-root > :not([hidden]) .branches [aria-pressed=true]";
 
 /// How long the Lab must stay hidden before it releases memory. The delay is long enough
 /// that a brief visit to another dashboard section releases nothing.
@@ -50,22 +50,6 @@ pub struct LabProps {
     pub query: AttrValue,
     /// Updates the URL query. If the flag is `true`, a browser history entry is added.
     pub on_query: Callback<(AttrValue, bool)>,
-}
-
-/// An input with a number that distinguishes it from an equal, earlier input.
-#[derive(Clone, Debug, PartialEq)]
-pub struct NumberedInput {
-    pub sequence: u32,
-    pub input: LabInput,
-}
-
-/// Data that other sections pass to the Lab.
-#[derive(Clone, Debug, PartialEq)]
-pub enum LabInput {
-    /// A cluster to simulate.
-    Cluster(Rc<Handoff>),
-    /// The URL query that encodes a saved simulation, as read from its scenario file.
-    Run(AttrValue),
 }
 
 #[derive(Debug)]
@@ -343,9 +327,10 @@ impl Lab {
                 self.dispatch(Action::TakeOver(Box::new((**handoff).clone())))
             }
             Some(NumberedInput { input: LabInput::Run(query), .. }) => {
-                self.open_link(query);
-                self.apply_query(query);
-                ctx.props().on_query.emit((query.clone(), false));
+                let query = AttrValue::from(query.clone());
+                self.open_link(&query);
+                self.apply_query(&query);
+                ctx.props().on_query.emit((query, false));
             }
             None => {}
         }

@@ -12,4 +12,4 @@ mod pointer;
 pub mod share_state;
 mod sharing;
 
-pub use component::{Lab, LabInput, LabProps, NumberedInput};
+pub use component::{Lab, LabProps};

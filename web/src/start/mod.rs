@@ -8,7 +8,7 @@ use crate::route::{Route, Section};
 use animation::Animation;
 use yew::prelude::*;
 
-pub(crate) fn start_screen(is_dark: bool) -> Html {
+pub fn start_screen(is_dark: bool) -> Html {
     let choice = |testid: &'static str, href: String, title: &'static str, text: &'static str| {
         html! { <a {href} data-testid={testid}><b>{ title }</b><span>{ text }</span></a> }
     };

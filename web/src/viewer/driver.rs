@@ -18,7 +18,7 @@ use std::cell::Cell;
 use yew::Callback;
 
 /// The CSS selector for the side panel of the visible section (Lab or Replay).
-const SIDE: &str = ".place-root > .place-root:not([hidden]) .lab-side";
+const SIDE: &str = ".module-root > :not([hidden]) .lab-side";
 
 /// How far from a node a click can be and still select it, in pixels.
 pub const HIT_SLACK_PX: f32 = 10.0;

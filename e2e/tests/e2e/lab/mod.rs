@@ -110,7 +110,7 @@ async fn seed_sweep_shows_a_band_and_opens_the_worst_seed() {
 #[tokio::test]
 async fn worker_load_failure_is_displayed_and_can_be_retried() {
     let copy = BundleCopy::new();
-    let script = copy.file("worker-", ".js");
+    let script = copy.file("lab-worker-", ".js");
     let away = copy.folder().join("away");
     fs::rename(&script, &away).expect("failed to move the worker script");
     let server = FileServer::start(copy.folder(), "/");

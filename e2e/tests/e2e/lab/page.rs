@@ -53,7 +53,7 @@ pub(crate) async fn view(browser: &Browser, name: &str) {
 /// Returns the name of the selected view.
 pub(super) async fn chosen_view(browser: &Browser) -> String {
     let script =
-        "return document.querySelector('.place-root > :not([hidden]) [data-testid=view]')?.value ?? ''";
+        "return document.querySelector('.module-root > :not([hidden]) [data-testid=view]')?.value ?? ''";
     browser.script(script, vec![]).await.as_str().unwrap_or_default().to_owned()
 }
 

@@ -1,10 +1,12 @@
 //! Signing in to a cluster that has a key, the permissions of each role, and the suggested commands.
 
+use super::CONTENT;
 use super::member::join;
 use super::page::{
     LIMIT, MockServer, QUICK, address, confirm, connect_to, count, fill, kill, open_second_tab, open_tab,
-    put, select_key, select_node, set_in_page, submit_write, texts, wait_for_connected_node, wait_for_count,
-    wait_for_element, wait_for_member_count, wait_for_outcome, wait_for_state, wait_for_text, wait_for_value,
+    put, select_key, select_node, set_in_page, submit_write, texts, wait_for_all_nodes,
+    wait_for_connected_node, wait_for_count, wait_for_element, wait_for_member_count, wait_for_outcome,
+    wait_for_script, wait_for_state, wait_for_text, wait_for_value,
 };
 use crate::lab::page::{by_testid, click};
 use crate::page_checks::{check, with_axe};
@@ -53,6 +55,30 @@ fn has_credential(text: &str) -> bool {
 /// Returns the command that a hint shows.
 async fn hint(browser: &Browser, name: &str) -> String {
     wait_for_text(browser, &format!("live-hint-{name}"), &["rumormill "]).await
+}
+
+#[tokio::test]
+async fn sign_in_and_unsaved_input_survive_a_change_of_module_without_storage() {
+    let cluster = Cluster::with_key(1, &QUICK).await;
+    let link = shell(&format!("rumormill dashboard --url {}", cluster.url(0)));
+    let browser = Browser::start().await;
+    let deny = "for (const name of ['localStorage', 'sessionStorage'])
+        Object.defineProperty(window, name, { get() { throw new DOMException('denied', 'SecurityError'); } });";
+    browser.devtools("Page.addScriptToEvaluateOnNewDocument", json!({ "source": deny })).await;
+    browser.open(&link).await;
+    wait_for_text(&browser, "live-role", &["role admin"]).await;
+    put(&cluster, 0, "color", json!("teal")).await;
+    open_tab(&browser, "keys").await;
+    select_key(&browser, "color").await;
+    wait_for_script(&browser, CONTENT, json!("teal")).await;
+    fill(&browser, &by_testid("live-content"), "unsaved").await;
+
+    browser.script("location.hash = '#/lab?story=1'", vec![]).await;
+    wait_for_text(&browser, "lab", &["Propagating, 1 of 5"]).await;
+    click(&browser, "place-live").await;
+    wait_for_script(&browser, CONTENT, json!("unsaved")).await;
+    click(&browser, "live-write-send").await;
+    wait_for_all_nodes(&cluster, "keys/color", "value", json!("unsaved")).await;
 }
 
 #[tokio::test]

@@ -6,6 +6,7 @@
 
 use super::token::{CODE_FRAGMENT, credential};
 use crate::browser::page::{self, Tabs};
+use crate::browser::shared::Shared;
 use std::cell::RefCell;
 
 /// Session storage key of the credentials.
@@ -20,11 +21,11 @@ const REQUEST: &str = "request";
 /// The message that signs out all tabs.
 const SIGN_OUT: &str = "sign-out";
 
-thread_local! {
-    /// The credentials, in case the browser denies storage. Each line has a node's base URL, a space and the
-    /// credential.
-    static LINES: RefCell<Option<String>> = const { RefCell::new(None) };
+/// The credentials, in case the browser denies storage. Each line has a node's base URL, a space and the
+/// credential. They are shared, because the shell stores a login code before Live is loaded.
+const LINES: Shared<String> = Shared::new("rumormill.credentials");
 
+thread_local! {
     /// The latest badge (browser node credential) that a node issued to this tab.
     static BADGE: RefCell<Option<String>> = const { RefCell::new(None) };
 }
@@ -99,12 +100,12 @@ fn clear() {
 }
 
 fn lines() -> String {
-    LINES.with_borrow(Clone::clone).or_else(|| page::in_tab(STORAGE_KEY)).unwrap_or_default()
+    LINES.get().or_else(|| page::in_tab(STORAGE_KEY)).unwrap_or_default()
 }
 
 fn store(lines: String) {
     page::store_in_tab(STORAGE_KEY, &lines);
-    LINES.set(Some(lines));
+    LINES.set(&lines);
 }
 
 /// Returns the base URL that a node's two WebSocket endpoints share.

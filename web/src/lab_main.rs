@@ -1,0 +1,45 @@
+//! The entry point of the Lab's module. In a window it renders every section except Live. In a Web Worker it runs simulations,
+//! which keeps the main thread responsive. Both use one binary, so shared code is downloaded once.
+
+use rumormill_web::bridge::{self, RECORDING, SectionProps, View};
+use rumormill_web::browser::{device, modules::Module, scope, time::now_ms};
+use rumormill_web::compare::Compare;
+use rumormill_web::handoff::{LabInput, NumberedInput};
+use rumormill_web::lab::Lab;
+use rumormill_web::replay::Replay;
+use rumormill_web::route::Section;
+use rumormill_web::start::start_screen;
+use rumormill_web::worker::simulation::worker::SimWorker;
+use yew::prelude::*;
+
+fn main() {
+    if web_sys::window().is_some() {
+        return bridge::mount(Module::Lab, sections);
+    }
+    scope::await_job(|_| {
+        let mut machine = SimWorker::new(now_ms).on_device(device::memory_bytes());
+        scope::serve(move |bytes| machine.respond(&bytes));
+    });
+}
+
+fn sections(view: &View) -> Html {
+    let start = view.section(
+        Section::Start,
+        |SectionProps { active, is_dark, .. }| {
+            if active { start_screen(is_dark) } else { Html::default() }
+        },
+    );
+    let lab = view.section(Section::Lab, |SectionProps { active, is_dark, query, on_query }| {
+        let input = view.lab_input.as_ref().and_then(NumberedInput::decode);
+        html! { <Lab {active} {is_dark} {query} {on_query} {input} /> }
+    });
+    let compare = view.section(Section::Compare, |SectionProps { active, query, on_query, .. }| {
+        let on_play = Callback::from(|cluster| LabInput::Cluster(cluster).open());
+        html! { <Compare {active} {query} {on_query} {on_play} /> }
+    });
+    let replay = view.section(Section::Replay, |SectionProps { active, is_dark, query, on_query }| {
+        let on_run = Callback::from(|run: AttrValue| LabInput::Run(run.to_string()).open());
+        html! { <Replay {active} {is_dark} {query} {on_query} {on_run} file={RECORDING.file()} /> }
+    });
+    [start, lab, compare, replay].into_iter().flatten().collect()
+}
