@@ -117,9 +117,11 @@ impl Figure {
 
 fn ring(cluster: &Cluster, Size { width, height }: Size) -> Figure {
     let layout = labels::ring(&labels::shorten(&cluster.names, cluster.name_chars_max), width, height);
-    match cluster.observer {
-        Some(_) => Figure::with_edges(layout, &cluster.connections),
-        None => Figure::with_edges(layout, &cluster.tree_edges()),
+    match (cluster.observer, cluster.tree) {
+        (Some(_), _) => Figure::with_edges(layout, &cluster.connections),
+        (None, Some(BroadcastTree::Fixed(_))) => Figure::with_edges(layout, &cluster.tree_edges()),
+        // The tree of the hybrid strategy differs for each writer. That of the first node would suggest a leader.
+        (None, _) => Figure::with_edges(layout, &[]),
     }
 }
 
@@ -179,6 +181,7 @@ impl Cluster {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use rumormill_core::broadcast::tree::Tree;
 
     #[test]
     fn tree_places_nodes_below_sender_when_one_is_down() {
@@ -188,6 +191,23 @@ mod tests {
         let cluster = Cluster { names, name_chars_max: 6, tree, tree_order, ..Cluster::default() };
         let figure = Figure::new(ViewKind::Tree, cluster, Size::new(900.0, 500.0));
         assert_eq!((figure.lines.len(), figure.back_edges.len()), (48, 0));
+    }
+
+    #[test]
+    fn ring_draws_only_a_tree_that_applies_to_every_writer() {
+        let lines = |tree| {
+            let tree_order = (0..7).map(|node| TreeMember { node, forwards: true }).collect();
+            let cluster = Cluster {
+                names: vec!["n".into(); 7],
+                name_chars_max: 6,
+                tree: Some(tree),
+                tree_order,
+                ..Cluster::default()
+            };
+            Figure::new(ViewKind::Ring, cluster, Size::new(900.0, 500.0)).lines.len()
+        };
+        assert_eq!(lines(BroadcastTree::FromFirst { links_max: 64 }), 0);
+        assert_eq!(lines(BroadcastTree::Fixed(Tree { arity: 2, cycles: false })), 6);
     }
 
     #[test]

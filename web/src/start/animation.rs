@@ -9,7 +9,7 @@ use crate::draw::painter::Painter;
 use crate::draw::shapes::{Color, Ink, Shapes, layer};
 use crate::draw::views::ViewKind;
 use crate::ui::{Button, ButtonKind};
-use rumormill_core::{Duration, Instant};
+use rumormill_core::{Duration, Instant, Strategy, Tuning};
 use rumormill_sim::{Act, Latency, Network, Scenario, Sim};
 use yew::prelude::*;
 
@@ -22,10 +22,10 @@ const LATENCY: Latency =
 const WARM_UP: Duration = Duration::from_secs(3);
 
 /// The simulated time between two writes.
-const WRITE_INTERVAL: Duration = Duration::from_millis(130);
+const WRITE_INTERVAL: Duration = Duration::from_millis(220);
 
 /// The simulated microseconds in one real millisecond.
-const SPEED: f64 = 35.0;
+const SPEED: f64 = 50.0;
 
 /// Maximum real time that one frame covers, in milliseconds. A hidden tab therefore pauses.
 const FRAME_MAX_MS: f64 = 100.0;
@@ -60,7 +60,9 @@ impl Component for Animation {
 
     fn create(ctx: &Context<Self>) -> Self {
         let network = Network { latency: LATENCY, ..Network::default() };
-        let mut sim = Sim::new(Scenario { nodes: NODES, network, ..Scenario::default() })
+        // In a cluster this small, the default strategy sends most messages from the writer, which looks like a leader.
+        let tuning = Tuning { strategy: Strategy::Tree, ..Tuning::default() };
+        let mut sim = Sim::new(Scenario { nodes: NODES, network, tuning, ..Scenario::default() })
             .expect("the scenario is valid");
         sim.keep_trace(0);
         sim.run_until(Instant::ZERO + WARM_UP, u32::MAX);

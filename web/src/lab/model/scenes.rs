@@ -54,18 +54,23 @@ const FIRST: Scene = Scene {
     cluster: Cluster { nodes: 5, ..DEFAULT_CLUSTER },
     view_kind: ViewKind::Ring,
     speed: SLOW,
-    operations: || vec![write(0, "water")],
+    operations: || vec![write(3, "water")],
     is_over: |_| true,
     during: "",
     result: |_, _| {
         "Five computers, called nodes, each keep a copy of the same data: a replica. There is no \
-         leader. n0 has just written a new value. Green nodes have it; hollow nodes do not yet."
+         leader. n3 has just written a new value. Green nodes have it; hollow nodes do not yet."
             .into()
     },
 };
 
 /// The defaults of the scenes with fifty nodes.
-const BROADCAST: Scene = Scene { cluster: DEFAULT_CLUSTER, view_kind: ViewKind::Tree, ..FIRST };
+const BROADCAST: Scene = Scene {
+    cluster: DEFAULT_CLUSTER,
+    view_kind: ViewKind::Tree,
+    operations: || vec![write(0, "water")],
+    ..FIRST
+};
 
 const CUT: Scene = Scene {
     step: 5,
@@ -113,10 +118,10 @@ pub(super) const SCENES: &[Scene] = &[
         speed: SLOW - 0.3,
         operations: Vec::new,
         is_over: has_spread,
-        during: "n0 sends the write to the other four nodes.",
+        during: "n3 sends the write to the other four nodes.",
         result: |sim, _| {
             format!(
-                "n0 sent the write directly to the other four nodes, which took {}. In a large \
+                "n3 sent the write directly to the other four nodes, which took {}. In a large \
                  cluster, that would be a lot of work for one node.",
                 span(took_us(sim))
             )
