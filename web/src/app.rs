@@ -27,6 +27,8 @@ pub struct App {
     /// The most recent URL query of each dashboard section, in the order of [`Section::ALL`]; `None` until
     /// the section is visited.
     visited: [Option<String>; Section::ALL.len()],
+    /// The section to which the Lab's tab leads: the cards, or the simulator if the user was there last.
+    lab_section: Section,
     /// The state of each module, indexed by [`Module`].
     modules: [Load; Module::COUNT],
     /// Whether a file is being dragged over the page.
@@ -86,6 +88,7 @@ impl Component for App {
         let mut app = Self {
             route: Route::to(Section::Lab, ""),
             visited: Default::default(),
+            lab_section: Section::Cards,
             modules: [Load::Unused; Module::COUNT],
             is_dragging: false,
             own_node: page::own_node(),
@@ -149,11 +152,12 @@ impl Component for App {
                 <header class="topbar">
                     <h1 class="brand">{ logo() }<span>{ "Rumormill" }</span></h1>
                     <nav class="places" aria-label="Sections">
-                        { for Section::ALL.into_iter().filter(|section| section.is_main() || self.is_visible(*section)).map(|section| self.tab(section)) }
+                        { for Section::ALL.into_iter().filter(|section| section.is_main() || self.route.section.tab() == *section).map(|section| self.tab(section)) }
                     </nav>
                     // Changing `key` makes Yew recreate the menu, so the menu closes on every navigation.
                     <Menu key={self.route.to_string()} label="More" id="more">
                         <a class="way" href={demo_address()} onclick={&to_section} data-testid="to-demo">{ "Demo in this tab" }</a>
+                        <a class="way" href={Route::to(Section::Cards, "").to_string()} onclick={&to_section} data-testid="to-cards">{ "Gossip in six pictures" }</a>
                         <a class="way" href={story::address()} onclick={&to_section} data-testid="to-story">{ "How gossip works" }</a>
                         <a class="way" href={self.last(Section::Compare).to_string()} onclick={&to_section} data-testid="more-compare">{ "Compare strategies" }</a>
                         <a class="way" href={replay} onclick={&to_section} data-testid="to-replay">{ "Open a recording" }</a>
@@ -267,6 +271,9 @@ impl App {
             page::to_top();
         }
         self.visited[route.section as usize] = Some(route.query.clone());
+        if route.section.tab() == Section::Lab {
+            self.lab_section = route.section;
+        }
         let module = interface_module(route.section);
         if self.modules[module as usize] == Load::Unused {
             self.modules[module as usize] = Load::Pending;
@@ -279,9 +286,10 @@ impl App {
     /// Renders the top bar's tab for a dashboard section. The tab links to the route at which the user last
     /// left that section. The current section's tab leads nowhere, so it is not a tab stop.
     fn tab(&self, section: Section) -> Html {
-        let is_current = self.is_visible(section);
+        let is_current = self.route.section.tab() == section;
+        let target = if section == Section::Lab { self.lab_section } else { section };
         html! {
-            <a class="place" href={self.last(section).to_string()} aria-current={is_current.then_some("page")}
+            <a class="place" href={self.last(target).to_string()} aria-current={is_current.then_some("page")}
                 tabindex={is_current.then_some("-1")}
                 data-testid={format!("place-{}", section.as_str())}>
                 { section.name() }

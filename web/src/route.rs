@@ -10,6 +10,8 @@ pub enum Section {
     Start,
     /// The section that shows a cluster of real nodes.
     Live,
+    /// The six cards on which the Lab opens.
+    Cards,
     /// The section that simulates a cluster in the browser.
     Lab,
     /// The section that compares gossip strategies on one simulated cluster.
@@ -19,7 +21,7 @@ pub enum Section {
 
 impl Section {
     /// All sections, in display order.
-    pub const ALL: [Self; 5] = [Self::Start, Self::Live, Self::Lab, Self::Compare, Self::Replay];
+    pub const ALL: [Self; 6] = [Self::Start, Self::Live, Self::Cards, Self::Lab, Self::Compare, Self::Replay];
 
     /// Returns `true` if this dashboard section always has a tab in the top bar. The other sections are
     /// reached through links.
@@ -27,9 +29,15 @@ impl Section {
         matches!(self, Self::Live | Self::Lab)
     }
 
+    /// Returns the section whose tab in the top bar stands for this one.
+    pub fn tab(self) -> Self {
+        if self == Self::Cards { Self::Lab } else { self }
+    }
+
     /// Returns the name that identifies this dashboard section in URLs.
     pub fn as_str(self) -> &'static str {
         match self {
+            Self::Cards => "cards",
             Self::Lab => "lab",
             Self::Compare => "compare",
             Self::Live => "live",
@@ -40,7 +48,7 @@ impl Section {
 
     pub fn name(self) -> &'static str {
         match self {
-            Self::Lab => "Lab",
+            Self::Cards | Self::Lab => "Lab",
             Self::Compare => "Compare",
             Self::Live => "Live",
             Self::Replay => "Replay",

@@ -116,11 +116,17 @@ impl Canvas {
         self.context.stroke();
     }
 
-    /// Draws vertically centred text. `align` is a CSS `text-align` value.
-    pub fn words<'a>(&self, words: impl Iterator<Item = (f32, f32, &'a str)>, align: &str, color: &str) {
+    /// Draws vertically centred text. `font` is a CSS `font` value without the family, and `align` is a CSS `text-align` value.
+    pub fn words<'a>(
+        &self,
+        words: impl Iterator<Item = (f32, f32, &'a str)>,
+        font: &str,
+        align: &str,
+        color: &str,
+    ) {
         self.context.set_global_alpha(1.0);
         self.context.set_fill_style_str(color);
-        self.context.set_font("11px system-ui, sans-serif");
+        self.context.set_font(&[font, " system-ui, sans-serif"].concat());
         self.context.set_text_baseline("middle");
         self.context.set_text_align(align);
         for (x, y, text) in words {

@@ -70,7 +70,13 @@ fn paint(canvas: &mut Canvas, layers: &[Layer], palette: &Palette) {
                 Anchor::Middle => "center",
                 Anchor::End => "right",
             };
-            canvas.words(labels.iter().map(|Label { at, text }| (at.x, at.y, text.as_str())), align, color);
+            let words = labels.iter().map(|Label { at, text }| (at.x, at.y, text.as_str()));
+            canvas.words(words, "11px", align, color);
+            continue;
+        }
+        if let Shapes::Text(height, Label { at, text }) = &layer.shapes {
+            let font = format!("600 {}px", height.round() as u32);
+            canvas.words([(at.x, at.y, text.as_str())].into_iter(), &font, "center", color);
             continue;
         }
         canvas.begin_path();
@@ -127,7 +133,7 @@ fn trace(canvas: &Canvas, shapes: &Shapes) {
                 canvas.rect(from.x, from.y, to.x - from.x, to.y - from.y);
             }
         }
-        Shapes::Labels(..) => {}
+        Shapes::Labels(..) | Shapes::Text(..) => {}
     }
 }
 

@@ -64,6 +64,8 @@ pub enum Shapes {
     Boxes(Vec<(Point, Point)>),
     /// Labels with a common alignment.
     Labels(Anchor, Vec<Label>),
+    /// A centred, bold label with this height in pixels.
+    Text(f32, Label),
 }
 
 /// A line of text and its anchor point.
@@ -100,6 +102,7 @@ impl Shapes {
             Self::Path(points) | Self::Area(points) => points.is_empty(),
             Self::Boxes(boxes) => boxes.is_empty(),
             Self::Labels(_, labels) => labels.is_empty(),
+            Self::Text(_, label) => label.text.is_empty(),
         }
     }
 }

@@ -143,7 +143,7 @@ fn outline(shapes: &Shapes) -> String {
                 add(format_args!("M{} {}H{}V{}H{}z", from.x, from.y, to.x, to.y, from.x));
             }
         }
-        Shapes::Path(_) | Shapes::Area(_) | Shapes::Labels(..) => {}
+        Shapes::Path(_) | Shapes::Area(_) | Shapes::Labels(..) | Shapes::Text(..) => {}
     }
     path
 }

@@ -1,4 +1,4 @@
-//! The first screen on a static host: what Rumormill is, and three ways to begin.
+//! The first screen on a static host: what Rumormill is, and four ways to begin.
 
 mod animation;
 
@@ -18,6 +18,7 @@ pub fn start_screen(is_dark: bool) -> Html {
             <Animation {is_dark} />
             <nav aria-label="Ways to begin">
                 { choice("start-demo", demo_address(), "Break and repair a cluster", "Five nodes run in this tab. There is nothing to install.") }
+                { choice("start-cards", Route::to(Section::Cards, "").to_string(), "See gossip in six pictures", "Each shows one idea, with the real engine.") }
                 { choice("start-story", story::address(), "Learn how gossip works", "A lesson in eight short steps.") }
                 { choice("start-live", Route::to(Section::Live, "").to_string(), "Connect to your own nodes", "See their health, services and keys.") }
             </nav>

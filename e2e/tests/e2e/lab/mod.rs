@@ -3,6 +3,7 @@
 
 /// Accessibility and keyboard use.
 mod accessibility;
+mod cards;
 /// A new user's first visit.
 mod first_visit;
 pub(crate) mod page;
