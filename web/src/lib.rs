@@ -2,7 +2,7 @@
 //!
 //! The modules are listed lowest layer first.
 
-#![allow(missing_docs, reason = "only the dashboard binary uses this library")]
+#![allow(missing_docs, reason = "only the dashboard binaries use this library")]
 
 pub mod format;
 pub mod route;
@@ -12,6 +12,7 @@ pub mod reserved;
 pub mod browser;
 pub mod theme;
 pub mod draw;
+pub mod bridge;
 
 pub mod setup;
 pub mod protocol;
@@ -22,9 +23,10 @@ pub mod viewer;
 
 pub mod compare;
 pub mod lab;
+pub mod cards;
 pub mod replay;
 pub mod live;
-mod start;
+pub mod start;
 pub mod app;
 #[cfg(test)]
 mod released;
