@@ -56,8 +56,8 @@ impl Node {
         };
         let new_engine = if index == OUTBOUND_ONLY { Engine::outbound_only } else { Engine::new };
         let create_engine = |store| new_engine(engine_config, store, now.as_micros(), now);
-        let mut agent =
-            Agent::new(recovered, agent_config, create_engine, now).expect("the configuration is valid");
+        let mut agent = Agent::new_unguarded(recovered, agent_config, create_engine, now)
+            .expect("the configuration is valid");
         let engine = agent.engine_mut(now);
         engine.record_facts(FACTS_MAX, now);
         engine.set_tags(Tags::from([(TAG.to_owned(), SERVICE.to_owned())]), now).expect("the tag is valid");

@@ -72,6 +72,21 @@ impl Agent {
         create_engine: impl FnOnce(Store) -> Result<Engine<Store>, E>,
         now: Instant,
     ) -> Result<Self, E> {
+        let mut agent = Self::new_unguarded(recovered, config, create_engine, now)?;
+        agent.guard = EpochGuard::new(&mut agent.engine);
+        Ok(agent)
+    }
+
+    /// Like [`new`](Self::new), for a driver that calls [`handle_unguarded`](Self::handle_unguarded).
+    ///
+    /// # Errors
+    /// Returns the error of `create_engine`.
+    pub fn new_unguarded<E>(
+        recovered: Recovered,
+        config: AgentConfig,
+        create_engine: impl FnOnce(Store) -> Result<Engine<Store>, E>,
+        now: Instant,
+    ) -> Result<Self, E> {
         let Recovered { mut store, start_marks, mut registry, history, input_time } = recovered;
         input_time.set(now);
         protect_revocations(&mut store, now);
@@ -89,7 +104,7 @@ impl Agent {
         let mut rollouts = LocalRollouts::default();
         rollouts.set_start_marks(start_marks);
         Ok(Self {
-            guard: EpochGuard::new(&mut engine),
+            guard: EpochGuard::default(),
             discarded: DiscardedData::default(),
             engine,
             capacity,
