@@ -120,7 +120,7 @@ pub(crate) fn old_machine_does_not_change_a_rebuilt_cluster() {
                 .contains("HELD NODE")
                 .then_some(())
         });
-        old.wait_for_output(&format!("status {}", at(3)), "is held back", 1);
+        old.wait_for_output(&format!("status {}", at(3)), "[critical]", 1);
         assert_eq!(old.run(&format!("get db {}", at(3))), "production\n");
 
         run_block("Replace their data with the cluster's", 2);

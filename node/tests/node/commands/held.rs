@@ -201,8 +201,11 @@ fn watcher_of_a_node_without_a_disk_sees_only_the_differences_of_a_discard() {
         events.filter(|event| event["entry"].is_null()).map(|event| event["key"].clone()).collect();
     assert_eq!(gone, ["retired"]);
     assert_eq!(get(&rebuilt, "retired"), None);
-    let incidents = runtime().block_on(client(&old.url).get::<Value>("incidents")).expect("the incidents");
-    assert!(incidents.to_string().contains(r#""then":"released""#), "{incidents}");
+    until("the resolved incident", || {
+        let incidents =
+            runtime().block_on(client(&old.url).get::<Value>("incidents")).expect("the incidents");
+        incidents.to_string().contains(r#""then":"released""#).then_some(())
+    });
     assert!(run(&old, "held copy").contains("retired"));
 }
 
