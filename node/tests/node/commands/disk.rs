@@ -32,7 +32,7 @@ struct Acknowledged {
 
 /// Makes durable writes until the node stops responding.
 fn write_until_node_exits(url: &str, round: u32, acknowledged: &Mutex<Acknowledged>) {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
+    let runtime = super::runtime();
     let client = client(url);
     let send = |method, path: &str, body: Value| {
         runtime.block_on(client.send::<Value>(method, &format!("{path}?durable=true"), Some(&body))).is_ok()
@@ -162,7 +162,7 @@ fn data_directory_is_restricted_to_one_process_and_one_node() {
 fn removed_state_file_is_rewritten() {
     let data = data_directory("removed");
     let node = Process::start_with_data("a", "127.0.0.1:0", &data, &[]);
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
+    let runtime = super::runtime();
     let write = |key: &str| {
         let path = format!("keys/{key}?durable=true");
         let body = json!({ "value": 1 });
@@ -189,7 +189,7 @@ fn removed_state_file_is_rewritten() {
 fn binary_value_survives_backup_and_restore() {
     let old = Process::start("old", "127.0.0.1:0", &[]);
     let new = Process::start("new", "127.0.0.1:0", &[]);
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
+    let runtime = super::runtime();
     let put = |node: &Process, key: &str, body: Value| {
         runtime.block_on(client(&node.url).send::<Value>(Method::PUT, &format!("keys/{key}"), Some(&body)))
     };
@@ -228,7 +228,7 @@ fn backup_of_every_kind_restores_into_another_cluster() {
     old.request(&["set", "colour", "blue"]);
     old.request(&["incr", "visits", "42"]);
     let send = |method, path: &str, body: Value| {
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
+        let runtime = super::runtime();
         runtime
             .block_on(client(&old.url).send::<Value>(method, path, Some(&body)))
             .expect("the write succeeds")

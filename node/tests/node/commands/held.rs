@@ -1,10 +1,9 @@
-use super::{Process, client, data_directory, fails, output, rumormill, succeeds, text, until};
+use super::{Process, client, data_directory, fails, output, rumormill, runtime, succeeds, text, until};
 use hyper::Method;
 use rumormill_testkit::Running;
 use serde_json::{Value, json};
 use std::fs;
 use std::path::{Path, PathBuf};
-use tokio::runtime::{Builder, Runtime};
 
 /// A node that was rebuilt from a backup, and the directory of a node that was switched off before that backup.
 struct Rebuild {
@@ -49,10 +48,6 @@ fn run(node: &Process, command: &str) -> String {
     succeeds(&arguments)
 }
 
-fn runtime() -> Runtime {
-    Builder::new_current_thread().enable_all().build().expect("a runtime")
-}
-
 /// Waits until the node has saved its store.
 fn flush(node: &Process) {
     let client = client(&node.url);
@@ -74,7 +69,7 @@ fn wait_for_value(node: &Process, key: &str, value: &str) {
 }
 
 fn wait_for_held_nodes(node: &Process, expected: &[&str]) {
-    until(&format!("the held nodes to be {expected:?}"), || {
+    until(&format!("`held` to list {expected:?}"), || {
         let view = node.request(&["held"]);
         let names: Vec<&Value> = view["nodes"].as_array()?.iter().map(|held| &held["node"]).collect();
         (names == expected).then_some(())
@@ -112,7 +107,7 @@ fn old_node_is_held_back_and_serves_its_own_data() {
 }
 
 #[test]
-fn merge_adds_up_counters_and_says_so() {
+fn merge_adds_up_counters_and_reports_that_effect() {
     let rebuild = Rebuild::new("held-merge");
     let old = rebuild.return_old_node();
     let report = run(&rebuild.rebuilt, "held merge --yes");

@@ -96,3 +96,8 @@ pub(super) fn client(url: &str) -> Client {
     let keys = file::read(&home().join("rumormill").join("key")).expect("the key file exists");
     Client::new(url).expect("a node's URL").with_keys(&keys, DEFAULT_CLUSTER)
 }
+
+/// Returns a runtime on which a synchronous test can use a [`client`].
+fn runtime() -> tokio::runtime::Runtime {
+    tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime")
+}

@@ -17,7 +17,7 @@ const FRAGILE_SERVICE: &str =
 const REJECT_TWO: &str = "--check 'grep -qv two {}/conf'";
 
 fn send(client: &Client, method: Method, path: &str, body: Option<&Value>) -> Result<Value, ClientError> {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
+    let runtime = crate::commands::runtime();
     runtime.block_on(client.send(method, path, body))
 }
 
