@@ -162,7 +162,7 @@ pub(crate) enum ClientCommand {
                         also applies to the nodes that return later."
 )]
 pub(crate) struct HeldArgs {
-    /// What to do [default: list the held nodes]
+    /// Action to perform [default: list the held nodes]
     pub(crate) action: Option<HeldAction>,
     /// Merge or discard without asking for confirmation
     #[arg(long, requires = "action")]
