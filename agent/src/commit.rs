@@ -1,4 +1,4 @@
-//! Decides what a node commits and when, and what a client that waits for the disk is told.
+//! Schedules commits, selects their changes, and responds to the clients that wait for the disk.
 
 use crate::agent::{Agent, UncommittedChanges};
 use crate::error::FlushError;

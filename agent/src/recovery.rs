@@ -4,7 +4,7 @@ use crate::files::Files;
 use crate::history::load::open_history;
 use crate::history::recorder::History;
 use crate::history::{HistorySaver, HistorySettings};
-use crate::rebuild::CopySaver;
+use crate::rebuild::{CopySaver, check_stored_epoch};
 use crate::rollouts::RolloutStartMarks;
 use crate::services::{SavedInstances, ServiceRegistry};
 use rumormill_core::{Instant, Store};
@@ -54,13 +54,14 @@ impl Recovered {
     /// Reads the files that belong to `store`, and rewrites the history file. Blocks on `files`.
     ///
     /// # Errors
-    /// Fails if the saved instances cannot be read.
+    /// Fails if the store's epoch or the saved instances cannot be read.
     pub fn open(
         store: Store,
         files: Arc<dyn Files>,
         settings: HistorySettings,
         now: Instant,
     ) -> io::Result<(Self, Savers)> {
+        check_stored_epoch(store.annotation())?;
         let (instances, registry) = SavedInstances::open(files.clone(), store.unix(now), now)?;
         let mut recovered = Self::with_history(store, Some(&*files), settings, now);
         recovered.registry = registry;

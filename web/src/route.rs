@@ -29,7 +29,7 @@ impl Section {
         matches!(self, Self::Live | Self::Lab)
     }
 
-    /// Returns the section whose tab in the top bar stands for this one.
+    /// Returns the section whose tab in the top bar represents this one.
     pub fn tab(self) -> Self {
         if self == Self::Cards { Self::Lab } else { self }
     }

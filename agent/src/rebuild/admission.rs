@@ -1,4 +1,4 @@
-//! Decides what a node does when a peer offers it a later epoch.
+//! Decides a node's response to the offer of a later epoch.
 
 use super::epoch::Epoch;
 use super::message::Offer;

@@ -4,6 +4,7 @@ use crate::write::WRITER_RANDOM_BITS;
 use rumormill_core::hash::part;
 use rumormill_core::{Engine, Instant, NodeId, Store, Writer};
 use serde::{Deserialize, Serialize};
+use std::io;
 
 /// Number of a store's oldest writers that identify its data. With several, a node that has missed one still has another.
 const WRITERS_PER_STORE: usize = 8;
@@ -31,7 +32,22 @@ pub(super) struct Epoch {
     joined: Vec<u32>,
 }
 
+/// Fails if a store's annotation is neither empty nor an epoch. Without its epoch, a node would admit old data.
+pub(crate) fn check_stored_epoch(annotation: &[u8]) -> io::Result<()> {
+    if annotation.is_empty() {
+        return Ok(());
+    }
+    match serde_json::from_slice::<Epoch>(annotation) {
+        Ok(_) => Ok(()),
+        Err(error) => Err(io::Error::other(format!(
+            "failed to read the record of the cluster's restore: {error}; run the version that wrote the data, or move the \
+             data away so that the node fetches its state from its peers"
+        ))),
+    }
+}
+
 impl Epoch {
+    /// Returns the epoch of a store that has passed [`check_stored_epoch`].
     pub(super) fn load(store: &Store) -> Option<Self> {
         serde_json::from_slice(store.annotation()).ok()
     }
@@ -139,4 +155,19 @@ fn process_hash(node: &NodeId, started_ms: u64) -> u32 {
 
 fn to_id(hash: u64) -> u32 {
     (hash as u32).max(1)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn unreadable_epoch_is_an_error_and_not_an_absent_one() {
+        assert!(check_stored_epoch(b"").is_ok());
+        let error = check_stored_epoch(br#"{"id": "of a later version"}"#).unwrap_err();
+        assert!(
+            error.to_string().starts_with("failed to read the record of the cluster's restore"),
+            "{error}"
+        );
+    }
 }

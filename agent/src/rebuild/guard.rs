@@ -373,7 +373,7 @@ impl EpochGuard {
         if self.epoch.is_none() || engine.is_stopped() {
             return;
         }
-        if registers::held_nodes(engine.state()).iter().all(|held| held.node != *peer) {
+        if !registers::is_held(peer, engine.state()) {
             warn!(target: LOG_TARGET, node = %engine.id(), %peer, "holding back a node whose data is older than this cluster, which was restored from a backup; see `rumormill held`");
         }
         registers::record_held(peer, record, engine, now);

@@ -38,7 +38,7 @@ pub(super) struct Offer {
     pub(super) is_discarding: bool,
 }
 
-/// What a cluster knows about a node that it holds back.
+/// A cluster's record of a node that it holds back.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct HeldRecord {
     pub(super) generation: Generation,

@@ -21,4 +21,5 @@ mod copy;
 
 pub(crate) use copy::DiscardedData;
 pub use copy::{CopySaver, DiscardedCopy};
+pub(crate) use epoch::check_stored_epoch;
 pub(crate) use guard::EpochGuard;

@@ -50,6 +50,10 @@ pub(super) fn record_held(node: &NodeId, record: &HeldRecord, engine: &mut Engin
     }
 }
 
+pub(super) fn is_held(node: &NodeId, store: &Store) -> bool {
+    store.get(&node_key(node)).next().is_some()
+}
+
 /// Removes this node from the list, unless the record is that of another running process with the same name.
 pub(super) fn remove_own_record(engine: &mut Engine<Store>, now: Instant) {
     let key = node_key(engine.id());

@@ -14,7 +14,7 @@ const ACTIONS: usize = 40;
 /// The prefix of the keys that were written to the lost cluster.
 pub(super) const OLD: &str = "old";
 
-/// What the operator knows after the restore.
+/// The operator's knowledge after the restore.
 pub(super) struct Rebuilt {
     /// The machines that were rebuilt before the restore. The first ran it.
     pub(super) founders: Vec<usize>,

@@ -23,7 +23,7 @@ pub(super) const LEGEND: &[LegendEntry] = &[
     (true, Symbol::Arrow(WASTED.0, WASTED.1), "wasted"),
 ];
 
-/// A message from a node that has the write. In random gossip, it stands for the whole exchange that the message starts.
+/// A message from a node that has the write. In random gossip, it represents the whole exchange that the message starts.
 /// A node pushes once in each round, and again to a peer whose comparison it had to defer.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Push {
