@@ -180,7 +180,10 @@ pub struct RolloutView {
     /// The new value. Absent in a list, and after the rollout has ended.
     #[serde(default, deserialize_with = "deserialize_present", skip_serializing_if = "Option::is_none")]
     pub value: Option<Json>,
-    /// Whether the value is binary.
+    /// The value of a failed rollout, until it is erased together with the failure's output. Absent in a list.
+    #[serde(default, deserialize_with = "deserialize_present", skip_serializing_if = "Option::is_none")]
+    pub failed_value: Option<Json>,
+    /// Whether `value` or `failed_value` is binary.
     pub binary: bool,
     /// A 16-bit hash of the new value, for an hour after a failure. The dashboard warns before it writes that value.
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -6,7 +6,7 @@ use rumormill_api::rollouts::{
 };
 use rumormill_core::rollout::{
     Cause, Circumstance, Failure, INCIDENT_SPAN, REPORT_RETENTION, Report, Stage, Staged, Status,
-    running_generation,
+    failed_value, running_generation,
 };
 use rumormill_core::store::Value;
 use rumormill_core::{Duration, Engine, Instant, NodeId, Store};
@@ -16,6 +16,20 @@ const CONTESTED_COMMIT_SPAN: Duration = Duration::from_secs(24 * 3_600);
 
 /// Describes a rollout as this node sees it.
 pub(crate) fn rollout(status: &Status, engine: &Engine<Store>, now: Instant) -> RolloutView {
+    let mut view = rollout_without_value(status, engine, now);
+    if status.is_running() {
+        view.value = status.value.as_ref().map(|value| Json(value.to_raw()));
+    } else if view.state == RolloutState::Failed {
+        // The plan has the value until a node closes it.
+        let value = status.value.clone().or_else(|| failed_value(engine.state(), &status.plan.key));
+        view.binary = matches!(value, Some(Value::Bytes(_)));
+        view.failed_value = value.map(|value| Json(value.to_raw()));
+    }
+    view
+}
+
+/// Describes a rollout for a list.
+pub(crate) fn rollout_without_value(status: &Status, engine: &Engine<Store>, now: Instant) -> RolloutView {
     let unix = engine.state().unix(now);
     let plan = &status.plan;
     let mut view = RolloutView::default();
@@ -23,10 +37,7 @@ pub(crate) fn rollout(status: &Status, engine: &Engine<Store>, now: Instant) -> 
     view.key = plan.key.to_string();
     view.service.clone_from(&plan.service);
     view.state = state(status);
-    if status.is_running() {
-        view.value = status.value.as_ref().map(|value| Json(value.to_raw()));
-        view.binary = matches!(status.value, Some(Value::Bytes(_)));
-    }
+    view.binary = status.is_running() && matches!(status.value, Some(Value::Bytes(_)));
     view.token.clone_from(&plan.token);
     view.started_us = plan.id.stamp.0;
     let failed_at = status.failure.as_ref().map(|failure| failure.at);
@@ -44,13 +55,6 @@ pub(crate) fn rollout(status: &Status, engine: &Engine<Store>, now: Instant) -> 
         view.fingerprint = Some(plan.target.fingerprint);
     }
     view.is_incident = is_incident(status, unix);
-    view
-}
-
-/// Describes a rollout for a list.
-pub(crate) fn rollout_without_value(status: &Status, engine: &Engine<Store>, now: Instant) -> RolloutView {
-    let mut view = rollout(status, engine, now);
-    view.value = None;
     view
 }
 

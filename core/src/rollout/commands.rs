@@ -105,7 +105,7 @@ pub fn start(proposal: Proposal, store: &Store, now: Instant) -> Result<(Plan, [
     let target = ValueVersion::new(&value, stamp);
     let plan =
         Plan { id, key, base, target, service, waves, soak, deadline, allows_unchecked, token, options };
-    let record = PlanRecord { plan, staged_value: Some(value), outcome: Outcome::default() };
+    let record = PlanRecord::running(plan, value);
     if record::encode(&record).len() > PLAN_BYTES_MAX {
         return Err(StartError::TooLarge);
     }
@@ -130,12 +130,12 @@ fn stable_version(store: &Store, key: &Key) -> Result<ValueVersion, StartError> 
 /// Returns the write that aborts a running rollout whose access token has been revoked.
 pub fn abort_for_revocation(plan: &Plan, store: &Store, now: Instant) -> Option<Write> {
     let failure = Failure::from_circumstance(Circumstance::TokenRevoked, None, store.unix(now));
-    closing_write(plan, Outcome { committed_at: None, failure: Some(failure) })
+    closing_write(plan, Outcome { committed_at: None, failure: Some(failure) }, None)
 }
 
 /// Returns the write that aborts the rollout of `key`, or `None` if none is running.
 pub fn abort(key: &Key, token: &str, store: &Store, now: Instant) -> Option<Write> {
     let status = Status::read(store, key).filter(Status::is_running)?;
     let failure = Failure::new(Cause::Abort, None, token, store.unix(now));
-    closing_write(&status.plan, Outcome { committed_at: None, failure: Some(failure) })
+    closing_write(&status.plan, Outcome { committed_at: None, failure: Some(failure) }, None)
 }

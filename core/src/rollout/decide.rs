@@ -249,7 +249,7 @@ impl ActiveRollout {
             self.has_committed = true;
         }
         if self.needs_closing {
-            actions.extend(closing_write(plan, outcome).map(Action::Write));
+            actions.extend(closing_write(plan, outcome, self.staged_value.as_ref()).map(Action::Write));
         }
         self.needs_closing = false;
         self.commit_or_close_at = None;

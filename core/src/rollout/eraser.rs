@@ -1,6 +1,6 @@
-//! Decides when a node erases failure output, which can quote a secret value.
+//! Decides when a node erases a failed rollout's value and output, which can be secret.
 //!
-//! Only the latest rollout of a key keeps its output, until a purge covers it or the retention ends. Every node checks
+//! Only the latest rollout of a key keeps them, until a purge covers it or the retention ends. Every node checks
 //! its own replica against this rule, so the order in which plans, reports and purges arrive does not matter.
 
 use super::index::PlanIndex;

@@ -13,7 +13,8 @@
 //!    revocation of its token end the rollout.
 //! 5. When all participants of a live plan have passed and still run, the first of them writes the value to the key, with
 //!    the plan's timestamp. Any node repeats that write if it is lost.
-//! 6. A node that sees an ended plan *closes* it: it replaces the value in the plan with the outcome.
+//! 6. A node that sees an ended plan *closes* it: it replaces the value in the plan with the outcome. A failed plan keeps a
+//!    copy of the value for operators, which no node stages.
 //!
 //! Nothing here modifies the store or performs I/O. The functions return [`Write`]s, which the driver applies.
 
@@ -49,7 +50,7 @@ pub use plan::{
     ValueVersion,
 };
 pub use purge::{covering_purge_us, purge};
-pub use registers::{PREFIX, REPORT_RETENTION, Write, planned_keys};
+pub use registers::{PREFIX, REPORT_RETENTION, Write, failed_value, planned_keys};
 pub use status::{Stage, Status};
 pub use undo::{INCIDENT_SPAN, LatestChange, running};
 pub use waves::{InvalidWaves, Waves};

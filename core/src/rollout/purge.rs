@@ -58,10 +58,9 @@ pub(super) fn erase_losing_plans(records: &[PlanRecord]) -> Option<Write> {
     PlanRecord::winning_record(records.to_vec())?.to_write()
 }
 
-/// Returns the write that erases the output in the concurrent records of a key, if they contain any.
+/// Returns the write that erases the output and the failed value in the concurrent records of a key, if they contain any.
 pub(super) fn erase_plan_output(records: &[PlanRecord]) -> Option<Erasure> {
-    let failed_at =
-        records.iter().filter_map(|record| output_time(record.outcome.failure.as_ref()?)).min()?;
+    let failed_at = records.iter().filter_map(retained_since).min()?;
     let write = write_without_output(PlanRecord::winning_record(records.to_vec())?)?;
     Some(Erasure { write, failed_at })
 }
@@ -94,11 +93,18 @@ fn write_without_output(mut record: PlanRecord) -> Option<Write> {
     if let Some(failure) = &mut record.outcome.failure {
         clear_output(failure);
     }
+    record.failed_value = None;
     record.to_write()
 }
 
 fn has_value_or_output(record: &PlanRecord) -> bool {
-    record.staged_value.is_some() || record.outcome.failure.as_ref().is_some_and(has_output)
+    record.staged_value.is_some() || retained_since(record).is_some()
+}
+
+/// Returns the time of the failure, if the record still has its output or its value.
+fn retained_since(record: &PlanRecord) -> Option<Instant> {
+    let failure = record.outcome.failure.as_ref()?;
+    (has_output(failure) || record.failed_value.is_some()).then_some(failure.at)
 }
 
 /// Returns `true` if the failure can quote a value. An abort stores the name of its token in place of the output.

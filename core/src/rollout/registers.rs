@@ -3,7 +3,7 @@
 //! A plan has no TTL, because the expiry of a plan would revive a concurrent one that had lost against it. A report can
 //! expire, because a missing report only prevents progress.
 
-use super::plan::{Circumstance, Options, Outcome, Plan, Report};
+use super::plan::{Cause, Circumstance, Options, Outcome, Plan, Report};
 use crate::base::record;
 use crate::id::{Generation, NodeId};
 use crate::ordered::Map;
@@ -61,6 +61,9 @@ pub(super) struct PlanRecord {
     #[serde(rename = "value")]
     pub(super) staged_value: Option<Value>,
     pub(super) outcome: Outcome,
+    /// The value of a failed rollout, until it is erased with the failure's output. It is stored in the trailer.
+    #[serde(skip)]
+    pub(super) failed_value: Option<Value>,
 }
 
 /// The fields that 0.3.0 skips. The register contains an extensible record, so new fields go at the end.
@@ -69,14 +72,21 @@ struct PlanTrailer {
     #[serde(with = "record::one")]
     options: Options,
     circumstance: Option<Circumstance>,
+    failed_value: Option<Value>,
 }
 
 impl PlanRecord {
+    /// Returns the record with which a rollout starts.
+    pub(super) fn running(plan: Plan, value: Value) -> Self {
+        Self { plan, staged_value: Some(value), outcome: Outcome::default(), failed_value: None }
+    }
+
     fn decode(value: &Value) -> Option<Self> {
         let (mut record, trailer): (Self, PlanTrailer) = decode(value)?;
         record.plan.options = trailer.options;
         if let Some(failure) = &mut record.outcome.failure {
             failure.circumstance = trailer.circumstance;
+            record.failed_value = trailer.failed_value;
         }
         Some(record)
     }
@@ -101,6 +111,7 @@ impl PlanRecord {
         for copy in copies {
             winner.staged_value = winner.staged_value.and(copy.staged_value);
             winner.outcome.merge(copy.outcome);
+            winner.failed_value = winner.failed_value.or(copy.failed_value);
         }
         Some(winner)
     }
@@ -108,15 +119,31 @@ impl PlanRecord {
     /// Returns the write that stores this record, or `None` if the key or the record is too long.
     pub(super) fn to_write(&self) -> Option<Write> {
         let circumstance = self.outcome.failure.as_ref().and_then(|failure| failure.circumstance);
-        let trailer = PlanTrailer { options: self.plan.options.clone(), circumstance };
+        let options = self.plan.options.clone();
+        let trailer = PlanTrailer { options, circumstance, failed_value: self.failed_value.clone() };
         let value = Value::bytes(&record::encode(&(self, trailer))).ok()?;
         Some(Write { key: plan_key(&self.plan.key)?, value, ttl: None, stamp: None })
     }
 }
 
-/// Returns the write that replaces a plan's value with its outcome. Every plan from `start` has room for that.
-pub(super) fn closing_write(plan: &Plan, outcome: Outcome) -> Option<Write> {
-    PlanRecord { plan: plan.clone(), staged_value: None, outcome }.to_write()
+/// Returns the write that replaces a plan's value with its outcome. Every plan from `start` has room for that. A failed
+/// rollout also keeps `value` if both fit.
+pub(super) fn closing_write(plan: &Plan, outcome: Outcome, value: Option<&Value>) -> Option<Write> {
+    let cause = outcome.failure.as_ref().map(|failure| failure.cause);
+    let has_failed =
+        outcome.committed_at.is_none() && !matches!(cause, None | Some(Cause::Abort | Cause::Write));
+    let failed_value = if has_failed { value.cloned() } else { None };
+    let mut record = PlanRecord { plan: plan.clone(), staged_value: None, outcome, failed_value };
+    if let Some(write) = record.to_write() {
+        return Some(write);
+    }
+    record.failed_value = None;
+    record.to_write()
+}
+
+/// Returns the value that the closed plan of `key` has kept, because its rollout failed.
+pub fn failed_value(store: &Store, key: &Key) -> Option<Value> {
+    PlanRecord::winning_record(PlanRecord::read_all(store, key))?.failed_value
 }
 
 fn plan_key(key: &Key) -> Option<Key> {

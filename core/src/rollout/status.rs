@@ -46,11 +46,11 @@ impl Status {
 
     /// Returns the status that a plan has when it starts.
     pub fn initial(store: &Store, plan: Plan, value: Value) -> Self {
-        Self::new(store, PlanRecord { plan, staged_value: Some(value), outcome: Outcome::default() })
+        Self::new(store, PlanRecord::running(plan, value))
     }
 
     pub(super) fn new(store: &Store, record: PlanRecord) -> Self {
-        let PlanRecord { plan, staged_value: value, mut outcome } = record;
+        let PlanRecord { plan, staged_value: value, mut outcome, .. } = record;
         let reports = read_reports(store, &plan);
         // A node that reports a failure after the plan was stopped does not change the reason.
         if outcome.failure.is_none() {

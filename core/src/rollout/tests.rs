@@ -86,7 +86,7 @@ impl Replica {
 
     fn close_if_ended(&mut self, name: &str) {
         if let Some(status) = Status::read(&self.store, &key(name)).filter(|status| !status.is_running()) {
-            self.apply(closing_write(&status.plan, status.outcome(self.now)));
+            self.apply(closing_write(&status.plan, status.outcome(self.now), status.value.as_ref()));
         }
     }
 
@@ -144,7 +144,7 @@ fn stopped_rollout_is_the_latest_change_for_an_hour_or_until_a_write() {
     let plan = replica.start(KEY).unwrap();
     assert_eq!(replica.latest_change(), LatestChange::RunningRollout);
     let mut behind = replica.clone();
-    behind.apply(closing_write(&plan, Outcome { committed_at: Some(behind.now), failure: None }));
+    behind.apply(closing_write(&plan, Outcome { committed_at: Some(behind.now), failure: None }, None));
     assert_eq!(behind.latest_change(), LatestChange::MissingCommit);
 
     replica.report_failure(&plan);
@@ -219,6 +219,7 @@ fn purge_erases_every_copy_in_any_order_of_events() {
             let records = registers::PlanRecord::read_all(&replica.store, &key(KEY));
             for record in &records {
                 assert!(record.plan.id == latest || record.staged_value.is_none(), "seed {seed}");
+                assert_ne!(record.failed_value, Value::bytes(b"secret").ok(), "seed {seed}");
                 assert!(
                     record.outcome.failure.iter().all(|failure| failure.output != "secret"),
                     "seed {seed}"
@@ -278,4 +279,44 @@ fn round_reads_only_the_plans_that_have_changed() {
     assert_eq!(count_reads(&mut replica), 0);
     replica.fail_rollout("other");
     assert_eq!(count_reads(&mut replica), reads_for_one_rollout);
+}
+
+#[test]
+fn failed_value_without_output_remains_until_a_purge_or_the_end_of_the_retention() {
+    let mut failed = Replica::with_key("a");
+    let plan = failed.start(KEY).unwrap();
+    let node = NodeId::new("a").unwrap();
+    let failure = Failure::new(Cause::Check, Some(&node), "", failed.now);
+    failed.apply([write_report(&plan, &node, &Report::Failed(failure))]);
+    failed.close_if_ended(KEY);
+    failed.run(3_000);
+    assert_eq!(failed_value(&failed.store, &key(KEY)), Value::bytes(b"secret").ok());
+
+    let mut expired = failed.clone();
+    expired.run(601);
+    // A node of 0.4.0 does not know the value, so its purge writes only the mark.
+    let mut marked = failed.clone();
+    marked.set(PURGE_MARK);
+    marked.run(1);
+    let mut purged = failed.clone();
+    purged.apply(purge(&key(KEY), &purged.store, purged.now));
+    for replica in [expired, marked, purged] {
+        assert!(!replica.contains("secret"));
+        assert_eq!(replica.stage(), Some(Stage::Stopped(Cause::Check)));
+    }
+}
+
+#[test]
+fn failed_value_is_dropped_if_the_outcome_would_not_fit_beside_it() {
+    let mut replica = Replica::with_key("a");
+    let plan = replica.start(KEY).unwrap();
+    let failure = Failure::new(Cause::Check, None, "", replica.now);
+    let largest = Value::bytes(&vec![1; crate::store::VALUE_BYTES_MAX]).unwrap();
+    replica.apply(closing_write(
+        &plan,
+        Outcome { committed_at: None, failure: Some(failure) },
+        Some(&largest),
+    ));
+    assert_eq!(replica.stage(), Some(Stage::Stopped(Cause::Check)));
+    assert_eq!(failed_value(&replica.store, &key(KEY)), None);
 }

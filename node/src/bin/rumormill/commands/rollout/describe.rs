@@ -22,7 +22,7 @@ pub(super) fn format_status(rollout: &RolloutView) -> String {
         let name = if rollout.state == RolloutState::Committed { "although" } else { "cause" };
         text += &format_field(name, &format_failure(rollout));
     }
-    if let Some(value) = &rollout.value {
+    if let Some(value) = rollout.value.as_ref().or(rollout.failed_value.as_ref()) {
         text += &format_field("value", &preview_value(value, rollout.binary));
     }
     text += &format_settings(rollout);
