@@ -165,6 +165,9 @@ pub struct IncidentExtension {
     /// Whether the instance was down because of maintenance. Absent if false.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub maintenance: bool,
+    /// The affected services that had no usable instance at some time during the incident. Absent if there are none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub down_services: Vec<String>,
 }
 
 /// An incident with all its fields.

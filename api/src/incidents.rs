@@ -4,6 +4,10 @@ use crate::inventory::DeploymentView;
 use rumormill_core::{Generation, NodeId};
 use serde::{Deserialize, Serialize};
 
+/// Maximum number of incidents that a node keeps. Closed incidents are evicted first.
+#[doc(hidden)]
+pub const KEPT_MAX: usize = 256;
+
 /// The response of `GET incidents`: the latest incidents since the node started.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]

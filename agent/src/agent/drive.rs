@@ -182,7 +182,7 @@ impl Agent {
         self.incidents.on_event(event, self.engine.members(), self.engine.state().unix(now));
         self.deployment_incidents.on_event(event);
         if matches!(event, Event::Round { .. }) {
-            self.incidents.classify_service_incidents(self.engine.instances());
+            self.incidents.refresh(&self.engine);
             self.report_leases.expire(&mut self.engine, now);
             self.deployment_incidents.on_round(&self.engine, now);
         }

@@ -5,9 +5,10 @@
 //! investigates hours later.
 
 pub(crate) mod deployments;
+mod outages;
 
 use rumormill_api::held::HeldView;
-use rumormill_api::incidents::NodeMaintenance;
+use rumormill_api::incidents::{KEPT_MAX, NodeMaintenance};
 use rumormill_api::{Extended, ExtendedIncident, ExtendedIncidentList, IncidentExtension, IncidentView};
 use rumormill_core::{
     CheckResult, Duration, Engine, Event, Generation, Health, Instance, Instant, Member, Members, NodeId,
@@ -15,9 +16,6 @@ use rumormill_core::{
 };
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
-
-/// Maximum number of incidents kept. Closed incidents are evicted first.
-const KEPT_MAX: usize = 256;
 
 /// A link failure within this time before a suspicion is recorded as its reason. Longer than a probe takes.
 const CAUSE_WITHIN: Duration = Duration::from_secs(10);
@@ -99,6 +97,8 @@ pub(crate) struct Incidents {
     /// The time of the latest event of a failing instance that [`Self::classify_service_incidents`] has not handled
     /// yet.
     unclassified_change_at: Option<Instant>,
+    /// Whether an instance has changed since the last [`Self::refresh`].
+    has_instance_changed: bool,
 }
 
 impl Incidents {
@@ -161,6 +161,7 @@ impl Incidents {
             }
             // The services of an inactive member are covered by the member's own incident.
             Event::Service { node, name, health, reason } => {
+                self.has_instance_changed = true;
                 let current = MemberGeneration::of(members.member(node));
                 if let Some(run) =
                     self.healthy_generations.get_mut(node).filter(|run| run.generation == current.generation)
@@ -296,9 +297,17 @@ impl Incidents {
         }
     }
 
+    /// Completes the open incidents with the facts that events do not contain. Call this in each round.
+    pub(crate) fn refresh(&mut self, engine: &Engine<Store>) {
+        self.classify_service_incidents(engine.instances());
+        if std::mem::take(&mut self.has_instance_changed) {
+            outages::record(&mut self.retained, engine);
+        }
+    }
+
     /// Adds service names to the open incidents, and starts a new incident if maintenance has begun or ended. Events
     /// contain neither fact. This visits all instances, so it runs once per round instead of once per event.
-    pub(crate) fn classify_service_incidents<'a>(
+    fn classify_service_incidents<'a>(
         &mut self,
         instances: impl Iterator<Item = (&'a Member, Arc<Instance>)>,
     ) {
@@ -327,7 +336,7 @@ impl Incidents {
 
     /// Returns all incidents that are kept, and the nodes that are in maintenance.
     pub(crate) fn report(&mut self, engine: &Engine<Store>) -> ExtendedIncidentList {
-        self.classify_service_incidents(engine.instances());
+        self.refresh(engine);
         let mut list = ExtendedIncidentList::default();
         list.incidents.clone_from(&self.retained);
         for member in engine.members().iter() {

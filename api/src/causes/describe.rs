@@ -43,6 +43,7 @@ pub(super) fn group(cause: Cause, symptoms: Vec<Symptom>, services: &Services<'_
     let mut group = Group {
         cause,
         severity: Severity::Info,
+        peak: Severity::Info,
         headline: String::new(),
         title: String::new(),
         reason: most_frequent_reason(&symptoms, state),
@@ -57,6 +58,7 @@ pub(super) fn group(cause: Cause, symptoms: Vec<Symptom>, services: &Services<'_
     if group.is_open() && state != State::Maintenance {
         assess(&mut group, state, services);
     }
+    group.peak = group.severity.min(recorded_peak(&group, state));
     if let Some(&Symptom { since_us, began_earlier, .. }) = onset(&group, state) {
         group.since_us = since_us;
         group.began_earlier = began_earlier;
@@ -82,11 +84,27 @@ fn assess(group: &mut Group, state: State, services: &Services<'_>) {
             }
         }
     }
-    let is_node_down = group.cause == Cause::Unreachable && state == State::Down;
-    let is_critical = group.outage_size > 0
-        || is_node_down
-        || matches!(state, State::Merged | State::DiskFault | State::Held);
+    let is_critical = group.outage_size > 0 || is_critical_for_node(&group.cause, state);
     group.severity = if is_critical { Severity::Critical } else { Severity::Warning };
+}
+
+fn is_critical_for_node(cause: &Cause, state: State) -> bool {
+    let is_node_down = matches!(cause, Cause::Unreachable | Cause::Partition(_)) && state == State::Down;
+    is_node_down || matches!(state, State::Merged | State::DiskFault | State::Held)
+}
+
+/// Returns the worst severity that the records show.
+fn recorded_peak(group: &Group, state: State) -> Severity {
+    match group.cause {
+        Cause::Maintenance(_) | Cause::NodeMaintenance(_) | Cause::Restart | Cause::Rumor => Severity::Info,
+        _ if has_recorded_outage(group) || is_critical_for_node(&group.cause, state) => Severity::Critical,
+        Cause::Leave if group.services.is_empty() => Severity::Info,
+        _ => Severity::Warning,
+    }
+}
+
+fn has_recorded_outage(group: &Group) -> bool {
+    group.symptoms.iter().any(|symptom| !symptom.down_services.is_empty())
 }
 
 /// Returns the symptom with which the failure began. An old failure of one instance does not date the failure of its
@@ -120,6 +138,7 @@ fn headline(group: &Group, state: State) -> String {
         Cause::Held => format!("{subject} held back"),
         Cause::Merge => "Clusters merged".to_owned(),
         Cause::Service(name) if group.outage_size > 0 => format!("{name} is down"),
+        Cause::Service(name) if !group.is_open() && has_recorded_outage(group) => format!("{name} was down"),
         Cause::Service(name) if state == State::Degraded => format!("{name} {is} degraded"),
         Cause::Service(name) => format!("{name} {is} failing"),
         Cause::Host(node) => format!("All services on {node} are failing"),
@@ -127,6 +146,7 @@ fn headline(group: &Group, state: State) -> String {
         Cause::Unreachable if state == State::Suspect => format!("{subject} suspected"),
         Cause::Unreachable => format!("{subject} unreachable"),
         Cause::Partition(_) => "Partition".to_owned(),
+        Cause::Rumor => format!("{subject} briefly suspected"),
         Cause::Restart => format!("{subject} restarted"),
         Cause::Leave if nodes.len() == 1 => format!("{subject} left"),
         Cause::Leave => format!("{subject} have left the cluster"),
@@ -141,10 +161,22 @@ fn impact(group: &Group, services: &Services<'_>) -> String {
         Cause::Partition([larger, smaller]) => {
             format!(": {} and {}", format_count(larger.len(), "node"), format_count(smaller.len(), "node"))
         }
-        Cause::Service(_) | Cause::Maintenance(_) if group.is_open() => {
+        Cause::Rumor => String::new(),
+        Cause::Service(name) if group.is_open() => {
+            // The count includes the instances on absent nodes, as that of the Services tab does.
+            let instances = services.instances(name);
+            let is_failing =
+                |instance: &&&InstanceView| instance.health != Health::Up && instance.maintenance.is_none();
+            let failing = if group.outage_size > 0 {
+                instances.len()
+            } else {
+                instances.iter().filter(is_failing).count()
+            };
+            format!(": {failing} of {}", format_count(instances.len(), "instance"))
+        }
+        Cause::Maintenance(_) if group.is_open() => {
             let total = group.services.iter().map(|name| services.instances(name).len()).sum();
-            let failing = if group.outage_size > 0 { total } else { group.symptoms.len() };
-            format!(": {failing} of {}", format_count(total, "instance"))
+            format!(": {} of {}", group.symptoms.len(), format_count(total, "instance"))
         }
         Cause::Service(_) | Cause::Maintenance(_) => {
             let instances = group.symptoms.iter().map(|symptom| (&symptom.node, &symptom.instance));

@@ -1,7 +1,7 @@
 //! Assigns each symptom to a cause, and sorts the resulting groups.
 
 use super::describe::{self, Services};
-use super::model::{Cause, Group, Input, State, Symptom};
+use super::model::{Cause, Group, Input, Severity, State, Symptom};
 use super::partition::{self, Partition};
 use super::symptoms;
 use rumormill_core::NodeId;
@@ -39,9 +39,21 @@ pub fn group(input: &Input<'_>) -> Vec<Group> {
     for (cause, episodes) in by_cause.iter_mut() {
         groups.extend(episodes.drain(..).map(|episode| describe::group(cause.clone(), episode, &services)));
     }
+    for group in &mut groups {
+        qualify_outage(group, &partitions);
+    }
     let impact = |group: &Group| (group.is_open(), group.outage_size, group.instance_count, group.since_us);
     sort_by(&mut groups, |a, b| a.severity.cmp(&b.severity).then(impact(b).cmp(&impact(a))));
     groups
+}
+
+/// Extends the title of a resolved outage if the service may have worked on the other side of a partition.
+fn qualify_outage(group: &mut Group, partitions: &[Partition]) {
+    let is_outage = matches!(group.cause, Cause::Service(_)) && group.peak == Severity::Critical;
+    if is_outage && !group.is_open() && partitions.iter().any(|partition| partition.confines(&group.symptoms))
+    {
+        group.title += " on one side of a partition";
+    }
 }
 
 fn cause_of(symptom: &Symptom, partitions: &[Partition], hosts: &[NodeId], input: &Input<'_>) -> Cause {
@@ -59,6 +71,7 @@ fn cause_of(symptom: &Symptom, partitions: &[Partition], hosts: &[NodeId], input
         State::Maintenance => Cause::Maintenance(symptom.reason.clone()),
         _ if symptom.instance.is_none() => match partitions.iter().find(|known| known.explains(symptom)) {
             Some(partition) => Cause::Partition(partition.sides.clone()),
+            None if symptom.is_refuted_rumor() => Cause::Rumor,
             None => Cause::Unreachable,
         },
         _ if is_open && hosts.contains(node) => Cause::Host(node.clone()),
@@ -78,7 +91,12 @@ fn belongs_to(symptom: &Symptom, episode: &[Symptom], cause: &Cause) -> bool {
     if matches!(cause, Cause::Unreachable | Cause::Leave) && !starts_by(last.since_us, DETECTION_US) {
         return false;
     }
-    episode.iter().any(|earlier| starts_by(earlier.until_us, FLAPPING_US))
+    // A total outage and a contained failure are different incidents, however soon one follows the other.
+    let was_outage = episode.iter().any(|earlier| !earlier.down_services.is_empty());
+    let is_outage = !symptom.down_services.is_empty();
+    let is_other_kind = matches!(cause, Cause::Service(_)) && was_outage != is_outage;
+    let gap_us = if is_other_kind { 0 } else { FLAPPING_US };
+    episode.iter().any(|earlier| starts_by(earlier.until_us, gap_us))
 }
 
 /// Returns the nodes to which [`Cause::Host`] applies.

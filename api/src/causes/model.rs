@@ -8,6 +8,9 @@ use rumormill_core::sort::sort;
 /// The outcome of an instance's incident if its node became inactive.
 pub const NODE_LOST: &str = "gone with its node";
 
+/// Time within which a reachable node refutes a suspicion, in microseconds. Two gossip rounds at the default interval.
+pub(super) const REFUTATION_US: u64 = 2_000_000;
+
 /// Returns `true` if a member is a browser tab. Closing a tab is routine, so its absence is not a failure.
 pub fn is_browser_tab(member: &MemberView) -> bool {
     member.address.is_none() && !member.is_self && !member.is_outbound_only()
@@ -55,6 +58,11 @@ impl Record {
     /// Returns `true` if a member was unreachable and returned without a restart.
     pub fn is_reconnection(&self) -> bool {
         self.view.service.is_none() && self.view.then.as_deref() == Some("alive")
+    }
+
+    /// Returns `true` for a reconnection that took longer than the refutation of a rumor.
+    pub fn is_lost_contact(&self) -> bool {
+        self.is_reconnection() && self.view.until_us >= Some(self.view.since_us + REFUTATION_US)
     }
 }
 
@@ -138,6 +146,8 @@ pub struct Symptom {
     pub instance: Option<String>,
     /// The service of the instance, or the services of the node.
     pub services: Vec<String>,
+    /// Those of `services` that had no usable instance at some time during the symptom, as far as that was recorded.
+    pub down_services: Vec<String>,
     /// The state of the node or instance.
     pub state: State,
     /// The check output, connection error or reason for maintenance. Empty if unknown.
@@ -146,6 +156,16 @@ pub struct Symptom {
     pub then: Option<String>,
     /// The node that recorded the start.
     pub witness: Option<NodeId>,
+}
+
+impl Symptom {
+    /// Returns `true` if a node was suspected or marked as down, and refuted that immediately. Outdated rumors cause this
+    /// when a partition heals.
+    pub fn is_refuted_rumor(&self) -> bool {
+        let (Some(since_us), Some(until_us)) = (self.since_us, self.until_us) else { return false };
+        let has_returned = self.instance.is_none() && self.then.as_deref() == Some("alive");
+        has_returned && !self.began_earlier && until_us < since_us + REFUTATION_US
+    }
 }
 
 /// The common cause of a group's symptoms.
@@ -160,7 +180,7 @@ pub enum Cause {
     Host(NodeId),
     /// Nodes do not respond. They may have crashed, or be on the other side of a partition.
     Unreachable,
-    /// Two sets of running nodes marked each other as down. The larger set comes first.
+    /// Two sets of running nodes lost contact with each other. The larger set comes first.
     Partition([Vec<NodeId>; 2]),
     /// Nodes restarted before they were suspected.
     Restart,
@@ -174,6 +194,8 @@ pub enum Cause {
     Disk(NodeId),
     /// Nodes are held back, because their data is older than a restore.
     Held,
+    /// Nodes were suspected, and refuted that immediately.
+    Rumor,
 }
 
 /// The symptoms that have one cause. They are either all open or all resolved.
@@ -184,6 +206,8 @@ pub struct Group {
     pub cause: Cause,
     /// The severity, which applies to all symptoms.
     pub severity: Severity,
+    /// The worst severity that the failure has had. Unlike `severity`, it remains after the end.
+    pub peak: Severity,
     /// A few words for a status line, such as `auth is down`.
     pub headline: String,
     /// The headline and the impact, such as `auth is down: 20 of 20 instances`.

@@ -1,9 +1,9 @@
 //! Recognises partitions that have healed.
 //!
-//! One side cannot tell a partition from a crash or a frozen process. The proof is that two nodes had marked each
-//! other as down at the same time, and that both returned without a restart.
+//! One side cannot tell a partition from a crash or a frozen process. The proof is that two nodes had lost
+//! contact with each other at the same time, and that both returned without a restart.
 
-use super::model::{Input, Record, Symptom, distinct, is_browser_tab};
+use super::model::{Input, REFUTATION_US, Record, Symptom, distinct, is_browser_tab};
 use rumormill_core::NodeId;
 use rumormill_core::sort::sort_by;
 
@@ -31,7 +31,7 @@ impl Period {
     }
 }
 
-/// Two nodes that had marked each other as down throughout a period.
+/// Two nodes that had lost contact with each other throughout a period.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct MutualOutage<'a> {
     period: Period,
@@ -52,6 +52,15 @@ impl Partition {
         symptom.then.as_deref() == Some("alive") && self.covers(&symptom.node, Period { since_us, until_us })
     }
 
+    /// Returns `true` if all symptoms were on one side, and overlapped the partition.
+    pub(super) fn confines(&self, symptoms: &[Symptom]) -> bool {
+        let overlaps = |symptom: &Symptom| {
+            symptom.since_us < Some(self.period.until_us) && symptom.until_us > Some(self.period.since_us)
+        };
+        let contains_all = |side: &Vec<NodeId>| symptoms.iter().all(|symptom| side.contains(&symptom.node));
+        symptoms.iter().all(overlaps) && self.sides.iter().any(contains_all)
+    }
+
     fn covers(&self, node: &NodeId, period: Period) -> bool {
         period.until_us >= self.period.since_us
             && period.since_us <= self.period.until_us.saturating_add(SETTLING_US)
@@ -61,7 +70,7 @@ impl Partition {
 
 /// Returns the partitions that the records prove, longest first.
 pub(super) fn find(input: &Input<'_>) -> Vec<Partition> {
-    let is_outage = |record: &&Record| record.is_reconnection() && record.view.state == "down";
+    let is_outage = |record: &&Record| record.is_lost_contact();
     let witnesses = distinct(input.reconnections.iter().map(|record| &record.witness).collect());
     let mut outages: Vec<&Record> = input.reconnections.iter().filter(is_outage).collect();
     outages.retain(|record| witnesses.contains(&&record.view.node));
@@ -69,7 +78,8 @@ pub(super) fn find(input: &Input<'_>) -> Vec<Partition> {
     for a in outages.iter().filter(|record| record.witness < record.view.node) {
         for b in outages.iter().filter(|b| b.witness == a.view.node && b.view.node == a.witness) {
             let period = Period::of(a).intersection(Period::of(b));
-            if period.length_us() > 0 {
+            // A node that wakes from a freeze briefly suspects the peers that have marked it as down.
+            if period.length_us() >= REFUTATION_US {
                 proofs.push(MutualOutage { period, witnesses: [&a.witness, &b.witness] });
             }
         }

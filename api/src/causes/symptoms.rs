@@ -25,6 +25,7 @@ pub(super) fn collect(input: &Input<'_>) -> Vec<Symptom> {
             open.since_us = record.since_us;
             open.began_earlier = record.began_earlier;
             open.witness = record.witness;
+            open.down_services = record.down_services;
             if open.instance.is_none() && open.state != State::Maintenance {
                 open.reason = record.reason;
             }
@@ -111,6 +112,7 @@ fn undated(node: &NodeId, state: State, reason: &str) -> Symptom {
         node: node.clone(),
         instance: None,
         services: Vec::new(),
+        down_services: Vec::new(),
         state,
         reason: untimed(reason).to_owned(),
         then: None,
@@ -137,6 +139,7 @@ fn from_record(record: &Record, input: &Input<'_>) -> Symptom {
         until_us: view.until_us,
         began_earlier: view.began_earlier,
         services: extension.affected.clone(),
+        down_services: extension.down_services.clone(),
         then: view.then.clone(),
         witness: Some(witness.clone()),
         ..undated(&view.node, state, &view.reason)
@@ -173,6 +176,7 @@ fn join_across_restarts(sorted: &[Symptom]) -> Vec<Symptom> {
             previous.state = next.state;
             previous.then.clone_from(&next.then);
             previous.reason.clone_from(&next.reason);
+            previous.down_services.extend_from_slice(&next.down_services);
         } else {
             joined.push(next.clone());
         }

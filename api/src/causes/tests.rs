@@ -356,3 +356,48 @@ fn spellings_of_a_name_are_one_service() {
         cluster.fail(2, "shop", 11);
     });
 }
+
+#[test]
+fn count_of_failing_instances_includes_those_of_absent_nodes() {
+    let expected =
+        ["warning 20.. auth is failing: 3 of 5 instances", "warning 9.. n3 left, which affects auth"];
+    check(&expected, |cluster| {
+        cluster.stop(3, Status::Left, 9);
+        cluster.fail(0, "auth", 20);
+        cluster.fail(1, "auth", 20);
+    });
+}
+
+#[test]
+fn resolved_outage_keeps_its_peak_and_stays_apart_from_a_contained_failure() {
+    let mut cluster = Cluster::new(5);
+    for node in [1, 2] {
+        cluster.failed(node, "shop", 10..20, "up").extension.down_services = vec!["shop".to_owned()];
+    }
+    cluster.failed(1, "shop", 23..25, "up");
+    cluster.failed(1, "shop", 28..30, "up");
+    let found: Vec<_> = cluster.groups().into_iter().map(|group| (group.peak, group.title)).collect();
+    let expected = [
+        (Severity::Warning, "shop was failing: 1 instance".to_owned()),
+        (Severity::Critical, "shop was down: 2 instances".to_owned()),
+    ];
+    assert_eq!(found, expected);
+}
+
+#[test]
+fn refuted_rumor_is_not_an_unreachable_node() {
+    check(&["info 29..30 2 nodes briefly suspected", "info 10..30 2 nodes unreachable"], |cluster| {
+        cluster.lose(0, 3..5, 10..30);
+        cluster.lose(0, 1..3, 29..30);
+    });
+}
+
+#[test]
+fn mutual_suspicion_proves_a_partition_unless_it_is_brief() {
+    for (since, expected) in [(12, "Partition: 4 nodes and 1 node"), (19, "n4 was suspected")] {
+        let mut cluster = Cluster::new(5);
+        cluster.record(4, "suspect", 10..20, "alive");
+        cluster.record(0, "suspect", since..20, "alive").witness = id(4);
+        assert_eq!(cluster.groups().last().unwrap().title, expected);
+    }
+}
