@@ -31,8 +31,9 @@ const ALLOWED: [(&str, &[&str]); 12] = [
             "rumormill-testkit",
         ],
     ),
-    // Must not depend on `node`, nor on `agent`, which would add a second copy of the engine to the page.
-    ("rumormill-web", &["rumormill-core", "rumormill-api", "rumormill-sim"]),
+    // Must not depend on `node`, nor on `agent`, which would add a second copy of the engine to the page. `demo` is
+    // used only by tests.
+    ("rumormill-web", &["rumormill-core", "rumormill-api", "rumormill-sim", "rumormill-demo"]),
     // Tests the binary and the dashboard as black boxes. It uses `node` only for its HTTP client.
     (
         "rumormill-e2e",

@@ -5,6 +5,7 @@ mod causes;
 mod deployments;
 mod editor;
 mod export;
+mod fleet;
 mod history;
 mod incidents;
 mod keyboard;

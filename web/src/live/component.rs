@@ -5,12 +5,12 @@ use super::dial::connection::Input;
 use super::dial::failover::Failover;
 use super::dial::{credentials, parse_address, recents};
 use super::member::BrowserNode;
-use super::model::lab_copy;
 use super::model::link::{Link, Tab};
 use super::model::members;
 use super::model::queries::Demand;
 use super::model::shortcuts;
 use super::model::summary::partition_warning;
+use super::model::{fleet, lab_copy};
 use super::msg::{Dismissal, Modal, Msg};
 use super::session::{Session, clock_ms};
 use crate::address::NodeAddress;
@@ -352,7 +352,8 @@ impl Live {
         if !self.is_active {
             return false;
         }
-        self.session.poll(demand(&self.link));
+        let overview_has_graph = !fleet::is_large(&self.session.model.borrow());
+        self.session.poll(demand(&self.link, overview_has_graph));
         if self.is_partition_dismissed {
             // A later partition gets a new notice.
             let rows = members::rows(&self.session.model.borrow(), now_ms);
@@ -422,10 +423,10 @@ impl Live {
 }
 
 /// Returns the data that the tab in `link` needs from the members.
-fn demand(link: &Link) -> Demand<'_> {
+fn demand(link: &Link, overview_has_graph: bool) -> Demand<'_> {
     let key = link.key.as_deref();
     match link.tab {
-        Tab::Overview => Demand { reports: true, propagation: true, key: None },
+        Tab::Overview => Demand { reports: true, propagation: overview_has_graph, key: None },
         Tab::Topology => Demand { reports: true, propagation: link.view != ViewKind::Matrix, key },
         Tab::Nodes => Demand { reports: true, ..Demand::default() },
         Tab::Keys => Demand { reports: false, propagation: key.is_some(), key },

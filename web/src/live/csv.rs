@@ -44,6 +44,7 @@ mod tests {
             is_browser_tab: false,
             is_outbound_only: false,
             hubs: Vec::new(),
+            installed: Default::default(),
             is_self: false,
             health: Health::Alive,
             address: Some("ws://n1/a,\"b\"".to_owned()),

@@ -143,6 +143,8 @@ pub(super) fn failed_rollouts(key: &str) -> String {
 pub(super) fn drifted_inventory(key: &str) -> String {
     let mut deployment = DeploymentView::default();
     deployment.key = key.to_owned();
+    deployment.is_bundle = true;
+    deployment.revision = Some("v2".to_owned());
     for (node, revision, state) in [
         ("n10", "v2", MachineState::Current),
         ("n2", "v2", MachineState::Current),
@@ -153,6 +155,7 @@ pub(super) fn drifted_inventory(key: &str) -> String {
         let mut machine = MachineView::default();
         machine.node = node.to_owned();
         machine.revision = Some(revision.to_owned());
+        machine.service = "shop".to_owned();
         machine.state = state;
         machine.is_online = true;
         machine.is_confirmed = state == MachineState::Current;

@@ -6,6 +6,7 @@ use super::dial::connection::{Action, Connection, Input};
 use super::dial::failure::Probe;
 use super::dial::{credentials, parse_address, token};
 use super::model::queries::{Demand, Outgoing, Queries, WithFacts};
+use super::model::recorded_incidents;
 use super::model::state::View;
 use super::simulated::SimulatedSocket;
 use crate::address::NodeAddress;
@@ -202,7 +203,12 @@ impl Session {
         let traces = view.queries.recording.take_if(|traces| traces.is_done(clock_ms()))?;
         view.queries.missing_from_recording =
             listed(&traces.missing().iter().map(NodeId::as_str).collect::<Vec<_>>());
-        view.status.as_ref().map(|status| traces.recording(&status.cluster, &status.node))
+        let status = view.status.as_ref()?;
+        Some(
+            traces.recording(&status.cluster, &status.node, |start_us| {
+                recorded_incidents::since(&view, start_us)
+            }),
+        )
     }
 
     /// Processes an event from the current socket or probe. Events from earlier ones are discarded.

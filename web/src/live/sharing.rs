@@ -4,7 +4,7 @@
 use super::component::{ActionError, Live, Sharing};
 use super::csv::traffic;
 use super::model::link::Tab;
-use super::model::members;
+use super::model::{fleet, members};
 use super::msg::Msg;
 use super::screen::Screen;
 use super::session::clock_ms;
@@ -121,7 +121,7 @@ impl Live {
         let on = screen.on.reform(Msg::Share);
         let view = screen.view();
         let no_data = view.status.is_none().then_some("Connect to a node first");
-        let has_graph = self.link.tab == Tab::Overview
+        let has_graph = (self.link.tab == Tab::Overview && !fleet::is_large(&view))
             || (self.link.tab == Tab::Topology && self.link.view.has_positions());
         let no_graph = (!has_graph).then_some("Open a tab with a graph first");
         let (recording, no_recording) = match (view.is_current(), view.queries.recording.is_some()) {

@@ -39,7 +39,9 @@ async fn total_outage_is_named_first_among_older_incidents() {
         wait_until_in_view(&browser, &by_testid("source-facts")).await;
     }
     wait_for_element(&browser, ".tone-bad > [data-testid=live-figure-instances]").await;
-    wait_for_element(&browser, "[data-testid=live-timeline] [data-kind=critical]").await;
+    wait_for_element(&browser, "[data-lane=auth] [data-kind=critical]").await;
+    // One of the older failures is on a node without `auth`.
+    wait_for_count(&browser, ".live-tile[data-condition=failing]", 21).await;
     with_axe(&browser).await;
     check(&browser, "live-outage").await;
 
@@ -87,9 +89,10 @@ async fn failure_continues_across_a_restart_and_maintenance_is_grey() {
 
     send(Method::PUT, format!("http://{consul}/v1/agent/maintenance?enable=true&reason=upgrade")).await;
     wait_for_row(&browser, "[data-state=maintenance]", &["web is in maintenance", "upgrade"]).await;
-    wait_for_row(&browser, "[data-state=resolved]", &["shop was failing"]).await;
+    wait_for_row(&browser, "[data-state=resolved]", &["shop was down", "was critical"]).await;
+    wait_for_element(&browser, "[data-lane=shop] [data-kind=critical]").await;
     wait_for_text(&browser, "status-chip", &["web is in maintenance"]).await;
-    wait_for_count(&browser, ".live :is(.tone-bad, .tone-warn)", 0).await;
+    wait_for_count(&browser, ".live :is(.tone-bad, .tone-warn):not([data-state=resolved] *)", 0).await;
     with_axe(&browser).await;
     check(&browser, "live-maintenance").await;
 }

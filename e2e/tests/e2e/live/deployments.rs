@@ -1,7 +1,8 @@
 //! The inventory, drift, and the diffs of bundles.
 
 use super::page::{
-    PATIENT, count, open_tab, put, register, select_key, texts, wait_for_count, wait_for_row, wait_for_text,
+    PATIENT, count, open_tab, put, register, select_key, texts, wait_for_count, wait_for_element,
+    wait_for_row, wait_for_text,
 };
 use super::sign_in::{sign_in, sign_out};
 use crate::lab::page::{by_testid, click};
@@ -18,7 +19,7 @@ const APPLY: &str = "deploy apply shop/conf source --service shop --yes";
 const DRIFT_LIMIT: Duration = Duration::from_secs(60);
 
 /// Replaces the response to `GET deployments` with the status `arguments[0]` and the body `arguments[1]`.
-const MOCK_INVENTORY: &str = "const [status, body] = arguments;
+pub(super) const MOCK_INVENTORY: &str = "const [status, body] = arguments;
     const original = window.fetch;
     window.fetch = async (request, options) => (request.url ?? request).endsWith('/deployments')
         ? new Response(JSON.stringify(body), { status })
@@ -68,7 +69,16 @@ async fn bundles_are_compared_by_file_and_faults_become_drift() {
         .await;
     }
     wait_for_text(&browser, "status-chip", &["shop/conf has drifted · 1 more"]).await;
+    wait_for_text(
+        &browser,
+        "live-drift",
+        &["deployed at ", "deploy apply --retry", "deploy forget shop/conf n3"],
+    )
+    .await;
+    wait_for_element(&browser, "[data-lane=Deployments] [data-kind=warning]").await;
     check(&browser, "live-drift").await;
+    open_tab(&browser, "nodes").await;
+    wait_for_row(&browser, &by_testid("live-member"), &["n2", "modified", "v1"]).await;
     open_tab(&browser, "events").await;
     wait_for_text(&browser, "live-incidents", &["shop/conf has drifted: 2 of 3", "shop/motd has drifted"])
         .await;
@@ -91,7 +101,12 @@ async fn bundles_are_compared_by_file_and_faults_become_drift() {
     open_tab(&browser, "overview").await;
     wait_for_text(&browser, "live-staged-diff", &["Bundle v3 replaces v1", "+ pool = 16"]).await;
     wait_for_text(&browser, "live-deployments", &["v1 (deployed)", "2 drifted"]).await;
-    drop([apply, first, second, render]);
+    drop(first);
+    browser.slow_text("body", |text| text.contains("The value that failed")).await;
+    wait_for_text(&browser, "live-failed-diff", &["Bundle v3 replaces v1", "+ pool = 16"]).await;
+    shell(&format!("rumormill history shop/conf --purge --yes --url {}", cluster.url(0)));
+    wait_for_text(&browser, "live-rollout", &["no longer stored"]).await;
+    drop([apply, second, render]);
     fs::remove_dir_all(directory).unwrap();
 }
 
@@ -159,7 +174,7 @@ fn deploy(cluster: &Cluster, directory: &Path, revision: &str, setting: &str) {
     shell(&format!("cd '{}' && rumormill {APPLY} {options}", directory.display()));
 }
 
-fn mock_machine(number: u32) -> Value {
+pub(super) fn mock_machine(number: u32) -> Value {
     const OLD_REVISION: &str = "9fceb02d0ae598e95dc970b74767f19372d61af8";
     const REPORT_AGE: Duration = Duration::from_hours(21 * 24);
     let (state, revision, detail) = match number {

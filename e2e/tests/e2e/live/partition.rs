@@ -1,7 +1,7 @@
 //! A partition of real nodes. Each node advertises a proxy, which can drop the connections from the other side.
 
 use super::page::{
-    LIMIT, count, open_tab, texts, wait_for_connected_node, wait_for_count, wait_for_row, wait_for_text,
+    LIMIT, open_tab, texts, wait_for_connected_node, wait_for_count, wait_for_row, wait_for_text,
 };
 use crate::page_checks::{check, with_axe};
 use rumormill_e2e::{Browser, Server, free_address, shell, until};
@@ -167,7 +167,7 @@ async fn partition_is_one_incident_on_each_side() {
         let mut titles = texts(&browser, &format!("{RESOLVED} h3")).await;
         titles.retain(|title| !title.ends_with("suspected"));
         assert_eq!(titles, ["Partition: 3 nodes and 2 nodes"]);
-        assert_eq!(count(&browser, "[data-testid=live-content-area] .tone-bad").await, 0);
+        assert_eq!(texts(&browser, "[data-testid=live-content-area] .tone-bad").await, ["was critical"]);
     }
     wait_for_row(&browser, RESOLVED, &["1 write lost a conflict", "owner"]).await;
     with_axe(&browser).await;

@@ -39,7 +39,7 @@ async fn replay_shows_writes_of_crashed_node_and_back_returns_to_live() {
     let in_replay = |name: &str| format!("[data-testid=replay] {}", by_testid(name));
     let facts = browser.text(&in_replay("recording-facts"), |text| text.contains("cluster rumormill")).await;
     assert!(facts.contains("3 members, collected through n1"), "{facts}");
-    browser.text(&in_replay("hint"), |text| text == "Latest incident: n4 down").await;
+    browser.text(&in_replay("hint"), |text| text == "Latest incident: n4 is down").await;
     view(&browser, "table").await;
     let dead = format!("{} .state-cell", in_replay("row-3"));
     step(&browser, "to-start").await;

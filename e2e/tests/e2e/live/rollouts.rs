@@ -111,6 +111,8 @@ async fn bad_value_becomes_an_incident(browser: &Browser) {
     wait_for_text(browser, "status-chip", &["Rollout of shop/config failed"]).await;
     let parts = ["by alice", "unknown directive <b>", "n1 failed", "n3 not reached", "Stopped on n1"];
     wait_for_text(browser, "live-open-incidents", &parts).await;
+    wait_for_text(browser, "live-failed-diff", &["- stable", "+ bad"]).await;
+    wait_for_element(browser, "[data-lane=Rollouts] [data-kind=failed]").await;
     check(browser, "live-rollout-failed").await;
 }
 

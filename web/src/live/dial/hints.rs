@@ -3,6 +3,7 @@
 
 use super::failure::Challenge;
 use crate::address::NodeAddress;
+use crate::format::shell_word;
 
 /// The cluster name that the CLI assumes.
 const DEFAULT_CLUSTER: &str = "rumormill";
@@ -15,28 +16,20 @@ pub fn token(challenge: &Challenge) -> String {
 /// Returns the command that prints a dashboard link. Returns `None` behind a TLS proxy, through which the CLI
 /// cannot prove that it has the cluster key.
 pub fn link(address: &NodeAddress, challenge: &Challenge) -> Option<String> {
-    let url = quoted(address.page_url().trim_end_matches('/'));
+    let url = shell_word(address.page_url().trim_end_matches('/'));
     (!address.is_secure())
         .then(|| format!("rumormill dashboard --no-open --url {url}{}", cluster_flag(challenge)))
 }
 
 /// Returns the command that starts a node without a cluster key at `address`, and allows `origin` to use it.
 pub fn allow_origin(address: &NodeAddress, origin: &str) -> String {
-    let listen = address.listen_address().map(|listen| format!(" --listen {}", quoted(&listen)));
-    format!("rumormill run{} --insecure --origins {}", listen.unwrap_or_default(), quoted(origin))
+    let listen = address.listen_address().map(|listen| format!(" --listen {}", shell_word(&listen)));
+    format!("rumormill run{} --insecure --origins {}", listen.unwrap_or_default(), shell_word(origin))
 }
 
 fn cluster_flag(challenge: &Challenge) -> String {
     let cluster = challenge.cluster.as_deref().filter(|cluster| *cluster != DEFAULT_CLUSTER);
-    cluster.map(|cluster| format!(" --cluster={}", quoted(cluster))).unwrap_or_default()
-}
-
-/// Quotes an argument for a POSIX shell. Control characters are removed, because a terminal would act on them.
-fn quoted(text: &str) -> String {
-    if !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.:/".contains(&byte)) {
-        return text.to_owned();
-    }
-    format!("'{}'", text.replace(char::is_control, "").replace('\'', "'\\''"))
+    cluster.map(|cluster| format!(" --cluster={}", shell_word(cluster))).unwrap_or_default()
 }
 
 #[cfg(test)]

@@ -20,7 +20,7 @@ const CENTRE: Point = Point::new(8.0, 8.0);
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(in crate::live) enum Fill {
     Healthy,
-    /// The member has a failing instance, a storage problem, or is out of sync.
+    /// The member has a failing instance, a storage problem or drift, or is out of sync.
     Attention,
     /// The member has an instance of a service that is down.
     Critical,

@@ -6,6 +6,7 @@
 use crate::live::model::incidents::{self, is_absence_of, is_ongoing};
 use rumormill_api::ExtendedIncident;
 use rumormill_api::causes::Record;
+use rumormill_api::incidents::KEPT_MAX;
 use rumormill_core::{NodeId, sort::sort_by};
 
 /// Maximum number of closed incidents that are kept after nodes stop reporting them.
@@ -79,15 +80,24 @@ impl IncidentLog {
         self.responses[0].is_some()
     }
 
+    /// Returns the time before which the connected node may have evicted records, or `None` if it has not reported any.
+    pub fn evicted_until_us(&self) -> Option<u64> {
+        let own = self.responses[0].as_ref()?;
+        if own.len() < KEPT_MAX {
+            return Some(0);
+        }
+        let closed = own.iter().find(|record| !is_ongoing(&record.view));
+        closed.or(own.first()).map(|record| record.view.since_us)
+    }
+
     /// Returns, for each of the latest outages that the connected node recorded, the first of `members` that it lost.
     pub fn reconnected_members(&self, members: &[&NodeId]) -> Vec<NodeId> {
         let mut returned = Vec::new();
         let mut previous_end_us = None;
         for Record { view, .. } in
-            self.responses[0].iter().flatten().filter(|record| record.is_reconnection())
+            self.responses[0].iter().flatten().filter(|record| record.is_lost_contact())
         {
-            if view.state == "down" && Some(view.since_us) > previous_end_us && members.contains(&&view.node)
-            {
+            if Some(view.since_us) > previous_end_us && members.contains(&&view.node) {
                 returned.push(view.node.clone());
                 previous_end_us = view.until_us;
             }

@@ -50,7 +50,7 @@ impl LostWrites {
             let outlook = match has_restarted {
                 true => format!("{node} has restarted, so they are lost unless another node has them."),
                 false => format!(
-                    "Unless another node has them, they return only if {node} restarts with its data."
+                    "Unless another node has them, they arrive when {node} is reachable again with its data."
                 ),
             };
             (!missing.is_empty())

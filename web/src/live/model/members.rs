@@ -9,6 +9,7 @@ use crate::live::model::replicas::Replica;
 use crate::live::model::services::Counts;
 use crate::live::model::state::{SeenMember, View};
 use rumormill_api::causes::is_browser_tab;
+use rumormill_api::inventory::MachineState;
 use rumormill_api::{CapacityLevel, MemberView, OutboundPeerView};
 use rumormill_core::engine::SyncState;
 use rumormill_core::ordered::Map;
@@ -148,6 +149,16 @@ pub struct MemberRow {
     pub tags: String,
     /// A problem with the member's disk or store capacity.
     pub warning: Option<String>,
+    pub installed: Installed,
+}
+
+/// A member's entries in the inventory.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Installed {
+    /// The distinct revisions of its directories and files.
+    pub revisions: Vec<String>,
+    /// The state of its first directory or file that has drifted.
+    pub drift: Option<MachineState>,
 }
 
 /// The size of a node's member list.
@@ -174,7 +185,7 @@ impl MemberRow {
     pub fn needs_attention(&self) -> bool {
         let is_failing =
             self.instances.failing() > 0 || self.warning.is_some() || self.sync < SyncStatus::Unknown;
-        self.is_expected() && (self.health < Health::Joining || is_failing)
+        self.is_expected() && (self.health < Health::Joining || is_failing || self.installed.drift.is_some())
     }
 
     /// Returns the member's address without the usual `ws://` prefix and `/gossip` suffix.
@@ -203,12 +214,30 @@ impl MemberRow {
 pub fn rows(view: &View, now_ms: u64) -> Vec<MemberRow> {
     let mut instances: Map<&NodeId, Counts> = Map::new();
     view.instances().iter().for_each(|instance| instances.or_default(&instance.node).add(instance));
+    let installed = installed_by_node(view);
     let row = |member: &SeenMember| {
-        row(member, view, instances.get(&&member.view.id).copied().unwrap_or_default(), now_ms)
+        let id = &member.view.id;
+        let mut row = row(member, view, instances.get(&id).copied().unwrap_or_default(), now_ms);
+        row.installed = installed.get(&id.as_str()).cloned().unwrap_or_default();
+        row
     };
     let mut rows: Vec<_> = view.members.values().map(row).collect();
     sort_by(&mut rows, |a, b| natural_order(a.id.as_str(), b.id.as_str()));
     rows
+}
+
+fn installed_by_node(view: &View) -> Map<&str, Installed> {
+    let mut by_node: Map<&str, Installed> = Map::new();
+    for machine in view.queries.inventory.deployments.iter().flat_map(|deployment| &deployment.machines) {
+        let installed = by_node.or_default(&machine.node);
+        if let Some(revision) = &machine.revision
+            && !installed.revisions.contains(revision)
+        {
+            installed.revisions.push(revision.clone());
+        }
+        installed.drift = installed.drift.or(machine.is_drift.then_some(machine.state));
+    }
+    by_node
 }
 
 fn row(member: &SeenMember, view: &View, instances: Counts, now_ms: u64) -> MemberRow {
@@ -281,6 +310,7 @@ fn row(member: &SeenMember, view: &View, instances: Counts, now_ms: u64) -> Memb
         zone: zone(seen, view).to_owned(),
         tags: labels::tags(&seen.tags).join(", "),
         warning: running.and_then(warning),
+        installed: Installed::default(),
     }
 }
 

@@ -6,6 +6,7 @@ pub mod changes;
 pub mod draft;
 pub mod events;
 pub mod flash;
+pub mod fleet;
 pub mod incident_log;
 pub mod incidents;
 pub mod inventory;
@@ -19,6 +20,8 @@ pub mod members;
 pub mod propagation;
 pub mod queries;
 pub mod rates;
+pub mod recorded_incidents;
+pub mod remedy;
 pub mod replay;
 pub mod replicas;
 mod replica_comparison;
@@ -31,5 +34,9 @@ pub mod shortcuts;
 pub mod state;
 pub mod summary;
 pub mod text_format;
+pub mod timeline;
 pub mod values;
 pub mod zones;
+
+#[cfg(test)]
+mod demo_tests;

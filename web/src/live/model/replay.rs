@@ -3,7 +3,8 @@
 //! module performs no I/O.
 
 use crate::format::counted;
-use crate::worker::recording::file::{NodeFacts, partial_lines};
+use crate::protocol::recording_summary::Incident;
+use crate::worker::recording::file::{HeaderExtension, NodeFacts, extended_lines};
 use rumormill_api::{FactList, PastView};
 use rumormill_core::event::{TRACE_VERSION, TraceHeader};
 use rumormill_core::ordered::{Map, Set};
@@ -72,11 +73,17 @@ impl Gathering {
         failed.map(|(member, _)| member.clone()).collect()
     }
 
-    /// Returns the recording in the trace file format. `through` is the connected node.
+    /// Returns the recording in the trace file format. `through` is the connected node, and `incidents_since` returns its
+    /// incidents from a time on.
     ///
     /// # Errors
     /// Returns a message for the user if no member returned any records.
-    pub fn recording(&self, cluster: &str, through: &NodeId) -> Result<String, String> {
+    pub fn recording(
+        &self,
+        cluster: &str,
+        through: &NodeId,
+        incidents_since: impl Fn(u64) -> Option<Vec<Incident>>,
+    ) -> Result<String, String> {
         let replies =
             self.replies.iter().filter_map(|(member, past)| Some((member, past.as_ref()?.as_ref().ok()?)));
         let replies: Vec<(&NodeId, &Past)> = replies.collect();
@@ -111,7 +118,9 @@ impl Gathering {
             known: false,
             live: true,
         };
-        Ok(partial_lines(&header, &self.missing(), &all_facts, &records))
+        let incidents = incidents_since(records[0].at.as_micros());
+        let extension = HeaderExtension { missing: self.missing(), facts: all_facts, incidents };
+        Ok(extended_lines(&header, &extension, &records))
     }
 }
 
@@ -238,7 +247,7 @@ mod tests {
         gathering.take(id("n2"), Err("it is down".to_owned()));
         assert!(gathering.is_done(1));
 
-        let lines = gathering.recording("demo", &id("n1")).expect("two members returned records");
+        let lines = gathering.recording("demo", &id("n1"), |_| None).expect("two members returned records");
         assert!(lines.starts_with("{\"rumormill_trace\":1,\"of\":\"cluster demo, 2 members"), "{lines}");
         let facts = crate::worker::recording::file::read(lines.as_bytes()).expect("a valid recording").facts;
         let [NodeFacts { node, facts }] = facts.as_slice() else { panic!("only n3 has facts: {facts:?}") };
@@ -275,9 +284,9 @@ mod tests {
     #[test]
     fn recording_without_records_fails_with_the_reason() {
         let mut gathering = Gathering::new([id("n1")], 0);
-        assert!(gathering.recording("demo", &id("n1")).unwrap_err().contains("in time"));
+        assert!(gathering.recording("demo", &id("n1"), |_| None).unwrap_err().contains("in time"));
         gathering.take(id("n1"), Err("the node is too old".to_owned()));
-        assert_eq!(gathering.recording("demo", &id("n1")).unwrap_err(), "the node is too old");
+        assert_eq!(gathering.recording("demo", &id("n1"), |_| None).unwrap_err(), "the node is too old");
     }
 
     #[test]

@@ -1,11 +1,12 @@
 //! The rollouts that the connected node reports, and the schedule on which they are polled.
 
+use crate::live::model::state::View;
 use rumormill_api::InstanceView;
 use rumormill_api::exact::Json;
 use rumormill_api::rollouts::{ParticipantState, RolloutList, RolloutState, RolloutView};
 use rumormill_core::rollout::ValueVersion;
 use rumormill_core::store::Value;
-use rumormill_core::{Health, service_name};
+use rumormill_core::{Health, Status, service_name};
 
 /// Minimum time between a response and the next request, in milliseconds.
 const INTERVAL_MIN_MS: u64 = 1_000;
@@ -107,16 +108,23 @@ pub fn unconfirmed_abort_warning(response: &str) -> Option<&'static str> {
 }
 
 /// Says where a failed rollout stopped, and how healthy its service now is on that node.
-pub fn failure_summary(rollout: &RolloutView, instances: &[InstanceView]) -> String {
+pub fn failure_summary(rollout: &RolloutView, view: &View) -> String {
     const NOT_COMMITTED: &str = "The value was not committed.";
     let Some(node) = rollout.failure.as_ref().and_then(|failure| failure.node.as_ref()) else {
         return NOT_COMMITTED.to_owned();
     };
     let service = &rollout.service;
+    let is_reachable =
+        view.members().any(|member| member.id.as_str() == node && member.status == Status::Alive);
+    if !is_reachable {
+        return format!(
+            "Stopped on {node}, which is not reachable now, so the health of {service} there is unknown. {NOT_COMMITTED}"
+        );
+    }
     let is_affected = |instance: &&InstanceView| {
         instance.node.as_str() == node && service_name::is_same(&instance.name, service)
     };
-    let mut affected = instances.iter().filter(is_affected).peekable();
+    let mut affected = view.instances().iter().filter(is_affected).peekable();
     let state = if affected.peek().is_none() {
         "has no known instance"
     } else if affected.all(|instance| instance.health == Health::Up) {
@@ -141,8 +149,7 @@ pub fn participant_label(participant: ParticipantState, rollout: RolloutState) -
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::live::fixtures::{failed_rollouts, instance, own, snapshot, status};
-    use crate::live::model::state::View;
+    use crate::live::fixtures::{failed_rollouts, instance, member, own, snapshot, status};
 
     #[test]
     fn empty_list_is_requested_again_only_after_a_write_or_a_reconnection() {
@@ -183,8 +190,17 @@ mod tests {
             instance("a", "Shop", Health::Up),
             instance("a", "shop", Health::Down),
         ];
-        for (count, expected) in [(1, "no known instance"), (2, "now healthy"), (3, "not healthy")] {
-            assert!(failure_summary(&rollout, &instances[..count]).contains(expected), "{expected}");
+        for (status_of_a, count, expected) in [
+            (Status::Alive, 1, "no known instance"),
+            (Status::Alive, 2, "now healthy"),
+            (Status::Alive, 3, "not healthy"),
+            (Status::Down, 3, "is unknown"),
+            (Status::Suspect, 2, "is unknown"),
+        ] {
+            let mut view = View::default();
+            view.apply(snapshot(1, status("b", 1), vec![own("b"), member("a", status_of_a)]), 0);
+            view.queries.instances = Some(instances[..count].to_vec());
+            assert!(failure_summary(&rollout, &view).contains(expected), "{expected}");
         }
     }
 

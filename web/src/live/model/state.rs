@@ -275,12 +275,13 @@ impl View {
         }
         if !is_same_node {
             self.rates = RateSeries::default();
+            // The log lists what one node has observed. Another node may never have received those writes.
+            self.events = EventLog::default();
         }
-        match is_same_cluster {
-            true => self.events.add_marker(at_us, "Dashboard connected", &status.node),
-            false => self.events = EventLog::default(),
+        if is_same_cluster {
+            self.events.add_marker(at_us, "Dashboard connected", &status.node);
         }
-        self.queries.backfill_after_us = Some(if is_same_cluster { self.updated_us } else { 0 });
+        self.queries.backfill_after_us = Some(if is_same_node { self.updated_us } else { 0 });
         // The selected key may have changed while the dashboard was disconnected.
         self.queries.replicas.iter_mut().for_each(|replicas| replicas.changed_ms = now_ms);
         self.members.clear();

@@ -50,14 +50,7 @@ impl Summary {
             Some(Problem { severity, text })
         };
         let instances = Counts::of(view.instances());
-        let members: Vec<_> = view.members().collect();
-        let groups = causes::group(&Input {
-            members: &members,
-            instances: view.instances(),
-            maintenance: &view.queries.maintenance,
-            records: &view.queries.incidents.all,
-            reconnections: &view.queries.incidents.reconnections,
-        });
+        let groups = groups(view);
         let failures = groups.iter().filter(|group| group.needs_attention());
         let failures =
             failures.map(|group| Problem { severity: group.severity, text: group.headline.clone() });
@@ -160,6 +153,18 @@ impl Summary {
         let state = if self.nodes > 1 && self.nodes_in_sync == self.nodes { "in sync" } else { "up" };
         (Severity::Info, format!("Healthy · {} {state}", counted(self.nodes, "node", "nodes")))
     }
+}
+
+/// Returns the incidents, grouped by cause and sorted by impact.
+pub fn groups(view: &View) -> Vec<Group> {
+    let members: Vec<_> = view.members().collect();
+    causes::group(&Input {
+        members: &members,
+        instances: view.instances(),
+        maintenance: &view.queries.maintenance,
+        records: &view.queries.incidents.all,
+        reconnections: &view.queries.incidents.reconnections,
+    })
 }
 
 fn rollout_headline(rollout: &RolloutView) -> String {

@@ -66,7 +66,7 @@ pub(in crate::live) fn use_versions(screen: &Screen, key: &str) -> Rc<Result<Key
 #[component]
 fn UndoChange(VersionProps { screen, name, id }: &VersionProps) -> Html {
     let history = use_versions(screen, name);
-    let question = format!("Roll back {}?", shown_key(name));
+    let question = format!("Undo this change of {}?", shown_key(name));
     let versions = match &*history {
         Ok(history) => &history.versions,
         Err(why) => return dialog(screen, question, note(why), None, ""),
@@ -155,11 +155,12 @@ fn UndoPrefix(PrefixProps { screen, prefix, to_us }: &PrefixProps) -> Html {
     let dry_run = request(screen, "POST", "rollback".to_owned(), Some(dry_run));
     use_effect_with((), move |()| match dry_run {
         Some(dry_run) => dry_run.emit(Callback::from(move |body| {
-            set_plan.set(parse(body).map_err(|why| format!("Cannot roll back: {why}")))
+            set_plan.set(parse(body).map_err(|why| format!("Cannot undo the changes: {why}")))
         })),
         None => set_plan.set(Err("A rollback needs a connection.".to_owned())),
     });
-    let question = format!("Roll back {} to {}?", shown_key(prefix), when(*to_us, screen.now_us));
+    let question =
+        format!("Undo all changes under {} since {}?", shown_key(prefix), when(*to_us, screen.now_us));
     let plan = match &*plan {
         Ok(plan) => plan,
         Err(why) => return dialog(screen, question, note(why), None, ""),
@@ -228,7 +229,7 @@ fn dialog(
 ) -> Html {
     let is_blocked = action.is_none();
     html! {
-        <ConfirmDialog label="Roll back" {question} testid="live-confirm" guard={guard.to_owned()} {is_blocked} find_warning={find_abort_warning()}
+        <ConfirmDialog label="Undo" {question} testid="live-confirm" guard={guard.to_owned()} {is_blocked} find_warning={find_abort_warning()}
             action={action.unwrap_or_default()} onclose={screen.send(|| Msg::Modal(None))}>{ body }</ConfirmDialog>
     }
 }

@@ -1,4 +1,4 @@
-//! One row of a list of key changes: a single change with its diff, or a burst. Both can be rolled back.
+//! One row of a list of key changes: a single change with its diff, or a burst. Both can be undone.
 
 use crate::format::counted;
 use crate::live::model::changes::{Undo, common_prefix, replaced};
@@ -113,8 +113,8 @@ impl Rows {
 
     fn undo_button(&self, undo: Undo) -> Html {
         let (label, testid) = match undo {
-            Undo::Change { .. } => ("Roll back", "live-undo"),
-            Undo::Prefix { .. } => ("Roll back prefix", "live-undo-prefix"),
+            Undo::Change { .. } => ("Undo this change", "live-undo"),
+            Undo::Prefix { .. } => ("Undo under prefix", "live-undo-prefix"),
         };
         let onclick = self.screen.send(move || Msg::Modal(Some(Modal::Undo(undo.clone()))));
         html! { <Button {label} {testid} {onclick} /> }

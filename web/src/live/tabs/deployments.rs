@@ -1,16 +1,21 @@
 //! The inventory: the revisions of each key, the machines that run them, and the incidents of drift and of halts.
 
 use crate::format::{age, counted};
+use crate::live::api::{segment, use_get};
 use crate::live::model::inventory::by_revision;
 use crate::live::model::labels::Severity;
 use crate::live::model::link::Tab;
+use crate::live::model::remedy::Remedy;
 use crate::live::model::values::{escape_direction, shown_key};
 use crate::live::panel::cells::{self, chip, key_link, more, node_link, note, period, some_of};
+use crate::live::panel::command::ShellCommand;
 use crate::live::screen::Screen;
 use crate::ui::{Panel, Tone};
+use rumormill_api::history::KeyHistory;
 use rumormill_api::incidents::DeploymentIncident;
 use rumormill_api::inventory::{DeploymentView, MachineState, MachineView};
 use rumormill_core::NodeId;
+use std::rc::Rc;
 use yew::prelude::*;
 
 /// Maximum number of machines in an incident, and of revisions in the summary of a key.
@@ -56,6 +61,7 @@ pub(super) fn machines(screen: &Screen, key: &str) -> Html {
             <li key={format!("{:?}", group[0].revision)} class="live-deployment" data-testid="live-revision">
                 { heading(revision_title(deployment, &group).into(), &group) }
                 { machine_list(screen, first) }
+                { remedies(deployment, first) }
                 if !others.is_empty() {
                     <details><summary>{ counted(others.len(), "more machine", "more machines") }</summary>{ machine_list(screen, others) }</details>
                 }
@@ -72,7 +78,7 @@ pub(super) fn machines(screen: &Screen, key: &str) -> Html {
 
 /// Renders up to `limit` incidents of drift and of halts.
 pub(super) fn incidents(
-    screen: &Screen,
+    screen: &Rc<Screen>,
     is_wanted: &dyn Fn(&DeploymentIncident) -> bool,
     node: Option<&str>,
     limit: usize,
@@ -82,9 +88,17 @@ pub(super) fn incidents(
         let is_named =
             |machine: &&MachineView| machine.is_drift && node.is_none_or(|node| node == machine.node);
         let (testid, details) = if incident.is_open_drift() {
-            let named: Vec<_> =
-                inventory.machines(&incident.key).iter().filter(is_named).take(NAMED_MAX).collect();
-            ("live-drift", machine_list(screen, &named))
+            let deployment = inventory.deployments.iter().find(|deployment| deployment.key == incident.key);
+            let details = deployment.map(|deployment| {
+                let named: Vec<_> = deployment.machines.iter().filter(is_named).take(NAMED_MAX).collect();
+                html! {
+                    <>
+                        { machine_list(screen, &named) }
+                        { remedies(deployment, &named) }
+                    </>
+                }
+            });
+            ("live-drift", details.unwrap_or_default())
         } else {
             ("live-deployment-incident", note(escape_direction(&incident.detail)))
         };
@@ -96,7 +110,10 @@ pub(super) fn incidents(
         html! {
             <li class="live-deployment" data-testid={testid}>
                 <div class="live-incident-head"><h3>{ escape_direction(&incident.title) }</h3>{ label }</div>
-                { note(period(screen, incident.since_us, incident.until_us, false)) }
+                <p class="muted live-note">
+                    { period(screen, incident.since_us, incident.until_us, false) }
+                    if incident.is_open() { <Origin screen={Rc::clone(screen)} name={incident.key.clone()} /> }
+                </p>
                 { details }
                 { more("All machines", &screen.link.to_key(&incident.key)) }
             </li>
@@ -105,6 +122,58 @@ pub(super) fn incidents(
     let rows: Vec<_> =
         inventory.incidents.iter().filter(|incident| is_wanted(incident)).take(limit).map(row).collect();
     html! { if !rows.is_empty() { <ul class="live-list">{ for rows }</ul> } }
+}
+
+#[derive(PartialEq, Properties)]
+struct OriginProps {
+    screen: Rc<Screen>,
+    /// The key.
+    name: String,
+}
+
+/// Says when the key's present value was written, and by which token and node.
+#[component]
+fn Origin(OriginProps { screen, name }: &OriginProps) -> Html {
+    let view = screen.view();
+    let entry = view.register(name);
+    let stamp_us = entry.and_then(|entry| entry.stamp_us);
+    let route = format!("history/keys/{}?limit=1", segment(name));
+    let history = use_get::<KeyHistory>(screen.history_api(), route, stamp_us.unwrap_or(0));
+    let version = history.as_deref().and_then(|history| history.as_ref().ok()?.versions.first());
+    // A commit has the timestamp of its rollout's start, and only the history has its real time.
+    let Some(at_us) = version.map(|version| version.at_us).or(stamp_us) else { return Html::default() };
+    let token = version.and_then(|version| version.token.as_ref()).filter(|token| !token.is_empty());
+    html! {
+        <>
+            { " · deployed at " }{ cells::time(screen, at_us) }
+            if let Some(token) = token { { " by " }<b>{ escape_direction(token) }</b> }
+            { entry.and_then(|entry| entry.author.as_ref()).map(|node| format!(" on {node}")) }
+        </>
+    }
+}
+
+/// Renders the first remedy for each state among `machines`.
+fn remedies(deployment: &DeploymentView, machines: &[&MachineView]) -> Html {
+    let mut states = Vec::new();
+    let mut items = Vec::new();
+    for machine in machines {
+        if !states.contains(&machine.state)
+            && let Some(found) = Remedy::of_machine(deployment, machine)
+        {
+            states.push(machine.state);
+            items.push(html! { <div class="live-remedy"><b>{ machine.state.as_str() }{ ": " }</b>{ remedy(&found) }</div> });
+        }
+    }
+    items.into_iter().collect()
+}
+
+pub(super) fn remedy(Remedy { advice, command }: &Remedy) -> Html {
+    html! {
+        <>
+            <span class="muted">{ *advice }</span>
+            if let Some(text) = command.clone() { <ShellCommand {text} testid="live-remedy" /> }
+        </>
+    }
 }
 
 pub(super) fn load_error(screen: &Screen) -> Html {

@@ -100,14 +100,17 @@ fn rollback(screen: &Screen, version: &VersionView, current: &VersionView, at: u
     let route = format!("rollback/keys/{}", segment(&version.key));
     let body = json!({ "version": version.id });
     let action = Callback::from(move |done| api.send("POST", &route, Some(body.clone()), done));
-    let question =
-        format!("Roll back {} to {}?", shown_key(&version.key), when(version.at_us, screen.now_us));
+    let question = format!(
+        "Restore {} to its version of {}?",
+        shown_key(&version.key),
+        when(version.at_us, screen.now_us)
+    );
     html! {
-        <Confirm label="Roll back" {question} testid={format!("live-rollback-{at}")} guard={current.id.clone()} {action}
+        <Confirm label="Restore this version" {question} testid={format!("live-rollback-{at}")} guard={current.id.clone()} {action}
             find_warning={find_abort_warning()}>
             { running_rollout_notice(screen, &version.key) }
             { hand_edit_notice(screen, &version.key) }
-            <p>{ format!("The rollback writes version {} again, which makes these changes on all nodes:", version.id) }</p>
+            <p>{ format!("This writes version {} again, which makes these changes on all nodes:", version.id) }</p>
             { diff::between(screen, Some(current), Some(version)) }
         </Confirm>
     }

@@ -28,6 +28,8 @@ pub(super) fn panel(screen: &Rc<Screen>, node: Option<&NodeId>) -> Html {
         (Some(node), _) => group.nodes().contains(&node),
     };
     let count = screen.summary.groups.iter().filter(|group| is_wanted(group)).count();
+    let failure_count =
+        screen.summary.open().filter(|group| is_wanted(group) && group.needs_attention()).count();
     let has_rollouts = node.is_none() && screen.summary.failed_rollouts > 0;
     let inventory = &screen.view().queries.inventory;
     let node_name = node.map(NodeId::as_str);
@@ -42,11 +44,12 @@ pub(super) fn panel(screen: &Rc<Screen>, node: Option<&NodeId>) -> Html {
     let is_loaded = screen.view().queries.incidents.is_loaded();
     html! {
         <Panel title="Incidents" testid="live-incidents">
+            { list(screen, &|group| is_wanted(group) && group.needs_attention(), ROWS_MAX, false) }
             if has_rollouts { { rollouts::list(screen, &|rollout| rollout.is_incident, ROWS_MAX) } }
             { deployments(true) }
             { deployments::load_error(screen) }
             if count == 0 && !has_rollouts && !may_have_drift { { note(if is_loaded { "No incidents." } else { "The node has not reported its incidents." }) } }
-            { list(screen, &is_wanted, ROWS_MAX, false) }
+            { list(screen, &|group| is_wanted(group) && !group.needs_attention(), ROWS_MAX.saturating_sub(failure_count), false) }
             if count > ROWS_MAX { { note(format!("{} more are not shown.", count - ROWS_MAX)) } }
             { deployments(false) }
         </Panel>
@@ -112,6 +115,7 @@ fn Incident(IncidentProps { screen, index, is_lead, shows_causes }: &IncidentPro
         <li class={classes!("live-incident", is_lead.then_some("is-lead"))} data-testid="live-incident" data-state={label}>
             <div class="live-incident-head">
                 <h3>{ escape_direction(&group.title) }</h3>
+                if group.peak < group.severity { { cells::chip(tone(group.peak, Tone::Still), format!("was {}", group.peak.as_str())) } }
                 { cells::chip(tone(group.severity, Tone::Still), label) }
             </div>
             <div class="live-incident-facts">

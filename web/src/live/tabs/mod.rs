@@ -14,6 +14,7 @@ mod demo;
 mod deployments;
 mod editor;
 mod filters;
+mod fleet;
 mod history;
 mod incidents;
 mod key_list;

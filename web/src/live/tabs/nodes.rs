@@ -37,7 +37,7 @@ type Field = RowField<MemberRow>;
 /// A column's title, order and cell.
 type Column = (&'static str, fn(&MemberRow, &MemberRow) -> Ordering, fn(&Screen, &MemberRow) -> Html);
 
-const COLUMNS: [Column; 9] = [
+const COLUMNS: [Column; 10] = [
     ("Node", |a, b| natural_order(a.id.as_str(), b.id.as_str()), |screen, row| node_link(screen, &row.id)),
     ("Status", |a, b| (a.health, !a.needs_attention()).cmp(&(b.health, !b.needs_attention())), status),
     (
@@ -46,6 +46,7 @@ const COLUMNS: [Column; 9] = [
         |screen, row| cells::counts(row.instances, screen.summary.node_severity(&row.id)),
     ),
     ("Sync", |a, b| a.sync.cmp(&b.sync), |_, row| sync(row)),
+    ("Revision", |a, b| a.installed.revisions.cmp(&b.installed.revisions), |_, row| revisions(row)),
     ("Version", |a, b| natural_order(&a.version, &b.version), |_, row| or_dash(&row.version)),
     (
         "Uptime",
@@ -87,9 +88,11 @@ pub(in crate::live) fn NodesTab(ScreenProps { screen }: &ScreenProps) -> Html {
     sort_by(&mut rows, |a, b| if is_reversed { COLUMNS[sorted].1(b, a) } else { COLUMNS[sorted].1(a, b) });
     let has_zones = screen.rows.iter().any(|row| !row.zone.is_empty());
     let has_tags = screen.rows.iter().any(|row| !row.tags.is_empty());
+    let has_revisions = screen.rows.iter().any(|row| !row.installed.revisions.is_empty());
     let columns = COLUMNS.iter().enumerate().filter(|(_, (title, ..))| match *title {
         "Zone" => has_zones,
         "Tags" => has_tags,
+        "Revision" => has_revisions,
         _ => true,
     });
     let heading = |(at, (title, ..)): (usize, &Column)| {
@@ -140,6 +143,7 @@ pub(super) fn status(screen: &Screen, row: &MemberRow) -> Html {
             { labelled(row.health, Fill::by_health(row, &screen.summary), row.health.as_str()) }
             if is_in_maintenance { { cells::chip(Tone::Still, "maintenance") } }
             { row.warning.clone().map(|warning| cells::chip(Tone::Warn, warning)) }
+            { row.installed.drift.map(|state| cells::chip(Tone::Warn, state.as_str())) }
         </>
     }
 }
@@ -149,6 +153,14 @@ fn sync(row: &MemberRow) -> Html {
         _ if !row.health.is_up() => "–".into(),
         sync if sync < SyncStatus::Unknown => cells::chip(Tone::Warn, sync.label()),
         sync => sync.label().into(),
+    }
+}
+
+fn revisions(row: &MemberRow) -> Html {
+    if row.installed.revisions.is_empty() {
+        "–".into()
+    } else {
+        cells::tags(row.installed.revisions.clone())
     }
 }
 

@@ -1,18 +1,20 @@
-//! The Overview tab: the open incidents by impact, the last hour, the headline figures and the animated graph.
+//! The Overview tab: the open incidents by impact, the timeline, the headline figures, and the graph or the fleet.
 
 use super::demo::{Demo, is_demo};
+use super::fleet::Fleet;
 use super::timeline::Timeline;
 use super::{deployments, incidents, rollouts};
 use crate::draw::views::ViewKind;
 use crate::format::{counted, group};
 use crate::live::graph::canvas::Graph;
+use crate::live::model::fleet;
 use crate::live::model::labels::Severity;
 use crate::live::model::link::Tab;
 use crate::live::model::members::{MemberRow, SyncStatus};
 use crate::live::model::services;
 use crate::live::model::zones;
 use crate::live::msg::Msg;
-use crate::live::panel::cells::{self, key_link, more, node_link, note, service_link, tone};
+use crate::live::panel::cells::{self, more, node_link, note, service_link, tone};
 use crate::live::screen::Screen;
 use crate::ui::{Button, ButtonKind, Panel, Tone};
 use rumormill_api::causes::Group;
@@ -32,7 +34,8 @@ const RESOLVED_MAX: usize = 3;
 const RING_MAX: usize = 40;
 
 pub(in crate::live) fn overview(screen: &Rc<Screen>) -> Html {
-    let has_small_graph = !screen.summary.problems.is_empty() || is_demo(screen);
+    let is_large = fleet::is_large(&screen.view());
+    let has_small_graph = !is_large && (!screen.summary.problems.is_empty() || is_demo(screen));
     html! {
         <div class="live-overview">
             <div class="live-overview-main">
@@ -40,16 +43,18 @@ pub(in crate::live) fn overview(screen: &Rc<Screen>) -> Html {
                 { headline(screen) }
                 { rollouts::panel(screen, "Running rollouts", &|rollout| rollout.state == RolloutState::Running) }
                 <Timeline screen={Rc::clone(screen)} />
-                { deployments::panel(screen, ITEMS_MAX) }
-                if has_small_graph { { service_list(screen) } } else { { graph(screen) } }
+                if !is_large {
+                    { deployments::panel(screen, ITEMS_MAX) }
+                    if has_small_graph { { service_list(screen) } } else { { graph(screen) } }
+                }
                 { resolved(screen) }
             </div>
             <div class="live-overview-side">
                 { figures(screen) }
+                if is_large { <Fleet screen={Rc::clone(screen)} /> }
                 if has_small_graph { { graph(screen) } }
                 { sample_offer(screen) }
                 if !has_small_graph { { service_list(screen) } }
-                { recent_writes(screen) }
             </div>
         </div>
     }
@@ -200,23 +205,6 @@ fn service_list(screen: &Screen) -> Html {
         if !services.is_empty() {
             <Panel title={counted(services.len(), "service", "services")} testid="live-overview-services" actions={more("All services", &screen.link.to(Tab::Services))}>
                 <ul class="live-list live-pairs">{ for services.iter().take(ITEMS_MAX).map(item) }</ul>
-            </Panel>
-        }
-    }
-}
-
-fn recent_writes(screen: &Screen) -> Html {
-    let changes = screen
-        .view()
-        .events
-        .newest(ITEMS_MAX, &|row| row.category == crate::live::model::events::Category::Keys);
-    // The times are those of arrival, which differ from those of the writes after a restart or a partition.
-    html! {
-        if !changes.is_empty() {
-            <Panel title="Latest writes received" testid="live-overview-keys" actions={more("All keys", &screen.link.to(Tab::Keys))}>
-                <ul class="live-list live-pairs">
-                    { for changes.iter().map(|row| html! { <li>{ key_link(screen, &row.subject) }<span class="muted">{ cells::time(screen, row.at_us) }</span></li> }) }
-                </ul>
             </Panel>
         }
     }

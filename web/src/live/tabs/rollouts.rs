@@ -56,6 +56,14 @@ fn row(screen: &Screen, rollout: &RolloutView) -> Html {
     let repair = if rollout.repair { " · repair" } else { "" };
     let is_stalled = rollout.waves.iter().flatten().any(|participant| participant.is_down);
     let checks = if rollout.unchecked { " · unchecked" } else { "" };
+    let has_failed = rollout.state == RolloutState::Failed;
+    let shows_value = if has_failed {
+        rollout.is_incident || screen.link.tab == Tab::Keys
+    } else {
+        is_running && screen.link.tab == Tab::Overview
+    };
+    // A purge erases the value of a failed rollout.
+    let revision = if has_failed { screen.store_revision } else { 0 };
     html! {
         <li key={rollout.id.as_str()} class="live-rollout" data-testid="live-rollout" data-state={rollout.state.as_str()}>
             <div class="live-incident-head">
@@ -69,11 +77,11 @@ fn row(screen: &Screen, rollout: &RolloutView) -> Html {
                 </p>
                 if is_running { { abort_button(screen, rollout) } }
             </div>
-            if rollout.state == RolloutState::Failed { <p><b>{ failure_summary(rollout, screen.view().instances()) }</b></p> }
+            if has_failed { <p><b>{ failure_summary(rollout, &screen.view()) }</b></p> }
             { failure(rollout) }
-            if is_running && screen.link.tab == Tab::Overview {
-                <StagedDiff api={screen.api.clone()} bundle_api={screen.bundle_api()} name={rollout.key.clone()}
-                    stable={screen.view().register(&rollout.key).map(|entry| entry.value.clone())} />
+            if shows_value {
+                <ValueDiff api={screen.api.clone()} bundle_api={screen.bundle_api()} name={rollout.key.clone()} id={rollout.id.clone()}
+                    {revision} current={screen.view().register(&rollout.key).map(|entry| entry.value.clone())} />
             }
             if is_stalled { <p>{ "A participant is down or unreachable. The rollout waits for it, and reverts at the deadline." }</p> }
             if is_running || rollout.is_incident || screen.link.tab == Tab::Keys { { waves(rollout) } }
@@ -82,22 +90,39 @@ fn row(screen: &Screen, rollout: &RolloutView) -> Html {
 }
 
 #[derive(PartialEq, Properties)]
-struct StagedDiffProps {
+struct ValueDiffProps {
     api: Option<Api>,
     bundle_api: Option<Api>,
     /// The key of the rollout.
     name: String,
-    stable: Option<Json>,
+    /// The ID of the rollout.
+    id: String,
+    /// The value is loaded again when this number changes.
+    revision: u64,
+    current: Option<Json>,
 }
 
-/// Loads the value of a running rollout, which lists omit, and compares it with the stable one.
+/// Loads the value of a running or failed rollout, which lists omit, and compares it with the key's current one.
 #[component]
-fn StagedDiff(StagedDiffProps { api, bundle_api, name, stable }: &StagedDiffProps) -> Html {
-    let response = use_get::<RolloutView>(api.clone(), format!("rollouts/{}", segment(name)), 0);
-    let Some(Ok(RolloutView { value: Some(staged), .. })) = response.as_deref() else {
-        return Html::default();
+fn ValueDiff(ValueDiffProps { api, bundle_api, name, id, revision, current }: &ValueDiffProps) -> Html {
+    let response = use_get::<RolloutView>(api.clone(), format!("rollouts/{}", segment(name)), *revision);
+    let rollout = match response.as_deref() {
+        Some(Ok(rollout)) if rollout.id == *id => rollout,
+        _ => return Html::default(),
     };
-    html! { <div data-testid="live-staged-diff">{ diff::of_key(bundle_api.clone(), name, stable.clone(), Some(staged.clone())) }</div> }
+    let diff = |value: &Json| diff::of_key(bundle_api.clone(), name, current.clone(), Some(value.clone()));
+    match (&rollout.value, &rollout.failed_value) {
+        (Some(staged), _) => html! { <div data-testid="live-staged-diff">{ diff(staged) }</div> },
+        (None, Some(failed)) => html! {
+            <div data-testid="live-failed-diff">
+                <p class="live-label">{ "The value that failed, compared with the current one" }</p>{ diff(failed) }
+            </div>
+        },
+        (None, None) if rollout.state == RolloutState::Failed => {
+            note("The value that failed is no longer stored.")
+        }
+        (None, None) => Html::default(),
+    }
 }
 
 fn failure(rollout: &RolloutView) -> Html {

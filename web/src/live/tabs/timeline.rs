@@ -1,163 +1,229 @@
-//! The strip that marks the incidents and the key changes of the last hour.
+//! Renders the timeline, and loads the changes for its pins.
 
-use crate::format::{counted, when};
+use crate::format::{age, counted, when};
 use crate::live::api::use_get;
+use crate::live::model::events::Category;
 use crate::live::model::link::Tab;
+use crate::live::model::timeline::{self, Bar, Lane, MINUTE_US, Pin, PinKind, Subject, Window};
+use crate::live::model::values::escape_direction;
 use crate::live::msg::Msg;
-use crate::live::panel::cells::more;
+use crate::live::panel::cells::{more, note};
 use crate::live::screen::{Screen, ScreenProps};
-use crate::ui::Panel;
-use rumormill_api::causes::Group;
+use crate::ui::{Choice, Panel, Segmented};
 use rumormill_api::history::{ChangeCounts, ChangeList};
-use std::ops::Range;
 use yew::prelude::*;
 
-const MINUTE_US: u64 = 60_000_000;
-const MINUTES: u64 = 60;
+/// Maximum number of lanes of services.
+const SERVICES_MAX: usize = 6;
 
-/// One minute of one lane.
-struct Cell {
-    /// Selects the colour.
-    kind: &'static str,
-    text: String,
-}
+/// Maximum number of changes whose keys are loaded. Earlier ones are counted by the minute.
+const CHANGES_MAX: usize = 50;
 
-struct Counts {
-    minutes: ChangeCounts,
-    /// The time before which changes are missing from the counts.
-    loaded_since_us: Option<u64>,
+/// Maximum number of rows for the labels of pins.
+const LABEL_ROWS: usize = 3;
+
+/// The periods that the user can select: their lengths in minutes, and their labels.
+const PERIODS: [(&str, &str); 3] = [(FITTING, "Fit"), ("5", "5 min"), ("60", "1 h")];
+const FITTING: &str = "fit";
+
+/// Maximum number of bars or pins that the description of a lane names.
+const DESCRIBED_MAX: usize = 5;
+
+/// The key changes that the connected node has applied.
+struct Changes {
+    pins: Vec<Pin>,
+    /// The time before which changes may be missing, in microseconds since the Unix epoch.
+    known_since_us: u64,
 }
 
 #[component]
 pub(super) fn Timeline(ScreenProps { screen }: &ScreenProps) -> Html {
-    let start_us = (screen.now_us / MINUTE_US + 1).saturating_sub(MINUTES) * MINUTE_US;
-    let counts = use_counts(screen, start_us);
-    // The generation of a native node is its start time in milliseconds.
-    let oldest_ms = screen.view().queryable().map(|member| member.generation.0).min();
-    let recorded_us = match oldest_ms {
-        Some(oldest_ms) if screen.view().queries.incidents.is_loaded() => oldest_ms.saturating_mul(1_000),
-        _ => u64::MAX,
+    let period = use_state(|| AttrValue::from(FITTING));
+    let changes = use_changes(screen);
+    let view = screen.view();
+    let mut lanes = timeline::lanes(&view, &screen.summary.groups, screen.now_us);
+    let window = match period.parse::<u64>() {
+        Ok(minutes) => Window::last(minutes * MINUTE_US, screen.now_us),
+        Err(_) => Window::fitting(&lanes, &changes.pins, screen.now_us),
     };
+    lanes.retain(|lane| lane.subject == Subject::Nodes || lane.bars_in(window).next().is_some());
+    let service_count = lanes.iter().filter(|lane| lane.subject == Subject::Service).count();
+    let hidden = lanes.drain(service_count.min(SERVICES_MAX)..service_count).count();
+    let change_pins = timeline::visible_pins(changes.pins, window);
+    let rollout_pins = timeline::visible_pins(timeline::rollout_pins(view.queries.rollouts.all()), window);
+
+    let choices: Vec<_> = PERIODS.map(|(value, label)| Choice::new(value, label)).into();
+    let value = (*period).clone();
+    let onchange = Callback::from(move |value| period.set(value));
+    let actions = html! {
+        <>
+            <Segmented label="Period" name="live-period" {choices} {value} {onchange} />
+            { more("All events", &screen.link.to(Tab::Events)) }
+        </>
+    };
+    let tick = |third: u64| clock(window.start_us + third * window.span_us() / 3, window);
     html! {
-        <Panel title="Last hour" testid="live-timeline" actions={more("All events", &screen.link.to(Tab::Events))}>
+        <Panel title="Timeline" testid="live-timeline" {actions}>
             <div class="live-timeline">
-                { lane(screen, "Incidents", start_us, &|period| incidents(screen, recorded_us, period)) }
-                { counts.map(|counts| lane(screen, "Key changes", start_us, &|period| changes(&counts, period))) }
+                { pin_lane(screen, "Changes", &change_pins, changes.known_since_us, window) }
+                if !rollout_pins.is_empty() { { pin_lane(screen, "Rollouts", &rollout_pins, 0, window) } }
+                { for lanes.iter().map(|lane| bar_lane(screen, lane, window)) }
                 <p class="live-axis num">
-                    { for [0, 20, 40].map(|minutes| html! { <span>{ clock(start_us + minutes * MINUTE_US) }</span> }) }
+                    { for [0, 1, 2].map(|third| html! { <span>{ tick(third) }</span> }) }
                     <span>{ "now" }</span>
                 </p>
             </div>
+            if hidden > 0 { { note(format!("The Events tab lists {}.", counted(hidden, "more service", "more services"))) } }
         </Panel>
     }
 }
 
-/// Renders a lane. A click opens the changes up to the end of a minute; the Events tab offers the same by keyboard.
-fn lane(screen: &Screen, name: &'static str, start_us: u64, cell: &dyn Fn(Range<u64>) -> Cell) -> Html {
-    let mut cells = Vec::new();
-    let mut marked = 0;
-    for since_us in (0..MINUTES).map(|minute| start_us + minute * MINUTE_US) {
-        let Cell { kind, text } = cell(since_us..since_us + MINUTE_US);
-        marked += usize::from(!matches!(kind, "unknown" | "none" | "healthy"));
-        let link = screen.link.to_changes_before(since_us + MINUTE_US);
-        let onclick = screen.send::<MouseEvent>(move || Msg::Open(link.clone()));
-        cells.push(
-            html! { <span data-kind={kind} title={format!("{}: {text}", clock(since_us))} {onclick} /> },
-        );
+/// Renders a lane of failures. A click opens the changes before a failure; the list of incidents offers the same by keyboard.
+fn bar_lane(screen: &Screen, lane: &Lane, window: Window) -> Html {
+    let describe = |bar: &Bar| {
+        let duration = age((bar.until_us - bar.since_us) / 1_000);
+        format!("{}: {} ({duration})", when(bar.since_us, screen.now_us), escape_direction(&bar.text))
+    };
+    let bar = |bar: &Bar| {
+        let left = window.position(bar.since_us);
+        let right = window.position(bar.until_us);
+        let style = format!("right:{:.2}%;width:{:.2}%;height:{}%", 100.0 - right, right - left, bar.level);
+        let onclick = open_changes_before(screen, bar.since_us);
+        html! { <span class="live-failure" data-kind={bar.severity.as_str()} {style} title={describe(bar)} {onclick} /> }
+    };
+    let bars: Vec<&Bar> = lane.bars_in(window).collect();
+    let worst = bars.iter().map(|bar| bar.severity).min();
+    let descriptions = bars.iter().rev().filter(|bar| Some(bar.severity) == worst).map(|bar| describe(bar));
+    let label = lane_label(screen, &lane.name, descriptions, lane.known_since_us, window);
+    html! {
+        <>
+            <span class="live-lane-name">{ &lane.name }</span>
+            <div class="live-lane" role="img" aria-label={label} data-lane={lane.name.clone()}>
+                { unknown_period(lane.known_since_us, window) }
+                { for bars.iter().map(|shown| bar(shown)) }
+            </div>
+        </>
     }
-    let label = format!("{name} in {marked} of the last {MINUTES} minutes");
-    html! { <><span>{ name }</span><div class="live-lane" role="img" aria-label={label}>{ for cells }</div></> }
 }
 
-fn incidents(screen: &Screen, recorded_us: u64, period: Range<u64>) -> Cell {
-    let groups = &screen.summary.groups;
-    let has_failed_rollout = screen
-        .view()
-        .queries
-        .rollouts
-        .incidents()
-        .any(|rollout| rollout.ended_us.unwrap_or(screen.now_us) < period.end);
-
-    let overlaps = |group: &&Group| {
-        group.since_us.is_some_and(|since_us| since_us < period.end)
-            && group.until_us.is_none_or(|until_us| until_us >= period.start)
-    };
-    let is_undated =
-        |group: &Group| group.needs_attention() && (group.since_us.is_none() || group.began_earlier);
-    let worst = groups.iter().find(overlaps);
-    if has_failed_rollout && !worst.is_some_and(Group::needs_attention) {
-        return Cell { kind: "warning", text: "A rollout failed".to_owned() };
-    }
-    let inventory = &screen.view().queries.inventory;
-    let deployment = inventory.incidents.iter().find(|incident| {
-        incident.since_us.unwrap_or(screen.now_us) < period.end
-            && incident.until_us.is_none_or(|until_us| until_us >= period.start)
-    });
-    if let Some(incident) = deployment
-        && !worst.is_some_and(Group::needs_attention)
-    {
-        return Cell {
-            kind: if incident.is_open() { "warning" } else { "info" },
-            text: incident.title.clone(),
+/// Renders pins, which are sorted from newest to oldest.
+fn pin_lane(screen: &Screen, name: &'static str, pins: &[Pin], known_since_us: u64, window: Window) -> Html {
+    let describe = |pin: &Pin| format!("{}: {}", when(pin.at_us, screen.now_us), pin.label());
+    let mut items = Vec::new();
+    let rows = timeline::label_rows::<LABEL_ROWS>(pins, window);
+    let row_count = rows.iter().flatten().max().map_or(0, |last| last + 1);
+    for (pin, row) in pins.iter().zip(rows) {
+        let style = format!("--at:{:.2};--row:{}", window.position(pin.at_us), row.unwrap_or(0));
+        let kind = match pin.kind {
+            PinKind::Change => "change",
+            PinKind::Rollout(state) => state.as_str(),
         };
+        let onclick = match pin.kind {
+            PinKind::Change => open_changes_before(screen, pin.at_us + 1),
+            PinKind::Rollout(_) => {
+                let link = screen.link.to_key(&pin.key);
+                screen.send(move || Msg::Open(link.clone()))
+            }
+        };
+        items.push(html! {
+            <span class="live-pin" data-kind={kind} data-counted={pin.key.is_empty().then_some("")} {style} title={describe(pin)} {onclick}>
+                if row.is_some() { <bdi>{ pin.label() }</bdi> }
+            </span>
+        });
     }
-    match worst {
-        Some(worst) => Cell { kind: worst.severity.as_str(), text: worst.title.clone() },
-        None if period.end <= recorded_us || groups.iter().any(is_undated) => {
-            Cell { kind: "unknown", text: "not recorded".to_owned() }
-        }
-        None => Cell { kind: "healthy", text: "no recorded incident".to_owned() },
+    let label = lane_label(screen, name, pins.iter().map(describe), known_since_us, window);
+    html! {
+        <>
+            <span class="live-lane-name">{ name }</span>
+            <div class="live-lane live-pins" style={format!("--rows:{row_count}")} role="img" aria-label={label} data-lane={name}>
+                { unknown_period(known_since_us, window) }
+                { for items }
+            </div>
+        </>
     }
 }
 
-/// Loads the number of changes in each minute from `start_us` on.
+fn unknown_period(known_since_us: u64, window: Window) -> Html {
+    let width = window.position(known_since_us);
+    html! { if width > 0.0 { <span class="live-unknown" style={format!("width:{width:.2}%")} title="Not recorded" /> } }
+}
+
+/// Describes a lane for screen readers.
+fn lane_label(
+    screen: &Screen,
+    name: &str,
+    items: impl Iterator<Item = String>,
+    known_since_us: u64,
+    window: Window,
+) -> String {
+    let mut parts: Vec<String> = items.take(DESCRIBED_MAX).collect();
+    if known_since_us > window.start_us {
+        parts.push(format!("not recorded before {}", when(known_since_us.min(window.end_us), screen.now_us)));
+    }
+    if parts.is_empty() {
+        format!("{name}: nothing recorded")
+    } else {
+        format!("{name}: {}", parts.join("; "))
+    }
+}
+
+fn open_changes_before(screen: &Screen, before_us: u64) -> Callback<MouseEvent> {
+    let link = screen.link.to_changes_before(before_us);
+    screen.send(move || Msg::Open(link.clone()))
+}
+
+/// Loads the changes from the history. Without one, returns the writes in the event log.
 #[hook]
-fn use_counts(screen: &Screen, start_us: u64) -> Option<Counts> {
-    let api = screen.history_api();
-    // A node before version 0.4.0 can only list its latest changes.
-    let (counting, listing) = if screen.view().supports_diagnosis() { (api, None) } else { (None, api) };
-    let counted = use_get::<ChangeCounts>(counting, "history/minutes".to_owned(), screen.store_revision);
-    let listed =
-        use_get::<ChangeList>(listing, "history/changes?limit=1000".to_owned(), screen.store_revision);
-    match (counted.as_deref(), listed.as_deref()) {
-        (Some(Ok(minutes)), _) if minutes.enabled => {
-            Some(Counts { minutes: minutes.clone(), loaded_since_us: None })
-        }
-        (_, Some(Ok(list))) if list.enabled => Some(count_list(list, start_us)),
-        _ => None,
+fn use_changes(screen: &Screen) -> Changes {
+    let route = format!("history/changes?limit={CHANGES_MAX}");
+    let listed = use_get::<ChangeList>(screen.history_api(), route, screen.store_revision);
+    let list = listed.as_deref().and_then(|list| list.as_ref().ok()).filter(|list| list.enabled);
+    // A node before version 0.4.0 cannot count its changes.
+    let needs_counts = list.is_some_and(|list| list.next_before_us.is_some());
+    let api = if needs_counts && screen.view().supports_diagnosis() { screen.history_api() } else { None };
+    let counted = use_get::<ChangeCounts>(api, "history/minutes".to_owned(), screen.store_revision);
+    match list {
+        Some(list) => recorded_changes(list, counted.as_deref().and_then(|counts| counts.as_ref().ok())),
+        None => received_writes(screen),
     }
 }
 
-fn count_list(list: &ChangeList, start_us: u64) -> Counts {
-    let mut minutes = ChangeCounts::default();
-    minutes.since_us = list.since_us;
-    minutes.start_us = start_us;
-    for minute in (start_us / MINUTE_US..).take(MINUTES as usize) {
-        minutes
-            .counts
-            .push(list.changes.iter().filter(|change| change.at_us / MINUTE_US == minute).count() as u32);
+fn recorded_changes(list: &ChangeList, counts: Option<&ChangeCounts>) -> Changes {
+    let mut pins = Vec::new();
+    for change in &list.changes {
+        pins.push(change_pin(change.local_us.unwrap_or(change.at_us), change.key.clone(), 1));
     }
-    Counts { minutes, loaded_since_us: list.next_before_us }
-}
-
-fn changes(Counts { minutes, loaded_since_us }: &Counts, period: Range<u64>) -> Cell {
-    let index = period.start.checked_sub(minutes.start_us).map(|offset_us| offset_us / MINUTE_US);
-    let count = index.and_then(|index| minutes.counts.get(index as usize)).map_or(0, |count| *count as usize);
-    let is_cut_off = Some(period.start) < *loaded_since_us;
-    let kind = match count {
-        0 if is_cut_off => return Cell { kind: "unknown", text: "not loaded".to_owned() },
-        0 if period.end <= minutes.since_us => {
-            return Cell { kind: "unknown", text: "not recorded".to_owned() };
-        }
-        0 => "none",
-        1..10 => "few",
-        _ => "many",
+    let Some(listed_since_us) = list.next_before_us else {
+        return Changes { pins, known_since_us: list.since_us };
     };
-    let bound = if is_cut_off { "at least " } else { "" };
-    Cell { kind, text: format!("{bound}{}", counted(count, "change", "changes")) }
+    let Some(counts) = counts else { return Changes { pins, known_since_us: listed_since_us } };
+    for (minute, count) in (0..).zip(&counts.counts) {
+        let start_us = counts.start_us + minute * MINUTE_US;
+        let end_us = start_us + MINUTE_US;
+        let listed = list.changes.iter().filter(|change| (start_us..end_us).contains(&change.at_us));
+        let unlisted = (*count as usize).saturating_sub(listed.count());
+        if start_us < listed_since_us && unlisted > 0 {
+            pins.push(change_pin(end_us.min(listed_since_us) - 1, String::new(), unlisted));
+        }
+    }
+    Changes { pins, known_since_us: counts.since_us }
 }
 
-/// Formats the hour and the minute.
-fn clock(at_us: u64) -> String {
-    when(at_us, at_us)[.."00:00".len()].to_owned()
+fn received_writes(screen: &Screen) -> Changes {
+    let rows = screen.view().events.newest(CHANGES_MAX, &|row| row.category == Category::Keys);
+    let pins = rows.iter().map(|row| change_pin(row.at_us, row.subject.clone(), 1)).collect();
+    Changes { pins, known_since_us: rows.last().map_or(u64::MAX, |row| row.at_us) }
+}
+
+fn change_pin(at_us: u64, key: String, count: usize) -> Pin {
+    Pin { at_us, kind: PinKind::Change, key, count }
+}
+
+/// Formats a time of day. The seconds matter only in a short span.
+fn clock(at_us: u64, window: Window) -> String {
+    let mut time = when(at_us, at_us);
+    if window.span_us() > 10 * MINUTE_US {
+        time.truncate("00:00".len());
+    }
+    time
 }

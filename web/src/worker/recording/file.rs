@@ -1,9 +1,10 @@
 //! Reads and writes trace files: JSON Lines from `rumormill sim run --trace` or the Lab, or the JSON array
 //! from `/api/v1/trace`. Input size is bounded, and damaged records are counted and reported.
 //!
-//! The header line can have the fields `facts`, a list of [`NodeFacts`], and `missing`, the members whose
-//! traces could not be collected. Older versions ignore them.
+//! The header line can have the fields `facts`, `missing` and `incidents`; see [`HeaderExtension`].
+//! Older versions ignore them.
 
+use crate::protocol::recording_summary::Incident;
 use rumormill_api::FactList;
 use rumormill_core::event::{TRACE_VERSION, TraceHeader};
 use rumormill_core::{NodeId, TraceRecord};
@@ -37,12 +38,14 @@ pub struct NodeFacts {
 }
 
 /// The fields that the header line has in addition to a [`TraceHeader`].
-#[derive(Deserialize)]
-struct HeaderExtension {
-    #[serde(default)]
-    facts: Vec<NodeFacts>,
-    #[serde(default)]
-    missing: Vec<NodeId>,
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+pub struct HeaderExtension {
+    pub facts: Vec<NodeFacts>,
+    /// The members whose traces could not be collected.
+    pub missing: Vec<NodeId>,
+    /// The incidents that Live listed, with times on the recording's clock. Without them, Replay derives incidents from the records.
+    pub incidents: Option<Vec<Incident>>,
 }
 
 /// Serialises a header, facts and records as JSON Lines.
@@ -51,27 +54,48 @@ pub fn lines<'a>(
     facts: &[NodeFacts],
     records: impl IntoIterator<Item = &'a TraceRecord>,
 ) -> String {
-    partial_lines(header, &[], facts, records)
+    let mut line = open_header(header);
+    append_facts(&mut line, facts);
+    finish(line, records)
 }
 
-/// Serialises a recording like [`lines`], and notes that it lacks the traces of the members in `missing`.
-pub fn partial_lines<'a>(
+/// Serialises a recording of Live like [`lines`].
+pub fn extended_lines<'a>(
     header: &TraceHeader,
-    missing: &[NodeId],
-    facts: &[NodeFacts],
+    extension: &HeaderExtension,
     records: impl IntoIterator<Item = &'a TraceRecord>,
 ) -> String {
-    let mut lines = serde_json::to_string(header).expect("headers are serialisable");
-    // Remove the header's closing brace to append fields.
-    lines.pop();
-    if !missing.is_empty() {
-        lines += ",\"missing\":";
-        lines += &serde_json::to_string(missing).expect("names are serialisable");
+    let mut line = open_header(header);
+    if !extension.missing.is_empty() {
+        append_field(&mut line, "missing", &extension.missing);
     }
+    append_facts(&mut line, &extension.facts);
+    if let Some(incidents) = &extension.incidents {
+        append_field(&mut line, "incidents", incidents);
+    }
+    finish(line, records)
+}
+
+/// Serialises a header without its closing brace, so that fields can follow.
+fn open_header(header: &TraceHeader) -> String {
+    let mut line = serde_json::to_string(header).expect("headers are serialisable");
+    line.pop();
+    line
+}
+
+fn append_facts(line: &mut String, facts: &[NodeFacts]) {
     if !facts.is_empty() {
-        lines += ",\"facts\":";
-        lines += &serde_json::to_string(facts).expect("facts are serialisable");
+        append_field(line, "facts", &facts);
     }
+}
+
+fn append_field(line: &mut String, name: &str, value: &impl Serialize) {
+    let json = serde_json::to_string(value).expect("the fields of a header are serialisable");
+    *line += &format!(",\"{name}\":{json}");
+}
+
+/// Closes the header in `lines`, and appends the records.
+fn finish<'a>(mut lines: String, records: impl IntoIterator<Item = &'a TraceRecord>) -> String {
     lines.push('}');
     for record in records {
         lines.push('\n');
@@ -89,6 +113,8 @@ pub struct Read {
     pub facts: Vec<NodeFacts>,
     /// The members whose traces could not be collected.
     pub missing: Vec<NodeId>,
+    /// The incidents that the header lists, if it has that field.
+    pub incidents: Option<Vec<Incident>>,
     /// The records in file order.
     pub records: Vec<TraceRecord>,
     /// The number of unreadable lines.
@@ -150,7 +176,8 @@ impl Read {
                 }
                 self.header = Some(header);
                 match serde_json::from_str(whole) {
-                    Ok(HeaderExtension { facts, missing }) => {
+                    Ok(HeaderExtension { facts, missing, incidents }) => {
+                        self.incidents = incidents;
                         self.facts = facts;
                         self.missing = missing;
                     }

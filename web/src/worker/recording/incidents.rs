@@ -1,4 +1,4 @@
-//! Finds the incidents in a recording: crashes, members that are suspected, have failed or have left, and service
+//! Finds the incidents in a recording that does not list them: crashes, members that are suspected, have failed or have left, and service
 //! instances that are not passing. Reports of the same failure from several nodes count as one incident, and so do the
 //! instances of a service that fail together.
 
@@ -110,6 +110,18 @@ pub(super) fn incidents(records: &[TraceRecord]) -> Vec<Incident> {
         let is_critical = severity == Severity::Critical;
         incidents.push(Incident { at_us: record.at.as_micros(), is_critical, text });
     }
+    latest(incidents)
+}
+
+/// Returns the latest incidents that a recording carries, with times relative to `origin_us` and at most `span_us`.
+pub(super) fn carried(mut incidents: Vec<Incident>, origin_us: u64, span_us: u64) -> Vec<Incident> {
+    for incident in &mut incidents {
+        incident.at_us = incident.at_us.saturating_sub(origin_us).min(span_us);
+    }
+    latest(incidents)
+}
+
+fn latest(mut incidents: Vec<Incident>) -> Vec<Incident> {
     sort_by(&mut incidents, |a, b| a.at_us.cmp(&b.at_us));
     incidents.split_off(incidents.len().saturating_sub(INCIDENTS_MAX))
 }

@@ -3,7 +3,7 @@
 use super::causes::cause;
 use super::cluster::{CLOCKS_APART_US, CUTS_MAX, Cluster, Roster};
 use super::file::{NodeFacts, Read};
-use super::incidents::incidents;
+use super::incidents::{carried, incidents};
 use super::matching::{Transfers, transfers};
 use super::replication::{Coverage, Replication};
 use super::without_facts;
@@ -134,6 +134,11 @@ impl Recording {
         } else {
             Replication::from_facts(&facts, &roster)
         };
+        let span_us = records.last().map_or(0, |record| record.at.as_micros()).max(facts_end_us);
+        let incidents = match read.incidents.take() {
+            Some(listed) => carried(listed, origin_us, span_us),
+            None => incidents(&records),
+        };
         let summary = RecordingSummary {
             name,
             description: read.header.as_ref().map(|header| header.of.clone()).unwrap_or_default(),
@@ -142,7 +147,7 @@ impl Recording {
             initial_position_us: 0,
             records: records.len() as u64,
             messages: transfers.transfers.len() as u64,
-            span_us: records.last().map_or(0, |record| record.at.as_micros()).max(facts_end_us),
+            span_us,
             round_us: round_us(&records),
             first_us: from_first.then_some(first_us),
             is_live: !roster.records_lifecycle,
@@ -155,7 +160,7 @@ impl Recording {
                 too_late,
                 from_first.then_some(first_us),
             ),
-            incidents: incidents(&records),
+            incidents,
             missing: read.missing,
         };
         let cluster = Cluster::new(&roster);

@@ -1,7 +1,9 @@
 use super::*;
 use crate::draw::nodes::WriteState;
 use crate::protocol::paths::{Path, PathState};
+use crate::protocol::recording_summary::Incident;
 use crate::protocol::{MatrixCell, NodeState, ReportOptions, ViewData, ViewRequest};
+use crate::worker::recording::file::{HeaderExtension, extended_lines};
 use crate::worker::recording::matching::Transfer;
 use rumormill_core::{Duration, MessageKind, Status};
 use rumormill_sim::nightly::is_nightly;
@@ -547,8 +549,31 @@ fn missing_members_survive_export() {
         crate::worker::recording::file::read(br#"{"at":1,"node":"a","event":"crashed"}"#).unwrap().records;
     let header = TraceHeader { rumormill_trace: 1, of: String::new(), known: false, live: true };
     for missing in [Vec::new(), vec![NodeId::new("b").unwrap()]] {
-        let text = crate::worker::recording::file::partial_lines(&header, &missing, &[], &records);
+        let extension = HeaderExtension { missing: missing.clone(), ..HeaderExtension::default() };
+        let text = extended_lines(&header, &extension, &records);
         let recording = Recording::open(1, String::new(), text.as_bytes()).unwrap();
         assert_eq!(recording.summary().missing, missing);
     }
+}
+
+#[test]
+fn incidents_in_the_header_replace_the_derived_ones() {
+    const START_US: u64 = 1_800_000_000_000_000;
+    let crash = |at_us| TraceRecord {
+        at: Instant::from_micros(START_US + at_us),
+        node: NodeId::new("a").ok(),
+        event: TraceEvent::Crashed,
+    };
+    let header = TraceHeader { rumormill_trace: 1, of: String::new(), known: false, live: true };
+    let listed = |incidents| {
+        let extension = HeaderExtension { incidents, ..HeaderExtension::default() };
+        let text = extended_lines(&header, &extension, &[crash(0), crash(9)]);
+        let recording = Recording::open(1, String::new(), text.as_bytes()).unwrap();
+        let incidents = recording.summary().incidents.iter();
+        incidents.map(|incident| format!("{} {}", incident.at_us, incident.text)).collect::<Vec<_>>()
+    };
+    let partition = Incident { at_us: START_US + 4, is_critical: true, text: "Partition".to_owned() };
+    assert_eq!(listed(Some(vec![partition])), ["4 Partition"]);
+    assert_eq!(listed(Some(Vec::new())), [""; 0]);
+    assert_eq!(listed(None), ["0 a crashed", "9 a crashed"]);
 }

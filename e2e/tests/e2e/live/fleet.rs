@@ -1,0 +1,100 @@
+//! The picture of a large fleet.
+
+use super::deployments::{MOCK_INVENTORY, mock_machine};
+use super::page::{
+    PATIENT, choose, count, put, register, texts, wait_for_count, wait_for_element, wait_for_member_count,
+    wait_for_tab, wait_for_text,
+};
+use crate::lab::page::{by_testid, click};
+use crate::page_checks::{check, check_layout, with_axe};
+use rumormill_e2e::{Browser, Cluster, Guard, settings, shell, temp_dir, until};
+use serde_json::json;
+use std::fs;
+use std::time::Duration;
+
+/// Maximum time from a fault to its tile.
+const LIMIT: Duration = Duration::from_secs(90);
+
+#[tokio::test]
+async fn tiles_show_health_drift_and_absence_and_their_commands_repair_them() {
+    let cluster = Cluster::with_key(14, &[&PATIENT[..], &["--processes"]].concat()).await;
+    wait_for_member_count(&cluster, "alive", 14).await;
+    let directory = temp_dir("fleet");
+    fs::create_dir_all(directory.join("source")).unwrap();
+    fs::write(directory.join("source/shop.conf"), "pool = 4").unwrap();
+    let run = |line: &str| {
+        shell(&format!("cd '{}' && RUMORMILL_URL={} {line}", directory.display(), cluster.url(0)))
+    };
+    register(&cluster, 1, "shop", "up").await;
+    register(&cluster, 2, "cart", "down").await;
+    run("rumormill deploy apply shop/conf source --service shop --revision v1 --create --force --yes");
+    let mut command = settings::node_binary();
+    command.args(["sync", "shop/conf", "site", "--service", "shop", "--url", &cluster.url(1)]);
+    let sync = Guard::start("sync", command.current_dir(&directory));
+
+    let browser = Browser::start().await;
+    browser.open(&shell(&format!("rumormill dashboard --role admin --url {}", cluster.url(0)))).await;
+    wait_for_text(&browser, "live-fleet", &["14 machines", "v1 (deployed)"]).await;
+    assert_eq!(count(&browser, ".live-overview canvas").await, 0);
+    until("the first installation", LIMIT, async || {
+        let inventory = cluster.get(0, "deployments").await?;
+        (inventory["deployments"][0]["machines"][0]["state"] == "current").then_some(())
+    })
+    .await;
+    fs::write(directory.join("site/shop.conf"), "edited").unwrap();
+    shell(&format!("rumormill leave --url {}", cluster.url(12)));
+    for css in [
+        "[data-testid=live-tile-n02][data-drift]",
+        "[data-testid=live-tile-n03][data-condition=failing]",
+        "[data-testid=live-tile-n13][data-condition=absent]",
+    ] {
+        until(css, LIMIT, async || (count(&browser, css).await == 1).then_some(())).await;
+    }
+    wait_for_count(&browser, ".live-tile[data-condition=healthy]:not([data-drift])", 11).await;
+    select(&browser, "n13", &["has left"]).await;
+    run(&remedy(&browser).await);
+    select(&browser, "n03", &["cart is down: check is down"]).await;
+    select(&browser, "n02", &["shop/conf: modified"]).await;
+    with_axe(&browser).await;
+    check(&browser, "live-fleet").await;
+
+    run(&format!("{} --force --yes", remedy(&browser).await.replace("SOURCE_DIR", "source")));
+    until("the drift to end", LIMIT, async || (count(&browser, "[data-drift]").await == 0).then_some(()))
+        .await;
+    browser.slow_text(&by_testid("live-fleet"), |text| text.contains("13 machines")).await;
+
+    click(&browser, "live-to-topology").await;
+    wait_for_tab(&browser, "topology").await;
+    drop(sync);
+    fs::remove_dir_all(directory).unwrap();
+}
+
+#[tokio::test]
+async fn thousand_machines_have_labelled_tiles_with_their_problems_first() {
+    let browser = Browser::start().await;
+    let cluster = Cluster::demo(1, &[]).await;
+    browser.open(&cluster.url(0)).await;
+    let machines: Vec<_> = (1..=1_000).map(mock_machine).collect();
+    let deployment = json!({ "key": "shop/conf", "is_bundle": true, "revision": "v2", "machines": machines });
+    browser.script(MOCK_INVENTORY, vec![json!(200), json!({ "deployments": [deployment] })]).await;
+    put(&cluster, 0, "shop/conf", json!(1)).await;
+    wait_for_count(&browser, ".live-tile", 1_001).await;
+    assert_eq!(texts(&browser, ".live-tile").await[..3], ["site-150", "site-300", "site-20"]);
+    let clipped = "return [...document.querySelectorAll('.live-tile span')].filter(e => e.scrollWidth > e.clientWidth).length";
+    assert_eq!(browser.script(clipped, vec![]).await, json!(0));
+    let height = "return document.querySelector('[data-testid=live-fleet]').offsetHeight < innerHeight";
+    assert_eq!(browser.script(height, vec![]).await, json!(true), "all groups fit on one screen");
+    check_layout(&browser, "live-fleet-large").await;
+}
+
+async fn select(browser: &Browser, node: &str, causes: &[&str]) {
+    choose(browser, &format!("[data-testid=live-tile-{node}] input")).await;
+    wait_for_text(browser, "live-tile-details", causes).await;
+}
+
+/// Returns the command of the selected tile.
+async fn remedy(browser: &Browser) -> String {
+    let css = format!("{} {}", by_testid("live-tile-details"), by_testid("live-remedy"));
+    wait_for_element(browser, &css).await;
+    texts(browser, &css).await.remove(0)
+}

@@ -1,0 +1,298 @@
+//! The fleet: one tile for each machine, grouped by revision or by zone.
+
+use crate::format::{counted, natural_order};
+use crate::live::model::members::{Health, MemberRow, SyncStatus};
+use crate::live::model::remedy::Remedy;
+use crate::live::model::state::View;
+use crate::live::model::values::shown_key;
+use rumormill_api::causes::untimed;
+use rumormill_api::inventory::{DeploymentView, MachineState, MachineView};
+use rumormill_core::ordered::Map;
+use rumormill_core::sort::sort_by;
+
+/// Maximum number of machines that Overview draws as a graph.
+const GRAPH_MAX: usize = 12;
+
+/// Maximum number of failing instances that the causes of a tile name.
+const INSTANCES_MAX: usize = 5;
+
+/// The health of a machine. The worst sorts first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Condition {
+    /// An instance is down.
+    Failing,
+    /// The node is suspected, lags or has a storage problem, or an instance is degraded.
+    Warning,
+    /// The node is down, has left, or is no longer a member.
+    Absent,
+    /// The connected node has not listed its instances yet.
+    Unknown,
+    Maintenance,
+    Healthy,
+}
+
+impl Condition {
+    pub const ALL: [Self; 6] =
+        [Self::Failing, Self::Warning, Self::Absent, Self::Unknown, Self::Maintenance, Self::Healthy];
+
+    pub fn as_str(self) -> &'static str {
+        ["failing", "warning", "absent", "unknown", "maintenance", "healthy"][self as usize]
+    }
+
+    fn of(row: &MemberRow, view: &View) -> Self {
+        let has_warning =
+            row.instances.degraded > 0 || row.warning.is_some() || row.sync < SyncStatus::Unknown;
+        match row.health {
+            Health::Down | Health::Left => Self::Absent,
+            _ if row.instances.down > 0 => Self::Failing,
+            _ if row.health != Health::Alive || has_warning => Self::Warning,
+            _ if view.queries.instances.is_none() => Self::Unknown,
+            _ if row.instances.maintenance > 0 => Self::Maintenance,
+            _ => Self::Healthy,
+        }
+    }
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Tile {
+    pub node: String,
+    pub condition: Condition,
+    /// Whether the machine has drifted from any key.
+    pub has_drift: bool,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct TileGroup {
+    pub title: String,
+    /// The tiles, with problems first.
+    pub tiles: Vec<Tile>,
+}
+
+#[derive(Debug, Clone, Copy)]
+pub enum Grouping<'a> {
+    Revision(&'a DeploymentView),
+    Zone,
+}
+
+/// A problem of a machine.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Finding {
+    pub cause: String,
+    pub remedy: Option<Remedy>,
+    /// The service whose page has the possible causes.
+    pub service: Option<String>,
+}
+
+/// Returns `true` if a graph of the machines would be unreadable.
+pub fn is_large(view: &View) -> bool {
+    let mut members = view.members().filter(|member| !rumormill_api::causes::is_browser_tab(member));
+    members.nth(GRAPH_MAX).is_some() || view.queries.inventory.deployments.iter().any(has_many_nodes)
+}
+
+fn has_many_nodes(deployment: &DeploymentView) -> bool {
+    let mut nodes = Vec::new();
+    for machine in &deployment.machines {
+        if !nodes.contains(&&machine.node) {
+            nodes.push(&machine.node);
+        }
+        if nodes.len() > GRAPH_MAX {
+            return true;
+        }
+    }
+    false
+}
+
+/// Returns every member other than a browser tab, and every former member that the inventory still lists.
+pub fn groups(view: &View, rows: &[MemberRow], grouping: Grouping<'_>) -> Vec<TileGroup> {
+    let mut tiles: Map<&str, Tile> = Map::new();
+    let mut zones: Map<&str, &str> = Map::new();
+    for row in rows.iter().filter(|row| !row.is_browser_tab) {
+        let node = row.id.as_str();
+        tiles.insert(
+            node,
+            Tile { node: node.to_owned(), condition: Condition::of(row, view), has_drift: false },
+        );
+        zones.insert(node, &row.zone);
+    }
+    for machine in view.queries.inventory.deployments.iter().flat_map(|deployment| &deployment.machines) {
+        let former = || Tile { node: machine.node.clone(), condition: Condition::Absent, has_drift: false };
+        tiles.or_insert_with(&machine.node, former).has_drift |= machine.is_drift;
+    }
+    let mut machines: Map<&str, &MachineView> = Map::new();
+    if let Grouping::Revision(deployment) = grouping {
+        // Problems come first, so they decide the group of a node with several directories.
+        for machine in &deployment.machines {
+            machines.or_insert_with(&machine.node, || machine);
+        }
+    }
+    let mut by_heading: Map<Heading, Vec<Tile>> = Map::new();
+    for (node, tile) in tiles.iter() {
+        let heading = match grouping {
+            Grouping::Revision(deployment) => Heading::of_revision(deployment, machines.get(node).copied()),
+            Grouping::Zone => Heading::of_zone(zones.get(node).copied().unwrap_or_default()),
+        };
+        by_heading.or_default(heading).push(tile.clone());
+    }
+    let mut groups = Vec::new();
+    for (heading, tiles) in by_heading.iter_mut() {
+        let rank = |tile: &Tile| (!tile.has_drift, tile.condition);
+        sort_by(tiles, |a, b| rank(a).cmp(&rank(b)).then_with(|| natural_order(&a.node, &b.node)));
+        groups.push(TileGroup { title: heading.title.clone(), tiles: std::mem::take(tiles) });
+    }
+    if let ([only], Grouping::Zone) = (&mut groups[..], grouping)
+        && zones.values().all(|zone| zone.is_empty())
+    {
+        only.title = "All machines".to_owned();
+    }
+    groups
+}
+
+/// Identifies a group. Groups are listed in this order.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+struct Heading {
+    rank: u8,
+    title: String,
+}
+
+impl Heading {
+    /// Earlier revisions come first, because their groups are usually short and contain the problems.
+    fn of_revision(deployment: &DeploymentView, machine: Option<&MachineView>) -> Self {
+        let Some(machine) = machine else { return Self { rank: 3, title: "Without this key".to_owned() } };
+        match &machine.revision {
+            None => Self { rank: 1, title: "No known revision".to_owned() },
+            Some(revision) if machine.revision == deployment.revision => {
+                Self { rank: 2, title: format!("{} (deployed)", shown_key(revision)) }
+            }
+            Some(revision) => Self { rank: 0, title: shown_key(revision) },
+        }
+    }
+
+    fn of_zone(zone: &str) -> Self {
+        match zone {
+            "" => Self { rank: 1, title: "No known zone".to_owned() },
+            _ => Self { rank: 0, title: shown_key(zone) },
+        }
+    }
+}
+
+/// Returns the problems of a machine. `row` is `None` if the machine is no longer a member.
+pub fn findings(view: &View, node: &str, row: Option<&MemberRow>) -> Vec<Finding> {
+    let mut findings = node_findings(view, node, row);
+    for deployment in &view.queries.inventory.deployments {
+        for machine in deployment.machines.iter().filter(|machine| machine.node == node) {
+            if machine.state != MachineState::Current {
+                let key = shown_key(&deployment.key);
+                let cause = format!("{key}: {}; {}", machine.state.as_str(), machine.detail);
+                findings.push(Finding {
+                    cause,
+                    remedy: Remedy::of_machine(deployment, machine),
+                    service: None,
+                });
+            }
+        }
+    }
+    findings
+}
+
+fn node_findings(view: &View, node: &str, row: Option<&MemberRow>) -> Vec<Finding> {
+    let plain = |cause: String| Finding { cause, remedy: None, service: None };
+    let absent =
+        |cause: &str| vec![Finding { remedy: Some(Remedy::of_absent_node(node)), ..plain(cause.to_owned()) }];
+    let Some(row) = row else { return absent("The node is no longer a member. This is its last report.") };
+    let mut findings = match row.health {
+        Health::Down => {
+            return absent("The node does not respond. It has stopped, or it is beyond a partition.");
+        }
+        Health::Left => return absent("The node has left the cluster."),
+        Health::Alive => Vec::new(),
+        other => vec![plain(format!("The node is {}.", other.as_str()))],
+    };
+    findings.extend(row.warning.clone().map(plain));
+    if row.sync < SyncStatus::Unknown {
+        findings.push(plain(format!("The node is not in sync ({}).", row.sync.label())));
+    }
+    let mut failing = view.instances().iter().filter(|instance| {
+        instance.node == row.id
+            && (instance.health != rumormill_core::Health::Up || instance.maintenance.is_some())
+    });
+    for instance in failing.by_ref().take(INSTANCES_MAX) {
+        let (state, reason) = match &instance.maintenance {
+            Some(reason) => ("in maintenance", reason.as_str()),
+            None => (instance.health.as_str(), untimed(&instance.reason)),
+        };
+        let separator = if reason.is_empty() { "" } else { ": " };
+        let cause = format!("{} is {state}{separator}{reason}", instance.id);
+        findings.push(Finding { service: Some(instance.name.clone()), ..plain(cause) });
+    }
+    let omitted = failing.count();
+    if omitted > 0 {
+        findings.push(plain(format!(
+            "The node's page lists {}.",
+            counted(omitted, "more instance", "more instances")
+        )));
+    }
+    findings
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::live::fixtures::{drifted_inventory, instance, member, own, snapshot, status};
+    use crate::live::model::members::rows;
+    use rumormill_core::{Health as Check, Status};
+
+    /// Returns a view in which n3 is down, the shop fails on n2, n4 and n5 have drifted, and n10 is no longer a member.
+    fn view() -> View {
+        let mut members = vec![own("n1"), member("n3", Status::Down)];
+        members.extend(["n2", "n4", "n5"].map(|name| member(name, Status::Alive)));
+        let mut view = View::default();
+        view.apply(snapshot(1, status("n1", 1), members), 0);
+        view.queries.instances = Some(vec![instance("n2", "shop", Check::Down)]);
+        view.queries.inventory.on_response(Ok(drifted_inventory("shop/conf")), 0);
+        view
+    }
+
+    fn describe(view: &View, grouping: Grouping<'_>) -> Vec<String> {
+        let tile = |tile: &Tile| {
+            format!("{} {}{}", tile.node, tile.condition.as_str(), if tile.has_drift { " drift" } else { "" })
+        };
+        let group = |group: &TileGroup| {
+            format!("{}: {}", group.title, group.tiles.iter().map(tile).collect::<Vec<_>>().join(", "))
+        };
+        groups(view, &rows(view, 0), grouping).iter().map(group).collect()
+    }
+
+    #[test]
+    fn every_machine_has_one_tile_with_problems_first() {
+        let view = view();
+        let expected = [
+            "v1: n4 healthy drift, n3 absent",
+            "v2 (deployed): n5 healthy drift, n2 failing, n10 absent",
+            "Without this key: n1 healthy",
+        ];
+        assert_eq!(describe(&view, Grouping::Revision(&view.queries.inventory.deployments[0])), expected);
+    }
+
+    #[test]
+    fn machine_is_not_healthy_before_the_instances_are_known() {
+        let mut view = View::default();
+        view.apply(snapshot(1, status("n1", 1), vec![own("n1")]), 0);
+        assert_eq!(describe(&view, Grouping::Zone), ["All machines: n1 unknown"]);
+    }
+
+    #[test]
+    fn drift_and_absence_have_a_command() {
+        let view = view();
+        let rows = rows(&view, 0);
+        for (node, expected) in [
+            ("n1", None),
+            ("n3", Some("rumormill forget n3")),
+            ("n10", Some("rumormill forget n10")),
+            ("n5", Some("rumormill deploy apply --retry --service=shop shop/conf SOURCE_DIR")),
+        ] {
+            let findings = findings(&view, node, rows.iter().find(|row| row.id.as_str() == node));
+            let command = findings.iter().find_map(|finding| finding.remedy.as_ref()?.command.as_deref());
+            assert_eq!(command, expected, "{node}");
+        }
+    }
+}

@@ -1,0 +1,83 @@
+//! The next step for a machine that has drifted or is absent.
+
+use crate::format::shell_word;
+use rumormill_api::inventory::{DeploymentView, MachineState, MachineView};
+
+/// A sentence, and the command that it introduces.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Remedy {
+    pub advice: &'static str,
+    pub command: Option<String>,
+}
+
+impl Remedy {
+    /// Returns `None` if the machine needs no action.
+    pub fn of_machine(deployment: &DeploymentView, machine: &MachineView) -> Option<Self> {
+        let key = operand(&deployment.key);
+        let service = shell_word(&machine.service);
+        let retry = format!("rumormill deploy apply --retry --service={service} {key} SOURCE_DIR");
+        let is_bundle = deployment.is_bundle;
+        let (advice, command) = match machine.state {
+            MachineState::Rejected if is_bundle => (
+                "Deploy a fix, or roll back. If the machine was at fault, repair it and deploy your source directory again:",
+                Some(retry),
+            ),
+            MachineState::Modified if is_bundle => (
+                "Save the edit if you need it. To overwrite it, deploy your source directory again:",
+                Some(retry),
+            ),
+            MachineState::Modified => (
+                "Copy the edit to the template if you need it. Restart render on the machine to replace it.",
+                None,
+            ),
+            MachineState::Rejected | MachineState::Failing => (
+                "The consumer's log on the machine has the error. After a repair, follow its next attempt:",
+                Some(format!("rumormill deploy status {key}")),
+            ),
+            MachineState::NoConsumer if machine.is_online => (
+                "Start the consumer on the machine again. If the machine no longer uses the key, remove it from the inventory:",
+                Some(format!("rumormill deploy forget {key} {}", shell_word(&machine.node))),
+            ),
+            MachineState::Pending if deployment.halt.is_some() => (
+                "Deploy a fix, roll back, or let the remaining machines try the bundle:",
+                Some(format!("rumormill deploy resume {key}")),
+            ),
+            _ => return None,
+        };
+        Some(Self { advice, command })
+    }
+
+    /// Returns the remedy for a node that is down, has left, or is no longer a member.
+    pub fn of_absent_node(node: &str) -> Self {
+        Self {
+            advice: "Start the node, or restore its network. If it will not return, remove it:",
+            command: Some(format!("rumormill forget {}", operand(node))),
+        }
+    }
+}
+
+/// Quotes the first positional argument, so that the command cannot take it for an option.
+fn operand(text: &str) -> String {
+    let separator = if text.starts_with('-') { "-- " } else { "" };
+    format!("{separator}{}", shell_word(text))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn key_stays_one_argument() {
+        let mut deployment = DeploymentView::default();
+        deployment.key = "--force $(id) it's".to_owned();
+        deployment.is_bundle = true;
+        let mut machine = MachineView::default();
+        machine.service = "shop".to_owned();
+        machine.state = MachineState::Modified;
+        let command = Remedy::of_machine(&deployment, &machine).unwrap().command.unwrap();
+        assert_eq!(
+            command,
+            r"rumormill deploy apply --retry --service=shop -- '--force $(id) it'\''s' SOURCE_DIR"
+        );
+    }
+}
