@@ -3,9 +3,10 @@
 use bytes::Bytes;
 use rumormill_api::demo::shop::LARGER_SIDE;
 use rumormill_core::engine::LinkFailure;
+use rumormill_core::ordered::Map;
 use rumormill_core::wire::Refusal;
 use rumormill_core::{Codec, Duration, Input, Instant, LinkId};
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 
 const LATENCY: Duration = Duration::from_millis(2);
 
@@ -26,7 +27,7 @@ pub(crate) struct Delivery {
 pub(crate) struct Network {
     pub(crate) deliveries: VecDeque<Delivery>,
     /// The opposite end for each end of an open link.
-    peers: BTreeMap<End, End>,
+    peers: Map<End, End>,
     accepted_count: u64,
     is_split: bool,
 }

@@ -5,9 +5,9 @@ use rumormill_agent::convert;
 use rumormill_agent::observe::{FactMessage, facts_after};
 use rumormill_api::exact::ServerMessage;
 use rumormill_api::{Gone, StatusView};
+use rumormill_core::ordered::Set;
 use rumormill_core::store::Key;
 use rumormill_core::{Engine, Event, Instant, Kind, Store, TraceEvent, TraceRecord};
-use std::collections::BTreeSet;
 use std::mem;
 
 pub(crate) struct Observer {
@@ -63,8 +63,8 @@ impl Observer {
     }
 }
 
-fn changed_keys(records: &[TraceRecord]) -> BTreeSet<(&Key, Kind)> {
-    let mut keys = BTreeSet::new();
+fn changed_keys(records: &[TraceRecord]) -> Set<(&Key, Kind)> {
+    let mut keys = Set::new();
     for record in records {
         if let TraceEvent::Node(Event::Changed { key, kind, .. }) = &record.event {
             keys.insert((key, *kind));

@@ -74,10 +74,12 @@ impl Agent {
     ) -> Result<Self, E> {
         let mut agent = Self::new_unguarded(recovered, config, create_engine, now)?;
         agent.guard = EpochGuard::new(&mut agent.engine);
+        agent.deployment_incidents.enable();
         Ok(agent)
     }
 
-    /// Like [`new`](Self::new), for a driver that calls [`handle_unguarded`](Self::handle_unguarded).
+    /// Like [`new`](Self::new), for a driver that calls [`handle_unguarded`](Self::handle_unguarded). The agent records no
+    /// incidents of deployments.
     ///
     /// # Errors
     /// Returns the error of `create_engine`.

@@ -31,6 +31,8 @@ pub(crate) struct DeploymentIncidents {
     /// Whether no event since the last update can have changed an incident.
     is_up_to_date: bool,
     rounds_to_skip: usize,
+    /// `None` for an agent without deployments. The indirection lets the linker omit the update from the browser's demo.
+    updater: Option<fn(&mut Self, &Engine<Store>, Instant)>,
 }
 
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -49,6 +51,11 @@ struct OpenIncident {
 }
 
 impl DeploymentIncidents {
+    /// Starts tracking. The default value never has an incident.
+    pub(crate) fn enable(&mut self) {
+        self.updater = Some(Self::update);
+    }
+
     pub(crate) fn on_event(&mut self, event: &Event) {
         let Some(keys) = &self.reported_keys else { return };
         let is_relevant = match event {
@@ -75,9 +82,10 @@ impl DeploymentIncidents {
 
     /// Updates the incidents if an event may have changed them. This runs in rounds and before a query, instead of once per event.
     pub(crate) fn refresh(&mut self, engine: &Engine<Store>, now: Instant) {
+        let Some(update) = self.updater else { return };
         // An incomplete store can have a report without its key.
         if !self.is_up_to_date && engine.sync_status().is_ready {
-            self.update(engine, now);
+            update(self, engine, now);
         }
     }
 
