@@ -9,6 +9,7 @@ use crate::live::screen::Screen;
 use rumormill_api::diff::{self, Edit};
 use rumormill_api::exact::Json;
 use rumormill_api::history::VersionView;
+use std::ops::Range;
 use yew::prelude::*;
 
 /// Maximum number of rendered lines.
@@ -81,6 +82,7 @@ pub(in crate::live) fn Diff(DiffProps { old, new, testid }: &DiffProps) -> Html 
     };
     let [old, new] = [old, new].map(|value| value.as_ref().map(document));
     let lines = diff::lines(old.as_deref(), new.as_deref());
+    let counterparts = counterparts(&lines);
     let mut rows = Vec::new();
     let mut old_number = 0_usize;
     let mut new_number = 0_usize;
@@ -106,7 +108,13 @@ pub(in crate::live) fn Diff(DiffProps { old, new, testid }: &DiffProps) -> Html 
             Edit::Removed => ("del", "- ", old_number),
             Edit::Added => ("ins", "+ ", new_number),
         };
-        rows.push(html! { <@{tag} data-line={number.to_string()}>{ sign }{ escape_direction(text) }</@> });
+        let content = match counterparts[index].and_then(|other| changed_range(text, other)) {
+            Some(Range { start, end }) => html! {
+                <>{ escape_direction(&text[..start]) }<mark>{ escape_direction(&text[start..end]) }</mark>{ escape_direction(&text[end..]) }</>
+            },
+            None => escape_direction(text).into(),
+        };
+        rows.push(html! { <@{tag} data-line={number.to_string()}>{ sign }{ content }</@> });
     }
     if skipped > 0 {
         rows.push(gap(skipped));
@@ -116,5 +124,61 @@ pub(in crate::live) fn Diff(DiffProps { old, new, testid }: &DiffProps) -> Html 
             if let Some(text) = type_change { <i>{ text }</i> }
             { for rows }
         </div>
+    }
+}
+
+/// Returns, for each line, the line that it replaces or that replaces it. Lines are paired only if a block of removed
+/// lines is followed by as many added ones.
+fn counterparts<'a>(lines: &[(Edit, &'a str)]) -> Vec<Option<&'a str>> {
+    let mut counterparts = Vec::new();
+    for block in lines.chunk_by(|(first, _), (second, _)| (*first == Edit::Kept) == (*second == Edit::Kept)) {
+        let removed_count = block.iter().take_while(|(edit, _)| *edit == Edit::Removed).count();
+        let (removed, added) = block.split_at(removed_count);
+        if removed.len() == added.len() && added.iter().all(|(edit, _)| *edit == Edit::Added) {
+            counterparts.extend(added.iter().chain(removed).map(|(_, text)| Some(*text)));
+        } else {
+            counterparts.resize(counterparts.len() + block.len(), None);
+        }
+    }
+    counterparts
+}
+
+/// Returns the bytes of `text` between the start and the end that it shares with `other`. Returns `None` if the lines
+/// share neither, or if `other` only adds characters.
+fn changed_range(text: &str, other: &str) -> Option<Range<usize>> {
+    let start = shared_bytes(text.chars(), other.chars());
+    let end = text.len() - shared_bytes(text[start..].chars().rev(), other[start..].chars().rev());
+    let changed_bytes = end - start;
+    (changed_bytes > 0 && changed_bytes < text.len()).then_some(start..end)
+}
+
+fn shared_bytes(first: impl Iterator<Item = char>, second: impl Iterator<Item = char>) -> usize {
+    first.zip(second).take_while(|(first, second)| first == second).map(|(letter, _)| letter.len_utf8()).sum()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_changed_characters_are_marked() {
+        for (text, other, expected) in [
+            ("size: 20}", "size: 0}", Some("2")),
+            ("size: 0}", "size: 20}", None),
+            ("größe: é1", "größe: è1", Some("é")),
+            ("aaa", "aa", Some("a")),
+            ("red", "blue", None),
+        ] {
+            assert_eq!(changed_range(text, other).map(|range| &text[range]), expected, "{text}");
+        }
+    }
+
+    #[test]
+    fn lines_are_paired_only_in_blocks_of_equal_length() {
+        let lines = diff::lines(Some("a\nb\nsame\nc"), Some("A\nB\nsame\nC\nD"));
+        assert_eq!(
+            counterparts(&lines),
+            [Some("A"), Some("B"), Some("a"), Some("b"), None, None, None, None]
+        );
     }
 }
