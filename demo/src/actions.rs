@@ -2,17 +2,15 @@
 
 use crate::handle::{Failure, NodeHandle};
 use crate::node::Node;
-use crate::text::node_id;
 use rumormill_agent::convert;
 use rumormill_agent::request::{Session, StartRollout};
 use rumormill_agent::write::{ChangeError, ValidatedChange, to_store_value};
 use rumormill_api::demo::Action;
 use rumormill_api::demo::shop::{
-    CHECK_INTERVAL_MS, CONFIG_KEY, LARGER_SIDE, MACHINE_COUNT, RECOVERY_TIMEOUT, SERVICE, bad_config,
-    good_config, split_entry,
+    CHECK_INTERVAL_MS, CONFIG_KEY, MACHINE_COUNT, RECOVERY_TIMEOUT, SplitWrite, bad_config, bad_rollout,
+    good_config, split_writes,
 };
 use rumormill_api::exact::Json;
-use rumormill_api::rollouts::RolloutRequest;
 use rumormill_core::Health;
 use serde_json::Value;
 use std::time::Duration;
@@ -24,8 +22,7 @@ pub(crate) async fn perform(action: Action, node: &NodeHandle) -> Result<(), Fai
         Action::RollOut => {
             // A rollout needs healthy participants.
             reset(node).await?;
-            let body = RolloutRequest::new(SERVICE, bad_config().into());
-            node.request(StartRollout { key: CONFIG_KEY.into(), body, token: None }).await?;
+            node.request(StartRollout { key: CONFIG_KEY.into(), body: bad_rollout(), token: None }).await?;
         }
         Action::Split => split(node).await?,
         Action::Crash => {
@@ -44,13 +41,12 @@ async fn split(node: &NodeHandle) -> Result<(), Failure> {
     }
     let number = {
         let cluster = &mut *node.cluster.lock();
-        cluster.network.set_split(true, cluster.now);
+        cluster.set_split(true);
         cluster.split_count += 1;
         cluster.split_count
     };
-    for index in [0, LARGER_SIDE] {
-        let (key, value) = split_entry(&node_id(index), number);
-        set(&node.cluster.node(index)?, &key, value).await?;
+    for SplitWrite { writer, key, value } in split_writes(number) {
+        set(&node.cluster.node(writer)?, key, value).await?;
     }
     Ok(())
 }
@@ -60,7 +56,7 @@ async fn reset(node: &NodeHandle) -> Result<(), Failure> {
     set(node, CONFIG_KEY, good_config()).await?;
     let hubs = {
         let cluster = &mut *node.cluster.lock();
-        cluster.network.set_split(false, cluster.now);
+        cluster.set_split(false);
         cluster.start_missing_nodes();
         cluster.hub_addresses(node.index)
     };

@@ -5,8 +5,9 @@ use crate::node::{Node, address};
 use rumormill_agent::Stopped;
 use rumormill_api::demo::ServerEvent;
 use rumormill_api::demo::shop::{MACHINE_COUNT, OUTBOUND_ONLY};
+use rumormill_api::demo::stage::StageView;
+use rumormill_core::ordered::Map;
 use rumormill_core::{Address, Duration, Input, Instant, Output};
-use std::collections::BTreeMap;
 
 /// The duration of one input. It gives every change its own time.
 const STEP: Duration = Duration::from_micros(1);
@@ -15,9 +16,10 @@ const STEP: Duration = Duration::from_micros(1);
 pub(crate) struct Cluster {
     pub(crate) now: Instant,
     /// The running nodes, by index.
-    pub(crate) nodes: BTreeMap<usize, Node>,
+    pub(crate) nodes: Map<usize, Node>,
     pub(crate) network: Network,
     pub(crate) split_count: u32,
+    pub(crate) stage: StageView,
     /// The events for the page, with the IDs of their sockets and requests.
     pub(crate) events: Vec<(u64, ServerEvent)>,
 }
@@ -48,8 +50,21 @@ impl Cluster {
     pub(crate) fn stop(&mut self, index: usize) {
         let Some(node) = self.nodes.remove(&index) else { return };
         self.network.disconnect(index, self.now);
+        self.stage.record_stop(index);
         for id in node.observers.into_keys() {
             self.events.push((id, ServerEvent::Failed(Stopped.to_string())));
+        }
+    }
+
+    /// Splits or heals the network.
+    pub(crate) fn set_split(&mut self, is_split: bool) {
+        self.network.set_split(is_split, self.now);
+        self.stage.set_split(is_split);
+    }
+
+    pub(crate) fn sample_machines(&mut self) {
+        for (index, node) in &self.nodes {
+            self.stage.sample(*index, node.agent.engine(), node.staged.as_ref(), self.now);
         }
     }
 

@@ -8,13 +8,14 @@ use rumormill_agent::rollouts::RolloutStartMarks;
 use rumormill_agent::{Agent, AgentConfig, Output, Recovered};
 use rumormill_api::demo::TAG;
 use rumormill_api::demo::shop::{OUTBOUND_ONLY, SERVICE};
+use rumormill_api::exact::Json;
 use rumormill_api::{Protection, StatusView};
 use rumormill_core::engine::{AckEvent, AckId, Notice};
+use rumormill_core::ordered::Map;
 use rumormill_core::{
     Address, Duration, Engine, EngineConfig, Generation, Instant, Output as EngineOutput, Store, Tags,
     TraceEvent, TraceRecord,
 };
-use std::collections::BTreeMap;
 
 /// The limit of the store, and that of the history. All five nodes share the memory of one tab.
 const BYTES_MAX: u32 = 4 << 20;
@@ -26,11 +27,13 @@ pub(crate) struct Node {
     pub(crate) started_at: Instant,
     pub(crate) has_been_ready: bool,
     /// The number of acknowledgements of each wait that has ended.
-    pub(crate) finished_acks: BTreeMap<AckId, u32>,
+    pub(crate) finished_acks: Map<AckId, u32>,
     pub(crate) trace: TraceBuffer,
     pub(crate) minutes: MinuteStats,
     /// The observers, by the ID of their socket.
-    pub(crate) observers: BTreeMap<u64, Observer>,
+    pub(crate) observers: Map<u64, Observer>,
+    /// The value of a rollout, which the shop uses instead of the key.
+    pub(crate) staged: Option<Json>,
     start_marks: RolloutStartMarks,
 }
 
@@ -66,9 +69,10 @@ impl Node {
             agent,
             started_at: now,
             has_been_ready: false,
-            finished_acks: BTreeMap::new(),
+            finished_acks: Map::new(),
             trace: TraceBuffer::default(),
-            observers: BTreeMap::new(),
+            observers: Map::new(),
+            staged: None,
             start_marks: RolloutStartMarks::default(),
         };
         node.record(TraceEvent::Started { generation }, now);

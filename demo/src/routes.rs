@@ -31,6 +31,10 @@ pub(crate) async fn respond(
     let (path, query) = route.split_once('?').unwrap_or((route, ""));
     let decoded: Vec<String> = path.split('/').map(decode).collect();
     let segments: Vec<&str> = decoded.iter().map(String::as_str).collect();
+    // The stage does not depend on the node's store.
+    if method == "GET" && path == "demo/stage" {
+        return Ok(encode(&node.cluster.lock().stage));
+    }
     require_ready(node).await?;
     Ok(match (method, &segments[..]) {
         ("GET", _) => read(node, &segments, query)?,
@@ -55,10 +59,7 @@ fn read(node: &NodeHandle, segments: &[&str], query: &str) -> Result<String, Fai
     let limit = parameter(query, "limit").map_or(Ok(LIMIT_DEFAULT), |text| text.parse())?;
     node.call_agent(|agent, now| {
         Ok(match segments {
-            ["demo"] => encode(&DemoView {
-                actions: Action::ALL.map(|action| action.view(None)).into(),
-                endpoints: None,
-            }),
+            ["demo"] => encode(&DemoView::new(None, None)),
             ["rollouts"] => encode(&agent.rollouts(&Scope::ALL, now)),
             ["rollouts", key] => encode(&agent.rollout(&Key::new(key)?, now)?),
             ["history", "keys", key] => encode(&agent.key_history(&Key::new(key)?, limit, now)),
@@ -79,7 +80,7 @@ fn read(node: &NodeHandle, segments: &[&str], query: &str) -> Result<String, Fai
 async fn perform(node: &NodeHandle, method: &str, segments: &[&str]) -> Result<(), Failure> {
     match (method, segments) {
         ("POST", ["demo", id]) => {
-            let action = Action::ALL.into_iter().find(|action| action.view(None).id == *id);
+            let action = Action::ALL.into_iter().find(|action| action.id() == *id);
             actions::perform(action.ok_or(NO_SUCH_ROUTE)?, node).await
         }
         ("POST", ["leave"]) => leave(node).await,

@@ -6,9 +6,10 @@ use crate::text::{self, encode};
 use crate::{actions, commands, routes, shop};
 use rumormill_agent::observe::{SURVEY_INTERVAL, SURVEYED};
 use rumormill_api::demo::shop::MACHINE_COUNT;
+use rumormill_api::demo::stage::SAMPLE_INTERVAL_MS;
 use rumormill_api::demo::{Action, PageMessage, ServerEvent};
+use rumormill_core::ordered::Map;
 use rumormill_core::{Duration, Instant};
-use std::collections::BTreeMap;
 use std::pin::Pin;
 use std::task::{Context, Waker};
 use std::{fmt, mem};
@@ -26,11 +27,12 @@ const CATCH_UP_MAX: Duration = Duration::from_secs(60);
 pub struct Server {
     cluster: SharedCluster,
     /// The node of each open socket.
-    sockets: BTreeMap<u64, NodeHandle>,
+    sockets: Map<u64, NodeHandle>,
     tasks: Vec<Pin<Box<dyn Future<Output = ()>>>>,
     /// The time up to which the caller has advanced the cluster.
     advanced_to: Instant,
     next_survey_at: Instant,
+    next_sample_at: Instant,
 }
 
 impl Server {
@@ -43,10 +45,11 @@ impl Server {
         let first = cluster.node(0).expect("the node has just started");
         let mut server = Self {
             cluster,
-            sockets: BTreeMap::new(),
+            sockets: Map::new(),
             tasks: Vec::new(),
             advanced_to: started_at,
             next_survey_at: now,
+            next_sample_at: now,
         };
         for index in 0..MACHINE_COUNT {
             server.spawn(shop::supervise(server.cluster.clone(), index));
@@ -73,6 +76,10 @@ impl Server {
             self.advanced_to = end.min(self.advanced_to + TICK);
             self.cluster.lock().run_until(self.advanced_to);
             self.poll_tasks();
+            if self.next_sample_at <= self.advanced_to {
+                self.next_sample_at = self.advanced_to + Duration::from_millis(SAMPLE_INTERVAL_MS);
+                self.cluster.lock().sample_machines();
+            }
         }
         let is_survey_due = self.next_survey_at <= end;
         self.cluster.lock().update_observers(is_survey_due);

@@ -37,13 +37,14 @@ async fn run(node: &NodeHandle) -> Result<(), Failure> {
         agent.add_monitor(MonitorOwner::Instance(SERVICE.into()), tracker.recent_runs())
     })?;
     let mut consumer = new_consumer();
-    let mut staged = None;
     loop {
-        let config = staged.take().or(stable_config(node)?);
+        let staged = node.call(|node, _| node.staged.clone())?;
+        let config = staged.or(stable_config(node)?);
         check(node, config.as_ref(), &mut tracker).await?;
         for _ in 0..CHECK_INTERVAL_MS / POLL_INTERVAL_MS {
             let response = poll_as_consumer(node, &consumer)?;
-            staged = apply_response(&mut consumer, response);
+            let staged = apply_response(&mut consumer, response);
+            node.call(|node, _| node.staged = staged)?;
             node.sleep(Duration::from_millis(POLL_INTERVAL_MS)).await;
         }
     }

@@ -2,6 +2,7 @@
 
 use crate::Server;
 use crate::text::host;
+use rumormill_api::demo::stage::{Fault, MachineView, StageView};
 use rumormill_api::demo::{Action, PageMessage, ServerEvent};
 use rumormill_core::{Duration, Instant};
 use serde_json::{Value, json};
@@ -38,7 +39,7 @@ fn send(server: &mut Server, line: &str) -> Value {
 
 #[test]
 fn every_pair_of_actions_can_be_reset() {
-    let lines = Action::ALL.map(|action| format!("POST demo/{}", action.view(None).id));
+    let lines = Action::ALL.map(|action| format!("POST demo/{}", action.id()));
     let mut seed = 0;
     for pause_s in [0, 3, 40] {
         for (first, second) in lines.iter().flat_map(|first| lines.iter().map(move |second| (first, second)))
@@ -116,4 +117,82 @@ fn repeated_write_after_a_failed_rollout_is_the_only_cause() {
     let diagnosis = send(&mut server, "GET history/diagnosis?service=shop");
     assert_eq!(diagnosis["rollouts"], json!([]));
     assert!(diagnosis["candidates"][0]["detail"].as_str().unwrap().contains("5 instances"), "{diagnosis}");
+}
+
+/// Sends a request, waits, and returns the stage.
+fn stage_after(server: &mut Server, line: &str, seconds: u64) -> StageView {
+    send(server, line);
+    server.advance(Duration::from_secs(seconds));
+    serde_json::from_value(send(server, "GET demo/stage")).unwrap()
+}
+
+fn labels(stage: &StageView, slot: usize) -> [&str; 5] {
+    stage.machines.each_ref().map(|machine| match machine {
+        Some(MachineView { values, .. }) => values[slot].as_ref().map_or("", |value| &value.label),
+        None => "stopped",
+    })
+}
+
+#[test]
+fn stage_measures_the_outages_of_a_direct_write_and_of_a_rollout() {
+    let mut server = start(0);
+    let broken = stage_after(&mut server, "POST demo/push", 7);
+    assert_eq!(labels(&broken, 0), ["0"; 5]);
+    assert_eq!(broken.failing_count(Fault::DirectWrite), 5);
+
+    let repaired = stage_after(&mut server, "POST rollback/keys/shop%2Fconfig", 3);
+    assert_eq!(labels(&repaired, 0), ["20"; 5]);
+    for down_us in repaired.direct_write.unwrap() {
+        assert!(down_us.abs_diff(7_000_000) <= 200_000, "{down_us}");
+    }
+
+    let trial = stage_after(&mut server, "POST demo/roll-out", 3);
+    assert_eq!(labels(&trial, 0), ["20"; 5]);
+    assert_eq!(trial.failing_count(Fault::Rollout), 1);
+
+    let end = stage_after(&mut server, "GET rollouts", 10);
+    let [canary_us, others @ ..] = end.rollout.unwrap();
+    assert!((3_500_000..6_000_000).contains(&canary_us), "{canary_us}");
+    assert_eq!(others, [0; 4]);
+    assert_eq!(end.direct_write, repaired.direct_write);
+    assert_eq!(end.latest_fault, Some(Fault::Rollout));
+}
+
+#[test]
+fn second_outage_replaces_the_first() {
+    let mut server = start(0);
+    stage_after(&mut server, "POST demo/push", 20);
+    stage_after(&mut server, "POST demo/reset", 1);
+    let stage = stage_after(&mut server, "POST demo/push", 2);
+    assert!(stage.direct_write.unwrap().iter().all(|down_us| *down_us <= 2_000_000), "{stage:?}");
+}
+
+#[test]
+fn stage_names_the_sender_from_which_each_node_received_a_write() {
+    let mut server = start(0);
+    request(&mut server, 2, "POST demo/push", &Value::Null).unwrap();
+    let stage = stage_after(&mut server, "GET rollouts", 1);
+    let arrivals = stage.machines.map(|machine| machine.unwrap().values[0].take().unwrap().arrival.unwrap());
+    for (index, arrival) in arrivals.iter().enumerate() {
+        match arrival.from {
+            Some(sender) => assert!(arrivals[sender].at_us < arrival.at_us),
+            None => assert_eq!(index, 2),
+        }
+    }
+}
+
+#[test]
+fn stage_shows_both_sides_of_a_split_and_stopped_machines() {
+    let mut server = start(0);
+    let split = stage_after(&mut server, "POST demo/split", 5);
+    assert_eq!(labels(&split, 1), ["A1", "A1", "A1", "", ""]);
+    assert_eq!(labels(&split, 2), ["", "", "", "B1", "B1"]);
+    assert_eq!(split.machines[3].as_ref().unwrap().links, [4]);
+
+    let merged = stage_after(&mut server, "POST demo/reset", 5);
+    assert_eq!(labels(&merged, 1), ["A1"; 5]);
+    assert_eq!(labels(&merged, 2), ["B1"; 5]);
+
+    let crashed = stage_after(&mut server, "POST demo/crash", 1);
+    assert_eq!(labels(&crashed, 0), ["20", "stopped", "stopped", "stopped", "stopped"]);
 }

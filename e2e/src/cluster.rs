@@ -46,6 +46,11 @@ impl Cluster {
         self.token = Some(shell(&format!("rumormill token --role admin --name {name}")));
     }
 
+    /// Returns the admin token, if the cluster has a key.
+    pub fn token(&self) -> Option<&str> {
+        self.token.as_deref()
+    }
+
     /// Returns the number of nodes that were started.
     pub fn nodes(&self) -> u16 {
         self.demo.nodes

@@ -1,9 +1,9 @@
-//! The actions that the dashboard offers, and their descriptions.
+//! The actions that the dashboard offers, and the commands that have the same effect.
 
-use super::shop::{CONFIG_KEY, SERVICE, bad_config};
-use super::views::ActionView;
+use super::shop::{CONFIG_KEY, SERVICE, WARM_UP_S, bad_config};
+use super::views::{ActionView, DemoView, Endpoints};
 
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Action {
     Push,
     RollOut,
@@ -15,44 +15,45 @@ pub enum Action {
 impl Action {
     pub const ALL: [Self; 5] = [Self::Push, Self::RollOut, Self::Split, Self::Crash, Self::Reset];
 
+    /// Returns the last segment of the action's route.
+    pub fn id(self) -> &'static str {
+        match self {
+            Self::Push => "push",
+            Self::RollOut => "roll-out",
+            Self::Split => "split",
+            Self::Crash => "crash",
+            Self::Reset => "reset",
+        }
+    }
+
     /// Describes the action for the dashboard of a node. `url` is set unless commands reach that node by default.
     pub fn view(self, url: Option<&str>) -> ActionView {
-        let (id, label, hint) = match self {
-            Self::Push => (
-                "push",
-                "Push a bad value",
-                "The bad value breaks every shop: click Roll back in the incident, and then roll it out instead.",
-            ),
-            Self::RollOut => (
-                "roll-out",
-                "Roll it out instead",
-                "After a reset, the same value fails on one machine and is reverted, while the other four keep serving.",
-            ),
-            Self::Split => (
-                "split",
-                "Split the network",
-                "Each side marks the other as down but accepts a write under split/, and Reset merges them.",
-            ),
-            Self::Crash => (
-                "crash",
-                "Crash four nodes",
-                "The last node marks the others as down (slowly, after a recent split), and still accepts writes under Key/Value.",
-            ),
-            Self::Reset => (
-                "reset",
-                "Reset",
-                "All five machines run and are connected, with the good value and every write that survived on one of them.",
-            ),
-        };
-        let target = url.map(|url| format!(" --url {url}")).unwrap_or_default();
         let value = bad_config();
-        let command = match self {
-            Self::Push => Some(format!("rumormill set {CONFIG_KEY} '{value}' --value-json{target}")),
-            Self::RollOut => {
-                Some(format!("rumormill rollout start {CONFIG_KEY} '{value}' --service {SERVICE}{target}"))
-            }
+        let arguments = match self {
+            Self::Push => Some(format!("set {CONFIG_KEY} '{value}' --value-json")),
+            Self::RollOut => Some(format!(
+                "rollout start {CONFIG_KEY} '{value}' --service {SERVICE} --warm-up {WARM_UP_S}s"
+            )),
             Self::Split | Self::Crash | Self::Reset => None,
         };
-        ActionView { id: id.to_owned(), label: label.to_owned(), hint: hint.to_owned(), command }
+        ActionView { id: self.id().to_owned(), command: arguments.map(|arguments| command(&arguments, url)) }
+    }
+}
+
+impl DemoView {
+    /// Describes the demo for the dashboard of a node. `url` is as for [`Action::view`].
+    pub fn new(url: Option<&str>, endpoints: Option<Endpoints>) -> Self {
+        Self {
+            actions: Action::ALL.iter().map(|action| action.view(url)).collect(),
+            undo_command: command(&format!("rollback {CONFIG_KEY}"), url),
+            endpoints,
+        }
+    }
+}
+
+fn command(arguments: &str, url: Option<&str>) -> String {
+    match url {
+        Some(url) => format!("rumormill {arguments} --url {url}"),
+        None => format!("rumormill {arguments}"),
     }
 }

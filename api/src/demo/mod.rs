@@ -5,6 +5,7 @@ mod views;
 mod actions;
 mod messages;
 pub mod shop;
+pub mod stage;
 
 pub use actions::Action;
 pub use messages::{DOMAIN, FIRST_HOST, PageMessage, ServerEvent};

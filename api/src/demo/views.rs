@@ -2,14 +2,15 @@
 
 use serde::{Deserialize, Serialize};
 
-/// The tag of a member that has the routes `GET demo` and `POST demo/{action}`.
+/// The tag of a member that has the routes `GET demo`, `GET demo/stage` and `POST demo/{action}`.
 pub const TAG: &str = "rumormill-demo";
 
 /// Response to `GET demo`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DemoView {
-    /// The actions, in the order in which a visitor should try them.
     pub actions: Vec<ActionView>,
+    /// The command that undoes the latest change of the shop's configuration.
+    pub undo_command: String,
     /// `None` if the node is simulated.
     pub endpoints: Option<Endpoints>,
 }
@@ -28,10 +29,6 @@ pub struct Endpoints {
 pub struct ActionView {
     /// The last segment of the action's route.
     pub id: String,
-    /// The text of the button.
-    pub label: String,
-    /// A sentence that says what to watch.
-    pub hint: String,
     /// The command that has the same effect.
     pub command: Option<String>,
 }

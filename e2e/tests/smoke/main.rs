@@ -74,15 +74,16 @@ async fn steps(page: Page) {
 }
 
 async fn break_and_repair_the_demo(page: &Page) {
-    let incidents = "[data-testid=live-open-incidents]";
     page.click("[data-testid=start-demo]").await;
-    page.click("[data-testid=demo-push]").await;
-    page.wait_for_text(incidents, "5 instances failed after the change").await;
-    page.click("[data-testid=live-undo]").await;
-    page.click("[data-testid=live-confirm-yes]:enabled").await;
-    page.wait_for_text(incidents, "No failures").await;
-    page.click("[data-testid=demo-roll-out]").await;
-    page.wait_for_text(incidents, "Stopped on n1, where shop is now healthy").await;
+    for (button, caption) in [
+        ("demo-push", "5 of 5 shops are down"),
+        ("demo-undo", "All shops are open again"),
+        ("demo-roll-out", "The rollout kept 4 of 5 shops open"),
+    ] {
+        page.click(&format!("[data-testid={button}]:not([aria-disabled])")).await;
+        page.wait_for_text("[data-testid=stage-caption]", caption).await;
+    }
+    page.wait_for_text("[data-testid=live-open-incidents]", "Stopped on n1").await;
 }
 
 async fn play_story(page: &Page) {

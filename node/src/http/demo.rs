@@ -10,7 +10,9 @@ use axum::extract::State;
 use axum::http::{Method, StatusCode};
 use rumormill_api::Role;
 use rumormill_api::demo::DemoView;
-use tokio::sync::{mpsc, oneshot};
+use rumormill_api::demo::stage::StageView;
+use rumormill_api::exact::Json as JsonText;
+use tokio::sync::{mpsc, oneshot, watch};
 
 /// Connects a node to the program that runs a demo. This type is internal, and can change in any version.
 #[doc(hidden)]
@@ -18,6 +20,27 @@ use tokio::sync::{mpsc, oneshot};
 pub struct DemoControls {
     pub view: DemoView,
     pub requests: mpsc::Sender<DemoRequest>,
+    /// The state of all machines, which they share.
+    pub stage: watch::Sender<StageView>,
+}
+
+impl DemoControls {
+    /// Records the state of the machine `index` on the stage. `staged` is the value that its shop has from a rollout.
+    ///
+    /// # Errors
+    /// Fails if the node has stopped.
+    pub async fn sample(
+        &self,
+        index: usize,
+        node: &NodeHandle,
+        staged: Option<JsonText>,
+    ) -> Result<(), Stopped> {
+        let stage = self.stage.clone();
+        node.call_agent(move |agent, now| {
+            stage.send_modify(|stage| stage.sample(index, agent.engine(), staged.as_ref(), now));
+        })
+        .await
+    }
 }
 
 /// An administrator's request for an action. This type is internal, and can change in any version.
@@ -35,11 +58,14 @@ pub struct DemoRequest {
 pub(super) fn routes(controls: Option<DemoControls>) -> Routes {
     let Some(controls) = controls else { return Routes::new() };
     let view = Json(controls.view.clone());
+    let stage = controls.stage.clone();
+    let read_stage = async move || Json(stage.borrow().clone());
     let act = async move |State(node): State<NodeHandle>, PathParams(id): PathParams<String>| {
         perform(&controls, &id, node).await
     };
     let policy = |role| RoutePolicy::new(role, ScopeRule::Refused, SyncRequirement::Nothing);
     let routes = Routes::new().get("/api/v1/demo", async move || view, policy(Role::Read));
+    let routes = routes.get("/api/v1/demo/stage", read_stage, policy(Role::Read));
     routes.route(Method::POST, "/api/v1/demo/{action}", act, policy(Role::Admin))
 }
 

@@ -18,6 +18,7 @@ use super::panel::status;
 use super::panel::undo::{abort_dialog, undo_dialog};
 use super::screen::Screen;
 use super::session::clock_ms;
+use super::stage::{Stage, is_demo};
 use super::tabs::{
     events::EventsTab, keys::KeysTab, node::NodePage, nodes::NodesTab, overview, services::ServicesTab,
     topology,
@@ -110,7 +111,9 @@ impl Live {
     fn tab(&self, screen: &Rc<Screen>) -> Html {
         let props = || Rc::clone(screen);
         match self.link.tab {
-            Tab::Overview => overview::overview(screen),
+            Tab::Overview => {
+                html! { <>if is_demo(screen) { <Stage screen={props()} /> }{ overview::overview(screen) }</> }
+            }
             Tab::Nodes if self.link.member.is_some() => html! { <NodePage screen={props()} /> },
             Tab::Nodes => {
                 let panel = BrowserNodePanel {

@@ -1,75 +1,23 @@
-//! The parts of Live that only the shop demo has: its actions, and the addresses of a service.
+//! The commands that look up a service of the shop demo.
 
-use crate::live::api::{segment, use_get};
+use crate::live::api::use_get;
 use crate::live::panel::cells::note;
 use crate::live::panel::command::ShellCommand;
 use crate::live::screen::{Screen, ScreenProps};
-use crate::ui::{Button, ButtonKind, use_latest};
-use rumormill_api::demo::{ActionView, DemoView, Endpoints, TAG};
+use crate::live::stage::is_demo;
+use rumormill_api::demo::{DemoView, Endpoints};
 use rumormill_core::service_name;
 use yew::prelude::*;
 
-#[derive(Default)]
-struct State {
-    /// The position of the latest action.
-    selected: Option<usize>,
-    is_pending: bool,
-    error: Option<String>,
-}
-
-/// Renders the addresses of the selected service, or else the actions. Renders nothing unless the node belongs to the demo.
+/// Renders the addresses of the selected service. Renders nothing unless the node belongs to the demo.
 #[component]
 pub(super) fn Demo(ScreenProps { screen }: &ScreenProps) -> Html {
     let api = if is_demo(screen) { screen.api.clone() } else { None };
     let response = use_get::<DemoView>(api, "demo".to_owned(), 0);
-    let state = use_latest(State::default);
-    let Some(Ok(demo)) = response.as_deref() else { return Html::default() };
-    if let Some(service) = &screen.link.service {
-        return addresses(screen, demo, service);
+    match (response.as_deref(), &screen.link.service) {
+        (Some(Ok(demo)), Some(service)) => addresses(screen, demo, service),
+        _ => Html::default(),
     }
-    let Some(api) = screen.admin_api() else { return Html::default() };
-
-    let State { selected, is_pending, error } = &*state.get();
-    let button = |(index, action): (usize, &ActionView)| {
-        let state = state.clone();
-        let api = api.clone();
-        let route = format!("demo/{}", segment(&action.id));
-        let onclick = Callback::from(move |()| {
-            state.change(|state| *state = State { selected: Some(index), is_pending: true, error: None });
-            let state = state.clone();
-            let done = Callback::from(move |response: Result<String, String>| {
-                state.change(|state| {
-                    *state = State { selected: Some(index), is_pending: false, error: response.err() }
-                });
-            });
-            api.send("POST", &route, None, done);
-        });
-        let kind = if selected.is_none() && index == 0 { ButtonKind::Primary } else { ButtonKind::Plain };
-        html! { <Button label={action.label.clone()} {kind} idle={*is_pending} testid={format!("demo-{}", action.id)} {onclick} /> }
-    };
-    let action = selected.and_then(|index| demo.actions.get(index));
-    let status = match (error, action) {
-        (Some(error), _) => format!("The action failed: {error}"),
-        _ if *is_pending => "Working…".to_owned(),
-        (_, Some(action)) => action.hint.clone(),
-        (_, None) if demo.endpoints.is_none() => {
-            "Five simulated machines run the real node logic in this tab, and serve a shop from the key shop/config. Break it, and then repair it.".to_owned()
-        }
-        (_, None) => {
-            "Five machines serve a shop from the key shop/config. Break it, and then repair it.".to_owned()
-        }
-    };
-    section(html! {
-        <>
-            <div class="buttons">{ for demo.actions.iter().enumerate().map(button) }</div>
-            <p role="status">{ status }</p>
-            { action.and_then(|action| action.command.clone()).map(command) }
-        </>
-    })
-}
-
-pub(super) fn is_demo(screen: &Screen) -> bool {
-    screen.view().members().any(|member| member.is_self && member.tags.contains_key(TAG))
 }
 
 fn addresses(screen: &Screen, demo: &DemoView, service: &str) -> Html {

@@ -1,6 +1,5 @@
 //! The Overview tab: the open incidents by impact, the last hour, the headline figures and the animated graph.
 
-use super::demo::{Demo, is_demo};
 use super::timeline::Timeline;
 use super::{deployments, incidents, rollouts};
 use crate::draw::views::ViewKind;
@@ -14,6 +13,7 @@ use crate::live::model::zones;
 use crate::live::msg::Msg;
 use crate::live::panel::cells::{self, key_link, more, node_link, note, service_link, tone};
 use crate::live::screen::Screen;
+use crate::live::stage::is_demo;
 use crate::ui::{Button, ButtonKind, Panel, Tone};
 use rumormill_api::causes::Group;
 use rumormill_api::incidents::DeploymentIncident;
@@ -36,7 +36,6 @@ pub(in crate::live) fn overview(screen: &Rc<Screen>) -> Html {
     html! {
         <div class="live-overview">
             <div class="live-overview-main">
-                <Demo screen={Rc::clone(screen)} />
                 { headline(screen) }
                 { rollouts::panel(screen, "Running rollouts", &|rollout| rollout.state == RolloutState::Running) }
                 <Timeline screen={Rc::clone(screen)} />
@@ -46,7 +45,7 @@ pub(in crate::live) fn overview(screen: &Rc<Screen>) -> Html {
             </div>
             <div class="live-overview-side">
                 { figures(screen) }
-                if has_small_graph { { graph(screen) } }
+                if has_small_graph && !is_demo(screen) { { graph(screen) } }
                 { sample_offer(screen) }
                 if !has_small_graph { { service_list(screen) } }
                 { recent_writes(screen) }

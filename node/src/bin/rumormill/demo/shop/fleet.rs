@@ -6,15 +6,14 @@ use anyhow::Context;
 use futures_util::future::join_all;
 use rumormill_api::demo::Action;
 use rumormill_api::demo::shop::{
-    CONFIG_KEY, LARGER_SIDE, MACHINE_COUNT, OUTBOUND_ONLY, RECOVERY_TIMEOUT, SERVICE, bad_config,
-    good_config, split_entry,
+    CONFIG_KEY, LARGER_SIDE, MACHINE_COUNT, OUTBOUND_ONLY, RECOVERY_TIMEOUT, SplitWrite, bad_config,
+    bad_rollout, good_config, split_writes,
 };
-use rumormill_api::exact::Json;
-use rumormill_api::rollouts::RolloutRequest;
+use rumormill_api::demo::stage::StageView;
 use rumormill_node::http::DemoRequest;
 use rumormill_node::{Faults, Health, NodeHandle, NodeId};
 use std::collections::BTreeMap;
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, watch};
 use tokio::time::{sleep, timeout};
 
 pub(super) struct Fleet {
@@ -23,12 +22,20 @@ pub(super) struct Fleet {
     machines: BTreeMap<usize, Machine>,
     network: Faults,
     requests: mpsc::Sender<DemoRequest>,
+    stage: watch::Sender<StageView>,
     split_count: u32,
 }
 
 impl Fleet {
     pub(super) fn new(cluster: DemoCluster, requests: mpsc::Sender<DemoRequest>) -> Self {
-        Self { cluster, machines: BTreeMap::new(), network: Faults::new(), requests, split_count: 0 }
+        Self {
+            cluster,
+            machines: BTreeMap::new(),
+            network: Faults::new(),
+            requests,
+            stage: watch::Sender::default(),
+            split_count: 0,
+        }
     }
 
     pub(super) async fn start(&mut self) -> anyhow::Result<()> {
@@ -71,8 +78,7 @@ impl Fleet {
     async fn roll_out_bad_value(&mut self, node: &NodeHandle) -> anyhow::Result<()> {
         // A rollout needs healthy participants.
         self.reset(node).await?;
-        let value = Json(serde_json::value::to_raw_value(&bad_config())?);
-        node.start_rollout(CONFIG_KEY, RolloutRequest::new(SERVICE, value)).await?;
+        node.start_rollout(CONFIG_KEY, bad_rollout()).await?;
         Ok(())
     }
 
@@ -83,19 +89,19 @@ impl Fleet {
         let names: Vec<NodeId> = self.machines.values().map(|machine| machine.node.id().clone()).collect();
         let (larger, smaller) = names.split_at(LARGER_SIDE);
         self.network.cut(larger, smaller);
+        self.stage.send_modify(|stage| stage.set_split(true));
         // The links close on their own tasks, and must not carry the writes.
         sleep(POLL_INTERVAL).await;
         self.split_count += 1;
-        for index in [0, LARGER_SIDE] {
-            let writer = &self.machines[&index].node;
-            let (key, value) = split_entry(writer.id(), self.split_count);
-            writer.set(&key, value).await?;
+        for SplitWrite { writer, key, value } in split_writes(self.split_count) {
+            self.machines[&writer].node.set(key, value).await?;
         }
         Ok(())
     }
 
     async fn reset(&mut self, node: &NodeHandle) -> anyhow::Result<()> {
         self.network.heal();
+        self.stage.send_modify(|stage| stage.set_split(false));
         // The write also ends a running rollout, and the incident of a failed one.
         node.set(CONFIG_KEY, good_config()).await?;
         self.start_missing_machines().await?;
@@ -139,7 +145,9 @@ impl Fleet {
                 builder = builder.join(hub.node.url());
             }
             let client = client(spec, self.cluster.keys.as_ref())?;
-            self.machines.insert(index, Machine::start(builder, client, self.requests.clone()).await?);
+            let machine =
+                Machine::start(index, builder, client, self.requests.clone(), self.stage.clone()).await?;
+            self.machines.insert(index, machine);
         }
         Ok(())
     }

@@ -6,7 +6,8 @@ use crate::demo::cluster::stop_after_leave;
 use crate::server::checks::DeclaredInstances;
 use crate::server::start_error;
 use rumormill_api::demo::shop::{CHECK_INTERVAL_MS, CONFIG_KEY, SERVICE};
-use rumormill_api::demo::{Action, DemoView, Endpoints};
+use rumormill_api::demo::stage::{SAMPLE_INTERVAL_MS, StageView};
+use rumormill_api::demo::{DemoView, Endpoints};
 use rumormill_node::builder::DEFAULT_LISTEN;
 use rumormill_node::checks::{HttpTarget, Schedule, Target};
 use rumormill_node::client::Client;
@@ -17,7 +18,7 @@ use rumormill_node::{Instance, NodeBuilder, NodeHandle, Service};
 use std::net::SocketAddr;
 use std::time::Duration;
 use tokio::net::TcpListener;
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, watch};
 use tokio::task::JoinHandle;
 use tokio::time::sleep;
 
@@ -36,9 +37,11 @@ pub(super) struct Machine {
 
 impl Machine {
     pub(super) async fn start(
+        index: usize,
         builder: NodeBuilder,
         client: Client,
         requests: mpsc::Sender<DemoRequest>,
+        stage: watch::Sender<StageView>,
     ) -> anyhow::Result<Self> {
         let listener = TcpListener::bind(FREE_PORT).await?;
         let shop_address = listener.local_addr()?;
@@ -49,12 +52,18 @@ impl Machine {
             dns_port: dns.local_addr().port(),
         };
         let url = if client.url().ends_with(DEFAULT_LISTEN) { None } else { Some(client.url()) };
-        let actions = Action::ALL.iter().map(|action| action.view(url)).collect();
-        let view = DemoView { actions, endpoints: Some(endpoints.clone()) };
-        let builder = builder.demo_controls(DemoControls { view, requests });
+        let controls = DemoControls { view: DemoView::new(url, Some(endpoints.clone())), requests, stage };
+        let builder = builder.demo_controls(controls.clone());
         let node = builder.start_with_consul(consul).await.map_err(start_error::explain)?;
         dns.start(&node, 0).await?;
-        let task = tokio::spawn(run_shop(node.clone(), client, listener, declare_shop(shop_address)));
+        let task = tokio::spawn(run_shop(
+            index,
+            node.clone(),
+            client,
+            listener,
+            declare_shop(shop_address),
+            controls,
+        ));
         Ok(Self { node, shop_address, endpoints, task })
     }
 
@@ -70,7 +79,14 @@ impl Machine {
     }
 }
 
-async fn run_shop(node: NodeHandle, client: Client, listener: TcpListener, instance: ConfiguredInstance) {
+async fn run_shop(
+    index: usize,
+    node: NodeHandle,
+    client: Client,
+    listener: TcpListener,
+    instance: ConfiguredInstance,
+    controls: DemoControls,
+) {
     let website = Website::new(node.clone());
     let mut instances = DeclaredInstances::default();
     let register_and_serve = async {
@@ -81,13 +97,22 @@ async fn run_shop(node: NodeHandle, client: Client, listener: TcpListener, insta
         instances.configure(&[instance], &node).await;
         website.serve(listener).await;
     };
+    let sample = async {
+        loop {
+            // A sample fails only if the node has stopped, which ends the shop.
+            let _ = controls.sample(index, &node, website.staged()).await;
+            sleep(Duration::from_millis(SAMPLE_INTERVAL_MS)).await;
+        }
+    };
     tokio::select! {
         _ = node.left() => {}
         () = register_and_serve => {}
+        () = sample => {}
         () = website.consume(client.reusing_connections()) => {}
     }
     instances.stop_checks();
     stop_after_leave(node).await;
+    controls.stage.send_modify(|stage| stage.record_stop(index));
 }
 
 fn declare_shop(address: SocketAddr) -> ConfiguredInstance {

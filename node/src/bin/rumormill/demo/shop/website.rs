@@ -66,6 +66,11 @@ impl Website {
         }
     }
 
+    /// Returns the value of a rollout, if the shop uses one.
+    pub(super) fn staged(&self) -> Option<Json> {
+        self.staged.borrow().clone()
+    }
+
     async fn respond(self) -> hyper::http::Result<Response<String>> {
         let (status, text) = match self.render_home_page().await {
             Ok(text) => (StatusCode::OK, text + "\n"),
@@ -79,8 +84,7 @@ impl Website {
     }
 
     async fn render_home_page(&self) -> anyhow::Result<String> {
-        let staged = self.staged.borrow().clone();
-        let config = match staged {
+        let config = match self.staged() {
             Some(staged) => Some(staged),
             None => self.node.get_as(CONFIG_KEY).await?,
         };
