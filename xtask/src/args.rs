@@ -72,8 +72,8 @@ pub(crate) enum Command {
     /// Unless they are on PATH, the browsers are installed with apt, which needs root on Debian, and geckodriver
     /// from conda-forge, which needs micromamba.
     Smoke,
-    /// Record the README's animation of the demo
-    Animation,
+    /// Rewrite the manual's screenshots and the README's animation in docs/screenshots
+    Screenshots,
     /// Build the dashboard into dist/
     Bundle,
     /// Rebuild the prebuilt dashboard in page/, which is embedded in the binary

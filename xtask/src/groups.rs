@@ -25,7 +25,7 @@ use std::{
 
 /// The arguments that select the test programs of `e2e`.
 pub(crate) const E2E_TARGETS: [&str; 5] =
-    ["--test=e2e", "--test=system", "--test=consul", "--test=smoke", "--test=animation"];
+    ["--test=e2e", "--test=system", "--test=consul", "--test=smoke", "--test=screenshots"];
 
 /// Number of concurrent tests on the host. It can exceed the number of cores, because most tests wait
 /// for timers.
@@ -167,7 +167,7 @@ pub(crate) fn run_tests(
 pub(crate) struct Programs {
     pub(crate) consul: PathBuf,
     pub(crate) smoke: PathBuf,
-    pub(crate) animation: PathBuf,
+    pub(crate) screenshots: PathBuf,
     pub(crate) system: PathBuf,
     browser: PathBuf,
 }
@@ -192,7 +192,7 @@ pub(crate) fn build(project: &Project, groups: &[Group]) -> Result<Programs> {
     Ok(Programs {
         consul: program("consul")?,
         smoke: program("smoke")?,
-        animation: program("animation")?,
+        screenshots: program("screenshots")?,
         system: program("system")?,
         browser: program("e2e")?,
     })

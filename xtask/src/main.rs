@@ -1,7 +1,6 @@
 //! Development commands, such as setup, demo, tests and verification. This crate only runs other programs;
 //! the product does not depend on it at run time.
 
-mod animation;
 mod args;
 mod dependencies;
 mod bench;
@@ -23,6 +22,7 @@ mod platforms;
 mod process;
 mod project;
 mod released;
+mod screenshots;
 mod smoke;
 mod soak;
 mod standalone;
@@ -71,7 +71,7 @@ fn run(command: Command) -> anyhow::Result<()> {
         Command::Interop => interop::run(&project()?),
         Command::Platforms => platforms::run(&project()?),
         Command::Smoke => smoke::run(&project()?),
-        Command::Animation => animation::run(&project()?),
+        Command::Screenshots => screenshots::run(&project()?),
         Command::Released => released::run(&project()?),
         Command::Tables { names } => tables::run(&project()?, &names),
     }

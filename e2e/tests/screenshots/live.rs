@@ -1,0 +1,56 @@
+//! The pictures of `docs/live.md`, from native nodes.
+
+use crate::{LIMIT, open, save_page, wait_for};
+use reqwest::Method;
+use rumormill_e2e::{Cluster, Viewport, shell, until};
+use serde_json::{Value, json};
+
+#[tokio::test]
+async fn overview_and_keys() {
+    let mut cluster = Cluster::with_key(5, &[]).await;
+    cluster.use_token_named("alice");
+    put(&cluster, "auth/session-minutes", json!(30)).await;
+    put(&cluster, "flags/checkout", json!(true)).await;
+    put(&cluster, "shop/database", database(20)).await;
+    register(&cluster, "auth", "up", "").await;
+    register(&cluster, "shop", "up", "").await;
+    let link = shell(&format!("rumormill dashboard --name alice --url {}", cluster.url(0)));
+    let browser = open(&link, Viewport::DESKTOP).await;
+    browser.slow_text("[data-testid=live-figure-instances]", |text| text == "10 of 10").await;
+
+    cluster.use_token_named("deploy-bot");
+    put(&cluster, "shop/database", database(2)).await;
+    register(&cluster, "shop", "down", "HTTP 500: the connection pool is exhausted").await;
+    browser.text("[data-testid=live-figure-instances]", |text| text == "5 of 10").await;
+    wait_for(&browser, "[data-testid=live-incident] [data-testid=live-diff] mark").await;
+    wait_for(&browser, "[data-testid=live-changes-before]").await;
+    save_page(&browser, "live-overview").await;
+
+    browser.open(&format!("{}#/live?tab=keys&key=shop/database", cluster.url(0))).await;
+    browser.click("[data-testid=live-diff-0]").await;
+    wait_for(&browser, "[data-testid=live-history] [data-testid=live-diff]").await;
+    save_page(&browser, "live-keys").await;
+}
+
+fn database(pool_size: u32) -> Value {
+    json!({ "host": "db-1.internal", "name": "shop", "pool_size": pool_size, "timeout_ms": 500, "user": "storefront" })
+}
+
+/// Writes a key, and waits until all nodes have it.
+async fn put(cluster: &Cluster, key: &str, value: Value) {
+    let path = format!("keys/{key}");
+    let (status, body) = cluster.send(0, Method::PUT, &path, &json!({ "value": value })).await;
+    assert_eq!(status, 200, "{body}");
+    for node in 0..cluster.nodes() {
+        until(key, LIMIT, async || (cluster.get(node, &path).await?["value"] == value).then_some(())).await;
+    }
+}
+
+/// Registers an instance on every node, or changes its health.
+async fn register(cluster: &Cluster, name: &str, health: &str, reason: &str) {
+    let instance = json!({ "name": name, "port": 8080, "health": health, "reason": reason });
+    for node in 0..cluster.nodes() {
+        let (status, body) = cluster.send(node, Method::POST, "services", &instance).await;
+        assert_eq!(status, 200, "{body}");
+    }
+}
