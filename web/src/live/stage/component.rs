@@ -97,8 +97,11 @@ pub(in crate::live) fn Stage(ScreenProps { screen }: &ScreenProps) -> Html {
     if scene.rollout.is_some() && step != Step::Canary {
         others.extend([PUSH, ROLL_OUT].into_iter().filter(|other| *other != offer));
     }
+    let was_played = [scene.direct_write.is_some(), scene.direct_write.is_some(), scene.rollout.is_some()];
     let chapter = |(index, title): (usize, &&'static str)| {
-        html! { <li aria-current={(index == step.chapter()).then_some("step")} data-done={(index < step.chapter()).to_string()}>{ *title }</li> }
+        // A visitor can skip to the last chapter.
+        let is_done = index < step.chapter() && was_played[index];
+        html! { <li aria-current={(index == step.chapter()).then_some("step")} data-done={is_done.to_string()}>{ *title }</li> }
     };
     let is_reverted = step == Step::Compared && !scene.is_busy && screen.summary.failed_rollouts > 0;
     let text = if is_reverted { REVERTED } else { &scene.caption.text };
