@@ -1,6 +1,5 @@
 //! The Overview tab: the open incidents by impact, the timeline, the headline figures, and the graph or the fleet.
 
-use super::demo::{Demo, is_demo};
 use super::fleet::Fleet;
 use super::timeline::Timeline;
 use super::{deployments, incidents, rollouts};
@@ -16,6 +15,7 @@ use crate::live::model::zones;
 use crate::live::msg::Msg;
 use crate::live::panel::cells::{self, more, node_link, note, service_link, tone};
 use crate::live::screen::Screen;
+use crate::live::stage::is_demo;
 use crate::ui::{Button, ButtonKind, Panel, Tone};
 use rumormill_api::causes::Group;
 use rumormill_api::incidents::DeploymentIncident;
@@ -39,7 +39,6 @@ pub(in crate::live) fn overview(screen: &Rc<Screen>) -> Html {
     html! {
         <div class="live-overview">
             <div class="live-overview-main">
-                <Demo screen={Rc::clone(screen)} />
                 { headline(screen) }
                 { rollouts::panel(screen, "Running rollouts", &|rollout| rollout.state == RolloutState::Running) }
                 <Timeline screen={Rc::clone(screen)} />
@@ -52,7 +51,7 @@ pub(in crate::live) fn overview(screen: &Rc<Screen>) -> Html {
             <div class="live-overview-side">
                 { figures(screen) }
                 if is_large { <Fleet screen={Rc::clone(screen)} /> }
-                if has_small_graph { { graph(screen) } }
+                if has_small_graph && !is_demo(screen) { { graph(screen) } }
                 { sample_offer(screen) }
                 if !has_small_graph { { service_list(screen) } }
             </div>
