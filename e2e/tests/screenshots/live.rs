@@ -2,8 +2,9 @@
 
 use crate::{LIMIT, open, save_page, wait_for};
 use reqwest::Method;
-use rumormill_e2e::{Cluster, Viewport, shell, until};
+use rumormill_e2e::{Cluster, Guard, Viewport, settings, shell, temp_dir, until};
 use serde_json::{Value, json};
+use std::fs;
 
 #[tokio::test]
 async fn overview_and_keys() {
@@ -30,6 +31,52 @@ async fn overview_and_keys() {
     browser.click("[data-testid=live-diff-0]").await;
     wait_for(&browser, "[data-testid=live-history] [data-testid=live-diff]").await;
     save_page(&browser, "live-keys").await;
+}
+
+#[tokio::test]
+async fn fleet() {
+    let cluster = Cluster::with_key(30, &[]).await;
+    let directory = temp_dir("shops");
+    let deploy = |revision: &str, setting: &str| {
+        fs::write(directory.join("source/shop.conf"), setting).expect("failed to write the source");
+        let options = format!("--revision {revision} --create --force --yes --url {}", cluster.url(0));
+        shell(&format!(
+            "rumormill deploy apply shop/conf '{}/source' --service shop {options}",
+            directory.display()
+        ));
+    };
+    let wait_for_machines = async |state: &str, wanted: usize| {
+        until(state, LIMIT, async || {
+            let inventory = cluster.get(0, "deployments").await?;
+            let machines = inventory["deployments"][0]["machines"].as_array()?;
+            (machines.iter().filter(|machine| machine["state"] == state).count() == wanted).then_some(())
+        })
+        .await
+    };
+    fs::create_dir_all(directory.join("source")).expect("failed to create the directory");
+    register(&cluster, "shop", "up", "").await;
+    deploy("v1", "pool = 4");
+    let start_sync = |node: u16| {
+        let check = if node % 12 == 4 { "grep -rq 'pool = 4'" } else { "true" };
+        let mut command = settings::node_binary();
+        command.args(["sync", "shop/conf", &format!("shop{node}"), "--service", "shop", "--check", check]);
+        Guard::start("sync", command.args(["--url", &cluster.url(node)]).current_dir(&directory))
+    };
+    let consumers: Vec<Guard> = (0..cluster.nodes()).map(start_sync).collect();
+    wait_for_machines("current", 30).await;
+    deploy("v2", "pool = 8");
+    wait_for_machines("current", 27).await;
+    fs::write(directory.join("shop6/shop.conf"), "pool = 9").expect("failed to edit the file");
+    wait_for_machines("modified", 1).await;
+
+    let link = shell(&format!("rumormill dashboard --url {}", cluster.url(0)));
+    let browser = open(&link, Viewport::DESKTOP).await;
+    browser.click("[data-testid=live-tile-n07][data-drift]").await;
+    wait_for(&browser, "[data-testid=live-tile-details] [data-testid=live-remedy]").await;
+    browser.slow_text("[data-testid=live-figure-sync]", |text| text == "30 of 30").await;
+    save_page(&browser, "live-fleet").await;
+    drop(consumers);
+    fs::remove_dir_all(directory).expect("failed to remove the directory");
 }
 
 fn database(pool_size: u32) -> Value {

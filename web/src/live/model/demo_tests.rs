@@ -215,10 +215,15 @@ fn past_agrees_with_each_pair_of_actions() {
     for pause_s in [4, 12, 40] {
         for first in ACTIONS {
             for second in ACTIONS {
-                // The same failure twice within ten seconds is listed once, as flapping.
-                let is_flapping = pause_s == 4 && first == "roll-out" && second == "roll-out";
+                let pause_min_s = match [first, second] {
+                    // The same failure twice within ten seconds is listed once, as flapping.
+                    ["roll-out", "roll-out"] => 20,
+                    // A direct write during the canary's failure would continue that incident.
+                    ["roll-out", "push"] => 8,
+                    _ => 0,
+                };
                 seed += 1;
-                check(&[first, second], if is_flapping { 20 } else { pause_s }, seed);
+                check(&[first, second], pause_s.max(pause_min_s), seed);
             }
         }
     }
