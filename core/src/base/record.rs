@@ -172,8 +172,16 @@ pub fn encode(value: &impl Serialize) -> Vec<u8> {
 
 /// Like [`encode`], but appends the record body to `bytes`.
 pub fn append(value: &impl Serialize, bytes: Vec<u8>) -> Vec<u8> {
+    try_append(value, bytes).expect("these types always encode")
+}
+
+/// Like [`encode`], for a value that contains an application's types.
+pub(crate) fn try_encode(value: &impl Serialize) -> Result<Vec<u8>, Error> {
+    try_append(value, Vec::with_capacity(INITIAL_CAPACITY))
+}
+
+fn try_append(value: &impl Serialize, bytes: Vec<u8>) -> Result<Vec<u8>, Error> {
     postcard::serialize_with_flavor(value, ZeroTrimmingWriter { bytes, pending_zero_count: 0 })
-        .expect("these types always encode")
 }
 
 /// Initial capacity of the encoding buffer, in bytes.

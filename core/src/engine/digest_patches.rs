@@ -5,6 +5,7 @@
 
 use super::Engine;
 use super::comparison_pause::LARGE_DIGEST_BYTES;
+use super::notice::{ENCODING_ADVICE, Notice};
 use super::send::OutgoingMessage;
 use crate::id::{LinkId, NodeId};
 use crate::state::State;
@@ -31,6 +32,7 @@ impl<S: State> Engine<S> {
         let message = OutgoingMessage::<S>::empty(Cause::Answer).message;
         let frame = Frame { number: self.last_frame_number, message };
         wire::encode_with_extensions(&frame, &extensions, Codec::Postcard)
+            .expect("a patch contains only bytes")
     }
 
     /// Decodes a frame from an established peer. If it carries a patch, returns the digest instead.
@@ -41,7 +43,14 @@ impl<S: State> Engine<S> {
         frame: &[u8],
     ) -> Result<Decoded<S>, Refusal> {
         let Some(link) = self.links.get_mut(id) else { return Ok(None) };
-        let decoded: Decoded<S> = wire::decode_with_extensions(frame, link.codec)?;
+        let decoded: Decoded<S> = match wire::decode_with_extensions(frame, link.codec) {
+            Ok(decoded) => decoded,
+            Err(refusal) => {
+                let reason = alloc::format!("{}; {ENCODING_ADVICE}", refusal.reason);
+                self.queue_notice(Notice::MessageNotDecoded { peer: peer.clone(), reason });
+                return Err(refusal);
+            }
+        };
         let Some((_, extensions)) = &decoded else { return Ok(None) };
         if extensions.rejects_digest_patch {
             link.digest_dictionary = Default::default();

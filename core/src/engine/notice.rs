@@ -14,6 +14,9 @@ use alloc::vec::Vec;
 /// Maximum number of unread notices, not counting acknowledgements. Drivers written for 0.1 never read the queue.
 const NOTICES_MAX: usize = 64;
 
+/// The end of a notice about the encoding of a state's types.
+pub(super) const ENCODING_ADVICE: &str = "a state's digest and delta must not skip, flatten or leave untagged any field, and must be the same on all nodes";
+
 /// An event returned by [`Engine::next_notice`]. Later versions may add variants.
 #[non_exhaustive]
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -65,6 +68,23 @@ pub enum Notice {
     OutboundPeerRejected {
         /// The outbound-only node.
         peer: NodeId,
+    },
+    /// A digest or a delta of the [`State`] is too large or cannot be encoded, so a peer does not receive it. Each attempt
+    /// causes this notice again.
+    #[non_exhaustive]
+    MessageNotSent {
+        /// The intended receiver.
+        peer: NodeId,
+        /// The cause and the remedy.
+        reason: String,
+    },
+    /// A peer's message could not be decoded, so its link is closed.
+    #[non_exhaustive]
+    MessageNotDecoded {
+        /// The sender.
+        peer: NodeId,
+        /// The cause and the remedy.
+        reason: String,
     },
 }
 

@@ -1,6 +1,7 @@
 //! Builds messages from the outboxes and sends them, as far as the links and the rate limiter allow. The
 //! outboxes are defined in [`sync`](crate::sync).
 
+use super::notice::{ENCODING_ADVICE, Notice};
 use super::{Engine, Lifecycle, MessageOf};
 use crate::base::record::Record;
 use crate::config::Mode;
@@ -15,6 +16,7 @@ use crate::transport::flow::Flow;
 use crate::transport::limiter::Purpose;
 use crate::transport::links::DialTarget;
 use crate::wire::{self, Cause, Codec, Extensions, Frame, InstanceSync, Message, MessageKind};
+use alloc::string::String;
 use alloc::vec::Vec;
 
 /// Maximum number of bytes that the request for a receipt adds to a frame. In JSON it can add all other extensions.
@@ -385,7 +387,18 @@ impl<S: State> Engine<S> {
                 wire::encode_with_extensions(&frame, extensions, codec)
             }
         };
-        let mut frame = encode(&extensions);
+        let mut frame = match encode(&extensions) {
+            Ok(frame) => frame,
+            Err(error) => {
+                let reason = alloc::format!(
+                    "failed to encode a {} message: {error}; {ENCODING_ADVICE}",
+                    kind.as_str()
+                );
+                return self.withhold_message(to, kind, reason);
+            }
+        };
+        let encode =
+            |extensions: &Extensions| encode(extensions).expect("the message has been encoded before");
         let bytes_max = wire::FRAME_BYTES_MAX - RECEIPT_REQUEST_BYTES_MAX;
         if frame.len() > bytes_max && !extensions.delta_notes.is_empty() {
             // Notes are optional, so they must not keep a large entry from being replicated.
@@ -394,15 +407,19 @@ impl<S: State> Engine<S> {
         }
         let is_backlog = kind == MessageKind::Rumor && write_count > 1 && !requests_ack;
         let would_block_link = state.flow.is_congested(self.now) && frame.len() > state.flow.window_bytes();
-        if frame.len() > bytes_max || (is_backlog && would_block_link) {
-            return match kind {
-                // Anti-entropy transfers these writes in batches instead.
-                MessageKind::Rumor => self
-                    .outbox(to)
-                    .queue_summary(PendingSummary { includes_state_hash: true, cause: Cause::Tree }),
-                // Starting anti-entropy now would produce the same oversized message in an endless loop.
-                _ => self.send_control(to, Message::Deferred, Cause::Answer),
-            };
+        if kind == MessageKind::Rumor && (frame.len() > bytes_max || (is_backlog && would_block_link)) {
+            // Anti-entropy transfers these writes in batches instead.
+            return self
+                .outbox(to)
+                .queue_summary(PendingSummary { includes_state_hash: true, cause: Cause::Tree });
+        }
+        if frame.len() > bytes_max {
+            let reason = alloc::format!(
+                "a {} message has {} bytes, and at most {bytes_max} can be sent; return large deltas in batches",
+                kind.as_str(),
+                frame.len()
+            );
+            return self.withhold_message(to, kind, reason);
         }
         if state.has_receipts() {
             if state.flow.on_send(kind, frame.len() as u64) {
@@ -419,5 +436,14 @@ impl<S: State> Engine<S> {
             frame = self.patch_digest(link, frame);
         }
         self.send_frame(link, Some(to), (self.last_frame_number, kind, write_count as u32, cause), frame);
+    }
+
+    /// Reports a message that cannot be sent, and ends the exchange to which it belongs.
+    fn withhold_message(&mut self, to: &NodeId, kind: MessageKind, reason: String) {
+        self.queue_notice(Notice::MessageNotSent { peer: to.clone(), reason });
+        // Starting anti-entropy now would produce the same message in an endless loop.
+        if kind != MessageKind::Rumor {
+            self.send_control(to, Message::Deferred, Cause::Answer);
+        }
     }
 }

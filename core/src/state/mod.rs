@@ -145,6 +145,12 @@ pub struct DecodeError;
 /// Merging must be commutative, associative and idempotent. A merge is not itself a write: the result has
 /// seen exactly the writes that the two inputs had seen. (Shapiro et al., "Conflict-Free Replicated Data
 /// Types", 2011, §3; for deltas, Almeida et al., "Delta State Replicated Data Types", 2018.)
+///
+/// Digests and deltas are encoded with [postcard], which stores no field names. Their types must be the same on all nodes, and
+/// must not use serde's `skip_serializing_if`, `flatten` or `untagged`. Each must fit in one message of
+/// [8 MiB](crate::wire::FRAME_BYTES_MAX). The engine reports a violation as
+/// [`Notice::MessageNotSent`](crate::engine::Notice::MessageNotSent) or
+/// [`Notice::MessageNotDecoded`](crate::engine::Notice::MessageNotDecoded).
 pub trait State: Sized {
     /// A description of the writes that a state has seen, from which a peer can compute the missing ones.
     type Digest: Clone + Debug + Serialize + DeserializeOwned;

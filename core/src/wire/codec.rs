@@ -51,21 +51,24 @@ pub fn encode_hello(hello: &Hello, codec: Codec) -> Bytes {
     match codec {
         Codec::Postcard => record::encode(hello).into(),
         #[cfg(feature = "json")]
-        Codec::Json => encode_json(hello),
+        Codec::Json => encode_json(hello).expect("a handshake always encodes"),
     }
 }
 
 /// Encodes a frame: its number, followed by the message's type, length and body.
+///
+/// # Panics
+/// Panics if `codec` cannot represent the digest or the delta.
 pub fn encode<D: Serialize, X: Serialize>(frame: &Frame<D, X>, codec: Codec) -> Bytes {
-    encode_with_extensions(frame, &Extensions::default(), codec)
+    encode_with_extensions(frame, &Extensions::default(), codec).expect("the state's types can be encoded")
 }
 
-/// Encodes a frame with extensions.
+/// Encodes a frame with extensions. The error is the serialiser's message.
 pub(crate) fn encode_with_extensions<D: Serialize, X: Serialize>(
     frame: &Frame<D, X>,
     extensions: &Extensions,
     codec: Codec,
-) -> Bytes {
+) -> Result<Bytes, String> {
     match codec {
         Codec::Postcard => encode_postcard(frame.number, &(&frame.message, extensions)),
         #[cfg(feature = "json")]
@@ -88,30 +91,30 @@ struct JsonFrame<M, T> {
 }
 
 #[cfg(feature = "json")]
-fn encode_json(value: &impl Serialize) -> Bytes {
-    serde_json::to_vec(value).expect("these types always encode").into()
+fn encode_json(value: &impl Serialize) -> Result<Bytes, String> {
+    serde_json::to_vec(value).map(Bytes::from).map_err(|error| alloc::format!("{error}"))
 }
 
 /// Encodes a postcard frame with an additional unknown field, as a later version might send it.
 pub(crate) fn encode_with_unknown_field<D: Serialize, X: Serialize>(
     frame: &Frame<D, X>,
     extensions: &Extensions,
-) -> Bytes {
+) -> Result<Bytes, String> {
     encode_postcard(frame.number, &(&frame.message, extensions, "new"))
 }
 
 /// Encodes a postcard frame with an unknown message type.
 pub(crate) fn encode_unknown_message() -> Bytes {
-    encode_postcard(0, &(u8::MAX, "new"))
+    encode_postcard(0, &(u8::MAX, "new")).expect("a number and a string encode")
 }
 
-fn encode_postcard(number: u64, message: &impl Serialize) -> Bytes {
-    let message = record::encode(message);
+fn encode_postcard(number: u64, message: &impl Serialize) -> Result<Bytes, String> {
+    let message = record::try_encode(message).map_err(|error| alloc::format!("{error}"))?;
     // The first byte is the message type. `message` can be empty, because the record encoding omits trailing
     // zeros and the first `Message` variant has type 0.
     let (kind, body) = message.split_first().unwrap_or((&0, &[]));
     let head = postcard::to_allocvec(&(number, *kind, body.len() as u32)).expect("numbers encode");
-    [&head, body].concat().into()
+    Ok([&head, body].concat().into())
 }
 
 /// Decodes a handshake message, and checks that the sender belongs to `cluster` and supports a compatible

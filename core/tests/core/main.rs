@@ -2,6 +2,7 @@
 
 mod snapshots;
 mod clock_corrections;
+mod custom_state;
 mod deaths;
 mod down_members;
 mod leave;

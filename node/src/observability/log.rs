@@ -102,6 +102,9 @@ pub(crate) fn engine_notice(node: &NodeId, notice: &Notice) {
                  with --outbound-only, and otherwise check its --advertise address and the firewall"
             )
         }
+        Notice::MessageNotSent { peer, reason, .. } if is_warning_due("not sent", node, Duration::ZERO) => {
+            warn!(target: TARGET, %node, %peer, reason, "failed to send a message");
+        }
         _ => debug!(target: TARGET, %node, ?notice, "engine notice"),
     }
 }
