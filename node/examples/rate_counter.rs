@@ -5,7 +5,7 @@
 //!
 //! `cargo run -p rumormill-node --example rate_counter`
 
-use rumormill_node::{Node, NodeHandle};
+use rumormill_node::{ChangeError, Node, NodeHandle};
 use std::error::Error;
 use std::time::Duration;
 use tokio::time::{sleep, timeout};
@@ -20,18 +20,14 @@ struct Limit {
 }
 
 impl Limit {
-    /// Counts a request and returns `true`, unless the limit has been reached.
+    /// Counts a request, and returns `true` if it is within the limit.
     ///
-    /// The check uses the local replica. A burst on several instances can therefore exceed the limit by the
-    /// requests served during the replication delay, typically milliseconds.
-    async fn allow(&self, minute: u64) -> Result<bool, Box<dyn Error>> {
-        let counter = format!("served/{minute}");
-        let served = self.node.get(&counter).await?.and_then(|sum| sum.as_i64()).unwrap_or(0);
-        if served >= LIMIT_PER_MINUTE {
-            return Ok(false);
-        }
-        self.node.increment(&counter, 1).await?;
-        Ok(true)
+    /// The increment returns the new sum in one step, so concurrent requests on one instance cannot exceed the limit. Reading
+    /// before the increment would admit all of them. Several instances can exceed the limit by the requests that they serve
+    /// during the replication delay, and each side of a partition has the whole limit.
+    async fn allow(&self, minute: u64) -> Result<bool, ChangeError> {
+        let requests = self.node.increment(&format!("requests/{minute}"), 1).await?;
+        Ok(requests <= LIMIT_PER_MINUTE)
     }
 }
 
@@ -52,7 +48,7 @@ async fn run() -> Result<(), Box<dyn Error>> {
         let limit = &limits[usize::try_from(request)? % limits.len()];
         if limit.allow(minute).await? {
             allowed += 1;
-            wait_until_equal(&first, &second, &format!("served/{minute}")).await?;
+            wait_until_equal(&first, &second, &format!("requests/{minute}")).await?;
         }
     }
     println!("{allowed} of {} requests were served by two instances", 2 * LIMIT_PER_MINUTE);
@@ -61,7 +57,7 @@ async fn run() -> Result<(), Box<dyn Error>> {
     }
 
     // Any instance can delete the counter of a past minute. A concurrent increment on another node survives.
-    first.delete(&format!("served/{minute}")).await?;
+    first.delete(&format!("requests/{minute}")).await?;
     for node in [second, first] {
         node.leave().await?;
         node.shutdown().await;
@@ -86,10 +82,25 @@ async fn wait_until_equal(
 
 #[cfg(test)]
 mod tests {
+    use super::*;
+    use tokio::task::JoinSet;
+
+    #[tokio::test]
+    async fn burst_on_one_node_admits_exactly_the_limit() {
+        let node = Node::builder().listen("127.0.0.1:0").start().await.expect("failed to start");
+        let mut requests = JoinSet::new();
+        for _ in 0..200 {
+            let limit = Limit { node: node.clone() };
+            requests.spawn(async move { limit.allow(0).await.expect("failed to count") });
+        }
+        let admitted: i64 = requests.join_all().await.into_iter().map(i64::from).sum();
+        assert_eq!(admitted, LIMIT_PER_MINUTE);
+    }
+
     #[tokio::test]
     async fn example_runs_to_completion() {
-        let run = super::run();
-        let limit = std::time::Duration::from_secs(60);
-        tokio::time::timeout(limit, run).await.expect("example timed out").expect("example failed");
+        let run = run();
+        let limit = Duration::from_secs(60);
+        timeout(limit, run).await.expect("example timed out").expect("example failed");
     }
 }

@@ -30,8 +30,8 @@
 //! | Authenticate nodes and clients | [`trust`] |
 //! | Call a node in another process | [`client::Client`] |
 //!
-//! [`Duration`] in this crate is the engine's type, which [`Tuning`] uses. Methods such as [`NodeHandle::set_for`] take a
-//! [`std::time::Duration`].
+//! Methods such as [`NodeHandle::set_for`] take a [`std::time::Duration`]. [`Tuning`] and [`Service`] use the engine's type,
+//! [`EngineDuration`], which this crate also exports as `Duration`.
 //!
 //! Items that this documentation omits exist for the `rumormill` binary and its tests. They keep working in
 //! later versions unless they are marked as internal, but new programs should not use them.
@@ -101,10 +101,13 @@ pub use write::{Change, ChangeError, Condition, Written};
 
 /// The types that the handle returns, which are also those of the HTTP API.
 pub use rumormill_api::{
-    Catalog, ClusterView, EntryView, ExtendedStatus, InstanceView, MemberEvent, MemberView, StatusView,
-    SyncView, WatchEvent,
+    Catalog, ClusterView, EntryView, ExtendedStatus, InstanceView, MemberEvent, MemberView, ServiceView,
+    StatusView, SyncView, WatchEvent,
 };
 pub use rumormill_core::engine::SyncState;
+/// The causes in a [`ChangeError`].
+pub use rumormill_core::store::{InvalidKey, InvalidValue, Key, WriteError};
+pub use rumormill_core::{Address, Duration as EngineDuration, Generation, Incarnation, Tags, TraceRecord};
 /// Types for tuning a node and publishing services.
 pub use rumormill_core::{
     CheckResult, Duration, Health, Instance, InvalidMetadata, Kind, LimiterConfig, Mode, NodeId, Service,

@@ -373,9 +373,15 @@ impl NodeBuilder {
 
     /// Sets the seed of the node's random choices. By default every start uses a different seed.
     #[must_use]
-    pub fn seed(mut self, seed: u64) -> Self {
+    pub fn random_seed(mut self, seed: u64) -> Self {
         self.random_seed = Some(seed);
         self
+    }
+
+    /// Another name for [`random_seed`](Self::random_seed). To add a seed node, use [`join`](Self::join).
+    #[must_use]
+    pub fn seed(self, seed: u64) -> Self {
+        self.random_seed(seed)
     }
 
     /// Sets the cluster keys. The node then uses TLS between nodes, and rejects peers that have none of the

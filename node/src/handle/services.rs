@@ -123,11 +123,11 @@ impl NodeHandle {
     ///
     /// ```
     /// # use rumormill_node::Node;
-    /// use rumormill_core::{Health, Service};
+    /// use rumormill_node::{Health, Service};
     /// # async fn run() -> Result<(), Box<dyn std::error::Error>> {
     /// # let node = Node::builder().listen("127.0.0.1:0").start().await?;
     /// let http = Service { port: Some(8080), ..Service::new("http") };
-    /// node.publish(http.with_health(Health::Degraded, "the cache is cold")).await?;
+    /// node.register_service(http.with_health(Health::Degraded, "the cache is cold")).await?;
     /// assert_eq!(node.services().await?[0].reason, "the cache is cold");
     /// # Ok(())
     /// # }
@@ -138,8 +138,16 @@ impl NodeHandle {
     /// # Errors
     /// Fails if the service is invalid, if the node already has the maximum number of instances, or if the
     /// node has stopped.
-    pub async fn publish(&self, service: Service) -> Result<(), PublishError> {
+    pub async fn register_service(&self, service: Service) -> Result<(), PublishError> {
         self.request(Publish { service }).await
+    }
+
+    /// Another name for [`register_service`](Self::register_service).
+    ///
+    /// # Errors
+    /// Fails like that method.
+    pub async fn publish(&self, service: Service) -> Result<(), PublishError> {
+        self.register_service(service).await
     }
 
     /// Prevents the HTTP API from publishing or withdrawing the instances with these IDs, because the calling

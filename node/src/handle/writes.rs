@@ -7,11 +7,14 @@ use rumormill_agent::write::{Change, ChangeError, Condition, ValidatedChange, Wr
 #[cfg(doc)]
 use rumormill_agent::write::{TTL_MAX, TTL_MIN};
 use rumormill_api::EntryView;
+use rumormill_core::store::Value;
 use std::time::Duration;
 
 impl NodeHandle {
     /// Sets a register and returns the new entry. The write is visible on this node immediately and is
     /// replicated in the background.
+    ///
+    /// The value is stored as JSON, in which a `Vec<u8>` is an array of numbers. Use [`set_bytes`](Self::set_bytes) for binary data.
     ///
     /// # Errors
     /// Fails if the key or value is invalid, the key holds another kind of value, the store is full, or the
@@ -24,15 +27,43 @@ impl NodeHandle {
         self.set_if(key, value, Condition::Always).await
     }
 
-    /// Sets a register if `condition` is met on this node.
+    /// Sets a register to at most 64 KiB of binary data. Read it with [`get_as::<Vec<u8>>`](Self::get_as).
     ///
     /// ```
-    /// # use rumormill_node::{ChangeError, Condition, Node};
+    /// # use rumormill_node::Node;
     /// # async fn run() -> Result<(), Box<dyn std::error::Error>> {
     /// # let node = Node::builder().listen("127.0.0.1:0").start().await?;
-    /// let read = node.set_if("leader", "alpha", Condition::Absent).await?;
-    /// assert!(node.set_if("leader", "beta", Condition::Absent).await.is_err());
-    /// node.set_if("leader", "beta", Condition::OneOf(vec![read.version])).await?;
+    /// let icon = vec![255; 60_000];
+    /// node.set_bytes("icon", &icon).await?;
+    /// assert_eq!(node.get_as::<Vec<u8>>("icon").await?, Some(icon));
+    /// # Ok(())
+    /// # }
+    /// # tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(run())?;
+    /// # Ok::<(), Box<dyn std::error::Error>>(())
+    /// ```
+    ///
+    /// # Errors
+    /// Fails like [`NodeHandle::set`].
+    pub async fn set_bytes(&self, key: &str, bytes: &[u8]) -> Result<(), ChangeError> {
+        let change = ValidatedChange::Set(Value::bytes(bytes)?, None);
+        self.change_client_key(key, change, Condition::Always).await?;
+        Ok(())
+    }
+
+    /// Sets a register if `condition` is met on this node.
+    ///
+    /// The condition protects against other writers on this node only. Two nodes can both succeed, and the later write then
+    /// wins, so this is neither a lock nor an election. To divide work among nodes, use [`owners`](crate::owners).
+    ///
+    /// ```
+    /// # use rumormill_node::{Condition, Node};
+    /// # async fn run() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let node = Node::builder().listen("127.0.0.1:0").start().await?;
+    /// // Every node can write the same default. It does not replace a value that this node has received.
+    /// let read = node.set_if("pool_size", 10, Condition::Absent).await?;
+    /// assert!(node.set_if("pool_size", 10, Condition::Absent).await.is_err());
+    /// // An edit fails if this node has received another since the read.
+    /// node.set_if("pool_size", 20, Condition::OneOf(vec![read.version])).await?;
     /// # Ok(())
     /// # }
     /// # tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(run())?;
@@ -74,13 +105,25 @@ impl NodeHandle {
     ///
     /// # Errors
     /// Fails like [`NodeHandle::set`].
-    pub async fn put(
+    pub async fn set_multi_value(
         &self,
         key: &str,
         value: impl Into<serde_json::Value>,
     ) -> Result<EntryView, ChangeError> {
         let written = self.change(key, Change::Put(value.into()), Condition::Always).await?;
         Ok(written.entry.expect("the register was just written"))
+    }
+
+    /// Another name for [`set_multi_value`](Self::set_multi_value). To write an ordinary value, use [`set`](Self::set).
+    ///
+    /// # Errors
+    /// Fails like [`NodeHandle::set`].
+    pub async fn put(
+        &self,
+        key: &str,
+        value: impl Into<serde_json::Value>,
+    ) -> Result<EntryView, ChangeError> {
+        self.set_multi_value(key, value).await
     }
 
     /// Adds `by`, which may be negative, to a counter. Returns the new sum on this node.
