@@ -31,6 +31,8 @@ pub mod role;
 pub mod rollouts;
 #[cfg_attr(not(semver_checks), doc(hidden))]
 pub mod room;
+#[doc(hidden)]
+pub mod shell;
 mod sync;
 #[cfg_attr(not(semver_checks), doc(hidden))]
 pub mod text;

@@ -183,14 +183,6 @@ pub fn when(at_us: u64, now_us: u64) -> String {
     }
 }
 
-/// Quotes an argument for a POSIX shell. Control characters are removed, because a terminal would act on them.
-pub fn shell_word(text: &str) -> String {
-    if !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.:/".contains(&byte)) {
-        return text.to_owned();
-    }
-    format!("'{}'", text.replace(char::is_control, "").replace('\'', "'\\''"))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;

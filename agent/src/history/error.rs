@@ -2,6 +2,7 @@
 
 use crate::error::Stopped;
 use crate::write::ChangeError;
+use rumormill_api::shell::shell_word;
 use rumormill_core::NodeId;
 use rumormill_core::store::{InvalidKey, Kind};
 use std::fmt;
@@ -261,8 +262,7 @@ fn describe_older_version(key: &str, version: Option<&str>) -> String {
 
 /// Returns the arguments of a rollback of `key` to `version`, quoted for a shell.
 pub(crate) fn command_arguments(key: &str, version: &str) -> String {
-    let is_plain = key.chars().all(|c| c.is_ascii_alphanumeric() || "/-_.:".contains(c));
-    let word = if is_plain { key.to_owned() } else { format!("'{}'", key.replace('\'', r"'\''")) };
+    let word = shell_word(key);
     if key.starts_with('-') { format!("--to {version} -- {word}") } else { format!("{word} --to {version}") }
 }
 

@@ -4,6 +4,7 @@ use crate::deploy::halt::LIFTED_PREFIX;
 use crate::deploy::inventory::{Inventory, PresentValue};
 use crate::deploy::registers::REPORT_PREFIX;
 use rumormill_api::incidents::DeploymentIncident;
+use rumormill_api::shell::operand;
 use rumormill_core::store::Key;
 use rumormill_core::{Engine, Event, Instant, Store};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -160,7 +161,10 @@ fn find_incidents(key: &Key, inventory: &Inventory<'_>, store: &Store) -> Vec<(S
         let mut worst = present.clone();
         worst.title = format!("{key} was halted: {cause}");
         present.title = format!("{key} is halted: {cause}");
-        present.detail = format!("deploy a fix, roll back, or continue with `rumormill deploy resume {key}`");
+        present.detail = format!(
+            "deploy a fix, roll back, or continue with `rumormill deploy resume {argument}`",
+            argument = operand(&key)
+        );
         let subject = Subject { key: key.clone(), kind: DeploymentIncident::HALT };
         found.push((subject, OpenIncident { since_us: halt.reported_us, present, worst }));
     }

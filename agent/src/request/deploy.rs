@@ -15,6 +15,7 @@ use crate::tokens::TokenId;
 use crate::write::{ValidatedChange, parse_client_key};
 use rumormill_api::deployments::{DeployAction, DeployRequest, DeployStart};
 use rumormill_api::rollouts::Obstacle;
+use rumormill_api::shell::operand;
 use rumormill_core::rollout::{Connectivity, DEADLINE_MAX, Options, Plan, Proposal, Starter, Status, Waves};
 use rumormill_core::store::{Key, Value};
 use rumormill_core::{Instant, NodeId, Service, service_name};
@@ -192,7 +193,8 @@ impl Deployment {
         }
         if Status::read(agent.engine.state(), key).is_some_and(|status| status.is_running()) {
             let refusal = format!(
-                "a rollout of '{key}' is running; wait until it ends, or run `rumormill rollout abort {key}`"
+                "a rollout of '{key}' is running; wait until it ends, or run `rumormill rollout abort {argument}`",
+                argument = operand(&key)
             );
             return Err(RolloutError::Refused(refusal));
         }
@@ -263,8 +265,9 @@ impl Deployment {
         }
         if !inventory.has_good_bundle(key) {
             return format!(
-                "none has passed a bundle yet; wait if `rumormill deploy status {key}` shows a running trial, or \
-                 pass --retry, which needs no canary until one has passed"
+                "none has passed a bundle yet; wait if `rumormill deploy status {argument}` shows a running trial, or \
+                 pass --retry, which needs no canary until one has passed",
+                argument = operand(&key)
             );
         }
         if !inventory.canary_candidates(key, service, body.repair, |_| true).is_empty() {
@@ -279,7 +282,8 @@ impl Deployment {
         }
         format!(
             "each one is offline, excluded or in maintenance, or lacks the service, a running `sync` or a good \
-             bundle; see `rumormill deploy status {key}`; {NO_CANARIES}"
+             bundle; see `rumormill deploy status {argument}`; {NO_CANARIES}",
+            argument = operand(&key)
         )
     }
 

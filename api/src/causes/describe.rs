@@ -1,6 +1,7 @@
 //! Computes the impact, severity, start and title of a group.
 
 use super::model::{Cause, Group, Severity, State, Symptom, distinct};
+use super::outages;
 use crate::InstanceView;
 use rumormill_core::Health;
 use rumormill_core::ordered::Map;
@@ -9,6 +10,9 @@ use rumormill_core::sort::sort_by;
 
 /// Instances that fail within this many microseconds of each other form one wave. Three default check intervals.
 const WAVE_US: u64 = 30_000_000;
+
+/// The default interval of health checks, by which the instances of one outage can differ. In microseconds.
+const CHECK_INTERVAL_US: u64 = 10_000_000;
 
 /// Maximum number of services that a title names.
 const NAMED_MAX: usize = 3;
@@ -138,7 +142,7 @@ fn headline(group: &Group, state: State) -> String {
         Cause::Held => format!("{subject} held back"),
         Cause::Merge => "Clusters merged".to_owned(),
         Cause::Service(name) if group.outage_size > 0 => format!("{name} is down"),
-        Cause::Service(name) if !group.is_open() && has_recorded_outage(group) => format!("{name} was down"),
+        Cause::Service(name) if !group.is_open() && has_recorded_outage(group) => past_outage(name, group),
         Cause::Service(name) if state == State::Degraded => format!("{name} {is} degraded"),
         Cause::Service(name) => format!("{name} {is} failing"),
         Cause::Host(node) => format!("All services on {node} are failing"),
@@ -152,6 +156,21 @@ fn headline(group: &Group, state: State) -> String {
         Cause::Leave => format!("{subject} have left the cluster"),
         Cause::NodeMaintenance(node) => format!("{node} is in maintenance"),
         Cause::Maintenance(_) => format!("Maintenance of {}", format_names(&group.services)),
+    }
+}
+
+/// Describes a resolved outage. The group's period also covers partial failures and the pauses between outages.
+fn past_outage(name: &str, group: &Group) -> String {
+    let durations_us = outages::durations_us(&group.symptoms);
+    let down_us: u64 = durations_us.iter().sum();
+    let seconds = down_us.div_ceil(1_000_000);
+    let starts = group.symptoms.iter().filter_map(|symptom| symptom.since_us);
+    let period_us =
+        group.until_us.zip(starts.min()).map_or(0, |(until_us, since_us)| until_us.saturating_sub(since_us));
+    match durations_us.len() {
+        0 | 1 if period_us <= down_us + CHECK_INTERVAL_US => format!("{name} was down"),
+        0 | 1 => format!("{name} was failing, and down for {seconds} s"),
+        count => format!("{name} was down {count} times, for {seconds} s in total"),
     }
 }
 

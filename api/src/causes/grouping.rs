@@ -29,7 +29,11 @@ pub fn group(input: &Input<'_>) -> Vec<Group> {
     for symptom in symptoms {
         let cause = cause_of(&symptom, &partitions, &hosts, input);
         let episodes = by_cause.or_default(cause.clone());
-        match episodes.iter_mut().rfind(|episode| belongs_to(&symptom, episode, &cause)) {
+        let is_open = symptom.until_us.is_none();
+        let candidates = episodes.iter_mut().rev().filter(|episode| episode[0].until_us.is_none() == is_open);
+        // The incidents of a service follow each other, so only the latest can continue.
+        let count = if matches!(cause, Cause::Service(_)) { 1 } else { usize::MAX };
+        match candidates.take(count).find(|episode| belongs_to(&symptom, episode, &cause)) {
             Some(episode) => episode.push(symptom),
             None => episodes.push(vec![symptom]),
         }
@@ -82,9 +86,6 @@ fn cause_of(symptom: &Symptom, partitions: &[Partition], hosts: &[NodeId], input
 /// Returns `true` if a symptom continues an episode of earlier symptoms with the same cause.
 fn belongs_to(symptom: &Symptom, episode: &[Symptom], cause: &Cause) -> bool {
     let last = episode.last().expect("an episode has a symptom");
-    if last.until_us.is_some() != symptom.until_us.is_some() {
-        return false;
-    }
     let starts_by = |time_us: Option<u64>, margin_us: u64| {
         time_us.is_none_or(|time_us| symptom.since_us <= Some(time_us.saturating_add(margin_us)))
     };

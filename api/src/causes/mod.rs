@@ -8,6 +8,7 @@ mod model;
 mod symptoms;
 mod partition;
 mod grouping;
+mod outages;
 mod describe;
 
 pub use grouping::group;

@@ -35,9 +35,22 @@ pub(super) fn collect(input: &Input<'_>) -> Vec<Symptom> {
             symptoms.push(record);
         }
     }
+    date_forgotten_nodes(&mut symptoms, &recorded);
     unify_spellings(&mut symptoms, input);
     sort(&mut symptoms);
     symptoms
+}
+
+/// Dates the absence of each node that an operator has forgotten. That ends the node's record, but its instances remain for a while.
+fn date_forgotten_nodes(symptoms: &mut [Symptom], recorded: &[Symptom]) {
+    for open in
+        symptoms.iter_mut().filter(|symptom| symptom.state == State::Left && symptom.since_us.is_none())
+    {
+        let latest = recorded.iter().rfind(|record| is_same_subject(open, record));
+        if let Some(record) = latest.filter(|record| record.then.as_deref() == Some("left")) {
+            open.since_us = record.until_us;
+        }
+    }
 }
 
 /// Replaces each service name with its spelling that sorts first.

@@ -401,3 +401,38 @@ fn mutual_suspicion_proves_a_partition_unless_it_is_brief() {
         assert_eq!(cluster.groups().last().unwrap().title, expected);
     }
 }
+
+#[test]
+fn resolved_outage_names_its_own_duration_if_the_incident_was_longer() {
+    let outage = |cluster: &mut Cluster, node, name: &str, period| {
+        cluster.failed(node, name, period, "up").extension.down_services = vec![name.to_owned()];
+    };
+    check(&["info 10..112 shop was failing, and down for 8 s: 2 instances"], |cluster| {
+        outage(cluster, 1, "shop", 10..112);
+        outage(cluster, 2, "shop", 104..112);
+    });
+    check(&["info 10..20 search was down 3 times, for 6 s in total: 1 instance"], |cluster| {
+        for since in [10, 14, 18] {
+            outage(cluster, 2, "search", since..since + 2);
+        }
+    });
+    let expected = [
+        "info 18..20 search was down: 1 instance",
+        "info 14..16 search was failing: 1 instance",
+        "info 10..12 search was down: 1 instance",
+    ];
+    check(&expected, |cluster| {
+        outage(cluster, 2, "search", 10..12);
+        cluster.failed(2, "search", 14..16, "up");
+        outage(cluster, 2, "search", 18..20);
+    });
+}
+
+#[test]
+fn forgotten_node_is_dated() {
+    check(&["warning 50.. n3 left, which affects auth", "info 9..50 n3 was down"], |cluster| {
+        cluster.stop(3, Status::Left, 0);
+        cluster.records.clear();
+        cluster.record(3, "down", 9..50, "left");
+    });
+}

@@ -117,7 +117,7 @@ async fn every_part_of_live_works_in_the_tab() {
     wait_for_text(&browser, "live-replication", &["written here", "from n2"]).await;
 
     click(&browser, "live-replay").await;
-    browser.slow_text(&by_testid("replay"), |text| text.contains("Service shop down on 5 nodes")).await;
+    browser.slow_text(&by_testid("replay"), |text| text.contains("shop is down: 5 of 5 instances")).await;
     wait_for_text(&browser, "replay", &["Service failing on 5 of 5"]).await;
     browser.assert_quiet_console().await;
 }

@@ -14,7 +14,7 @@ pub(super) const CARD: Card = Card {
     name: "counter",
     title: "Counter",
     summary: "The sums of a split cluster add up.",
-    explanation: "Each node shows its sum. The network is split, so each side counts only its own clicks. The counter \
+    explanation: "Each node shows its sum. While the network is split, each side counts only its own clicks. The counter \
         keeps a separate total for each writer. When the network heals, the nodes exchange these totals and add them up.",
     legend: &[
         (true, Symbol::Circle(Color::Fresh, Ink::Fill), "has counted every click"),

@@ -3,7 +3,7 @@
 
 use super::failure::Challenge;
 use crate::address::NodeAddress;
-use crate::format::shell_word;
+use rumormill_api::shell::shell_word;
 
 /// The cluster name that the CLI assumes.
 const DEFAULT_CLUSTER: &str = "rumormill";

@@ -185,7 +185,7 @@ pub fn findings(view: &View, node: &str, row: Option<&MemberRow>) -> Vec<Finding
                 let cause = format!("{key}: {}; {}", machine.state.as_str(), machine.detail);
                 findings.push(Finding {
                     cause,
-                    remedy: Remedy::of_machine(deployment, machine),
+                    remedy: Remedy::of_machine(deployment, machine, view.instances()),
                     service: None,
                 });
             }
@@ -202,6 +202,11 @@ fn node_findings(view: &View, node: &str, row: Option<&MemberRow>) -> Vec<Findin
     let mut findings = match row.health {
         Health::Down => {
             return absent("The node does not respond. It has stopped, or it is beyond a partition.");
+        }
+        Health::Left if row.is_forgotten(view) => {
+            return vec![plain(
+                "The node has been forgotten, and will be removed within 30 seconds.".to_owned(),
+            )];
         }
         Health::Left => return absent("The node has left the cluster."),
         Health::Alive => Vec::new(),
@@ -288,7 +293,12 @@ mod tests {
             ("n1", None),
             ("n3", Some("rumormill forget n3")),
             ("n10", Some("rumormill forget n10")),
-            ("n5", Some("rumormill deploy apply --retry --service=shop shop/conf SOURCE_DIR")),
+            (
+                "n5",
+                Some(
+                    "rumormill deploy apply --retry --service=shop --revision=v2 --repair shop/conf SOURCE_DIR",
+                ),
+            ),
         ] {
             let findings = findings(&view, node, rows.iter().find(|row| row.id.as_str() == node));
             let command = findings.iter().find_map(|finding| finding.remedy.as_ref()?.command.as_deref());

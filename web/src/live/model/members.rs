@@ -182,6 +182,14 @@ impl MemberRow {
             && self.instances.total() == 0
     }
 
+    /// Returns `true` if an operator has forgotten the member, which closes the incident of its absence.
+    pub fn is_forgotten(&self, view: &View) -> bool {
+        let log = &view.queries.incidents;
+        let has_incident =
+            log.all.iter().any(|record| record.view.node == self.id && record.view.service.is_none());
+        self.health == Health::Left && log.is_loaded() && has_incident && log.of_member(&self.id).is_none()
+    }
+
     pub fn needs_attention(&self) -> bool {
         let is_failing =
             self.instances.failing() > 0 || self.warning.is_some() || self.sync < SyncStatus::Unknown;

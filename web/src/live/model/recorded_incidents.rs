@@ -49,7 +49,9 @@ fn position_us(group: &Group) -> Option<u64> {
         return Some(since_us);
     }
     let starts = group.symptoms.iter().filter_map(|symptom| symptom.since_us);
-    starts.filter(|start_us| *start_us <= since_us + ONSET_US).max()
+    let first_recovery_us = group.symptoms.iter().filter_map(|symptom| symptom.until_us).min();
+    let limit_us = first_recovery_us.unwrap_or(u64::MAX).min(since_us + ONSET_US);
+    starts.filter(|start_us| *start_us <= limit_us).max()
 }
 
 fn describe(group: &Group) -> String {

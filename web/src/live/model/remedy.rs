@@ -1,7 +1,10 @@
 //! The next step for a machine that has drifted or is absent.
 
-use crate::format::shell_word;
+use crate::live::model::services::Counts;
+use rumormill_api::InstanceView;
 use rumormill_api::inventory::{DeploymentView, MachineState, MachineView};
+use rumormill_api::shell::{operand, shell_word};
+use rumormill_core::service_name;
 
 /// A sentence, and the command that it introduces.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -12,10 +15,16 @@ pub struct Remedy {
 
 impl Remedy {
     /// Returns `None` if the machine needs no action.
-    pub fn of_machine(deployment: &DeploymentView, machine: &MachineView) -> Option<Self> {
+    pub fn of_machine(
+        deployment: &DeploymentView,
+        machine: &MachineView,
+        instances: &[InstanceView],
+    ) -> Option<Self> {
         let key = operand(&deployment.key);
-        let service = shell_word(&machine.service);
-        let retry = format!("rumormill deploy apply --retry --service={service} {key} SOURCE_DIR");
+        let retry = format!(
+            "rumormill deploy apply {} {key} SOURCE_DIR",
+            retry_options(deployment, machine, instances)
+        );
         let is_bundle = deployment.is_bundle;
         let (advice, command) = match machine.state {
             MachineState::Rejected if is_bundle => (
@@ -51,15 +60,23 @@ impl Remedy {
     pub fn of_absent_node(node: &str) -> Self {
         Self {
             advice: "Start the node, or restore its network. If it will not return, remove it:",
-            command: Some(format!("rumormill forget {}", operand(node))),
+            command: Some(format!("rumormill forget {}", operand(&node))),
         }
     }
 }
 
-/// Quotes the first positional argument, so that the command cannot take it for an option.
-fn operand(text: &str) -> String {
-    let separator = if text.starts_with('-') { "-- " } else { "" };
-    format!("{separator}{}", shell_word(text))
+fn retry_options(deployment: &DeploymentView, machine: &MachineView, instances: &[InstanceView]) -> String {
+    let mut options = format!("--retry --service={}", shell_word(&machine.service));
+    if let Some(revision) = &deployment.revision {
+        options += &format!(" --revision={}", shell_word(revision));
+    }
+    // Without this option, only a healthy machine can be a canary.
+    let own = instances.iter().filter(|instance| service_name::is_same(&instance.name, &machine.service));
+    let counts = Counts::of(own);
+    if counts.passing == 0 && counts.failing() > 0 {
+        options += " --repair";
+    }
+    options
 }
 
 #[cfg(test)]
@@ -74,7 +91,7 @@ mod tests {
         let mut machine = MachineView::default();
         machine.service = "shop".to_owned();
         machine.state = MachineState::Modified;
-        let command = Remedy::of_machine(&deployment, &machine).unwrap().command.unwrap();
+        let command = Remedy::of_machine(&deployment, &machine, &[]).unwrap().command.unwrap();
         assert_eq!(
             command,
             r"rumormill deploy apply --retry --service=shop -- '--force $(id) it'\''s' SOURCE_DIR"

@@ -147,3 +147,12 @@ fn comparison_needs_both_outages() {
     assert_eq!(Step::of(&stage), Step::Compared);
     assert_eq!(Step::Compared.caption(&stage).title, "The rollout kept 3 of 5 shops open");
 }
+
+#[test]
+fn bad_value_during_a_split_or_a_crash_has_its_own_step() {
+    let split = StageView { is_split: true, ..stage(0, 2) };
+    let mut crashed = stage(0, 2);
+    crashed.machines[1] = None;
+    assert_eq!(Step::of(&split), Step::Combined);
+    assert_eq!(Step::of(&crashed), Step::Combined);
+}

@@ -20,6 +20,8 @@ pub(super) enum Step {
     Merged,
     Crashed,
     Restarted,
+    /// A bad value during a split or a crash.
+    Combined,
 }
 
 /// The text of [`Step::Compared`] while the dashboard lists the rollout as failed.
@@ -67,7 +69,11 @@ impl Caption {
 
 impl Step {
     pub(super) fn of(stage: &StageView) -> Self {
-        if stage.machines.contains(&None) {
+        let has_crashed = stage.machines.contains(&None);
+        if (has_crashed || stage.is_split) && stage.failing_count(Fault::DirectWrite) > 0 {
+            return Self::Combined;
+        }
+        if has_crashed {
             return Self::Crashed;
         }
         if stage.is_split {
@@ -99,6 +105,7 @@ impl Step {
             Self::Merged => "merged",
             Self::Crashed => "crashed",
             Self::Restarted => "restarted",
+            Self::Combined => "combined",
         }
     }
 
@@ -106,7 +113,7 @@ impl Step {
     pub(super) fn chapter(self) -> usize {
         match self {
             Self::Start => 0,
-            Self::Broken => 1,
+            Self::Broken | Self::Combined => 1,
             Self::Repaired | Self::Canary => 2,
             Self::Compared | Self::Split | Self::Merged | Self::Crashed | Self::Restarted => 3,
         }
@@ -124,6 +131,7 @@ impl Step {
             Self::Split => Offer::demo("Heal the network", "demo-heal", Action::Reset),
             Self::Merged => Offer::demo("Explore: crash four nodes", "demo-explore", Action::Crash),
             Self::Crashed => Offer::demo("Restart the machines", "demo-restart", Action::Reset),
+            Self::Combined => Offer::demo("Repair both faults", "demo-repair", Action::Reset),
         }
     }
 
@@ -165,7 +173,7 @@ impl Step {
             }
             Self::Split => Caption::new(
                 "Both sides keep working",
-                "No message crosses the gap. Each side has accepted a write that the other side lacks.",
+                "No message crosses the gap. Each side has accepted a write, A or B, that the other side lacks.",
             ),
             Self::Merged => Caption::new(
                 "Every machine has both writes",
@@ -175,12 +183,16 @@ impl Step {
                 let count = stage.machines.iter().flatten().count();
                 Caption::new(
                     format!("{} still running", counted(count, "machine is", "machines are")),
-                    "There is no leader and no quorum. A single node serves reads, and accepts writes under Key/Value.",
+                    "A node needs neither a leader nor a majority, so it still serves reads and accepts writes. It takes some seconds to notice the crash.",
                 )
             }
             Self::Restarted => Caption::new(
                 "All machines are back",
                 "They restarted without data, and copied it from their peers. Start again, or look around in the tabs.",
+            ),
+            Self::Combined => Caption::new(
+                "Two faults at once",
+                "Gossip cannot repair a bad value. The repair writes the good one, and then reconnects all machines.",
             ),
         }
     }

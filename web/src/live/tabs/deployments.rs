@@ -61,7 +61,7 @@ pub(super) fn machines(screen: &Screen, key: &str) -> Html {
             <li key={format!("{:?}", group[0].revision)} class="live-deployment" data-testid="live-revision">
                 { heading(revision_title(deployment, &group).into(), &group) }
                 { machine_list(screen, first) }
-                { remedies(deployment, first) }
+                { remedies(screen, deployment, first) }
                 if !others.is_empty() {
                     <details><summary>{ counted(others.len(), "more machine", "more machines") }</summary>{ machine_list(screen, others) }</details>
                 }
@@ -94,7 +94,7 @@ pub(super) fn incidents(
                 html! {
                     <>
                         { machine_list(screen, &named) }
-                        { remedies(deployment, &named) }
+                        { remedies(screen, deployment, &named) }
                     </>
                 }
             });
@@ -153,12 +153,12 @@ fn Origin(OriginProps { screen, name }: &OriginProps) -> Html {
 }
 
 /// Renders the first remedy for each state among `machines`.
-fn remedies(deployment: &DeploymentView, machines: &[&MachineView]) -> Html {
+fn remedies(screen: &Screen, deployment: &DeploymentView, machines: &[&MachineView]) -> Html {
     let mut states = Vec::new();
     let mut items = Vec::new();
     for machine in machines {
         if !states.contains(&machine.state)
-            && let Some(found) = Remedy::of_machine(deployment, machine)
+            && let Some(found) = Remedy::of_machine(deployment, machine, screen.view().instances())
         {
             states.push(machine.state);
             items.push(html! { <div class="live-remedy"><b>{ machine.state.as_str() }{ ": " }</b>{ remedy(&found) }</div> });

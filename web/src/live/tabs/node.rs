@@ -42,7 +42,7 @@ pub(in crate::live) fn NodePage(ScreenProps { screen }: &ScreenProps) -> Html {
                 <div class="buttons">{ actions(screen, row) }</div>
             </header>
             <Panel title="Details" testid="live-node-details">
-                if is_forgotten(row, &view) { { note("The node has been forgotten, and will be removed within 30 seconds.") } }
+                if row.is_forgotten(&view) { { note("The node has been forgotten, and will be removed within 30 seconds.") } }
                 { fact_list("live-node-facts", facts(row, &view)) }
             </Panel>
             { incidents::panel(screen, Some(&row.id)) }
@@ -52,14 +52,6 @@ pub(in crate::live) fn NodePage(ScreenProps { screen }: &ScreenProps) -> Html {
             if row.is_self { { traffic(&view) } }
         </>
     }
-}
-
-/// Returns `true` if an operator has forgotten the member, which closes the incident of its absence.
-fn is_forgotten(row: &MemberRow, view: &View) -> bool {
-    let log = &view.queries.incidents;
-    let has_incident =
-        log.all.iter().any(|record| record.view.node == row.id && record.view.service.is_none());
-    row.health == Health::Left && log.is_loaded() && has_incident && log.of_member(&row.id).is_none()
 }
 
 fn actions(screen: &Screen, row: &MemberRow) -> Html {
@@ -77,7 +69,7 @@ fn actions(screen: &Screen, row: &MemberRow) -> Html {
     };
     let can_leave = row.address.is_some() && row.health.is_up();
     let leave = if can_leave { leave_route.and_then(|route| request("POST", route)) } else { None };
-    let can_forget = matches!(row.health, Health::Down | Health::Left) && !is_forgotten(row, &screen.view());
+    let can_forget = matches!(row.health, Health::Down | Health::Left) && !row.is_forgotten(&screen.view());
     let forget = if can_forget { request("DELETE", member) } else { None };
     html! {
         <>

@@ -14,6 +14,7 @@ use crate::support::terminal::{Progress, confirm};
 use anyhow::anyhow;
 use rumormill_api::StatusView;
 use rumormill_api::history::{KeyRollback, PrefixRollback, RollbackChange, RollbackView};
+use rumormill_api::shell::operand;
 use rumormill_core::Status;
 use rumormill_node::client::{Client, ClientError, key_path};
 use rumormill_node::history::format_time;
@@ -51,7 +52,8 @@ fn aborted_count(rollback: &RollbackView) -> u64 {
 async fn rollback_key(client: &Client, key: &str, args: &RollbackArgs) -> anyhow::Result<RollbackView> {
     if args.to_version_or_time.as_deref().is_some_and(|to| to.parse::<Time>().is_ok()) {
         return Err(ExitError::usage(format!(
-            "--to: a time needs --prefix; for one key, pass a VERSION from `rumormill history {key}`"
+            "--to: a time needs --prefix; for one key, pass a VERSION from `rumormill history {argument}`",
+            argument = operand(&key)
         )));
     }
     let mut request = KeyRollback::default();

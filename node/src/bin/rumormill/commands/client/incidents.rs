@@ -4,6 +4,7 @@ use rumormill_api::causes::{self, Group, Input, Record};
 use rumormill_api::incidents::DeploymentIncident;
 use rumormill_api::inventory::DeploymentList;
 use rumormill_api::rollouts::{RolloutState, RolloutView};
+use rumormill_api::shell::operand;
 use rumormill_api::{ExtendedIncidentList, InstanceView, MemberList, StatusView};
 use rumormill_core::Status;
 use rumormill_node::client::{Client, ClientError};
@@ -113,7 +114,8 @@ fn describe_deployments(incidents: &[DeploymentIncident]) -> Vec<String> {
         let keys: Vec<_> = drift.iter().map(|incident| incident.key.clone()).collect();
         let since = describe_start(drift.iter().filter_map(|incident| incident.since_us).min());
         let subject = format!("drift of {} on {machines}", abbreviate(&keys));
-        lines.push(format!("[warning] {subject}{since}; see `rumormill deploy status {}`", keys[0]));
+        lines
+            .push(format!("[warning] {subject}{since}; see `rumormill deploy status {}`", operand(&keys[0])));
     }
     lines
 }
@@ -142,7 +144,10 @@ fn describe_rollout(rollout: &RolloutView) -> String {
     let cause = rollout.failure.as_ref().map_or("the cause is unknown", |failure| &failure.detail);
     let outcome =
         if rollout.state == RolloutState::Committed { "was committed despite a failure" } else { "failed" };
-    format!("[warning] the rollout of {key} {outcome}; {cause}; see `rumormill rollout status {key}`")
+    format!(
+        "[warning] the rollout of {key} {outcome}; {cause}; see `rumormill rollout status {argument}`",
+        argument = operand(&key)
+    )
 }
 
 async fn fetch_open_incident_groups(

@@ -14,6 +14,7 @@ use anyhow::{Context, anyhow, ensure};
 use hyper::Method;
 use rumormill_api::deployments::{DeployAction, DeployRequest, DeployStart, FileDiff};
 use rumormill_api::inventory::{DeploymentView, MachineView};
+use rumormill_api::shell::operand;
 use rumormill_node::archive::Contents;
 use rumormill_node::client::{Client, ClientError};
 use serde::Serialize;
@@ -96,7 +97,10 @@ async fn follow_deployment(
         outcome.committed = None;
         let rollout = rollout.as_mut().context("the node's action is unknown; upgrade this command")?;
         if !target.json {
-            eprintln!("Ctrl-C leaves the canaries running, and `rumormill rollout abort {key}` stops them");
+            eprintln!(
+                "Ctrl-C leaves the canaries running, and `rumormill rollout abort {argument}` stops them",
+                argument = operand(&key)
+            );
         }
         *rollout = follow::wait_for_end(rollout.clone(), target).await?;
         outcome.committed = Some(false);
@@ -109,7 +113,10 @@ async fn follow_deployment(
     let Some(quorum) = args.wait else {
         match client.get::<DeploymentView>(&deployment_path(key)).await {
             Ok(view) if view.version.as_ref() == Some(version) => outcome.machines = view.machines,
-            _ => eprintln!("warning: the inventory is unknown; see `rumormill deploy status {key}`"),
+            _ => eprintln!(
+                "warning: the inventory is unknown; see `rumormill deploy status {argument}`",
+                argument = operand(&key)
+            ),
         }
         return Ok(());
     };
@@ -126,10 +133,16 @@ async fn follow_deployment(
     // After a replacement, a rollback would undo the other value.
     let can_roll_back = has_predecessor && !matches!(error, WaitError::Replaced);
     if can_roll_back && outcome.machines.iter().any(|machine| wait::has_failed_with(version, machine)) {
-        message += &format!("; to undo the deployment, run `rumormill deploy rollback {key}`");
+        message += &format!(
+            "; to undo the deployment, run `rumormill deploy rollback {argument}`",
+            argument = operand(&key)
+        );
     }
     if matches!(error, WaitError::Halted { .. }) {
-        message += &format!("; to let the other machines try it, run `rumormill deploy resume {key}`");
+        message += &format!(
+            "; to let the other machines try it, run `rumormill deploy resume {argument}`",
+            argument = operand(&key)
+        );
     }
     Err(ExitError::with_code(EXIT_UNCONFIRMED, message))
 }
@@ -173,7 +186,7 @@ async fn send(key: &str, request: &DeployRequest, client: &Client) -> anyhow::Re
         ),
         ClientError::Refused(problem) if problem.status != 504 => diff::explain_error(error, has_new_fields(request)),
         _ if request.dry_run => explain_deploy_error(error),
-        _ => anyhow!("{error}; the deployment may have started, so check `rumormill deploy status {key}`"),
+        _ => anyhow!("{error}; the deployment may have started, so check `rumormill deploy status {argument}`", argument = operand(&key)),
     })
 }
 

@@ -11,6 +11,7 @@ use anyhow::anyhow;
 use hyper::Method;
 use rumormill_api::deployments::{DiffRequest, FileDiff};
 use rumormill_api::revisions::{BundleRollback, BundleRollbackView, MachinePath, RevisionState};
+use rumormill_api::shell::operand;
 use rumormill_node::client::{Client, ClientError, key_path};
 use serde::Serialize;
 
@@ -53,7 +54,8 @@ pub(super) async fn run(args: &DeployRollbackArgs) -> anyhow::Result<()> {
     }
     match restored_revision(&rollback) {
         Some(revision) => print(&format!(
-            "rolled back {key} to revision {revision}; `rumormill deploy status {key}` shows the machines\n"
+            "rolled back {key} to revision {revision}; `rumormill deploy status {argument}` shows the machines\n",
+            argument = operand(&key)
         )),
         None if rollback.aborted.rollouts.is_empty() => print("nothing to roll back\n"),
         None => Ok(()),
@@ -66,7 +68,10 @@ async fn send(key: &str, request: &BundleRollback, client: &Client) -> anyhow::R
         ClientError::Refused(problem) if problem.status < 500 => explain_revision_error(error),
         _ if request.dry_run => explain_revision_error(error),
         // A repetition would go one more step back.
-        _ => anyhow!("{error}; check `rumormill deploy history {key}` before you repeat the rollback"),
+        _ => anyhow!(
+            "{error}; check `rumormill deploy history {argument}` before you repeat the rollback",
+            argument = operand(&key)
+        ),
     })
 }
 

@@ -6,6 +6,7 @@ use crate::automation::subscription::{log_outage, log_recovery};
 use rumormill_agent::deploy::Bundle;
 use rumormill_api::exact::EntryView;
 use rumormill_api::inventory::{DeploymentView, MachineCause, MachineState, MachineView};
+use rumormill_api::shell::operand;
 use rumormill_node::client::{Client, ClientError, key_path};
 use std::time::{Duration, Instant};
 use tokio::time::sleep;
@@ -82,9 +83,12 @@ pub(super) async fn wait_for_quorum(
 
 /// Returns the next steps after a failed wait.
 pub(super) fn advise(key: &str, machines: &[MachineView]) -> String {
-    let mut advice = format!("see `rumormill deploy status {key}`");
+    let mut advice = format!("see `rumormill deploy status {argument}`", argument = operand(&key));
     if machines.iter().any(|machine| !machine.is_online) {
-        advice += &format!(", and remove a retired machine with `rumormill deploy forget {key} NODE`");
+        advice += &format!(
+            ", and remove a retired machine with `rumormill deploy forget {argument} NODE`",
+            argument = operand(&key)
+        );
     }
     advice
 }

@@ -7,6 +7,7 @@ use crate::support::connect::{client, print_json};
 use crate::support::output::print;
 use anyhow::{Context, bail, ensure};
 use rumormill_api::rollouts::{ParticipantState, ParticipantView, RolloutState, RolloutView};
+use rumormill_api::shell::operand;
 use rumormill_node::client::{Client, ClientError};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
@@ -47,7 +48,10 @@ pub(crate) async fn wait_for_end(
         }
         print_outages(&rollout, &mut down_nodes);
         rollout = refresh(&rollout, &client).await.with_context(|| {
-            format!("the outcome is unknown (see `rumormill rollout status {key}` on any node)")
+            format!(
+                "the outcome is unknown (see `rumormill rollout status {argument}` on any node)",
+                argument = operand(&key)
+            )
         })?;
     }
 }
@@ -131,7 +135,7 @@ fn print_outages(rollout: &RolloutView, down_nodes: &mut BTreeSet<String>) {
             eprintln!(
                 "warning: {node} is down or unreachable, so the rollout waits for it and reverts at the deadline; \
                  to revert now, run `rumormill rollout abort {}`",
-                rollout.key
+                operand(&rollout.key)
             );
         }
         if !is_down && down_nodes.remove(node) {

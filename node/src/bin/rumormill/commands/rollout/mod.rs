@@ -8,6 +8,7 @@ mod start;
 use crate::args::{RolloutCommand, TargetNode};
 use crate::support::connect::{client, count_with_noun, explain_rollout_error, print_json};
 use crate::support::output::print;
+use rumormill_api::shell::operand;
 
 pub(crate) async fn run(command: RolloutCommand) -> anyhow::Result<()> {
     match command {
@@ -43,7 +44,8 @@ async fn abort_rollout(key: &str, id: Option<&str>, target: &TargetNode) -> anyh
     if !is_confirmed {
         eprintln!(
             "warning: no other node has confirmed the abort, so the rollout may continue and commit; \
-             run `rumormill rollout abort {key}` on another node"
+             run `rumormill rollout abort {argument}` on another node",
+            argument = operand(&key)
         );
     }
     if target.json {

@@ -12,6 +12,7 @@ use crate::support::terminal::{Progress, confirm};
 use anyhow::{anyhow, bail};
 use rumormill_api::exact::Json;
 use rumormill_api::rollouts::{RolloutRequest, RolloutStart};
+use rumormill_api::shell::operand;
 use rumormill_node::client::{Client, ClientError, key_path};
 use serde_json::json;
 use std::path::PathBuf;
@@ -49,11 +50,15 @@ pub(super) async fn run(args: &RolloutStartArgs) -> anyhow::Result<()> {
         return print_json(&rollout);
     }
     if args.detach {
-        return print(&format!("started rollout {id}; see `rumormill rollout status {key} --follow`\n"));
+        return print(&format!(
+            "started rollout {id}; see `rumormill rollout status --follow {argument}`\n",
+            argument = operand(&key)
+        ));
     }
     if !args.target.json {
         eprintln!(
-            "started rollout {id}; Ctrl-C leaves it running, and `rumormill rollout abort {key}` stops it"
+            "started rollout {id}; Ctrl-C leaves it running, and `rumormill rollout abort {argument}` stops it",
+            argument = operand(&key)
         );
     }
     follow::print_progress_until_end(rollout, &args.target).await
@@ -140,7 +145,10 @@ async fn send_start_request(
         ClientError::Refused(problem) if problem.status == 400 => ExitError::usage(error),
         ClientError::Refused(problem) if problem.status != 504 => explain_rollout_error(error),
         _ if request.dry_run => explain_client_error(error),
-        _ => anyhow!("{error}; the rollout may have started, so check `rumormill rollout status {key}`"),
+        _ => anyhow!(
+            "{error}; the rollout may have started, so check `rumormill rollout status {argument}`",
+            argument = operand(&key)
+        ),
     })
 }
 
