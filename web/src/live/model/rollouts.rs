@@ -1,9 +1,8 @@
 //! The rollouts that the connected node reports, and the schedule on which they are polled.
 
-use crate::live::model::state::View;
-use rumormill_api::InstanceView;
 use rumormill_api::exact::Json;
 use rumormill_api::rollouts::{ParticipantState, RolloutList, RolloutState, RolloutView};
+use rumormill_api::{InstanceView, MemberView};
 use rumormill_core::rollout::ValueVersion;
 use rumormill_core::store::Value;
 use rumormill_core::{Health, Status, service_name};
@@ -108,14 +107,17 @@ pub fn unconfirmed_abort_warning(response: &str) -> Option<&'static str> {
 }
 
 /// Says where a failed rollout stopped, and how healthy its service now is on that node.
-pub fn failure_summary(rollout: &RolloutView, view: &View) -> String {
+pub fn failure_summary<'a>(
+    rollout: &RolloutView,
+    mut members: impl Iterator<Item = &'a MemberView>,
+    instances: &[InstanceView],
+) -> String {
     const NOT_COMMITTED: &str = "The value was not committed.";
     let Some(node) = rollout.failure.as_ref().and_then(|failure| failure.node.as_ref()) else {
         return NOT_COMMITTED.to_owned();
     };
     let service = &rollout.service;
-    let is_reachable =
-        view.members().any(|member| member.id.as_str() == node && member.status == Status::Alive);
+    let is_reachable = members.any(|member| member.id.as_str() == node && member.status == Status::Alive);
     if !is_reachable {
         return format!(
             "Stopped on {node}, which is not reachable now, so the health of {service} there is unknown. {NOT_COMMITTED}"
@@ -124,7 +126,7 @@ pub fn failure_summary(rollout: &RolloutView, view: &View) -> String {
     let is_affected = |instance: &&InstanceView| {
         instance.node.as_str() == node && service_name::is_same(&instance.name, service)
     };
-    let mut affected = view.instances().iter().filter(is_affected).peekable();
+    let mut affected = instances.iter().filter(is_affected).peekable();
     let state = if affected.peek().is_none() {
         "has no known instance"
     } else if affected.all(|instance| instance.health == Health::Up) {
@@ -150,6 +152,7 @@ pub fn participant_label(participant: ParticipantState, rollout: RolloutState) -
 mod tests {
     use super::*;
     use crate::live::fixtures::{failed_rollouts, instance, member, own, snapshot, status};
+    use crate::live::model::state::View;
 
     #[test]
     fn empty_list_is_requested_again_only_after_a_write_or_a_reconnection() {
@@ -197,10 +200,11 @@ mod tests {
             (Status::Down, 3, "is unknown"),
             (Status::Suspect, 2, "is unknown"),
         ] {
-            let mut view = View::default();
-            view.apply(snapshot(1, status("b", 1), vec![own("b"), member("a", status_of_a)]), 0);
-            view.queries.instances = Some(instances[..count].to_vec());
-            assert!(failure_summary(&rollout, &view).contains(expected), "{expected}");
+            let members = [own("b"), member("a", status_of_a)];
+            assert!(
+                failure_summary(&rollout, members.iter(), &instances[..count]).contains(expected),
+                "{expected}"
+            );
         }
     }
 

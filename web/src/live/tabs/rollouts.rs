@@ -56,6 +56,7 @@ fn row(screen: &Screen, rollout: &RolloutView) -> Html {
     let repair = if rollout.repair { " · repair" } else { "" };
     let is_stalled = rollout.waves.iter().flatten().any(|participant| participant.is_down);
     let checks = if rollout.unchecked { " · unchecked" } else { "" };
+    let view = screen.view();
     let has_failed = rollout.state == RolloutState::Failed;
     let shows_value = if has_failed {
         rollout.is_incident || screen.link.tab == Tab::Keys
@@ -77,7 +78,7 @@ fn row(screen: &Screen, rollout: &RolloutView) -> Html {
                 </p>
                 if is_running { { abort_button(screen, rollout) } }
             </div>
-            if has_failed { <p><b>{ failure_summary(rollout, &screen.view()) }</b></p> }
+            if has_failed { <p><b>{ failure_summary(rollout, view.members(), view.instances()) }</b></p> }
             { failure(rollout) }
             if shows_value {
                 <ValueDiff api={screen.api.clone()} bundle_api={screen.bundle_api()} name={rollout.key.clone()} id={rollout.id.clone()}

@@ -2,14 +2,18 @@
 //!
 //! The lanes come from the same groups as the list of incidents, so the two cannot disagree.
 
+mod lane;
 mod services;
 
+pub use self::lane::{Bar, Lane, Subject};
+
+use self::lane::{LEVEL_MAX, LEVEL_MIN, known_since_us};
 use self::services::service_lanes;
 use crate::format::counted;
 use crate::live::model::labels::Severity;
 use crate::live::model::state::View;
 use crate::live::model::values::shown_key;
-use rumormill_api::causes::{Cause, Group, Symptom};
+use rumormill_api::causes::{Cause, Group};
 use rumormill_api::rollouts::{RolloutState, RolloutView};
 use rumormill_core::sort::sort_by;
 
@@ -18,38 +22,6 @@ pub const MINUTE_US: u64 = 60_000_000;
 /// The shortest and the longest period that the timeline shows, in microseconds.
 const SPAN_MIN_US: u64 = MINUTE_US;
 const SPAN_MAX_US: u64 = 60 * MINUTE_US;
-
-/// The lowest height of a partial failure, as a percentage of its lane, and the highest. Only an outage fills the lane.
-const LEVEL_MIN: usize = 25;
-const LEVEL_MAX: usize = 75;
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Subject {
-    Service,
-    Nodes,
-    Deployments,
-}
-
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Lane {
-    pub subject: Subject,
-    pub name: String,
-    /// The time before which the lane's state is unknown, in microseconds since the Unix epoch.
-    pub known_since_us: u64,
-    pub bars: Vec<Bar>,
-}
-
-/// A period of failure.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Bar {
-    pub since_us: u64,
-    /// The end, or the present time while the failure lasts.
-    pub until_us: u64,
-    pub severity: Severity,
-    /// The height, as a percentage of the lane.
-    pub level: usize,
-    pub text: String,
-}
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum PinKind {
@@ -223,17 +195,6 @@ fn deployment_lane(view: &View, now_us: u64) -> Option<Lane> {
         bars.push(Bar { since_us, until_us, severity: Severity::Warning, level: LEVEL_MAX, text });
     }
     Some(Lane { subject: Subject::Deployments, name: "Deployments".to_owned(), known_since_us, bars })
-}
-
-/// Returns the time from which a lane is known. An open failure without an exact start may have begun at any earlier time.
-fn known_since_us(symptoms: &[&Symptom], recorded_since_us: u64, now_us: u64) -> u64 {
-    let mut known_since_us = recorded_since_us;
-    for symptom in symptoms.iter().filter(|symptom| symptom.until_us.is_none()) {
-        if symptom.since_us.is_none() || symptom.began_earlier {
-            known_since_us = known_since_us.max(symptom.since_us.unwrap_or(now_us));
-        }
-    }
-    known_since_us
 }
 
 #[cfg(test)]

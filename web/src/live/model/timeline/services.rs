@@ -1,6 +1,6 @@
 //! Derives the lanes of services from the symptoms of their instances and nodes.
 
-use super::{Bar, LEVEL_MAX, LEVEL_MIN, Lane, Subject, known_since_us};
+use super::lane::{Bar, LEVEL_MAX, LEVEL_MIN, Lane, Subject, known_since_us};
 use crate::format::counted;
 use crate::live::model::labels::Severity;
 use crate::live::model::state::View;
