@@ -1,6 +1,7 @@
 //! The pictures of `docs/live.md`, from native nodes.
 
-use crate::{LIMIT, open, save_page, wait_for};
+use crate::{LIMIT, open, save, save_page, wait_for};
+use fantoccini::Locator;
 use reqwest::Method;
 use rumormill_e2e::{Cluster, Guard, Viewport, settings, shell, temp_dir, until};
 use serde_json::{Value, json};
@@ -73,8 +74,9 @@ async fn fleet() {
     let browser = open(&link, Viewport::DESKTOP).await;
     browser.click("[data-testid=live-tile-n07][data-drift]").await;
     wait_for(&browser, "[data-testid=live-tile-details] [data-testid=live-remedy]").await;
-    browser.slow_text("[data-testid=live-figure-sync]", |text| text == "30 of 30").await;
-    save_page(&browser, "live-fleet").await;
+    let panel =
+        browser.client().find(Locator::Css("[data-testid=live-fleet]")).await.expect("the panel exists");
+    save("live-fleet", &panel.screenshot().await.expect("failed to take a screenshot"));
     drop(consumers);
     fs::remove_dir_all(directory).expect("failed to remove the directory");
 }
