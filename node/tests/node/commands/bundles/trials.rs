@@ -50,7 +50,8 @@ fn service_that_holds_the_old_directory_recovers_after_a_kill_of_sync() {
     wait_until_gone(&fixture, "sick", false);
     let _sync = fixture.spawn(SYNC);
     wait_until_gone(&fixture, "sick", true);
-    assert_eq!(fixture.read("live/sub/conf"), "one\n");
+    // The files return to the service before the link is switched.
+    fixture.holds("live/sub/conf", "one\n");
 }
 
 #[test]
