@@ -18,6 +18,8 @@ const EXCERPT_BEFORE: usize = 30;
 /// Number of lines from the start of an error that are repeated in the summary. If a test program was
 /// killed, they name the program and the signal.
 const EXCERPT_AFTER: usize = 5;
+/// Number of lines from the start of a panic that end the summary. They contain its location and its message.
+const PANIC_LINES: usize = 5;
 
 /// Prints `description`, and runs a command that installs or builds something. All its output goes to standard error.
 pub(crate) fn run_step(description: &str, command: &mut Command) -> Result<()> {
@@ -80,10 +82,12 @@ pub(crate) fn run_and_read_output(command: &mut Command, mut on_line: impl FnMut
         anyhow::Ok(())
     })?;
     let succeeded = child.wait().with_context(|| format!("failed to wait for `{shown}`"))?.success();
-    let Excerpts { recent_lines, kept_lines, .. } =
+    let Excerpts { recent_lines, kept_lines, panic_lines, .. } =
         excerpts.into_inner().unwrap_or_else(PoisonError::into_inner);
     // A test program that was not started by cargo lists its failures last.
-    let error_lines = if kept_lines.is_empty() { recent_lines.into() } else { kept_lines };
+    let mut error_lines = if kept_lines.is_empty() { recent_lines.into() } else { kept_lines };
+    // A reader may see only the end of the log.
+    error_lines.extend(panic_lines);
     Ok(Outcome { succeeded, error_lines: if succeeded { Vec::new() } else { error_lines } })
 }
 
@@ -95,6 +99,9 @@ struct Excerpts {
     /// Number of further lines that belong to the most recent error.
     lines_to_keep: usize,
     kept_lines: Vec<String>,
+    /// Number of further lines that belong to the most recent panic.
+    panic_lines_to_keep: usize,
+    panic_lines: Vec<String>,
 }
 
 impl Excerpts {
@@ -102,6 +109,10 @@ impl Excerpts {
     /// killed program.
     fn add(&mut self, line: &str, is_error_stream: bool) {
         let plain = strip_colours(line);
+        // The test harness prints the panics of failed tests to standard output.
+        if !is_error_stream {
+            self.keep_if_part_of_panic(&plain);
+        }
         if is_error_stream && plain.starts_with("error") {
             self.kept_lines.extend(self.recent_lines.drain(..));
             self.lines_to_keep = EXCERPT_AFTER;
@@ -115,6 +126,16 @@ impl Excerpts {
             self.recent_lines.pop_front();
         }
         self.recent_lines.push_back(plain);
+    }
+
+    fn keep_if_part_of_panic(&mut self, line: &str) {
+        if line.starts_with("thread '") && line.contains(" panicked at ") {
+            self.panic_lines_to_keep = PANIC_LINES;
+        }
+        if self.panic_lines_to_keep > 0 {
+            self.panic_lines_to_keep -= 1;
+            self.panic_lines.push(line.to_owned());
+        }
     }
 }
 
@@ -215,6 +236,15 @@ mod tests {
             kept_lines[EXCERPT_BEFORE..],
             ["error: test failed", "Caused by:", "     Running the next"]
         );
+    }
+
+    #[cfg(unix)]
+    #[test]
+    fn panic_ends_the_error_lines_despite_later_output() {
+        let script = "echo \"thread 'a' panicked at a.rs:1\"; seq 100; echo 'error: test failed' >&2; exit 1";
+        let outcome = run_and_read_output(Command::new("sh").args(["-c", script]), |_| {}).unwrap();
+        let last_lines = &outcome.error_lines[outcome.error_lines.len() - PANIC_LINES..];
+        assert_eq!(last_lines, ["thread 'a' panicked at a.rs:1", "1", "2", "3", "4"]);
     }
 
     #[cfg(unix)]
