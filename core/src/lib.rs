@@ -4,6 +4,20 @@
 //! inputs to [`Engine::handle`], executes the outputs returned by [`Engine::poll`], and calls the engine
 //! again no later than [`Engine::deadline`].
 //!
+//! On tokio, `rumormill-node` is such a driver, with encryption and a disk.
+//!
+//! # By task
+//!
+//! | To | Use |
+//! |---|---|
+//! | Drive an engine | [`Input`], [`Output`], [`EngineConfig`] |
+//! | Read and write registers, counters and sets | [`Engine::set`], [`Engine::increment`], [`Engine::add`], [`Store`] |
+//! | Replicate a type with its own merge function | [`Merge`], [`merge::MergeRegister`] |
+//! | Replace the store with another delta-state CRDT | [`State`] |
+//! | Follow members and services | [`Event`], [`Members`], [`Service`] |
+//! | Choose random gossip, a tree or Plumtree | [`Tuning`], [`Strategy`] |
+//! | Limit the rate of gossip | [`LimiterConfig`], [`Limiter`] |
+//!
 //! # Example
 //!
 //! This driver runs two nodes in one loop and passes frames directly between them:
@@ -79,6 +93,7 @@ pub mod wire;
 pub mod transport;
 mod sync;
 pub mod engine;
+pub mod merge;
 
 pub use base::config::{self, ConfigError, EngineConfig, FirstRound, LimiterConfig, Mode, Strategy, Tuning};
 pub use base::id::{self, Address, Generation, Incarnation, LinkId, NodeId, Writer};
@@ -94,6 +109,7 @@ pub use membership::{
     CheckResult, Health, Instance, InvalidMetadata, Member, MemberMap, Members, Metadata, Service, Status,
     TaggedAddress, Tags, TtlCheck, Weights,
 };
+pub use merge::Merge;
 pub use state::hlc::Hlc;
 pub use state::text::Text;
 pub use state::version::VersionVector;

@@ -238,13 +238,14 @@ mod tests {
         );
     }
 
-    #[cfg(unix)]
     #[test]
-    fn panic_ends_the_error_lines_despite_later_output() {
-        let script = "echo \"thread 'a' panicked at a.rs:1\"; seq 100; echo 'error: test failed' >&2; exit 1";
-        let outcome = run_and_read_output(Command::new("sh").args(["-c", script]), |_| {}).unwrap();
-        let last_lines = &outcome.error_lines[outcome.error_lines.len() - PANIC_LINES..];
-        assert_eq!(last_lines, ["thread 'a' panicked at a.rs:1", "1", "2", "3", "4"]);
+    fn panic_is_kept_despite_later_output() {
+        let mut excerpts = Excerpts::default();
+        excerpts.add("thread 'a' panicked at a.rs:1", false);
+        for index in 1..100 {
+            excerpts.add(&index.to_string(), false);
+        }
+        assert_eq!(excerpts.panic_lines, ["thread 'a' panicked at a.rs:1", "1", "2", "3", "4"]);
     }
 
     #[cfg(unix)]

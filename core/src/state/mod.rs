@@ -146,6 +146,8 @@ pub struct DecodeError;
 /// seen exactly the writes that the two inputs had seen. (Shapiro et al., "Conflict-Free Replicated Data
 /// Types", 2011, §3; for deltas, Almeida et al., "Delta State Replicated Data Types", 2018.)
 ///
+/// For a value of at most 64 KiB, [`Merge`](crate::Merge) needs only one method, and also works on a native node.
+///
 /// Digests and deltas are encoded with [postcard], which stores no field names. Their types must be the same on all nodes, and
 /// must not use serde's `skip_serializing_if`, `flatten` or `untagged`. Each must fit in one message of
 /// [8 MiB](crate::wire::FRAME_BYTES_MAX). The engine reports a violation as

@@ -15,6 +15,7 @@ mod faulty_peer;
 mod instances;
 mod membership;
 mod merge;
+mod merge_register;
 mod plumtree;
 mod ranges;
 mod redial;
