@@ -21,6 +21,8 @@ pub mod capacity;
 pub mod write;
 pub mod checks;
 pub mod services;
+pub mod shards;
+pub mod rate_limit;
 pub mod history;
 pub mod rollouts;
 pub mod deploy;

@@ -25,11 +25,25 @@ const PEERS_MAX: usize = 15;
 pub(crate) struct Clock {
     start_unix_us: u64,
     start_since_boot: Duration,
+    /// The start on tokio's clock, if that replaces both of the system's clocks.
+    simulated_start: Option<tokio::time::Instant>,
 }
 
 impl Clock {
     pub(crate) fn start() -> Self {
-        Self { start_unix_us: unix_now().as_micros(), start_since_boot: since_boot() }
+        Self { start_unix_us: unix_now().as_micros(), start_since_boot: since_boot(), simulated_start: None }
+    }
+
+    /// Starts a clock that shows `unix` now, and that stands still while tokio's clock is paused.
+    #[cfg(feature = "testing")]
+    pub(crate) fn simulated(unix: Instant) -> Self {
+        let simulated_start = Some(tokio::time::Instant::now());
+        Self { start_unix_us: unix.as_micros(), start_since_boot: since_boot(), simulated_start }
+    }
+
+    /// Returns the wall-clock time.
+    pub(crate) fn unix_now(&self) -> Instant {
+        if self.simulated_start.is_some() { self.now() } else { unix_now() }
     }
 
     /// Returns the monotonic time that the engine uses.
@@ -48,7 +62,10 @@ impl Clock {
     }
 
     pub(crate) fn uptime(&self) -> Duration {
-        since_boot().saturating_sub(self.start_since_boot)
+        match self.simulated_start {
+            Some(start) => start.elapsed(),
+            None => since_boot().saturating_sub(self.start_since_boot),
+        }
     }
 
     /// Estimates how far a peer's clock is ahead of this one, in microseconds. The peer read its clock
@@ -131,7 +148,11 @@ fn micros(span: Duration) -> u64 {
 /// Returns the node's initial writer number: its start time with random low bits. The start time alone is not
 /// unique, because two generations can start in the same millisecond.
 pub(crate) fn initial_writer_number(clock: &Clock) -> Generation {
-    let drawn = RandomState::new().hash_one(clock.start_unix_ms()) & ((1 << WRITER_RANDOM_BITS) - 1);
+    let drawn = match clock.simulated_start {
+        // A test must repeat exactly, and its starts of one node are at least a millisecond apart.
+        Some(_) => 0,
+        None => RandomState::new().hash_one(clock.start_unix_ms()) & ((1 << WRITER_RANDOM_BITS) - 1),
+    };
     Generation((clock.start_unix_ms() << WRITER_RANDOM_BITS) | drawn)
 }
 
@@ -153,7 +174,7 @@ mod tests {
 
     /// Simulates a forward step of the node's wall clock.
     async fn set_ahead(node: &NodeHandle) {
-        let ahead = || unix_at(SystemTime::now() + HOURS);
+        let ahead = |_: &Clock| unix_at(SystemTime::now() + HOURS);
         node.call_driver(move |driver| driver.read_system_clock = ahead).await.expect("the node is running");
     }
 

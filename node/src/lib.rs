@@ -1,34 +1,49 @@
-//! An embeddable Rumormill node. [`Node::builder`] starts a node on a tokio runtime and returns a
-//! [`NodeHandle`] for reading and writing the replicated store.
+//! Shared state and service discovery for the instances of a service, without another server.
+//!
+//! [`Node::builder`] starts a node on a tokio runtime, and returns a [`NodeHandle`]. Nodes replicate their data by gossip. Each one
+//! has all data in memory and accepts writes, also during a partition, so reads can be stale and there are no locks.
 //!
 //! ```
 //! use rumormill_node::Node;
 //!
-//! # async fn run() -> Result<(), Box<dyn std::error::Error>> {
-//! let node = Node::builder().name("alpha").listen("127.0.0.1:0").start().await?;
-//! node.set("colour", "blue").await?;
-//! assert_eq!(node.get("colour").await?, Some("blue".into()));
-//! node.leave().await?;
-//! node.shutdown().await;
+//! # #[tokio::main]
+//! # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+//! let first = Node::builder().listen("127.0.0.1:0").start().await?;
+//! let second = Node::builder().listen("127.0.0.1:0").join(first.url()).start().await?;
+//!
+//! let mut ports = second.watch_value::<Vec<u16>>("ports").await?;
+//! first.set_as("ports", &[80, 443]).await?;
+//! assert_eq!(ports.wait_for(Option::is_some).await?, Some(vec![80, 443]));
+//!
+//! second.leave().await?;
+//! second.shutdown().await;
 //! # Ok(())
 //! # }
-//! # tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(run())?;
-//! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 //!
-//! State machines without I/O make all decisions. This crate gives them a clock, a disk and WebSocket
-//! connections, and serves the HTTP API.
+//! The guide, `docs/library.md` in the repository, goes from the dependency to a tested service.
+//!
+//! # By task
 //!
 //! | To | Use |
 //! |---|---|
-//! | Configure and start a node | [`NodeBuilder`] |
-//! | Read and write keys, counters and sets | [`NodeHandle`], [`Change`], [`Condition`] |
-//! | React to changes | [`Watch`], [`MemberEvents`] |
-//! | List and restore earlier values | [`history`] |
-//! | Roll out a value in waves | [`rollouts`] |
-//! | Publish and find services | [`NodeHandle::register`], [`cluster`], [`owners`] |
-//! | Authenticate nodes and clients | [`trust`] |
+//! | Start a node | [`NodeBuilder`], [`trust::file`] for the cluster key |
+//! | Share configuration | [`set_as`](NodeHandle::set_as), [`get_as`](NodeHandle::get_as), [`watch_value`](NodeHandle::watch_value) |
+//! | Store bytes, or a value that expires | [`set_bytes`](NodeHandle::set_bytes), [`set_as_for`](NodeHandle::set_as_for) |
+//! | List, watch and delete keys | [`keys`](NodeHandle::keys), [`watch_all`](NodeHandle::watch_all), [`delete`](NodeHandle::delete) |
+//! | Count, or collect elements | [`increment`](NodeHandle::increment), [`set_add`](NodeHandle::set_add), [`set_remove`](NodeHandle::set_remove) |
+//! | Replicate a type with its own merge function | [`Merge`], [`Shared`] |
+//! | Publish a service and its health | [`register_service`](NodeHandle::register_service), [`set_health`](NodeHandle::set_health) |
+//! | Find instances and members | [`watch_catalog`](NodeHandle::watch_catalog), [`cluster::select`], [`member_events`](NodeHandle::member_events) |
+//! | Divide work | [`watch_shards`](NodeHandle::watch_shards) among a service's instances, [`owners`] among all nodes |
+//! | Limit requests across the cluster | [`RateLimit`] |
+//! | Wait until a write is safe | [`flush`](NodeHandle::flush), [`wait_for_acks`](NodeHandle::wait_for_acks) |
+//! | Restore earlier values, or roll out a new one in waves | [`history`], [`rollouts`] |
+//! | Stop | [`leave`](NodeHandle::leave), then [`shutdown`](NodeHandle::shutdown) |
+//! | Test under partitions and crashes | The module `testing`, with the feature of that name |
 //! | Call a node in another process | [`client::Client`] |
+//!
+//! # Conventions
 //!
 //! Methods such as [`NodeHandle::set_for`] take a [`std::time::Duration`]. [`Tuning`] and [`Service`] use the engine's type,
 //! [`EngineDuration`], which this crate also exports as `Duration`.
@@ -52,6 +67,11 @@ pub mod checks;
 pub mod archive;
 pub mod cluster;
 pub mod owners;
+mod typed;
+mod shards;
+mod rate_limit;
+#[cfg(feature = "testing")]
+pub mod testing;
 #[cfg(feature = "consul")]
 pub mod consul;
 #[cfg(feature = "dns")]
@@ -92,10 +112,15 @@ pub use net::connector::{Connector, InvalidCaFile};
 #[cfg_attr(not(semver_checks), doc(hidden))]
 pub use net::faults::Faults;
 pub use net::proxy::{InvalidProxy, Proxy};
+pub use rate_limit::{RateLimit, RateLimitError};
 pub use rumormill_agent::NotReady;
+pub use rumormill_agent::rate_limit::RateDecision;
+pub use rumormill_agent::shards::Shards;
+pub use rumormill_core::merge::{Merge, MergeError};
 pub use runtime::disk::FlushError;
 pub use runtime::driver::ExitReason;
 pub use services::{InstanceError, PublishError, Registered};
+pub use typed::{Shared, ValueError, Watched};
 pub use watch::{MemberEvents, Watch};
 pub use write::{Change, ChangeError, Condition, Written};
 

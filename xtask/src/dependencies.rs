@@ -18,10 +18,12 @@ const ALLOWED: [(&str, &[&str]); 12] = [
     ("rumormill-demo", &["rumormill-core", "rumormill-api", "rumormill-agent"]),
     // Contains only static files.
     ("rumormill-page", &[]),
-    // `sim` is used only by the `sim` subcommand, and `testkit` only by tests. The node must not depend on `web`.
+    // `sim` is used only by the `sim` subcommand, and `testkit` only by tests. The tests enable a feature through a
+    // dependency on the node itself. The node must not depend on `web`.
     (
         "rumormill-node",
         &[
+            "rumormill-node",
             "rumormill-core",
             "rumormill-disk",
             "rumormill-api",

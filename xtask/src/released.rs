@@ -58,7 +58,10 @@ pub(crate) fn run(project: &Project) -> Result<()> {
         let source = release.extract(project)?;
         let copy = copy_project(project, release)?;
         checks.run(&format!("{version} binary"), || {
-            check_mixed_versions(project, &release.build(project, &source)?)
+            let released = release.build(project, &source)?;
+            check_mixed_versions(project, &released)?;
+            // Earlier releases cannot be the hub of an outbound-only node.
+            if version >= "0.3.0" { check_relay(project, &released) } else { Ok(()) }
         });
         checks.run(&format!("{version} examples"), || check_examples(project, &source, &copy));
         checks.run(&format!("{version} Rust API"), || check_rust_api(project, &source, &copy));
@@ -157,6 +160,20 @@ fn check_mixed_versions(project: &Project, released: &Path) -> Result<()> {
     process::run(build_binary_and_example(&mut project.cargo()))?;
     let current = demo::node_program(project);
     process::run(testkit::debug_build(project)?.arg("versions").arg(released).arg(current))
+}
+
+/// Runs the test in which the released binary relays an application's own type.
+fn check_relay(project: &Project, released: &Path) -> Result<()> {
+    let mut command = project.cargo();
+    command.args([
+        "test",
+        "--locked",
+        "--workspace",
+        "--test",
+        "node",
+        "library::shared::set_converges_through_a_relay",
+    ]);
+    process::run(command.env("TEST_RELAY_BINARY", released))
 }
 
 /// Copies the working tree for the comparison with `release` and returns the directory of the copy.

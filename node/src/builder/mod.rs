@@ -5,11 +5,17 @@ mod name;
 mod settings;
 mod network;
 mod storage;
+mod assemble;
 mod start;
+#[cfg(feature = "testing")]
+pub(crate) mod simulated;
+
+#[cfg(feature = "testing")]
+pub(crate) use assemble::Environment;
 
 pub use crate::observability::log::LogControl;
 pub use error::StartError;
 pub use settings::{
     DEFAULT_CLUSTER, DEFAULT_LISTEN, DEFAULT_ZONE_TAG, HISTORY_BYTES_MAX, HISTORY_RETENTION, Node,
-    NodeBuilder, STORE_BYTES_MAX,
+    NodeBuilder, RATE_LIMIT_USERS_MAX, STORE_BYTES_MAX,
 };

@@ -1,6 +1,12 @@
 //! The name of a node that has no configured name.
 
+use super::error::StartError;
+use rumormill_core::NodeId;
 use xxhash_rust::xxh3::xxh3_64;
+
+pub(super) fn checked_name(name: &str) -> Result<NodeId, StartError> {
+    NodeId::new(name).map_err(|source| StartError::Name { name: name.to_owned(), source })
+}
 
 /// Returns a node name made of the host name and the port.
 pub(super) fn default_name(port: u16) -> String {
@@ -37,6 +43,6 @@ mod tests {
         assert!(names[1].ends_with("platform-gossip-rumormill-1-65535"), "{}", names[1]);
         assert_ne!(names[0], names[1]);
         assert_ne!(names[0], names[2]);
-        names.iter().for_each(|name| drop(rumormill_core::NodeId::new(name).expect("a valid name")));
+        names.iter().for_each(|name| drop(NodeId::new(name).expect("a valid name")));
     }
 }

@@ -20,15 +20,19 @@ pub(super) struct NetworkSettings {
     dashboard: DashboardFiles,
 }
 
+/// The addresses of a node, and their protection.
+pub(super) struct Location {
+    pub(super) local_addr: SocketAddr,
+    pub(super) advertised_address: Address,
+    pub(super) protection: Protection,
+}
+
 /// A port that is bound but not served yet.
 pub(super) struct BoundEndpoint {
     pub(super) listener: TcpListener,
-    pub(super) local_addr: SocketAddr,
-    /// The advertised address.
-    pub(super) advertised_address: Address,
+    pub(super) location: Location,
     /// The join addresses, whose host names have not been resolved.
     pub(super) seeds: Vec<Address>,
-    pub(super) protection: Protection,
     pub(super) access: AccessRules,
     pub(super) dashboard: DashboardFiles,
 }
@@ -110,15 +114,8 @@ impl NodeBuilder {
 
         let own = join.iter().cloned().chain([address.clone()]).chain(join_address(listen));
         let access = AccessRules::new(origins, hosts, own);
-        Ok(BoundEndpoint {
-            listener,
-            local_addr: local,
-            advertised_address: address,
-            seeds: join,
-            protection,
-            access,
-            dashboard: page,
-        })
+        let location = Location { local_addr: local, advertised_address: address, protection };
+        Ok(BoundEndpoint { listener, location, seeds: join, access, dashboard: page })
     }
 }
 

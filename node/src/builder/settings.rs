@@ -25,6 +25,9 @@ pub const DEFAULT_LISTEN: &str = "127.0.0.1:7700";
 /// The default limit on the total size of keys and values: 1 GiB.
 pub const STORE_BYTES_MAX: u64 = 1 << 30;
 
+/// Default number of users that each rate limit counts in one window.
+pub const RATE_LIMIT_USERS_MAX: u32 = 100_000;
+
 /// The default limit on the size of the history: 16 MiB.
 pub const HISTORY_BYTES_MAX: u64 = 16 << 20;
 
@@ -91,6 +94,7 @@ pub struct NodeBuilder {
     pub(crate) resolver_override: Option<Lookup>,
     pub(super) store_bytes_max: Option<u64>,
     pub(super) store_memory_max: Option<u64>,
+    pub(super) rate_limit_users_max: Option<u32>,
     pub(super) history_bytes_max: Option<u64>,
     pub(super) history_retention: Option<std::time::Duration>,
     pub(super) sync_timeout: Option<std::time::Duration>,
@@ -335,6 +339,14 @@ impl NodeBuilder {
     #[must_use]
     pub fn store_memory_max(mut self, bytes: u64) -> Self {
         self.store_memory_max = Some(bytes);
+        self
+    }
+
+    /// Sets the number of users that each [rate limit](crate::RateLimit) counts in one window, which bounds its memory. The
+    /// default is [`RATE_LIMIT_USERS_MAX`]. Use the same number on all nodes.
+    #[must_use]
+    pub fn rate_limit_users_max(mut self, users: u32) -> Self {
+        self.rate_limit_users_max = Some(users);
         self
     }
 

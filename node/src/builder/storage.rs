@@ -5,6 +5,7 @@ use super::settings::{HISTORY_BYTES_MAX, HISTORY_RETENTION, NodeBuilder};
 use crate::clock::Clock;
 use crate::os::cgroup;
 use crate::os::data_directory::DataDirectory;
+use crate::runtime::commit_task::StateFile;
 use rumormill_agent::files::Files;
 use rumormill_agent::history::HistorySettings;
 use rumormill_agent::write::to_engine_duration;
@@ -33,7 +34,7 @@ pub(super) struct Storage {
 
 /// The open files of a data directory.
 pub(super) struct DataFiles {
-    pub(super) disk: Disk<Folder>,
+    pub(super) disk: Box<dyn StateFile>,
     pub(super) directory: Arc<dyn Files>,
     pub(super) savers: Savers,
 }
@@ -47,6 +48,15 @@ enum StoredIdentity {
     Replace,
 }
 
+impl Storage {
+    /// Returns the state of a node without a data directory.
+    pub(super) fn in_memory(writer: Writer, settings: HistorySettings, clock: Clock) -> Self {
+        let store = Store::new(writer.node, writer.generation);
+        let recovered = Recovered::in_memory(store, settings, clock.now());
+        Self { recovered, rejoin_addresses: Vec::new(), files: None }
+    }
+}
+
 impl NodeBuilder {
     pub(super) async fn open_storage(
         &self,
@@ -56,9 +66,7 @@ impl NodeBuilder {
     ) -> Result<Storage, StartError> {
         let settings = self.history_settings();
         let Some(folder) = self.data_dir.clone() else {
-            let store = Store::new(writer.node, writer.generation);
-            let recovered = Recovered::in_memory(store, settings, clock.now());
-            return Ok(Storage { recovered, rejoin_addresses: Vec::new(), files: None });
+            return Ok(Storage::in_memory(writer, settings, clock));
         };
         let identity = match (self.adopts_data, &self.name) {
             (true, _) => StoredIdentity::Replace,
@@ -74,10 +82,14 @@ impl NodeBuilder {
                 folder: disk.directory().to_owned(),
                 source: error.into(),
             })?;
-        Ok(Storage { recovered, rejoin_addresses, files: Some(DataFiles { disk, directory, savers }) })
+        Ok(Storage {
+            recovered,
+            rejoin_addresses,
+            files: Some(DataFiles { disk: Box::new(disk), directory, savers }),
+        })
     }
 
-    fn history_settings(&self) -> HistorySettings {
+    pub(super) fn history_settings(&self) -> HistorySettings {
         let bytes_max = self.history_bytes_max.unwrap_or_else(default_history_bytes_max);
         HistorySettings {
             bytes_max: usize::try_from(bytes_max).unwrap_or(usize::MAX),

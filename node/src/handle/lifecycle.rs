@@ -83,6 +83,7 @@ impl NodeHandle {
     /// # Errors
     /// Fails if the node has stopped.
     pub async fn leave_within(&self, limit: Duration) -> Result<(), Stopped> {
+        self.0.rate_limits.publish_all(&self.0.caller).await;
         self.request(Leave { limit: to_engine_duration(limit) }).await?;
         match self.left().await {
             ExitReason::ShutDown | ExitReason::Failed => Err(Stopped),
@@ -114,6 +115,7 @@ impl NodeHandle {
     /// Call [`NodeHandle::leave`] first for a graceful exit. Otherwise peers mark the node as down and keep
     /// trying to reconnect.
     pub async fn shutdown(&self) {
+        self.0.rate_limits.publish_all(&self.0.caller).await;
         if let Some(disk) = &self.0.disk {
             disk.commit_before_shutdown().await;
         }

@@ -1,5 +1,6 @@
 //! The handle to a running node. It forwards each call to the driver task.
 
+mod key_locks;
 mod node_handle;
 mod session;
 mod reads;

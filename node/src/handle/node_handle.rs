@@ -1,11 +1,13 @@
 //! The state that all clones of a handle share, and the calls to the driver task.
 
+use super::key_locks::KeyLocks;
 use crate::checks::policy::CheckPolicy;
 use crate::observability::log::LogControl;
 use crate::runtime::budget::{MemoryBudget, UnsentResponses};
 use crate::runtime::disk::{CommitHandle, FlushError};
 use crate::runtime::driver::ExitReason;
 use crate::runtime::machine::{StoreCaller, StoreDriver};
+use crate::runtime::rate_limits::RateLimits;
 use rumormill_agent::{Agent, Stopped};
 use rumormill_core::{Address, Instant, NodeId};
 use std::net::SocketAddr;
@@ -46,6 +48,10 @@ pub(crate) struct NodeShared {
     /// IDs of the service instances that the HTTP API must not change.
     pub(crate) reserved_instance_ids: watch::Sender<Vec<String>>,
     pub(crate) check_policy: CheckPolicy,
+    pub(crate) rate_limits: RateLimits,
+    pub(crate) rate_limit_users_max: u32,
+    /// Orders the updates of each merged value on this node.
+    pub(crate) update_locks: KeyLocks,
     /// The listen address of the DNS server, once it has started.
     #[cfg(feature = "dns")]
     pub(crate) dns_addr: std::sync::OnceLock<SocketAddr>,

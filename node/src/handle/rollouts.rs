@@ -13,9 +13,10 @@ impl NodeHandle {
     ///
     /// ```no_run
     /// # use rumormill_node::NodeHandle;
-    /// use rumormill_node::rollouts::{RolloutError, RolloutRequest};
-    /// # async fn run(node: NodeHandle) -> Result<(), RolloutError> {
-    /// let mut request = RolloutRequest::new("shop", serde_json::json!({"workers": 8}).into());
+    /// use rumormill_node::rollouts::RolloutRequest;
+    /// # async fn run(node: NodeHandle) -> Result<(), Box<dyn std::error::Error>> {
+    /// let draft = node.get("drafts/config").await?.ok_or("there is no draft")?;
+    /// let mut request = RolloutRequest::new("shop", draft.into());
     /// request.soak_ms = Some(10_000);
     /// let start = node.start_rollout("app/config", request).await?;
     /// println!("started {} in {} waves", start.rollout.id, start.rollout.waves.len());

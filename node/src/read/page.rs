@@ -4,6 +4,7 @@ use crate::handle::ENTRIES_PER_CALL;
 use crate::runtime::budget::Reservation;
 use rumormill_agent::convert;
 use rumormill_agent::convert::{Entry, ExtendedEntry};
+use rumormill_agent::rate_limit::RATE_PREFIX;
 use rumormill_core::store::{Key, Reading};
 use rumormill_core::{Engine, Store, rollout};
 use std::sync::Arc;
@@ -122,7 +123,7 @@ pub(super) fn read<T: PageItem>(
                 page.remainder = Remainder::UnknownAfter(previous);
                 return page;
             }
-            if key.as_str().starts_with(rollout::PREFIX) {
+            if [rollout::PREFIX, RATE_PREFIX].iter().any(|hidden| key.as_str().starts_with(hidden)) {
                 skipped += 1;
                 continue;
             }

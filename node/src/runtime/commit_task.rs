@@ -8,20 +8,22 @@
 
 use super::disk::CommitHandle;
 use super::machine::StoreCaller;
+use super::scheduling::{Scheduling, select_by};
 use rumormill_agent::Savers;
 use rumormill_agent::commit::{
     BatchSelector, COMMIT_INTERVAL, CommitProgress, RETRY_INTERVAL, STALLED_AFTER,
 };
 use rumormill_agent::history::RewriteResult;
-use rumormill_core::NodeId;
+use rumormill_core::store::Saved;
+use rumormill_core::{Address, NodeId};
 use rumormill_disk::{CommitError, Disk, Folder};
+use std::fmt::Debug;
 use std::mem;
 use std::pin::pin;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tokio::sync::{Notify, watch};
-use tokio::task::spawn_blocking;
 use tokio::time::{sleep, timeout};
 use tracing::{error, info};
 
@@ -44,11 +46,23 @@ impl Default for CommitSchedule {
     }
 }
 
+/// The destination of commits.
+pub(crate) trait StateFile: Debug + Send {
+    /// See [`Disk::commit`].
+    fn commit(&mut self, changes: Vec<Saved>, contacts: &[Address]) -> Result<(), CommitError>;
+}
+
+impl StateFile for Disk<Folder> {
+    fn commit(&mut self, changes: Vec<Saved>, contacts: &[Address]) -> Result<(), CommitError> {
+        Disk::commit(self, changes, contacts)
+    }
+}
+
 /// The commit task.
 #[derive(Debug)]
 pub(crate) struct CommitTask {
     node: NodeId,
-    disk: Disk<Folder>,
+    disk: Box<dyn StateFile>,
     savers: Savers,
     commit_interval: Duration,
     batches_taken: Arc<AtomicU64>,
@@ -62,7 +76,7 @@ pub(crate) struct CommitTask {
 impl CommitTask {
     pub(crate) fn new(
         node: NodeId,
-        disk: Disk<Folder>,
+        disk: Box<dyn StateFile>,
         savers: Savers,
         CommitSchedule { commit_interval, pending_changes_max }: CommitSchedule,
     ) -> (Self, CommitHandle) {
@@ -95,7 +109,7 @@ impl CommitTask {
     }
 
     /// Commits changes until the node stops.
-    pub(crate) async fn run(self, caller: StoreCaller) {
+    pub(crate) async fn run(self, caller: StoreCaller, scheduling: Scheduling) {
         let Self {
             node,
             mut disk,
@@ -116,10 +130,10 @@ impl CommitTask {
                 sleep(RETRY_INTERVAL).await;
             } else {
                 // Wait for the interval, a durable write or a burst of changes.
-                tokio::select! {
+                select_by!(scheduling, {
                     _ = timeout(commit_interval, commit_requested.notified()) => {}
                     () = caller.exited() => break,
-                }
+                });
             }
             let count = batches_taken.clone();
             let is_last = final_batch.get().is_some();
@@ -136,7 +150,7 @@ impl CommitTask {
             selector = next_selector;
             let has_changes = !changes.store.is_empty();
             let saver = saver.clone();
-            let mut committed = spawn_blocking(move || {
+            let mut committed = scheduling.spawn_blocking(move || {
                 let rewrite = saver.zip(changes.history).and_then(|(saver, batch)| saver.append(batch));
                 let records =
                     copies.save(changes.discarded_copies, changes.store).map_err(CommitError::Refused);
@@ -161,7 +175,7 @@ impl CommitTask {
             (disk, saved, copies) = back;
             if let Some(rewrite) = rewrite {
                 let results = history_rewrites.clone();
-                rewriting = Some(spawn_blocking(move || results.send_replace(rewrite.run())));
+                rewriting = Some(scheduling.spawn_blocking(move || results.send_replace(rewrite.run())));
             }
             match outcome {
                 Ok(()) => {
@@ -194,12 +208,12 @@ impl CommitTask {
                 let _ = rewriting.await;
             }
             if let Some(saver) = saver
-                && let Ok(Some(result)) = spawn_blocking(move || saver.save()).await
+                && let Ok(Some(result)) = scheduling.spawn_blocking(move || saver.save()).await
             {
                 history_rewrites.send_replace(result);
             }
             // Closing the file can block too.
-            let _ = spawn_blocking(move || drop(disk)).await;
+            let _ = scheduling.spawn_blocking(move || drop(disk)).await;
         });
         if timeout(STALLED_AFTER, &mut closing).await.is_err() {
             progress.send_modify(|progress| progress.is_stalled = true);

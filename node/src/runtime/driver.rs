@@ -4,11 +4,13 @@
 //! the next deadline. It makes no decisions.
 
 use super::dial_errors::DialErrors;
-use crate::clock::{self, Clock, PeerClocks};
+use super::scheduling::{Scheduling, select_by};
+use crate::clock::{Clock, PeerClocks};
 use crate::net::connector::Connector;
 use crate::net::faults::Faults;
 use crate::net::link::{
-    self, CloseConditions, DialError, Dialler, LinkCommands, LinkEvent, OutboundConnection,
+    self, CloseConditions, DialError, Dialler, LinkCommands, LinkEnd, LinkEvent, LinkOpener,
+    OutboundConnection,
 };
 use crate::net::progress::ReadProgress;
 use crate::observability::floods::LogThrottle;
@@ -21,7 +23,7 @@ use rumormill_core::wire::Refusal;
 use rumormill_core::{
     Address, CloseCode, Codec, Duration, Engine, Event, Input, Instant, LinkId, NodeId, Output, State,
 };
-use std::collections::HashMap;
+use std::collections::BTreeMap;
 use std::fmt;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -181,7 +183,7 @@ pub(crate) struct Driver<M> {
     pub(crate) machine: M,
     pub(crate) clock: Clock,
     /// Reads the system clock. Tests replace this function.
-    pub(crate) read_system_clock: fn() -> Instant,
+    pub(crate) read_system_clock: fn(&Clock) -> Instant,
     /// Offset of the system clock from the engine's clock, in microseconds.
     system_clock_ahead_us: i64,
     peer_clocks: PeerClocks,
@@ -192,11 +194,14 @@ pub(crate) struct Driver<M> {
     /// The node's credentials, if the cluster has a key.
     pub(crate) proofs: Option<Arc<KeyProofs>>,
     pub(crate) connector: Connector,
+    /// `None` if links use the network.
+    pub(crate) link_opener: Option<LinkOpener>,
+    pub(crate) scheduling: Scheduling,
     pub(super) dial_errors: DialErrors,
     stuck_timer_watchdog: Watchdog,
     log_throttle: LogThrottle,
     faults: Option<Faults>,
-    links: HashMap<LinkId, LinkHandle>,
+    links: BTreeMap<LinkId, LinkHandle>,
     accepted_link_count: u64,
     link_tasks: JoinSet<()>,
     link_events: mpsc::Sender<LinkEvent>,
@@ -236,18 +241,20 @@ impl<M: Machine> Driver<M> {
         let driver = Self {
             machine,
             clock,
-            read_system_clock: clock::unix_now,
+            read_system_clock: Clock::unix_now,
             system_clock_ahead_us: 0,
             peer_clocks: PeerClocks::default(),
             exit_reason: watch::Sender::new(None),
             calls_after_leave: Vec::new(),
             proofs: None,
             connector: Connector::default(),
+            link_opener: None,
+            scheduling: Scheduling::default(),
             dial_errors: DialErrors::default(),
             stuck_timer_watchdog: Watchdog::default(),
             log_throttle: LogThrottle::default(),
             faults,
-            links: HashMap::new(),
+            links: BTreeMap::new(),
             accepted_link_count: 0,
             link_tasks: JoinSet::new(),
             link_events: reports,
@@ -278,7 +285,7 @@ impl<M: Machine> Driver<M> {
                     None => std::future::pending().await,
                 }
             };
-            tokio::select! {
+            select_by!(self.scheduling, {
                 _ = mailbox.link_events.recv_many(&mut batch, BATCH) => {
                     self.detect_clock_step();
                     batch.drain(..).for_each(|event| self.on_link_event(event));
@@ -298,7 +305,7 @@ impl<M: Machine> Driver<M> {
                     self.tick();
                 }
                 _ = mailbox.stop.wait_for(|stop| *stop) => break,
-            }
+            });
             while self.link_tasks.try_join_next().is_some() {}
         }
         self.log_throttle.log_summary(self.machine.engine().id());
@@ -341,7 +348,7 @@ impl<M: Machine> Driver<M> {
     /// history records the input after the step.
     fn detect_clock_step(&mut self) {
         let now = self.now();
-        let unix = (self.read_system_clock)();
+        let unix = (self.read_system_clock)(&self.clock);
         let ahead = unix.as_micros().wrapping_sub(now.as_micros()).cast_signed();
         if ahead.abs_diff(self.system_clock_ahead_us) <= CLOCK_STEP_MAX_US {
             return;
@@ -427,13 +434,7 @@ impl<M: Machine> Driver<M> {
         &mut self,
         AcceptedConnection { socket, codec, progress, remote_addr, credential, browser_peer }: AcceptedConnection,
     ) {
-        self.accepted_link_count += 1;
-        let link = LinkId::Accepted(self.accepted_link_count);
-        let (commands, inbox) = link::command_channels();
-        self.links.insert(
-            link,
-            LinkHandle { commands, remote_addr: remote_addr.to_string(), dialled_address: None },
-        );
+        let LinkEnd { link, inbox, reports } = self.add_incoming_link(remote_addr);
         let span = debug_span!(target: "rumormill_node::driver", "link", id = %link_label(link), remote = %remote_addr);
         debug!(target: "rumormill_node::driver", parent: &span, "accepted");
         let carried = link::run_link(
@@ -442,7 +443,7 @@ impl<M: Machine> Driver<M> {
             socket,
             progress,
             inbox,
-            self.link_events.clone(),
+            reports,
             CloseConditions { network_path: None, credential },
         );
         self.link_tasks.spawn(carried.instrument(span));
@@ -454,17 +455,29 @@ impl<M: Machine> Driver<M> {
         self.machine.handle(up, now);
     }
 
+    /// Adds a link that a peer has dialled. The caller reports to the machine that it is up.
+    pub(crate) fn add_incoming_link(&mut self, remote_addr: SocketAddr) -> LinkEnd {
+        self.accepted_link_count += 1;
+        self.add_link(LinkId::Accepted(self.accepted_link_count), remote_addr.to_string(), None)
+    }
+
+    fn add_link(&mut self, link: LinkId, remote_addr: String, dialled_address: Option<Address>) -> LinkEnd {
+        let (commands, inbox) = link::command_channels();
+        self.links.insert(link, LinkHandle { commands, remote_addr, dialled_address });
+        LinkEnd { link, inbox, reports: self.link_events.clone() }
+    }
+
     fn dial(&mut self, link: LinkId, address: Address) {
-        let (commands, mut inbox) = link::command_channels();
-        self.links.insert(
-            link,
-            LinkHandle { commands, remote_addr: address.to_string(), dialled_address: Some(address.clone()) },
-        );
+        let end = self.add_link(link, address.to_string(), Some(address.clone()));
+        if let Some(open_link) = &self.link_opener {
+            self.link_tasks.spawn(open_link(address, end));
+            return;
+        }
+        let LinkEnd { mut inbox, reports, .. } = end;
         let network_path = self
             .faults
             .as_ref()
             .and_then(|faults| faults.network_path(self.machine.engine().id(), address.as_str()));
-        let reports = self.link_events.clone();
         let dialler = Dialler {
             connector: self.connector.clone(),
             own_address: self.engine().config().address.clone(),
@@ -571,7 +584,7 @@ impl<M: Machine> Driver<M> {
 
     /// Closes the remaining links, waiting at most `link::CLOSE_TIMEOUT`.
     async fn close_all(mut self) {
-        for (_, line) in self.links.drain() {
+        for line in std::mem::take(&mut self.links).into_values() {
             let refusal = Refusal::new(CloseCode::GoingAway, "the node stops");
             let _ = line.commands.close_request.send(refusal);
         }

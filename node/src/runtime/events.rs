@@ -12,6 +12,7 @@ use crate::observability::timings::LatencyHistograms;
 use rumormill_agent::convert;
 use rumormill_agent::convert::KeyEvent;
 use rumormill_agent::observe::{FACTS_MAX, MinuteStats, SURVEY_INTERVAL, SURVEYED, TraceBuffer};
+use rumormill_agent::rate_limit::RATE_PREFIX;
 use rumormill_api::Catalog;
 use rumormill_core::engine::{Notice, SyncState};
 use rumormill_core::{Duration, Engine, Event, Instant, NodeId, Store, TraceEvent, TraceRecord, rollout};
@@ -67,6 +68,8 @@ pub(crate) struct EventHub {
     /// Until when tracing stays enabled because a client requested the trace.
     trace_until: Option<Instant>,
     subscriptions: Subscriptions,
+    /// The rate limits, which are the only subscribers to their pages.
+    rate_subscriptions: Subscriptions,
     /// The hash and the length of the member list. Receivers are woken on every change of a member or a
     /// service.
     member_list_hash_and_len: watch::Sender<(u64, usize)>,
@@ -100,6 +103,7 @@ impl EventHub {
             next_status_request_at: None,
             trace_until: None,
             subscriptions: Subscriptions::new(pending_bytes_max),
+            rate_subscriptions: Subscriptions::new(pending_bytes_max),
             member_list_hash_and_len: watch::Sender::default(),
             cached_catalog: None,
             catalog_watchers: CatalogWatchers::default(),
@@ -185,6 +189,11 @@ impl EventHub {
         format!("{:016x}-{number}", self.stream_id)
     }
 
+    /// Subscribes to the pages of one rate limit.
+    pub(super) fn watch_rate_pages(&mut self, prefix: &str) -> Arc<Subscription> {
+        self.rate_subscriptions.add(Topic::Keys([prefix.to_owned()].into()), SubscriberKind::Library)
+    }
+
     /// Subscribes to the members' statuses.
     pub(crate) fn watch_members(&mut self) -> Arc<Subscription> {
         self.subscriptions.add(Topic::Members, SubscriberKind::Library)
@@ -265,6 +274,13 @@ impl EventHub {
 
     pub(super) fn on_event(&mut self, event: Event, engine: &Engine<Store>, now: Instant) {
         let now = engine.state().unix(now);
+        // These keys change with most requests, and would displace all others from the trace and from resumable watches.
+        if let Event::Changed { key, kind, .. } = &event
+            && key.as_str().starts_with(RATE_PREFIX)
+        {
+            let change = KeyChange { sequence: 0, key: key.clone(), kind: *kind, at: now, from_peer: None };
+            return self.rate_subscriptions.on_event(&event, Some(&change), now);
+        }
         // The writes of a long first sync are old, so their age would only cost a lookup each.
         let is_copying = || engine.sync_status().state == SyncState::Syncing && engine.repair().is_some();
         if let Event::Changed { key, kind, from } = &event

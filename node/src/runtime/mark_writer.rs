@@ -1,11 +1,11 @@
 //! The task that saves start marks, so that the driver never waits for the disk.
 
 use super::machine::StoreCaller;
+use super::scheduling::Scheduling;
 use rumormill_agent::files::Files;
 use rumormill_agent::rollouts::{MarkUpdate, RolloutStartMarks};
 use std::sync::Arc;
 use tokio::sync::mpsc;
-use tokio::task::spawn_blocking;
 
 /// Applies and saves `updates` until the driver stops.
 pub(crate) async fn save_start_marks(
@@ -13,10 +13,12 @@ pub(crate) async fn save_start_marks(
     mut updates: mpsc::UnboundedReceiver<MarkUpdate>,
     files: Option<Arc<dyn Files>>,
     caller: StoreCaller,
+    scheduling: Scheduling,
 ) {
     while let Some(update) = updates.recv().await {
         let files = files.clone();
-        let Ok(updated) = spawn_blocking(move || marks.updated(update, files.as_deref())).await else {
+        let Ok(updated) = scheduling.spawn_blocking(move || marks.updated(update, files.as_deref())).await
+        else {
             return;
         };
         marks = updated.clone();

@@ -1,5 +1,6 @@
 //! Runs an agent on tokio: the driver task, and the tasks that perform the agent's work.
 
+pub(crate) mod scheduling;
 pub(crate) mod driver;
 pub(crate) mod machine;
 pub mod events;
@@ -11,6 +12,7 @@ pub mod disk;
 pub(crate) mod commit_task;
 pub(crate) mod mark_writer;
 pub(crate) mod check_runner;
+pub(crate) mod rate_limits;
 pub(crate) mod discovery;
 pub(crate) mod budget;
 mod dial_errors;

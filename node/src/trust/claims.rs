@@ -29,8 +29,7 @@ pub struct InvalidTokenName;
 /// # Examples
 ///
 /// ```
-/// use rumormill_api::Role;
-/// use rumormill_node::trust::{Claims, Key, Keys};
+/// use rumormill_node::trust::{Claims, Key, Keys, Role};
 /// use std::time::Duration;
 ///
 /// let claims = Claims::new(Role::Write).named("deploy-bot")?.scoped(["app/"])?;

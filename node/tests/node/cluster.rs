@@ -1,4 +1,6 @@
-use crate::support::{LIMIT, all_equal, all_read, cluster, count_of, holds, node, quick, request, until};
+use crate::support::{
+    LIMIT, all_equal, all_read, cluster, count_of, holds, node, quick, request, simulated, until,
+};
 use rumormill_core::{Duration, Health, NodeId, Service, Status, Strategy, Tuning};
 use rumormill_node::{ChangeError, Faults, JoinError, NodeHandle};
 use rumormill_testkit::testing::free_ports;
@@ -13,10 +15,11 @@ async fn write_replicates_to_nodes_that_joined_through_one_seed() {
     all_equal(&nodes).await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn concurrent_increments_are_all_counted() {
     for strategy in [Strategy::Random, Strategy::Tree, Strategy::Hybrid] {
-        let nodes = cluster(5, |builder| builder.tuning(Tuning { strategy, ..quick() })).await;
+        let cluster = simulated(5, move |builder| builder.tuning(Tuning { strategy, ..quick() })).await;
+        let nodes = cluster.nodes();
         for (at, node) in nodes.iter().enumerate() {
             for _ in 0..10 {
                 node.increment("hits", at as i64 + 1).await.expect("increment");
@@ -95,9 +98,10 @@ async fn stopped_node_is_down_and_alive_again_after_restart() {
     all_read(&nodes, "hits", &json!(7)).await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn node_that_left_rejects_writes() {
-    let nodes = cluster(3, |builder| builder).await;
+    let cluster = simulated(3, |builder| builder).await;
+    let nodes = cluster.nodes();
     let leaver = &nodes[1];
     leaver.leave().await.expect("leave");
     leaver.leave().await.expect("leaving twice is fine");
@@ -224,9 +228,10 @@ async fn nodes_of_another_cluster_stay_apart() {
     assert_eq!(there.status().await.expect("the node is running").status, Status::Joining);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn slow_watcher_skips_to_the_latest_value() {
-    let nodes = cluster(2, |builder| builder).await;
+    let cluster = simulated(2, |builder| builder).await;
+    let nodes = cluster.nodes();
     let mut watch = nodes[1].watch("app/").await.expect("watch");
     nodes[0].set("other", 1).await.expect("set");
     nodes[0].set("app/a", 1).await.expect("set");

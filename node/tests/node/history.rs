@@ -1,12 +1,15 @@
 //! The history and rollback on clusters of real nodes.
 
-use crate::support::{all_equal, all_read, check_problem, cluster, node, request, until};
+use crate::support::{all_equal, all_read, check_problem, node, request, simulated, until};
+use rumormill_node::NodeHandle;
 use rumormill_node::history::{HistoryError, KeyRollback, PrefixRollback, VersionState};
-use rumormill_node::{Faults, NodeHandle};
+use rumormill_node::testing::Cluster;
 use rumormill_testkit::testing::is_nightly;
 use serde_json::json;
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
+use tokio::time::sleep;
 
 fn directory(test: &str) -> PathBuf {
     let path = Path::new(env!("CARGO_TARGET_TMPDIR")).join("history").join(test);
@@ -50,22 +53,17 @@ async fn rollback_to_now(node: &NodeHandle, prefix: &str) -> PrefixRollback {
     request
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn value_that_lost_a_conflict_is_listed_and_can_be_restored() {
-    let faults = Faults::new();
-    let nodes = cluster(2, |builder| builder.faults(faults.clone())).await;
+    let cluster = simulated(2, |builder| builder).await;
+    let nodes = cluster.nodes();
     nodes[0].set("k", "base").await.expect("set");
     all_read(&nodes, "k", &json!("base")).await;
-    faults.cut(&[nodes[0].id().clone()], &[nodes[1].id().clone()]);
-    for node in &nodes {
-        until("the link to close", async || {
-            node.members().await.expect("members").iter().all(|member| !member.linked).then_some(())
-        })
-        .await;
-    }
+    cluster.partition(&[0], &[1]);
     nodes[0].set("k", "left").await.expect("set");
+    sleep(Duration::from_secs(1)).await;
     nodes[1].set("k", "right").await.expect("set");
-    faults.heal();
+    cluster.heal();
     all_equal(&nodes).await;
     let expected =
         [("right", VersionState::Current), ("left", VersionState::Lost), ("base", VersionState::Replaced)];
@@ -86,17 +84,18 @@ async fn value_that_lost_a_conflict_is_listed_and_can_be_restored() {
     );
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn deleted_prefix_is_restored_from_another_node_after_all_nodes_restart() {
     let key_count = if is_nightly() { 10_000 } else { 1_500 };
-    let directory = directory("prefix");
-    let nodes = start_all(["a", "b", "c"], &directory).await;
+    let cluster = Cluster::builder().persistent(true).start(3).await;
+    let nodes = cluster.nodes();
     for number in 0..key_count {
         nodes[0].set(&format!("app/{number}"), number).await.expect("set");
     }
     nodes[0].set("apple", 1).await.expect("set");
-    all_equal(&nodes).await;
+    cluster.converged().await;
     let request = rollback_to_now(&nodes[0], "app/").await;
+    sleep(Duration::from_millis(1)).await;
     for entry in nodes[0].keys("app/").await.expect("keys") {
         nodes[0].delete(&entry.key).await.expect("delete");
     }
@@ -107,7 +106,11 @@ async fn deleted_prefix_is_restored_from_another_node_after_all_nodes_restart() 
         node.shutdown_checked().await.expect("the data is saved");
     }
 
-    let nodes = start_all(["a", "b", "c"], &directory).await;
+    for index in 0..3 {
+        cluster.restart(index).await;
+    }
+    cluster.converged().await;
+    let nodes = cluster.nodes();
     let done = nodes[2].rollback_prefix(request).await.expect("the rollback succeeds");
     assert_eq!((done.applied, done.changes.len(), done.skipped.len()), (true, key_count + 1, 0));
     all_equal(&nodes).await;
@@ -203,11 +206,13 @@ async fn recent_changes_are_paged_from_newest_to_oldest() {
     assert_eq!(json!(listed), expected);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn dry_run_changes_nothing_and_its_plan_detects_later_writes() {
-    let node = node("a").start().await.expect("the node starts");
+    let cluster = simulated(1, |builder| builder).await;
+    let node = cluster.node(0);
     node.set("k", 1).await.expect("set");
     let mut request = rollback_to_now(&node, "").await;
+    sleep(Duration::from_millis(1)).await;
     node.set("k", 2).await.expect("set");
     request.dry_run = true;
     let planned = node.rollback_prefix(request.clone()).await.expect("the dry run succeeds");

@@ -1,7 +1,7 @@
 //! Service instances through the library, the HTTP API and the CLI, and Prometheus service discovery.
 
 use crate::commands::{self, Process, data_directory, fails, free_ports, output, succeeds, text};
-use crate::support::{Client, LIMIT, check_problem, cluster, node, request, until};
+use crate::support::{Client, LIMIT, check_problem, cluster, node, request, simulated, until};
 use rumormill_api::{ClusterView, InstanceList, OBSERVE_SUBPROTOCOL, PeerQuery, ServiceList};
 use rumormill_node::cluster::select;
 use rumormill_node::{Catalog, Health, Instance, InstanceError, NodeHandle, Service, TtlCheck, Weights};
@@ -74,9 +74,10 @@ async fn minimal_heartbeat_response_has_warnings_but_no_instances() {
     assert_eq!(nodes[0].catalog().await.expect("running").instances.len(), 1);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn selection_follows_health_and_never_falls_back_to_maintenance() {
-    let nodes = cluster(2, |builder| builder).await;
+    let cluster = simulated(2, |builder| builder).await;
+    let nodes = cluster.nodes();
     let selects = async |ports: &[u16]| {
         until(&format!("{ports:?}"), async || (selected_ports(&nodes[1]).await == ports).then_some(())).await;
     };

@@ -1,5 +1,5 @@
-//! Tests of nodes over real loopback sockets. Each test starts its own nodes on free ports, and waits for
-//! conditions rather than for fixed times.
+//! Tests of nodes. Each test starts its own nodes on free loopback ports, and waits for conditions rather than for fixed
+//! times. A test that needs only handles can use a test cluster and a paused clock instead.
 
 #![cfg_attr(not(target_os = "linux"), allow(unused_imports, reason = "only Linux compiles all tests"))]
 
@@ -42,6 +42,8 @@ mod instances;
 mod checks;
 /// The client's methods for keys.
 mod client_keys;
+/// The test cluster, typed and merged values, shards, rate limits and the examples.
+mod library;
 /// Assignment of keys to owner nodes.
 mod owners;
 /// Invalid frames, and a hand-written gossip client.

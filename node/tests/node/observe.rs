@@ -1,4 +1,4 @@
-use crate::support::{Client, LIMIT, all_read, cluster, metric, node, request, until};
+use crate::support::{Client, LIMIT, all_read, cluster, metric, node, request, simulated, until};
 use rumormill_api::{
     ArrivalRequest, ArrivalView, Command, EntryView, FactList, OBSERVE_SUBPROTOCOL, PastView, PeerQuery,
     Reply, Request, ServerMessage,
@@ -431,9 +431,10 @@ async fn past_query_returns_members_and_full_trace() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn trace_request_enables_message_tracing_for_ten_seconds() {
-    let nodes = cluster(2, |builder| builder).await;
+    let cluster = simulated(2, |builder| builder).await;
+    let nodes = cluster.nodes();
     nodes[0].trace().await.expect("the node is running");
     let clock = async || nodes[0].status().await.expect("the node is running").at_us;
     let asked_us = clock().await;
@@ -447,8 +448,7 @@ async fn trace_request_enables_message_tracing_for_ten_seconds() {
     };
     let message_us = last_us(|event| matches!(event, Event::Sent { .. } | Event::Received { .. }));
     let round_us = last_us(|event| matches!(event, Event::Round { .. })).expect("rounds continue");
-    // There are ten rounds per second, but some are late on a busy machine.
-    assert!(message_us.is_some_and(|us| (8_000_000..10_500_000).contains(&us)), "{message_us:?}");
+    assert!(message_us.is_some_and(|us| (9_800_000..=10_100_000).contains(&us)), "{message_us:?}");
     assert!(round_us > 11_000_000, "{round_us}");
 }
 

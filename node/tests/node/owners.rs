@@ -1,4 +1,4 @@
-use crate::support::{LIMIT, check_problem, cluster, node, request};
+use crate::support::{LIMIT, check_problem, cluster, node, request, simulated};
 use rumormill_api::{MemberView, OwnerList};
 use rumormill_core::{NodeId, Status};
 use rumormill_node::client::Client;
@@ -57,9 +57,10 @@ async fn nodes_agree_on_owners_and_watch_reports_failover() {
     assert_eq!(next().await, None);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn tag_change_triggers_cluster_update() {
-    let node = node("tagged").start().await.expect("start");
+    let cluster = simulated(1, |builder| builder).await;
+    let node = cluster.node(0);
     let mut watch = node.watch_cluster().await.expect("the node is running");
     assert!(watch.next().await.expect("the initial state").members[0].tags.is_empty());
     node.set_tags([("rack".into(), "7".into())].into()).await.expect("a tag");

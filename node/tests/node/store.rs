@@ -1,4 +1,4 @@
-use crate::support::{LIMIT, all_equal, all_read, check_problem, cluster, node, request, until};
+use crate::support::{LIMIT, all_equal, all_read, check_problem, cluster, node, request, simulated, until};
 use futures_util::StreamExt;
 use rumormill_api::{EntryView, Problem, WatchEvent};
 use rumormill_core::{Kind, Status};
@@ -58,9 +58,10 @@ async fn concurrent_puts_are_kept_until_overwritten() {
     all_read(&nodes, "who", &json!(["both"])).await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn value_with_ttl_expires() {
-    let nodes = cluster(2, |builder| builder).await;
+    let cluster = simulated(2, |builder| builder).await;
+    let nodes = cluster.nodes();
     let mut watch = nodes[1].watch("soft").await.expect("watch");
     let set = nodes[0].set_for("soft", 1, Duration::from_millis(300)).await.expect("set");
     assert!(set.expires_us > set.stamp_us, "{set:?}");
@@ -73,9 +74,10 @@ async fn value_with_ttl_expires() {
     assert_eq!(error, ChangeError::Ttl);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn conditional_write_checks_current_version() {
-    let node = node("careful").start().await.expect("start");
+    let cluster = simulated(1, |builder| builder).await;
+    let node = cluster.node(0);
     let set = |condition| node.set_if("k", 1, condition);
     assert!(matches!(
         set(Condition::Present).await,

@@ -3,6 +3,7 @@
 use futures_util::{SinkExt, StreamExt};
 use rumormill_api::Problem;
 use rumormill_core::{Codec, Duration, NodeId, Status, Tuning};
+use rumormill_node::testing::Cluster;
 use rumormill_node::{Node, NodeBuilder, NodeHandle};
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -50,6 +51,16 @@ pub(crate) async fn cluster(count: usize, build: impl Fn(NodeBuilder) -> NodeBui
         until(&what, known).await;
     }
     nodes
+}
+
+/// Like [`cluster`], on a simulated network. The test must pause the clock.
+pub(crate) async fn simulated(
+    count: usize,
+    build: impl Fn(NodeBuilder) -> NodeBuilder + Send + Sync + 'static,
+) -> Cluster {
+    let configure =
+        move |index, builder: NodeBuilder| build(builder.name(format!("n{:02}", index + 1)).tuning(quick()));
+    Cluster::builder().configure(configure).start(count).await
 }
 
 /// Polls `condition` until it returns a value. Panics after [`LIMIT`].

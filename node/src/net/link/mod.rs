@@ -17,11 +17,12 @@ use crate::clock::ClockOffset;
 use crate::trust::{Credential, invalidated};
 use bytes::Bytes;
 use fragments::Fragmenter;
+use futures_util::future::BoxFuture;
 use futures_util::{FutureExt, SinkExt, Stream};
 use rumormill_core::engine::LinkFailure;
 use rumormill_core::transport::CONTROL_FRAMES_MAX;
 use rumormill_core::wire::{FRAME_BYTES_MAX, Refusal};
-use rumormill_core::{CloseCode, Codec, LinkId};
+use rumormill_core::{Address, CloseCode, Codec, LinkId};
 use std::borrow::Cow;
 use std::future::poll_fn;
 use std::pin::Pin;
@@ -75,9 +76,20 @@ pub(crate) struct LinkCommands {
 /// The receiving side of [`LinkCommands`].
 #[derive(Debug)]
 pub(crate) struct LinkInbox {
-    outgoing_frames: mpsc::Receiver<Bytes>,
-    close_request: oneshot::Receiver<Refusal>,
+    pub(crate) outgoing_frames: mpsc::Receiver<Bytes>,
+    pub(crate) close_request: oneshot::Receiver<Refusal>,
 }
+
+/// The channels between a driver and the task of one of its links.
+#[derive(Debug)]
+pub(crate) struct LinkEnd {
+    pub(crate) link: LinkId,
+    pub(crate) inbox: LinkInbox,
+    pub(crate) reports: mpsc::Sender<LinkEvent>,
+}
+
+/// Returns the task of a link to an address. It replaces [`dial`] and [`run_link`] in a test cluster.
+pub(crate) type LinkOpener = Box<dyn Fn(Address, LinkEnd) -> BoxFuture<'static, ()> + Send>;
 
 impl LinkInbox {
     /// Resolves when a close is requested or the driver has stopped. It consumes the request, so use it only

@@ -3,7 +3,7 @@
 use super::Behaviour::{Healthy, Unconfirmed};
 use super::{Consumer, KEY, new_request, offer, participant_states, prepare, start, wait_for_state};
 use crate::commands::data_directory;
-use crate::support::{cluster, holds, metric, node, until};
+use crate::support::{cluster, holds, metric, node, simulated, until};
 use rumormill_node::rollouts::ParticipantState::{Passed, Waiting};
 use rumormill_node::rollouts::{RolloutError, RolloutState};
 use rumormill_node::{NodeHandle, Status};
@@ -102,9 +102,10 @@ async fn hub_and_outbound_only_node_confirm_each_others_aborts() {
     );
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn preview_names_the_members_that_it_omits() {
-    let nodes = cluster(3, |builder| builder).await;
+    let cluster = simulated(3, |builder| builder).await;
+    let nodes = cluster.nodes();
     prepare(&nodes).await;
     nodes[2].leave().await.expect("leave");
     holds(&nodes[0], nodes[2].id(), Status::Left).await;

@@ -1,0 +1,216 @@
+//! Creates a node's agent, and spawns its driver and the tasks that serve it.
+
+use super::error::StartError;
+use super::network::Location;
+use super::settings::{
+    DEFAULT_CLUSTER, DEFAULT_ZONE_TAG, NodeBuilder, RATE_LIMIT_USERS_MAX, STORE_BYTES_MAX,
+};
+use super::storage::{DataFiles, LOG_TARGET, Storage};
+use crate::checks::policy::CheckPolicy;
+use crate::clock::Clock;
+use crate::handle::{NodeHandle, NodeShared, acks};
+use crate::net::address::is_tunnel;
+use crate::net::link::LinkOpener;
+use crate::os::{cgroup, rlimit};
+use crate::runtime::budget::{self, MemoryBudget, UnsentResponses};
+use crate::runtime::commit_task::CommitTask;
+use crate::runtime::driver::Driver;
+use crate::runtime::events::EventHub;
+use crate::runtime::machine::NodeMachine;
+use crate::runtime::scheduling::Scheduling;
+use crate::runtime::{check_runner, mark_writer};
+use crate::trust::KeyProofs;
+use rumormill_agent::capacity::default_memory_max;
+use rumormill_agent::rollouts::RolloutStartMarks;
+use rumormill_agent::services::network_checks_max;
+use rumormill_agent::write::to_engine_duration;
+use rumormill_agent::{Agent, AgentConfig};
+use rumormill_api::Protection;
+use rumormill_core::engine::OUTBOUND_PEERS_MAX;
+use rumormill_core::{Address, Engine, EngineConfig, Generation, Instant, Store, TraceEvent};
+use std::hash::{BuildHasher, RandomState};
+use std::sync::Arc;
+use tokio::sync::{mpsc, watch};
+use tracing::warn;
+
+/// An agent that is not running yet, with its files.
+pub(super) struct PreparedAgent {
+    pub(super) agent: Agent,
+    start_marks: RolloutStartMarks,
+    files: Option<DataFiles>,
+}
+
+/// The parts of a node that a test cluster replaces.
+pub(crate) struct Environment {
+    pub(crate) clock: Clock,
+    pub(crate) scheduling: Scheduling,
+    pub(crate) link_opener: Option<LinkOpener>,
+}
+
+impl NodeBuilder {
+    pub(super) fn prepare_agent(
+        &self,
+        storage: Storage,
+        seeds: Vec<Address>,
+        expects_peers: bool,
+        location: &Location,
+        clock: Clock,
+    ) -> Result<PreparedAgent, StartError> {
+        let Storage { recovered, rejoin_addresses, files } = storage;
+        let generation = Generation(clock.start_unix_ms());
+        let traces_always =
+            tracing::enabled!(target: crate::observability::log::TARGET, tracing::Level::DEBUG);
+        let id = recovered.store.writer().node.clone();
+        let config = EngineConfig {
+            address: Some(location.advertised_address.clone()),
+            generation,
+            join: seeds,
+            tuning: self.tuning,
+            tracing: traces_always,
+            preview: cfg!(feature = "preview"),
+            ..EngineConfig::new(self.cluster_name(), id.clone())
+        };
+        let agent_config = AgentConfig {
+            store_bytes_max: self.store_bytes_max.unwrap_or(STORE_BYTES_MAX),
+            store_memory_max: self
+                .store_memory_max
+                .or_else(|| cgroup::memory_limit().map(default_memory_max)),
+            network_checks_max: network_checks_max(rlimit::open_file_limit()),
+            expects_peers,
+            check_clock_behind_us: clock.ahead_of_boot_us(),
+        };
+        let start_marks = recovered.start_marks.clone();
+        let now = clock.now();
+        let create_engine = |store| self.create_engine(config, store, rejoin_addresses, now);
+        let agent = Agent::new(recovered, agent_config, create_engine, now)?;
+
+        if let Some(faults) = &self.faults {
+            faults.register(location.advertised_address.as_str(), &id);
+        }
+        if location.protection == Protection::None {
+            warn!(target: LOG_TARGET, node = %id, "INSECURE: running without a cluster key, so anyone who can connect can read and write; create one with `rumormill keygen`");
+        }
+        Ok(PreparedAgent { agent, start_marks, files })
+    }
+
+    fn create_engine(
+        &self,
+        config: EngineConfig,
+        store: Store,
+        contacts: Vec<Address>,
+        now: Instant,
+    ) -> Result<Engine<Store>, StartError> {
+        // The seed must be unpredictable: an attacker who could predict the node's choices could starve a
+        // peer.
+        let seed = self.random_seed.unwrap_or_else(|| RandomState::new().hash_one(config.generation.0));
+        let create_engine = if self.outbound_only { Engine::outbound_only } else { Engine::new };
+        let dials_only_seeds = config.join.iter().any(is_tunnel);
+        let mut engine = create_engine(config, store, seed, now)?;
+        engine.set_outbound_peers_max(self.outbound_peers_max.unwrap_or(OUTBOUND_PEERS_MAX));
+        engine.set_tags(self.tags.clone(), now)?;
+        engine.set_zone_tag(self.zone_tag_name());
+        engine.set_crash_detection(self.crash_detection);
+        engine.set_ack_limit(self.ack_limit);
+        engine.set_require_seed(self.is_seed_required());
+        engine.set_require_all_seeds(self.require_all_seeds);
+        engine.set_heartbeat(to_engine_duration(self.heartbeat));
+        engine.set_dials_only_seeds(dials_only_seeds);
+        if !dials_only_seeds {
+            engine.rejoin(contacts, now);
+        }
+        if let Some(timeout) = self.sync_timeout {
+            engine.set_sync_timeout(to_engine_duration(timeout));
+        }
+        Ok(engine)
+    }
+
+    /// Spawns the driver and the tasks that serve it. The channel of `server_exit` closes when the HTTP servers exit.
+    pub(super) fn spawn_driver(
+        &self,
+        prepared: PreparedAgent,
+        location: &Location,
+        proofs: Option<Arc<KeyProofs>>,
+        server_exit: watch::Receiver<()>,
+        environment: Environment,
+    ) -> NodeHandle {
+        let Environment { clock, scheduling, link_opener } = environment;
+        let PreparedAgent { mut agent, start_marks, files } = prepared;
+        let now = clock.now();
+        let EngineConfig { id, generation, tracing, .. } = agent.engine().config().clone();
+        let budget_bytes = budget::bytes_per_budget(agent.capacity().memory_max);
+        let mut events = EventHub::new(agent.engine_mut(now), tracing, budget_bytes, now);
+        events.record_trace_event(TraceEvent::Started { generation }, now);
+
+        let directory = files.as_ref().map(|files| files.directory.clone());
+        let (commit_task, disk) = files
+            .map(|files| CommitTask::new(id.clone(), files.disk, files.savers, self.commit_schedule))
+            .unzip();
+        let (check_jobs, job_receiver) = watch::channel(Default::default());
+        let (mark_updates, mark_receiver) = mpsc::unbounded_channel();
+        let machine = NodeMachine {
+            agent,
+            events,
+            gate: Default::default(),
+            acks: Default::default(),
+            proofs: proofs.clone(),
+            protection: location.protection,
+            disk: disk.clone(),
+            check_jobs,
+            mark_updates,
+            staged_changes: Default::default(),
+        };
+        let (mut driver, caller, acceptor) = Driver::new(machine, clock, self.faults.clone());
+        driver.proofs = proofs;
+        driver.scheduling = scheduling;
+        driver.link_opener = link_opener;
+        driver.connector = self.connector.clone();
+
+        let handle = NodeHandle::new(NodeShared {
+            id,
+            advertised_address: location.advertised_address.clone(),
+            local_addr: location.local_addr,
+            zone_tag: self.zone_tag_name().to_owned(),
+            requires_seed: self.is_seed_required(),
+            caller: caller.clone(),
+            large_page_budget: MemoryBudget::new(budget_bytes),
+            unsent_responses: UnsentResponses::new(budget_bytes),
+            acceptor,
+            dashboard_dir: self.dashboard_dir.clone(),
+            exit_reason: driver.exit_reason.subscribe(),
+            has_been_ready: driver.machine.gate.subscribe(),
+            server_exit,
+            disk,
+            log: self.log.clone(),
+            reserved_instance_ids: Default::default(),
+            check_policy: CheckPolicy(self.allowed_check_networks.clone()),
+            rate_limits: Default::default(),
+            rate_limit_users_max: self.rate_limit_users_max.unwrap_or(RATE_LIMIT_USERS_MAX),
+            update_locks: Default::default(),
+            #[cfg(feature = "dns")]
+            dns_addr: Default::default(),
+        });
+        let queries = driver.machine.acks.subscribe_to_queries();
+        tokio::spawn(driver.run());
+        if let Some(task) = commit_task {
+            tokio::spawn(task.run(caller.clone(), scheduling));
+        }
+        tokio::spawn(mark_writer::save_start_marks(
+            start_marks,
+            mark_receiver,
+            directory,
+            caller.clone(),
+            scheduling,
+        ));
+        tokio::spawn(check_runner::run_checks(job_receiver, handle.0.check_policy.clone(), caller));
+        tokio::spawn(acks::serve_ack_queries_for_old_peers(handle.clone(), queries));
+        handle
+    }
+
+    pub(super) fn cluster_name(&self) -> &str {
+        self.cluster.as_deref().unwrap_or(DEFAULT_CLUSTER)
+    }
+
+    fn zone_tag_name(&self) -> &str {
+        self.zone_tag.as_deref().unwrap_or(DEFAULT_ZONE_TAG)
+    }
+}

@@ -1,0 +1,89 @@
+//! Writes and watches a register as a Rust type.
+
+use super::error::ValueError;
+use super::follow::follow_key;
+use super::watched::Watched;
+use crate::handle::NodeHandle;
+use rumormill_agent::convert::Entry;
+use rumormill_agent::write::{ChangeError, Condition, ValidatedChange};
+use rumormill_core::store::{Key, Value};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use serde_json::value::to_raw_value;
+use std::time::Duration;
+
+impl NodeHandle {
+    /// Sets a register to the JSON form of `value`. Read it with [`get_as`](Self::get_as) or [`watch_value`](Self::watch_value).
+    ///
+    /// # Errors
+    /// Fails if `value` cannot be serialised, and otherwise like [`set`](Self::set).
+    pub async fn set_as<T: Serialize + ?Sized>(&self, key: &str, value: &T) -> Result<(), ValueError> {
+        self.set_serialized(key, value, None).await
+    }
+
+    /// Like [`set_as`](Self::set_as), but the value expires after `ttl`.
+    ///
+    /// # Errors
+    /// Fails if `value` cannot be serialised, and otherwise like [`set_for`](Self::set_for).
+    pub async fn set_as_for<T: Serialize + ?Sized>(
+        &self,
+        key: &str,
+        value: &T,
+        ttl: Duration,
+    ) -> Result<(), ValueError> {
+        self.set_serialized(key, value, Some(ttl)).await
+    }
+
+    /// Waits until the node is [ready](Self::ready), loads the value of a key, and keeps it up to date. The value is `None` while
+    /// the key does not exist.
+    ///
+    /// If a later value is not a `T`, the watch keeps the last good one, logs a warning and reports an [error](Watched::error).
+    ///
+    /// ```
+    /// # async fn run() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let node = rumormill_node::Node::builder().listen("127.0.0.1:0").start().await?;
+    /// node.set_as("ports", &[80, 443]).await?;
+    /// let mut ports = node.watch_value::<Vec<u16>>("ports").await?;
+    /// assert_eq!(ports.get(), Some(vec![80, 443]));
+    ///
+    /// node.set("ports", "eighty").await?;
+    /// assert!(ports.next().await.expect("the node is running").is_err());
+    /// assert_eq!(ports.get(), Some(vec![80, 443]));
+    /// # Ok(())
+    /// # }
+    /// # tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(run())?;
+    /// # Ok::<(), Box<dyn std::error::Error>>(())
+    /// ```
+    ///
+    /// # Errors
+    /// Fails if the key is invalid or the node has stopped. Also fails if the current value is not a `T`, because the watch would
+    /// then have no good value.
+    pub async fn watch_value<T>(&self, key: &str) -> Result<Watched<Option<T>>, ValueError>
+    where
+        T: DeserializeOwned + Send + Sync + 'static,
+    {
+        follow_key(self.clone(), Key::new(key)?, deserialize).await
+    }
+
+    async fn set_serialized<T: Serialize + ?Sized>(
+        &self,
+        key: &str,
+        value: &T,
+        ttl: Option<Duration>,
+    ) -> Result<(), ValueError> {
+        let key = Key::new(key)?;
+        let json = to_raw_value(value)
+            .map_err(|error| ValueError::Serialize { key: key.clone(), reason: error.to_string() })?;
+        let value = Value::raw(&json).map_err(ChangeError::from)?;
+        self.change_client_key(key.as_str(), ValidatedChange::set(value, ttl)?, Condition::Always).await?;
+        Ok(())
+    }
+}
+
+fn deserialize<T: DeserializeOwned>(key: &Key, entry: Option<&Entry>) -> Result<Option<T>, ValueError> {
+    let Some(entry) = entry else { return Ok(None) };
+    match serde_json::from_str(entry.value.0.get()) {
+        Ok(value) => Ok(Some(value)),
+        Err(error) => Err(ValueError::Deserialize { key: key.clone(), reason: error.to_string() }),
+    }
+}

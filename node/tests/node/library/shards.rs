@@ -1,0 +1,89 @@
+use rumormill_node::testing::Cluster;
+use rumormill_node::{Health, Service, Shards, Watched};
+
+const COUNT: u16 = 256;
+
+/// Starts four nodes, of which the first three run the service.
+async fn start() -> (Cluster, Vec<Watched<Shards>>) {
+    let cluster = Cluster::start(4).await;
+    let mut watches = Vec::new();
+    for (index, node) in cluster.nodes().iter().enumerate() {
+        let service = if index < 3 { "api" } else { "other" };
+        node.register_service(Service::new(service)).await.expect("register");
+        watches.push(node.watch_shards("api", COUNT).await.expect("watch"));
+    }
+    cluster.converged().await;
+    (cluster, watches)
+}
+
+fn local_shards(watches: &[Watched<Shards>]) -> Vec<Vec<u16>> {
+    watches.iter().map(|watched| watched.get().local()).collect()
+}
+
+#[track_caller]
+fn assert_each_shard_has_one_owner(local_shards: &[Vec<u16>]) {
+    let mut all = local_shards.concat();
+    all.sort_unstable();
+    assert_eq!(all, Vec::from_iter(0..COUNT));
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_instances_of_the_service_own_shards() {
+    let (_cluster, watches) = start().await;
+    let local = local_shards(&watches);
+    assert_each_shard_has_one_owner(&local);
+    let shares: Vec<usize> = local.iter().map(Vec::len).collect();
+    assert_eq!(shares, [90, 79, 87, 0], "the assignment is stable across versions");
+
+    let shards = watches[3].get();
+    assert_eq!(shards.shard_of("user-17"), 129, "the shard of a key is stable across versions");
+    assert_eq!(shards.owner(local[1][0]).expect("an owner").node.as_str(), "node-1");
+    assert_eq!(shards.owner(COUNT), None);
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_the_shards_of_a_failed_instance_move() {
+    for failure in ["unhealthy", "maintenance", "leave", "crash"] {
+        let (cluster, watches) = start().await;
+        let before = local_shards(&watches);
+        let node = cluster.node(0);
+        node.set_health("api", Health::Degraded, "slow").await.expect("set the health");
+        cluster.converged().await;
+        assert_eq!(local_shards(&watches), before);
+
+        match failure {
+            "unhealthy" => node.set_health("api", Health::Down, "broken").await.expect("set the health"),
+            "maintenance" => node.set_maintenance("api", Some("upgrade")).await.expect("start maintenance"),
+            "leave" => node.leave().await.expect("leave"),
+            _ => cluster.crash(0).await,
+        }
+        cluster.converged().await;
+        let after = local_shards(&watches);
+        assert_eq!(after[0], [0; 0], "{failure}");
+        assert_each_shard_has_one_owner(&after);
+        for index in [1, 2] {
+            assert!(before[index].iter().all(|shard| after[index].contains(shard)), "{failure}");
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn each_side_of_a_partition_assigns_all_shards() {
+    let (cluster, watches) = start().await;
+    let before = local_shards(&watches);
+    cluster.partition(&[0, 1], &[2, 3]);
+    cluster.converged().await;
+    assert_each_shard_has_one_owner(&local_shards(&watches[..2]));
+    assert_each_shard_has_one_owner(&local_shards(&watches[2..]));
+    cluster.heal();
+    cluster.converged().await;
+    assert_eq!(local_shards(&watches), before);
+}
+
+#[tokio::test(start_paused = true)]
+async fn service_without_a_healthy_instance_has_no_owner() {
+    let cluster = Cluster::start(1).await;
+    let node = cluster.node(0);
+    node.register_service(Service::new("api").with_health(Health::Down, "starting")).await.expect("register");
+    assert_eq!(node.watch_shards("api", 1).await.expect("watch").get().owner(0), None);
+}
