@@ -1,61 +1,115 @@
-//! Checks that the node's library works without its default features, as programs that embed a node use it.
+//! Checks the node's library as a dependent sees it.
 //!
-//! Cargo would build an example with the features that the dev-dependencies enable, which can hide a missing one. This
-//! check therefore builds only the library, and compiles the example against it with `rustc`.
+//! In the workspace, an example can use the node's own dependencies, and the features that its tests enable. This check
+//! therefore copies the documentation's examples into a crate outside the workspace, and runs them there.
 
-use crate::{process, project::Project};
-use anyhow::{Context, Result, ensure};
-use serde_json::Value;
-use std::{
-    env::consts::EXE_SUFFIX,
-    path::Path,
-    process::{Command, Stdio},
-};
+use crate::{finish, process, project::Project};
+use anyhow::{Result, ensure};
+use std::{fs, path::Path, process::Command};
 
-const EXAMPLE: &str = "node/examples/shared_config.rs";
+/// The pages whose Rust blocks are whole files. A block that starts with `#[cfg(test)]` continues the previous one.
+const PAGES: [&str; 3] = ["docs/library.md", "node/README.md", "README.md"];
 
-/// The crates that the example uses.
-const CRATES: [&str; 3] = ["rumormill_node", "serde_json", "tokio"];
+/// The dependencies of the guide. They have fewer features here, so that the workspace's lock file covers them.
+const MANIFEST: &str = r#"[workspace]
 
-/// Builds the library, and runs the example's test.
+[package]
+name = "dependent"
+edition = "2024"
+
+[dependencies]
+rumormill-node = { path = 'NODE', default-features = false, features = ["consul", "testing"] }
+axum = { version = "0.8", default-features = false, features = ["http1", "tokio"] }
+serde = { version = "1", features = ["derive"] }
+tokio = { version = "1", features = ["macros", "rt-multi-thread", "signal"] }
+
+# Equal settings let cargo reuse the workspace's build of most dependencies.
+[profile.dev]
+debug = false
+package."*".debug-assertions = false
+"#;
+
 pub(crate) fn check(project: &Project) -> Result<()> {
-    let messages = build_library(project)?;
-    let program = project.target().join(format!("embedded-example{EXE_SUFFIX}"));
-    let mut rustc = Command::new("rustc");
-    rustc.current_dir(project.root()).args(["--edition=2024", "--test", EXAMPLE, "-o"]).arg(&program);
-    for name in CRATES {
-        let library = find_library(&messages, name).with_context(|| format!("cargo did not build {name}"))?;
-        rustc.arg("--extern").arg(format!("{name}={library}"));
-        rustc.arg("-L").arg(Path::new(library).with_file_name(""));
-    }
-    process::run(&mut rustc)?;
-    process::run(&mut Command::new(program))
+    // The features that the dependent enables could hide a missing one.
+    let library = ["--package", "rumormill-node", "--lib", "--no-default-features"];
+    process::run(project.cargo().args(["check", "--quiet", "--locked"]).args(library))?;
+
+    let directory = project.target().join("dependent");
+    write_dependent(project.root(), &directory)?;
+    process::run(test_command(project, &directory).arg("--lib"))?;
+    process::run(test_command(project, &directory).arg("--doc"))
 }
 
-/// Returns cargo's messages. The usual profile lets cargo reuse the dependencies whose features are unchanged.
-fn build_library(project: &Project) -> Result<Vec<Value>> {
+fn test_command(project: &Project, directory: &Path) -> Command {
     let mut command = project.cargo();
-    command.args([
-        "build",
-        "--quiet",
-        "--locked",
-        "--package",
-        "rumormill-node",
-        "--lib",
-        "--no-default-features",
-    ]);
-    // The example runs little code, so optimisation costs more time than it saves.
-    for package in ["rumormill-core", "rumormill-agent"] {
-        command.arg(format!("--config=profile.dev.package.{package}.opt-level=0"));
-    }
-    let output = command.arg("--message-format=json-render-diagnostics").stderr(Stdio::inherit()).output()?;
-    ensure!(output.status.success(), "failed to build the library without default features");
-    let messages = serde_json::Deserializer::from_slice(&output.stdout).into_iter();
-    Ok(messages.collect::<Result<_, _>>()?)
+    command.args(["test", "--quiet", "--offline", "--manifest-path"]).arg(directory.join("Cargo.toml"));
+    command.arg("--target-dir").arg(project.target());
+    command
 }
 
-fn find_library<'a>(messages: &'a [Value], name: &str) -> Option<&'a str> {
-    let artifact = messages.iter().find(|message| message["target"]["name"] == name)?;
-    let mut files = artifact["filenames"].as_array()?.iter().filter_map(Value::as_str);
-    files.find(|file| file.ends_with(".rlib"))
+fn write_dependent(root: &Path, directory: &Path) -> Result<()> {
+    let mut source = String::from("#![allow(dead_code)]\n#![doc = include_str!(\"comments.md\")]\n");
+    for (page_number, page) in PAGES.iter().enumerate() {
+        let files = rust_files(&fs::read_to_string(root.join(page))?);
+        ensure!(!files.is_empty(), "{page} has no Rust");
+        for (number, file) in files.iter().enumerate() {
+            source += &format!("mod page_{page_number}_block_{number} {{\n{file}}}\n");
+        }
+    }
+    let library = root.join("node/src");
+    let mut comments = String::new();
+    for path in finish::files(&library)? {
+        if path.extension().is_some_and(|extension| extension == "rs")
+            && !path.starts_with(library.join("bin"))
+        {
+            comments += &doc_examples(&fs::read_to_string(path)?);
+        }
+    }
+    fs::create_dir_all(directory.join("src"))?;
+    fs::write(directory.join("src/lib.rs"), source)?;
+    fs::write(directory.join("src/comments.md"), comments)?;
+    fs::write(directory.join("Cargo.toml"), MANIFEST.replace("NODE", &root.join("node").to_string_lossy()))?;
+    fs::copy(root.join("Cargo.lock"), directory.join("Cargo.lock"))?;
+    Ok(())
+}
+
+fn rust_files(page: &str) -> Vec<String> {
+    let mut files: Vec<String> = Vec::new();
+    for block in page.split("```").skip(1).step_by(2).filter(|block| block.starts_with("rust")) {
+        let (_, code) = block.split_once('\n').unwrap_or_default();
+        match files.last_mut() {
+            Some(file) if code.starts_with("#[cfg(test)]") => file.push_str(code),
+            _ => files.push(code.to_owned()),
+        }
+    }
+    files
+}
+
+/// Returns the code blocks in the documentation comments of a source file, as Markdown.
+fn doc_examples(source: &str) -> String {
+    let mut comments = String::new();
+    for line in source.lines().map(str::trim_start) {
+        if let Some(text) = line.strip_prefix("///").or_else(|| line.strip_prefix("//!")) {
+            comments += text.strip_prefix(' ').unwrap_or(text);
+            comments.push('\n');
+        }
+    }
+    comments.split("```").skip(1).step_by(2).map(|block| format!("```{block}```\n\n")).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn test_block_continues_the_previous_file() {
+        let page = "```rust\na\n```\n```sh\nb\n```\n```rust\n#[cfg(test)]\nc\n```\n```rust,no_run\nd\n```";
+        assert_eq!(rust_files(page), ["a\n#[cfg(test)]\nc\n", "d\n"]);
+    }
+
+    #[test]
+    fn examples_are_copied_without_their_prose() {
+        let source = "//! Text.\n//! ```\n//! a();\n//! ```\nfn f() {}\n    /// ```no_run\n    /// # b();\n    /// ```";
+        assert_eq!(doc_examples(source), "```\na();\n```\n\n```no_run\n# b();\n```\n\n");
+    }
 }
