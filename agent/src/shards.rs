@@ -3,7 +3,7 @@
 use rumormill_api::{Catalog, InstanceView};
 use rumormill_core::{Health, NodeId, service_name};
 use std::sync::Arc;
-use xxhash_rust::xxh3::xxh3_64;
+use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
 /// The assignment of a fixed number of shards to the instances of a service, as one node sees it.
 ///
@@ -19,22 +19,22 @@ pub struct Shards {
     owners: Arc<[Option<Arc<InstanceView>>]>,
 }
 
-/// Assigns `count` shards, which must not be zero, to the healthy instances of `service`.
-pub fn assign_shards(service: &str, count: u16, catalog: &Catalog, local_node: NodeId) -> Shards {
-    let instances: Vec<Arc<InstanceView>> = catalog
-        .instances
-        .iter()
-        .filter(|instance| service_name::is_same(&instance.name, service) && instance.health != Health::Down)
-        .map(|instance| Arc::new(instance.clone()))
-        .collect();
-    let owner = |shard| instances.iter().max_by_key(|instance| weight(instance, shard)).cloned();
-    Shards { local_node, owners: (0..count).map(owner).collect() }
+/// Returns the instances of `service` that own shards.
+pub fn eligible_instances(service: &str, catalog: &Catalog) -> Vec<InstanceView> {
+    let named = catalog.instances.iter().filter(|instance| service_name::is_same(&instance.name, service));
+    named.filter(|instance| instance.health != Health::Down).cloned().collect()
 }
 
-/// Nodes of all versions must agree, so this function must never change.
-fn weight(instance: &InstanceView, shard: u16) -> (u64, &NodeId, &str) {
-    let hash = xxh3_64(format!("{}\0{}\0{shard}", instance.node, instance.id).as_bytes());
-    (hash, &instance.node, &instance.id)
+/// Assigns `count` shards, which must not be zero. Nodes of all versions must agree, so the hashes must never change.
+pub fn assign_shards(instances: &[InstanceView], count: u16, local_node: NodeId) -> Shards {
+    let seed_of = |instance: &InstanceView| xxh3_64(format!("{}\0{}", instance.node, instance.id).as_bytes());
+    let seeded: Vec<(u64, Arc<InstanceView>)> =
+        instances.iter().map(|instance| (seed_of(instance), Arc::new(instance.clone()))).collect();
+    let owner_of = |shard: u16| {
+        let heaviest = seeded.iter().max_by_key(|(seed, _)| xxh3_64_with_seed(&shard.to_le_bytes(), *seed));
+        heaviest.map(|(_, instance)| instance.clone())
+    };
+    Shards { local_node, owners: (0..count).map(owner_of).collect() }
 }
 
 impl Shards {

@@ -26,17 +26,20 @@ const WINDOW_MAX: Duration = Duration::from_secs(31 * 24 * 3_600);
 /// | One node | Exactly the limit, also with concurrent requests |
 /// | Several nodes | The limit, plus those that other nodes admit during the replication delay: about 40 ms plus the network's latency. A burst at all nodes within that time gets the limit from each. |
 /// | A partition | The rest of the limit on each side. The counts add up after it heals. |
-/// | A restart | The node reads its earlier counts from its disk or its peers. A crash loses those that it had not yet saved or sent. |
+/// | A restart | The node reads its earlier counts from its disk or its peers. A crash loses those that it had not yet saved or sent. If it finds neither a disk nor a peer, it loses them all. |
 /// | Clocks that differ | Nodes share counts only while they are in the same window. |
 ///
 /// The delay grows if one node admits more than about 3,000 users per second, by up to a second with the default capacity.
 ///
 /// # Memory
 ///
-/// A limit counts at most [`rate_limit_users_max`](crate::NodeBuilder::rate_limit_users_max) users in one window. Further users
-/// get [`RateDecision::TooManyUsers`] until the next window, and the others are unaffected. Denied requests write nothing.
-/// Counts are stored under reserved keys with a TTL, which the history and backups omit. They count towards the store's size, with
-/// about 20 bytes for each user and each node that has admitted it.
+/// A node accepts no further user once a limit has [`rate_limit_users_max`](crate::NodeBuilder::rate_limit_users_max) in the
+/// current window. Those get [`RateDecision::TooManyUsers`] until the next window, and the others are unaffected. Each side of a
+/// partition can accept that many. Denied requests write nothing.
+///
+/// Counts are stored under reserved keys with a TTL, which the history and backups omit. They take about 20 bytes for each user
+/// and each node that has admitted it. So that ordinary writes still succeed, they do not grow the store beyond 70 % of its limits.
+/// Above that, a node logs a warning, and limits further users alone.
 #[derive(Clone)]
 pub struct RateLimit {
     table: Arc<SharedTable>,

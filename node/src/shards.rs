@@ -1,13 +1,16 @@
 //! Follows the assignment of shards to the instances of a service.
 
+use crate::cluster::Updates;
 use crate::handle::{NodeHandle, Stopped};
 use crate::typed::{Publisher, Watched};
-use rumormill_agent::shards::{Shards, assign_shards};
+use rumormill_agent::shards::{Shards, assign_shards, eligible_instances};
 use rumormill_api::Catalog;
+use std::sync::Arc;
 
 impl NodeHandle {
     /// Waits until the node is [ready](Self::ready), assigns `count` shards to the healthy instances of `service`, and keeps the
-    /// assignment up to date. All nodes must use the same count. Once this node has stopped, no shard has an owner.
+    /// assignment up to date. All nodes must use the same count. Any change of those instances is an update, even if no shard
+    /// moves. Once this node has [left](Self::left) or stopped, no shard has an owner.
     ///
     /// ```
     /// # async fn run() -> Result<(), Box<dyn std::error::Error>> {
@@ -30,22 +33,30 @@ impl NodeHandle {
     pub async fn watch_shards(&self, service: &str, count: u16) -> Result<Watched<Shards>, Stopped> {
         assert!(count > 0, "the number of shards must not be zero");
         let service = service.to_owned();
-        let local_node = self.id().clone();
-        let assign = move |catalog: &Catalog| assign_shards(&service, count, catalog, local_node.clone());
-
+        let node = self.clone();
         let mut catalogs = self.watch_catalog().await?;
-        let mut current = assign(&*catalogs.next().await.ok_or(Stopped)?);
-        let (publisher, watched) = Publisher::new(current.clone());
+        let mut instances = eligible_instances(&service, &*catalogs.next().await.ok_or(Stopped)?);
+        let (publisher, watched) = Publisher::new(assign_shards(&instances, count, self.id().clone()));
         tokio::spawn(async move {
-            while let Some(catalog) = publisher.next_while_read(catalogs.next()).await {
-                let shards = assign(&catalog);
-                if shards != current {
-                    publisher.set_value(shards.clone());
-                    current = shards;
+            while let Some(catalog) = publisher.next_while_read(next_while_member(&node, &mut catalogs)).await
+            {
+                let latest = eligible_instances(&service, &catalog);
+                if latest != instances {
+                    instances = latest;
+                    publisher.set_value(assign_shards(&instances, count, node.id().clone()));
                 }
             }
-            publisher.set_value(assign(&Catalog::new(Vec::new(), Vec::new())));
+            publisher.set_value(assign_shards(&[], count, node.id().clone()));
         });
         Ok(watched)
+    }
+}
+
+/// Returns `None` once the node is no longer a member. It keeps running after it has lost its name, with a frozen catalog.
+async fn next_while_member(node: &NodeHandle, catalogs: &mut Updates<Arc<Catalog>>) -> Option<Arc<Catalog>> {
+    tokio::select! {
+        biased;
+        _ = node.left() => None,
+        catalog = catalogs.next() => catalog,
     }
 }

@@ -10,9 +10,9 @@ pub enum MergeError {
     /// A stored value is not of this type. The field is the deserialiser's message.
     #[error("a stored value is not of this type: {0}; upgrade this program, or delete the key")]
     Decode(String),
-    /// A stored value has a field that this type would discard, usually because a newer program wrote it. The field is its path.
+    /// A stored value has a field or a variant that this type would discard, usually because a newer program wrote it. The field is its path.
     #[error(
-        "a stored value has the unknown field '{0}', which an update would lose; upgrade this program, or use `discard_unknown_fields`"
+        "a stored value has an unknown field or variant at '{0}', which an update would lose; upgrade this program, or use `discard_unknown_fields`"
     )]
     UnknownField(String),
     /// The updated value cannot be written as JSON and read again. The field is the serialiser's or the deserialiser's message.
@@ -21,7 +21,7 @@ pub enum MergeError {
     /// The updated value is too large or too deeply nested.
     #[error("{0}; remove data in the same update, or use several keys")]
     Value(#[from] InvalidValue),
-    /// The key holds another kind of value.
+    /// The key contains another kind of value.
     #[error(transparent)]
     Write(#[from] WriteError),
 }

@@ -5,30 +5,37 @@ use alloc::format;
 use alloc::string::String;
 use serde_json::Value;
 
-/// Returns the path of a field that contains data in `stored`, and that `kept` lacks.
+/// The path of a field, and a string in it.
+type Content<'a> = (String, Option<&'a str>);
+
+/// Returns the path of a field or a string that `stored` has, and that `kept` lacks. A string is lost if an enum reads an unknown
+/// variant as its fallback.
 ///
 /// Paths omit the positions in arrays, because a type such as a hash set reorders its elements.
 pub(super) fn find_dropped_field(stored: &Value, kept: &Value) -> Option<String> {
-    let mut stored_paths = BTreeSet::new();
-    let mut kept_paths = BTreeSet::new();
-    collect_paths(stored, "", &mut stored_paths);
-    collect_paths(kept, "", &mut kept_paths);
-    stored_paths.difference(&kept_paths).next().cloned()
+    let mut stored_contents = BTreeSet::new();
+    let mut kept_contents = BTreeSet::new();
+    collect_contents(stored, "", &mut stored_contents);
+    collect_contents(kept, "", &mut kept_contents);
+    stored_contents.difference(&kept_contents).next().map(|(path, _)| path.clone())
 }
 
-fn collect_paths(value: &Value, path: &str, paths: &mut BTreeSet<String>) {
+fn collect_contents<'a>(value: &'a Value, path: &str, contents: &mut BTreeSet<Content<'a>>) {
     match value {
         Value::Array(elements) => {
             for element in elements {
-                collect_paths(element, path, paths);
+                collect_contents(element, path, contents);
             }
         }
         Value::Object(fields) => {
             for (name, field) in fields.iter().filter(|(_, field)| has_data(field)) {
                 let field_path = format!("{path}/{name}");
-                collect_paths(field, &field_path, paths);
-                paths.insert(field_path);
+                collect_contents(field, &field_path, contents);
+                contents.insert((field_path, None));
             }
+        }
+        Value::String(text) => {
+            contents.insert((path.into(), Some(text)));
         }
         _ => {}
     }

@@ -50,7 +50,7 @@ impl<T: Merge> MergeRegister<T> {
     /// Returns the merge of the key's concurrent values, or the default if it has none.
     ///
     /// # Errors
-    /// Fails if a value cannot be decoded, or if the key holds another kind of value.
+    /// Fails if a value cannot be decoded, or if the key contains another kind of value.
     pub fn get(&self, store: &Store) -> Result<T, MergeError> {
         self.merge_values(store, UnknownFields::Discard)
     }

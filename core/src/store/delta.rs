@@ -193,6 +193,12 @@ pub(super) mod read {
 /// The prefix of keys that are reserved for the nodes' internal use.
 pub const RESERVED_PREFIX: &str = "rumormill:";
 
+/// The prefix of the counts of rate limits. They change with most requests, so logs of changes, listings and watches omit them.
+///
+/// This constant is not covered by the compatibility promise.
+#[doc(hidden)]
+pub const RATE_PREFIX: &str = "rumormill:rate:";
+
 impl Rumor {
     /// Returns the IDs of the writes that the receiver marks as seen when it applies this rumor.
     pub(super) fn dots(&self) -> impl Iterator<Item = Dot> {

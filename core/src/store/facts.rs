@@ -5,6 +5,7 @@
 //! supply this information, so that a trace shows replication without inference. They never affect the store.
 
 use super::Store;
+use super::delta::RATE_PREFIX;
 use super::runs::SequenceSet;
 use super::write::{Dot, Write};
 use crate::id::{NodeId, Writer};
@@ -87,6 +88,8 @@ pub(super) struct FactLog {
     total_recorded: u64,
     /// The number of facts whose sender has been filled in.
     sender_attributed_count: u64,
+    /// Whether a change has been omitted since the senders were last filled in.
+    has_omitted_change: bool,
     /// The time of the latest evicted fact.
     last_evicted_fact_at: Option<Instant>,
     /// The sequence numbers that have been reported as applied, by local writer index.
@@ -135,6 +138,7 @@ impl Store {
             capacity,
             total_recorded: 0,
             sender_attributed_count: 0,
+            has_omitted_change: false,
             last_evicted_fact_at: None,
             reported_sequences_by_writer: reported,
         };
@@ -166,6 +170,10 @@ impl Store {
     pub(super) fn record_change_fact(&mut self, change: &Change, cause: ChangeCause, dot: Option<Dot>) {
         let at = self.unix(self.now);
         let Some(fact_log) = &mut self.fact_log else { return };
+        if change.key.as_str().starts_with(RATE_PREFIX) {
+            fact_log.has_omitted_change = true;
+            return;
+        }
         let write = dot.map(|dot| (self.context.writer(dot.writer).clone(), dot.sequence));
         fact_log
             .push(at, Fact::Changed { key: change.key.clone(), kind: change.kind, cause, write, from: None });
@@ -176,6 +184,11 @@ impl Store {
     pub(super) fn attribute_facts(&mut self, sender: Option<&NodeId>) {
         let at = self.unix(self.now);
         let Some(fact_log) = &mut self.fact_log else { return };
+        let has_new_facts = fact_log.sender_attributed_count < fact_log.total_recorded;
+        if core::mem::take(&mut fact_log.has_omitted_change) && !has_new_facts {
+            // The next fact of each writer includes these writes.
+            return;
+        }
         for record in fact_log.records.range_mut(fact_log.position_after(fact_log.sender_attributed_count)..)
         {
             if let Fact::Changed { from, .. } = &mut record.fact {

@@ -62,6 +62,8 @@ mod save;
 mod tests;
 
 pub use crate::state::key::{InvalidKey, KEY_BYTES_MAX, Key, Kind};
+#[doc(hidden)]
+pub use delta::RATE_PREFIX;
 pub use delta::{Delta, Question, RESERVED_PREFIX};
 pub use edit::WriteError;
 #[cfg_attr(not(semver_checks), doc(hidden))]

@@ -4,7 +4,7 @@
 //! that reads concurrent writes need not scan the keys.
 
 use super::Store;
-use super::delta::RESERVED_PREFIX;
+use super::delta::{RATE_PREFIX, RESERVED_PREFIX};
 use super::entry_key::Place;
 use alloc::collections::VecDeque;
 
@@ -44,7 +44,8 @@ impl Store {
     }
 
     pub(super) fn log_change_if_reserved(&mut self, place: &Place) {
-        if !place.as_bytes().starts_with(RESERVED_PREFIX.as_bytes()) {
+        let key = place.as_bytes();
+        if !key.starts_with(RESERVED_PREFIX.as_bytes()) || key.starts_with(RATE_PREFIX.as_bytes()) {
             return;
         }
         let log = &mut *self.reserved_changes;

@@ -77,6 +77,13 @@ fn only_fields_with_data_count_as_unknown() {
     #[derive(Serialize, Deserialize)]
     struct Item {
         id: u128,
+        level: Option<Level>,
+    }
+    #[derive(Serialize, Deserialize)]
+    enum Level {
+        Low,
+        #[serde(other)]
+        Unknown,
     }
     impl Merge for Items {
         fn merge(&mut self, other: Self) {
@@ -86,6 +93,8 @@ fn only_fields_with_data_count_as_unknown() {
     for (stored, expected) in [
         (r#"{"items":[{"id":340282366920938463463374607431768211455}]}"#, Ok(())),
         (r#"{"items":[{"id":1,"note":null}],"tags":[]}"#, Ok(())),
+        (r#"{"items":[{"id":1,"level":"Low"}]}"#, Ok(())),
+        (r#"{"items":[{"id":1,"level":"High"}]}"#, Err(MergeError::UnknownField("/items/level".into()))),
         (r#"{"items":[{"id":1},{"id":2,"note":"x"}]}"#, Err(MergeError::UnknownField("/items/note".into()))),
     ] {
         let mut net = Net::joined(&["a"], Tuning::default());

@@ -32,6 +32,8 @@ pub(crate) struct MemoryDisk {
 struct StoredState {
     records: BTreeMap<Vec<u8>, Vec<u8>>,
     contacts: Vec<Address>,
+    /// Whether the node that uses this state has crashed.
+    is_detached: bool,
 }
 
 impl NodeBuilder {
@@ -65,7 +67,7 @@ impl NodeBuilder {
     }
 
     fn open_memory_disk(&self, disk: &MemoryDisk, writer: Writer, clock: Clock) -> Storage {
-        let StoredState { records, contacts } = disk.state().clone();
+        let StoredState { records, contacts, .. } = disk.state().clone();
         let store = if records.is_empty() {
             Store::new(writer.node, writer.generation)
         } else {
@@ -79,13 +81,15 @@ impl NodeBuilder {
 }
 
 impl MemoryDisk {
-    /// Returns a copy that later writes do not reach.
-    pub(crate) fn snapshot(&self) -> Self {
+    /// Returns a copy for the next start, and makes later commits of the crashed node fail.
+    pub(crate) fn detach(&self) -> Self {
         let files = MemoryFiles::default();
         for name in self.files.names() {
             files.insert(&name, self.files.get(&name).unwrap_or_default());
         }
-        Self { state: Arc::new(Mutex::new(self.state().clone())), files: Arc::new(files) }
+        let state = self.state().clone();
+        self.state().is_detached = true;
+        Self { state: Arc::new(Mutex::new(state)), files: Arc::new(files) }
     }
 
     fn state(&self) -> MutexGuard<'_, StoredState> {
@@ -96,6 +100,9 @@ impl MemoryDisk {
 impl StateFile for MemoryDisk {
     fn commit(&mut self, changes: Vec<Saved>, contacts: &[Address]) -> Result<(), CommitError> {
         let mut state = self.state();
+        if state.is_detached {
+            return Err(CommitError::Refused("the node has crashed".to_owned()));
+        }
         for Saved { key, value } in changes {
             match value {
                 Some(value) => state.records.insert(key, value),

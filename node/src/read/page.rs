@@ -4,7 +4,7 @@ use crate::handle::ENTRIES_PER_CALL;
 use crate::runtime::budget::Reservation;
 use rumormill_agent::convert;
 use rumormill_agent::convert::{Entry, ExtendedEntry};
-use rumormill_agent::rate_limit::RATE_PREFIX;
+use rumormill_core::store::RATE_PREFIX;
 use rumormill_core::store::{Key, Reading};
 use rumormill_core::{Engine, Store, rollout};
 use std::sync::Arc;

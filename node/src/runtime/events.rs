@@ -12,9 +12,9 @@ use crate::observability::timings::LatencyHistograms;
 use rumormill_agent::convert;
 use rumormill_agent::convert::KeyEvent;
 use rumormill_agent::observe::{FACTS_MAX, MinuteStats, SURVEY_INTERVAL, SURVEYED, TraceBuffer};
-use rumormill_agent::rate_limit::RATE_PREFIX;
 use rumormill_api::Catalog;
 use rumormill_core::engine::{Notice, SyncState};
+use rumormill_core::store::RATE_PREFIX;
 use rumormill_core::{Duration, Engine, Event, Instant, NodeId, Store, TraceEvent, TraceRecord, rollout};
 use std::collections::VecDeque;
 use std::hash::{BuildHasher, RandomState};
@@ -68,7 +68,7 @@ pub(crate) struct EventHub {
     /// Until when tracing stays enabled because a client requested the trace.
     trace_until: Option<Instant>,
     subscriptions: Subscriptions,
-    /// The rate limits, which are the only subscribers to their pages.
+    /// The rate limits, which are the only subscribers to their segments.
     rate_subscriptions: Subscriptions,
     /// The hash and the length of the member list. Receivers are woken on every change of a member or a
     /// service.
@@ -189,8 +189,8 @@ impl EventHub {
         format!("{:016x}-{number}", self.stream_id)
     }
 
-    /// Subscribes to the pages of one rate limit.
-    pub(super) fn watch_rate_pages(&mut self, prefix: &str) -> Arc<Subscription> {
+    /// Subscribes to the segments of one rate limit.
+    pub(super) fn watch_rate_segments(&mut self, prefix: &str) -> Arc<Subscription> {
         self.rate_subscriptions.add(Topic::Keys([prefix.to_owned()].into()), SubscriberKind::Library)
     }
 

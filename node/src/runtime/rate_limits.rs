@@ -1,12 +1,13 @@
 //! The tables of a node's rate limits, and the tasks that exchange their counts with the store.
 //!
-//! Requests lock a table directly, so they never wait for the driver.
+//! Requests lock a table directly, instead of calling the driver. The driver takes that lock for a bounded number of segments.
 
 use super::machine::{StoreCaller, StoreDriver};
 use crate::clock::Clock;
 use crate::observability::subscription::Subscription;
 use rumormill_agent::rate_limit::{RateDecision, RateTable, UserHash};
 use rumormill_core::Duration;
+use rumormill_core::store::Key;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::sync::Notify;
@@ -18,8 +19,8 @@ pub(crate) const RATE_LIMITS_MAX: usize = 64;
 /// Minimum time between two exchanges with the store. The requests in between share their writes.
 const EXCHANGE_INTERVAL: std::time::Duration = std::time::Duration::from_millis(20);
 
-/// Maximum number of pages that one exchange writes. It bounds the traffic of a limit at about 1.5 MB/s for each peer.
-const PAGES_PER_EXCHANGE: usize = 64;
+/// Maximum number of segments that one call reads or writes. It bounds the traffic of a limit at about 1.5 MB/s for each peer.
+const SEGMENTS_PER_CALL: usize = 64;
 
 /// The rate limits of a node, by name and window.
 #[derive(Debug, Default)]
@@ -52,7 +53,7 @@ impl RateLimits {
         }
         let clock = driver.clock;
         let table = RateTable::new(&id.0, window, users_max, driver.engine().state(), clock.unix_now());
-        let subscription = driver.machine.events.watch_rate_pages(table.key_prefix());
+        let subscription = driver.machine.events.watch_rate_segments(table.key_prefix());
         let table = Arc::new(SharedTable { table: Mutex::new(table), clock, request_counted: Notify::new() });
         tokio::spawn(exchange_counts(table.clone(), subscription, caller));
         tables.insert(id, table.clone());
@@ -65,9 +66,7 @@ impl RateLimits {
         for shared in tables {
             // A stopped node has nowhere to write them.
             let _ = caller
-                .call_agent(move |agent, now| {
-                    lock(&shared.table).publish(agent.engine_mut(now), usize::MAX, now)
-                })
+                .call_agent(move |agent, now| lock(&shared.table).publish(agent, usize::MAX, now))
                 .await;
         }
     }
@@ -96,14 +95,22 @@ async fn exchange_counts(shared: Arc<SharedTable>, subscription: Arc<Subscriptio
             () = subscription.changed() => {}
         }
         let changes = subscription.take_changes().queued_key_changes;
+        let changed_keys: Vec<Key> = changes.into_keys().map(|(key, _)| key).collect();
+        for keys in changed_keys.chunks(SEGMENTS_PER_CALL).map(<[Key]>::to_vec) {
+            let shared = shared.clone();
+            let read = caller.call_agent(move |agent, _| {
+                let mut table = lock(&shared.table);
+                keys.iter().for_each(|key| table.on_key_changed(key, agent.engine().state()));
+            });
+            if read.await.is_err() {
+                return;
+            }
+        }
         let shared = shared.clone();
         let exchanged = caller.call_agent(move |agent, now| {
             let mut table = lock(&shared.table);
-            for (key, _) in changes.keys() {
-                table.on_key_changed(key, agent.engine().state());
-            }
-            table.publish(agent.engine_mut(now), PAGES_PER_EXCHANGE, now);
-            if table.has_unpublished_pages() {
+            table.publish(agent, SEGMENTS_PER_CALL, now);
+            if table.has_unpublished_segments() {
                 shared.request_counted.notify_one();
             }
         });

@@ -153,7 +153,7 @@ impl Cluster {
         self.network.state().hosts.remove(&index);
         {
             let machine = &mut self.machines()[index];
-            machine.disk = machine.disk.snapshot();
+            machine.disk = machine.disk.detach();
         }
         node.0.caller.stop();
         node.0.caller.exited().await;

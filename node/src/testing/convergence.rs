@@ -17,7 +17,7 @@ pub(super) struct View {
     instances: Vec<InstanceView>,
 }
 
-/// Returns `None` if the node has left or stopped.
+/// Returns what a node knows, or `None` if it has left or stopped.
 pub(super) async fn read_view(node: &NodeHandle) -> Option<View> {
     let read = node.call_agent(|agent, _| {
         let engine = agent.engine();

@@ -8,11 +8,13 @@ use rumormill_core::store::Key;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use tracing::warn;
 
-/// Waits until the node is ready, decodes the key's entry, and decodes it again after each change.
+/// Waits until the node is ready, decodes the key's entry, and decodes it again after each change. Without a `fallback`, it
+/// fails if the first entry is invalid.
 pub(super) async fn follow_key<T: Send + Sync + 'static>(
     node: NodeHandle,
     key: Key,
-    decode: fn(&Key, Option<&Entry>) -> Result<T, ValueError>,
+    decode: impl Fn(&Key, Option<&Entry>) -> Result<T, ValueError> + Send + Sync + 'static,
+    fallback: Option<T>,
 ) -> Result<Watched<T>, ValueError> {
     let decode = move |key: &Key, entry: Option<&Entry>| {
         let decoded = catch_unwind(AssertUnwindSafe(|| decode(key, entry)));
@@ -21,7 +23,16 @@ pub(super) async fn follow_key<T: Send + Sync + 'static>(
     node.wait_until_ready().await?;
     let mut changes = node.watch(key.as_str()).await?;
     let entry = node.entry_view(key.as_str()).await?;
-    let (publisher, watched) = Publisher::new(decode(&key, entry.as_ref())?);
+    let (initial, error) = match (decode(&key, entry.as_ref()), fallback) {
+        (Ok(value), _) => (value, None),
+        (Err(error), Some(fallback)) => (fallback, Some(error)),
+        (Err(error), None) => return Err(error),
+    };
+    let (publisher, watched) = Publisher::new(initial);
+    if let Some(error) = error {
+        warn!(node = %node.id(), %error, "a watched value is invalid; starting with the default");
+        publisher.set_error(error);
+    }
     let mut decoded_version = entry.map(|entry| entry.version);
     tokio::spawn(async move {
         while let Some(change) = publisher.next_while_read(changes.next()).await {

@@ -57,12 +57,30 @@ impl NodeHandle {
     ///
     /// # Errors
     /// Fails if the key is invalid or the node has stopped. Also fails if the current value is not a `T`, because the watch would
-    /// then have no good value.
+    /// then have no good value. To start anyway, use [`watch_value_or`](Self::watch_value_or).
     pub async fn watch_value<T>(&self, key: &str) -> Result<Watched<Option<T>>, ValueError>
     where
         T: DeserializeOwned + Send + Sync + 'static,
     {
-        follow_key(self.clone(), Key::new(key)?, deserialize).await
+        follow_key(self.clone(), Key::new(key)?, deserialize, None).await
+    }
+
+    /// Like [`watch_value`](Self::watch_value), but the value is `default` while the key does not exist.
+    ///
+    /// If the current value is not a `T`, the watch starts with `default`, logs a warning and reports an [error](Watched::error). A
+    /// typo in the configuration then does not keep a service from starting.
+    ///
+    /// # Errors
+    /// Fails if the key is invalid or the node has stopped.
+    pub async fn watch_value_or<T>(&self, key: &str, default: T) -> Result<Watched<T>, ValueError>
+    where
+        T: DeserializeOwned + Clone + Send + Sync + 'static,
+    {
+        let fallback = Some(default.clone());
+        let decode = move |key: &Key, entry: Option<&Entry>| {
+            Ok(deserialize(key, entry)?.unwrap_or_else(|| default.clone()))
+        };
+        follow_key(self.clone(), Key::new(key)?, decode, fallback).await
     }
 
     async fn set_serialized<T: Serialize + ?Sized>(

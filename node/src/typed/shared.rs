@@ -56,7 +56,7 @@ impl<T: Merge> Shared<T> {
     /// Returns the merge of the key's concurrent values, or the default if it has none. It can exceed 64 KiB.
     ///
     /// # Errors
-    /// Fails if the key is invalid, if it holds a value that is not a `T`, or if the node has stopped.
+    /// Fails if the key is invalid, if it contains a value that is not a `T`, or if the node has stopped.
     pub async fn get(&self) -> Result<T, ValueError> {
         let key = Key::new(&self.key)?;
         self.node.wait_until_ready().await?;
@@ -68,6 +68,9 @@ impl<T: Merge> Shared<T> {
     ///
     /// The updates of a key on one node run one at a time, and `change` runs once. A value that arrives from another node in
     /// the meantime is merged into the outcome. If `change` or the merge function panics, nothing is written.
+    ///
+    /// # Cancel safety
+    /// If the future is dropped after `change` has run, the outcome may still be stored. A retry then applies `change` again.
     ///
     /// # Errors
     /// Fails like [`get`](Self::get), if the outcome exceeds 64 KiB, or if the node rejects the write. Also fails if a stored value
@@ -119,7 +122,7 @@ impl<T: Merge> Shared<T> {
     where
         T: Send + Sync + 'static,
     {
-        follow_key(self.node.clone(), Key::new(&self.key)?, merge_entry).await
+        follow_key(self.node.clone(), Key::new(&self.key)?, merge_entry, None).await
     }
 
     /// Lets updates drop the stored fields that `T` lacks. Use this after removing or renaming a field.

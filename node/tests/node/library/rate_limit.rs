@@ -143,15 +143,16 @@ async fn denied_requests_write_nothing_and_counts_are_hidden_and_expire() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn page_has_its_released_format() {
+async fn segment_has_its_released_format() {
     let cluster = Cluster::start(1).await;
     assert_eq!(send(&open(&cluster.node(0)).await, "abc", 2), 2);
     cluster.converged().await;
     let window = (1_893_456_000_u64 / 60).to_le_bytes();
     // The start of the SHA-256 hash of "abc", from FIPS 180-2.
     let user = [0xba, 0x78, 0x16, 0xbf, 0x8f, 0x01, 0xcf, 0xea];
-    let page = cluster.node(0).get_as::<Vec<u8>>("rumormill:rate:api:60000:node-0:0").await.expect("bytes");
-    assert_eq!(page, Some([&[1][..], &window, &user, &[2, 0, 0, 0]].concat()));
+    let segment =
+        cluster.node(0).get_as::<Vec<u8>>("rumormill:rate:api:60000:node-0:0").await.expect("bytes");
+    assert_eq!(segment, Some([&[1][..], &window, &user, &[2, 0, 0, 0]].concat()));
 }
 
 #[tokio::test(start_paused = true)]
@@ -168,7 +169,7 @@ async fn million_users_and_a_restart_in_every_window_leave_the_store_usable() {
     let mut users = 0_u64..;
     for window in 0..5 {
         let mut admitted = 0;
-        // The second restart must continue the pages of the first.
+        // The second restart must continue the segments of the first.
         for user_count in [60_000, 140_000] {
             let limit = open(&cluster.restart(window % 2).await).await;
             for user in users.by_ref().take(user_count) {
@@ -185,6 +186,24 @@ async fn million_users_and_a_restart_in_every_window_leave_the_store_usable() {
             assert!(status.base.store.keys <= 2 * 3_125 + 10, "{status:?}");
         }
         sleep_until_next_window(&open(&cluster.node(0)).await).await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn counts_of_many_nodes_do_not_fill_a_small_store() {
+    let cluster = Cluster::builder().configure(|_, node| node.store_memory_max(1 << 20)).start(5).await;
+    for node in cluster.nodes() {
+        let limit = open(&node).await;
+        assert!((0..20_000_u32).all(|user| limit.check(user.to_le_bytes()).is_allowed()));
+    }
+    sleep(Duration::from_secs(1)).await;
+    cluster.converged().await;
+    for node in cluster.nodes() {
+        node.set(node.id().as_str(), 1).await.expect("the store has room");
+        let used_percent =
+            node.extended_status().await.expect("status").extension.capacity.expect("a limit").used_percent;
+        assert!((70..90).contains(&used_percent), "{used_percent}");
+        assert_eq!(send(&open(&node).await, "ada", 60), 50, "the limit is still exact on each node");
     }
 }
 

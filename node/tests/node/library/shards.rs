@@ -1,5 +1,7 @@
+use crate::support::{LIMIT, node};
 use rumormill_node::testing::Cluster;
-use rumormill_node::{Health, Service, Shards, Watched};
+use rumormill_node::{ExitReason, Health, Service, Shards, Watched};
+use tokio::time::timeout;
 
 const COUNT: u16 = 256;
 
@@ -33,7 +35,7 @@ async fn only_instances_of_the_service_own_shards() {
     let local = local_shards(&watches);
     assert_each_shard_has_one_owner(&local);
     let shares: Vec<usize> = local.iter().map(Vec::len).collect();
-    assert_eq!(shares, [90, 79, 87, 0], "the assignment is stable across versions");
+    assert_eq!(shares, [86, 83, 87, 0], "the assignment is stable across versions");
 
     let shards = watches[3].get();
     assert_eq!(shards.shard_of("user-17"), 129, "the shard of a key is stable across versions");
@@ -86,4 +88,20 @@ async fn service_without_a_healthy_instance_has_no_owner() {
     let node = cluster.node(0);
     node.register_service(Service::new("api").with_health(Health::Down, "starting")).await.expect("register");
     assert_eq!(node.watch_shards("api", 1).await.expect("watch").get().owner(0), None);
+}
+
+#[tokio::test]
+async fn node_that_has_lost_its_name_owns_no_shard() {
+    let first = node("twin").start().await.expect("start");
+    first.ready().await.expect("ready");
+    let second = node("twin").start().await.expect("start");
+    second.register_service(Service::new("api")).await.expect("register");
+    let mut watched = second.watch_shards("api", 1).await.expect("watch");
+    assert!(watched.get().is_local(0));
+
+    let joiner = second.clone();
+    tokio::spawn(async move { joiner.join(&first.url()).await });
+    let lost = watched.wait_for(|shards| !shards.is_local(0));
+    timeout(LIMIT, lost).await.expect("in time").expect("a last assignment");
+    assert!(matches!(second.left().await, ExitReason::NameTaken { .. }));
 }

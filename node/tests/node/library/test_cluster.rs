@@ -147,3 +147,21 @@ async fn cluster_that_cannot_converge_names_the_difference() {
     sleep(Duration::from_secs(10)).await;
     cluster.converged().await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn flush_that_races_with_a_crash_succeeds_only_if_the_write_survives() {
+    let cluster = Cluster::builder().persistent(true).start(1).await;
+    for yields in 0..8 {
+        let node = cluster.node(0);
+        node.set("k", yields).await.expect("set");
+        let crash = async {
+            for _ in 0..yields {
+                tokio::task::yield_now().await;
+            }
+            cluster.crash(0).await;
+        };
+        let (flushed, ()) = tokio::join!(node.flush(), crash);
+        let has_survived = cluster.restart(0).await.get("k").await == Ok(Some(yields.into()));
+        assert!(has_survived || flushed.is_err(), "{yields}");
+    }
+}

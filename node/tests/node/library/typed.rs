@@ -42,9 +42,15 @@ async fn watch_keeps_the_last_good_value_and_reports_an_invalid_one() {
         "a new watch has no good value"
     );
 
+    let mut with_default = writer.watch_value_or("config", Config { id: 0 }).await.expect("watch");
+    assert_eq!(with_default.get(), Config { id: 0 });
+    assert!(matches!(with_default.next().await, Some(Err(ValueError::Deserialize { .. }))));
+
     writer.set_as_for("config", &Config { id: 2 }, Duration::from_secs(30)).await.expect("set");
     assert_eq!(watched.next().await, Some(Ok(Some(Config { id: 2 }))));
     assert_eq!(watched.error(), None);
+    assert_eq!(with_default.next().await, Some(Ok(Config { id: 2 })));
+    assert_eq!(with_default.next().await, Some(Ok(Config { id: 0 })));
     assert_eq!(watched.wait_for(Option::is_none).await, Ok(None));
 
     cluster.crash(1).await;

@@ -1,11 +1,11 @@
 //! The stored form of a node's counts.
 //!
-//! A page is a binary value: the format number in one byte, the number of its window in eight, and then twelve bytes for
+//! A segment is a binary value: the format number in one byte, the number of its window in eight, and then twelve bytes for
 //! each user, which are the user's hash and count. All integers are little-endian.
 
 use rumormill_core::store::Value;
 
-/// Maximum number of users in a page. Each change sends the whole page, while each page costs a key.
+/// Maximum number of users in a segment. Each change sends the whole segment, while each segment costs a key.
 pub(super) const SLOTS_MAX: usize = 32;
 
 const FORMAT: u8 = 1;
@@ -25,12 +25,12 @@ pub(super) fn encode(window: u64, slots: &[Slot]) -> Value {
         bytes.extend(slot.user.to_le_bytes());
         bytes.extend(slot.count.to_le_bytes());
     }
-    Value::bytes(&bytes).expect("a page is far below the size limit")
+    Value::bytes(&bytes).expect("a segment is far below the size limit")
 }
 
-/// Returns the slots of a page, or none if it belongs to another window or has another format.
-pub(super) fn decode(page: &Value, window: u64) -> Vec<Slot> {
-    let Value::Bytes(bytes) = page else { return Vec::new() };
+/// Returns the slots of a segment, or none if it belongs to another window or has another format.
+pub(super) fn decode(segment: &Value, window: u64) -> Vec<Slot> {
+    let Value::Bytes(bytes) = segment else { return Vec::new() };
     let slots = bytes.strip_prefix(&[FORMAT]).and_then(|rest| rest.strip_prefix(&window.to_le_bytes()));
     let (slots, _) = slots.unwrap_or_default().as_chunks::<SLOT_BYTES>();
     slots.iter().take(SLOTS_MAX).map(decode_slot).collect()
