@@ -43,6 +43,16 @@ impl Shards {
         (0..self.count()).filter(|shard| self.is_local(*shard)).collect()
     }
 
+    /// Returns the shards that this node owns, and did not own in `earlier`.
+    pub fn gained_since(&self, earlier: &Self) -> Vec<u16> {
+        self.local().into_iter().filter(|shard| !earlier.is_local(*shard)).collect()
+    }
+
+    /// Returns the shards that this node owned in `earlier`, and no longer owns.
+    pub fn lost_since(&self, earlier: &Self) -> Vec<u16> {
+        earlier.gained_since(self)
+    }
+
     /// Returns `true` if an instance on this node owns the shard.
     pub fn is_local(&self, shard: u16) -> bool {
         self.owner(shard).is_some_and(|instance| instance.node == self.local_node)

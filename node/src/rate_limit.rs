@@ -24,7 +24,7 @@ const WINDOW_MAX: Duration = Duration::from_secs(31 * 24 * 3_600);
 /// | Situation | Requests that one user can make in a window |
 /// |---|---|
 /// | One node | Exactly the limit, also with concurrent requests |
-/// | Several nodes | The limit, plus those that other nodes admit during the replication delay: about 40 ms plus the network's latency. A burst at all nodes within that time gets the limit from each. |
+/// | Several nodes | The limit, plus those that other nodes admit during the replication delay: about 40 ms plus the network's latency. A burst at all nodes within that time gets the limit from each node. |
 /// | A partition | The rest of the limit on each side. The counts add up after it heals. |
 /// | A restart | The node reads its earlier counts from its disk or its peers. A crash loses those that it had not yet saved or sent. If it finds neither a disk nor a peer, it loses them all. |
 /// | Clocks that differ | Nodes share counts only while they are in the same window. |

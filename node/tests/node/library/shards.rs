@@ -48,6 +48,7 @@ async fn only_the_shards_of_a_failed_instance_move() {
     for failure in ["unhealthy", "maintenance", "leave", "crash"] {
         let (cluster, watches) = start().await;
         let before = local_shards(&watches);
+        let earlier: Vec<Shards> = watches.iter().map(Watched::get).collect();
         let node = cluster.node(0);
         node.set_health("api", Health::Degraded, "slow").await.expect("set the health");
         cluster.converged().await;
@@ -63,8 +64,11 @@ async fn only_the_shards_of_a_failed_instance_move() {
         let after = local_shards(&watches);
         assert_eq!(after[0], [0; 0], "{failure}");
         assert_each_shard_has_one_owner(&after);
+        assert_eq!(watches[0].get().lost_since(&earlier[0]), before[0]);
         for index in [1, 2] {
-            assert!(before[index].iter().all(|shard| after[index].contains(shard)), "{failure}");
+            let shards = watches[index].get();
+            assert_eq!(shards.lost_since(&earlier[index]), [0; 0], "{failure}");
+            assert_eq!(shards.gained_since(&earlier[index]).len(), after[index].len() - before[index].len());
         }
     }
 }
