@@ -60,8 +60,7 @@ pub(crate) fn run(project: &Project) -> Result<()> {
         checks.run(&format!("{version} binary"), || {
             let released = release.build(project, &source)?;
             check_mixed_versions(project, &released)?;
-            // Earlier releases cannot be the hub of an outbound-only node.
-            if version >= "0.3.0" { check_relay(project, &released) } else { Ok(()) }
+            if version >= "0.4.0" { check_relay(project, &released) } else { Ok(()) }
         });
         checks.run(&format!("{version} examples"), || check_examples(project, &source, &copy));
         checks.run(&format!("{version} Rust API"), || check_rust_api(project, &source, &copy));

@@ -103,8 +103,8 @@ impl<T: Merge> Shared<T> {
             entry = self.node.entry_view(&self.key).await?;
             let latest = parse_siblings(&key, entry.as_ref()).map_err(merge_error)?;
             // Merging a known value again would undo what `change` has removed.
-            let is_new = |sibling: &&Box<RawValue>| siblings.iter().all(|known| known.get() != sibling.get());
-            for sibling in latest.iter().filter(is_new) {
+            let is_new = |sibling: &RawValue| siblings.iter().all(|known| known.get() != sibling.get());
+            for sibling in latest.iter().filter(|sibling| is_new(sibling)) {
                 merge_into(&mut value, sibling, self.unknown_fields).map_err(merge_error)?;
             }
             siblings = latest;
