@@ -13,6 +13,9 @@ pub(crate) const FORMAT: u32 = 1;
 /// The format of a bundle with private or literal files. 0.4.0 rejects it, instead of exposing or rendering those files.
 pub(crate) const FORMAT_WITH_MARKS: u32 = 2;
 
+/// The format of a bundle whose `archive` is the hash of a [manifest](crate::chunks). 0.4.0 rejects it.
+pub(crate) const FORMAT_WITH_CHUNKS: u32 = 3;
+
 /// Maximum size of a compressed archive. In Base64, it leaves 4 kB of a rollout's plan for the other fields and the canaries.
 pub const ARCHIVE_BYTES_MAX: usize = 44_000;
 
@@ -102,7 +105,7 @@ pub(crate) enum InvalidBundle {
 
 impl Bundle {
     pub(crate) fn new(fields: BundleFields, options: BundleOptions) -> Result<Self, InvalidBundle> {
-        if !matches!(fields.format, FORMAT | FORMAT_WITH_MARKS) {
+        if !matches!(fields.format, FORMAT | FORMAT_WITH_MARKS | FORMAT_WITH_CHUNKS) {
             return Err(InvalidBundle::Format);
         }
         if !(1..=REVISION_BYTES_MAX).contains(&fields.revision.len())

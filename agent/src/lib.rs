@@ -24,6 +24,8 @@ pub mod services;
 pub mod shards;
 pub mod rate_limit;
 pub mod history;
+mod bundle;
+pub mod chunks;
 pub mod rollouts;
 pub mod deploy;
 pub mod sync;

@@ -122,6 +122,13 @@ pub enum ChangeError {
         /// The limit, in bytes.
         limit: u64,
     },
+    /// The value is a large bundle, and this node lacks some of its chunks.
+    #[error("this node lacks chunks of that bundle of '{key}'; deploy its files again")]
+    #[non_exhaustive]
+    MissingChunks {
+        /// The key of the bundle.
+        key: Key,
+    },
     /// The node is leaving or has left its cluster, so the write might not be replicated.
     #[error("the node is leaving the cluster and no longer accepts writes; use another node")]
     Left,

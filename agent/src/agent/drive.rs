@@ -132,6 +132,11 @@ impl Agent {
         self.registry.add_monitor(owner, recent_runs);
     }
 
+    /// Sets the time for which an upload is retained without a deployment. The swarm makes it shorter than its partitions.
+    pub fn set_chunk_grace(&mut self, grace: Duration) {
+        self.chunks.grace = grace;
+    }
+
     /// Completes an [`Output::SaveMark`].
     pub fn set_start_marks(&mut self, marks: RolloutStartMarks) {
         self.rollouts.set_start_marks(marks);
@@ -175,8 +180,9 @@ impl Agent {
         {
             self.outputs.push_back(Output::Revoked(token));
         }
-        if let Event::Changed { key, .. } = event {
+        if let Event::Changed { key, from, .. } = event {
             self.dial_back.on_key_changed(key, &self.engine);
+            self.chunks.on_key_changed(key, from.is_none(), &mut self.engine, now);
         }
         self.rollouts.on_event(event);
         self.incidents.on_event(event, self.engine.members(), self.engine.state().unix(now));

@@ -89,6 +89,7 @@ impl Agent {
         if let Some(history) = &self.history {
             history.on_store_replaced(self.engine.state());
         }
+        self.chunks.on_store_replaced(self.engine.state());
         carry_over_revocations(&previous, &mut self.engine, now);
         carry_over_purge_marks(&previous, &mut self.engine, now);
         self.discarded.keep(previous, self.engine.state().unix(now));

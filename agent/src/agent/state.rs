@@ -2,6 +2,7 @@
 
 use super::output::Output;
 use crate::capacity::StoreCapacity;
+use crate::chunks::ChunkKeeper;
 use crate::deploy::dial_back::DialBack;
 use crate::deploy::dial_test::DialTest;
 use crate::deploy::leases::ReportLeases;
@@ -42,6 +43,7 @@ pub struct Agent {
     pub(crate) history: Option<Arc<History>>,
     pub(crate) registry: ServiceRegistry,
     pub(crate) rollouts: LocalRollouts,
+    pub(crate) chunks: ChunkKeeper,
     pub(crate) report_leases: ReportLeases,
     pub(crate) dial_test: DialTest,
     pub(crate) dial_back: DialBack,
@@ -108,6 +110,7 @@ impl Agent {
         Ok(Self {
             guard: EpochGuard::default(),
             discarded: DiscardedData::default(),
+            chunks: ChunkKeeper::new(engine.state()),
             engine,
             capacity,
             history,

@@ -3,9 +3,9 @@
 //! No node decides or records a halt. Each derives it from the reports in its own store, so a halt needs no leader, and holds
 //! on both sides of a partition that have seen the rejections.
 
-use super::bundle::{Bundle, BundleOptions};
 use super::inventory::Inventory;
 use super::registers::StoredReport;
+use crate::bundle::{Bundle, BundleOptions};
 use crate::rollouts::local::apply_write;
 use rumormill_api::inventory::{HaltView, MachineState};
 use rumormill_api::reports::{Evidence, MachineReport};

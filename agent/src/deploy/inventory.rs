@@ -1,7 +1,7 @@
 //! Compares the reports of all machines with the present values of their keys.
 
-use super::bundle::Bundle;
 use super::registers::{StoredReport, read_reports};
+use crate::bundle::Bundle;
 use crate::history::format_time;
 use crate::rollouts::turns::OLD_FILES_ADVICE;
 use crate::tokens::Scope;

@@ -1,6 +1,5 @@
 //! A node's part in deployments: the format of bundles, and the inventory. [`sync`](crate::sync) has the consumer's part.
 
-mod bundle;
 pub(crate) mod registers;
 pub(crate) mod leases;
 pub(crate) mod dial_test;
@@ -10,7 +9,7 @@ mod canaries;
 pub(crate) mod halt;
 pub(crate) mod slots;
 
-pub use bundle::*;
+pub use crate::bundle::*;
 pub use registers::{KEYS_MAX, PATH_BYTES_MAX};
 
 #[cfg(test)]

@@ -7,12 +7,14 @@ use super::start_rollout::{
     DEFAULT_SOAK_MS, admit_plan, invalid_request, propose, require_synced, survey_nodes,
 };
 use crate::agent::Agent;
+use crate::chunks::{self, ChunkHash};
 use crate::deploy::inventory::Inventory;
 use crate::deploy::registers::value_stamp;
-use crate::deploy::{Bundle, BundleFields, BundleOptions, FORMAT, FORMAT_WITH_MARKS};
+use crate::deploy::{Bundle, BundleFields, BundleOptions, FORMAT, FORMAT_WITH_CHUNKS, FORMAT_WITH_MARKS};
+use crate::error::FlushError;
 use crate::rollouts::{RolloutError, local, view};
 use crate::tokens::TokenId;
-use crate::write::{ValidatedChange, parse_client_key};
+use crate::write::{ChangeError, ValidatedChange, parse_client_key};
 use rumormill_api::deployments::{DeployAction, DeployRequest, DeployStart};
 use rumormill_api::rollouts::Obstacle;
 use rumormill_api::shell::operand;
@@ -33,6 +35,8 @@ pub struct Deploy {
     pub body: DeployRequest,
     /// A hash of the files in the archive.
     pub digest: String,
+    /// The manifest of a large bundle, whose chunks have been uploaded. It replaces the archive in the body.
+    pub manifest: Option<ChunkHash>,
     /// The token whose revocation aborts the rollout.
     pub token: Option<TokenId>,
 }
@@ -62,6 +66,9 @@ impl Request for Deploy {
         require_ready(&session).await?;
         let created_us = call(&session, |agent, now| agent.engine.state().unix(now).as_micros()).await?;
         let deployment = Arc::new(Deployment::parse(self, created_us, session.token_name())?);
+        if chunks::manifest_of(&deployment.bundle).is_some() && !deployment.body.dry_run {
+            save_upload(&session, deployment.clone()).await?;
+        }
         let shared = deployment.clone();
         let start = call(&session, move |agent, now| shared.begin(agent, now)).await??;
         if start.action != DeployAction::Rollout {
@@ -75,9 +82,21 @@ impl Request for Deploy {
     }
 }
 
+/// Waits until the upload's claim and chunks are on disk, so that this node can restore them after a crash.
+async fn save_upload(session: &impl Session, deployment: Arc<Deployment>) -> Result<(), RolloutError> {
+    call(session, move |agent, now| deployment.claim_chunks(agent, now)).await??;
+    match session.flush().await {
+        Ok(()) | Err(FlushError::NoDisk) => Ok(()),
+        Err(FlushError::Stopped(stopped)) => Err(stopped.into()),
+        Err(FlushError::Refused(reason)) => {
+            Err(RolloutError::Refused(format!("failed to save the chunks: {reason}; use another node")))
+        }
+    }
+}
+
 impl Deployment {
     fn parse(request: Deploy, created_us: u64, token_name: Option<Arc<str>>) -> Result<Self, RolloutError> {
-        let Deploy { key, body, digest, token } = request;
+        let Deploy { key, body, digest, manifest, token } = request;
         Service::new(&body.service).check().map_err(invalid_request)?;
         if body.canary_tag.as_ref().is_some_and(|tag| !tag.contains('=')) {
             return Err(invalid_request("the tag of the canaries must have the form NAME=VALUE"));
@@ -92,8 +111,13 @@ impl Deployment {
             max_failures: body.max_failures.and_then(NonZeroU32::new),
         };
         let has_marks = !body.private.is_empty() || !body.literal.is_empty();
+        let (format, archive) = match manifest {
+            Some(manifest) => (FORMAT_WITH_CHUNKS, manifest.to_string()),
+            None if has_marks => (FORMAT_WITH_MARKS, body.archive.clone()),
+            None => (FORMAT, body.archive.clone()),
+        };
         let fields = BundleFields {
-            format: if has_marks { FORMAT_WITH_MARKS } else { FORMAT },
+            format,
             revision: body.revision.clone().unwrap_or_else(|| digest.chars().take(12).collect()),
             service: body.service.clone(),
             created_us,
@@ -103,7 +127,7 @@ impl Deployment {
             unchecked: body.unchecked,
             force: body.force,
             digest,
-            archive: body.archive.clone(),
+            archive,
         };
         Ok(Self {
             key: parse_client_key(&key)?,
@@ -140,15 +164,31 @@ impl Deployment {
         };
         start.version.clone_from(&bundle.version);
         start.revision.clone_from(&bundle.fields.revision);
-        if start.action == DeployAction::Write && !self.body.dry_run {
+        if self.body.dry_run {
+            return Ok(start);
+        }
+        // A purge may have deleted chunks while they were saved.
+        self.claim_chunks(agent, now)?;
+        if start.action == DeployAction::Write {
             agent.apply_change(
                 &self.key,
                 ValidatedChange::Set(self.value(), None),
                 self.token_name.clone(),
                 now,
             )?;
+            chunks::claim_revision(&self.key, true, &mut agent.engine, now);
         }
+        chunks::collect(&self.key, agent.chunks.grace, &mut agent.engine, now);
         Ok(start)
+    }
+
+    /// Renews the claim of a large bundle. Fails if the node lacks one of its chunks.
+    fn claim_chunks(&self, agent: &mut Agent, now: Instant) -> Result<(), ChangeError> {
+        let Some(manifest) = chunks::manifest_of(&self.bundle) else { return Ok(()) };
+        agent.require_member()?;
+        chunks::require_chunks(&self.key, &self.value(), agent.engine.state())?;
+        agent.chunks.claim_upload(&self.key, manifest, &mut agent.engine, now);
+        Ok(())
     }
 
     fn choose_action(&self, existing: Option<&Bundle>, agent: &Agent) -> Result<DeployAction, RolloutError> {
@@ -320,6 +360,7 @@ impl Deployment {
             rollout.id.clear();
             return Ok(start);
         }
+        self.claim_chunks(agent, now)?;
         for write in writes {
             local::apply_write(write, &mut agent.engine, now);
         }

@@ -11,6 +11,7 @@ mod abort;
 mod rollback;
 mod purge;
 mod start_rollout;
+mod upload;
 mod deploy;
 mod revisions;
 mod inventory;
@@ -35,6 +36,7 @@ pub use revoke::Revoke;
 pub use rollback::{RollBackKey, RollBackPrefix};
 pub use session::{ENTRIES_PER_CALL, Request, Session, WAIT_MAX, require_ready, require_seed_contact};
 pub use start_rollout::StartRollout;
+pub use upload::UploadChunks;
 pub use write_key::WriteKey;
 
 macro_rules! list_requests {
@@ -63,6 +65,7 @@ list_requests! {
     PurgePrefix,
     StartRollout,
     AbortRollout,
+    UploadChunks,
     Deploy,
     RollBackBundle,
     ReportMachine,

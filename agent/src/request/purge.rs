@@ -2,6 +2,7 @@
 
 use super::session::{Request, Session, call, require_ready};
 use crate::agent::Agent;
+use crate::chunks;
 use crate::error::FlushError;
 use crate::history::HistoryError;
 use crate::history::purge_plan::{PurgeCounts, PurgePlanner};
@@ -76,6 +77,7 @@ async fn purge(session: &impl Session, mut planner: PurgePlanner) -> Result<Purg
         agent.require_member()?;
         let counts = planner.apply(&mut agent.engine, agent.history.as_deref(), now)?;
         let staged_keys = erase_rollouts(&planner.key_or_prefix, |key| planner.includes(key), agent, now);
+        chunks::purge(&planner.key_or_prefix, |key| planner.includes(key), &mut agent.engine, now);
         Ok::<_, ChangeError>(Purged { counts, staged_keys })
     });
     let purged = purged.await??;

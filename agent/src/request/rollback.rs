@@ -7,7 +7,7 @@ use crate::history::HistoryError;
 use crate::history::plan::{RollbackPlan, RollbackStep};
 use crate::history::prefix_plan::PrefixRollbackPlanner;
 use crate::history::state::HistoryState;
-use crate::revisions::plan::{contains_bundle, plan_plain_rollback, remove_failure_limits};
+use crate::revisions::plan::{contains_bundle, plan_plain_rollback, prepare_bundles};
 use crate::write::{self, ChangeError, ValidatedChange};
 use rumormill_api::history::{KeyRollback, PrefixRollback, RollbackView};
 use rumormill_core::engine::SyncState;
@@ -37,7 +37,7 @@ impl Request for RollBackKey {
         // One call plans and aborts, so that no commit comes between the two.
         let plan = call(&session, move |agent, now| {
             let mut plan = plan_key_rollback(&key, version.as_deref(), agent, now)?;
-            remove_failure_limits(&mut plan, agent.engine.state());
+            prepare_bundles(&mut plan, agent.engine.state())?;
             let running = Status::read(agent.engine.state(), &key).filter(Status::is_running);
             plan.rollouts = if dry_run {
                 abort::describe(running.as_slice(), agent, now)
@@ -92,7 +92,7 @@ async fn plan_and_abort(
         if running_before.iter().any(has_ended) {
             return Ok(None);
         }
-        remove_failure_limits(&mut plan, agent.engine.state());
+        prepare_bundles(&mut plan, agent.engine.state())?;
         plan.rollouts = abort::describe(&running, agent, now);
         if request.plan.is_some_and(|expected| expected != plan.hash()) {
             return Err(HistoryError::PlanChanged);

@@ -3,6 +3,7 @@
 use super::error::RevisionError;
 use super::lineage::{Lineage, NoTarget, Revision, looks_like_bundle, parse_bundle};
 use crate::agent::Agent;
+use crate::chunks;
 use crate::deploy::Bundle;
 use crate::deploy::halt::rejected_version;
 use crate::deploy::inventory::Inventory;
@@ -68,7 +69,7 @@ pub(crate) fn plan_deploy_rollback(
     // A rollback to the current version must not lift a halt of that version. It only removes a TTL.
     let value = if is_current { store.register(key) } else { target.entry.write.value.as_ref() };
     plan.writes.add_restore_step(store, key, value, Some(target.entry.write.id));
-    remove_failure_limits(&mut plan.writes, store);
+    prepare_bundles(&mut plan.writes, store)?;
     if !plan.writes.steps.is_empty() {
         plan.view.to = Some(lineage.view(target.entry));
         plan.view.archive = Some(target.bundle.fields.archive.clone());
@@ -105,9 +106,20 @@ pub(crate) fn plan_plain_rollback(
     Ok(plan)
 }
 
+/// Adjusts the bundles that a rollback writes. Fails if the node lacks chunks of one.
+pub(crate) fn prepare_bundles(plan: &mut RollbackPlan, store: &Store) -> Result<(), HistoryError> {
+    remove_failure_limits(plan, store);
+    for step in &plan.steps {
+        if let Some(value) = &step.value {
+            chunks::require_chunks(&step.key, value, store)?;
+        }
+    }
+    Ok(())
+}
+
 /// Removes `max_failures` from the bundles that a rollback writes, because a halt must never delay a rollback. Their versions
 /// stay the same. A write that would then change nothing is dropped.
-pub(crate) fn remove_failure_limits(plan: &mut RollbackPlan, store: &Store) {
+fn remove_failure_limits(plan: &mut RollbackPlan, store: &Store) {
     plan.steps.retain_mut(|step| {
         let Some(value) = step.value.as_ref().and_then(without_failure_limit) else { return true };
         let (live, _) = store.register_writes(&step.key);

@@ -9,6 +9,7 @@ use super::marks::{MarkUpdate, RolloutStartMarks};
 use super::survey::{self, ReadinessSurvey};
 use super::turns::Turns;
 use super::view;
+use crate::chunks;
 use crate::history::recorder::History;
 use crate::history::retention::HistoryLimits;
 use crate::services::{ServiceRegistry, evidence};
@@ -20,7 +21,7 @@ use rumormill_core::rollout::{
     Action, Connectivity, Eraser, Machine, Mark, PREFIX, Retention, RolloutId, Rollouts, ServiceState,
     Status, Write, lists_peers, running_generation,
 };
-use rumormill_core::store::Key;
+use rumormill_core::store::{Key, Value};
 use rumormill_core::{Engine, Event, Generation, Health, Instant, NodeId, Store};
 use std::collections::BTreeSet;
 use std::mem;
@@ -317,6 +318,11 @@ impl Machine for LocalMachine<'_> {
 
     fn is_revoked(&self, token_id: &str) -> bool {
         token_id.parse().is_ok_and(|id| self.revoked_tokens.contains(&id))
+    }
+
+    fn is_complete(&self, key: &Key, value: &Value) -> bool {
+        // A node that has stopped the rollout may have collected its chunks, and those deletes can arrive first.
+        chunks::require_chunks(key, value, self.engine.state()).is_ok()
     }
 
     fn start_mark(&self, id: RolloutId) -> Mark {

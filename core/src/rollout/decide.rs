@@ -256,10 +256,9 @@ impl ActiveRollout {
     }
 
     fn can_commit(&self, status: &Status, store: &Store, machine: &dyn Machine) -> bool {
-        if self.has_committed || self.staged_value.is_none() {
-            return false;
-        }
-        match status.stage() {
+        let Some(value) = &self.staged_value else { return false };
+        let is_due = match status.stage() {
+            _ if self.has_committed => false,
             Stage::Live => {
                 // A participant that was cut off during its soak has all passes, but none of the later failures.
                 // Leaving the decision to the first one costs no progress, because all of them must be running.
@@ -269,7 +268,8 @@ impl ActiveRollout {
             // The closed plan has arrived without the commit, which may have been lost together with its writer.
             Stage::Committed => status.current == Some(status.plan.base),
             Stage::AwaitingBase | Stage::Stopped(_) => false,
-        }
+        };
+        is_due && machine.is_complete(&status.plan.key, value)
     }
 
     /// Returns the status in the replica, together with the failures that depend on this node's memory and clock.

@@ -2,7 +2,7 @@
 
 use super::plan::RolloutId;
 use crate::id::{Generation, NodeId};
-use crate::store::Key;
+use crate::store::{Key, Value};
 use crate::time::Instant;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -20,6 +20,12 @@ pub trait Machine {
 
     /// Returns `true` if the access token with this ID has been revoked.
     fn is_revoked(&self, token_id: &str) -> bool;
+
+    /// Returns `true` if this node has all the data to which a value of `key` refers, such as the chunks of a bundle.
+    fn is_complete(&self, key: &Key, value: &Value) -> bool {
+        let _ = (key, value);
+        true
+    }
 }
 
 /// The local state of a service.

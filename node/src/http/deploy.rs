@@ -63,7 +63,7 @@ async fn deploy(
         // The archive of an earlier bundle has marks that the request need not list.
         body.private = contents.private_paths();
         body.literal = contents.literal_paths();
-        Ok(Deploy { key, body, digest: contents.digest(), token })
+        Ok(Deploy { key, body, digest: contents.digest(), manifest: None, token })
     });
     respond_if_still_authorized(&reader, node.request(request.await?).await?)
 }

@@ -175,6 +175,9 @@ impl From<ChangeError> for Failure {
             ChangeError::Full { .. } | ChangeError::MemoryFull { .. } => {
                 problem(StatusCode::INSUFFICIENT_STORAGE, "full", "Store is full", detail)
             }
+            ChangeError::MissingChunks { .. } => {
+                problem(StatusCode::NOT_FOUND, "no-such-version", "No such version", detail)
+            }
             ChangeError::NotReady(error) => not_ready(detail, error.sync),
             ChangeError::Left => {
                 problem(StatusCode::SERVICE_UNAVAILABLE, "left", "The node is leaving", detail)

@@ -16,4 +16,5 @@ mod cluster;
 mod checks;
 mod operator;
 mod recovery;
+mod chunks;
 mod tests;

@@ -263,5 +263,8 @@ impl Site {
 }
 
 fn files_of(bundle: &Bundle) -> Files {
+    if rumormill_agent::chunks::manifest_of(bundle).is_some() {
+        return Files::default();
+    }
     serde_json::from_str(&bundle.fields.archive).expect("the operator wrote the archive")
 }

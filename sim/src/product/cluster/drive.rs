@@ -104,7 +104,10 @@ impl Cluster {
                     metadata =
                         Some(FrameMetadata { message_number: number, kind, cause, write_count: writes });
                 }
-                Output::Engine(EngineOutput::Event(Event::Changed { key, .. })) => {
+                Output::Engine(EngineOutput::Event(Event::Changed { key, from, .. })) => {
+                    let state =
+                        if self.store(node).get(&key).next().is_some() { "written" } else { "deleted" };
+                    self.log(node, format_args!("has {key} {state}, from {from:?}"));
                     has_changed = true;
                     self.on_key_changed(node, &key);
                 }

@@ -22,6 +22,7 @@ impl Operator {
             RequestKind::StartRollout => 24,
             RequestKind::Register => 5,
             RequestKind::Deploy => 12,
+            RequestKind::UploadChunks => 0,
             // The checks of the other requests need their effect to be immediate.
             _ if !self.cluster.accepts_requests(node) => 0,
             RequestKind::PurgeKey | RequestKind::PurgePrefix => 5 * u64::from(self.has(Fault::Purge)),
@@ -54,6 +55,7 @@ impl Operator {
             }
             RequestKind::StartRollout => self.start_rollout(node),
             RequestKind::AbortRollout => return self.cluster.abort_rollout(node),
+            RequestKind::UploadChunks => unreachable!("the swarm of chunks sends this request"),
             RequestKind::Deploy => self.change_bundle(node),
             RequestKind::RollBackBundle => return self.roll_back_bundle(node),
             // Each site reports continuously, so the operator changes the subject of the reports.

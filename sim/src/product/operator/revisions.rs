@@ -50,8 +50,13 @@ impl Operator {
         body.soak_ms = Some(100);
         body.force = true;
         body.archive = serde_json::to_string(&Files::default()).expect("the files encode");
-        let request =
-            Deploy { key: BUNDLE.into(), body, digest: format!("r{}", self.value_count), token: None };
+        let request = Deploy {
+            key: BUNDLE.into(),
+            body,
+            digest: format!("r{}", self.value_count),
+            manifest: None,
+            token: None,
+        };
         self.cluster.submit(node, request, None, |cluster, response| {
             if let Ok(start) = response {
                 cluster.deploy_observer.observe_start(start);

@@ -1,7 +1,7 @@
 //! Compares the frames and responses of a few runs with stored hashes.
 
 use crate::product::operator::run_seed;
-use crate::product::recovery;
+use crate::product::{chunks, recovery};
 
 /// After an intended change of behaviour, run this test once with `RUMORMILL_BLESS=1`.
 #[test]
@@ -12,6 +12,9 @@ fn trace_hashes_are_the_same_on_every_target() {
     }
     for seed in 0..4 {
         found += &format!("recovery-{seed} {:016x}\n", recovery::run_seed(seed, false).trace_hash);
+    }
+    for seed in 0..2 {
+        found += &format!("chunks-{seed} {:016x}\n", chunks::run_seed(seed, false).trace_hash);
     }
     if std::env::var_os("RUMORMILL_BLESS").is_some() {
         let file = concat!(env!("CARGO_MANIFEST_DIR"), "/src/product/tests/trace_hashes.txt");

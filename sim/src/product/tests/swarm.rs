@@ -1,7 +1,7 @@
 //! Random runs. `PRODUCT_SEEDS=0..20000` selects other seeds, and a run of one seed prints its events.
 
 use crate::product::operator::{self, Counts, Outcome};
-use crate::product::recovery;
+use crate::product::{chunks, recovery};
 use rumormill_agent::request::RequestKind;
 use std::ops::Range;
 use std::panic::catch_unwind;
@@ -25,6 +25,11 @@ fn all_features_keep_their_guarantees_together() {
 #[test]
 fn updates_disks_and_rebuilds_keep_the_data() {
     run_swarm(recovery::run_seed, check_recovery_coverage);
+}
+
+#[test]
+fn retained_bundles_keep_their_chunks() {
+    run_swarm(chunks::run_seed, check_chunk_coverage);
 }
 
 fn run_swarm(run_seed: fn(u64, bool) -> Outcome, check_coverage: fn(&Counts, u64)) {
@@ -51,7 +56,7 @@ fn run_swarm(run_seed: fn(u64, bool) -> Outcome, check_coverage: fn(&Counts, u64
 
 /// Checks that the runs did not pass merely because the nodes refused their requests.
 fn check_coverage(totals: &Counts, seed_count: u64) {
-    for kind in RequestKind::ALL {
+    for kind in RequestKind::ALL.iter().filter(|kind| **kind != RequestKind::UploadChunks) {
         assert!(totals.contains_key(&format!("{kind:?}")), "{kind:?} never succeeded");
     }
     let plans: u64 =
@@ -88,4 +93,19 @@ fn check_recovery_coverage(totals: &Counts, seed_count: u64) {
     ] {
         assert!(totals[name] > seed_count / 50, "too few of {name}");
     }
+}
+
+fn check_chunk_coverage(totals: &Counts, seed_count: u64) {
+    for name in [
+        "UploadChunks",
+        "upload: interrupted",
+        "rollback",
+        "rollback: missing chunks",
+        "purge",
+        "run with canaries",
+    ] {
+        assert!(totals[name] > seed_count / 20, "too few of {name}");
+    }
+    let lost = totals.get("retained: lost with a disk").copied().unwrap_or(0);
+    assert!(totals["retained: complete"] > 20 * lost, "the exception for lost disks hides too much");
 }
