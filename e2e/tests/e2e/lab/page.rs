@@ -81,8 +81,14 @@ pub(crate) async fn set(browser: &Browser, name: &str, value: &str) {
 
 /// Sends a key to the focused element.
 pub(crate) async fn press(browser: &Browser, key: &str) {
-    let focus = browser.client().active_element().await.expect("no element has the focus");
-    focus.send_keys(key).await.expect("failed to send the key");
+    loop {
+        let focus = browser.client().active_element().await.expect("no element has the focus");
+        match focus.send_keys(key).await {
+            // A live update has removed the element between the two calls, so the key was not sent.
+            Err(error) if error.is_stale_element_reference() => {}
+            sent => return sent.expect("failed to send the key"),
+        }
+    }
 }
 
 /// Returns the test ID or ID of the focused element.
