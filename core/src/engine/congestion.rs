@@ -3,6 +3,7 @@
 
 use super::Engine;
 use super::send::OutgoingMessage;
+use crate::config::BatchSize;
 use crate::id::{LinkId, NodeId};
 use crate::state::State;
 use crate::sync::PendingSummary;
@@ -73,7 +74,7 @@ impl<S: State> Engine<S> {
 
     /// Restarts the probes and suspicions of the peers whose response may be queued behind data.
     pub(super) fn postpone_detection_on_congested_links(&mut self, now: Instant) {
-        let mut peers = self.links.peers_by_flow(&|flow| flow.is_congested(now));
+        let mut peers = self.links.peers_by_flow(&|flow| self.delays_responses(flow, now));
         if !peers.is_empty() {
             // The links of an outbound-only node share its uplink.
             peers.extend_from_slice(self.connected_hubs());
@@ -83,7 +84,13 @@ impl<S: State> Engine<S> {
         }
     }
 
-    pub(super) fn is_congested(&self, peer: &NodeId) -> bool {
+    /// Returns `true` if data on a link explains why its peer does not respond.
+    pub(super) fn delays_responses(&self, flow: &Flow, now: Instant) -> bool {
+        // TCP's acknowledgements wait behind a batch too, so its receiver may be unable even to send a receipt.
+        flow.is_congested(now) || (self.batch_size == BatchSize::Growing && flow.may_be_blocked_by_batch(now))
+    }
+
+    fn is_congested(&self, peer: &NodeId) -> bool {
         self.links.flow(peer).is_some_and(|flow| flow.is_congested(self.now))
     }
 

@@ -160,7 +160,8 @@ impl<S: State> Engine<S> {
     /// Handles a request to probe `target` on behalf of `from`.
     pub(super) fn on_indirect_probe_request(&mut self, from: &NodeId, target: NodeId, now: Instant) {
         // A probe on a congested link would wait behind the data that shows that the target is alive.
-        let is_alive = target == self.config.id || self.is_congested(&target);
+        let is_delayed = self.links.flow(&target).is_some_and(|flow| self.delays_responses(flow, now));
+        let is_alive = target == self.config.id || is_delayed;
         let relayed = !is_alive
             && self.membership.list().is_active(&target)
             && !self.membership.detector.has_failed_direct_probe(&target)

@@ -1,7 +1,8 @@
 //! Lets repair batches grow on fast links, and keeps the failure detector correct if such a link slows down.
 //!
 //! A grown batch takes 16 s at 256 kbit/s. If it waits in a deep queue in front of its receiver, it blocks the messages of all
-//! other peers for that time. The receiver can still send, but it receives neither responses nor suspicions of itself.
+//! other peers for that time. The receiver then receives neither responses nor suspicions of itself, and TCP may stop its own messages
+//! too. It refutes blindly, and the sender vouches for it. A receiver that loses power during a batch is detected that much later.
 
 use super::{Engine, Lifecycle};
 use crate::config::BatchSize;

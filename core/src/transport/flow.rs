@@ -43,6 +43,12 @@ const BATCH_DELAY_TARGET: Duration = Duration::from_millis(400);
 /// Maximum size of a grown batch. The receiver merges a batch without a pause.
 const GROWN_BATCH_BYTES_MAX: u64 = 512 * 1_024;
 
+/// Size from which a batch can keep its receiver from responding for longer than a suspicion lasts.
+const BLOCKING_BATCH_BYTES: u64 = 128 * 1_024;
+
+/// The time that one byte takes at 256 kbit/s, in microseconds, rounded up.
+const SLOW_BYTE_US: u64 = 32;
+
 /// Number of bytes that a link delivers in [`PROGRESS_INTERVAL`] at 32 kbit/s. Less traffic cannot delay a probe.
 const BURST_BYTES_MIN: u64 = 1_000;
 
@@ -129,6 +135,15 @@ impl Flow {
     /// Returns `true` if the peer has not received the latest large repair batch yet.
     pub(crate) fn has_batch_in_flight(&self) -> bool {
         self.confirmed_bytes < self.sent_bytes_after_batch
+    }
+
+    /// Returns `true` if an unconfirmed grown batch would still be arriving at 256 kbit/s.
+    pub(crate) fn may_be_blocked_by_batch(&self, now: Instant) -> bool {
+        let bytes = self.batch_bytes_in_flight();
+        let request = self.requests.iter().find(|request| request.sent_bytes >= self.sent_bytes_after_batch);
+        bytes >= BLOCKING_BATCH_BYTES
+            && request
+                .is_some_and(|request| now < request.sent_at + Duration::from_micros(bytes * SLOW_BYTE_US))
     }
 
     /// Returns the unconfirmed bytes up to the end of the latest large repair batch.
@@ -239,6 +254,21 @@ mod tests {
         assert_eq!(settled_window(8_000), 16_000);
         assert_eq!(settled_window(250_000), 500_000);
         assert_eq!(settled_window(1_000_000_000), FRAME_BYTES_MAX);
+    }
+
+    #[test]
+    fn only_a_large_unconfirmed_batch_excuses_silence_and_only_for_its_transfer() {
+        let at = |seconds| Instant::ZERO + Duration::from_secs(seconds);
+        let mut flow = Flow::default();
+        for (frame_number, bytes, is_blocking) in [(1, 64 * 1_024, false), (2, GROWN_BATCH_BYTES_MAX, true)] {
+            assert!(flow.on_send(MessageKind::Delta, bytes));
+            flow.expect_receipt(frame_number, at(0));
+            assert_eq!(flow.may_be_blocked_by_batch(at(1)), is_blocking);
+            assert_eq!(flow.may_be_blocked_by_batch(at(16)), is_blocking);
+            assert!(!flow.may_be_blocked_by_batch(at(17)));
+            flow.on_receipt(frame_number, at(1));
+            assert!(!flow.may_be_blocked_by_batch(at(1)));
+        }
     }
 
     #[test]
