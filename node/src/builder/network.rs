@@ -4,7 +4,7 @@ use super::error::StartError;
 use super::settings::{DEFAULT_LISTEN, NodeBuilder};
 use crate::http::frontend::bind;
 use crate::http::{AccessRules, DashboardFiles, HostName, Origin};
-use crate::net::address::{GOSSIP_PATH, is_link_local, is_tunnel, join_address, parse_address};
+use crate::net::address::{gossip_address, is_link_local, is_tunnel, join_address, parse_address};
 use rumormill_api::Protection;
 use rumormill_core::Address;
 use std::net::SocketAddr;
@@ -94,9 +94,7 @@ impl NodeBuilder {
             None if !self.outbound_only && (local.ip().is_unspecified() || is_link_local(local.ip())) => {
                 return Err(StartError::Advertise(local));
             }
-            None => {
-                Address::new(&format!("ws://{local}{GOSSIP_PATH}")).expect("a socket address is a valid host")
-            }
+            None => gossip_address(local),
         };
         // This is not an error, because a proxy can forward the connections.
         if local.is_ipv4() && address.host().contains(':') {

@@ -8,7 +8,7 @@ use super::settings::NodeBuilder;
 use super::storage::{DataFiles, Storage};
 use crate::clock::{Clock, initial_writer_number};
 use crate::handle::NodeHandle;
-use crate::net::address::GOSSIP_PATH;
+use crate::net::address::gossip_address;
 use crate::runtime::commit_task::StateFile;
 use rumormill_agent::Recovered;
 use rumormill_agent::files::MemoryFiles;
@@ -112,8 +112,4 @@ impl StateFile for MemoryDisk {
         state.contacts = contacts.to_vec();
         Ok(())
     }
-}
-
-pub(crate) fn gossip_address(address: SocketAddr) -> Address {
-    Address::new(&format!("ws://{address}{GOSSIP_PATH}")).expect("a socket address is a valid host")
 }

@@ -31,6 +31,11 @@ impl fmt::Display for InvalidAddress {
 
 impl std::error::Error for InvalidAddress {}
 
+/// Returns the gossip address of a node that listens on `socket`.
+pub(crate) fn gossip_address(socket: SocketAddr) -> Address {
+    Address::new(&format!("ws://{socket}{GOSSIP_PATH}")).expect("a socket address is a valid host")
+}
+
 /// Parses `host:port`, a dashboard URL (`http://host:port`) or a gossip URL (`ws://host:port/gossip`) into a
 /// gossip address.
 ///

@@ -75,7 +75,7 @@ impl RateLimits {
 impl SharedTable {
     pub(crate) fn check(&self, user: UserHash, limit: u32) -> RateDecision {
         let mut table = lock(&self.table);
-        // A time that was read before the lock could select the previous window again.
+        // Read the time under the lock, so that checks see it in order.
         let decision = table.check(user, limit, self.clock.unix_now());
         drop(table);
         if decision.is_allowed() {

@@ -6,27 +6,26 @@ use rumormill_core::hash::StateHash;
 use rumormill_core::{NodeId, State, Status, Tags};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// What one node knows.
+/// The state of one node that the convergence check compares.
 pub(super) struct View {
     id: NodeId,
     is_ready: bool,
     store_hash: StateHash,
-    /// The members that are neither down nor gone.
+    /// The members that are not down and have not left.
     active_members: BTreeMap<NodeId, (Status, Tags)>,
     /// The instances on those members.
     instances: Vec<InstanceView>,
 }
 
-/// Returns what a node knows, or `None` if it has left or stopped.
+/// Returns the view of `node`, or `None` if it has left or stopped.
 pub(super) async fn read_view(node: &NodeHandle) -> Option<View> {
     let read = node.call_agent(|agent, _| {
         let engine = agent.engine();
         if engine.is_stopped() {
             return None;
         }
-        let is_active = |status| !matches!(status, Status::Down | Status::Left);
-        let members = engine.members().iter().filter(|member| is_active(member.status));
-        let instances = engine.instances().filter(|(member, _)| is_active(member.status));
+        let members = engine.members().iter().filter(|member| !member.status.is_gone());
+        let instances = engine.instances().filter(|(member, _)| !member.status.is_gone());
         Some(View {
             id: engine.id().clone(),
             is_ready: engine.sync_status().is_ready,

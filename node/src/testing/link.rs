@@ -4,7 +4,7 @@
 //! crashed node are reset.
 
 use super::network::{Host, Network, Process, node_at, socket_address};
-use crate::net::link::{LinkEnd, LinkEvent, LinkInbox, LinkOpener};
+use crate::net::link::{CONNECT_TIMEOUT, LinkEnd, LinkEvent, LinkInbox, LinkOpener};
 use bytes::Bytes;
 use futures_util::FutureExt;
 use rumormill_core::engine::LinkFailure;
@@ -13,9 +13,6 @@ use rumormill_core::{Address, Codec, LinkId};
 use std::time::Duration;
 use tokio::sync::mpsc;
 use tokio::time::{Instant, timeout};
-
-/// The time limit of a real dial.
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Time for which TCP on Linux retransmits a packet before it abandons the connection.
 const RETRANSMIT_TIMEOUT: Duration = Duration::from_secs(15 * 60);

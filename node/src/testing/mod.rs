@@ -30,7 +30,7 @@
 //! own sources of randomness can still change a run: an unbiased `select!`, the order of a `HashMap`, or two tasks that write
 //! in response to the same event.
 //!
-//! # What is not simulated
+//! # Limitations
 //!
 //! The nodes have no HTTP API, dashboard or TLS, and their addresses are placeholders. Network health checks would use the real
 //! network, so call [`set_health`](crate::NodeHandle::set_health) instead. The nodes' wall clocks start at 2030-01-01 00:00 UTC,

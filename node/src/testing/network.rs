@@ -1,6 +1,6 @@
 //! The nodes and the faults of a simulated network.
 
-use crate::builder::simulated::gossip_address;
+use crate::net::address::gossip_address;
 use crate::runtime::machine::StoreCaller;
 use rumormill_core::{Address, hash};
 use std::collections::{BTreeMap, BTreeSet};

@@ -7,13 +7,13 @@ use crate::builder::StartError;
 use crate::clock::Clock;
 use crate::handle::Stopped;
 use crate::http;
-use crate::net::address::GOSSIP_PATH;
+use crate::net::address::gossip_address;
 use crate::runtime::driver::{Driver, DriverHandle, Machine};
 use rumormill_core::config::INTERVAL_MAX;
 use rumormill_core::state::text::TextTooLong;
 use rumormill_core::{
-    Address, Duration, Engine, EngineConfig, Event, FirstRound, Generation, Input, Instant, LinkId, Member,
-    Members, MessageKind, Mode, NodeId, Output, Status, Strategy, Text, Tuning,
+    Duration, Engine, EngineConfig, Event, FirstRound, Generation, Input, Instant, LinkId, Member, Members,
+    MessageKind, Mode, NodeId, Output, Status, Strategy, Text, Tuning,
 };
 use std::collections::VecDeque;
 use std::net::SocketAddr;
@@ -127,18 +127,15 @@ impl ManualCluster {
             }
             bound.push((id.clone(), local, socket));
         }
-        let address = |local: &SocketAddr| {
-            Address::new(&format!("ws://{local}{GOSSIP_PATH}")).expect("a socket's address fits a URL")
-        };
         let record = |(id, local, _): &(NodeId, SocketAddr, TcpListener)| {
-            Member::new(id.clone(), generation, Status::Alive, Some(address(local)))
+            Member::new(id.clone(), generation, Status::Alive, Some(gossip_address(*local)))
         };
         let members: Members = bound.iter().map(record).collect();
         let (sender, events) = mpsc::channel(EVENTS_MAX);
         let mut nodes = Vec::new();
         for (seed, (id, local, socket)) in bound.into_iter().enumerate() {
             let config = EngineConfig {
-                address: Some(address(&local)),
+                address: Some(gossip_address(local)),
                 generation,
                 tuning: manual_tuning(),
                 first_round: FirstRound::After(INTERVAL_MAX),

@@ -25,7 +25,7 @@ use tokio_tungstenite::tungstenite::handshake::client::{Request, Response};
 use tokio_tungstenite::{WebSocketStream, client_async_with_config};
 
 /// Time limit for connecting and for the handshake. It does not include name resolution.
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+pub(crate) const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
 const TERMINATED_BY_PROXY: &str = "a proxy terminates TLS in front of the peer, which invalidates the proof of the cluster key; make the proxy \
      forward TCP, or start the peer with --tunnel and join it with https:// and --outbound-only";

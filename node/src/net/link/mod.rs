@@ -8,6 +8,8 @@ mod dial;
 mod fragments;
 mod socket;
 
+#[cfg(feature = "testing")]
+pub(crate) use dial::CONNECT_TIMEOUT;
 pub(crate) use dial::{DialError, Dialler, OutboundConnection, dial};
 pub(crate) use socket::socket_config;
 

@@ -18,7 +18,14 @@ async fn open(node: &NodeHandle) -> RateLimit {
 
 /// Returns the number of admitted requests.
 fn send(limit: &RateLimit, user: &str, requests: usize) -> usize {
-    (0..requests).filter(|_| limit.check(user).is_allowed()).count()
+    let mut admitted = 0;
+    for _ in 0..requests {
+        let decision = limit.check(user);
+        if decision.is_allowed() {
+            admitted += 1;
+        }
+    }
+    admitted
 }
 
 async fn sleep_until_next_window(limit: &RateLimit) {

@@ -71,8 +71,12 @@ impl Operator {
     }
 
     fn partition(&mut self) {
-        let isolated: Vec<u32> =
-            (0..self.cluster.hosts.len() as u32).filter(|_| self.picker.chance(35)).collect();
+        let mut isolated = Vec::new();
+        for host in 0..self.cluster.hosts.len() as u32 {
+            if self.picker.chance(35) {
+                isolated.push(host);
+            }
+        }
         self.cluster.log(0, format_args!("isolates {isolated:?}"));
         self.cluster.isolate(&isolated);
     }
