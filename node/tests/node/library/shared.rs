@@ -1,7 +1,7 @@
 use super::test_cluster::apply_random_fault;
 use crate::support::until;
+use futures_util::FutureExt;
 use futures_util::future::join_all;
-use futures_util::poll;
 use rumormill_core::rng::Rng;
 use rumormill_node::testing::{Cluster, assert_merge_laws};
 use rumormill_node::trust::file;
@@ -161,7 +161,7 @@ async fn update_during(cluster: &Cluster, remote_write: impl Future<Output = ()>
     set.update(|set| set.insert(1)).await.expect("update");
     let mut update = pin!(set.update(|set| *set = BTreeSet::from([2])));
     // The update queues its read, and is not polled again until the remote write has arrived.
-    assert!(poll!(update.as_mut()).is_pending());
+    assert!(update.as_mut().now_or_never().is_none());
     remote_write.await;
     cluster.heal();
     cluster.converged().await;
