@@ -37,6 +37,14 @@ const REJECTION_DELAY_MS: u64 = 20_000;
 /// With a limit of failures, the spread lasts as long as this many trials, so that most machines start after the first has ended.
 const TRIALS_PER_SPREAD: u64 = 3;
 
+/// The throughput for which time limits allow, in bytes per second. A link of 64 kbit/s achieves it.
+const TRANSFER_BYTES_PER_S_MIN: u64 = 6_000;
+
+/// Returns the time within which a machine on a slow link receives chunks of this size.
+pub fn transfer_limit(bytes: u64) -> Duration {
+    Duration::from_secs(bytes / TRANSFER_BYTES_PER_S_MIN)
+}
+
 /// The stored form of a bundle. The version depends on the order of the fields.
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BundleFields {

@@ -91,6 +91,12 @@ impl StoreCapacity {
         Err(exceeded)
     }
 
+    /// Returns the number of bytes by which the store can grow until it reaches a limit.
+    pub(crate) fn free_bytes(&self, store: &Store) -> u64 {
+        let free_memory = self.memory_max.map_or(u64::MAX, |max| max.saturating_sub(store.memory() as u64));
+        free_memory.min(self.bytes_max.saturating_sub(store.bytes() as u64))
+    }
+
     /// Returns the highest fraction used of any limit, and the name of that limit's setting.
     pub fn highest_usage_and_setting(&self, store: &Store) -> (f64, &'static str) {
         let ratio = |used: usize, max: u64| if max == 0 { 1.0 } else { used as f64 / max as f64 };

@@ -123,7 +123,9 @@ pub enum ChangeError {
         limit: u64,
     },
     /// The value is a large bundle, and this node lacks some of its chunks.
-    #[error("this node lacks chunks of that bundle of '{key}'; deploy its files again")]
+    #[error(
+        "that bundle is stored in chunks, which this node does not have for '{key}'; deploy its files again with `rumormill deploy apply`"
+    )]
     #[non_exhaustive]
     MissingChunks {
         /// The key of the bundle.

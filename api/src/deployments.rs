@@ -1,8 +1,9 @@
 //! Deployments of directories.
 //!
 //! An *archive* is a directory as a gzip-compressed tar file, in standard Base64. A *bundle* is the JSON value that contains
-//! an archive, together with its revision and the settings of its trials.
+//! an archive, together with its revision and the settings of its trials. A large archive is stored in [chunks](crate::chunks).
 
+use crate::chunks::PlannedUpload;
 use crate::rollouts::RolloutView;
 use rumormill_core::NodeId;
 use serde::{Deserialize, Serialize};
@@ -13,7 +14,7 @@ use serde::{Deserialize, Serialize};
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct DeployRequest {
-    /// The directory as a gzip-compressed tar file, in Base64.
+    /// The directory as a gzip-compressed tar file in Base64, or the hash of an uploaded manifest. A manifest needs 0.5.0.
     pub archive: String,
     /// The service whose health decides.
     pub service: String,
@@ -69,6 +70,12 @@ pub struct DeployRequest {
     /// The paths of the `.j2` files that are not templates. Needs 0.5.0.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub literal: Vec<String>,
+    /// In a dry run, the chunks of a manifest that need not have been uploaded. Needs 0.5.0.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub upload: Option<PlannedUpload>,
+    /// Whether that dry run succeeds although the chunks would fill the store of a member. Needs 0.5.0.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub ignore_capacity: bool,
 }
 
 /// Response to `POST deployments/{key}`.
@@ -86,9 +93,13 @@ pub struct DeployStart {
     pub plan: String,
     /// The rollout among the canaries, without its value.
     pub rollout: Option<RolloutView>,
-    /// Sentences about options that have no effect, because the files are unchanged or machines run an older release.
+    /// Sentences about options that have no effect, about machines that run an older release, and about full stores.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<String>,
+    /// After a dry run with `upload`, the size of the chunks that every member will receive, in bytes. Absent if they
+    /// are not needed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub transfer_bytes: Option<u64>,
 }
 
 /// The way in which a bundle reaches its key.
@@ -115,7 +126,7 @@ pub enum DeployAction {
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct DiffRequest {
-    /// The new directory as a gzip-compressed tar file in Base64, or an empty string for no files.
+    /// The new directory as a gzip-compressed tar file in Base64, the hash of a stored manifest, or an empty string for no files.
     pub archive: String,
     /// The old directory in the same form. Defaults to the key's bundle.
     pub base: Option<String>,
@@ -145,6 +156,7 @@ pub struct FileDiff {
     pub path: String,
     /// One of `added`, `removed` and `changed`.
     pub change: String,
-    /// A unified diff with git's headers. It omits the contents of files that are binary, private or very long.
+    /// A unified diff with git's headers. It omits the contents of files that are binary, private or very long, and
+    /// of those beyond 4 MiB of changed files.
     pub diff: String,
 }

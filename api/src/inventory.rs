@@ -83,7 +83,7 @@ pub struct MachineView {
     pub path: String,
     /// The state with regard to the key's present value.
     pub state: MachineState,
-    /// The reason for the state `rejected` or `failing`.
+    /// The reason for the state `rejected` or `failing`, and sometimes for `pending`.
     pub cause: Option<MachineCause>,
     /// A phrase that explains the state. Empty for a confirmed machine.
     pub detail: String,
@@ -179,6 +179,8 @@ pub enum MachineCause {
     NewConnection,
     /// The new values of the registers that the templates read failed their trial.
     Data,
+    /// The machine's node lacks chunks of the bundle. The state is `pending`, unless the bundle is already installed.
+    Chunks,
     /// A cause that this version does not know.
     // Programs can cast a variant to its discriminant, so this one keeps that of 0.4.0.
     #[default]

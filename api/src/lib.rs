@@ -12,6 +12,7 @@ pub mod cluster;
 mod compat;
 #[doc(hidden)]
 pub mod demo;
+pub mod chunks;
 pub mod deployments;
 #[doc(hidden)]
 pub mod diff;

@@ -41,6 +41,10 @@ pub struct RevisionView {
     pub token: Option<String>,
     /// Whether writes may be missing directly before this one.
     pub gap_before: bool,
+    /// Whether the responding node has the bundle's files, so that a rollback can restore it. The chunks of a large bundle are
+    /// removed before its history is.
+    #[serde(default)]
+    pub is_restorable: bool,
 }
 
 /// The state of a write of a bundle's key.

@@ -138,6 +138,7 @@ pub(crate) fn e2e_command(project: &Project, tools: &Tools, program: &Path) -> C
     command.current_dir(project.root().join("e2e"));
     set_browser_environment(project, tools, &mut command);
     command.envs(&tools.clients);
+    command.env("E2E_DEBIAN_PACKAGES", tools::debian_packages(project));
     tools.add_to_path(&mut command);
     command
 }

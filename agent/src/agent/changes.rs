@@ -3,6 +3,7 @@
 use super::output::Output;
 use super::state::Agent;
 use crate::capacity::ExceededLimit;
+use crate::chunks::require_chunks;
 use crate::services::ServiceRegistry;
 use crate::write::{ChangeError, OWN_PREFIX, ValidatedChange, is_active_member};
 use rumormill_core::store::Key;
@@ -25,6 +26,9 @@ impl Agent {
         now: Instant,
     ) -> Result<bool, ChangeError> {
         self.require_member()?;
+        if let ValidatedChange::Set(value, _) = &change {
+            require_chunks(key, value, self.engine.state())?;
+        }
         // Reserved keys hold revocations, which an operator needs most when a client has filled the store.
         if !key.as_str().starts_with(OWN_PREFIX) {
             let store = self.engine.state();

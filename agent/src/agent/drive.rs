@@ -216,11 +216,13 @@ impl Agent {
         if !self.rollouts.needs_decision() {
             return false;
         }
+        let free_bytes = self.capacity.free_bytes(self.engine.state());
         self.rollouts.decide(
             &mut self.engine,
             &self.registry,
             self.history.as_deref(),
             &self.revoked_tokens,
+            free_bytes,
             now,
         );
         self.outputs.extend(self.rollouts.mark_updates.drain(..).map(Output::SaveMark));

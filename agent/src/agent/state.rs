@@ -77,11 +77,12 @@ impl Agent {
         let mut agent = Self::new_unguarded(recovered, config, create_engine, now)?;
         agent.guard = EpochGuard::new(&mut agent.engine);
         agent.deployment_incidents.enable();
+        agent.chunks = ChunkKeeper::new(agent.engine.state());
         Ok(agent)
     }
 
     /// Like [`new`](Self::new), for a driver that calls [`handle_unguarded`](Self::handle_unguarded). The agent records no
-    /// incidents of deployments.
+    /// incidents of deployments, and retains no chunks.
     ///
     /// # Errors
     /// Returns the error of `create_engine`.
@@ -110,7 +111,7 @@ impl Agent {
         Ok(Self {
             guard: EpochGuard::default(),
             discarded: DiscardedData::default(),
-            chunks: ChunkKeeper::new(engine.state()),
+            chunks: ChunkKeeper::default(),
             engine,
             capacity,
             history,

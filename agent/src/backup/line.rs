@@ -1,12 +1,15 @@
 //! One line of a backup.
 
+use crate::chunks::{CHUNK_PREFIX, ChunkHash, manifest_in_json, needed_chunks, read_chunk};
 use crate::convert::entry_from_reading;
 use crate::tokens::{REVOKED_PREFIX, TokenId};
 use crate::write::OWN_PREFIX;
+use data_encoding::BASE64;
 use rumormill_api::exact::Json;
 use rumormill_core::store::{Key, Reading};
 use rumormill_core::{Kind, Store, Value};
 use serde::{Deserialize, Serialize};
+use serde_json::value::to_raw_value;
 
 /// One entry of a backup.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -24,6 +27,35 @@ pub struct BackupLine {
 }
 
 impl BackupLine {
+    /// Returns the line of a chunk of the bundle at `key`. Its value is a string in Base64.
+    pub fn of_chunk(key: &Key, hash: ChunkHash, bytes: &[u8]) -> Self {
+        let text = to_raw_value(&BASE64.encode(bytes)).expect("a string always encodes");
+        Self {
+            key: format!("{CHUNK_PREFIX}{key}:{hash}"),
+            kind: Kind::Register,
+            value: Json(text),
+            expires_us: None,
+            binary: false,
+        }
+    }
+
+    /// Returns the hash in the name of a chunk's line.
+    pub fn chunk_hash(&self) -> Option<ChunkHash> {
+        let (_, hash) = self.key.strip_prefix(CHUNK_PREFIX)?.rsplit_once(':')?;
+        ChunkHash::parse(hash)
+    }
+
+    /// Returns the bytes in the value of a chunk's line.
+    pub fn chunk_bytes(&self) -> Option<Vec<u8>> {
+        let text: String = serde_json::from_str(self.value.0.get()).ok()?;
+        BASE64.decode(text.as_bytes()).ok()
+    }
+
+    /// Returns the manifest of the line's value, if that is a large bundle.
+    pub fn manifest(&self) -> Option<ChunkHash> {
+        manifest_in_json(self.value.0.get()).filter(|_| self.kind == Kind::Register)
+    }
+
     /// Returns the token that this line revokes, if it is a revocation.
     pub fn revoked_token(&self) -> Option<TokenId> {
         self.key.strip_prefix(REVOKED_PREFIX)?.parse().ok()
@@ -63,13 +95,22 @@ impl From<StoredEntry> for BackupLine {
     }
 }
 
-/// Returns a backup of the store's keys, without the reserved ones.
+/// Returns a backup of the store's keys, without the reserved ones, and of the chunks of their bundles.
 pub(crate) fn encode_store(store: &Store) -> String {
     let mut text = String::new();
+    let mut append = |line: &BackupLine| {
+        text += &serde_json::to_string(line).expect("a line always encodes");
+        text.push('\n');
+    };
     for entry in store.iter().filter(|entry| !entry.key.as_str().starts_with(OWN_PREFIX)) {
         let line = BackupLine::from(StoredEntry::from_reading(&entry.key, &entry.reading));
-        text += &serde_json::to_string(&line).expect("a line always encodes");
-        text.push('\n');
+        append(&line);
+        let needed = line.manifest().and_then(|manifest| needed_chunks(&entry.key, manifest, store));
+        for hash in needed.unwrap_or_default() {
+            if let Some(bytes) = read_chunk(&entry.key, hash, store) {
+                append(&BackupLine::of_chunk(&entry.key, hash, bytes));
+            }
+        }
     }
     text
 }

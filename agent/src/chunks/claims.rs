@@ -51,9 +51,10 @@ impl Claim {
     /// Writes this node's claim. It does nothing if the key is too long to have chunks.
     pub(super) fn write(&self, key: &Key, engine: &mut Engine<Store>, now: Instant) {
         let subject = match &self.revision {
-            Some(revision) => hash::part(&revision.version, &[]),
-            None => hash::part(&format!("{:?}", self.manifest), &[]),
+            Some(revision) => revision.version.clone(),
+            None => self.manifest.map(|manifest| manifest.to_string()).unwrap_or_default(),
         };
+        let subject = hash::part(&subject, &[]);
         let name = format!("{CLAIM_PREFIX}{key}:{subject:016x}{}", owner_suffix(engine.id()));
         let Ok(register) = Key::new(&name) else { return };
         let value = Value::bytes(&record::encode(self)).expect("a claim is small");

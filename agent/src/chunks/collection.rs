@@ -2,7 +2,7 @@
 
 use super::claims::{CLAIM_PREFIX, Claim, Claims, StoredClaim, parse_claim_key};
 use super::registers::{
-    CHUNK_PREFIX, ChunkHash, manifest_in, needed_chunks, parse_chunk_key, registers_under,
+    CHUNK_PREFIX, ChunkHash, chunk_registers, manifest_in, needed_chunks, parse_chunk_key, registers_under,
 };
 use rumormill_core::rollout::Status;
 use rumormill_core::store::Key;
@@ -102,16 +102,9 @@ fn chunks_of(key: &Key, manifests: impl Iterator<Item = ChunkHash>, store: &Stor
 
 /// Returns the registers of the chunks of `key` that `is_selected` accepts by their hash and the time of their write.
 fn select_chunks(key: &Key, is_selected: impl Fn(ChunkHash, u64) -> bool, store: &Store) -> Vec<Key> {
-    let mut selected = Vec::new();
-    for register in registers_under(format!("{CHUNK_PREFIX}{key}:"), store) {
-        if let Some((owner, hash)) = parse_chunk_key(&register.key)
-            && owner == *key
-            && is_selected(hash, register.written_us)
-        {
-            selected.push(register.key);
-        }
-    }
-    selected
+    let selected =
+        chunk_registers(key, store).filter(|(hash, register)| is_selected(*hash, register.written_us));
+    selected.map(|(_, register)| register.key).collect()
 }
 
 fn delete_all(registers: &[Key], engine: &mut Engine<Store>, now: Instant) {

@@ -1,9 +1,10 @@
 //! Writes this node's claims, and restores the chunks that they need.
 
 use super::claims::{CLAIM_PREFIX, Claim, Claims, Revision, parse_claim_key};
+use super::collection::collect;
 use super::registers::{
-    CHUNK_PREFIX, ChunkHash, chunk_key, manifest_of, missing_chunks, parse_chunk_key, parse_manifest,
-    registers_under,
+    CHUNK_PREFIX, ChunkHash, bytes_of, chunk_key, manifest_of, missing_chunks, parse_chunk_key,
+    parse_manifest, registers_under,
 };
 use crate::bundle::Bundle;
 use rumormill_core::store::{Key, RESERVED_PREFIX, Value};
@@ -13,18 +14,23 @@ use std::collections::{BTreeMap, BTreeSet};
 /// The default time for which an upload is retained without a deployment. It allows for a slow link, and for repeating `apply`.
 const GRACE: Duration = Duration::from_secs(3_600);
 
-#[derive(Debug)]
+type ChangeHandler = fn(&mut ChunkKeeper, &Key, bool, &mut Engine<Store>, Instant);
+
+/// The default value ignores all changes.
+#[derive(Debug, Default)]
 pub(crate) struct ChunkKeeper {
     pub(crate) grace: Duration,
     /// All chunks as of their latest event, by register. The store shares their bytes.
     chunks: BTreeMap<Key, Value>,
     /// The registers that this process has restored.
     restored: BTreeSet<Key>,
+    /// The indirection lets the linker omit the handler from the browser's demo.
+    change_handler: Option<ChangeHandler>,
 }
 
 impl ChunkKeeper {
     pub(crate) fn new(store: &Store) -> Self {
-        let mut keeper = Self { grace: GRACE, chunks: BTreeMap::new(), restored: BTreeSet::new() };
+        let mut keeper = Self { grace: GRACE, change_handler: Some(Self::handle_change), ..Self::default() };
         keeper.on_store_replaced(store);
         keeper
     }
@@ -59,12 +65,22 @@ impl ChunkKeeper {
         engine: &mut Engine<Store>,
         now: Instant,
     ) {
+        if let Some(handler) = self.change_handler {
+            handler(self, key, is_local, engine, now);
+        }
+    }
+
+    fn handle_change(&mut self, key: &Key, is_local: bool, engine: &mut Engine<Store>, now: Instant) {
         if key.as_str().starts_with(CHUNK_PREFIX) {
             self.on_chunk_changed(key, engine, now);
         } else if key.as_str().starts_with(CLAIM_PREFIX) {
             self.delete_needless_restores(key, engine, now);
         } else if !self.chunks.is_empty() && !key.as_str().starts_with(RESERVED_PREFIX) {
-            claim_revision(key, is_local, engine, now);
+            let ends_upload = claim_revision(key, is_local, engine, now);
+            // The commit of a rollout displaces a revision after the deployment's own collection.
+            if ends_upload {
+                collect(key, self.grace, engine, now);
+            }
         }
     }
 
@@ -102,7 +118,7 @@ impl ChunkKeeper {
     fn is_claimed(&self, register: &Key, store: &Store) -> bool {
         let Some((key, hash)) = parse_chunk_key(register) else { return false };
         // The store may already have lost the manifest in the same merge.
-        let listed_in = |manifest| parse_manifest(self.chunks.get(&chunk_key(&key, manifest)?)?);
+        let listed_in = |manifest| parse_manifest(bytes_of(self.chunks.get(&chunk_key(&key, manifest)?)?)?);
         let needs_chunk =
             |manifest| manifest == hash || listed_in(manifest).is_some_and(|listed| listed.contains(&hash));
         Claims::read(&key, store).own().filter_map(|own| own.claim.manifest).any(needs_chunk)
@@ -110,17 +126,19 @@ impl ChunkKeeper {
 }
 
 /// Claims the key's value as a revision, if this node has written or uploaded it. Any node can commit a rollout.
-pub(crate) fn claim_revision(key: &Key, is_local: bool, engine: &mut Engine<Store>, now: Instant) {
+///
+/// Returns `true` if that claim replaces the claim of an upload.
+pub(crate) fn claim_revision(key: &Key, is_local: bool, engine: &mut Engine<Store>, now: Instant) -> bool {
     let store = engine.state();
     let claims = Claims::read(key, store);
     if claims.known.is_empty() {
-        return;
+        return false;
     }
-    let Some(claim) = claim_of_value(key, store) else { return };
+    let Some(claim) = claim_of_value(key, store) else { return false };
     let is_its_upload = |other: &Claim| other.revision.is_none() && other.manifest == claim.manifest;
     let upload = claims.own().find(|own| is_its_upload(&own.claim));
     if (!is_local && upload.is_none()) || claims.own().any(|own| own.claim == claim) {
-        return;
+        return false;
     }
     claim.write(key, engine, now);
     if let Some(upload) = upload {
@@ -129,6 +147,7 @@ pub(crate) fn claim_revision(key: &Key, is_local: bool, engine: &mut Engine<Stor
     if is_local {
         withdraw_undone_revisions(key, &claim, &claims, engine, now);
     }
+    upload.is_some()
 }
 
 fn claim_of_value(key: &Key, store: &Store) -> Option<Claim> {

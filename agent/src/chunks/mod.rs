@@ -11,7 +11,8 @@
 //! 2. A collector may not have received a claim, for example during a partition. The claim's owner then receives the delete of a
 //!    chunk that it still needs, and `keeper` writes that chunk again before the delete reaches its disk.
 //!
-//! A node therefore makes a bundle the key's value only if it has all chunks, whether by a deployment, a commit or a rollback.
+//! A node therefore makes a bundle the key's value only if it has all chunks, whether by a deployment, a commit, a rollback or
+//! a plain write.
 //!
 //! Neither rule depends on clocks or on reaching other nodes, so offline machines do not delay collection, and a reused chunk is
 //! not sent again.
@@ -22,8 +23,12 @@ mod collection;
 mod keeper;
 
 pub use claims::retained_manifests;
-pub use registers::{Chunk, ChunkHash, manifest_of, missing_chunks, stored_chunks};
+pub use registers::{
+    Chunk, ChunkHash, manifest_of, missing_chunks, parse_manifest, read_chunk, stored_chunks,
+};
 
 pub(crate) use collection::{collect, purge};
 pub(crate) use keeper::{ChunkKeeper, claim_revision};
-pub(crate) use registers::{CHUNKED_KEY_BYTES_MAX, chunk_key, parse_manifest, require_chunks};
+pub(crate) use registers::{
+    CHUNK_PREFIX, check_key_length, chunk_key, has_files, manifest_in_json, needed_chunks, require_chunks,
+};

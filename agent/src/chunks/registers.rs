@@ -10,13 +10,18 @@ use rumormill_core::store::{Key, Reading, Value};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::fmt;
+use std::sync::Arc;
 
-pub(super) const CHUNK_PREFIX: &str = "rumormill:rollout:chunk:";
+pub(crate) const CHUNK_PREFIX: &str = "rumormill:rollout:chunk:";
 
 /// Maximum length of the key of a bundle with chunks. The names of its chunks and claims contain it.
-pub(crate) const CHUNKED_KEY_BYTES_MAX: usize = 180;
+const CHUNKED_KEY_BYTES_MAX: usize = 180;
 
-/// The SHA-256 hash of a chunk's content.
+#[derive(Debug, thiserror::Error)]
+#[error("the key of a large bundle can have at most {CHUNKED_KEY_BYTES_MAX} bytes")]
+pub(crate) struct KeyTooLong;
+
+/// The SHA-256 hash of a chunk's bytes.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct ChunkHash(pub [u8; 32]);
 
@@ -24,11 +29,12 @@ pub struct ChunkHash(pub [u8; 32]);
 #[derive(Debug, Clone)]
 pub struct Chunk {
     pub hash: ChunkHash,
-    pub value: Value,
+    pub bytes: Arc<[u8]>,
 }
 
 impl ChunkHash {
-    fn parse(text: &str) -> Option<Self> {
+    /// Parses the result of [`Display`](fmt::Display). No archive in Base64 has that length.
+    pub fn parse(text: &str) -> Option<Self> {
         let bytes = BASE64URL_NOPAD.decode(text.as_bytes()).ok()?;
         Some(Self(bytes.try_into().ok()?))
     }
@@ -53,18 +59,23 @@ pub fn manifest_of(bundle: &Bundle) -> Option<ChunkHash> {
 
 /// Like [`manifest_of`], for any value.
 pub(super) fn manifest_in(value: &Value) -> Option<ChunkHash> {
-    match value {
-        // The search is much cheaper than parsing each value of a large rollback.
-        Value::Json(json) if json.contains("archive") => manifest_of(&Bundle::parse(json)?),
-        _ => None,
-    }
+    let Value::Json(json) = value else { return None };
+    manifest_in_json(json)
+}
+
+pub(crate) fn manifest_in_json(json: &str) -> Option<ChunkHash> {
+    // The search is much cheaper than parsing every value that is written.
+    if json.contains(r#""archive""#) { manifest_of(&Bundle::parse(json)?) } else { None }
 }
 
 /// Returns the hashes in a manifest, which is their concatenation.
-pub(crate) fn parse_manifest(manifest: &Value) -> Option<Vec<ChunkHash>> {
-    let Value::Bytes(bytes) = manifest else { return None };
-    let (hashes, rest) = bytes.as_chunks();
+pub fn parse_manifest(manifest: &[u8]) -> Option<Vec<ChunkHash>> {
+    let (hashes, rest) = manifest.as_chunks();
     rest.is_empty().then(|| hashes.iter().copied().map(ChunkHash).collect())
+}
+
+pub(crate) fn check_key_length(key: &Key) -> Result<(), KeyTooLong> {
+    if key.as_str().len() > CHUNKED_KEY_BYTES_MAX { Err(KeyTooLong) } else { Ok(()) }
 }
 
 /// Returns the register of a chunk, or `None` if `key` is too long to have chunks.
@@ -78,18 +89,32 @@ pub(super) fn parse_chunk_key(register: &Key) -> Option<(Key, ChunkHash)> {
     Some((Key::new(key).ok()?, ChunkHash::parse(hash)?))
 }
 
+pub fn read_chunk<'a>(key: &Key, hash: ChunkHash, store: &'a Store) -> Option<&'a Arc<[u8]>> {
+    bytes_of(store.register(&chunk_key(key, hash)?)?)
+}
+
+pub(super) fn bytes_of(value: &Value) -> Option<&Arc<[u8]>> {
+    match value {
+        Value::Bytes(bytes) => Some(bytes),
+        Value::Json(_) => None,
+    }
+}
+
 /// Returns a manifest and the chunks that it lists, or `None` if the store lacks the manifest.
-pub(super) fn needed_chunks(key: &Key, manifest: ChunkHash, store: &Store) -> Option<BTreeSet<ChunkHash>> {
-    let listed = parse_manifest(store.register(&chunk_key(key, manifest)?)?)?;
+pub(crate) fn needed_chunks(key: &Key, manifest: ChunkHash, store: &Store) -> Option<BTreeSet<ChunkHash>> {
+    let listed = parse_manifest(read_chunk(key, manifest, store)?)?;
     Some(listed.into_iter().chain([manifest]).collect())
 }
 
 /// Returns the chunks of a bundle that the store lacks. If it lacks the manifest, the result contains only that.
 pub fn missing_chunks(key: &Key, manifest: ChunkHash, store: &Store) -> Vec<ChunkHash> {
     let Some(needed) = needed_chunks(key, manifest, store) else { return vec![manifest] };
-    let is_missing =
-        |hash: &ChunkHash| chunk_key(key, *hash).is_none_or(|register| store.register(&register).is_none());
-    needed.into_iter().filter(is_missing).collect()
+    needed.into_iter().filter(|hash| read_chunk(key, *hash, store).is_none()).collect()
+}
+
+/// Returns `true` if the bundle contains its files, or if the store has all of its chunks.
+pub(crate) fn has_files(key: &Key, bundle: &Bundle, store: &Store) -> bool {
+    manifest_of(bundle).is_none_or(|manifest| missing_chunks(key, manifest, store).is_empty())
 }
 
 /// Fails if the value is a bundle of which the store lacks a chunk.
@@ -104,9 +129,17 @@ pub(crate) fn require_chunks(key: &Key, value: &Value, store: &Store) -> Result<
 
 /// Returns the chunks of `key` in the store.
 pub fn stored_chunks(key: &Key, store: &Store) -> BTreeSet<ChunkHash> {
-    let registers = registers_under(format!("{CHUNK_PREFIX}{key}:"), store);
-    let chunks = registers.filter_map(|register| parse_chunk_key(&register.key));
-    chunks.filter(|(owner, _)| owner == key).map(|(_, hash)| hash).collect()
+    chunk_registers(key, store).map(|(hash, _)| hash).collect()
+}
+
+pub(super) fn chunk_registers<'a>(
+    key: &'a Key,
+    store: &'a Store,
+) -> impl Iterator<Item = (ChunkHash, Register<'a>)> {
+    registers_under(format!("{CHUNK_PREFIX}{key}:"), store).filter_map(move |register| {
+        let (owner, hash) = parse_chunk_key(&register.key)?;
+        (owner == *key).then_some((hash, register))
+    })
 }
 
 pub(super) struct Register<'a> {

@@ -226,6 +226,9 @@ pub(crate) fn describe_cause(cause: MachineCause) -> &'static str {
         MachineCause::Data => {
             "new values of keys that the templates read have failed; the machine keeps the earlier ones"
         }
+        MachineCause::Chunks => {
+            "the machine is waiting for chunks; if their transfer has ended, repeat `deploy apply`"
+        }
         MachineCause::Interrupted => "the trial was interrupted",
         MachineCause::Unchecked => "the service has no health check; add one, or deploy with --unchecked",
         MachineCause::Template => "a template could not be rendered",

@@ -1,32 +1,35 @@
 //! Deploys a bundle: writes it directly, or selects canaries and starts a rollout among them.
 
 mod warnings;
+mod transfer;
+mod shortlist;
+
+pub use transfer::ChunkedArchive;
 
 use super::session::{Request, Session, call, require_ready};
 use super::start_rollout::{
     DEFAULT_SOAK_MS, admit_plan, invalid_request, propose, require_synced, survey_nodes,
 };
 use crate::agent::Agent;
-use crate::chunks::{self, ChunkHash};
+use crate::chunks;
 use crate::deploy::inventory::Inventory;
 use crate::deploy::registers::value_stamp;
-use crate::deploy::{Bundle, BundleFields, BundleOptions, FORMAT, FORMAT_WITH_CHUNKS, FORMAT_WITH_MARKS};
+use crate::deploy::{
+    Bundle, BundleFields, BundleOptions, FORMAT, FORMAT_WITH_CHUNKS, FORMAT_WITH_MARKS, transfer_limit,
+};
 use crate::error::FlushError;
 use crate::rollouts::{RolloutError, local, view};
 use crate::tokens::TokenId;
 use crate::write::{ChangeError, ValidatedChange, parse_client_key};
 use rumormill_api::deployments::{DeployAction, DeployRequest, DeployStart};
-use rumormill_api::rollouts::Obstacle;
 use rumormill_api::shell::operand;
-use rumormill_core::rollout::{Connectivity, DEADLINE_MAX, Options, Plan, Proposal, Starter, Status, Waves};
+use rumormill_core::rollout::{Connectivity, DEADLINE_MAX, Options, Proposal, Starter, Status, Waves};
 use rumormill_core::store::{Key, Value};
-use rumormill_core::{Instant, NodeId, Service, service_name};
+use rumormill_core::{Instant, NodeId, Service, Store, service_name};
 use std::num::NonZeroU32;
 use std::sync::Arc;
 use tracing::info;
-
-/// Number of further candidates that are surveyed, to replace canaries that have just gone offline.
-const SPARE_CANARIES: usize = 16;
+use transfer::CapacitySurvey;
 
 /// Deploys an archive that the driver has validated, or previews that. The body must list all private and literal files.
 #[derive(Debug, Clone)]
@@ -35,8 +38,8 @@ pub struct Deploy {
     pub body: DeployRequest,
     /// A hash of the files in the archive.
     pub digest: String,
-    /// The manifest of a large bundle, whose chunks have been uploaded. It replaces the archive in the body.
-    pub manifest: Option<ChunkHash>,
+    /// Replaces the archive in the body. Except for a dry run, its chunks must have been uploaded.
+    pub chunked: Option<ChunkedArchive>,
     /// The token whose revocation aborts the rollout.
     pub token: Option<TokenId>,
 }
@@ -46,16 +49,10 @@ struct Deployment {
     key: Key,
     body: DeployRequest,
     bundle: Bundle,
+    chunked: Option<ChunkedArchive>,
     waves: Waves,
     starter: Starter,
     token_name: Option<Arc<str>>,
-}
-
-/// The machines from which the canaries are taken.
-struct Shortlist {
-    /// A plan in which all of them participate.
-    plan: Plan,
-    wave_sizes: Vec<usize>,
 }
 
 impl Request for Deploy {
@@ -66,11 +63,14 @@ impl Request for Deploy {
         require_ready(&session).await?;
         let created_us = call(&session, |agent, now| agent.engine.state().unix(now).as_micros()).await?;
         let deployment = Arc::new(Deployment::parse(self, created_us, session.token_name())?);
-        if chunks::manifest_of(&deployment.bundle).is_some() && !deployment.body.dry_run {
+        if deployment.chunked.is_some() && !deployment.body.dry_run {
             save_upload(&session, deployment.clone()).await?;
         }
         let shared = deployment.clone();
-        let start = call(&session, move |agent, now| shared.begin(agent, now)).await??;
+        let mut start = call(&session, move |agent, now| shared.begin(agent, now)).await??;
+        if deployment.body.dry_run {
+            preview_transfer(&session, &deployment, &mut start).await?;
+        }
         if start.action != DeployAction::Rollout {
             return Ok(start);
         }
@@ -80,6 +80,31 @@ impl Request for Deploy {
         let waves = shortlist.select(survey.obstacles)?;
         call(&session, move |agent, now| deployment.start_rollout(start, waves, agent, now)).await?
     }
+}
+
+/// Adds the size of the missing chunks to a preview. Fails if they would fill the store of a member.
+async fn preview_transfer(
+    session: &impl Session,
+    deployment: &Deployment,
+    start: &mut DeployStart,
+) -> Result<(), RolloutError> {
+    let Some(archive) = deployment.chunked.clone() else { return Ok(()) };
+    let key = deployment.key.clone();
+    let is_unchanged = start.action == DeployAction::Unchanged;
+    let transfer = call(session, move |agent, _| {
+        let store = agent.engine.state();
+        let deployed = Bundle::read(&key, store).and_then(|bundle| chunks::manifest_of(&bundle));
+        // Another release has compressed the same files differently, so these chunks would never be used.
+        let is_needless = is_unchanged && deployed != Some(archive.manifest);
+        (!is_needless).then(|| archive.transfer(&key, store))
+    });
+    let Some(transfer) = transfer.await? else { return Ok(()) };
+    start.transfer_bytes = Some(transfer.bytes);
+    if transfer.bytes > 0 {
+        let survey = CapacitySurvey::run(session, deployment.key.clone(), transfer).await?;
+        start.warnings.extend(survey.judge(transfer, deployment.body.ignore_capacity)?);
+    }
+    Ok(())
 }
 
 /// Waits until the upload's claim and chunks are on disk, so that this node can restore them after a crash.
@@ -96,7 +121,11 @@ async fn save_upload(session: &impl Session, deployment: Arc<Deployment>) -> Res
 
 impl Deployment {
     fn parse(request: Deploy, created_us: u64, token_name: Option<Arc<str>>) -> Result<Self, RolloutError> {
-        let Deploy { key, body, digest, manifest, token } = request;
+        let Deploy { key, body, digest, chunked, token } = request;
+        let key = parse_client_key(&key)?;
+        if chunked.is_some() {
+            chunks::check_key_length(&key).map_err(invalid_request)?;
+        }
         Service::new(&body.service).check().map_err(invalid_request)?;
         if body.canary_tag.as_ref().is_some_and(|tag| !tag.contains('=')) {
             return Err(invalid_request("the tag of the canaries must have the form NAME=VALUE"));
@@ -111,8 +140,8 @@ impl Deployment {
             max_failures: body.max_failures.and_then(NonZeroU32::new),
         };
         let has_marks = !body.private.is_empty() || !body.literal.is_empty();
-        let (format, archive) = match manifest {
-            Some(manifest) => (FORMAT_WITH_CHUNKS, manifest.to_string()),
+        let (format, archive) = match &chunked {
+            Some(archive) => (FORMAT_WITH_CHUNKS, archive.manifest.to_string()),
             None if has_marks => (FORMAT_WITH_MARKS, body.archive.clone()),
             None => (FORMAT, body.archive.clone()),
         };
@@ -130,7 +159,8 @@ impl Deployment {
             archive,
         };
         Ok(Self {
-            key: parse_client_key(&key)?,
+            key,
+            chunked,
             bundle: Bundle::new(fields, options).map_err(invalid_request)?,
             waves: body.canaries.as_deref().unwrap_or("1").parse::<Waves>().map_err(invalid_request)?,
             starter: token.map_or(Starter::NoToken, |id| Starter::Token(id.to_string())),
@@ -199,7 +229,7 @@ impl Deployment {
         self.require_no_conflict(agent)?;
         let store = agent.engine.state();
         let refusal = match existing {
-            Some(existing) if self.repeats(existing) => {
+            Some(existing) if self.repeats(existing, store) => {
                 return Ok(DeployAction::Unchanged);
             }
             Some(_) if body.no_canaries => return Ok(DeployAction::Write),
@@ -255,88 +285,15 @@ impl Deployment {
         )))
     }
 
-    fn repeats(&self, existing: &Bundle) -> bool {
+    fn repeats(&self, existing: &Bundle, store: &Store) -> bool {
         let has_same_files = existing.fields.digest == self.bundle.fields.digest;
+        // Another release can compress the same files differently, and its upload then does not replace lost chunks.
+        let is_usable = existing.fields.archive == self.bundle.fields.archive
+            || chunks::has_files(&self.key, existing, store);
         has_same_files
+            && is_usable
             && service_name::is_same(&existing.fields.service, &self.body.service)
             && !self.body.retry
-    }
-
-    fn shortlist(&self, agent: &Agent, now: Instant) -> Result<Shortlist, RolloutError> {
-        let Self { key, body, .. } = self;
-        let inventory = Inventory::read(&agent.engine);
-        let machines = inventory.deployment(key).machines;
-        // A misspelt name would leave the intended node among the canaries.
-        if let Some(unknown) =
-            body.without.iter().find(|node| machines.iter().all(|machine| machine.node != node.as_str()))
-        {
-            return Err(invalid_request(format!(
-                "cannot exclude '{unknown}', because it is not in the inventory"
-            )));
-        }
-        let mut candidates =
-            inventory.canary_candidates(key, &body.service, body.repair, |node| self.is_allowed(node, agent));
-        if candidates.is_empty() {
-            // No option overrides a service that differs from the reported one.
-            self.require_reported_service(agent)
-                .map_err(|error| RolloutError::Refused(format!("no machine can be a canary: {error}")))?;
-            let reason = self.explain_missing_canaries(&inventory, agent);
-            return Err(RolloutError::Refused(format!(
-                "no machine can be a canary: {reason}; as a last resort, --force skips all trials"
-            )));
-        }
-        let wave_sizes: Vec<usize> = self.waves.select(&candidates).iter().map(Vec::len).collect();
-        candidates.truncate(wave_sizes.iter().sum::<usize>() + SPARE_CANARIES);
-        let (plan, _) = propose(self.proposal(vec![candidates]), agent, now)?;
-        Ok(Shortlist { plan, wave_sizes })
-    }
-
-    /// Returns the cause, followed by the remedies that would work, with the safest first.
-    fn explain_missing_canaries(&self, inventory: &Inventory, agent: &Agent) -> String {
-        const NO_CANARIES: &str =
-            "--no-canaries commits immediately, and each machine still tests the bundle";
-        let Self { key, body, .. } = self;
-        let service = &body.service;
-        if !inventory.is_reported_for(key, service) {
-            return format!(
-                "none reports '{key}' for the service '{service}'; check both names, or pass --retry if no machine \
-                 runs `rumormill sync` yet"
-            );
-        }
-        if !inventory.has_good_bundle(key) {
-            return format!(
-                "none has passed a bundle yet; wait if `rumormill deploy status {argument}` shows a running trial, or \
-                 pass --retry, which needs no canary until one has passed",
-                argument = operand(&key)
-            );
-        }
-        if !inventory.canary_candidates(key, service, body.repair, |_| true).is_empty() {
-            return format!(
-                "--canary-tag or --without excludes all eligible ones; exclude fewer; {NO_CANARIES}"
-            );
-        }
-        if !inventory.canary_candidates(key, service, true, |node| self.is_allowed(node, agent)).is_empty() {
-            return format!(
-                "the service is unhealthy on all eligible ones; pass --repair if this bundle is the fix; {NO_CANARIES}"
-            );
-        }
-        format!(
-            "each one is offline, excluded or in maintenance, or lacks the service, a running `sync` or a good \
-             bundle; see `rumormill deploy status {argument}`; {NO_CANARIES}",
-            argument = operand(&key)
-        )
-    }
-
-    fn is_allowed(&self, node: &NodeId, agent: &Agent) -> bool {
-        !self.body.without.contains(node) && self.has_canary_tag(node, agent)
-    }
-
-    fn has_canary_tag(&self, node: &NodeId, agent: &Agent) -> bool {
-        let Some((name, value)) = self.body.canary_tag.as_ref().and_then(|tag| tag.split_once('=')) else {
-            return true;
-        };
-        let actual = agent.engine.members().member(node).and_then(|member| member.tags()?.get(name));
-        actual.is_some_and(|actual| actual == value)
     }
 
     fn start_rollout(
@@ -369,12 +326,13 @@ impl Deployment {
     }
 
     fn proposal(&self, waves: Vec<Vec<NodeId>>) -> Proposal {
+        let transfer_time = transfer_limit(self.chunked.as_ref().map_or(0, ChunkedArchive::bytes));
         Proposal {
             key: self.key.clone(),
             value: self.value(),
             service: self.body.service.clone(),
             soak: self.bundle.soak(),
-            deadline: DEADLINE_MAX.min(self.bundle.trial_limit() * waves.len() as u64),
+            deadline: DEADLINE_MAX.min(transfer_time + self.bundle.trial_limit() * waves.len() as u64),
             waves,
             allows_unchecked: self.body.unchecked,
             token: self.token_name.as_deref().unwrap_or_default().to_owned(),
@@ -389,20 +347,5 @@ impl Deployment {
 
     fn value(&self) -> Value {
         Value::Json(self.bundle.to_json().into())
-    }
-}
-
-impl Shortlist {
-    /// Fills the waves with the machines that are ready.
-    fn select(&self, obstacles: Vec<Obstacle>) -> Result<Vec<Vec<NodeId>>, RolloutError> {
-        let is_ready = |node: &&NodeId| obstacles.iter().all(|obstacle| obstacle.node != node.as_str());
-        let mut ready = self.plan.participants().filter(is_ready).cloned();
-        let mut waves: Vec<Vec<NodeId>> =
-            self.wave_sizes.iter().map(|size| ready.by_ref().take(*size).collect()).collect();
-        waves.retain(|wave| !wave.is_empty());
-        if waves.is_empty() {
-            return Err(RolloutError::Obstacles(obstacles));
-        }
-        Ok(waves)
     }
 }

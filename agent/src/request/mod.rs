@@ -22,7 +22,7 @@ mod held;
 
 pub use abort::AbortRollout;
 pub use confirmed_write::{ACKS_MAX, AckCounts, ConfirmError, Confirmed, ConfirmedWrite};
-pub use deploy::Deploy;
+pub use deploy::{ChunkedArchive, Deploy};
 pub use held::{BeginRestore, DecideError, DecideHeld};
 pub use instances::{
     Deregister, DeregisterCheck, Heartbeat, Publish, Register, RegisterCheck, SetHealth, SetMaintenance,

@@ -3,6 +3,7 @@
 use super::session::{Request, Session, call, require_ready};
 use crate::agent::Agent;
 use crate::capacity::{ExceededLimit, Growth};
+use crate::chunks::require_chunks;
 use crate::convert;
 use crate::history::format_time;
 use crate::history::retention::HistoryLimits;
@@ -34,12 +35,12 @@ const DEFAULT_DEADLINE_MS: u64 = 15 * 60_000;
 const SURVEY_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// How long a preview waits for the nodes that do not participate. Those that run 0.3.0 never respond.
-const BYSTANDER_TIMEOUT: Duration = Duration::from_secs(2);
+pub(super) const BYSTANDER_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Maximum number of participants that a survey names. With more, all nodes of the service respond.
 const NAMED_NODES_MAX: usize = 100;
 
-const SURVEY_POLL_INTERVAL: time::Duration = time::Duration::from_millis(25);
+pub(super) const SURVEY_POLL_INTERVAL: time::Duration = time::Duration::from_millis(25);
 
 /// A validated request.
 struct StartRequest {
@@ -115,10 +116,17 @@ pub(super) async fn survey_nodes(
     plan: Plan,
     includes_bystanders: bool,
 ) -> Result<SurveyResult, RolloutError> {
+    let participants = (!includes_bystanders && plan.participants().count() <= NAMED_NODES_MAX)
+        .then(|| plan.participants().cloned().collect());
+    let request = ReadinessSurvey {
+        id: 0,
+        service: plan.service.clone(),
+        key: plan.key.clone(),
+        includes_bystanders,
+        participants,
+    };
     let plan = Arc::new(plan);
-    let shared = plan.clone();
-    let begun =
-        call(session, move |agent, now| (begin_survey(&shared, includes_bystanders, agent, now), now));
+    let begun = call(session, move |agent, now| (begin_survey(request, agent, now), now));
     let (survey, started_at) = begun.await?;
     loop {
         session.sleep(SURVEY_POLL_INTERVAL).await;
@@ -144,20 +152,11 @@ pub(super) async fn survey_nodes(
     }
 }
 
-/// Writes the request of a survey.
-fn begin_survey(plan: &Plan, includes_bystanders: bool, agent: &mut Agent, now: Instant) -> ReadinessSurvey {
+/// Gives a survey its ID, and writes its request.
+pub(super) fn begin_survey(mut survey: ReadinessSurvey, agent: &mut Agent, now: Instant) -> ReadinessSurvey {
     agent.survey_count += 1;
     let writer = agent.engine.state().writer();
-    let id = hash::part(writer.node.as_str(), &[writer.generation.0, agent.survey_count]);
-    let participants = (!includes_bystanders && plan.participants().count() <= NAMED_NODES_MAX)
-        .then(|| plan.participants().cloned().collect());
-    let survey = ReadinessSurvey {
-        id,
-        service: plan.service.clone(),
-        key: plan.key.clone(),
-        includes_bystanders,
-        participants,
-    };
+    survey.id = hash::part(writer.node.as_str(), &[writer.generation.0, agent.survey_count]);
     local::apply_write(survey.request_write(), &mut agent.engine, now);
     survey
 }
@@ -201,6 +200,7 @@ impl StartRequest {
             ));
         }
         admit_plan(agent)?;
+        require_chunks(&self.proposal.key, &self.proposal.value, agent.engine.state())?;
         let waves = self.waves.assign(&self.participants(&agent.engine)?);
         propose(Proposal { waves, ..self.proposal.clone() }, agent, now)
     }

@@ -3,16 +3,19 @@
 use super::session::{Request, Session, call, require_ready};
 use super::start_rollout::{admit_plan, invalid_request, require_synced};
 use crate::agent::Agent;
-use crate::chunks::{CHUNKED_KEY_BYTES_MAX, Chunk, ChunkHash, chunk_key, missing_chunks, parse_manifest};
+use crate::chunks::{
+    Chunk, ChunkHash, check_key_length, chunk_key, missing_chunks, parse_manifest, read_chunk,
+};
 use crate::rollouts::RolloutError;
 use crate::write::{ChangeError, parse_client_key};
-use rumormill_core::Instant;
+use rumormill_core::{Instant, Value};
 
-/// Claims a manifest, and stores it and some of its chunks. It can be repeated, and writes only what the node lacks.
+/// Claims a manifest, and stores some of its chunks. It can be repeated, and writes only what the node lacks.
 #[derive(Debug, Clone)]
 pub struct UploadChunks {
     pub key: String,
-    pub manifest: Chunk,
+    pub manifest: ChunkHash,
+    /// These must include the manifest, unless the node has it.
     pub chunks: Vec<Chunk>,
 }
 
@@ -30,27 +33,34 @@ impl Request for UploadChunks {
 impl UploadChunks {
     fn store(self, agent: &mut Agent, now: Instant) -> Result<Vec<ChunkHash>, RolloutError> {
         let key = parse_client_key(&self.key)?;
-        if key.as_str().len() > CHUNKED_KEY_BYTES_MAX {
-            return Err(invalid_request(format!(
-                "the key of a large bundle can have at most {CHUNKED_KEY_BYTES_MAX} bytes"
-            )));
-        }
-        let listed = parse_manifest(&self.manifest.value)
+        check_key_length(&key).map_err(invalid_request)?;
+        let manifest = self.manifest;
+        let sent_manifest = self.chunks.iter().find(|chunk| chunk.hash == manifest).map(|chunk| &chunk.bytes);
+        let Some(manifest_bytes) = sent_manifest.or(read_chunk(&key, manifest, agent.engine.state())) else {
+            return Ok(vec![manifest]);
+        };
+        let mut listed = parse_manifest(manifest_bytes)
             .ok_or_else(|| invalid_request("the manifest is not a list of hashes"))?;
-        // No claim would ever release such a chunk.
-        if let Some(unlisted) = self.chunks.iter().find(|chunk| !listed.contains(&chunk.hash)) {
-            return Err(invalid_request(format!("the manifest does not list the chunk {}", unlisted.hash)));
+        listed.push(manifest);
+        let mut values = Vec::new();
+        for Chunk { hash, bytes } in self.chunks {
+            // No claim would ever release such a chunk.
+            if !listed.contains(&hash) {
+                return Err(invalid_request(format!("the manifest does not list the chunk {hash}")));
+            }
+            if read_chunk(&key, hash, agent.engine.state()).is_none() {
+                values.push((hash, Value::bytes(&bytes).map_err(ChangeError::from)?));
+            }
         }
         require_synced(agent)?;
-        admit_plan(agent)?;
-        let manifest = self.manifest.hash;
+        // A full store can still receive the revisions that it has.
+        if !values.is_empty() {
+            admit_plan(agent)?;
+        }
         agent.chunks.claim_upload(&key, manifest, &mut agent.engine, now);
-        for Chunk { hash, value } in [self.manifest].into_iter().chain(self.chunks) {
+        for (hash, value) in values {
             let register = chunk_key(&key, hash).expect("the key is short enough");
-            if agent.engine.state().register(&register).is_none() {
-                admit_plan(agent)?;
-                agent.engine.set(&register, value, None, now).map_err(ChangeError::from)?;
-            }
+            agent.engine.set(&register, value, None, now).map_err(ChangeError::from)?;
         }
         Ok(missing_chunks(&key, manifest, agent.engine.state()))
     }

@@ -7,11 +7,13 @@
 //! A missed write may have been a rollback. Only the levels that were written in the latest *span*, a sequence of writes without
 //! such a doubt, can therefore be the default target.
 
+use crate::chunks;
 use crate::deploy::Bundle;
 use crate::history::timeline::KeyWrite;
 use rumormill_api::history::VersionState;
 use rumormill_api::revisions::{RevisionState, RevisionView};
-use rumormill_core::store::Value;
+use rumormill_core::Store;
+use rumormill_core::store::{Key, Value};
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use std::collections::{BTreeMap, BTreeSet};
@@ -114,7 +116,7 @@ impl Lineage {
         self.entries.iter().rev()
     }
 
-    pub(super) fn view(&self, entry: &Entry) -> RevisionView {
+    pub(super) fn view(&self, entry: &Entry, key: &Key, store: &Store) -> RevisionView {
         let write = &entry.write;
         let mut view = RevisionView::default();
         view.state = match write.state {
@@ -125,6 +127,7 @@ impl Lineage {
         if let Some(bundle) = &entry.bundle {
             view.revision = Some(bundle.fields.revision.clone());
             view.version = Some(bundle.version.clone());
+            view.is_restorable = chunks::has_files(key, bundle, store);
             view.digest = Some(bundle.fields.digest.clone());
             if view.state == RevisionState::Replaced && self.withdrawn_digests.contains(&bundle.fields.digest)
             {

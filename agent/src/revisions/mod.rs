@@ -30,7 +30,11 @@ impl Agent {
             return Err(RevisionError::NoBundle { key: key.to_string() });
         }
         let mut list = RevisionList::default();
-        list.revisions = lineage.newest_first().take(limit).map(|entry| lineage.view(entry)).collect();
+        list.revisions = lineage
+            .newest_first()
+            .take(limit)
+            .map(|entry| lineage.view(entry, key, self.engine.state()))
+            .collect();
         Ok(list)
     }
 

@@ -71,7 +71,7 @@ pub(crate) fn plan_deploy_rollback(
     plan.writes.add_restore_step(store, key, value, Some(target.entry.write.id));
     prepare_bundles(&mut plan.writes, store)?;
     if !plan.writes.steps.is_empty() {
-        plan.view.to = Some(lineage.view(target.entry));
+        plan.view.to = Some(lineage.view(target.entry, key, store));
         plan.view.archive = Some(target.bundle.fields.archive.clone());
         plan.view.modified = modified_machines(key, target.bundle, agent);
         plan.view.rejected = rejecting_machines(key, target.bundle, store);

@@ -160,6 +160,7 @@ impl LocalRollouts {
         registry: &ServiceRegistry,
         history: Option<&History>,
         revoked_tokens: &BTreeSet<TokenId>,
+        free_bytes: u64,
         now: Instant,
     ) {
         self.needs_decision = false;
@@ -177,7 +178,8 @@ impl LocalRollouts {
                 now,
             };
             let mut actions = self.protocol.decide(engine.state(), &machine, now);
-            let responses = surveys.iter().filter_map(|key| ReadinessSurvey::respond(key, engine, &machine));
+            let responses =
+                surveys.iter().filter_map(|key| ReadinessSurvey::respond(key, engine, &machine, free_bytes));
             actions.extend(responses.map(Action::Write));
             for action in actions {
                 self.perform_action(action, engine, history, now);
@@ -321,7 +323,7 @@ impl Machine for LocalMachine<'_> {
     }
 
     fn is_complete(&self, key: &Key, value: &Value) -> bool {
-        // A node that has stopped the rollout may have collected its chunks, and those deletes can arrive first.
+        // The plan can overtake its chunks. So can their deletes, from a node that has stopped the rollout.
         chunks::require_chunks(key, value, self.engine.state()).is_ok()
     }
 

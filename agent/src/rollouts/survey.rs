@@ -1,4 +1,4 @@
-//! Finds out whether the participants are ready for a rollout.
+//! Finds out whether the participants are ready for a rollout, and how much the members can store.
 //!
 //! The request and the responses are reserved keys with a short TTL. They reach nodes behind NAT, and nodes need not
 //! advertise their consumers while there is no rollout.
@@ -13,6 +13,9 @@ use serde::{Deserialize, Serialize};
 pub(crate) const REQUEST_PREFIX: &str = "rumormill:rollout:survey:";
 
 const RESPONSE_PREFIX: &str = "rumormill:rollout:response:";
+
+/// The cause of the obstacle of a node that is up, but has not responded.
+pub(crate) const UNRESPONSIVE: &str = "unresponsive";
 
 /// It exceeds the time for which the requester waits.
 const TTL: Duration = Duration::from_secs(10);
@@ -42,16 +45,29 @@ struct SurveyResponse {
     /// Whether the node knows the options of a plan, and waits for lost participants. 0.3.0 does not.
     #[serde(default)]
     is_upgraded: bool,
+    /// The number of bytes by which the node's store can grow. 0.4.0 does not report it.
+    #[serde(default)]
+    free_bytes: Option<u64>,
 }
 
 impl ReadinessSurvey {
+    /// Returns a survey without an ID, to which every member responds.
+    pub(crate) fn of_all_members(key: Key) -> Self {
+        Self { id: 0, service: String::new(), key, includes_bystanders: true, participants: None }
+    }
+
     pub(crate) fn request_write(&self) -> Write {
         let key = Key::new(&format!("{REQUEST_PREFIX}{:x}", self.id)).expect("the key is short");
         json_write_with_ttl(key, self)
     }
 
     /// Returns this node's response to the request that is stored at `key`, if the request concerns it.
-    pub(crate) fn respond(key: &Key, engine: &Engine<Store>, machine: &dyn Machine) -> Option<Write> {
+    pub(crate) fn respond(
+        key: &Key,
+        engine: &Engine<Store>,
+        machine: &dyn Machine,
+        free_bytes: u64,
+    ) -> Option<Write> {
         let survey: Self = read_json(engine.state(), key)?;
         if survey.participants.as_ref().is_some_and(|nodes| !nodes.contains(engine.id())) {
             return None;
@@ -70,6 +86,7 @@ impl ReadinessSurvey {
             health_problem: service.health.err(),
             is_in_maintenance: instances.iter().any(|instance| instance.maintenance.is_some()),
             is_upgraded: true,
+            free_bytes: Some(free_bytes),
         };
         Some(json_write_with_ttl(survey.response_key(engine.id()), &response))
     }
@@ -77,6 +94,10 @@ impl ReadinessSurvey {
     /// Returns `true` if `node` has not responded, but may still do so.
     pub(crate) fn awaits_response_from(&self, node: &NodeId, engine: &Engine<Store>) -> bool {
         is_up(node, engine) && engine.state().register(&self.response_key(node)).is_none()
+    }
+
+    pub(crate) fn free_bytes_of(&self, node: &NodeId, engine: &Engine<Store>) -> Option<u64> {
+        read_json::<SurveyResponse>(engine.state(), &self.response_key(node))?.free_bytes
     }
 
     /// Returns the reasons that `node` cannot participate.
@@ -87,7 +108,7 @@ impl ReadinessSurvey {
                 return vec![obstacle(node, "down", "is down or is leaving; wait for it")];
             }
             let problem = "did not respond, so it is unreachable or runs a version before 0.3.0; reconnect or upgrade it";
-            return vec![obstacle(node, "unresponsive", problem)];
+            return vec![obstacle(node, UNRESPONSIVE, problem)];
         };
         let mut obstacles = Vec::new();
         if !response.has_consumer {
@@ -133,14 +154,18 @@ impl ReadinessSurvey {
         if !self.includes_bystanders {
             return plan.participants().cloned().collect();
         }
-        let members =
-            engine.members().iter().filter(|member| !member.is_client() || member.is_outbound_only());
-        members.map(|member| member.id.clone()).collect()
+        members_with_agents(engine)
     }
 
     fn response_key(&self, node: &NodeId) -> Key {
         Key::new(&format!("{RESPONSE_PREFIX}{:x}:{node}", self.id)).expect("a node name is valid in a key")
     }
+}
+
+/// Returns all members except browser clients.
+pub(crate) fn members_with_agents(engine: &Engine<Store>) -> Vec<NodeId> {
+    let members = engine.members().iter().filter(|member| !member.is_client() || member.is_outbound_only());
+    members.map(|member| member.id.clone()).collect()
 }
 
 /// Returns the keys of the responses that may concern a selected key. They contain the output of health checks.
@@ -166,7 +191,7 @@ fn obstacle(node: &NodeId, cause: &str, problem: &str) -> Obstacle {
     obstacle
 }
 
-fn is_up(node: &NodeId, engine: &Engine<Store>) -> bool {
+pub(crate) fn is_up(node: &NodeId, engine: &Engine<Store>) -> bool {
     engine.members().status(node).is_some_and(Status::is_active)
 }
 

@@ -12,6 +12,7 @@ mod reach;
 mod trial;
 mod releases;
 mod node_view;
+mod fetch;
 mod work;
 mod verdict;
 mod turn;

@@ -45,6 +45,9 @@ impl SyncState {
         if is_old_node && matches!(report.cause, Some(MachineCause::NewConnection | MachineCause::Data)) {
             report.cause = Some(MachineCause::Health);
         }
+        if is_old_node && report.cause == Some(MachineCause::Chunks) {
+            report.cause = None;
+        }
         body
     }
 
@@ -140,7 +143,13 @@ impl SyncState {
         let mut report = MachineReport::default();
         report.failed_version = Some(bundle.version.clone());
         report.state = MachineState::Failing;
-        if self.work.backoffs.prepare.cause.is_some() {
+        let fetch = self.work.fetch.as_ref().filter(|fetch| fetch.is_for(bundle));
+        if let Some(cause) = fetch.and_then(|fetch| fetch.backoff.cause) {
+            report.cause = Some(cause);
+            if cause == MachineCause::Chunks {
+                report.state = MachineState::Pending;
+            }
+        } else if self.work.backoffs.prepare.cause.is_some() {
             report.cause = self.work.backoffs.prepare.cause;
         } else if is_preparing || self.is_trusted(bundle) {
             return None;

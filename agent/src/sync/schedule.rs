@@ -98,7 +98,7 @@ impl SyncState {
     fn due_change(&self, now: Instant) -> Option<Change> {
         let has_trial = self.releases.candidate.is_some();
         if let Some(staged) = &self.canary.staged {
-            return if has_trial { None } else { Some(Change::of_bundle(staged)) };
+            return if has_trial || self.awaits_fetch() { None } else { Some(Change::of_bundle(staged)) };
         }
         // Only the trial of a first installation gives way to another one.
         if has_trial && self.releases.good.is_some() {
@@ -108,6 +108,7 @@ impl SyncState {
         if let Some(bundle) = self.wanted()
             && !self.releases.is_installed(bundle)
             && backoffs.prepare.is_over(now)
+            && !self.awaits_fetch()
         {
             let change = Change::of_bundle(bundle);
             if self.is_trusted(bundle) || self.may_try(&change, now) {

@@ -8,6 +8,7 @@ use super::trial::{Before, Trial, TrialKind};
 use super::turn::Schedule;
 use super::verdict::{RECOVERY_TIME, Recovery, Symptom, Verdict};
 use super::work::{Job, Purpose, Work};
+use crate::chunks::manifest_of;
 use crate::deploy::Bundle;
 use rumormill_api::inventory::MachineCause;
 use rumormill_core::Instant;
@@ -99,6 +100,30 @@ impl SyncState {
     /// Returns the bundle that the machine should run.
     pub(super) fn wanted(&self) -> Option<&Bundle> {
         self.canary.staged.as_ref().or(self.node.target.as_ref()?.as_ref().ok())
+    }
+
+    /// Returns the large bundle whose chunks or files the worker must keep in memory for a trial.
+    pub fn bundle_to_fetch(&self) -> Option<&Bundle> {
+        let bundle = self.wanted().filter(|bundle| manifest_of(bundle).is_some())?;
+        if self.releases.is_installed(bundle) {
+            return None;
+        }
+        let is_needed = if self.is_staged() {
+            true
+        } else if self.is_trusted(bundle) {
+            self.releases.previous_of(bundle).is_none()
+        } else {
+            // The last attempt has already been counted while its files are written.
+            self.journal.record(&bundle.version).may_retry() || self.work.new_change().is_some()
+        };
+        is_needed.then_some(bundle)
+    }
+
+    /// Returns `true` if no job for the wanted bundle can start before the worker has fetched it.
+    pub(super) fn awaits_fetch(&self) -> bool {
+        let is_fetched =
+            |bundle| self.work.fetch.as_ref().is_some_and(|fetch| fetch.is_for(bundle) && fetch.is_complete);
+        self.bundle_to_fetch().is_some_and(|bundle| !is_fetched(bundle))
     }
 
     /// Returns the new register values that the good bundle should use.

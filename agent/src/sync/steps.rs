@@ -1,11 +1,13 @@
 //! Selects the worker's next step, and handles its result.
 
 use super::backoff::Backoff;
+use super::fetch::Fetch;
 use super::journal::Change;
 use super::releases::{Candidate, Release, number_of};
 use super::state::SyncState;
 use super::trial::{Trial, TrialKind};
 use super::work::{Job, Purpose, Step, StepError};
+use crate::deploy::Bundle;
 use rumormill_api::inventory::MachineCause;
 use rumormill_core::Instant;
 
@@ -23,7 +25,8 @@ impl SyncState {
         self.journal.needs_reload =
             self.work.job.is_some() || releases.candidate.is_some() || !releases.is_loaded();
         self.forget_obsolete_failures();
-        self.work.running_step = self.select_step(now);
+        self.update_fetch();
+        self.work.running_step = self.select_step(now).or_else(|| self.select_fetch(now));
         self.work.running_step.clone()
     }
 
@@ -46,8 +49,12 @@ impl SyncState {
             Step::Prepare { .. } | Step::Reuse(_) if was_cancelled => return,
             Step::Reuse(_) if failure.is_some_and(|cause| cause != MachineCause::Check) => {
                 self.releases.previous = None;
+                if self.awaits_fetch() {
+                    self.cancel_job(now);
+                }
                 return;
             }
+            Step::Fetch(bundle) => return self.finish_fetch(&bundle, result, was_cancelled, now),
             Step::Prepare { release, .. } | Step::Reuse(release) => {
                 return self.finish_job(release, result, now);
             }
@@ -141,6 +148,40 @@ impl SyncState {
         }
         let Candidate { release, trial } = self.releases.candidate.as_ref()?;
         (trial.must_retire() && backoffs.switch.is_over(now)).then_some(Step::RetireAllBut(release.number))
+    }
+
+    /// Forgets the files of a bundle that is no longer needed, as the worker does.
+    fn update_fetch(&mut self) {
+        let Some(bundle) = self.bundle_to_fetch() else {
+            self.work.fetch = None;
+            return;
+        };
+        if !self.work.fetch.as_ref().is_some_and(|fetch| fetch.is_for(bundle)) {
+            self.work.fetch = Some(Fetch::new(bundle));
+        }
+    }
+
+    fn select_fetch(&self, now: Instant) -> Option<Step> {
+        let fetch = self.work.fetch.as_ref()?;
+        let is_due = !fetch.is_complete && fetch.backoff.is_over(now) && !self.work.is_stopping;
+        self.bundle_to_fetch().filter(|_| is_due).cloned().map(Step::Fetch)
+    }
+
+    fn finish_fetch(
+        &mut self,
+        bundle: &Bundle,
+        result: Result<(), StepError>,
+        was_cancelled: bool,
+        now: Instant,
+    ) {
+        let Some(fetch) = self.work.fetch.as_mut().filter(|_| !was_cancelled) else { return };
+        fetch.record(result.as_ref().err().map(|error| error.cause), now);
+        if let Err(error) = result
+            && error.cause != MachineCause::Chunks
+            && self.canary.staged.as_ref() == Some(bundle)
+        {
+            self.canary.fail_offer(&error.output, now);
+        }
     }
 
     fn on_switched(&mut self, release: Release) {

@@ -47,6 +47,16 @@ fn run(
     seconds: std::ops::Range<u64>,
     change: impl Fn(&mut Evidence, bool),
 ) -> Vec<(u64, Step)> {
+    run_with_results(state, bundle, seconds, change, |_| Ok(()))
+}
+
+fn run_with_results(
+    state: &mut SyncState,
+    bundle: &str,
+    seconds: std::ops::Range<u64>,
+    change: impl Fn(&mut Evidence, bool),
+    perform: impl Fn(&Step) -> Result<(), MachineCause>,
+) -> Vec<(u64, Step)> {
     let mut response = ReportResponse::default();
     response.stamp = bundle.into();
     response.value = Some(serde_json::from_str::<Json>(bundle).unwrap());
@@ -74,8 +84,9 @@ fn run(
         change(evidence, state.active().is_some_and(|active| active.number != 1));
         state.handle_responses(ConsumerView::default(), response, now);
         while let Some(step) = state.next_step(now) {
+            state
+                .finish_step(perform(&step).map_err(|cause| StepError { cause, output: String::new() }), now);
             steps.push((second, step));
-            state.finish_step(Ok(()), now);
         }
     }
     steps
@@ -383,4 +394,36 @@ fn rollback_does_not_try_rejected_data_again() {
     state.set_new_data(Some("bad".into()), Instant::ZERO + Duration::from_secs(210));
     let steps = run(&mut state, &trusted, 210..400, |_, _| ());
     assert!(times_of(&steps, |step| matches!(step, Step::Switch(_))).is_empty());
+}
+
+fn large_bundle() -> String {
+    let archive = format!(r#""archive":"{}""#, crate::chunks::ChunkHash([7; 32]));
+    BUNDLE.replace(r#""bundle":1"#, r#""bundle":3"#).replace(r#""archive":"a""#, &archive)
+}
+
+#[test]
+fn waiting_for_chunks_is_pending_and_uses_no_attempt() {
+    let mut state = machine(0);
+    let steps =
+        run_with_results(&mut state, &large_bundle(), 0..3_600, |_, _| (), |_| Err(MachineCause::Chunks));
+    assert!(steps.len() > 1_000, "the delay between fetches has grown");
+    assert!(steps.iter().all(|(_, step)| matches!(step, Step::Fetch(_))));
+    assert_eq!(state_and_cause(&mut state), ("pending", Some(MachineCause::Chunks)));
+    assert_eq!(state.report_body().trial.unwrap().phase, TrialPhase::Idle);
+
+    let steps = run(&mut state, &large_bundle(), 3_600..3_700, |_, _| ());
+    assert_eq!(times_of(&steps, |step| matches!(step, Step::Fetch(_))).len(), 1);
+    assert_eq!(times_of(&steps, |step| matches!(step, Step::Switch(_))).len(), 1);
+    assert_eq!(state_and_cause(&mut state), ("current", None));
+    assert_eq!(state.bundle_to_fetch(), None);
+}
+
+#[test]
+fn damaged_chunk_is_a_failure_that_keeps_the_files() {
+    let mut state = machine(0);
+    let steps =
+        run_with_results(&mut state, &large_bundle(), 0..3_600, |_, _| (), |_| Err(MachineCause::Invalid));
+    assert!(steps.len() < 100, "the fetch has no backoff");
+    assert!(steps.iter().all(|(_, step)| matches!(step, Step::Fetch(_))));
+    assert_eq!(state_and_cause(&mut state), ("failing", Some(MachineCause::Invalid)));
 }

@@ -1,9 +1,11 @@
 //! The worker's instructions, and the state of its work.
 
 use super::backoff::Backoff;
+use super::fetch::Fetch;
 use super::journal::{Change, Journal};
 use super::releases::Release;
 use super::trial::{Before, TrialKind};
+use crate::deploy::Bundle;
 use rumormill_api::inventory::MachineCause;
 use rumormill_core::Instant;
 use rumormill_core::rollout::consumer::GRACE;
@@ -12,6 +14,9 @@ use rumormill_core::rollout::consumer::GRACE;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Step {
     Save(Journal),
+    /// Read the chunks of a large bundle from the node, verify them, and keep its files in memory. If the node lacks a chunk,
+    /// fail with [`MachineCause::Chunks`].
+    Fetch(Bundle),
     /// Write the directory, replacing any with the same number, and run the check command.
     Prepare {
         release: Release,
@@ -43,6 +48,7 @@ pub(super) struct Work {
     pub(super) running_step: Option<Step>,
     pub(super) cancel_step_at: Option<Instant>,
     pub(super) backoffs: Backoffs,
+    pub(super) fetch: Option<Fetch>,
     pub(super) is_stopping: bool,
 }
 

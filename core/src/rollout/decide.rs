@@ -220,8 +220,13 @@ impl ActiveRollout {
         let plan = &status.plan;
         match status.stage() {
             Stage::Live => {
-                let may_start =
-                    || availability == ServiceAvailability::Free && may_proceed(&status, store, machine);
+                let value = self.staged_value.as_ref();
+                let may_start = || {
+                    let is_free = availability == ServiceAvailability::Free;
+                    is_free
+                        && may_proceed(&status, store, machine)
+                        && value.is_none_or(|value| machine.is_complete(&plan.key, value))
+                };
                 if let Some(step) = self.attempt.advance(node, &status, may_start, machine, now) {
                     actions.push(self.action_for(step, node, unix));
                     return;

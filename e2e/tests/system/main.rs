@@ -75,6 +75,10 @@ const PROXIES: Requirement = Requirement {
             ip netns add a; nft add table t; tinyproxy -v; openssl version; python3 --version; \
             ip netns exec a unshare --map-user=1 --map-group=1 nginx -v'",
 };
+const DEBIAN_PACKAGES: Requirement = Requirement {
+    description: "the files of Debian's fail2ban, modsecurity-crs and freeradius-config, which `cargo xtask` unpacks as root",
+    probe: r#"test -d "$E2E_DEBIAN_PACKAGES/freeradius-config/etc""#,
+};
 const PIDS: Requirement = Requirement {
     description: "permission to create a PID namespace",
     probe: "unshare --map-root-user --pid --fork --mount-proc true",
@@ -142,6 +146,9 @@ fn main() -> ExitCode {
         PYTHON: deployments::mounts::server_in_the_old_directory_is_a_failure_but_a_shell_is_not,
         NAT: deployments::firewall::hub_that_admits_only_other_hubs_fails_its_trial,
         MOUNTS: deployments::full_disk::restore_and_rollback_need_no_space,
+        DEBIAN_PACKAGES: deployments::large::debian_directories_arrive_exactly,
+        SHAPING: deployments::large::small_change_of_12_mb_sends_less_than_100_kb,
+        SHAPING: deployments::large::two_mb_reach_slow_sites_despite_disconnections,
         PYTHON: tutorial::commands_print_the_documented_output,
     ];
     // These measurements take up to ten minutes each.

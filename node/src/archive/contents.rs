@@ -1,23 +1,16 @@
 //! A set of files that is safe to write below a directory.
 
-use super::error::{ArchiveError, FILES_MAX, InvalidEntry, PATH_BYTES_MAX};
+use super::error::{ArchiveError, InvalidEntry, PATH_BYTES_MAX};
+use bytes::Bytes;
 use data_encoding::HEXLOWER;
 use ring::digest::{Context, SHA256};
-use rumormill_agent::deploy::Bundle;
-use std::cmp::Reverse;
 use std::collections::BTreeMap;
-
-/// Maximum total size of the files.
-pub const CONTENT_BYTES_MAX: u64 = 2 << 20;
-
-/// Number of files that an error about the size names.
-const LARGEST_FILES_SHOWN: usize = 5;
 
 pub const TEMPLATE_SUFFIX: &str = ".j2";
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Entry {
-    File { bytes: Vec<u8>, is_executable: bool, marks: Marks },
+    File { bytes: Bytes, is_executable: bool, marks: Marks },
     Link { target: String },
 }
 
@@ -30,7 +23,7 @@ pub struct Marks {
     pub is_literal: bool,
 }
 
-/// Files and links by their relative paths, with `/` as the separator.
+/// Files and links by their relative paths, with `/` as the separator. Clones share the bytes of the files.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Contents(BTreeMap<String, Entry>);
 
@@ -52,6 +45,14 @@ impl Entry {
         match self {
             Self::File { bytes, .. } => bytes,
             Self::Link { target } => target.as_bytes(),
+        }
+    }
+
+    /// Returns the size that counts towards the limits, which is 0 for a link.
+    fn size(&self) -> u64 {
+        match self {
+            Self::File { bytes, .. } => bytes.len() as u64,
+            Self::Link { .. } => 0,
         }
     }
 
@@ -102,9 +103,8 @@ impl Contents {
         self.0.iter().filter(|(_, entry)| entry.marks().is_literal).map(|(path, _)| path.clone()).collect()
     }
 
-    /// Unpacks the files of a bundle.
-    pub fn of_bundle(bundle: &Bundle) -> Result<Self, ArchiveError> {
-        Self::unpack(&bundle.fields.archive)
+    pub(super) fn sizes(&self) -> BTreeMap<String, u64> {
+        self.0.iter().map(|(path, entry)| (path.clone(), entry.size())).collect()
     }
 
     /// Returns the path and the source of each template.
@@ -121,7 +121,7 @@ impl Contents {
                 return Err(InvalidEntry::new(&path, "it has an output, but is not a template").into());
             };
             let installed = path.strip_suffix(TEMPLATE_SUFFIX).unwrap_or(&path);
-            entries.insert(installed.to_owned(), Entry::File { bytes, is_executable, marks });
+            entries.insert(installed.to_owned(), Entry::File { bytes: bytes.into(), is_executable, marks });
         }
         Self::new(entries)
     }
@@ -138,35 +138,6 @@ impl Contents {
         }
         HEXLOWER.encode(hash.finish().as_ref())
     }
-}
-
-/// Checks the number and the sizes of files, before they are read.
-pub fn check_sizes(sizes: &BTreeMap<String, u64>) -> Result<(), ArchiveError> {
-    if sizes.len() > FILES_MAX {
-        return Err(ArchiveError::TooManyFiles);
-    }
-    let size = sizes.values().copied().fold(0, u64::saturating_add);
-    if size > CONTENT_BYTES_MAX {
-        let largest = describe_largest(sizes);
-        return Err(ArchiveError::TooLarge {
-            size,
-            form: "before compression",
-            limit: CONTENT_BYTES_MAX,
-            largest,
-        });
-    }
-    Ok(())
-}
-
-pub(super) fn describe_largest(sizes: &BTreeMap<String, u64>) -> String {
-    let mut sizes: Vec<_> = sizes.iter().collect();
-    sizes.sort_by_key(|(_, size)| Reverse(**size));
-    let largest: Vec<_> = sizes
-        .iter()
-        .take(LARGEST_FILES_SHOWN)
-        .map(|(path, size)| format!("{path:?} ({size} bytes)"))
-        .collect();
-    largest.join(", ")
 }
 
 fn check_entry(path: &str, entry: &Entry, all: &BTreeMap<String, Entry>) -> Result<(), &'static str> {

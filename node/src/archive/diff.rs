@@ -1,7 +1,9 @@
 //! Compares two sets of files, in the format of `git diff`.
 
 use super::contents::{Contents, Entry};
+use super::error::ArchiveError;
 use super::hunks::{format_hunks, split_lines};
+use super::outline::Files;
 use rumormill_api::deployments::{BundleDiff, FileDiff};
 use std::collections::BTreeSet;
 use std::mem::discriminant;
@@ -18,28 +20,63 @@ struct Limits {
     deadline: Instant,
     /// Whether the file may be a secret although it has no mark.
     hides_lines: bool,
+    /// Whether the entries have their bytes, and not the hashes of an outline.
+    is_loaded: bool,
+}
+
+/// The differences between two sets of files.
+#[derive(Debug)]
+pub struct Comparison {
+    pub diff: BundleDiff,
+    /// The paths of the files that are not private, but have the path or the content of a file that was.
+    pub exposed_paths: Vec<String>,
+}
+
+impl Files {
+    /// Returns the changes that turn `base` into these files. It shows the lines of files until their old and new sizes
+    /// reach `text_bytes_max`, which bounds its memory.
+    pub fn compare_with(&self, base: &Self, text_bytes_max: u64) -> Result<Comparison, ArchiveError> {
+        let old_outline = base.outline()?;
+        let new_outline = self.outline()?;
+        let old_hashes = old_outline.hashed.entries();
+        let new_hashes = new_outline.hashed.entries();
+        let mut changed: BTreeSet<&str> =
+            old_hashes.keys().chain(new_hashes.keys()).map(String::as_str).collect();
+        changed.retain(|path| old_hashes.get(*path) != new_hashes.get(*path));
+        let mut shown = BTreeSet::new();
+        let mut remaining_bytes = text_bytes_max;
+        for path in &changed {
+            if let Some(rest) =
+                remaining_bytes.checked_sub(old_outline.size_of(path) + new_outline.size_of(path))
+            {
+                remaining_bytes = rest;
+                shown.insert(*path);
+            }
+        }
+        let old_entries = base.load(&shown)?;
+        let new_entries = self.load(&shown)?;
+        let exposed_paths = new_outline.hashed.exposed_paths(&old_outline.hashed);
+        let deadline = Instant::now() + SEARCH_TIME;
+        let mut diff = BundleDiff::default();
+        for path in changed {
+            let is_loaded = shown.contains(path);
+            let old = if is_loaded { &old_entries } else { old_hashes };
+            let new = if is_loaded { &new_entries } else { new_hashes };
+            let hides_lines = exposed_paths.iter().any(|exposed| exposed == path);
+            diff.files.push(diff_file(
+                path,
+                old.get(path),
+                new.get(path),
+                Limits { deadline, hides_lines, is_loaded },
+            ));
+        }
+        Ok(Comparison { diff, exposed_paths })
+    }
 }
 
 impl Contents {
-    /// Returns the changes that turn `base` into these files.
-    pub fn diff_from(&self, base: &Self) -> BundleDiff {
-        let deadline = Instant::now() + SEARCH_TIME;
-        let paths: BTreeSet<&String> = base.entries().keys().chain(self.entries().keys()).collect();
-        let exposed = self.exposed_paths(base);
-        let mut diff = BundleDiff::default();
-        for path in paths {
-            let old = base.entries().get(path);
-            let new = self.entries().get(path);
-            if old != new {
-                let limits = Limits { deadline, hides_lines: exposed.contains(path) };
-                diff.files.push(diff_file(path, old, new, limits));
-            }
-        }
-        diff
-    }
-
     /// Returns the paths of the files that are not private, but have the path or the content of a private file of `base`.
-    pub fn exposed_paths(&self, base: &Self) -> Vec<String> {
+    fn exposed_paths(&self, base: &Self) -> Vec<String> {
         let private = base.entries().iter().filter(|(_, entry)| entry.marks().is_private);
         let secrets: BTreeSet<&[u8]> =
             private.map(|(_, entry)| entry.bytes()).filter(|bytes| !bytes.is_empty()).collect();
@@ -101,6 +138,9 @@ fn format_patch(path: &str, old: Option<&Entry>, new: Option<&Entry>, limits: Li
         _ if old.map(Entry::bytes) == new.map(Entry::bytes) => String::new(),
         // Diffs end up in the logs of CI jobs.
         _ if is_private || limits.hides_lines => format!("Private files {old_name} and {new_name} differ\n"),
+        _ if !limits.is_loaded => {
+            format!("Files {old_name} and {new_name} differ, and the diff is too large to show them\n")
+        }
         // An empty file has been added or removed.
         (Some(""), Some("")) => String::new(),
         (Some(old), Some(new)) if split_lines(old).count().max(split_lines(new).count()) > LINES_MAX => {

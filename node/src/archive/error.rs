@@ -1,8 +1,7 @@
 //! The reasons that files cannot form a bundle, and the limits that they name.
 
+use rumormill_agent::chunks::ChunkHash;
 use std::collections::BTreeMap;
-
-pub(super) const FILES_MAX: usize = 1_000;
 
 pub(super) const PATH_BYTES_MAX: usize = 255;
 
@@ -12,8 +11,12 @@ pub enum ArchiveError {
     Malformed(#[from] std::io::Error),
     #[error("a bundle cannot contain {}", describe_entries(.0))]
     Entries(Vec<InvalidEntry>),
-    #[error("a bundle can have at most {FILES_MAX} files")]
-    TooManyFiles,
+    #[error("a bundle can have at most {limit} files; {directory}, and the largest are {largest}")]
+    TooManyFiles { limit: usize, directory: String, largest: String },
+    #[error("the files need more chunks than a manifest can list; remove some of them")]
+    TooManyChunks,
+    #[error("the chunk {0} is missing")]
+    MissingChunk(ChunkHash),
     #[error("the files have {size} bytes {form}, but the limit is {limit}; the largest are {largest}")]
     TooLarge { size: u64, form: &'static str, limit: u64, largest: String },
 }

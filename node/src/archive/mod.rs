@@ -3,12 +3,20 @@
 //! This module is internal, and is not covered by the compatibility promise.
 
 mod error;
+mod limits;
 mod contents;
 mod tar_gz;
+mod chunks;
+mod outline;
 mod hunks;
 mod diff;
 #[cfg(test)]
 mod tests;
 
-pub use contents::{CONTENT_BYTES_MAX, Contents, Entry, Marks, TEMPLATE_SUFFIX, check_sizes};
+pub use chunks::{Chunks, hash_chunk};
+pub use contents::{Contents, Entry, Marks, TEMPLATE_SUFFIX};
+pub use diff::Comparison;
 pub use error::{ArchiveError, InvalidEntry};
+pub use limits::Limits;
+pub use outline::{Files, Outline};
+pub use tar_gz::Archive;

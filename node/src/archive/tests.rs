@@ -2,7 +2,10 @@ use super::*;
 use data_encoding::BASE64;
 use flate2::Compression;
 use flate2::write::GzEncoder;
-use std::collections::BTreeSet;
+use rumormill_agent::chunks::ChunkHash;
+use rumormill_api::deployments::FileDiff;
+use rumormill_core::rng::Rng;
+use std::collections::{BTreeMap, BTreeSet};
 use tar::{Builder, EntryType, Header};
 
 /// Builds an archive without validation. The last field is a file's content or a link's target.
@@ -27,14 +30,25 @@ fn files(files: &[(&str, &str)]) -> Result<Contents, ArchiveError> {
     Contents::unpack(&archive(&members))
 }
 
+fn diff_of(old: Contents, new: Contents) -> Vec<FileDiff> {
+    Files::Unpacked(new).compare_with(&Files::Unpacked(old), u64::MAX).unwrap().diff.files
+}
+
 #[test]
 fn packing_keeps_bytes_executable_bits_and_links() {
     let entries = [
         (
             "ä/".repeat(80) + "long",
-            Entry::File { bytes: b"\xff\0\r\n".to_vec(), is_executable: false, marks: Marks::default() },
+            Entry::File {
+                bytes: b"\xff\0\r\n".to_vec().into(),
+                is_executable: false,
+                marks: Marks::default(),
+            },
         ),
-        ("run".to_owned(), Entry::File { bytes: Vec::new(), is_executable: true, marks: Marks::default() }),
+        (
+            "run".to_owned(),
+            Entry::File { bytes: Vec::new().into(), is_executable: true, marks: Marks::default() },
+        ),
         ("enabled/run".to_owned(), Entry::Link { target: "../run".to_owned() }),
     ];
     let contents = Contents::new(entries.into()).unwrap();
@@ -119,7 +133,7 @@ fn marks_survive_packing_and_change_the_digest() {
 fn diff_omits_the_lines_of_a_very_long_file() {
     let diff = |old: &str, new: &str| {
         let old = files(&[("a", old)]).unwrap();
-        files(&[("a", new)]).unwrap().diff_from(&old).files.remove(0).diff
+        diff_of(old, files(&[("a", new)]).unwrap()).remove(0).diff
     };
     for ending in ["\n", "\r", "\r\n"] {
         let longest = ending.repeat(100_000);
@@ -137,7 +151,7 @@ fn contents_above_the_limits_are_refused() {
     assert!(error.contains(r#"the limit is 2097152; the largest are "large""#), "{error}");
     let names: Vec<_> = (0..1_001).map(|number| number.to_string()).collect();
     let many: Vec<_> = names.iter().map(|name| (name.as_str(), "")).collect();
-    assert!(matches!(files(&many), Err(ArchiveError::TooManyFiles)));
+    assert!(matches!(files(&many), Err(ArchiveError::TooManyFiles { .. })));
     files(&many[1..]).unwrap().pack().unwrap();
 }
 
@@ -153,7 +167,7 @@ fn truncated_archive_is_refused() {
 fn diff_has_one_entry_for_each_changed_file() {
     let old = files(&[("changed", "a\nb\n"), ("equal", "x"), ("removed", "\0")]).unwrap();
     let new = files(&[("added", ""), ("changed", "a\nb"), ("equal", "x")]).unwrap();
-    let text: String = new.diff_from(&old).files.into_iter().map(|file| file.diff).collect();
+    let text: String = diff_of(old, new).into_iter().map(|file| file.diff).collect();
     let expected = r"diff --git a/added b/added
 new file mode 100755
 diff --git a/changed b/changed
@@ -189,5 +203,98 @@ new file mode 120000
 +b
 \ No newline at end of file
 ";
-    assert_eq!(new.diff_from(&old).files[0].diff, expected);
+    assert_eq!(diff_of(old, new)[0].diff, expected);
+}
+
+fn random_contents(sizes: impl Iterator<Item = usize>) -> BTreeMap<String, Entry> {
+    let mut rng = Rng::new(1);
+    let files = sizes.enumerate().map(|(number, size)| {
+        let bytes: Vec<u8> = (0..size).map(|_| rng.below(256) as u8).collect();
+        (format!("directory/{number}"), plain_file(bytes))
+    });
+    files.collect()
+}
+
+fn plain_file(bytes: Vec<u8>) -> Entry {
+    Entry::File { bytes: bytes.into(), is_executable: false, marks: Marks::default() }
+}
+
+fn chunk_sizes(entries: &BTreeMap<String, Entry>) -> BTreeMap<ChunkHash, u32> {
+    Contents::new(entries.clone()).unwrap().pack_in_chunks().unwrap().1.sizes()
+}
+
+/// Returns the size of the chunks of `new` that are not in `old`.
+fn transfer_bytes(old: &BTreeMap<ChunkHash, u32>, new: &BTreeMap<String, Entry>) -> u32 {
+    chunk_sizes(new).iter().filter(|(hash, _)| !old.contains_key(hash)).map(|(_, size)| size).sum()
+}
+
+#[test]
+fn chunks_keep_all_files_and_their_marks() {
+    let mut entries = random_contents([0, 1, 40_448, 40_449, 0, 300_000, 5].into_iter());
+    entries.insert("zeros".to_owned(), plain_file(vec![0; 500_000]));
+    entries.insert("ä/".repeat(80) + "link", Entry::Link { target: "../".repeat(80) + "zeros" });
+    let marks = Marks { is_private: true, is_literal: true };
+    entries.insert("a.j2".to_owned(), Entry::File { bytes: "{{".into(), is_executable: true, marks });
+    let contents = Contents::new(entries).unwrap();
+    let (manifest, chunks) = contents.pack_in_chunks().unwrap();
+    assert!(chunks.sizes().values().all(|size| *size < 41 << 10));
+    let archive = chunks.archive(manifest).unwrap();
+    assert_eq!(archive.unpack().unwrap(), contents);
+    let digest = Files::Packed(archive).outline().unwrap().digest();
+    assert_eq!(digest, Files::Unpacked(contents).outline().unwrap().digest());
+    assert_eq!(digest, "9c2f8afd0870a79604110beab3db6f884cf846470e17cae8a47326b4152ce26e");
+}
+
+#[test]
+fn growth_of_a_small_file_changes_only_its_chunk() {
+    let entries = random_contents((0..60).map(|number| 1_000 + number * 150));
+    let old = chunk_sizes(&entries);
+    for (path, entry) in &entries {
+        let mut changed = entries.clone();
+        changed.insert(path.clone(), plain_file([entry.bytes(), &[1; 1_000]].concat()));
+        let bytes = transfer_bytes(&old, &changed);
+        assert!(bytes < 43 << 10, "{path}: {bytes} bytes");
+    }
+}
+
+#[test]
+fn insertion_into_a_large_file_changes_few_chunks() {
+    let mut entries = random_contents([2_000_000].into_iter());
+    let old = chunk_sizes(&entries);
+    let (start, end) = entries["directory/0"].bytes().split_at(500_000);
+    let changed = plain_file([start, b"a new line\n", end].concat());
+    entries.insert("directory/0".to_owned(), changed);
+    let bytes = transfer_bytes(&old, &entries);
+    assert!(bytes < 120_000, "{bytes} bytes");
+}
+
+#[test]
+fn repeated_chunk_cannot_exceed_the_limits() {
+    let (manifest, mut chunks) = Contents::new([("a".to_owned(), plain_file(vec![0; 1 << 20]))].into())
+        .unwrap()
+        .pack_in_chunks()
+        .unwrap();
+    let listed = chunks.listed_in(manifest).unwrap();
+    let repeated = hash_chunk([listed[0].0.to_vec(), listed[1].0.repeat(2_000)].concat());
+    let hash = repeated.hash;
+    chunks.insert(repeated);
+    let error = chunks.archive(hash).unwrap().unpack().unwrap_err().to_string();
+    assert!(error.contains("it exceeds"), "{error}");
+}
+
+#[test]
+fn diff_shows_lines_only_within_its_budget() {
+    let pack = |texts: [&str; 3]| {
+        let contents = files(&[("a", texts[0]), ("b", texts[1]), ("c", texts[2])]).unwrap();
+        let (manifest, chunks) = contents.pack_in_chunks().unwrap();
+        Files::Packed(chunks.archive(manifest).unwrap())
+    };
+    let old = pack(["1\n", "a long line\n", "3\n"]);
+    let new = pack(["2\n", "another line\n", "4\n"]);
+    let diff = new.compare_with(&old, 8).unwrap().diff;
+    let endings = ["-1\n+2\n", "differ, and the diff is too large to show them\n", "-3\n+4\n"];
+    assert_eq!(diff.files.len(), endings.len());
+    for (file, ending) in diff.files.iter().zip(endings) {
+        assert!(file.diff.ends_with(ending), "{}", file.diff);
+    }
 }

@@ -1,23 +1,37 @@
-//! API routes that deploy and compare bundles.
+//! API routes that upload, deploy and compare bundles.
 
 #![allow(unused_qualifications, reason = "the utoipa macro generates qualified paths")]
 
 use super::authorization::{AttributedHandle, Permissions};
+use super::chunks::parse_hash;
 use super::policy::{RoutePolicy, ScopeRule};
-use super::problem::{Body, Failure, PathParams, problem, unmapped_error};
+use super::problem::{
+    Body, Failure, PathParams, missing_chunks_error, over_budget_error, problem, unmapped_error,
+};
 use super::rollouts::respond_if_still_authorized;
 use super::routes::{Routes, endpoint};
-use crate::archive::{ArchiveError, Contents};
-use crate::read::ScopedReader;
+use crate::archive::{ArchiveError, Chunks, Contents, Files, hash_chunk};
+use crate::read::{ScopedReader, admit_response};
 use crate::runtime::gate::SyncRequirement;
 use axum::http::StatusCode;
+use axum::response::{IntoResponse, Response};
 use axum::{Extension, Json};
+use data_encoding::BASE64;
+use rumormill_agent::chunks::{Chunk, ChunkHash, parse_manifest, read_chunk};
 use rumormill_agent::deploy::Bundle;
-use rumormill_agent::request::Deploy;
+use rumormill_agent::request::{ChunkedArchive, Deploy, UploadChunks};
 use rumormill_agent::write::parse_client_key;
 use rumormill_api::Role;
+use rumormill_api::chunks::{ChunkUpload, MissingChunks, PlannedUpload};
 use rumormill_api::deployments::{BundleDiff, DeployRequest, DeployStart, DiffRequest};
+use rumormill_core::store::Key;
 use tokio::sync::Semaphore;
+
+/// Maximum size of the files whose lines a diff shows. Any two archives without chunks fit.
+const DIFF_TEXT_BYTES_MAX: u64 = 4 << 20;
+
+/// Maximum number of missing chunks that a response names.
+const NEXT_CHUNKS_MAX: usize = 16;
 
 /// Lets one request at a time process archives, which bounds their memory and CPU time.
 static ARCHIVE_WORK: Semaphore = Semaphore::const_new(1);
@@ -25,14 +39,47 @@ static ARCHIVE_WORK: Semaphore = Semaphore::const_new(1);
 pub(super) fn routes() -> Routes {
     let policy = |role| RoutePolicy::new(role, ScopeRule::PathKey, SyncRequirement::Ready);
     Routes::new()
+        .api_route(endpoint!(upload_chunks), policy(Role::Write))
         .api_route(endpoint!(deploy), policy(Role::Write))
         .api_route(endpoint!(diff_bundle), policy(Role::Read))
 }
 
 impl From<ArchiveError> for Failure {
     fn from(error: ArchiveError) -> Self {
+        if let ArchiveError::MissingChunk(_) = error {
+            let detail =
+                "the node lacks chunks of that bundle: they have not arrived yet, or have been removed";
+            return missing_chunks_error(detail);
+        }
         invalid_archive(error.to_string())
     }
+}
+
+/// Stores chunks of a large bundle, before its deployment.
+///
+/// The request can be repeated. Chunks that no deployment has used are retained for an hour.
+#[utoipa::path(post, path = "/chunks/{*key}", tag = "store", request_body = ChunkUpload, params(
+    ("key" = String, Path, description = "The key of the bundle, percent-encoded"),
+), responses(
+    (status = 200, description = "The chunks that the node still lacks", body = MissingChunks),
+    (status = 507, description = "The store is full"),
+))]
+async fn upload_chunks(
+    reader: ScopedReader,
+    PathParams(key): PathParams,
+    Body(body): Body<ChunkUpload>,
+) -> Result<Json<MissingChunks>, Failure> {
+    let mut request = UploadChunks { key, manifest: parse_hash(&body.manifest)?, chunks: Vec::new() };
+    for text in body.chunks {
+        let bytes = BASE64.decode(text.as_bytes());
+        let bytes = bytes.map_err(|error| invalid_archive(format!("a chunk is not in Base64: {error}")))?;
+        request.chunks.push(hash_chunk(bytes));
+    }
+    let hashes = reader.node().request(request).await?;
+    let mut missing = MissingChunks::default();
+    missing.count = hashes.len() as u32;
+    missing.next = hashes.iter().take(NEXT_CHUNKS_MAX).map(ToString::to_string).collect();
+    respond_if_still_authorized(&reader, missing)
 }
 
 /// Deploys a directory, or previews its deployment.
@@ -42,7 +89,7 @@ impl From<ArchiveError> for Failure {
     ("key" = String, Path, description = "The key, percent-encoded"),
 ), responses(
     (status = 200, description = "The action that the node took, or would take", body = DeployStart),
-    (status = 409, description = "The key has no bundle, a rollout is running, no canary is ready, the node is cut off, or `plan` is outdated"),
+    (status = 409, description = "The key has no bundle, a rollout is running, no canary is ready, the node is cut off, a chunk is missing, a member lacks the capacity, or `plan` is outdated"),
     (status = 507, description = "The store is full"),
 ))]
 async fn deploy(
@@ -50,22 +97,69 @@ async fn deploy(
     AttributedHandle(node): AttributedHandle,
     Extension(permissions): Extension<Permissions>,
     PathParams(key): PathParams,
-    Body(mut body): Body<DeployRequest>,
+    Body(body): Body<DeployRequest>,
 ) -> Result<Json<DeployStart>, Failure> {
     let token = permissions.token_id().cloned();
-    let request = process_archives(move || {
-        let contents = Contents::unpack_and_mark(&body.archive, &body.private, &body.literal)?;
-        // A wrong path or ignore rule must not remove the configuration of every machine.
-        if contents.entries().is_empty() {
-            return Err(invalid_archive("the directory has no files, or all of them are ignored".to_owned()));
+    let mut request = Deploy { key, body, digest: String::new(), chunked: None, token };
+    let manifest = ChunkHash::parse(&request.body.archive);
+    if manifest.is_some() {
+        require_no_marks(&request.body.private, &request.body.literal)?;
+    }
+    let request = match (manifest, request.body.upload.take()) {
+        (None, None) => process_archives(move || with_inline_archive(request)).await?,
+        (Some(manifest), None) => {
+            let chunks = stored_chunks(parse_client_key(&request.key)?, manifest, &reader).await?;
+            process_archives(move || with_stored_archive(request, manifest, &chunks)).await?
         }
-        body.archive = contents.pack()?;
-        // The archive of an earlier bundle has marks that the request need not list.
-        body.private = contents.private_paths();
-        body.literal = contents.literal_paths();
-        Ok(Deploy { key, body, digest: contents.digest(), manifest: None, token })
-    });
-    respond_if_still_authorized(&reader, node.request(request.await?).await?)
+        (Some(manifest), Some(upload)) if request.body.dry_run => {
+            with_planned_upload(request, manifest, upload)?
+        }
+        _ => {
+            return Err(invalid_archive(
+                "`upload` needs `dry_run`, and the hash of a manifest as `archive`".to_owned(),
+            ));
+        }
+    };
+    respond_if_still_authorized(&reader, node.request(request).await?)
+}
+
+fn with_inline_archive(mut request: Deploy) -> Result<Deploy, Failure> {
+    let body = &mut request.body;
+    let contents = Contents::unpack_and_mark(&body.archive, &body.private, &body.literal)?;
+    if contents.entries().is_empty() {
+        return Err(no_files());
+    }
+    body.archive = contents.pack()?;
+    // The archive of an earlier bundle has marks that the request need not list.
+    body.private = contents.private_paths();
+    body.literal = contents.literal_paths();
+    request.digest = contents.digest();
+    Ok(request)
+}
+
+fn with_stored_archive(mut request: Deploy, manifest: ChunkHash, chunks: &Chunks) -> Result<Deploy, Failure> {
+    let outline = Files::Packed(chunks.archive(manifest)?).outline()?;
+    if outline.is_empty() {
+        return Err(no_files());
+    }
+    request.digest = outline.digest();
+    request.chunked = Some(ChunkedArchive { manifest, sizes: chunks.sizes() });
+    Ok(request)
+}
+
+/// A dry run changes nothing, so it can rely on the client's description.
+fn with_planned_upload(
+    mut request: Deploy,
+    manifest: ChunkHash,
+    upload: PlannedUpload,
+) -> Result<Deploy, Failure> {
+    let mut archive = ChunkedArchive { manifest, sizes: Default::default() };
+    for (hash, size) in upload.sizes {
+        archive.sizes.insert(parse_hash(&hash)?, size);
+    }
+    request.digest = upload.digest;
+    request.chunked = Some(archive);
+    Ok(request)
 }
 
 /// Compares a directory with the bundle of a key, or with another directory.
@@ -75,40 +169,100 @@ async fn deploy(
     ("key" = String, Path, description = "The key, percent-encoded"),
 ), responses(
     (status = 200, description = "The files that differ", body = BundleDiff),
-    (status = 409, description = "The key's value is not a valid bundle"),
+    (status = 409, description = "The key's value is not a valid bundle, or the node lacks a chunk"),
 ))]
 async fn diff_bundle(
     reader: ScopedReader,
+    Extension(permissions): Extension<Permissions>,
     PathParams(key): PathParams,
     Body(body): Body<DiffRequest>,
-) -> Result<Json<BundleDiff>, Failure> {
+) -> Result<Response, Failure> {
     let key = parse_client_key(&key)?;
+    let base = match body.base {
+        Some(base) => base,
+        None => stored_archive(key.clone(), &reader).await?,
+    };
+    let old = Operand::resolve(base, &key, &reader).await?;
+    let new = Operand::resolve(body.archive, &key, &reader).await?;
+    let diff = process_archives(move || {
+        let old = old.into_files(&[], &[])?;
+        let new = new.into_files(&body.private, &body.literal)?;
+        Ok(new.compare_with(&old, DIFF_TEXT_BYTES_MAX)?.diff)
+    });
+    let response = respond_if_still_authorized(&reader, diff.await?)?.into_response();
+    // The request is a read, although its method is POST.
+    admit_response(response, permissions.credential.as_ref(), reader.node()).await.map_err(over_budget_error)
+}
+
+/// One side of a comparison.
+enum Operand {
+    /// An archive in Base64, or an empty string for no files.
+    Inline(String),
+    Chunked(Files),
+}
+
+impl Operand {
+    async fn resolve(archive: String, key: &Key, reader: &ScopedReader) -> Result<Self, Failure> {
+        let Some(manifest) = ChunkHash::parse(&archive) else { return Ok(Self::Inline(archive)) };
+        let chunks = stored_chunks(key.clone(), manifest, reader).await?;
+        Ok(Self::Chunked(Files::Packed(chunks.archive(manifest)?)))
+    }
+
+    fn into_files(self, private: &[String], literal: &[String]) -> Result<Files, Failure> {
+        match self {
+            Self::Inline(archive) if archive.is_empty() => Ok(Files::default()),
+            Self::Inline(archive) => {
+                Ok(Files::Unpacked(Contents::unpack_and_mark(&archive, private, literal)?))
+            }
+            Self::Chunked(files) => require_no_marks(private, literal).map(|()| files),
+        }
+    }
+}
+
+/// Returns the `archive` of a key's bundle, or an empty string if the key does not exist.
+async fn stored_archive(key: Key, reader: &ScopedReader) -> Result<String, Failure> {
     let stored = reader.node().call_agent(move |agent, _| {
         let store = agent.engine().state();
         let exists = store.get(&key).next().is_some();
-        (exists, Bundle::read(&key, store))
+        exists.then(|| Bundle::read(&key, store))
     });
-    let (exists, bundle) = stored.await?;
-    let diff = process_archives(move || {
-        let base = match body.base.as_deref() {
-            Some(base) if !base.is_empty() => Contents::unpack(base)?,
-            None if exists => unpack_stored(bundle)?,
-            _ => Contents::default(),
-        };
-        let contents = if body.archive.is_empty() {
-            Contents::default()
-        } else {
-            Contents::unpack_and_mark(&body.archive, &body.private, &body.literal)?
-        };
-        Ok(contents.diff_from(&base))
+    let Some(bundle) = stored.await? else { return Ok(String::new()) };
+    let valid_archive = process_archives(move || {
+        let archive = bundle.map(|bundle| bundle.fields.archive.clone());
+        Ok(archive.filter(|archive| ChunkHash::parse(archive).is_some() || Contents::unpack(archive).is_ok()))
     });
-    respond_if_still_authorized(&reader, diff.await?)
+    let detail = "the key's value is not a valid bundle; use another key, or delete this one and run `deploy apply --create`";
+    valid_archive.await?.ok_or_else(|| problem(StatusCode::CONFLICT, "not-a-bundle", "Not a bundle", detail))
 }
 
-fn unpack_stored(bundle: Option<Bundle>) -> Result<Contents, Failure> {
-    let contents = bundle.and_then(|bundle| Contents::of_bundle(&bundle).ok());
-    let detail = "the key's value is not a valid bundle; use another key, or delete this one and run `deploy apply --create`";
-    contents.ok_or_else(|| problem(StatusCode::CONFLICT, "not-a-bundle", "Not a bundle", detail))
+/// Returns a manifest and those of its chunks that the node has. They share their bytes with the store.
+async fn stored_chunks(key: Key, manifest: ChunkHash, reader: &ScopedReader) -> Result<Chunks, Failure> {
+    let chunks = reader.node().call_agent(move |agent, _| {
+        let store = agent.engine().state();
+        let listed = read_chunk(&key, manifest, store).and_then(|bytes| parse_manifest(bytes));
+        let mut chunks = Chunks::default();
+        for hash in listed.into_iter().flatten().chain([manifest]) {
+            if let Some(bytes) = read_chunk(&key, hash, store) {
+                chunks.insert(Chunk { hash, bytes: bytes.clone() });
+            }
+        }
+        chunks
+    });
+    Ok(chunks.await?)
+}
+
+fn require_no_marks(private: &[String], literal: &[String]) -> Result<(), Failure> {
+    if private.is_empty() && literal.is_empty() {
+        return Ok(());
+    }
+    Err(invalid_archive(
+        "`private` and `literal` cannot change chunks; store the marks in the archive".to_owned(),
+    ))
+}
+
+/// A wrong path or ignore rule must not remove the configuration of every machine.
+fn no_files() -> Failure {
+    invalid_archive("the directory has no files, or all of them are ignored".to_owned())
 }
 
 async fn process_archives<T: Send + 'static>(

@@ -22,7 +22,7 @@ use utoipa::IntoParams;
 
 pub(super) fn routes() -> Routes {
     let policy = |role, scope| RoutePolicy::new(role, scope, SyncRequirement::Ready);
-    let routes = Routes::new();
+    let routes = super::chunks::routes();
     #[cfg(feature = "deploy")]
     let routes = routes.merge(super::deploy::routes());
     routes

@@ -29,6 +29,7 @@ mod history;
 mod revisions;
 mod rollouts;
 mod inventory;
+mod chunks;
 #[cfg(feature = "deploy")]
 mod deploy;
 mod authorization;

@@ -175,9 +175,7 @@ impl From<ChangeError> for Failure {
             ChangeError::Full { .. } | ChangeError::MemoryFull { .. } => {
                 problem(StatusCode::INSUFFICIENT_STORAGE, "full", "Store is full", detail)
             }
-            ChangeError::MissingChunks { .. } => {
-                problem(StatusCode::NOT_FOUND, "no-such-version", "No such version", detail)
-            }
+            ChangeError::MissingChunks { .. } => missing_chunks_error(detail),
             ChangeError::NotReady(error) => not_ready(detail, error.sync),
             ChangeError::Left => {
                 problem(StatusCode::SERVICE_UNAVAILABLE, "left", "The node is leaving", detail)
@@ -279,6 +277,10 @@ impl From<TuneError> for Failure {
             TuneError::Stopped(error) => error.into(),
         }
     }
+}
+
+pub(super) fn missing_chunks_error(detail: impl Into<String>) -> Failure {
+    problem(StatusCode::CONFLICT, "missing-chunks", "Missing chunks", detail.into())
 }
 
 /// Extracts a JSON body.

@@ -2,6 +2,7 @@
 
 use super::neighbour::Neighbour;
 use super::support::{BUNDLE, SITE};
+use rumormill_agent::chunks::manifest_of;
 use rumormill_agent::deploy::Bundle;
 use rumormill_agent::sync::{Journal, Release, Step, StoredReleases, SyncConfig, SyncState};
 use rumormill_api::inventory::MachineCause;
@@ -48,6 +49,8 @@ pub(crate) struct SyncProcess {
     pub(crate) step: Option<(Step, Instant)>,
     /// `None` while a request is pending.
     pub(crate) poll_at: Option<Instant>,
+    /// The version of the large bundle whose files are in memory.
+    fetched_version: Option<String>,
 }
 
 #[derive(Default)]
@@ -73,6 +76,8 @@ pub(crate) struct Site {
     /// The end of an outage of the service that no bundle has caused.
     pub(crate) broken_until: Instant,
     pub(crate) is_uplink_cut: bool,
+    /// The number of times that the node lacked a chunk.
+    pub(crate) waits_for_chunks: u32,
     /// Whether flaws can no longer cut the uplink or kill `sync`, so that the cluster can settle.
     pub(crate) is_hardened: bool,
 }
@@ -115,7 +120,13 @@ impl Site {
             last_number: self.releases.keys().copied().max().max(self.journal.previous_release).unwrap_or(0),
         };
         let state = SyncState::new(config, stored, now);
-        self.process = Some(SyncProcess { state, started_at: now, step: None, poll_at: Some(now) });
+        self.process = Some(SyncProcess {
+            state,
+            started_at: now,
+            step: None,
+            poll_at: Some(now),
+            fetched_version: None,
+        });
     }
 
     pub(crate) fn kill_sync(&mut self, restart_at: Instant) {
@@ -175,13 +186,25 @@ impl Site {
         }
     }
 
-    /// Applies the effect of a step.
-    pub(crate) fn perform(&mut self, step: &Step, now: Instant) -> Result<(), MachineCause> {
+    /// Applies the effect of a step. `has_chunks` is `true` if the node responds with all chunks that the step reads.
+    pub(crate) fn perform(
+        &mut self,
+        step: &Step,
+        has_chunks: bool,
+        now: Instant,
+    ) -> Result<(), MachineCause> {
         match step {
             Step::Save(_) | Step::Prepare { .. } | Step::RetireAllBut(_) if now < self.disk_full_until => {
                 return Err(MachineCause::Disk);
             }
             Step::Save(journal) => self.journal = journal.clone(),
+            Step::Fetch(_) if !has_chunks => {
+                self.waits_for_chunks += 1;
+                return Err(MachineCause::Chunks);
+            }
+            Step::Fetch(bundle) => {
+                self.process.as_mut().expect("a process runs").fetched_version = Some(bundle.version.clone());
+            }
             Step::Prepare { release, .. } => return self.prepare(release),
             Step::Reuse(release) => {
                 assert_eq!(self.releases[&release.number].bundle.version, release.bundle.version);
@@ -224,6 +247,10 @@ impl Site {
     }
 
     fn prepare(&mut self, release: &Release) -> Result<(), MachineCause> {
+        let fetched_version = &self.process.as_ref().expect("a process runs").fetched_version;
+        let has_files = manifest_of(&release.bundle).is_none()
+            || fetched_version.as_ref() == Some(&release.bundle.version);
+        assert!(has_files, "C5: {release:?} has used an attempt before its chunks were fetched");
         self.remove_unused_releases();
         assert_eq!(
             self.releases.insert(release.number, release.clone()),
@@ -263,7 +290,7 @@ impl Site {
 }
 
 fn files_of(bundle: &Bundle) -> Files {
-    if rumormill_agent::chunks::manifest_of(bundle).is_some() {
+    if manifest_of(bundle).is_some() {
         return Files::default();
     }
     serde_json::from_str(&bundle.fields.archive).expect("the operator wrote the archive")

@@ -35,6 +35,9 @@ use std::{
 /// The name of the program and of its Debian package. conda-forge has no such package.
 const VICTORIA_METRICS: &str = "victoria-metrics";
 
+/// The Debian packages whose configuration directories the system tests deploy.
+const CONFIGURATION_PACKAGES: [&str; 3] = ["fail2ban", "modsecurity-crs", "freeradius-config"];
+
 /// The locations of the installed tools.
 #[derive(Debug)]
 pub(crate) struct Tools {
@@ -134,6 +137,12 @@ fn packages(project: &Project, path: &OsStr, needs: &[Need]) -> Result<Tools> {
         wanted.extend(fonts::missing_packages());
     }
     if needs.contains(&Need::System) {
+        for package in CONFIGURATION_PACKAGES {
+            let directory = debian_packages(project).join(package);
+            if !directory.join("etc").is_dir() {
+                apt::unpack(path, package, &directory)?;
+            }
+        }
         // Daemons are in `/usr/sbin`, which is not on every `PATH`. The tests search that directory as well.
         let has_daemon = |name| process::find(name, Some(OsStr::new("/usr/sbin"))).is_some();
         let programs = [
@@ -165,6 +174,11 @@ fn packages(project: &Project, path: &OsStr, needs: &[Need]) -> Result<Tools> {
     let clients = if has_clients { clients(project, path)? } else { BTreeMap::new() };
     let firefox = if needs_smoke { Some(browser::firefox(path)?) } else { None };
     Ok(Tools { path: path.to_owned(), firefox, wasm_opt, browser, axe, wasmtime, clients })
+}
+
+/// Returns the directory with the unpacked [`CONFIGURATION_PACKAGES`].
+pub(crate) fn debian_packages(project: &Project) -> PathBuf {
+    project.tools().join("debian-packages")
 }
 
 /// Installs Consul's client libraries, and returns the value of [`Tools::clients`].

@@ -1,9 +1,9 @@
 //! Explains which options of a deployment will have no effect.
 
 use crate::deploy::inventory::Inventory;
-use crate::deploy::{Bundle, FORMAT_WITH_MARKS};
+use crate::deploy::{Bundle, FORMAT_WITH_CHUNKS, FORMAT_WITH_MARKS};
 use rumormill_core::store::Key;
-use rumormill_core::{Engine, Store};
+use rumormill_core::{Engine, NodeId, Store};
 
 /// Maximum number of nodes that a warning names.
 const NODES_SHOWN_MAX: usize = 50;
@@ -42,6 +42,9 @@ pub(super) fn differing_options(deployed: &Bundle, requested: &Bundle) -> Option
 /// Names the machines that would reject the format of the bundle, or ignore its options.
 pub(super) fn outdated_machines(key: &Key, bundle: &Bundle, engine: &Engine<Store>) -> Option<String> {
     let effect = match (bundle.options.try_keys, bundle.options.max_failures) {
+        _ if bundle.fields.format == FORMAT_WITH_CHUNKS => {
+            "keep their files, and reject a bundle of this size"
+        }
         _ if bundle.fields.format == FORMAT_WITH_MARKS => "reject a bundle with private or literal files",
         (true, Some(_)) => "ignore --try-keys and --max-failures",
         (true, None) => "ignore --try-keys",
@@ -49,18 +52,22 @@ pub(super) fn outdated_machines(key: &Key, bundle: &Bundle, engine: &Engine<Stor
         (false, None) => return None,
     };
     let inventory = Inventory::read(engine);
-    let nodes = inventory.nodes_without_options(key);
+    let nodes: Vec<NodeId> = inventory.nodes_without_options(key).into_iter().cloned().collect();
     if nodes.is_empty() {
         return None;
     }
+    Some(format!(
+        "these machines will {effect} until their node and `sync` are upgraded to 0.5.0: {}",
+        format_nodes(&nodes)
+    ))
+}
+
+pub(super) fn format_nodes(nodes: &[NodeId]) -> String {
     let mut names: Vec<_> = nodes.iter().take(NODES_SHOWN_MAX).map(ToString::to_string).collect();
     if nodes.len() > NODES_SHOWN_MAX {
         names.push(format!("and {} more", nodes.len() - NODES_SHOWN_MAX));
     }
-    Some(format!(
-        "these machines will {effect} until their node and `sync` are upgraded to 0.5.0: {}",
-        names.join(", ")
-    ))
+    names.join(", ")
 }
 
 fn has_default_spread(bundle: &Bundle) -> bool {

@@ -48,6 +48,8 @@ async fn bundles_are_compared_by_file_and_faults_become_drift() {
     wait_for_text(&browser, "live-deployments", &["v1 (deployed) on 3 machines", "shop/motd"]).await;
     with_axe(&browser).await;
 
+    // With this file, the second bundle needs chunks.
+    fs::write(directory.join("source/zeros.bin"), vec![0; 3 << 20]).unwrap();
     deploy(&cluster, &directory, "v2", "pool = <b>8</b>");
     bundle_is_compared_and_rolled_back(&browser).await;
 
@@ -142,7 +144,13 @@ async fn bundle_is_compared_and_rolled_back(browser: &Browser) {
     open_tab(browser, "keys").await;
     select_key(browser, "shop/conf").await;
     wait_for_text(browser, "live-machines", &["v2 (deployed) on 3 machines"]).await;
-    let parts = ["Bundle v2 replaces v1", "shop.conf (changed)", "- pool = 4", "+ pool = <b>8</b>"];
+    let parts = [
+        "Bundle v2 replaces v1",
+        "shop.conf (changed)",
+        "zeros.bin (added)",
+        "- pool = 4",
+        "+ pool = <b>8</b>",
+    ];
     let diff = wait_for_row(browser, &by_testid("live-bundle-diff"), &parts).await;
     assert!(!diff.contains("mime.types"), "{diff}");
     browser.click("[data-testid=live-bundle] summary").await;
@@ -157,7 +165,7 @@ async fn bundle_is_compared_and_rolled_back(browser: &Browser) {
     wait_for_text(browser, "live-machines", &["v1 (deployed) on 3 machines", "3 confirmed"]).await;
 }
 
-/// Writes a directory that nearly reaches the size limit of a bundle.
+/// Writes a directory that nearly reaches the size limit of a bundle without chunks.
 fn write_source(directory: &Path, setting: &str) {
     let source = directory.join("source");
     let hasher = BuildHasherDefault::<DefaultHasher>::new();

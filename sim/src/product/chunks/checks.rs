@@ -3,7 +3,8 @@
 use super::operations::Operator;
 use crate::product::cluster::Stop;
 use crate::product::support::{BUNDLE, key};
-use rumormill_agent::chunks::{ChunkHash, stored_chunks};
+use rumormill_agent::chunks::{ChunkHash, manifest_of, stored_chunks};
+use rumormill_agent::deploy::Bundle;
 use rumormill_core::Duration;
 use std::collections::BTreeSet;
 
@@ -25,6 +26,28 @@ impl Operator {
         if versions.values().any(|version| !version.canaries.is_empty()) {
             self.count("run with canaries");
         }
+    }
+
+    /// C5: a machine installs the key's bundle, however long it has waited for the chunks.
+    pub(super) fn check_installation(&mut self) {
+        let Some(node) = self.cluster.sites.keys().next().copied() else { return };
+        if self.cluster.sites[&node].waits_for_chunks > 0 {
+            self.count("sync: waited for chunks");
+        }
+        let Some(bundle) = Bundle::read(&key(BUNDLE), self.cluster.store(node)) else { return };
+        let is_lost = manifest_of(&bundle).is_some_and(|manifest| self.lost_with_a_disk.contains(&manifest));
+        // Crashes and partitions can have used up the attempts.
+        let trials =
+            self.cluster.deploy_observer.versions[&bundle.version].trials_by_node.get(&node).copied();
+        if is_lost || trials.is_some() {
+            return;
+        }
+        self.cluster.run_until_all_pass(|cluster, _| {
+            let linked = cluster.sites[&node].linked();
+            let is_installed = linked.is_some_and(|linked| linked.bundle.version == bundle.version);
+            if is_installed { Ok(()) } else { Err(format!("C5: n{node} has not installed {bundle:?}")) }
+        });
+        self.count("sync: installed");
     }
 
     /// C2: two rollbacks work, also if the latest deployment went through a node without a history, and followed a rollback.

@@ -1,8 +1,8 @@
 //! Simulated directories, in which each file is one chunk.
 
 use rumormill_agent::chunks::{Chunk, ChunkHash};
+use rumormill_agent::request::ChunkedArchive;
 use rumormill_core::hash;
-use rumormill_core::store::Value;
 use std::collections::BTreeSet;
 
 /// The content of each file.
@@ -22,9 +22,16 @@ impl Directory {
         chunk(&self.chunks().iter().flat_map(|chunk| chunk.hash.0).collect::<Vec<u8>>())
     }
 
+    pub(super) fn archive(&self) -> ChunkedArchive {
+        let manifest = self.manifest();
+        let chunks = self.chunks();
+        let sizes = chunks.iter().chain([&manifest]).map(|chunk| (chunk.hash, chunk.bytes.len() as u32));
+        ChunkedArchive { manifest: manifest.hash, sizes: sizes.collect() }
+    }
+
     /// Returns the hashes of the manifest and the files.
     pub(super) fn hashes(&self) -> BTreeSet<ChunkHash> {
-        self.chunks().iter().chain([&self.manifest()]).map(|chunk| chunk.hash).collect()
+        self.archive().sizes.into_keys().collect()
     }
 }
 
@@ -32,5 +39,5 @@ impl Directory {
 fn chunk(bytes: &[u8]) -> Chunk {
     let digest = bytes.iter().fold(0, |digest, byte| hash::chain(digest, u64::from(*byte)));
     let hash = ChunkHash(digest.to_le_bytes().repeat(4).try_into().expect("32 bytes"));
-    Chunk { hash, value: Value::bytes(bytes).expect("a small chunk") }
+    Chunk { hash, bytes: bytes.into() }
 }

@@ -177,8 +177,8 @@ impl Operator {
     fn upload(&mut self, node: usize, directory: &Directory, chunks_max: usize) {
         let manifest = directory.manifest();
         self.directories.insert(manifest.hash, directory.clone());
-        let request = |chunks| UploadChunks { key: BUNDLE.into(), manifest: manifest.clone(), chunks };
-        let Some(Ok(missing)) = self.cluster.request(node, request(Vec::new())) else { return };
+        let request = |chunks| UploadChunks { key: BUNDLE.into(), manifest: manifest.hash, chunks };
+        let Some(Ok(missing)) = self.cluster.request(node, request(vec![manifest.clone()])) else { return };
         let chunks = directory.chunks().into_iter().filter(|chunk| missing.contains(&chunk.hash));
         let response = self.cluster.request(node, request(chunks.take(chunks_max).collect()));
         let still_missing = response.expect("the node runs").expect("nothing has changed");
@@ -191,7 +191,8 @@ impl Operator {
         body.create = true;
         body.soak_ms = Some(100);
         let is_dry_run = body.dry_run;
-        let request = Deploy { key: BUNDLE.into(), body, digest, manifest, token: None };
+        let chunked = manifest.map(|manifest| self.directories[&manifest].archive());
+        let request = Deploy { key: BUNDLE.into(), body, digest, chunked, token: None };
         self.cluster.submit(node, request, None, move |cluster, response| {
             let Ok(start) = response else { return };
             if is_dry_run {

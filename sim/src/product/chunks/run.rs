@@ -37,6 +37,7 @@ pub(crate) fn run_seed(seed: u64, is_verbose: bool) -> Outcome {
     }
     operator.heal();
     operator.check_retained_bundles();
+    operator.check_installation();
     if operator.picker.chance(50) {
         operator.check_rollbacks_after_a_fresh_node_collects();
     }

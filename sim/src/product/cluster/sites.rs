@@ -3,10 +3,11 @@
 use super::host::Stop;
 use super::state::Cluster;
 use crate::product::site::{Flaw, Site};
-use crate::product::support::SITE;
+use crate::product::support::{BUNDLE, SITE, key};
 use crate::queue::Scheduled;
 use crate::scenario::Act;
 use rumormill_agent::checks::{CheckTracker, Outcome, Schedule};
+use rumormill_agent::chunks::{manifest_of, missing_chunks};
 use rumormill_agent::request::{Publish, ReportMachine};
 use rumormill_agent::rollouts::{ConsumerDeclaration, ConsumerId};
 use rumormill_agent::services::MonitorOwner;
@@ -126,7 +127,14 @@ impl Cluster {
             return;
         };
         self.deploy_observer.check_step(&step, &self.sites[&node], now);
-        let result = self.site(node).perform(&step, now);
+        let has_chunks = match &step {
+            Step::Fetch(bundle) if self.accepts_requests(node) => {
+                let manifest = manifest_of(bundle).expect("only a large bundle is fetched");
+                missing_chunks(&key(BUNDLE), manifest, self.store(node)).is_empty()
+            }
+            _ => false,
+        };
+        let result = self.site(node).perform(&step, has_chunks, now);
         self.log(node, format_args!("sync: {step:?}: {result:?}"));
         let process = self.site(node).process.as_mut().expect("the process runs");
         process.state.finish_step(result.map_err(|cause| StepError { cause, output: "failed".into() }), now);

@@ -54,7 +54,7 @@ impl Operator {
             key: BUNDLE.into(),
             body,
             digest: format!("r{}", self.value_count),
-            manifest: None,
+            chunked: None,
             token: None,
         };
         self.cluster.submit(node, request, None, |cluster, response| {

@@ -28,7 +28,7 @@ fn deploy(cluster: &mut Cluster, revision: &str, files: &Files) {
     body.no_canaries = true;
     body.soak_ms = Some(1_000);
     body.archive = serde_json::to_string(files).expect("the files encode");
-    let request = Deploy { key: BUNDLE.into(), body, digest: revision.into(), manifest: None, token: None };
+    let request = Deploy { key: BUNDLE.into(), body, digest: revision.into(), chunked: None, token: None };
     let start = cluster.request(0, request).expect("the hub runs").expect("the bundle is valid");
     cluster.deploy_observer.observe_start(start);
     wait_for_files(cluster, revision);

@@ -103,6 +103,8 @@ fn check_chunk_coverage(totals: &Counts, seed_count: u64) {
         "rollback: missing chunks",
         "purge",
         "run with canaries",
+        "sync: waited for chunks",
+        "sync: installed",
     ] {
         assert!(totals[name] > seed_count / 20, "too few of {name}");
     }

@@ -4,11 +4,14 @@ use rumormill_api::diff::Edit;
 use rumormill_api::exact::Json;
 use serde::Deserialize;
 
+/// The formats of plain bundles, of those with marks, and of those with chunks.
+const FORMATS: [&str; 3] = ["1", "2", "3"];
+
 /// The fields of a bundle that the dashboard uses.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 pub struct Bundle {
     pub revision: String,
-    /// The compressed files in Base64. Only the node unpacks them.
+    /// The compressed files in Base64, or the hash of their manifest. Only the node unpacks them.
     pub archive: String,
 }
 
@@ -17,9 +20,12 @@ impl Bundle {
     pub fn parse(value: &Json) -> Option<Self> {
         let text = value.0.get();
         // `deploy` writes the format first. Other writes, such as a copy with `set`, sort the fields.
-        let is_sorted_bundle =
-            text.starts_with(r#"{"archive":"#) && text.contains(r#"","bundle":1,"created_us":"#);
-        if !is_sorted_bundle && !text.starts_with(r#"{"bundle":1,"#) {
+        let has_format = |format: &str| {
+            let sorted_fields = format!(r#"","bundle":{format},"created_us":"#);
+            let is_sorted_bundle = text.starts_with(r#"{"archive":"#) && text.contains(&sorted_fields);
+            is_sorted_bundle || text.starts_with(&format!(r#"{{"bundle":{format},"#))
+        };
+        if !(text.starts_with('{') && FORMATS.into_iter().any(has_format)) {
             return None;
         }
         serde_json::from_str(text).ok()
@@ -56,6 +62,11 @@ mod tests {
         assert_eq!(summary_text(&value_from(bundle)), "Bundle v1");
         let unsorted = |text: &str| serde_json::from_str::<Json>(text).unwrap();
         assert_eq!(summary_text(&unsorted(bundle)), "Bundle v1");
+        for format in [":2,", ":3,"] {
+            let bundle = bundle.replacen(":1,", format, 1);
+            assert_eq!(summary_text(&value_from(&bundle)), "Bundle v1");
+            assert_eq!(summary_text(&unsorted(&bundle)), "Bundle v1");
+        }
         let as_string = serde_json::to_string(bundle).unwrap();
         for other in [as_string, bundle.replace(":1,", ":12,"), bundle.replace("archive", "items")] {
             assert_eq!(summary_text(&unsorted(&other)), other);

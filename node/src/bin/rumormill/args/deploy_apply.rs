@@ -77,7 +77,7 @@ pub(crate) struct DeployApplyArgs {
     /// inventory, including offline machines
     #[arg(long, value_name = "MACHINES", value_parser = parse_quorum)]
     pub(crate) wait: Option<Quorum>,
-    /// Time limit of --wait [default: the spread, warm-up and soak times, plus 8m]
+    /// Time limit of --wait [default: the spread, warm-up and soak times, plus 8m, plus 3m for each MB of chunks]
     #[arg(long = "timeout", value_name = "TIME", requires = "wait", value_parser = parse::duration_ms)]
     pub(crate) timeout_ms: Option<u64>,
     /// Accept machines whose service has no health check
@@ -99,6 +99,9 @@ pub(crate) struct DeployApplyArgs {
     /// machine has a good bundle, also skip the canaries
     #[arg(long)]
     pub(crate) retry: bool,
+    /// Upload the chunks of a large bundle even if they fill the store of a member
+    #[arg(long)]
+    pub(crate) ignore_capacity: bool,
     /// Show the changed files and the canaries, without deploying
     #[arg(long)]
     pub(crate) dry_run: bool,

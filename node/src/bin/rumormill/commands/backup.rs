@@ -1,6 +1,7 @@
 //! `rumormill backup` and `rumormill restore`. A backup is JSON Lines with one key per line. It contains no
 //! members, tombstones or writer identities, so it can be restored into any cluster, and more than once.
 
+mod bundles;
 mod consul;
 mod file;
 mod restore;
@@ -10,6 +11,7 @@ mod rollouts;
 pub(crate) use restore::restore;
 
 use crate::args::BackupArgs;
+use crate::support::chunks::ChunkError;
 use crate::support::connect::{
     client, explain_client_error, for_each_entry_page, scope_hiding_part_of_prefix, wait_for_sync,
 };
@@ -39,13 +41,16 @@ pub(crate) async fn backup(args: &BackupArgs) -> anyhow::Result<()> {
     if let Some(scope) = scope_hiding_part_of_prefix(&before, args.prefix.as_str()) {
         warn!(target: "rumormill::backup", ?scope, "the backup contains only the keys in the token's scope");
     }
-    let export = |keys: Vec<StoredEntry>| {
+    let mut large_bundles = Vec::new();
+    let mut export = |keys: Vec<StoredEntry>| {
         if let Some(progress) = &progress {
             progress.advance(keys.len());
         }
         let mut lines = String::new();
         for entry in keys {
-            lines += &(serde_json::to_string(&BackupLine::from(entry))? + "\n");
+            let line = BackupLine::from(entry);
+            lines += &(serde_json::to_string(&line)? + "\n");
+            large_bundles.extend(line.manifest().map(|manifest| (line.key, manifest)));
         }
         print_streaming(&lines)
     };
@@ -73,10 +78,28 @@ pub(crate) async fn backup(args: &BackupArgs) -> anyhow::Result<()> {
         export(keys)
     })
     .await?;
+    let mut incomplete = Vec::new();
+    let pooled = client.clone().reusing_connections();
+    for (key, manifest) in large_bundles {
+        match bundles::export(&key, manifest, &pooled).await {
+            Err(error)
+                if matches!(error.downcast_ref(), Some(ChunkError::Missing | ChunkError::Unsupported)) =>
+            {
+                warn!(target: "rumormill::backup", key, "{error}");
+                incomplete.push(key);
+            }
+            result => result?,
+        }
+    }
     let status: StatusView = client.get("status").await.map_err(explain_client_error)?;
     ensure!(
         status.generation == before.base.generation,
         "the node restarted during the backup; discard the output and retry"
+    );
+    ensure!(
+        incomplete.is_empty() || args.allow_incomplete_store,
+        "the backup cannot restore the bundles of {incomplete:?}, because it lacks their chunks; retry once they have \
+         arrived, use another node, or accept that with --force"
     );
     Ok(())
 }

@@ -3,15 +3,23 @@
 use std::fs::{File, Metadata, Permissions};
 use std::io;
 use std::path::Path;
+use std::time::Duration;
 
 pub(crate) use system::{
-    create_private_file, create_symlink, hard_link_count, mode_of, open_for_metadata, permissions_from_mode,
-    share_lock_with_children, stdout_closed,
+    change_stamp, create_private_file, create_symlink, hard_link_count, mode_of, open_for_metadata,
+    permissions_from_mode, share_lock_with_children, stdout_closed,
 };
+
+/// Identifies the latest change of a file. Unlike the modification time, a program cannot set it.
+pub(crate) struct ChangeStamp {
+    pub(crate) inode: u64,
+    /// The time of the latest change of the content or the metadata, since the Unix epoch.
+    pub(crate) changed_at: Duration,
+}
 
 #[cfg(unix)]
 mod system {
-    use super::{File, Metadata, Path, Permissions, io};
+    use super::{ChangeStamp, Duration, File, Metadata, Path, Permissions, io};
     use rustix::event::{PollFd, PollFlags, poll};
     use rustix::io::{FdFlags, fcntl_setfd};
     use std::os::unix::fs::{MetadataExt, OpenOptionsExt, PermissionsExt};
@@ -22,6 +30,11 @@ mod system {
 
     pub(crate) fn mode_of(file: &Metadata) -> u32 {
         file.mode() & 0o7777
+    }
+
+    pub(crate) fn change_stamp(file: &Metadata) -> Option<ChangeStamp> {
+        let changed_at = Duration::new(file.ctime().try_into().ok()?, file.ctime_nsec().try_into().ok()?);
+        Some(ChangeStamp { inode: file.ino(), changed_at })
     }
 
     /// Creates a new file that no other user can open.
@@ -73,6 +86,10 @@ mod system {
     /// Returns the mode of an ordinary file, because Windows has no executable bit.
     pub(crate) fn mode_of(_file: &Metadata) -> u32 {
         0o644
+    }
+
+    pub(crate) fn change_stamp(_file: &Metadata) -> Option<super::ChangeStamp> {
+        None
     }
 
     pub(crate) fn create_private_file(_path: &Path) -> io::Result<File> {

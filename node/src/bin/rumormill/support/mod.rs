@@ -13,4 +13,5 @@ mod command_lock;
 pub(crate) mod connect;
 pub(crate) mod runner;
 pub(crate) mod terminal;
+pub(crate) mod chunks;
 pub(crate) mod threads;

@@ -20,7 +20,7 @@ pub(crate) struct Progress(Arc<Mutex<ProgressLine>>);
 
 #[derive(Debug, Default)]
 struct ProgressLine {
-    processed_keys: usize,
+    processed: usize,
     /// Number of characters on the screen.
     drawn_width: usize,
     is_finished: bool,
@@ -32,6 +32,13 @@ impl Progress {
         Self::spawn_redraw_task(move |done| match total {
             Some(total) => format!("{activity}: {done} of {total} keys ({}%)", done * 100 / total.max(1)),
             None => format!("{activity}: {done} keys"),
+        })
+    }
+
+    /// Starts to count the uploaded chunks.
+    pub(crate) fn start_upload(total: usize) -> Self {
+        Self::spawn_redraw_task(move |done| {
+            format!("uploading: {done} of {total} chunks ({}%)", done * 100 / total.max(1))
         })
     }
 
@@ -49,9 +56,9 @@ impl Progress {
         progress
     }
 
-    /// Adds `keys` to the number of processed keys.
-    pub(crate) fn advance(&self, keys: usize) {
-        lock(&self.0).processed_keys += keys;
+    /// Adds to the number of processed keys or chunks.
+    pub(crate) fn advance(&self, count: usize) {
+        lock(&self.0).processed += count;
     }
 }
 
@@ -73,7 +80,7 @@ async fn draw(line: Arc<Mutex<ProgressLine>>, describe: impl Fn(usize) -> String
             if line.is_finished {
                 return;
             }
-            let text = describe(line.processed_keys);
+            let text = describe(line.processed);
             line.drawn_width = text.len();
             overwrite_line(&text);
         }

@@ -44,10 +44,7 @@ fn closed_pipe_does_not_change_the_exit_status() {
 fn invalid_directory_is_refused_with_its_cause() {
     let fixture = machine("invalid");
     let cases = [
-        (
-            "head -c 50000 /dev/urandom > src/bad",
-            r#"the limit is 44000; the largest are "bad" (50000 bytes)"#,
-        ),
+        ("truncate -s 17000000 src/bad", r#"the limit is 16777216; the largest are "bad" (17000000 bytes)"#),
         ("ln -s ../node.yaml src/bad", "stay within the bundle"),
         ("mkfifo src/bad", "neither a regular file"),
         ("echo '{% if' > src/bad.j2", "bad.j2:"),

@@ -18,6 +18,8 @@ mod refusals;
 mod revisions;
 /// The limits and filters of a bundle's templates.
 mod templates;
+/// Bundles that are stored in chunks.
+mod large;
 
 use super::fixture::{Fixture, Group};
 use super::until_within;

@@ -189,7 +189,10 @@ fn new_option_asks_for_an_upgrade_of_an_old_node() {
         for mut stream in listener.incoming().flatten() {
             let mut request = Vec::new();
             let mut byte = [0];
-            while !request.ends_with(b"}") && stream.read_exact(&mut byte).is_ok() {
+            let count = |request: &[u8], brace| request.iter().filter(|byte| **byte == brace).count();
+            let is_complete =
+                |request: &[u8]| request.ends_with(b"}") && count(request, b'{') == count(request, b'}');
+            while !is_complete(&request) && stream.read_exact(&mut byte).is_ok() {
                 request.extend(byte);
             }
             let head = "HTTP/1.1 422 Unprocessable Entity\r\ncontent-type: application/problem+json";
@@ -200,12 +203,9 @@ fn new_option_asks_for_an_upgrade_of_an_old_node() {
     for flags in ["--repair", "--no-canaries", "--try-keys", "--max-failures 1", "--private conf"] {
         check_failure(&fixture, &format!("{flags} {url}"), 1, &["upgrade the node"]);
     }
-    fixture.fails(
-        &format!("rumormill deploy diff shop/conf src --private conf {url}"),
-        1,
-        "upgrade the node",
-    );
     check_failure(&fixture, &url, 1, &["unknown field"]);
+    fixture.run("head -c 50000 /dev/urandom > src/large");
+    check_failure(&fixture, &url, 1, &["bundles of this size; upgrade the node"]);
 }
 
 #[test]

@@ -8,6 +8,7 @@ mod acks;
 mod commands;
 mod deployments;
 mod instances;
+mod large_bundles;
 mod nodes;
 mod outbound_only;
 mod rollout_upgrade;
@@ -16,7 +17,7 @@ mod tokens;
 mod updates;
 
 use anyhow::Context;
-use nodes::{Node, is_before_0_2, is_before_0_3, wait_for_cluster, wait_for_same_keys};
+use nodes::{Node, is_before_0_2, is_before_0_3, is_before_0_4, wait_for_cluster, wait_for_same_keys};
 use rumormill_testkit::Binary;
 use std::path::PathBuf;
 use std::time::Instant;
@@ -56,6 +57,11 @@ fn check_all(released: &Binary, current: &Binary) -> anyhow::Result<()> {
         check("rollouts during an upgrade", || rollout_upgrade::check_upgrade(released, current))?;
         check("deployments through released hubs", || {
             deployments::released_hubs_relay_deployments(released, current)
+        })?;
+    }
+    if !is_before_0_4(released)? {
+        check("a large bundle in a mixed cluster", || {
+            large_bundles::released_hub_relays_chunks(released, current)
         })?;
     }
     check("acknowledgements between versions", || acks::versions_acknowledge_each_other(released, current))?;

@@ -6,6 +6,7 @@ mod shared;
 mod tree;
 mod layout;
 mod releases;
+mod fetcher;
 mod templates;
 mod commands;
 mod token;
@@ -21,6 +22,7 @@ use releases::Releases;
 use rumormill_agent::sync::{SyncConfig, SyncState};
 use rumormill_core::Instant;
 use shared::SharedState;
+use std::sync::Arc;
 use worker::Worker;
 
 pub(crate) async fn run(args: &SyncArgs) -> anyhow::Result<()> {
@@ -30,7 +32,7 @@ pub(crate) async fn run(args: &SyncArgs) -> anyhow::Result<()> {
     let releases = Releases::open(args)?;
     let stored = releases.read_all()?;
     let Some(service) = args.service.clone().filter(|_| !args.once) else {
-        return once::install(&releases, stored, args).await;
+        return once::install(&Arc::new(releases), stored, args).await;
     };
     let path = reported_path(releases.layout.path());
     let config = SyncConfig { key: args.key.clone(), service, path, seed: rand::random() };

@@ -4,22 +4,32 @@
 //! `sync` on each machine therefore tests it.
 
 use super::commands::{check_command, exec_command};
+use super::fetcher::Fetcher;
 use super::releases::Releases;
 use super::templates::BundleRenderer;
 use crate::args::SyncArgs;
 use crate::automation::render::pins::Pins;
 use crate::support::connect::{client, explain_client_error, wait_for_sync};
 use crate::support::runner::{CommandRunner, Supervisor};
-use anyhow::{Context, ensure};
+use anyhow::{Context, bail, ensure};
 use rumormill_agent::deploy::Bundle;
 use rumormill_agent::sync::{Release, StoredReleases};
 use rumormill_api::exact::EntryView;
+use rumormill_api::inventory::MachineCause;
+use rumormill_node::archive::Contents;
 use rumormill_node::client::key_path;
 use std::future::pending;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+use tokio::time::sleep;
 use tracing::info;
 
+/// How long the command waits for missing chunks, which is as long as for the node's first sync, and how often it polls.
+const CHUNKS_WAIT: Duration = Duration::from_secs(10);
+const CHUNKS_PAUSE: Duration = Duration::from_millis(500);
+
 pub(super) async fn install(
-    releases: &Releases,
+    releases: &Arc<Releases>,
     stored: StoredReleases,
     args: &SyncArgs,
 ) -> anyhow::Result<()> {
@@ -30,7 +40,9 @@ pub(super) async fn install(
     );
     let release = Release { number: stored.last_number + 1, bundle: fetch_bundle(args).await? };
     let Release { number, bundle } = &release;
-    let rendered = BundleRenderer::new(bundle, args)?.render(Pins::default()).await?;
+    let contents =
+        fetch_contents(bundle, Fetcher::new(&args.key, &args.target, Arc::clone(releases))).await?;
+    let rendered = BundleRenderer::new(bundle, contents, args)?.render(Pins::default()).await?;
     releases.layout.check_paths(rendered.contents.entries().keys())?;
     releases.write(&release, &rendered).context("failed to write the files")?;
     let mut runner = CommandRunner::new(None, Some(args.command_timeout_ms))?;
@@ -54,6 +66,20 @@ async fn fetch_bundle(args: &SyncArgs) -> anyhow::Result<Bundle> {
         client.get(&format!("keys/{}", key_path(key))).await.map_err(explain_client_error)?;
     Bundle::parse(entry.value.0.get())
         .with_context(|| format!("the value of '{key}' is not a bundle in a known format"))
+}
+
+/// Waits for the chunks that are still on their way to the node.
+async fn fetch_contents(bundle: &Bundle, mut fetcher: Fetcher<'_>) -> anyhow::Result<Contents> {
+    let deadline = Instant::now() + CHUNKS_WAIT;
+    loop {
+        match fetcher.contents(bundle).await {
+            Ok(contents) => return Ok(contents),
+            Err(error) if error.cause == MachineCause::Chunks && Instant::now() < deadline => {
+                sleep(CHUNKS_PAUSE).await
+            }
+            Err(error) => bail!(error.output),
+        }
+    }
 }
 
 /// No other work can become more urgent than a command.

@@ -7,19 +7,21 @@
 //! | `N/files` | The files of release N |
 //! | `N/retired` | Those files while the service must not use them. Their directories stay in `N/files`, because a service that holds one recovers only if the files return to it. |
 //! | `N/bundle.json`, `N/manifest.json` | Their source, and their state after rendering |
+//! | `N/source.tar.gz` | The archive of a large bundle, because the cluster does not retain its chunks for as long as a machine may run it |
 //! | `N/checksum` | The value of `checksum()` in their templates |
 //! | `N/checked.json` | Their state after `--check`, if that has changed them |
 //! | `N/registers.json` | With `--try-keys`, the register values from which they were rendered |
 //! | `N/link`, `N/links` | The spare links of the [layout](super::layout) |
 
 use super::layout::Layout;
-use super::tree::{Manifest, create_directory, write_tree};
+use super::tree::{Fingerprint, Manifest, create_directory, write_tree};
 use crate::args::SyncArgs;
 use crate::automation::render::pins::Pins;
-use crate::os::files::mode_of;
+use crate::os::files::{create_private_file, mode_of};
 use crate::support::exit::ExitError;
 use crate::support::locked_file::{LockedFile, hidden_sibling};
 use anyhow::{Context, bail, ensure};
+use rumormill_agent::chunks::manifest_of;
 use rumormill_agent::deploy::Bundle;
 use rumormill_agent::sync::{Journal, Release, StoredReleases};
 use rumormill_disk::sync_directory;
@@ -27,7 +29,7 @@ use rumormill_node::archive::Contents;
 use rumormill_node::draft::{Draft, PRIVATE};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use std::fs;
+use std::fs::{self, File};
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -36,6 +38,7 @@ const JOURNAL: &str = "journal.json";
 const RESERVE: &str = "reserve";
 const CHECKSUM: &str = "checksum";
 const BUNDLE: &str = "bundle.json";
+const SOURCE: &str = "source.tar.gz";
 const MANIFEST: &str = "manifest.json";
 const CHECKED_MANIFEST: &str = "checked.json";
 const REGISTERS: &str = "registers.json";
@@ -49,10 +52,20 @@ pub(super) struct Releases {
     pub(super) layout: Layout,
     mode: u32,
     journal_file: Mutex<LockedFile>,
+    /// It saves reading the files again while their metadata is unchanged.
+    last_comparison: Mutex<Option<Comparison>>,
+}
+
+/// The result of comparing a release with its manifest.
+struct Comparison {
+    fingerprint: Fingerprint,
+    changed_path: Option<PathBuf>,
 }
 
 /// The output of a bundle's templates, together with its other files.
 pub(super) struct RenderedBundle {
+    /// The files before rendering.
+    pub(super) source: Contents,
     pub(super) contents: Contents,
     pub(super) checksum: String,
     /// The registers that the templates have read. Empty without `--try-keys`.
@@ -70,7 +83,7 @@ impl Releases {
         sync_directory(&layout.path().with_file_name("."))?;
         // A kill during a switch can leave dangling links, with which the first reload would fail. The cleanup reports an error.
         let _ = layout.tidy();
-        Ok(Self { layout, mode: args.mode, journal_file })
+        Ok(Self { layout, mode: args.mode, journal_file, last_comparison: Mutex::default() })
     }
 
     /// Runs `work` on another thread, so that a slow disk does not delay the poller.
@@ -164,8 +177,22 @@ impl Releases {
             }
             write_json(&directory.join(MANIFEST), &Manifest::new(&rendered.contents, self.mode))?;
         }
+        if manifest_of(&release.bundle).is_some() && !directory.join(SOURCE).exists() {
+            write_source(&directory.join(SOURCE), &rendered.source)?;
+        }
         write_private(&directory.join(BUNDLE), &release.bundle.to_json())?;
         Ok(sync_directory(self.layout.store())?)
+    }
+
+    /// Returns the files of a large bundle, if one of its releases has them undamaged.
+    pub(super) fn read_source(&self, bundle: &Bundle) -> Option<Contents> {
+        self.layout.release_numbers().ok()?.into_iter().find_map(|number| {
+            let release = self.read_release(Some(number)).ok()??;
+            if release.bundle.fields.archive != bundle.fields.archive {
+                return None;
+            }
+            Contents::load(File::open(self.layout.release_directory(number).join(SOURCE)).ok()?).ok()
+        })
     }
 
     pub(super) fn is_complete(&self, number: u64) -> bool {
@@ -247,10 +274,21 @@ impl Releases {
     }
 
     pub(super) fn verify_files(&self, number: u64) -> anyhow::Result<()> {
-        match self.expected_files(number)?.find_change(&self.layout.files(number))? {
+        match self.find_change(number)? {
             Some(path) => bail!("another program has changed {path:?}"),
             None => Ok(()),
         }
+    }
+
+    fn find_change(&self, number: u64) -> anyhow::Result<Option<PathBuf>> {
+        let fingerprint = Fingerprint::of(&self.layout.release_directory(number));
+        let mut last = self.last_comparison.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(last) = last.as_ref().filter(|last| Some(last.fingerprint) == fingerprint) {
+            return Ok(last.changed_path.clone());
+        }
+        let changed_path = self.expected_files(number)?.find_change(&self.layout.files(number))?;
+        *last = fingerprint.map(|fingerprint| Comparison { fingerprint, changed_path: changed_path.clone() });
+        Ok(changed_path)
     }
 
     fn inactive_releases_but(&self, excepted: &[u64]) -> anyhow::Result<Vec<u64>> {
@@ -352,6 +390,15 @@ fn write_private(path: &Path, text: &str) -> anyhow::Result<()> {
     let written =
         Draft::write(hidden_sibling(path, "new"), text, None, PRIVATE).and_then(|draft| draft.replace(path));
     written.with_context(|| format!("failed to write {}", path.display()))
+}
+
+fn write_source(path: &Path, contents: &Contents) -> io::Result<()> {
+    let unfinished = hidden_sibling(path, "new");
+    remove_if_present(&unfinished)?;
+    let file = create_private_file(&unfinished)?;
+    contents.save(&file)?;
+    file.sync_all()?;
+    fs::rename(unfinished, path)
 }
 
 fn damaged(path: &Path) -> String {

@@ -51,8 +51,7 @@ struct CompiledBundle {
 }
 
 impl BundleRenderer {
-    pub(super) fn new(bundle: &Bundle, args: &SyncArgs) -> anyhow::Result<Self> {
-        let contents = Contents::of_bundle(bundle)?;
+    pub(super) fn new(bundle: &Bundle, contents: Contents, args: &SyncArgs) -> anyhow::Result<Self> {
         let sources = TemplateSources::new(&args.target);
         let mut templates = BTreeMap::new();
         let mut process = TemplateProcess::default();
@@ -86,7 +85,7 @@ impl BundleRenderer {
         let rendered = rendered?;
         let pins = self.pin(&rendered);
         let Output { contents, checksum } = rendered.output?;
-        Ok(RenderedBundle { contents, checksum, pins })
+        Ok(RenderedBundle { source: self.compiled.contents.clone(), contents, checksum, pins })
     }
 
     /// Like [`render`](Self::render), but returns `None` instead of waiting.

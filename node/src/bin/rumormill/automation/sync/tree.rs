@@ -1,6 +1,6 @@
 //! Writes the files of a release, and detects later changes to them.
 
-use crate::os::files::{create_private_file, create_symlink, mode_of, permissions_from_mode};
+use crate::os::files::{change_stamp, create_private_file, create_symlink, mode_of, permissions_from_mode};
 use rumormill_disk::sync_directory;
 use rumormill_node::archive::{Contents, Entry, Marks};
 use serde::{Deserialize, Serialize};
@@ -8,7 +8,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
-use xxhash_rust::xxh3::xxh3_64;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use xxhash_rust::xxh3::{Xxh3, xxh3_64};
+
+/// The coarsest resolution of the times in a file system.
+const TIME_RESOLUTION: Duration = Duration::from_secs(2);
+
+/// A hash of the metadata of all files below a directory. Any write to one of them changes it.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) struct Fingerprint(u64);
 
 /// The expected state of each file and link, by its relative path.
 #[derive(PartialEq, Eq, Serialize, Deserialize)]
@@ -68,6 +76,27 @@ impl Manifest {
         let changed =
             self.0.iter().find(|(path, expected)| !expected.matches(&root.join(path)).unwrap_or(false));
         Ok(changed.map(|(path, _)| path.clone()))
+    }
+}
+
+impl Fingerprint {
+    /// Returns `None` after an error, or if a file has changed so recently that another write could keep its time.
+    pub(super) fn of(root: &Path) -> Option<Self> {
+        let now = SystemTime::now().duration_since(UNIX_EPOCH).ok()?;
+        let mut hash = Xxh3::new();
+        for path in list_files(root).ok()? {
+            let file = root.join(path);
+            let metadata = file.symlink_metadata().ok()?;
+            let stamp = change_stamp(&metadata)?;
+            if stamp.changed_at.abs_diff(now) <= TIME_RESOLUTION {
+                return None;
+            }
+            hash.update(file.as_os_str().as_encoded_bytes());
+            hash.update(&stamp.inode.to_le_bytes());
+            hash.update(&stamp.changed_at.as_nanos().to_le_bytes());
+            hash.update(&metadata.len().to_le_bytes());
+        }
+        Some(Self(hash.digest()))
     }
 }
 

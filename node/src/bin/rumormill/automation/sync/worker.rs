@@ -1,6 +1,7 @@
 //! Performs the steps of `sync`, and observes the templates between them.
 
 use super::commands::{check_command, exec_command};
+use super::fetcher::Fetcher;
 use super::releases::{Releases, RenderedBundle};
 use super::shared::SharedState;
 use super::templates::BundleRenderer;
@@ -15,7 +16,6 @@ use rumormill_agent::rollouts::OLD_FILES_ADVICE;
 use rumormill_agent::sync::{Release, Step, StepError, SyncState};
 use rumormill_api::inventory::MachineCause;
 use std::collections::BTreeMap;
-use std::collections::btree_map::Entry;
 use std::sync::Arc;
 use tracing::{info, warn};
 
@@ -24,6 +24,9 @@ pub(super) struct Worker<'a> {
     state: &'a SharedState,
     releases: Arc<Releases>,
     runner: CommandRunner,
+    fetcher: Fetcher<'a>,
+    /// The error of the latest fetch. A fetch is repeated every second, and logged only when this changes.
+    fetch_error: Option<String>,
     /// The renderers of the active bundle and of the latest prepared one, by version.
     renderers: BTreeMap<String, BundleRenderer>,
     /// The release that has been compared with the latest output of its templates.
@@ -45,6 +48,8 @@ impl<'a> Worker<'a> {
             args,
             state,
             runner,
+            fetcher: Fetcher::new(&args.key, &args.target, Arc::clone(&releases)),
+            fetch_error: None,
             upkeep: Upkeep::new(Arc::clone(&releases), state),
             releases,
             renderers: BTreeMap::new(),
@@ -59,7 +64,9 @@ impl<'a> Worker<'a> {
         loop {
             self.notice_stop_signal();
             let is_stopping = self.state.read().is_stopping();
-            let Some(step) = self.state.modify(SyncState::next_step) else {
+            let step = self.state.modify(SyncState::next_step);
+            self.fetcher.retain(self.state.read().bundle_to_fetch());
+            let Some(step) = step else {
                 if is_stopping {
                     return exit_result;
                 }
@@ -67,8 +74,10 @@ impl<'a> Worker<'a> {
                 continue;
             };
             let is_switch = matches!(step, Step::Switch(_));
+            let is_fetch = matches!(step, Step::Fetch(_));
             let result = self.perform(step).await;
             match &result {
+                Err(_) if is_fetch => {}
                 Err(error) if is_stopping => {
                     exit_result = Err(anyhow!("failed to restore: {}", error.output))
                 }
@@ -104,10 +113,10 @@ impl<'a> Worker<'a> {
                 self.state.modify(|state, _| state.handle_data_change());
             }
         }
-        self.compare_templates();
+        self.compare_templates().await;
     }
 
-    fn compare_templates(&mut self) {
+    async fn compare_templates(&mut self) {
         let Some(Release { number, bundle }) = self.state.read().active().cloned() else { return };
         // The next inspection finds an incomplete release.
         if self.compared_release == Some(number) || !self.releases.is_complete(number) {
@@ -118,7 +127,14 @@ impl<'a> Worker<'a> {
         let pins = if pins_registers { self.releases.read_pins(number) } else { Ok(Pins::default()) };
         let releases = Arc::clone(&self.releases);
         let state = self.state;
-        let Ok(renderer) = self.renderer(&bundle) else { return };
+        let renderer = match self.renderer(&bundle).await {
+            Ok(renderer) => renderer,
+            // The refresh then reports the missing chunks, and waits for them.
+            Err(error) if error.cause == MachineCause::Chunks => {
+                return state.modify(|state, _| state.set_outdated(true));
+            }
+            Err(_) => return,
+        };
         // Damaged pins count as an outdated release, whose refresh then reports them.
         let is_damaged = pins.is_err();
         let Some(pinned) = renderer.preview(pins.unwrap_or_default()) else { return };
@@ -144,6 +160,7 @@ impl<'a> Worker<'a> {
                 });
                 saved.await.map_err(failure(MachineCause::Disk))
             }
+            Step::Fetch(bundle) => self.fetch(&bundle).await,
             Step::Prepare { release, registers_of } => self.prepare(release, registers_of).await,
             Step::Reuse(release) => self.reuse(release).await,
             Step::Complete(release) => {
@@ -178,6 +195,21 @@ impl<'a> Worker<'a> {
         }
     }
 
+    async fn fetch(&mut self, bundle: &Bundle) -> Result<(), StepError> {
+        self.drop_unused_renderers(bundle);
+        let state = self.state;
+        let result = tokio::select! {
+            result = self.fetcher.contents(bundle) => result.map(drop),
+            () = state.command_overdue() => Err(failure(MachineCause::Chunks)(anyhow!("the download was cancelled"))),
+        };
+        let error = result.as_ref().err().map(|error| error.output.clone());
+        if let Some(error) = error.as_ref().filter(|error| self.fetch_error.as_ref() != Some(error)) {
+            warn!(target: "rumormill::sync", "{error}; keeping the present files, and retrying");
+        }
+        self.fetch_error = error;
+        result
+    }
+
     async fn prepare(&mut self, release: Release, registers_of: Option<u64>) -> Result<(), StepError> {
         let kept = self.state.read().kept_releases();
         // An error shows again when the files are written.
@@ -207,17 +239,12 @@ impl<'a> Worker<'a> {
         registers_of: Option<u64>,
     ) -> Result<RenderedBundle, StepError> {
         let state = self.state;
-        self.renderers.retain(|version, renderer| {
-            if *version == bundle.version {
-                return !renderer.has_failed_watch;
-            }
-            state.read().active().is_some_and(|active| active.bundle.version == *version)
-        });
+        self.drop_unused_renderers(bundle);
         // The render can stop the watches that only other register values need.
         self.compared_release = None;
         let pins = registers_of.map_or(Ok(Pins::default()), |number| self.releases.read_pins(number));
         let pins = pins.map_err(failure(MachineCause::Disk))?;
-        let renderer = self.renderer(bundle).map_err(failure(MachineCause::Invalid))?;
+        let renderer = self.renderer(bundle).await?;
         let rendered = tokio::select! {
             rendered = renderer.render(pins) => rendered,
             () = state.command_overdue() => Err(anyhow!("the render was cancelled")),
@@ -236,11 +263,25 @@ impl<'a> Worker<'a> {
             .map_err(failure(MachineCause::Disk))
     }
 
-    fn renderer(&mut self, bundle: &Bundle) -> anyhow::Result<&mut BundleRenderer> {
-        match self.renderers.entry(bundle.version.clone()) {
-            Entry::Occupied(entry) => Ok(entry.into_mut()),
-            Entry::Vacant(entry) => Ok(entry.insert(BundleRenderer::new(bundle, self.args)?)),
+    /// Keeps only the renderers of the active bundle and of `next`.
+    fn drop_unused_renderers(&mut self, next: &Bundle) {
+        let state = self.state;
+        self.renderers.retain(|version, renderer| {
+            if *version == next.version {
+                return !renderer.has_failed_watch;
+            }
+            state.read().active().is_some_and(|active| active.bundle.version == *version)
+        });
+    }
+
+    async fn renderer(&mut self, bundle: &Bundle) -> Result<&mut BundleRenderer, StepError> {
+        if !self.renderers.contains_key(&bundle.version) {
+            let contents = self.fetcher.contents(bundle).await?;
+            let renderer =
+                BundleRenderer::new(bundle, contents, self.args).map_err(failure(MachineCause::Invalid))?;
+            self.renderers.insert(bundle.version.clone(), renderer);
         }
+        Ok(self.renderers.get_mut(&bundle.version).expect("the renderer has been added"))
     }
 }
 

@@ -1,8 +1,8 @@
 //! `rumormill restore`: reads the file, runs the restore, and reports.
 
-use super::consul;
 use super::file::parse_backup;
 use super::restorer::{Report, Restorer};
+use super::{bundles, consul};
 use crate::args::RestoreArgs;
 use crate::commands::delete;
 use crate::support::connect::{client, count_with_noun, print_json, wait_for_sync};
@@ -12,6 +12,7 @@ use crate::support::output::print;
 use crate::support::terminal::Progress;
 use anyhow::bail;
 use rumormill_agent::backup::BackupLine;
+use rumormill_node::archive::Chunks;
 use rumormill_node::client::Client;
 use serde_json::json;
 use std::collections::BTreeSet;
@@ -19,7 +20,9 @@ use std::path::Path;
 
 /// The content of a backup or of a Consul export.
 struct Source {
+    /// The lines other than chunks.
     lines: Vec<BackupLine>,
+    chunks: Chunks,
     skipped_keys: Vec<String>,
 }
 
@@ -41,7 +44,7 @@ pub(crate) async fn restore(args: &RestoreArgs) -> anyhow::Result<()> {
         );
     }
     let surplus = confirm_surplus_keys(&client, &source, args).await?;
-    let mut report = Restorer::new(&client, args).run(source.lines, surplus).await?;
+    let mut report = Restorer::new(&client, source.chunks, args).run(source.lines, surplus).await?;
     report.skipped = source.skipped_keys.len();
     if args.target.json {
         report.print_json(args)?;
@@ -64,11 +67,18 @@ fn read_source(args: &RestoreArgs) -> anyhow::Result<Source> {
         |why| ExitError::usage(format!("{}: {why}; nothing was written", input::display_name(path)));
     let text = input::read_large_text_file(path).map_err(invalid)?;
     if !consul::is_export(&text) {
-        return Ok(Source { lines: parse_backup(&text).map_err(invalid)?, skipped_keys: Vec::new() });
+        let mut lines = parse_backup(&text).map_err(invalid)?;
+        let mut chunks = Chunks::default();
+        for line in lines.extract_if(.., |line| line.chunk_hash().is_some()) {
+            let damaged =
+                || invalid(format!("'{}' is damaged, because it does not match its hash", line.key));
+            chunks.insert(bundles::verify(&line).ok_or_else(damaged)?);
+        }
+        return Ok(Source { lines, chunks, skipped_keys: Vec::new() });
     }
     let export = consul::read_export(&text, args.skip_unsupported).map_err(invalid)?;
     let skipped_keys = export.unsupported_keys.into_iter().map(|unsupported| unsupported.key).collect();
-    Ok(Source { lines: export.lines, skipped_keys })
+    Ok(Source { lines: export.lines, chunks: Chunks::default(), skipped_keys })
 }
 
 /// Returns the keys that `--prune` deletes, once the user has agreed.

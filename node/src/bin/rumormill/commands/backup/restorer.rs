@@ -1,8 +1,9 @@
 //! Performs the steps of a restore through the HTTP API.
 
-use super::rollouts;
+use super::{bundles, rollouts};
 use crate::args::RestoreArgs;
 use crate::commands::{aborts, delete};
+use crate::support::chunks::RemoteChunks;
 use crate::support::connect::{CONCURRENCY, Method, explain_client_error, for_each_entry_page};
 use crate::support::terminal::Progress;
 use anyhow::anyhow;
@@ -16,6 +17,7 @@ use rumormill_api::exact::{SetBody, SetChange};
 use rumormill_api::rollouts::AbortedRollouts;
 use rumormill_api::{CounterBody, EntryExtension, Extended, RevokeBody, SetKind};
 use rumormill_core::Kind;
+use rumormill_node::archive::Chunks;
 use rumormill_node::client::{Client, ClientError, key_path};
 use rumormill_node::trust::REVOKED_PREFIX;
 use serde::Serialize;
@@ -43,6 +45,8 @@ pub(super) struct Report {
 
 pub(super) struct Restorer {
     client: Client,
+    /// The chunks in the file.
+    chunks: Chunks,
     options: RestoreOptions,
     prints_json: bool,
     /// The node's entries before the first write, if they were listed.
@@ -51,9 +55,10 @@ pub(super) struct Restorer {
 }
 
 impl Restorer {
-    pub(super) fn new(client: &Client, args: &RestoreArgs) -> Self {
+    pub(super) fn new(client: &Client, chunks: Chunks, args: &RestoreArgs) -> Self {
         Self {
             client: client.clone().reusing_connections(),
+            chunks,
             options: RestoreOptions { overwrites: args.overwrite, is_dry_run: args.dry_run },
             prints_json: args.target.json,
             listed_entries: OnceCell::new(),
@@ -67,6 +72,29 @@ impl Restorer {
         report.written.sort_unstable();
         report.replaced.sort_unstable();
         Ok(report)
+    }
+
+    async fn restore_line(&self, line: &BackupLine) -> anyhow::Result<RestoreOutcome> {
+        if let Some(manifest) = line.manifest()
+            && self.will_have_files(line).await?
+        {
+            let remote = RemoteChunks { key: &line.key, client: &self.client };
+            bundles::provide(remote, manifest, &self.chunks, self.options.is_dry_run).await?;
+        }
+        restore_key(self, line, self.options).await
+    }
+
+    /// Returns `true` if the restore writes the line, or if the key already has its files. It may have lost their chunks.
+    async fn will_have_files(&self, line: &BackupLine) -> anyhow::Result<bool> {
+        let preview = RestoreOptions { is_dry_run: true, ..self.options };
+        Ok(match restore_key(self, line, preview).await? {
+            RestoreOutcome::Written | RestoreOutcome::Replaced => true,
+            RestoreOutcome::Kept => {
+                let stored = self.read(&line.key, false).await?.map(BackupLine::from);
+                stored.is_some_and(|stored| stored.manifest() == line.manifest())
+            }
+            RestoreOutcome::Expired => false,
+        })
     }
 
     async fn list_entries(&self) -> anyhow::Result<()> {
@@ -187,8 +215,8 @@ impl RestoreTarget for Restorer {
             self.list_entries().await?;
         }
         let restore_all = |lines: Vec<BackupLine>| {
-            let results = stream::iter(lines)
-                .map(|line| async move { (restore_key(self, &line, self.options).await, line.key) });
+            let results =
+                stream::iter(lines).map(|line| async move { (self.restore_line(&line).await, line.key) });
             results.buffer_unordered(CONCURRENCY)
         };
         let mut results = pin!(restore_all(revocations).chain(restore_all(data)));

@@ -1,21 +1,24 @@
 //! `rumormill deploy apply`: previews a deployment, starts it, and follows first the canaries and then the fleet.
 
-use super::directory::{Packed, format_paths, is_within};
+use super::deployed::{self, Deployed};
+use super::directory::{Chunked, Packed, format_paths, is_within};
 use super::status::{deployment_path, format_count, format_machines};
 use super::wait::WaitError;
-use super::{diff, directory, wait};
+use super::{directory, wait};
 use crate::args::DeployApplyArgs;
 use crate::commands::rollout::{describe, follow};
+use crate::support::chunks::RemoteChunks;
 use crate::support::connect::{client, explain_deploy_error, print_json};
 use crate::support::exit::ExitError;
 use crate::support::output::print;
 use crate::support::terminal::{Progress, confirm};
 use anyhow::{Context, anyhow, ensure};
 use hyper::Method;
+use rumormill_api::chunks::PlannedUpload;
 use rumormill_api::deployments::{DeployAction, DeployRequest, DeployStart, FileDiff};
 use rumormill_api::inventory::{DeploymentView, MachineView};
 use rumormill_api::shell::operand;
-use rumormill_node::archive::Contents;
+use rumormill_node::archive::Files;
 use rumormill_node::client::{Client, ClientError};
 use serde::Serialize;
 
@@ -41,14 +44,9 @@ pub(super) async fn run(args: &DeployApplyArgs) -> anyhow::Result<()> {
     let mut request = dry_run_request(&packed, args);
     let client = client(target)?;
     let start = send(key, &request, &client).await?;
-    let files = changed_files(key, &packed, &client).await?;
-    if !args.packing.allow_incomplete {
-        require_no_accidental_removal(&files, &packed)?;
-    }
-    let deployed = wait::fetch_bundle(key, &client).await;
-    if let Some(Ok(deployed)) = deployed.as_ref().map(Contents::of_bundle) {
-        packed.warn_of_lost_privacy(&deployed);
-    }
+    let deployed = deployed::fetch(key, &packed, &client).await?;
+    let has_predecessor = matches!(deployed, Deployed::Bundle(_));
+    let files = changed_files(deployed, &packed, args.packing.allow_incomplete)?;
     for warning in &start.warnings {
         eprintln!("warning: {warning}");
     }
@@ -61,16 +59,24 @@ pub(super) async fn run(args: &DeployApplyArgs) -> anyhow::Result<()> {
     if !(target.json && args.yes) {
         eprintln!("{preview}");
     }
-    if outcome.start.action != DeployAction::Unchanged {
-        if !args.yes {
-            confirm(&format!("deploy revision {} to {key}", outcome.start.revision))?;
-        }
+    let has_changes = outcome.start.action != DeployAction::Unchanged;
+    if has_changes && !args.yes {
+        confirm(&format!("deploy revision {} to {key}", outcome.start.revision))?;
+    }
+    let transfer_bytes = outcome.start.transfer_bytes;
+    if let Some(chunked) = packed.chunked.as_ref().filter(|_| transfer_bytes > Some(0)) {
+        upload(key, chunked, &client).await?;
+    }
+    // For unchanged files, the request only removes unused chunks.
+    if has_changes || transfer_bytes.is_some() {
         request.plan = Some(outcome.start.plan);
         request.dry_run = false;
+        request.upload = None;
         outcome.start = send(key, &request, &client).await?;
+        outcome.start.transfer_bytes = transfer_bytes;
     }
-    let result =
-        follow_deployment(&mut outcome, deployed.is_some(), args, &client.reusing_connections()).await;
+    let client = client.reusing_connections();
+    let result = follow_deployment(&mut outcome, has_predecessor, packed.chunk_bytes(), args, &client).await;
     if target.json {
         print_json(&outcome)?;
     } else if outcome.committed == Some(true) {
@@ -88,6 +94,7 @@ pub(super) async fn run(args: &DeployApplyArgs) -> anyhow::Result<()> {
 async fn follow_deployment(
     outcome: &mut Outcome,
     has_predecessor: bool,
+    chunk_bytes: u64,
     args: &DeployApplyArgs,
     client: &Client,
 ) -> anyhow::Result<()> {
@@ -120,7 +127,9 @@ async fn follow_deployment(
         }
         return Ok(());
     };
-    let Err(error) = wait::wait_for_quorum(quorum, version, &mut outcome.machines, args, client).await else {
+    let Err(error) =
+        wait::wait_for_quorum(quorum, version, chunk_bytes, &mut outcome.machines, args, client).await
+    else {
         return Ok(());
     };
     let advice = wait::advise(key, &outcome.machines);
@@ -150,8 +159,16 @@ async fn follow_deployment(
 fn dry_run_request(packed: &Packed, args: &DeployApplyArgs) -> DeployRequest {
     let mut request = DeployRequest::default();
     request.archive = packed.archive.clone();
-    request.private = packed.contents.private_paths();
-    request.literal = packed.contents.literal_paths();
+    if let Some(chunked) = &packed.chunked {
+        let upload = request.upload.insert(PlannedUpload::default());
+        upload.digest = chunked.digest.clone();
+        upload.sizes =
+            chunked.chunks.sizes().into_iter().map(|(hash, size)| (hash.to_string(), size)).collect();
+        request.ignore_capacity = args.ignore_capacity;
+    } else {
+        request.private = packed.contents.private_paths();
+        request.literal = packed.contents.literal_paths();
+    }
     request.service = args.service.clone();
     request.revision = args.revision.clone().or_else(|| packed.revision.clone());
     request.canaries = args.canaries.clone();
@@ -184,21 +201,55 @@ async fn send(key: &str, request: &DeployRequest, client: &Client) -> anyhow::Re
             "{error}. If no canary can be made ready, --no-canaries commits immediately, and each machine still \
              tests the bundle"
         ),
-        ClientError::Refused(problem) if problem.status != 504 => diff::explain_error(error, has_new_fields(request)),
+        ClientError::Refused(problem) if problem.kind == "/problems/invalid-body" && request.upload.is_some() => {
+            anyhow!("this node does not support bundles of this size; upgrade the node to 0.5.0 or later")
+        }
+        ClientError::Refused(problem) if problem.kind == "/problems/invalid-body" && has_new_fields(request) => anyhow!(
+            "this node does not support --private, --literal, --repair, --no-canaries, --try-keys and --max-failures; \
+             upgrade the node to 0.5.0 or later"
+        ),
+        ClientError::Refused(problem) if problem.status != 504 => explain_deploy_error(error),
         _ if request.dry_run => explain_deploy_error(error),
         _ => anyhow!("{error}; the deployment may have started, so check `rumormill deploy status {argument}`", argument = operand(&key)),
     })
 }
 
-async fn changed_files(key: &str, packed: &Packed, client: &Client) -> anyhow::Result<Vec<FileDiff>> {
-    let mut request = diff::request_for(packed);
-    let mut result = diff::fetch(key, &request, client).await;
-    // The dry run has accepted the replacement of this value.
-    if matches!(&result, Err(ClientError::Refused(problem)) if problem.kind == "/problems/not-a-bundle") {
-        request.base = Some(String::new());
-        result = diff::fetch(key, &request, client).await;
+async fn upload(key: &str, chunked: &Chunked, client: &Client) -> anyhow::Result<()> {
+    let client = &client.clone().reusing_connections();
+    let uploaded = RemoteChunks { key, client }.upload(chunked.manifest, &chunked.chunks, true).await;
+    uploaded.map_err(|error| {
+        anyhow!("failed to upload the files: {error}; nothing was deployed, and repeating the command continues the upload")
+    })
+}
+
+/// Compares the files, without their lines.
+fn changed_files(
+    deployed: Deployed,
+    packed: &Packed,
+    allows_incomplete: bool,
+) -> anyhow::Result<Vec<FileDiff>> {
+    let base = match deployed {
+        Deployed::Bundle(files) => files,
+        // The dry run has accepted the replacement of another value.
+        Deployed::Absent | Deployed::Other => Files::default(),
+        Deployed::Incomplete => {
+            ensure!(
+                allows_incomplete || packed.missing.is_empty(),
+                "the checkout is incomplete, and the node lacks chunks of the deployed bundle, so the deployment may delete \
+                 files; complete the checkout, or pass --allow-incomplete"
+            );
+            eprintln!(
+                "warning: the node lacks chunks of the deployed bundle, so all files are listed as added"
+            );
+            Files::default()
+        }
+    };
+    let comparison = packed.files().compare_with(&base, 0)?;
+    if !allows_incomplete {
+        require_no_accidental_removal(&comparison.diff.files, packed)?;
     }
-    Ok(result.map_err(explain_deploy_error)?.files)
+    directory::warn_of_lost_privacy(&comparison.exposed_paths);
+    Ok(comparison.diff.files)
 }
 
 /// Fails if a deployed file would be removed only because the checkout lacks it.
@@ -226,6 +277,9 @@ fn format_preview(
         let label = packed.contents.entries().get(&file.path).and_then(|entry| entry.marks().label());
         let marks = label.map(|label| format!(" ({label})")).unwrap_or_default();
         text += &format!("  {:8} {}{marks}\n", file.change, file.path);
+    }
+    if let Some(bytes) = start.transfer_bytes.filter(|bytes| *bytes > 0) {
+        text += &format!("every member receives {bytes} of the bundle's {} bytes\n", packed.chunk_bytes());
     }
     match &start.rollout {
         Some(rollout) => text += &describe::format_plan(rollout),

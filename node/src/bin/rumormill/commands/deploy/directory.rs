@@ -10,7 +10,8 @@ use crate::automation::render::template::check_syntax;
 use crate::os::files::mode_of;
 use crate::support::exit::ExitError;
 use anyhow::{anyhow, ensure};
-use rumormill_node::archive::{Contents, Entry, TEMPLATE_SUFFIX};
+use rumormill_agent::chunks::ChunkHash;
+use rumormill_node::archive::{ArchiveError, Chunks, Contents, Entry, Files, TEMPLATE_SUFFIX};
 use std::collections::BTreeMap;
 use std::path::Path;
 
@@ -25,11 +26,20 @@ const LFS_POINTER_START: &[u8] = b"version https://git-lfs.github.com/spec/";
 
 pub(super) struct Packed {
     pub(super) contents: Contents,
+    /// The archive in Base64, or the hash of its manifest.
     pub(super) archive: String,
+    /// `None` if the archive fits into the bundle.
+    pub(super) chunked: Option<Chunked>,
     /// The submodules and files that git tracks, but that the checkout lacks.
     pub(super) missing: Vec<String>,
     /// The start of the commit's ID, with `--commit`.
     pub(super) revision: Option<String>,
+}
+
+pub(super) struct Chunked {
+    pub(super) manifest: ChunkHash,
+    pub(super) chunks: Chunks,
+    pub(super) digest: String,
 }
 
 /// The files of a working tree or a commit, without marks.
@@ -39,14 +49,18 @@ struct Source {
 }
 
 impl Packed {
-    pub(super) fn has_marks(&self) -> bool {
-        self.contents.entries().values().any(|entry| entry.marks().label().is_some())
+    pub(super) fn files(&self) -> Files {
+        Files::Unpacked(self.contents.clone())
     }
 
-    pub(super) fn warn_of_lost_privacy(&self, deployed: &Contents) {
-        let exposed = self.contents.exposed_paths(deployed);
-        warn("these deployed files will no longer be private", &exposed, "repeat --private to keep them so");
+    /// Returns the total size of the chunks.
+    pub(super) fn chunk_bytes(&self) -> u64 {
+        self.chunked.iter().flat_map(|chunked| chunked.chunks.sizes().into_values()).map(u64::from).sum()
     }
+}
+
+pub(super) fn warn_of_lost_privacy(exposed_paths: &[String]) {
+    warn("these deployed files will no longer be private", exposed_paths, "repeat --private to keep them so");
 }
 
 pub(super) fn pack(directory: &Path, args: &PackingArgs) -> anyhow::Result<Packed> {
@@ -97,7 +111,16 @@ fn read_and_pack(directory: &Path, args: &PackingArgs) -> anyhow::Result<Packed>
         })?;
     }
     warn_of_unmarked_private_files(&contents, directory);
-    Ok(Packed { archive: contents.pack()?, contents, missing, revision })
+    match contents.pack() {
+        Ok(archive) => Ok(Packed { contents, archive, chunked: None, missing, revision }),
+        Err(ArchiveError::TooLarge { .. } | ArchiveError::TooManyFiles { .. }) => {
+            let (manifest, chunks) = contents.pack_in_chunks()?;
+            let digest = Files::Unpacked(contents.clone()).outline()?.digest();
+            let chunked = Some(Chunked { manifest, chunks, digest });
+            Ok(Packed { contents, archive: manifest.to_string(), chunked, missing, revision })
+        }
+        Err(error) => Err(error.into()),
+    }
 }
 
 fn mark_files(entries: &mut BTreeMap<String, Entry>, args: &PackingArgs) -> anyhow::Result<()> {

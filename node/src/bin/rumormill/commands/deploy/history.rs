@@ -17,7 +17,7 @@ pub(super) async fn run(args: &DeployHistoryArgs) -> anyhow::Result<()> {
         return print_json(&list);
     }
     let rows: Vec<_> = list.revisions.iter().map(format_row).collect();
-    print(&table(["TIME", "REVISION", "VERSION", "ACTION", "NODE", "TOKEN", "STATE"], &rows))?;
+    print(&table(["TIME", "REVISION", "VERSION", "ACTION", "NODE", "TOKEN", "RESTORABLE", "STATE"], &rows))?;
     if rows.len() == *limit as usize {
         eprintln!("note: older revisions may exist; list them with a higher --limit");
     }
@@ -31,7 +31,7 @@ pub(super) fn explain_revision_error(error: ClientError) -> anyhow::Error {
     explain_client_error(error)
 }
 
-fn format_row(write: &RevisionView) -> [String; 7] {
+fn format_row(write: &RevisionView) -> [String; 8] {
     let action = match &write.version {
         Some(_) if write.is_rollback => "rollback",
         Some(_) => "deploy",
@@ -58,6 +58,7 @@ fn format_row(write: &RevisionView) -> [String; 7] {
         action.to_owned(),
         write.node.as_ref().map_or("(unknown)".to_owned(), ToString::to_string),
         token.to_owned(),
+        if write.is_restorable { "yes" } else { "no" }.to_owned(),
         format!("{state}{gap}"),
     ]
 }

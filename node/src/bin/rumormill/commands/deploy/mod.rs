@@ -1,6 +1,7 @@
 //! `rumormill deploy`: compares, deploys and rolls back directories, and shows the inventory.
 
 mod directory;
+mod deployed;
 mod status;
 mod diff;
 mod wait;

@@ -1,6 +1,5 @@
 //! `rumormill deploy rollback`: previews a rollback, and then makes exactly that one.
 
-use super::diff;
 use super::history::explain_revision_error;
 use crate::args::DeployRollbackArgs;
 use crate::commands::aborts;
@@ -9,7 +8,7 @@ use crate::support::output::{print, replace_control_characters};
 use crate::support::terminal::confirm;
 use anyhow::anyhow;
 use hyper::Method;
-use rumormill_api::deployments::{DiffRequest, FileDiff};
+use rumormill_api::deployments::{BundleDiff, DiffRequest, FileDiff};
 use rumormill_api::revisions::{BundleRollback, BundleRollbackView, MachinePath, RevisionState};
 use rumormill_api::shell::operand;
 use rumormill_node::client::{Client, ClientError, key_path};
@@ -87,7 +86,7 @@ async fn changed_files(
     if rollback.from.is_none() {
         request.base = Some(String::new());
     }
-    match diff::fetch(key, &request, client).await {
+    match client.send::<BundleDiff>(Method::POST, &format!("diffs/{}", key_path(key)), Some(&request)).await {
         Ok(diff) => Some(diff.files),
         Err(error) => {
             eprintln!("warning: failed to list the files that differ: {error}");

@@ -3,7 +3,7 @@
 use super::status::{deployment_path, format_count};
 use crate::args::{DeployApplyArgs, Quorum};
 use crate::automation::subscription::{log_outage, log_recovery};
-use rumormill_agent::deploy::Bundle;
+use rumormill_agent::deploy::{Bundle, transfer_limit};
 use rumormill_api::exact::EntryView;
 use rumormill_api::inventory::{DeploymentView, MachineCause, MachineState, MachineView};
 use rumormill_api::shell::operand;
@@ -40,6 +40,7 @@ pub(super) enum WaitError {
 pub(super) async fn wait_for_quorum(
     quorum: Quorum,
     version: &str,
+    chunk_bytes: u64,
     machines: &mut Vec<MachineView>,
     args: &DeployApplyArgs,
     client: &Client,
@@ -63,7 +64,7 @@ pub(super) async fn wait_for_quorum(
                     eprintln!("waiting: {}", format_count(machines));
                 }
                 if limit.is_none() {
-                    limit = default_limit(&args.key, client).await;
+                    limit = default_limit(&args.key, chunk_bytes, client).await;
                 }
             }
             Ok(_) if machines.is_empty() && started.elapsed() < COMMIT_DELAY_MAX => {}
@@ -109,14 +110,15 @@ pub(super) fn has_failed_with(version: &str, machine: &MachineView) -> bool {
 }
 
 /// Returns `None` if the key has no bundle, or if the request fails.
-pub(super) async fn fetch_bundle(key: &str, client: &Client) -> Option<Bundle> {
+async fn fetch_bundle(key: &str, client: &Client) -> Option<Bundle> {
     let entry: EntryView = client.get(&format!("keys/{}", key_path(key))).await.ok()?;
     Bundle::parse(entry.value.0.get())
 }
 
-async fn default_limit(key: &str, client: &Client) -> Option<Duration> {
+async fn default_limit(key: &str, chunk_bytes: u64, client: &Client) -> Option<Duration> {
     let bundle = fetch_bundle(key, client).await?;
-    Some(Duration::from_millis(bundle.fields.spread_ms + bundle.trial_limit().as_millis()))
+    let limit = transfer_limit(chunk_bytes) + bundle.trial_limit();
+    Some(Duration::from_millis(bundle.fields.spread_ms + limit.as_millis()))
 }
 
 /// Fails if rejections have made the quorum unreachable.

@@ -5,7 +5,7 @@ use super::{Source, matches_any, warn_of_omitted_tracked_file};
 use crate::args::Glob;
 use anyhow::{Context, ensure};
 use ignore::gitignore::{Gitignore, GitignoreBuilder};
-use rumormill_node::archive::{Entry, Marks, check_sizes};
+use rumormill_node::archive::{Entry, Limits, Marks};
 use std::collections::BTreeMap;
 use std::path::{self, Path, PathBuf};
 
@@ -64,13 +64,15 @@ impl Commit {
         self.list("", exclusions, &mut listing)?;
         let mut sizes: BTreeMap<_, _> =
             listing.objects.iter().map(|(path, object)| (path.clone(), object.size)).collect();
-        check_sizes(&sizes)?;
+        Limits::CHUNKED.check(&sizes)?;
         let mut entries = BTreeMap::new();
         for (path, object) in listing.objects {
             let entry = object.read().with_context(|| format!("failed to read {path:?}"))?;
             // A filter can change the size.
-            sizes.insert(path.clone(), entry.bytes().len() as u64);
-            check_sizes(&sizes)?;
+            if entry.bytes().len() as u64 != object.size {
+                sizes.insert(path.clone(), entry.bytes().len() as u64);
+                Limits::CHUNKED.check(&sizes)?;
+            }
             entries.insert(path, entry);
         }
         Ok(Source { entries, missing: listing.missing })
@@ -143,7 +145,7 @@ impl Object {
         let attributes = format!("attr.tree={}", self.commit);
         let bytes =
             git::bytes(&self.repository, &["-c", &attributes, "cat-file", "--filters", &path, &self.id])?;
-        Ok(Entry::File { bytes, is_executable: self.mode == "100755", marks: Marks::default() })
+        Ok(Entry::File { bytes: bytes.into(), is_executable: self.mode == "100755", marks: Marks::default() })
     }
 
     fn read_blob(&self) -> anyhow::Result<Vec<u8>> {

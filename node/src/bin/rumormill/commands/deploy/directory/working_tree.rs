@@ -8,7 +8,7 @@ use crate::args::Glob;
 use crate::os::files::mode_of;
 use anyhow::{Context, ensure};
 use ignore::WalkBuilder;
-use rumormill_node::archive::{Entry, Marks, check_sizes};
+use rumormill_node::archive::{Entry, Limits, Marks};
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{MAIN_SEPARATOR, Path};
@@ -29,7 +29,7 @@ pub(super) fn read(directory: &Path, exclusions: &[Glob]) -> anyhow::Result<Sour
         &ignored,
         "releases before 0.5.0 deployed them, so run `git add --force` for any that machines need",
     );
-    check_sizes(&sizes)?;
+    Limits::CHUNKED.check(&sizes)?;
 
     let is_wanted = |path: &String| !matches_any(exclusions, path.trim_end_matches('/'), path.ends_with('/'));
     checkout.tracked.retain(is_wanted);
@@ -90,7 +90,8 @@ fn list_files(
         let Ok(entry) = entry else { continue };
         let metadata = entry.metadata()?;
         if !metadata.is_dir() {
-            sizes.insert(portable_path(entry.path().strip_prefix(root)?)?, metadata.len());
+            let size = if metadata.is_symlink() { 0 } else { metadata.len() };
+            sizes.insert(portable_path(entry.path().strip_prefix(root)?)?, size);
         }
     }
     Ok(sizes)
@@ -151,7 +152,7 @@ fn read_entry(path: &Path, is_text_link: bool) -> anyhow::Result<Entry> {
         return Ok(Entry::Link { target: fs::read_to_string(path)? });
     }
     let is_executable = mode_of(&metadata) & 0o100 != 0;
-    Ok(Entry::File { bytes: fs::read(path)?, is_executable, marks: Marks::default() })
+    Ok(Entry::File { bytes: fs::read(path)?.into(), is_executable, marks: Marks::default() })
 }
 
 fn portable_path(path: &Path) -> anyhow::Result<String> {
