@@ -28,6 +28,8 @@ mod bundle;
 pub mod chunks;
 pub mod rollouts;
 pub mod deploy;
+pub mod leaves;
+pub mod uplink;
 pub mod sync;
 pub mod backup;
 pub mod rebuild;

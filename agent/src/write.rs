@@ -131,6 +131,9 @@ pub enum ChangeError {
         /// The key of the bundle.
         key: Key,
     },
+    /// The node is a leaf, which cannot change the cluster.
+    #[error("this node is a leaf, which only mirrors its keys; send the request to a member")]
+    Leaf,
     /// The node is leaving or has left its cluster, so the write might not be replicated.
     #[error("the node is leaving the cluster and no longer accepts writes; use another node")]
     Left,

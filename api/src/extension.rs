@@ -61,6 +61,12 @@ pub struct StatusExtension {
     /// Whether the current or the latest commit to the data directory has taken more than 5 s. Absent if false.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub disk_stalled: bool,
+    /// The number of connected leaves. Only a hub with the fleet key has this field.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub leaves: Option<u64>,
+    /// The connection to the hub. Only a leaf has this field.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub uplink: Option<crate::leaves::UplinkView>,
 }
 
 /// The complete response of `GET members`.

@@ -10,7 +10,8 @@ const NAMED_MAX: usize = 5;
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct DeploymentList {
-    /// The keys that machines have reported, in ascending order.
+    /// The keys that machines have reported, in ascending order. Of the keys that only leaves report, the list has at most 200,
+    /// and prefers those with problems.
     pub deployments: Vec<DeploymentView>,
 }
 
@@ -27,7 +28,8 @@ pub struct DeploymentView {
     pub version: Option<String>,
     /// The revision of the bundle, or the time at which another value was written.
     pub revision: Option<String>,
-    /// The machines, sorted by node. A node has one entry for each of its directories and files.
+    /// The machines, sorted by node. A node has one entry for each of its directories and files. Of more than 200 leaves, the
+    /// list has only some with each state.
     pub machines: Vec<MachineView>,
     /// The halt of the bundle. Absent unless machines wait because too many others have rejected it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -43,8 +45,9 @@ impl DeploymentView {
 
     /// Returns a phrase such as `2 of 30 machines`.
     pub fn count_drift(&self) -> String {
-        let noun = if self.machines.len() == 1 { "machine" } else { "machines" };
-        format!("{} of {} {noun}", self.drifted().count(), self.machines.len())
+        let total = MachineView::count(&self.machines);
+        let noun = if total == 1 { "machine" } else { "machines" };
+        format!("{} of {total} {noun}", MachineView::count(self.drifted()))
     }
 
     /// Returns a phrase that names the first machines that have drifted, and their states.
@@ -52,7 +55,7 @@ impl DeploymentView {
         let named = self.drifted().take(NAMED_MAX);
         let names: Vec<_> =
             named.map(|machine| format!("{} ({})", machine.node, machine.state.as_str())).collect();
-        match self.drifted().count() - names.len() {
+        match MachineView::count(self.drifted()) - names.len() {
             0 => names.join(", "),
             omitted => format!("{} and {omitted} more", names.join(", ")),
         }
@@ -99,6 +102,24 @@ pub struct MachineView {
     pub is_confirmed: bool,
     /// Whether the machine is `rejected`, `failing` or `modified`, or is online and has `no-consumer`.
     pub is_drift: bool,
+    /// Whether the machine is a leaf. Absent if false.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_leaf: bool,
+    /// The number of omitted leaves that differ from this one only in their names, paths and times. Absent if 0.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub similar: u32,
+}
+
+#[doc(hidden)]
+impl MachineView {
+    /// Returns the number of machines for which these entries stand.
+    pub fn count<'a>(machines: impl IntoIterator<Item = &'a Self>) -> usize {
+        machines.into_iter().map(|machine| 1 + machine.similar as usize).sum()
+    }
+}
+
+fn is_zero(count: &u32) -> bool {
+    *count == 0
 }
 
 /// The state of a machine with regard to a key.

@@ -23,6 +23,7 @@ pub mod history;
 pub mod incidents;
 mod instances;
 pub mod inventory;
+pub mod leaves;
 #[cfg_attr(not(semver_checks), doc(hidden))]
 pub mod observe;
 #[doc(hidden)]

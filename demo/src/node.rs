@@ -94,7 +94,12 @@ impl Node {
                     self.agent.set_start_marks(self.start_marks.clone());
                 }
                 // The node has no log, tokens or registered checks, and its consumer polls.
-                Output::Notice(_) | Output::Revoked(_) | Output::RunChecks(_) | Output::StagedChanged(_) => {}
+                Output::Notice(_)
+                | Output::Revoked(_)
+                | Output::Hub(_)
+                | Output::Uplink(_)
+                | Output::RunChecks(_)
+                | Output::StagedChanged(_) => {}
             }
         }
         self.has_been_ready |= self.agent.engine().sync_status().is_ready;

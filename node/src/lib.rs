@@ -80,6 +80,8 @@ pub mod dns;
 pub mod http;
 pub mod client;
 pub mod trust;
+#[doc(hidden)]
+pub mod leaf;
 #[cfg_attr(not(semver_checks), doc(hidden))]
 pub mod suggest;
 mod read;

@@ -39,6 +39,9 @@ pub(crate) enum Scheduled {
     /// The product swarm advances the `sync` process of a machine.
     #[cfg(test)]
     Site { node: u32 },
+    /// The product swarm advances the connection of a leaf.
+    #[cfg(test)]
+    Uplink { number: u64 },
 }
 
 /// A timer of a machine.

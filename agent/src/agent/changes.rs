@@ -11,8 +11,13 @@ use rumormill_core::{Instant, TraceEvent};
 use std::sync::Arc;
 
 impl Agent {
-    /// Fails if the node is leaving or has left, because a write might then not be replicated.
-    pub(crate) fn require_member(&self) -> Result<(), ChangeError> {
+    /// Fails if the node is a leaf, is leaving or has left, because a write might then not be replicated.
+    pub fn require_member(&self) -> Result<(), ChangeError> {
+        if self.uplink.is_some() { Err(ChangeError::Leaf) } else { self.require_running() }
+    }
+
+    /// Fails if the node is leaving or has left.
+    pub(crate) fn require_running(&self) -> Result<(), ChangeError> {
         if is_active_member(&self.engine) { Ok(()) } else { Err(ChangeError::Left) }
     }
 

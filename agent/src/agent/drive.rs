@@ -66,6 +66,7 @@ impl Agent {
             self.report_leases.deadline(),
             self.dial_test.deadline(),
             self.registry_deadline(),
+            self.leaves_deadline(),
         ]
         .into_iter()
         .flatten()
@@ -190,7 +191,7 @@ impl Agent {
         if matches!(event, Event::Round { .. }) {
             self.incidents.refresh(&self.engine);
             self.report_leases.expire(&mut self.engine, now);
-            self.deployment_incidents.on_round(&self.engine, now);
+            self.deployment_incidents.on_round(&self.engine, &self.fleet, now);
         }
     }
 

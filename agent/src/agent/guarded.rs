@@ -32,10 +32,13 @@ impl Agent {
             if let Some(output) = self.guard.next_output() {
                 return Some(Output::Engine(output));
             }
-            let output = match self.poll_unguarded(now)? {
+            let output = match self.next_unfiltered_output(now)? {
                 Output::Engine(output) => output,
                 other => return Some(other),
             };
+            if let rumormill_core::Output::Event(event) = &output {
+                self.on_event_for_leaves(event, now);
+            }
             if matches!(output, rumormill_core::Output::Event(Event::Round { .. })) {
                 self.guard.on_round(&mut self.engine, now);
                 self.update_hold_incidents(now);
@@ -65,6 +68,15 @@ impl Agent {
         self.discarded.latest().cloned()
     }
 
+    fn next_unfiltered_output(&mut self, now: Instant) -> Option<Output> {
+        // The engine's events come first, so that a hub has seen a removal before it notifies that leaf of other changes.
+        let output = self.poll_unguarded(now);
+        if output.is_some() || (self.hub.is_none() && self.uplink.is_none()) {
+            return output;
+        }
+        self.poll_leaves(now).or_else(|| self.poll_unguarded(now))
+    }
+
     fn update_hold_incidents(&mut self, now: Instant) {
         let view = self.guard.view(self.engine.state());
         self.incidents.on_holds(
@@ -91,6 +103,7 @@ impl Agent {
         }
         self.chunks.on_store_replaced(self.engine.state());
         carry_over_revocations(&previous, &mut self.engine, now);
+        self.on_store_replaced_for_leaves(&previous, now);
         carry_over_purge_marks(&previous, &mut self.engine, now);
         self.discarded.keep(previous, self.engine.state().unix(now));
     }

@@ -3,6 +3,7 @@
 mod state;
 mod output;
 mod drive;
+mod leaves;
 mod guarded;
 mod reads;
 mod changes;

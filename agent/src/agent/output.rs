@@ -1,8 +1,10 @@
 //! The work that an agent gives its driver.
 
+use crate::leaves::HubOutput;
 use crate::rollouts::MarkUpdate;
 use crate::services::CheckJob;
 use crate::tokens::TokenId;
+use crate::uplink::UplinkOutput;
 use rumormill_core::TraceEvent;
 use rumormill_core::engine::Notice;
 use rumormill_core::rollout::RolloutId;
@@ -24,4 +26,8 @@ pub enum Output {
     SaveMark(MarkUpdate),
     /// The values of these rollouts are now staged. Complete the waiting requests of consumers.
     StagedChanged(Vec<RolloutId>),
+    /// Send to a leaf, or close its connection.
+    Hub(HubOutput),
+    /// Dial a hub, send to it, or close the connection.
+    Uplink(UplinkOutput),
 }

@@ -45,10 +45,18 @@ impl Agent {
         &self.revoked_tokens
     }
 
+    /// Returns `true` if the node has ended its first sync, so that a missing key does not exist.
+    pub fn has_data(&self) -> bool {
+        self.engine.sync_status().is_ready && !self.awaits_first_copy()
+    }
+
     /// Returns `Ok` if the node is ready for requests, or else the reason that it is not.
     pub fn check_ready(&self) -> Result<(), &'static str> {
         if self.is_draining {
             return Err("the node is about to leave");
+        }
+        if self.awaits_first_copy() {
+            return Err("the leaf has not received its keys from a hub yet");
         }
         // The engine's own timers decide, so that readiness and the gate always agree.
         Readiness::default().check(&self.engine, Duration::ZERO)
@@ -61,6 +69,11 @@ impl Agent {
         view.no_seed_reached = view.held_by.is_none() && self.engine.has_reached_no_seed();
         view.may_lack_data =
             view.no_seed_reached && view.state == SyncState::Synced && self.engine.may_lack_data_of_seeds();
+        if self.awaits_first_copy() {
+            view.state = SyncState::Starting;
+            view.ready = false;
+            view.no_seed_reached = self.uplink.as_ref().is_some_and(|uplink| !uplink.is_connected());
+        }
         view
     }
 
@@ -111,7 +124,7 @@ impl Agent {
     /// Returns the rollouts and changes that may explain the current failures of a service.
     pub fn diagnose(&mut self, service: &str, now: Instant) -> Diagnosis {
         let incidents = self.incidents.report(&self.engine).incidents;
-        diagnose(service, &incidents, self.history_state(now).as_deref(), &self.engine, now)
+        diagnose(service, &incidents, self.history_state(now).as_deref(), &self.engine, &self.fleet, now)
     }
 
     /// Returns `None` if the history is disabled.
@@ -147,19 +160,19 @@ impl Agent {
 
     /// Returns the inventory of each key in `scope` that a machine has reported.
     pub fn deployments(&self, scope: &Scope) -> DeploymentList {
-        Inventory::read(&self.engine).list(scope)
+        self.inventory().list(scope)
     }
 
     /// Returns the inventory of a key.
     pub fn deployment(&self, key: &Key) -> DeploymentView {
-        Inventory::read(&self.engine).deployment(key)
+        self.inventory().deployment(key)
     }
 
     /// Returns the number of nodes that have drifted from any key.
     pub fn drifted_machine_count(&mut self) -> usize {
         let drift = self.deployment_incidents().into_iter().filter(DeploymentIncident::is_open_drift);
         let nodes: BTreeSet<String> = drift.flat_map(|incident| incident.nodes).collect();
-        nodes.len()
+        nodes.len() + self.deployment_incidents.unnamed_drift_count()
     }
 
     /// Returns the number of keys whose bundle is halted.
@@ -179,9 +192,18 @@ impl Agent {
         self.rollouts.consumer_count()
     }
 
+    pub(crate) fn inventory(&self) -> Inventory<'_> {
+        Inventory::read(&self.engine, &self.fleet)
+    }
+
+    /// Returns `true` for a leaf that has not copied its keys yet.
+    fn awaits_first_copy(&self) -> bool {
+        self.uplink.as_ref().is_some_and(|uplink| uplink.grant().is_none())
+    }
+
     fn deployment_incidents(&mut self) -> Vec<DeploymentIncident> {
         // Only an input can change an incident, so the time of the latest one dates the change.
-        self.deployment_incidents.refresh(&self.engine, self.input_time.get());
+        self.deployment_incidents.refresh(&self.engine, &self.fleet, self.input_time.get());
         self.deployment_incidents.report()
     }
 

@@ -5,15 +5,19 @@ use crate::capacity::StoreCapacity;
 use crate::chunks::ChunkKeeper;
 use crate::deploy::dial_back::DialBack;
 use crate::deploy::dial_test::DialTest;
+use crate::deploy::fleet::Fleet;
 use crate::deploy::leases::ReportLeases;
 use crate::history::recorder::History;
 use crate::incidents::Incidents;
 use crate::incidents::deployments::DeploymentIncidents;
+use crate::leaves::Hub;
+use crate::leaves::registers::read_fleet;
 use crate::rebuild::{DiscardedData, EpochGuard};
 use crate::recovery::{InputTime, Recovered};
 use crate::rollouts::local::LocalRollouts;
 use crate::services::ServiceRegistry;
 use crate::tokens::{TokenId, protect_revocations, stored_revocations};
+use crate::uplink::Uplink;
 use rumormill_core::config::BatchSize;
 use rumormill_core::{Engine, Instant, Store};
 use std::collections::{BTreeSet, VecDeque};
@@ -44,6 +48,11 @@ pub struct Agent {
     pub(crate) registry: ServiceRegistry,
     pub(crate) rollouts: LocalRollouts,
     pub(crate) chunks: ChunkKeeper,
+    pub(crate) fleet: Fleet,
+    /// `None` unless the node has the fleet key.
+    pub(super) hub: Option<Box<Hub>>,
+    /// `None` unless the node is a leaf.
+    pub(crate) uplink: Option<Box<Uplink>>,
     pub(crate) report_leases: ReportLeases,
     pub(crate) dial_test: DialTest,
     pub(crate) dial_back: DialBack,
@@ -78,11 +87,12 @@ impl Agent {
         agent.guard = EpochGuard::new(&mut agent.engine);
         agent.deployment_incidents.enable();
         agent.chunks = ChunkKeeper::new(agent.engine.state());
+        agent.fleet = read_fleet(agent.engine.state());
         Ok(agent)
     }
 
     /// Like [`new`](Self::new), for a driver that calls [`handle_unguarded`](Self::handle_unguarded). The agent records no
-    /// incidents of deployments, and retains no chunks.
+    /// incidents of deployments, retains no chunks, and has no leaves.
     ///
     /// # Errors
     /// Returns the error of `create_engine`.
@@ -117,6 +127,9 @@ impl Agent {
             history,
             registry,
             rollouts,
+            fleet: Fleet::default(),
+            hub: None,
+            uplink: None,
             report_leases: ReportLeases::default(),
             dial_test: DialTest::default(),
             dial_back: DialBack::default(),

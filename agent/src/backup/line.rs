@@ -6,10 +6,13 @@ use crate::tokens::{REVOKED_PREFIX, TokenId};
 use crate::write::OWN_PREFIX;
 use data_encoding::BASE64;
 use rumormill_api::exact::Json;
+use rumormill_api::leaves::LeafRecord;
 use rumormill_core::store::{Key, Reading};
 use rumormill_core::{Kind, Store, Value};
 use serde::{Deserialize, Serialize};
 use serde_json::value::to_raw_value;
+
+const LEAF_PREFIX: &str = "rumormill:leaf:";
 
 /// One entry of a backup.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -49,6 +52,25 @@ impl BackupLine {
     pub fn chunk_bytes(&self) -> Option<Vec<u8>> {
         let text: String = serde_json::from_str(self.value.0.get()).ok()?;
         BASE64.decode(text.as_bytes()).ok()
+    }
+
+    /// Returns the line of a leaf. Its value is the grant, or null for a removal.
+    pub fn of_leaf(record: &LeafRecord) -> Self {
+        let value = Json(to_raw_value(&record.grant).expect("a grant always encodes"));
+        Self {
+            key: format!("{LEAF_PREFIX}{}", record.leaf),
+            kind: Kind::Register,
+            value,
+            expires_us: None,
+            binary: false,
+        }
+    }
+
+    pub fn leaf_record(&self) -> Option<LeafRecord> {
+        let mut record = LeafRecord::default();
+        self.key.strip_prefix(LEAF_PREFIX)?.clone_into(&mut record.leaf);
+        record.grant = serde_json::from_str(self.value.0.get()).ok()?;
+        Some(record)
     }
 
     /// Returns the manifest of the line's value, if that is a large bundle.

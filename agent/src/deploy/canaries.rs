@@ -22,7 +22,7 @@ impl Inventory<'_> {
         let in_maintenance = self.nodes_in_maintenance(service);
         let mut current = BTreeSet::new();
         let mut others = BTreeSet::new();
-        for (stored, installed) in self.reports_of(key) {
+        for (stored, installed) in self.reports_of(key).filter(|(stored, _)| stored.leaf.is_none()) {
             let StoredReport { node, report, .. } = stored;
             let machine = self.machine(stored, installed, &present);
             let is_health_acceptable = match self.is_healthy(node, service) {
@@ -48,6 +48,10 @@ impl Inventory<'_> {
     /// Returns `true` if a machine reports the key for this service.
     pub(crate) fn is_reported_for(&self, key: &Key, service: &str) -> bool {
         self.reports_of(key).any(|(stored, _)| service_name::is_same(&stored.report.service, service))
+    }
+
+    pub(crate) fn has_only_leaves(&self, key: &Key) -> bool {
+        self.reports_of(key).all(|(stored, _)| stored.leaf.is_some())
     }
 
     pub(crate) fn first_report(&self, key: &Key) -> Option<&StoredReport> {

@@ -3,9 +3,10 @@
 //! No node decides or records a halt. Each derives it from the reports in its own store, so a halt needs no leader, and holds
 //! on both sides of a partition that have seen the rejections.
 
+use super::fleet::Fleet;
 use super::inventory::Inventory;
 use super::registers::StoredReport;
-use crate::bundle::{Bundle, BundleOptions};
+use crate::bundle::Bundle;
 use crate::rollouts::local::apply_write;
 use rumormill_api::inventory::{HaltView, MachineState};
 use rumormill_api::reports::{Evidence, MachineReport};
@@ -49,21 +50,25 @@ impl Inventory<'_> {
         }
         let mut rejected_at_us = Vec::new();
         let mut nodes = BTreeSet::new();
-        for (stored, _) in self.reports_of(key) {
+        let mut rejections = 0;
+        for (stored, _, similar) in self.counted_reports_of(key) {
             if rejected_version(&stored.report) == Some(&bundle.version) {
+                rejections += 1 + similar;
                 rejected_at_us.push(stored.written_us);
                 nodes.insert(stored.node.clone());
             }
         }
         sort(&mut rejected_at_us);
-        let reported_us = *rejected_at_us.get(limit as usize - 1)?;
-        Some(Halt { rejections: rejected_at_us.len() as u32, limit, nodes, reported_us })
+        rejected_at_us.truncate(limit as usize);
+        let reported_us = *rejected_at_us.last()?;
+        (rejections >= limit).then_some(Halt { rejections, limit, nodes, reported_us })
     }
 
-    /// Returns the rank of a report among those of `key`, in millionths of their number. Each version has another order.
+    /// Returns the rank of a report among the members' reports of `key`, in millionths of their number. Each version has another order.
     fn spread_position_ppm(&self, register: &Key, key: &Key, version: &str) -> Option<u32> {
         let seed = hash::part(version, &[]);
         let mut machines: Vec<&StoredReport> = self.reports_of(key).map(|(stored, _)| stored).collect();
+        machines.retain(|stored| stored.leaf.is_none());
         machines.sort_by_cached_key(|stored| hash::part(stored.register.as_str(), &[seed]));
         let rank = machines.iter().position(|stored| stored.register == *register)?;
         Some((rank as u64 * MILLION / machines.len() as u64) as u32)
@@ -89,13 +94,18 @@ impl Halt {
 ///
 /// # Errors
 /// Fails if the key has no bundle, or if the bundle is not halted.
-pub(crate) fn lift_halt(key: &Key, engine: &mut Engine<Store>, now: Instant) -> Result<(), LiftHaltError> {
+pub(crate) fn lift_halt(
+    key: &Key,
+    engine: &mut Engine<Store>,
+    fleet: &Fleet,
+    now: Instant,
+) -> Result<(), LiftHaltError> {
     let bundle = Bundle::read(key, engine.state()).ok_or(LiftHaltError::NoBundle)?;
     let revision = bundle.fields.revision.clone();
     if is_lifted(key, &bundle.version, engine.state()) {
         return Ok(());
     }
-    if Inventory::read(engine).halt(key, &bundle).is_none() {
+    if Inventory::read(engine, fleet).halt(key, &bundle).is_none() {
         return Err(LiftHaltError::NotHalted { revision });
     }
     let text = json!({ "key": key.as_str(), "version": bundle.version }).to_string();
@@ -114,14 +124,22 @@ pub(crate) fn add_spread_evidence(
     register: &Key,
     key: &Key,
     engine: &Engine<Store>,
+    fleet: &Fleet,
 ) {
-    // Each consumer reports once per second, so only a bundle with a limit is hashed and compared with the inventory.
-    let Some(Value::Json(json)) = engine.state().register(key) else { return };
-    let Ok(BundleOptions { max_failures: Some(_), .. }) = serde_json::from_str(json) else { return };
-    let Some(bundle) = Bundle::parse(json) else { return };
-    let inventory = Inventory::read(engine);
+    let Some(bundle) = limited_bundle(key, engine.state()) else { return };
+    let inventory = Inventory::read(engine, fleet);
     evidence.is_halted = inventory.halt(key, &bundle).is_some();
     evidence.spread_position_ppm = inventory.spread_position_ppm(register, key, &bundle.version);
+}
+
+/// Returns the key's bundle if it has `max_failures`.
+pub(crate) fn limited_bundle(key: &Key, store: &Store) -> Option<Bundle> {
+    let Value::Json(json) = store.register(key)? else { return None };
+    // Each consumer reports once per second, so only a bundle with a limit is parsed and hashed.
+    if !json.contains("max_failures") {
+        return None;
+    }
+    Bundle::parse(json).filter(|bundle| bundle.options.max_failures.is_some())
 }
 
 /// Returns the `rejected_version` of a report that replaces `previous`.

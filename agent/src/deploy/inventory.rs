@@ -1,5 +1,6 @@
 //! Compares the reports of all machines with the present values of their keys.
 
+use super::fleet::Fleet;
 use super::registers::{StoredReport, read_reports};
 use crate::bundle::Bundle;
 use crate::history::format_time;
@@ -15,7 +16,11 @@ use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
+/// Maximum number of the keys of leaves that a list has, with problems and without.
+const LEAF_KEYS_MAX: usize = 100;
+
 pub(crate) struct Inventory<'a> {
+    fleet: &'a Fleet,
     pub(super) engine: &'a Engine<Store>,
     reports_by_key: BTreeMap<String, Vec<Rc<StoredReport>>>,
     /// Computed on demand, because it visits every instance, and most clusters have no reports.
@@ -32,27 +37,36 @@ pub(crate) struct PresentValue {
 }
 
 impl<'a> Inventory<'a> {
-    pub(crate) fn read(engine: &'a Engine<Store>) -> Self {
+    /// Reads the reports of the members. `fleet` has those of the leaves.
+    pub(crate) fn read(engine: &'a Engine<Store>, fleet: &'a Fleet) -> Self {
         let mut reports_by_key: BTreeMap<String, Vec<_>> = BTreeMap::new();
         for stored in read_reports(None, engine.state()).into_iter().map(Rc::new) {
             for installed in &stored.report.keys {
                 reports_by_key.entry(installed.key.clone()).or_default().push(stored.clone());
             }
         }
-        Self { engine, reports_by_key, health: OnceCell::new() }
+        Self { engine, fleet, reports_by_key, health: OnceCell::new() }
     }
 
     pub(crate) fn list(&self, scope: &Scope) -> DeploymentList {
         let mut list = DeploymentList::default();
-        for key in self.keys().filter(|key| scope.contains(key.as_str())) {
+        for key in self.keys_in(scope) {
             list.deployments.push(self.deployment(&key));
         }
         list
     }
 
-    /// Returns the keys that machines have reported, in ascending order.
+    /// Returns the keys that members have reported, and a limited number of those of leaves, in ascending order.
     pub(crate) fn keys(&self) -> impl Iterator<Item = Key> {
-        self.reports_by_key.keys().filter_map(|key| Key::new(key).ok())
+        self.keys_in(&Scope::ALL)
+    }
+
+    fn keys_in(&self, scope: &Scope) -> impl Iterator<Item = Key> + use<'_> {
+        let mut keys = self.fleet.keys(scope, LEAF_KEYS_MAX);
+        keys.extend(self.reports_by_key.keys().filter(|key| scope.contains(key)));
+        sort_by(&mut keys, Ord::cmp);
+        keys.dedup();
+        keys.into_iter().filter_map(|key| Key::new(key).ok())
     }
 
     pub(crate) fn deployment(&self, key: &Key) -> DeploymentView {
@@ -72,8 +86,9 @@ impl<'a> Inventory<'a> {
             waiting_detail =
                 Some(format!("the deployment is halted: {}", halt.describe(&bundle.fields.revision)));
         }
-        for (stored, installed) in self.reports_of(key) {
+        for (stored, installed, similar) in self.counted_reports_of(key) {
             let mut machine = self.machine(stored, installed, present);
+            machine.similar = similar;
             // Neither a first installation nor the `sync` of 0.4.0 waits.
             let obeys_halt = stored.report.has_fallback && stored.report.knows_options;
             if let Some(detail) = &waiting_detail
@@ -94,10 +109,21 @@ impl<'a> Inventory<'a> {
         view
     }
 
+    /// Returns the reports of all members, and at least one of each kind that leaves have.
     pub(crate) fn reports_of(&self, key: &Key) -> impl Iterator<Item = (&StoredReport, &InstalledKey)> {
-        self.reports_by_key.get(key.as_str()).into_iter().flatten().filter_map(move |stored| {
+        self.counted_reports_of(key).map(|(stored, installed, _)| (stored, installed))
+    }
+
+    /// Like [`reports_of`](Self::reports_of), with the number of omitted reports for which each one also stands.
+    pub(super) fn counted_reports_of(
+        &self,
+        key: &Key,
+    ) -> impl Iterator<Item = (&StoredReport, &InstalledKey, u32)> {
+        let of_members =
+            self.reports_by_key.get(key.as_str()).into_iter().flatten().map(|stored| (stored.as_ref(), 0));
+        of_members.chain(self.fleet.sample(key.as_str())).filter_map(move |(stored, similar)| {
             let installed = stored.report.keys.iter().find(|installed| installed.key == key.as_str())?;
-            Some((stored.as_ref(), installed))
+            Some((stored, installed, similar))
         })
     }
 
@@ -115,7 +141,7 @@ impl<'a> Inventory<'a> {
         health.get(&service_name::normalize(service))
     }
 
-    pub(super) fn machine(
+    pub(crate) fn machine(
         &self,
         stored: &StoredReport,
         installed: &InstalledKey,
@@ -134,7 +160,13 @@ impl<'a> Inventory<'a> {
         let written_at = || installed.version.as_ref()?.parse().ok().map(format_time);
         machine.revision = installed.revision.clone().or_else(written_at);
         machine.reported_us = Some(stored.written_us);
-        let is_unhealthy = self.is_healthy(node, &report.service) == Some(false);
+        let mut is_healthy = self.is_healthy(node, &report.service);
+        if let Some(leaf) = &stored.leaf {
+            machine.is_leaf = true;
+            machine.is_online = leaf.hub.as_ref().is_some_and(|hub| hub.is_running(self.engine));
+            is_healthy = leaf.is_healthy;
+        }
+        let is_unhealthy = is_healthy == Some(false);
         machine.is_confirmed = machine.is_online && machine.state == MachineState::Current && !is_unhealthy;
         machine.is_drift = match machine.state {
             MachineState::Rejected | MachineState::Failing | MachineState::Modified => true,

@@ -1,5 +1,6 @@
 //! Halts, the spread and the registers of reports, on one engine.
 
+use super::fleet::Fleet;
 use super::halt::{LiftHaltError, add_spread_evidence, lift_halt, remember_rejection};
 use super::registers::{read_reports, write_report};
 use super::slots::{Slot, TooManyReports, find_slot};
@@ -65,7 +66,7 @@ impl Node {
         }
         let register = self.store(report, &Scope::ALL).expect("the node has room");
         let mut evidence = Evidence::default();
-        add_spread_evidence(&mut evidence, &register, &key(), &self.0);
+        add_spread_evidence(&mut evidence, &register, &key(), &self.0, &Fleet::default());
         evidence
     }
 
@@ -74,7 +75,7 @@ impl Node {
     }
 
     fn lift(&mut self) -> Result<(), LiftHaltError> {
-        lift_halt(&key(), &mut self.0, Instant::ZERO)
+        lift_halt(&key(), &mut self.0, &Fleet::default(), Instant::ZERO)
     }
 }
 

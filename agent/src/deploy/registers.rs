@@ -3,11 +3,14 @@
 //! They have no TTL, so a machine stays in the inventory after its node has been removed from the member list. Their prefix
 //! belongs to rollouts, which makes 0.3.0 relay them and omit them from listings.
 
+use crate::bundle::REVISION_BYTES_MAX;
 use crate::rollouts::local::apply_write;
+use crate::write::{ChangeError, parse_client_key};
 use rumormill_api::reports::MachineReport;
-use rumormill_core::rollout::{ValueVersion, Write};
+use rumormill_core::rollout::{ValueVersion, Write, running_generation};
 use rumormill_core::store::{Key, Reading, Value};
-use rumormill_core::{Engine, Instant, NodeId, Store, hash, record, service_name};
+use rumormill_core::{Engine, Generation, Instant, NodeId, Service, Store, hash, record, service_name};
+use serde::{Deserialize, Serialize};
 use std::convert::Infallible;
 
 pub(crate) const REPORT_PREFIX: &str = "rumormill:rollout:applied:";
@@ -17,11 +20,67 @@ pub const KEYS_MAX: usize = 32;
 
 pub const PATH_BYTES_MAX: usize = 256;
 
+#[derive(Debug)]
 pub(crate) struct StoredReport {
     pub(crate) register: Key,
     pub(crate) node: NodeId,
     pub(crate) written_us: u64,
     pub(crate) report: MachineReport,
+    /// `None` for the report of a member.
+    pub(crate) leaf: Option<LeafFacts>,
+}
+
+/// The facts about a leaf that the member list has about a member.
+#[derive(Debug, Serialize)]
+pub(crate) struct LeafFacts {
+    pub(crate) hub: Option<RunningHub>,
+    /// `None` if the leaf has no instance of the report's service.
+    pub(crate) is_healthy: Option<bool>,
+}
+
+/// One process of a hub. Its leaves count as offline when it ends, without a write for each of them.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct RunningHub {
+    pub(crate) node: NodeId,
+    generation: Generation,
+}
+
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum InvalidReport {
+    #[error("{0}")]
+    Service(String),
+    #[error(transparent)]
+    Key(#[from] ChangeError),
+    #[error(
+        "a report can have {KEYS_MAX} keys, a path of {PATH_BYTES_MAX} bytes, and versions of {REVISION_BYTES_MAX} bytes"
+    )]
+    TooLarge,
+}
+
+impl RunningHub {
+    pub(crate) fn own(engine: &Engine<Store>) -> Self {
+        let own = engine.members().member(engine.id());
+        let generation = own.map_or(engine.config().generation, |member| member.generation);
+        Self { node: engine.id().clone(), generation }
+    }
+
+    pub(crate) fn is_running(&self, engine: &Engine<Store>) -> bool {
+        running_generation(engine, &self.node) == Some(self.generation)
+    }
+}
+
+pub(crate) fn validate_report(report: &MachineReport) -> Result<(), InvalidReport> {
+    Service::new(&report.service).check().map_err(|error| InvalidReport::Service(error.to_string()))?;
+    for installed in &report.keys {
+        parse_client_key(&installed.key)?;
+    }
+    let labels = report.keys.iter().flat_map(|installed| [&installed.version, &installed.revision]);
+    let mut labels = labels.chain([&report.failed_version, &report.rejected_version]).flatten();
+    let has_long_label = labels.any(|label| label.len() > REVISION_BYTES_MAX);
+    if report.keys.len() > KEYS_MAX || report.path.len() > PATH_BYTES_MAX || has_long_label {
+        return Err(InvalidReport::TooLarge);
+    }
+    Ok(())
 }
 
 /// Returns a register for a new report. `number` distinguishes the reports that have the same service and path.
@@ -44,7 +103,7 @@ pub(crate) fn read_reports(node: Option<&NodeId>, store: &Store) -> Vec<StoredRe
             && let Ok(node) = NodeId::new(name)
             && let Ok(report) = record::decode(bytes)
         {
-            reports.push(StoredReport { register, node, written_us: stamp.0, report });
+            reports.push(StoredReport { register, node, written_us: stamp.0, report, leaf: None });
         }
     }
     reports

@@ -8,6 +8,7 @@
 mod failures;
 mod machines;
 
+use crate::deploy::fleet::Fleet;
 use crate::deploy::inventory::Inventory;
 use crate::history::state::HistoryState;
 use crate::history::timeline::{self, ChangeSummary};
@@ -45,12 +46,13 @@ pub(crate) fn diagnose(
     incidents: &[ExtendedIncident],
     history: Option<&HistoryState>,
     engine: &Engine<Store>,
+    fleet: &Fleet,
     now: Instant,
 ) -> Diagnosis {
     let store = engine.state();
     let mut diagnosis = Diagnosis::default();
     let mut failures = Failures::new(service, incidents);
-    let inventory = Inventory::read(engine);
+    let inventory = Inventory::read(engine, fleet);
     diagnosis.edits = describe_edits(service, &failures, &inventory);
     for status in planned_keys(store, "").iter().filter_map(|key| Status::read(store, key)) {
         let plan = &status.plan;

@@ -1,8 +1,10 @@
 //! The incidents of deployments: the periods in which a key had drift, or in which its bundle was halted.
 
+use crate::deploy::fleet::Fleet;
 use crate::deploy::halt::LIFTED_PREFIX;
 use crate::deploy::inventory::{Inventory, PresentValue};
 use crate::deploy::registers::REPORT_PREFIX;
+use crate::leaves::registers::LEAF_PREFIX;
 use rumormill_api::incidents::DeploymentIncident;
 use rumormill_api::shell::operand;
 use rumormill_core::store::Key;
@@ -22,6 +24,8 @@ const REPORTS_PER_SKIPPED_ROUND: usize = 50;
 /// Maximum number of rounds without a periodic update. It bounds the error in the times of an incident.
 const SKIPPED_ROUNDS_MAX: usize = 5;
 
+type Updater = fn(&mut DeploymentIncidents, &Engine<Store>, &Fleet, Instant);
+
 #[derive(Debug, Default)]
 pub(crate) struct DeploymentIncidents {
     open: BTreeMap<Subject, OpenIncident>,
@@ -33,7 +37,7 @@ pub(crate) struct DeploymentIncidents {
     is_up_to_date: bool,
     rounds_to_skip: usize,
     /// `None` for an agent without deployments. The indirection lets the linker omit the update from the browser's demo.
-    updater: Option<fn(&mut Self, &Engine<Store>, Instant)>,
+    updater: Option<Updater>,
 }
 
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -49,6 +53,10 @@ struct OpenIncident {
     present: DeploymentIncident,
     /// The record that remains after the end. It describes the time at which the most nodes were affected.
     worst: DeploymentIncident,
+    /// The number of nodes at that time.
+    worst_count: usize,
+    /// The number of drifted leaves that `present` does not name.
+    unnamed_count: usize,
 }
 
 impl DeploymentIncidents {
@@ -62,7 +70,8 @@ impl DeploymentIncidents {
         let is_relevant = match event {
             Event::Changed { key, .. } => {
                 let name = key.as_str();
-                name.starts_with(REPORT_PREFIX) || name.starts_with(LIFTED_PREFIX) || keys.contains(key)
+                [REPORT_PREFIX, LIFTED_PREFIX, LEAF_PREFIX].iter().any(|prefix| name.starts_with(prefix))
+                    || keys.contains(key)
             }
             // A stopped consumer is drift only while its node is online, and the instances count as machines.
             Event::Member { .. } | Event::LinkUp { .. } | Event::LinkDown { .. } | Event::Service { .. } => {
@@ -73,21 +82,26 @@ impl DeploymentIncidents {
         self.is_up_to_date &= !is_relevant;
     }
 
-    pub(crate) fn on_round(&mut self, engine: &Engine<Store>, now: Instant) {
+    pub(crate) fn on_round(&mut self, engine: &Engine<Store>, fleet: &Fleet, now: Instant) {
         if self.rounds_to_skip > 0 {
             self.rounds_to_skip -= 1;
         } else {
-            self.refresh(engine, now);
+            self.refresh(engine, fleet, now);
         }
     }
 
     /// Updates the incidents if an event may have changed them. This runs in rounds and before a query, instead of once per event.
-    pub(crate) fn refresh(&mut self, engine: &Engine<Store>, now: Instant) {
+    pub(crate) fn refresh(&mut self, engine: &Engine<Store>, fleet: &Fleet, now: Instant) {
         let Some(update) = self.updater else { return };
         // An incomplete store can have a report without its key.
         if !self.is_up_to_date && engine.sync_status().is_ready {
-            update(self, engine, now);
+            update(self, engine, fleet, now);
         }
+    }
+
+    /// Returns the number of drifted leaves that the open incidents do not name.
+    pub(crate) fn unnamed_drift_count(&self) -> usize {
+        self.open.values().map(|open| open.unnamed_count).sum()
     }
 
     /// Returns the open incidents in the order of their keys, and then the resolved ones from newest to oldest.
@@ -102,9 +116,9 @@ impl DeploymentIncidents {
         incidents
     }
 
-    fn update(&mut self, engine: &Engine<Store>, now: Instant) {
+    fn update(&mut self, engine: &Engine<Store>, fleet: &Fleet, now: Instant) {
         let now_us = engine.state().unix(now).as_micros();
-        let inventory = Inventory::read(engine);
+        let inventory = Inventory::read(engine, fleet);
         let keys: BTreeSet<Key> = inventory.keys().collect();
         let report_count: usize = keys.iter().map(|key| inventory.reports_of(key).count()).sum();
         self.rounds_to_skip = (report_count / REPORTS_PER_SKIPPED_ROUND).min(SKIPPED_ROUNDS_MAX);
@@ -114,7 +128,8 @@ impl DeploymentIncidents {
         {
             if let Some(earlier) = previous.remove(&subject) {
                 found.since_us = earlier.since_us;
-                if earlier.worst.nodes.len() > found.worst.nodes.len() {
+                if earlier.worst_count > found.worst_count {
+                    found.worst_count = earlier.worst_count;
                     found.worst = earlier.worst;
                 }
             } else if self.reported_keys.is_some() {
@@ -146,9 +161,19 @@ fn find_incidents(key: &Key, inventory: &Inventory<'_>, store: &Store) -> Vec<(S
         present.detail = view.describe_drift();
         let mut worst = present.clone();
         worst.title = format!("{key} had drifted: {}", view.count_drift());
+        let unnamed_count: usize = view.drifted().map(|machine| machine.similar as usize).sum();
         let reported_us = view.drifted().filter_map(|machine| machine.reported_us).min();
         let subject = Subject { key: key.clone(), kind: DeploymentIncident::DRIFT };
-        found.push((subject, OpenIncident { since_us: reported_us.unwrap_or(u64::MAX), present, worst }));
+        found.push((
+            subject,
+            OpenIncident {
+                since_us: reported_us.unwrap_or(u64::MAX),
+                present,
+                worst_count: worst.nodes.len() + unnamed_count,
+                worst,
+                unnamed_count,
+            },
+        ));
     }
     if let Some(bundle) = &value.bundle
         && let Some(halt) = inventory.halt(key, bundle)
@@ -166,7 +191,16 @@ fn find_incidents(key: &Key, inventory: &Inventory<'_>, store: &Store) -> Vec<(S
             argument = operand(&key)
         );
         let subject = Subject { key: key.clone(), kind: DeploymentIncident::HALT };
-        found.push((subject, OpenIncident { since_us: halt.reported_us, present, worst }));
+        found.push((
+            subject,
+            OpenIncident {
+                since_us: halt.reported_us,
+                present,
+                worst_count: halt.nodes.len(),
+                worst,
+                unnamed_count: 0,
+            },
+        ));
     }
     found
 }

@@ -19,6 +19,8 @@ pub fn extend_status(status: StatusView, agent: &Agent, now: Instant) -> Extende
     let mut extension = StatusExtension::default();
     extension.sync = Some(agent.sync_view(now));
     extension.capacity = Some(agent.capacity().view(agent.engine().state()));
+    extension.leaves = agent.leaf_count().map(|count| count as u64);
+    extension.uplink = agent.uplink_view();
     for peer in agent.engine().outbound_peers(now) {
         let mut view = OutboundPeerView::default();
         view.node = peer.id.to_string();

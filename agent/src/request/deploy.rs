@@ -12,7 +12,6 @@ use super::start_rollout::{
 };
 use crate::agent::Agent;
 use crate::chunks;
-use crate::deploy::inventory::Inventory;
 use crate::deploy::registers::value_stamp;
 use crate::deploy::{
     Bundle, BundleFields, BundleOptions, FORMAT, FORMAT_WITH_CHUNKS, FORMAT_WITH_MARKS, transfer_limit,
@@ -188,7 +187,11 @@ impl Deployment {
                 existing
             }
             _ => {
-                start.warnings.extend(warnings::outdated_machines(&self.key, &self.bundle, &agent.engine));
+                start.warnings.extend(warnings::outdated_machines(
+                    &self.key,
+                    &self.bundle,
+                    &agent.inventory(),
+                ));
                 &self.bundle
             }
         };
@@ -234,7 +237,7 @@ impl Deployment {
             }
             Some(_) if body.no_canaries => return Ok(DeployAction::Write),
             // A canary needs a bundle to restore, so this is still the first deployment.
-            Some(_) if body.retry && !Inventory::read(&agent.engine).has_good_bundle(key) => {
+            Some(_) if body.retry && !agent.inventory().has_good_bundle(key) => {
                 return Ok(DeployAction::Write);
             }
             Some(_) => return Ok(DeployAction::Rollout),
@@ -274,7 +277,7 @@ impl Deployment {
     /// Fails if machines report the key, but none for this service. Without canaries, nothing else detects a misspelt name.
     fn require_reported_service(&self, agent: &Agent) -> Result<(), RolloutError> {
         let Self { key, body, .. } = self;
-        let inventory = Inventory::read(&agent.engine);
+        let inventory = agent.inventory();
         let Some(first) = inventory.first_report(key) else { return Ok(()) };
         if inventory.is_reported_for(key, &body.service) {
             return Ok(());

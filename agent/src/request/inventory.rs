@@ -3,13 +3,17 @@
 use super::abort::confirm_writes;
 use super::session::{Request, Session, call, require_ready};
 use crate::agent::Agent;
+use crate::deploy::registers::{InvalidReport, validate_report};
 use crate::deploy::slots::{Slot, find_slot};
-use crate::deploy::{KEYS_MAX, PATH_BYTES_MAX, REVISION_BYTES_MAX, halt, registers};
+use crate::deploy::{Bundle, halt, registers};
+use crate::error::Stopped;
 use crate::history::retention::HistoryLimits;
+use crate::leaves::LeafIdentity;
 use crate::rollouts::RolloutError;
 use crate::rollouts::turns::ConsumerName;
 use crate::services::evidence::{is_in_maintenance, require_healthy, summarize_checks};
 use crate::tokens::Scope;
+use crate::uplink::Uplink;
 use crate::write::{ChangeError, parse_client_key};
 use rumormill_api::exact::Json;
 use rumormill_api::reports::{
@@ -17,7 +21,7 @@ use rumormill_api::reports::{
 };
 use rumormill_core::rollout::Connectivity;
 use rumormill_core::store::Key;
-use rumormill_core::{Instant, NodeId, Service, service_name};
+use rumormill_core::{Instant, NodeId, Store, service_name};
 
 /// Stores the report of a local consumer, and returns the evidence for its trial.
 #[derive(Debug, Clone)]
@@ -33,13 +37,16 @@ impl Request for ReportMachine {
 
     async fn run<S: Session>(self, session: S) -> Result<ReportResponse, RolloutError> {
         let ReportBody { report, known_stamp, trial, .. } = self.body;
-        validate(&report)?;
+        validate_report(&report).map_err(|error| match error {
+            InvalidReport::Key(error) => error.into(),
+            error => RolloutError::Invalid(error.to_string()),
+        })?;
         require_ready(&session).await?;
         let stored = report.clone();
         let scope = self.scope;
         let register = call(&session, move |agent, now| store_report(stored, &scope, agent, now)).await??;
         // Setting `needs_ack` changes the report, so no earlier acknowledgement includes its write.
-        let is_acknowledged = report.needs_ack && confirm_writes(&session).await?;
+        let is_acknowledged = report.needs_ack && confirm_report(&session).await?;
         call(&session, move |agent, now| {
             let mut response = ReportResponse::default();
             response.evidence = collect_evidence(&report.service, agent, now);
@@ -49,7 +56,13 @@ impl Request for ReportMachine {
             }
             if let Some(installed) = report.keys.first() {
                 let key = Key::new(&installed.key)?;
-                halt::add_spread_evidence(&mut response.evidence, &register, &key, &agent.engine);
+                halt::add_spread_evidence(
+                    &mut response.evidence,
+                    &register,
+                    &key,
+                    &agent.engine,
+                    &agent.fleet,
+                );
             }
             if let Some(known_stamp) = known_stamp
                 && let Some(installed) = report.keys.first()
@@ -62,6 +75,9 @@ impl Request for ReportMachine {
                 if response.stamp != known_stamp {
                     response.value = store.register(&key).map(|value| Json(value.to_raw()));
                 }
+            }
+            if let Some(uplink) = &agent.uplink {
+                add_advice_of_hub(&mut response, &report, uplink, agent.engine.state());
             }
             Ok(response)
         })
@@ -84,8 +100,11 @@ impl Request for ForgetMachine {
     async fn run<S: Session>(self, session: S) -> Result<bool, ChangeError> {
         require_ready(&session).await?;
         call(&session, move |agent, now| {
-            agent.require_member()?;
-            Ok(registers::remove_machine(&self.node, Some(&self.key), &mut agent.engine, now))
+            agent.require_running()?;
+            let was_member = registers::remove_machine(&self.node, Some(&self.key), &mut agent.engine, now);
+            let leaf = LeafIdentity::admitted(&self.node, agent.engine.state());
+            let was_leaf = leaf.is_some_and(|(leaf, _)| leaf.forget_key(&self.key, &mut agent.engine, now));
+            Ok(was_member || was_leaf)
         })
         .await?
     }
@@ -106,28 +125,11 @@ impl Request for ResumeDeployment {
         require_ready(&session).await?;
         call(&session, move |agent, now| {
             agent.require_member()?;
-            let lifted = halt::lift_halt(&key, &mut agent.engine, now);
+            let lifted = halt::lift_halt(&key, &mut agent.engine, &agent.fleet, now);
             lifted.map_err(|error| RolloutError::Refused(format!("cannot resume '{key}': {error}")))
         })
         .await?
     }
-}
-
-fn validate(report: &MachineReport) -> Result<(), RolloutError> {
-    Service::new(&report.service).check().map_err(|error| RolloutError::Invalid(error.to_string()))?;
-    for installed in &report.keys {
-        parse_client_key(&installed.key)?;
-    }
-    let labels = report.keys.iter().flat_map(|installed| [&installed.version, &installed.revision]);
-    let has_long_label =
-        labels.chain([&report.failed_version]).flatten().any(|label| label.len() > REVISION_BYTES_MAX);
-    if report.keys.len() > KEYS_MAX || report.path.len() > PATH_BYTES_MAX || has_long_label {
-        return Err(RolloutError::Invalid(format!(
-            "a report can have {KEYS_MAX} keys, a path of {PATH_BYTES_MAX} bytes, \
-             and versions of {REVISION_BYTES_MAX} bytes"
-        )));
-    }
-    Ok(())
 }
 
 /// Returns the register of the report.
@@ -137,13 +139,18 @@ fn store_report(
     agent: &mut Agent,
     now: Instant,
 ) -> Result<Key, RolloutError> {
-    agent.require_member()?;
+    agent.require_running()?;
     let Slot { register, previous } =
         find_slot(&report, scope, &agent.engine).map_err(|error| RolloutError::Refused(error.to_string()))?;
     if previous.is_none() && report.keys.is_empty() {
         return Ok(register);
     }
     report.rejected_version = halt::remember_rejection(&report, previous.as_ref());
+    if let Some(uplink) = &agent.uplink {
+        uplink
+            .check_report(&report, &register, &agent.engine)
+            .map_err(|error| RolloutError::Invalid(error.to_string()))?;
+    }
     agent.report_leases.renew(register.clone(), now);
     registers::write_report(&report, register.clone(), &mut agent.engine, now);
     Ok(register)
@@ -159,8 +166,32 @@ fn collect_evidence(service: &str, agent: &Agent, now: Instant) -> Evidence {
     evidence.has_checks = checks.covers_all_instances;
     evidence.passed_since_us = checks.passed_since.map(Instant::as_micros);
     evidence.failed_since_us = checks.failed.map(|failed| failed.since.as_micros());
-    evidence.is_connected = agent.rollouts.connectivity(&agent.engine) != Connectivity::CutOff;
+    evidence.is_connected = match &agent.uplink {
+        Some(uplink) => uplink.is_connected(),
+        None => agent.rollouts.connectivity(&agent.engine) != Connectivity::CutOff,
+    };
     evidence
+}
+
+/// Returns `true` if another node has the stored report. A leaf does not wait, because its consumer repeats the request.
+async fn confirm_report(session: &impl Session) -> Result<bool, Stopped> {
+    match call(session, |agent, _| agent.uplink.as_deref().map(Uplink::is_acknowledged)).await? {
+        Some(is_acknowledged) => Ok(is_acknowledged),
+        None => confirm_writes(session).await,
+    }
+}
+
+/// Replaces the evidence that a leaf cannot derive from its own store.
+fn add_advice_of_hub(response: &mut ReportResponse, report: &MachineReport, uplink: &Uplink, store: &Store) {
+    let key = report.keys.first().and_then(|installed| Key::new(&installed.key).ok());
+    let advice = key.and_then(|key| uplink.advice(&key));
+    response.purged_until_us = advice.map_or(0, |advice| advice.purged_until_us);
+    let spread = advice.and_then(|advice| {
+        let spread = advice.spread.as_ref()?;
+        (Bundle::read(&advice.key, store)?.version == spread.version).then_some(spread)
+    });
+    response.evidence.is_halted = spread.is_some_and(|spread| spread.is_halted);
+    response.evidence.spread_position_ppm = spread.and_then(|spread| spread.position_ppm);
 }
 
 /// Grants a turn, and starts the tests that the consumer has requested.
@@ -178,6 +209,14 @@ fn assist_trial(
     let turn_since = agent.rollouts.turns.handle_report(name, progress.clone(), now);
     // A result from before the turn could show the effects of another trial.
     let is_queued = progress.phase == TrialPhase::Waiting && turn_since.is_none();
+    if let Some(uplink) = &mut agent.uplink {
+        if !is_queued {
+            uplink.start_tests(&progress, now);
+        }
+        let mut evidence = uplink.trial_evidence();
+        evidence.turn_since_us = turn_since.map(Instant::as_micros);
+        return Some(evidence);
+    }
     if progress.needs_dial && !is_queued {
         agent.dial_test.start(&agent.engine, now);
     }

@@ -19,6 +19,7 @@ mod revoke;
 mod instances;
 mod membership;
 mod held;
+mod leaves;
 
 pub use abort::AbortRollout;
 pub use confirmed_write::{ACKS_MAX, AckCounts, ConfirmError, Confirmed, ConfirmedWrite};
@@ -29,6 +30,7 @@ pub use instances::{
     SetNodeMaintenance, Withdraw,
 };
 pub use inventory::{ForgetMachine, ReportMachine, ResumeDeployment};
+pub use leaves::{GrantLeaf, LEAF_RECORDS_MAX, LeafError, RemoveLeaf, RestoreLeaves};
 pub use membership::{AcceptDataLoss, Drain, Forget, Leave, SetTags};
 pub use purge::{PurgeKey, PurgePrefix};
 pub use revisions::RollBackBundle;
@@ -89,4 +91,7 @@ list_requests! {
     AcceptDataLoss,
     BeginRestore,
     DecideHeld,
+    GrantLeaf,
+    RemoveLeaf,
+    RestoreLeaves,
 }

@@ -6,8 +6,6 @@ use crate::agent::Agent;
 use crate::chunks;
 use crate::deploy::Bundle;
 use crate::deploy::halt::rejected_version;
-use crate::deploy::inventory::Inventory;
-use crate::deploy::registers::read_reports;
 use crate::history::plan::{RollbackPlan, require_register};
 use crate::history::{HistoryError, format_id};
 use rumormill_api::inventory::MachineState;
@@ -74,7 +72,7 @@ pub(crate) fn plan_deploy_rollback(
         plan.view.to = Some(lineage.view(target.entry, key, store));
         plan.view.archive = Some(target.bundle.fields.archive.clone());
         plan.view.modified = modified_machines(key, target.bundle, agent);
-        plan.view.rejected = rejecting_machines(key, target.bundle, store);
+        plan.view.rejected = rejecting_machines(key, target.bundle, agent);
     }
     Ok(plan)
 }
@@ -163,7 +161,7 @@ fn previous_revision<'a>(
         NoTarget::Unknown => unknown("earlier writes were missed, purged or evicted, or have expired"),
     })?;
     // Some machines run such a bundle and others its predecessor. A rollback would give it to those that the halt has protected.
-    if Inventory::read(&agent.engine).halt(key, previous.bundle).is_some() {
+    if agent.inventory().halt(key, previous.bundle).is_some() {
         return Err(unknown("the preceding deployment was halted, and did not reach all machines"));
     }
     Ok(previous)
@@ -183,7 +181,7 @@ fn find_revision<'a>(name: &str, key: &Key, lineage: &'a Lineage) -> Result<Revi
 
 fn modified_machines(key: &Key, target: &Bundle, agent: &Agent) -> Vec<MachinePath> {
     let mut paths = Vec::new();
-    for machine in Inventory::read(&agent.engine).deployment(key).machines {
+    for machine in agent.inventory().deployment(key).machines {
         // A machine that still has the target does not switch, and keeps its edit.
         if machine.state == MachineState::Modified && machine.version.as_ref() != Some(&target.version) {
             paths.push(machine_path(machine.node, machine.path));
@@ -193,14 +191,11 @@ fn modified_machines(key: &Key, target: &Bundle, agent: &Agent) -> Vec<MachinePa
 }
 
 /// Reads the reports themselves, because the inventory shows the rejections of the key's present value only.
-fn rejecting_machines(key: &Key, target: &Bundle, store: &Store) -> Vec<MachinePath> {
+fn rejecting_machines(key: &Key, target: &Bundle, agent: &Agent) -> Vec<MachinePath> {
     let mut paths = Vec::new();
-    for stored in read_reports(None, store) {
-        let report = stored.report;
-        if rejected_version(&report) == Some(&target.version)
-            && report.keys.iter().any(|installed| installed.key == key.as_str())
-        {
-            paths.push(machine_path(stored.node.to_string(), report.path));
+    for (stored, _) in agent.inventory().reports_of(key) {
+        if rejected_version(&stored.report) == Some(&target.version) {
+            paths.push(machine_path(stored.node.to_string(), stored.report.path.clone()));
         }
     }
     paths

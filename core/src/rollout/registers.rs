@@ -46,7 +46,7 @@ impl Write {
     /// Makes the write. The result is in the form that `Engine::write` expects.
     pub fn apply(self, store: &mut Store, now: Instant) -> Result<((), Merged), WriteError> {
         let merged = match self.stamp {
-            Some(stamp) => store.set_with_stamp(&self.key, self.value, stamp, now)?,
+            Some(stamp) => store.set_with_stamp(&self.key, self.value, stamp, self.ttl, now)?,
             None => store.set(&self.key, self.value, self.ttl, now)?,
         };
         Ok(((), merged))

@@ -72,13 +72,20 @@ impl Store {
         key: &Key,
         value: Value,
         stamp: Hlc,
+        ttl: Option<Duration>,
         now: Instant,
     ) -> Result<Merged, WriteError> {
         self.check_kind(key, Kind::Register)?;
         let place = Place::new(key, Kind::Register, "");
         let mut edit = self.begin_edit(now);
         edit.timestamp_override = Some(stamp);
-        self.write(&mut edit, &place, Content::Value(value), NEVER, self.dots_of_entry(&place));
+        self.write(
+            &mut edit,
+            &place,
+            Content::Value(value),
+            self.expiry_time(ttl),
+            self.dots_of_entry(&place),
+        );
         Ok(self.finish_edit(edit))
     }
 

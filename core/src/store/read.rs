@@ -208,6 +208,12 @@ impl Store {
         })
     }
 
+    /// Like [`has_seen`](Self::has_seen), for a write to the register `key`.
+    #[doc(hidden)]
+    pub fn has_seen_register_write(&self, writer: &Writer, sequence: u32, key: &Key) -> bool {
+        self.has_seen(writer, sequence, &Place::new(key, Kind::Register, ""))
+    }
+
     /// Returns the highest sequence number up to which the store has seen every write of `writer`.
     #[cfg_attr(not(semver_checks), doc(hidden))]
     pub fn seen_up_to(&self, writer: &Writer) -> u32 {

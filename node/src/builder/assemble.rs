@@ -18,8 +18,10 @@ use crate::runtime::driver::Driver;
 use crate::runtime::events::EventHub;
 use crate::runtime::machine::NodeMachine;
 use crate::runtime::scheduling::Scheduling;
+use crate::runtime::uplink::UplinkTask;
 use crate::runtime::{check_runner, mark_writer};
 use crate::trust::KeyProofs;
+use crate::trust::leaf::FleetKeys;
 use rumormill_agent::capacity::default_memory_max;
 use rumormill_agent::rollouts::RolloutStartMarks;
 use rumormill_agent::services::network_checks_max;
@@ -82,7 +84,12 @@ impl NodeBuilder {
         let start_marks = recovered.start_marks.clone();
         let now = clock.now();
         let create_engine = |store| self.create_engine(config, store, rejoin_addresses, now);
-        let agent = Agent::new(recovered, agent_config, create_engine, now)?;
+        let mut agent = Agent::new(recovered, agent_config, create_engine, now)?;
+        if let Some(leaf) = &self.leaf {
+            agent.become_leaf(leaf.hubs.len(), RandomState::new().hash_one(leaf.name()), now);
+        } else if self.fleet_keys.is_some() {
+            agent.become_hub();
+        }
 
         if let Some(faults) = &self.faults {
             faults.register(location.advertised_address.as_str(), &id);
@@ -147,7 +154,11 @@ impl NodeBuilder {
             .unzip();
         let (check_jobs, job_receiver) = watch::channel(Default::default());
         let (mark_updates, mark_receiver) = mpsc::unbounded_channel();
+        let (uplink_outputs, uplink_receiver) = mpsc::unbounded_channel();
         let machine = NodeMachine {
+            leaf_queues: Default::default(),
+            uplink_outputs,
+            mirrored_scope: watch::Sender::new(agent.mirrored_scope().cloned()),
             agent,
             events,
             gate: Default::default(),
@@ -170,7 +181,9 @@ impl NodeBuilder {
             advertised_address: location.advertised_address.clone(),
             local_addr: location.local_addr,
             zone_tag: self.zone_tag_name().to_owned(),
-            requires_seed: self.is_seed_required(),
+            requires_seed: self.is_seed_required() || self.leaf.is_some(),
+            fleet_keys: self.fleet_keys.clone().map(|keys| FleetKeys::new(keys, self.cluster_name())),
+            mirrored_scope: self.leaf.is_some().then(|| driver.machine.mirrored_scope.subscribe()),
             caller: caller.clone(),
             large_page_budget: MemoryBudget::new(budget_bytes),
             unsent_responses: UnsentResponses::new(budget_bytes),
@@ -191,6 +204,10 @@ impl NodeBuilder {
         });
         let queries = driver.machine.acks.subscribe_to_queries();
         tokio::spawn(driver.run());
+        if let Some(file) = self.leaf.clone() {
+            let task = UplinkTask { file, connector: self.connector.clone(), caller: caller.clone() };
+            tokio::spawn(task.run(uplink_receiver));
+        }
         if let Some(task) = commit_task {
             tokio::spawn(task.run(caller.clone(), scheduling));
         }

@@ -79,4 +79,13 @@ pub enum StartError {
     /// The node has a tunnel or an `https://` seed, but no cluster key.
     #[error("the tunnel and https:// seeds need a cluster key")]
     TunnelWithoutKey,
+    /// The node is a leaf, but has the named setting of a member.
+    #[error("a leaf cannot have {0}")]
+    NotForLeaf(&'static str),
+    /// The node has a fleet key, but no separate cluster key, or it is outbound-only.
+    #[error("a hub needs a cluster key that differs from its fleet key, and cannot be outbound-only")]
+    UnfitHub,
+    /// The node is a leaf and the data directory is from a member, or the reverse.
+    #[error("{0}: the data belongs to another kind of node or to another leaf; use an empty data directory")]
+    ForeignLeafData(PathBuf),
 }

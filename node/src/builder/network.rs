@@ -5,6 +5,7 @@ use super::settings::{DEFAULT_LISTEN, NodeBuilder};
 use crate::http::frontend::bind;
 use crate::http::{AccessRules, DashboardFiles, HostName, Origin};
 use crate::net::address::{gossip_address, is_link_local, is_tunnel, join_address, parse_address};
+use crate::trust::Keys;
 use rumormill_api::Protection;
 use rumormill_core::Address;
 use std::net::SocketAddr;
@@ -39,6 +40,7 @@ pub(super) struct BoundEndpoint {
 
 impl NodeBuilder {
     pub(super) fn parse_network_settings(&self) -> Result<NetworkSettings, StartError> {
+        self.check_leaf_settings()?;
         let join = self
             .join
             .iter()
@@ -47,7 +49,7 @@ impl NodeBuilder {
         if self.cluster_keys.is_none() && (self.has_tunnel || join.iter().any(is_tunnel)) {
             return Err(StartError::TunnelWithoutKey);
         }
-        if !self.outbound_only && self.connector.proxy.is_some() {
+        if !self.outbound_only && self.leaf.is_none() && self.connector.proxy.is_some() {
             return Err(StartError::NotOutboundOnly("a proxy"));
         }
         if !self.outbound_only && !self.heartbeat.is_zero() {
@@ -69,6 +71,32 @@ impl NodeBuilder {
             allowed_hosts: hosts,
             dashboard: page,
         })
+    }
+
+    fn check_leaf_settings(&self) -> Result<(), StartError> {
+        if let Some(leaf) = &self.leaf {
+            let has_other_name = self.name.as_ref().is_some_and(|name| name != leaf.name().as_str());
+            let settings = [
+                (has_other_name, "another name than its file"),
+                (!self.join.is_empty() || self.is_seed_required() && !self.outbound_only, "seeds"),
+                (self.outbound_only, "the setting outbound_only"),
+                (!self.heartbeat.is_zero(), "a heartbeat"),
+                (self.has_tunnel, "a tunnel"),
+                (self.fleet_keys.is_some(), "a fleet key"),
+                (self.adopts_data, "the setting adopt_data"),
+            ];
+            if let Some((_, setting)) = settings.into_iter().find(|(is_set, _)| *is_set) {
+                return Err(StartError::NotForLeaf(setting));
+            }
+        }
+        let Some(fleet_keys) = &self.fleet_keys else { return Ok(()) };
+        // Every member could otherwise derive the keys of all leaves.
+        let is_separate =
+            |cluster_keys: &Keys| fleet_keys.iter().all(|key| cluster_keys.iter().all(|other| other != key));
+        if self.outbound_only || !self.cluster_keys.as_ref().is_some_and(is_separate) {
+            return Err(StartError::UnfitHub);
+        }
+        Ok(())
     }
 
     /// Binds the port. `adapter` is the address of an additional listener that gives access to the node.

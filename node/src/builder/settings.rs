@@ -2,6 +2,7 @@
 
 use crate::checks::policy::CheckNetwork;
 use crate::http::DemoControls;
+use crate::leaf::LeafFile;
 use crate::net::connector::Connector;
 use crate::net::faults::Faults;
 use crate::observability::log::LogControl;
@@ -101,6 +102,8 @@ pub struct NodeBuilder {
     pub(super) tuning: Tuning,
     pub(super) random_seed: Option<u64>,
     pub(super) cluster_keys: Option<Keys>,
+    pub(super) fleet_keys: Option<Keys>,
+    pub(super) leaf: Option<LeafFile>,
     pub(super) local_client_key_file: Option<PathBuf>,
     pub(super) certificate: Option<CertificateFiles>,
     pub(super) insecure: bool,
@@ -256,6 +259,22 @@ impl NodeBuilder {
     #[must_use]
     pub fn tunnel(mut self, is_enabled: bool) -> Self {
         self.has_tunnel = is_enabled;
+        self
+    }
+
+    /// Makes the node a hub for leaves. This method is internal, and not covered by the compatibility promise.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn fleet_keys(mut self, keys: Keys) -> Self {
+        self.fleet_keys = Some(keys);
+        self
+    }
+
+    /// Makes the node a leaf. This method is internal, and not covered by the compatibility promise.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn leaf(mut self, file: LeafFile) -> Self {
+        self.leaf = Some(file);
         self
     }
 

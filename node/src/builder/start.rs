@@ -51,6 +51,7 @@ impl NodeBuilder {
     async fn launch(self, adapter: Option<SocketAddr>) -> Result<(NodeHandle, HttpFrontend), StartError> {
         let network = self.parse_network_settings()?;
         let name = self.name.as_deref().map(checked_name).transpose()?;
+        let name = name.or_else(|| Some(self.leaf.as_ref()?.name().clone()));
         self.tuning.check()?;
         if self.certificate.is_some() && self.cluster_keys.is_none() {
             return Err(CertificateError::Keyless.into());

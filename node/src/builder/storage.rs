@@ -23,6 +23,9 @@ pub(super) const LOG_TARGET: &str = "rumormill_node::builder";
 /// By default, the history uses at most the cgroup's memory limit divided by this number.
 const HISTORY_MEMORY_DIVISOR: u64 = 16;
 
+/// The cluster name in the data directory of a leaf. A member must never spread that data, nor a leaf serve a member's.
+const LEAF_CLUSTER: &str = "(leaf)";
+
 /// The state with which a node starts.
 pub(super) struct Storage {
     pub(super) recovered: Recovered,
@@ -69,10 +72,12 @@ impl NodeBuilder {
             return Ok(Storage::in_memory(writer, settings, clock));
         };
         let identity = match (self.adopts_data, &self.name) {
+            _ if self.leaf.is_some() => StoredIdentity::MustMatch,
             (true, _) => StoredIdentity::Replace,
             (false, Some(_)) => StoredIdentity::MustMatch,
             (false, None) => StoredIdentity::TakeName,
         };
+        let cluster = if self.leaf.is_some() { LEAF_CLUSTER } else { cluster };
         let (store, rejoin_addresses, disk) = open_disk(folder, cluster, writer, identity).await?;
         let directory = Arc::new(DataDirectory(disk.directory().to_owned()));
         let files = directory.clone();
@@ -90,7 +95,12 @@ impl NodeBuilder {
     }
 
     pub(super) fn history_settings(&self) -> HistorySettings {
-        let bytes_max = self.history_bytes_max.unwrap_or_else(default_history_bytes_max);
+        // A purge would not reach the history of a leaf.
+        let bytes_max = if self.leaf.is_some() {
+            0
+        } else {
+            self.history_bytes_max.unwrap_or_else(default_history_bytes_max)
+        };
         HistorySettings {
             bytes_max: usize::try_from(bytes_max).unwrap_or(usize::MAX),
             retention: to_engine_duration(self.history_retention.unwrap_or(HISTORY_RETENTION)),
@@ -106,6 +116,7 @@ async fn open_disk(
     identity: StoredIdentity,
 ) -> Result<(Store, Vec<Address>, Disk<Folder>), StartError> {
     let path = folder.clone();
+    let is_leaf = cluster == LEAF_CLUSTER;
     let cluster = cluster.to_owned();
     let open = move || {
         let open_as = |writer| Disk::open(Folder::take(&path)?, &cluster, writer, Limits::default());
@@ -116,7 +127,9 @@ async fn open_disk(
                 let node = NodeId::new(&node).map_err(|error| OpenError::Refused(error.to_string()))?;
                 open_as(Writer { node, ..writer })
             }
-            Err(OpenError::Foreign { cluster: theirs, node }) if identity == StoredIdentity::Replace => {
+            Err(OpenError::Foreign { cluster: theirs, node })
+                if identity == StoredIdentity::Replace && theirs != LEAF_CLUSTER =>
+            {
                 let opened = Disk::adopt(Folder::take(&path)?, &cluster, writer, Limits::default())?;
                 warn!(target: LOG_TARGET, previous_node = node, previous_cluster = theirs, "adopted the data directory, and removed its saved peer addresses");
                 if theirs == cluster {
@@ -132,8 +145,12 @@ async fn open_disk(
         }
     };
     let opened = spawn_blocking(open).await.expect("the storage code does not panic");
-    let Opened { disk, store, contacts, set_aside } =
-        opened.map_err(|source| StartError::Disk { folder: folder.clone(), source })?;
+    let Opened { disk, store, contacts, set_aside } = opened.map_err(|source| match source {
+        OpenError::Foreign { cluster, .. } if is_leaf || cluster == LEAF_CLUSTER => {
+            StartError::ForeignLeafData(folder.clone())
+        }
+        source => StartError::Disk { folder: folder.clone(), source },
+    })?;
     if let Some(damaged) = set_aside {
         error!(target: LOG_TARGET, folder = %folder.display(), "the state file is damaged; starting with an empty store: {damaged}");
     }

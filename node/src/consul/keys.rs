@@ -41,6 +41,7 @@ impl KvRead {
                 Self::Entry(parse_key(&name)?)
             });
         }
+        reader.node().require_mirrored_prefix(&name).map_err(Error::denied)?;
         let separator = params.get("separator").map(str::to_owned);
         let form =
             if params.has("keys") { ListingFormat::Names { separator } } else { ListingFormat::Entries };

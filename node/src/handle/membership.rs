@@ -36,6 +36,11 @@ pub enum JoinError {
     /// The seed is on another machine and could not reach this node's advertised address.
     #[error("{0}: start this node with a reachable address (--listen and --advertise)")]
     OutOfReach(#[from] OutOfReach),
+    /// The node is a leaf.
+    #[error(
+        "this node is a leaf, which cannot join a cluster; restart it as a member, with an empty data directory"
+    )]
+    Leaf,
     /// The node has stopped.
     #[error(transparent)]
     Stopped(#[from] Stopped),
@@ -58,6 +63,9 @@ impl NodeHandle {
     /// Fails if the address is invalid, cannot be resolved or is this node's own, if the seed could not reach
     /// this node, or if this node has stopped.
     pub async fn join(&self, url: &str) -> Result<Option<NodeId>, JoinError> {
+        if self.is_leaf() {
+            return Err(JoinError::Leaf);
+        }
         let address = join_address(url)?;
         let seeds = match discovery::seed_host(&address) {
             Some(name) => {

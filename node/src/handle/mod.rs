@@ -12,6 +12,7 @@ pub(crate) mod consumers;
 mod services;
 mod revocation;
 mod membership;
+pub(crate) mod leaves;
 mod settings;
 mod lifecycle;
 #[cfg(test)]

@@ -8,6 +8,8 @@ use crate::runtime::disk::{CommitHandle, FlushError};
 use crate::runtime::driver::ExitReason;
 use crate::runtime::machine::{StoreCaller, StoreDriver};
 use crate::runtime::rate_limits::RateLimits;
+use crate::trust::Scope;
+use crate::trust::leaf::FleetKeys;
 use rumormill_agent::{Agent, Stopped};
 use rumormill_core::{Address, Instant, NodeId};
 use std::net::SocketAddr;
@@ -32,6 +34,10 @@ pub(crate) struct NodeShared {
     pub(crate) local_addr: SocketAddr,
     pub(crate) zone_tag: String,
     pub(crate) requires_seed: bool,
+    /// `None` unless the node is a hub.
+    pub(crate) fleet_keys: Option<FleetKeys>,
+    /// The keys that the node has copied. `None` unless it is a leaf.
+    pub(crate) mirrored_scope: Option<watch::Receiver<Option<Scope>>>,
     pub(crate) caller: StoreCaller,
     /// The budget for pages that contain a large set.
     pub(crate) large_page_budget: MemoryBudget,

@@ -9,7 +9,7 @@ use super::codes::CODE_LIFETIME;
 use super::config;
 use super::keys;
 use super::policy::{AllowedClients, RoutePolicy, ScopeRule};
-use super::problem::{Body, Failure, PathParams, QueryString, problem};
+use super::problem::{Body, Failure, PathParams, QueryString, parse_member_name, problem};
 use super::routes::{Routes, endpoint};
 use super::{cluster, peers};
 use crate::handle::NodeHandle;
@@ -25,7 +25,6 @@ use rumormill_api::{
     CodeView, Extended, ExtendedIncidentList, ExtendedMemberList, ExtendedStatus, JoinBody, JoiningView,
     MemberList, MinuteList, NamedCodeBody, Problem, RevokeBody, Role, StatusView,
 };
-use rumormill_core::NodeId;
 use serde::Deserialize;
 use std::time::Duration;
 use utoipa::IntoParams;
@@ -73,6 +72,7 @@ pub(super) fn routes() -> Routes {
         )
         .merge(super::readiness::routes())
         .merge(super::held::routes())
+        .merge(super::leaves::routes())
         .merge(super::trace::routes())
         .api_route(
             endpoint!(minutes),
@@ -149,11 +149,6 @@ async fn leave_member(
     let left = peers::request_leave(&node, &member).await;
     left.map(Json)
         .map_err(|why| problem(StatusCode::BAD_GATEWAY, "member-failed", "Member request failed", why))
-}
-
-fn parse_member_name(text: &str) -> Result<NodeId, Failure> {
-    NodeId::new(text)
-        .map_err(|error| problem(StatusCode::BAD_REQUEST, "invalid-path", "Invalid path", error.to_string()))
 }
 
 /// Lists the periods in which this node saw a member not alive, a service not up, drift or a halted deployment.

@@ -138,7 +138,7 @@ impl Permissions {
     /// Checks the client's role and scope. Every request on every port passes through this method.
     pub(super) fn check(&self, clients: AllowedClients, reach: AffectedKeys<'_>) -> Result<(), Failure> {
         let needed = match clients {
-            AllowedClients::Any | AllowedClients::Anonymous => return Ok(()),
+            AllowedClients::Any | AllowedClients::Anonymous | AllowedClients::Leaves => return Ok(()),
             AllowedClients::KeyHolders | AllowedClients::Members if self.has_cluster_key => return Ok(()),
             AllowedClients::KeyHolders => {
                 let detail = "this request requires the cluster key; pass its file with --key-file";
@@ -184,6 +184,7 @@ impl Permissions {
 /// Returns the keys for a listing or a watch of `prefix`. Fails if the scope excludes all of them, because an empty
 /// result would suggest that no such key exists.
 pub(super) fn select_keys_in_scope(reader: &ScopedReader, prefix: &str) -> Result<KeySelection, Failure> {
+    reader.node().require_mirrored_prefix(prefix)?;
     let selection = reader.select(prefix);
     if selection.is_empty() {
         return Err(outside_scope_error(reader.scope(), "the requested keys are outside the token's scope"));

@@ -9,6 +9,7 @@ use super::problem::{Failure, problem};
 use super::routes::Routes;
 use super::upgrade::{close, validate_upgrade};
 use crate::clock;
+use crate::handle::JoinError;
 use crate::net::address::GOSSIP_PATH;
 use crate::net::link::socket_config;
 use crate::runtime::driver::{AcceptedConnection, Acceptor};
@@ -27,14 +28,17 @@ const SUBPROTOCOLS: &[&str] = &["rumormill.v1", "rumormill.v1+json"];
 const NO_BADGE: &str =
     "a browser client needs a badge: offer the one from the first message of /observe as a subprotocol";
 
-pub(super) fn routes<S: Clone + Send + Sync + 'static>(acceptor: Acceptor) -> Routes<S> {
+pub(super) fn routes<S: Clone + Send + Sync + 'static>(acceptor: Acceptor, is_leaf: bool) -> Routes<S> {
     // Members receive all keys.
     let policy = RoutePolicy {
         clients: AllowedClients::Members,
         scope: ScopeRule::Refused,
         sync: SyncRequirement::Revocations,
     };
-    let handler = move |authenticator, request| gossip(acceptor, authenticator, request);
+    let handler = async move |authenticator, request| {
+        // A peer would copy the mirror, and could write to it.
+        if is_leaf { Err(JoinError::Leaf.into()) } else { gossip(acceptor, authenticator, request).await }
+    };
     Routes::new().get(GOSSIP_PATH, handler, policy)
 }
 

@@ -1,9 +1,9 @@
 //! Decides whether a request is served. The native API and the Consul API both use [`AccessGuard::admit`], and differ
 //! only in how they report a rejection.
 
-use super::access::{self, AccessRules};
+use super::access::{self, AccessRules, ClientKind};
 use super::authentication::{AdmittedClient, Authenticator};
-use super::authorization::AffectedKeys;
+use super::authorization::{AffectedKeys, Permissions};
 use super::policy::AllowedClients;
 use super::problem::Failure;
 use super::refusal::Refusal;
@@ -30,7 +30,7 @@ pub(super) struct AccessDecision {
 
 /// The reason that an identified client is not served.
 pub(super) enum DenialReason {
-    /// The client's role or scope is insufficient.
+    /// The client's role or scope is insufficient, or the node is a leaf that lacks the key.
     Forbidden(Failure),
     /// The node is not ready, or has stopped.
     Unavailable(ChangeError),
@@ -45,6 +45,14 @@ impl AccessGuard<'_> {
         reach: AffectedKeys<'_>,
         sync: SyncRequirement,
     ) -> Result<AccessDecision, Refusal> {
+        if clients == AllowedClients::Leaves {
+            let client = AdmittedClient {
+                client_kind: ClientKind::Own,
+                permissions: Permissions::NOTHING,
+                server_key_proof: None,
+            };
+            return Ok(AccessDecision { client, denial: None });
+        }
         // Read before the token is checked: a token that passes while the gate is closed must be checked again.
         let syncing_node = self.node.filter(|node| !node.has_been_ready());
         let mut caller = self.authenticate(request).await?;
@@ -70,6 +78,10 @@ impl AccessGuard<'_> {
             && !caller.permissions.can_see_store_size()
         {
             hide_entry_counts(&mut error.sync);
+        }
+        if let (None, Some(node), AffectedKeys::Key(key)) = (&obstacle, self.node, reach) {
+            obstacle =
+                node.require_mirrored_key(key).err().map(|error| DenialReason::Forbidden(error.into()));
         }
         Ok(AccessDecision { client: caller, denial: obstacle })
     }

@@ -125,6 +125,7 @@ async fn report_machine(
     permissions.check_rollout_consumer(&body.report.service)?;
     for installed in &body.report.keys {
         permissions.check(AllowedClients::Role(Role::Read), AffectedKeys::Key(&installed.key))?;
+        reader.node().require_mirrored_key(&installed.key)?;
     }
     let request = ReportMachine { body, scope: reader.scope().clone() };
     respond_if_still_authorized(&reader, reader.node().request(request).await?)

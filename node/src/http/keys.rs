@@ -181,7 +181,7 @@ async fn key(
     known: ReadPreconditions,
 ) -> Result<Response, Failure> {
     let entry = reader.entry::<ExtendedEntry>(&Key::new(&key)?).await?;
-    let entry = entry.ok_or_else(|| no_such_key(&key))?;
+    let entry = entry.ok_or_else(|| no_such_key(&key, reader.node()))?;
     known.evaluate(&entry.base, Json(&entry))
 }
 
@@ -364,7 +364,7 @@ fn counter_value(entry: Option<&Entry>) -> i64 {
 pub(super) async fn entry_of_kind(reader: &ScopedReader, name: &str, kind: Kind) -> Result<Entry, Failure> {
     let key = Key::new(name)?;
     let entries: Vec<Entry> = reader.entries(&key).await?;
-    let existing = entries.first().ok_or_else(|| no_such_key(name))?.kind;
+    let existing = entries.first().ok_or_else(|| no_such_key(name, reader.node()))?.kind;
     let wanted = entries.into_iter().find(|entry| entry.kind == kind);
     wanted.ok_or_else(|| WriteError::WrongKind { key, existing }.into())
 }

@@ -266,6 +266,16 @@ impl ScrapeRegistry {
         self.add_gauge("drifted_machines", help, driver.machine.agent.drifted_machine_count() as u64)?;
         let help = "Keys whose bundle is halted, because too many machines have rejected it.";
         self.add_gauge("halted_deployments", help, driver.machine.agent.halted_deployment_count() as u64)?;
+        if let Some(count) = driver.machine.agent.leaf_count() {
+            self.add_gauge("leaves", "Leaves that are connected to this hub.", count as u64)?;
+        }
+        if let Some(uplink) = driver.machine.agent.uplink_view() {
+            self.add_gauge(
+                "leaf_connected",
+                "1 if this leaf is connected to a hub.",
+                u64::from(uplink.hub.is_some()),
+            )?;
+        }
         let consumers = driver.machine.agent.consumer_count() as u64;
         self.add_gauge("rollout_consumers", "Programs that receive staged values from this node.", consumers)
     }

@@ -24,6 +24,8 @@ pub(crate) mod frontend;
 mod fragments;
 mod gossip;
 mod held;
+mod leaf_socket;
+mod leaves;
 mod history_common;
 mod history;
 mod revisions;
@@ -123,7 +125,8 @@ pub(crate) fn router(
         .get("/readyz", readiness::readyz, RoutePolicy::PROBE)
         .merge(demo::routes(demo_controls))
         .merge(observe::routes())
-        .merge(gossip::routes(node.0.acceptor.clone()))
+        .merge(gossip::routes(node.0.acceptor.clone(), node.is_leaf()))
+        .merge(leaf_socket::routes())
         .merge(tunnel::routes(has_tunnel))
         .into_parts();
     let table = Arc::new(table);
@@ -150,7 +153,7 @@ pub(crate) fn gossip_only_router(acceptor: Acceptor) -> Router {
         let detail = "this node serves only gossip; it has no API or dashboard";
         problem(StatusCode::NOT_FOUND, "no-such-route", "No such route", detail)
     };
-    let (handlers, table) = gossip::routes(acceptor).into_parts();
+    let (handlers, table) = gossip::routes(acceptor, false).into_parts();
     let authenticator = Authenticator::new(None, None, Protection::Loopback);
     let state = Middleware {
         routes: Arc::new(table),

@@ -45,6 +45,8 @@ pub(super) enum AllowedClients {
     KeyHolders,
     /// Clients with the cluster key, and browser clients with the write role.
     Members,
+    /// Leaves, which the handler authenticates. Its requests have no permissions.
+    Leaves,
 }
 
 /// How a route treats a token that has a scope.

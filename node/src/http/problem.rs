@@ -1,7 +1,8 @@
 //! Maps errors to `application/problem+json` responses (RFC 9457), and provides extractors that reject
 //! invalid requests in that format.
 
-use crate::handle::{ForgetNodeError, JoinError, LogError, Stopped, TuneError};
+use crate::handle::leaves::NotMirrored;
+use crate::handle::{ForgetNodeError, JoinError, LogError, NodeHandle, Stopped, TuneError};
 use crate::history::UsableTimes;
 use crate::runtime::disk::FlushError;
 use crate::services::PublishError;
@@ -14,7 +15,7 @@ use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use rumormill_api::{Extended, Problem, ProblemExtension, SyncView};
 use rumormill_core::store::{InvalidKey, InvalidValue, WriteError};
-use rumormill_core::{ConfigError, ForgetError};
+use rumormill_core::{ConfigError, ForgetError, NodeId};
 use serde::de::value::MapAccessDeserializer;
 use serde::de::{DeserializeOwned, MapAccess, Visitor};
 use serde::{Deserialize, Deserializer};
@@ -95,9 +96,25 @@ pub(super) fn over_budget_error(cause: impl ToString) -> Failure {
     problem(StatusCode::SERVICE_UNAVAILABLE, "busy", "Node is busy", cause.to_string())
 }
 
-pub(crate) fn no_such_key(key: &str) -> Failure {
-    let detail = format!("the key '{key}' does not exist on this node");
+fn leaf_error(reason: impl ToString) -> Failure {
+    problem(StatusCode::FORBIDDEN, "leaf", "The node is a leaf", reason.to_string())
+}
+
+impl From<NotMirrored> for Failure {
+    fn from(error: NotMirrored) -> Self {
+        leaf_error(error)
+    }
+}
+
+pub(crate) fn no_such_key(key: &str, node: &NodeHandle) -> Failure {
+    let limit = if node.is_leaf() { ", which is a leaf and mirrors only registers" } else { "" };
+    let detail = format!("the key '{key}' does not exist on this node{limit}");
     problem(StatusCode::NOT_FOUND, "no-such-key", "No such key", detail)
+}
+
+pub(super) fn parse_member_name(text: &str) -> Result<NodeId, Failure> {
+    NodeId::new(text)
+        .map_err(|error| problem(StatusCode::BAD_REQUEST, "invalid-path", "Invalid path", error.to_string()))
 }
 
 pub(crate) fn no_such_service(name: &str) -> Failure {
@@ -177,6 +194,7 @@ impl From<ChangeError> for Failure {
             }
             ChangeError::MissingChunks { .. } => missing_chunks_error(detail),
             ChangeError::NotReady(error) => not_ready(detail, error.sync),
+            ChangeError::Leaf => leaf_error(detail),
             ChangeError::Left => {
                 problem(StatusCode::SERVICE_UNAVAILABLE, "left", "The node is leaving", detail)
             }
@@ -230,6 +248,7 @@ impl From<JoinError> for Failure {
             error @ JoinError::OutOfReach(_) => {
                 problem(StatusCode::CONFLICT, "out-of-reach", "Node not reachable", error.to_string())
             }
+            error @ JoinError::Leaf => leaf_error(error),
             JoinError::Stopped(error) => error.into(),
         }
     }

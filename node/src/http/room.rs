@@ -55,7 +55,7 @@ impl Room {
         let mut inside = Router::new().route("/seat", get(seat));
         for (number, node) in nodes.iter().enumerate() {
             // The secret path replaces the policy. Requests have no permissions, so each client is a browser client.
-            let (socket, _) = gossip::routes(node.0.acceptor.clone()).into_parts();
+            let (socket, _) = gossip::routes(node.0.acceptor.clone(), node.is_leaf()).into_parts();
             inside = inside.nest(&format!("/{number}"), socket);
         }
         let files = first.0.dashboard_dir.clone().map_or(DashboardFiles::BuiltIn, DashboardFiles::Folder);

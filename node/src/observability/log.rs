@@ -228,9 +228,7 @@ pub(crate) fn link_lost<S: State>(engine: &Engine<S>, remote: &str, reason: &str
 
 /// Logs a client that has none of the cluster keys. `forwarded_for` is its address according to a proxy.
 pub(crate) fn key_rejected(node: Option<&NodeId>, remote: Option<IpAddr>, forwarded_for: Option<IpAddr>) {
-    // Clients share a few warnings, so that many addresses cannot flood the log.
-    const WARNINGS_PER_HOUR: u64 = 64;
-    let group = xxh3_64(format!("{remote:?} {forwarded_for:?}").as_bytes()) % WARNINGS_PER_HOUR;
+    let group = warning_group(remote, forwarded_for);
     let node = node.map(NodeId::as_str);
     let remote = remote.map(tracing::field::display);
     let forwarded_for = forwarded_for.map(tracing::field::display);
@@ -240,6 +238,24 @@ pub(crate) fn key_rejected(node: Option<&NodeId>, remote: Option<IpAddr>, forwar
         format_args!("{node:?} {group}"),
         node, remote, forwarded_for, "rejected a request: no key matched; check the client's key file and cluster name"
     );
+}
+
+pub(crate) fn leaf_key_rejected(node: &NodeId, remote: Option<IpAddr>, forwarded_for: Option<IpAddr>) {
+    let group = warning_group(remote, forwarded_for);
+    let remote = remote.map(tracing::field::display);
+    let forwarded_for = forwarded_for.map(tracing::field::display);
+    warn_once!(
+        target: "rumormill_node::leaves",
+        "rejected leaf key",
+        format_args!("{node} {group}"),
+        %node, remote, forwarded_for, "rejected a leaf: its key does not match; check this hub's fleet key and cluster name"
+    );
+}
+
+/// Clients share a few warnings, so that many addresses cannot flood the log.
+fn warning_group(remote: Option<IpAddr>, forwarded_for: Option<IpAddr>) -> u64 {
+    const WARNINGS_PER_HOUR: u64 = 64;
+    xxh3_64(format!("{remote:?} {forwarded_for:?}").as_bytes()) % WARNINGS_PER_HOUR
 }
 
 /// Logs an engine event.

@@ -40,6 +40,9 @@ impl Redact for ExtendedStatus {
     fn redact(&mut self, scope: &Scope) {
         self.base.redact(scope);
         self.extension.capacity = None;
+        if let Some(uplink) = &mut self.extension.uplink {
+            uplink.grant = None;
+        }
         if let Some(sync) = &mut self.extension.sync {
             hide_entry_counts(sync);
         }

@@ -4,7 +4,7 @@
 //! complete store waits for the gate, which opens when the node becomes ready and never closes again. Each route
 //! declares its [`SyncRequirement`], and library calls wait for the gate themselves.
 
-use rumormill_core::{Engine, Store};
+use rumormill_agent::Agent;
 use tokio::sync::watch;
 
 /// What an operation requires of the first sync.
@@ -35,8 +35,8 @@ impl ReadinessGate {
     }
 
     /// Opens the gate if the node has become ready.
-    pub(crate) fn open_if_ready(&self, engine: &Engine<Store>) {
-        if engine.sync_status().is_ready && !*self.is_open.borrow() {
+    pub(crate) fn open_if_ready(&self, agent: &Agent) {
+        if !*self.is_open.borrow() && agent.has_data() {
             self.is_open.send_replace(true);
         }
     }

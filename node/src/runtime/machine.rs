@@ -6,9 +6,12 @@ use super::driver::{Driver, DriverHandle, Machine};
 use super::events::EventHub;
 use super::gate::ReadinessGate;
 use crate::observability::log;
-use crate::trust::KeyProofs;
+use crate::trust::{KeyProofs, Scope};
+use bytes::Bytes;
+use rumormill_agent::leaves::{HubOutput, SessionId};
 use rumormill_agent::rollouts::MarkUpdate;
 use rumormill_agent::services::CheckJob;
+use rumormill_agent::uplink::UplinkOutput;
 use rumormill_agent::{Agent, Output, Stopped};
 use rumormill_api::Protection;
 use rumormill_core::engine::Notice;
@@ -36,6 +39,24 @@ pub(crate) struct NodeMachine {
     pub(crate) mark_updates: mpsc::UnboundedSender<MarkUpdate>,
     /// Wakes the requests of consumers.
     pub(crate) staged_changes: watch::Sender<()>,
+    /// The messages for each connected leaf. Dropping a sender closes its connection.
+    pub(crate) leaf_queues: BTreeMap<SessionId, mpsc::Sender<Bytes>>,
+    pub(crate) uplink_outputs: mpsc::UnboundedSender<UplinkOutput>,
+    pub(crate) mirrored_scope: watch::Sender<Option<Scope>>,
+}
+
+impl NodeMachine {
+    fn perform_hub_output(&mut self, output: HubOutput) {
+        let (session, is_sent) = match output {
+            HubOutput::Send { session, frame } => {
+                (session, self.leaf_queues.get(&session).is_some_and(|queue| queue.try_send(frame).is_ok()))
+            }
+            HubOutput::Close { session } => (session, false),
+        };
+        if !is_sent {
+            self.leaf_queues.remove(&session);
+        }
+    }
 }
 
 impl Machine for NodeMachine {
@@ -82,9 +103,17 @@ impl Machine for NodeMachine {
                     let _ = self.mark_updates.send(update);
                 }
                 Output::StagedChanged(_) => self.staged_changes.send_replace(()),
+                Output::Hub(output) => self.perform_hub_output(output),
+                Output::Uplink(output) => {
+                    // The send fails only while the node stops.
+                    let _ = self.uplink_outputs.send(output);
+                }
             }
         }
-        self.gate.open_if_ready(self.agent.engine());
+        if self.mirrored_scope.borrow().as_ref() != self.agent.mirrored_scope() {
+            self.mirrored_scope.send_replace(self.agent.mirrored_scope().cloned());
+        }
+        self.gate.open_if_ready(&self.agent);
         self.events.on_drained(self.agent.engine());
         None
     }

@@ -3,6 +3,7 @@
 pub(crate) mod scheduling;
 pub(crate) mod driver;
 pub(crate) mod machine;
+pub(crate) mod uplink;
 pub mod events;
 mod catalog_watchers;
 pub(crate) mod status;

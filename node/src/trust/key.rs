@@ -60,6 +60,10 @@ impl Key {
         format!("{KEY_PREFIX}{}", BASE64URL_NOPAD.encode(&whole))
     }
 
+    pub(super) fn from_bytes(bytes: [u8; KEY_BYTES]) -> Self {
+        Self(bytes)
+    }
+
     pub(crate) fn bytes(&self) -> &[u8; KEY_BYTES] {
         &self.0
     }

@@ -18,6 +18,7 @@ mod dial;
 pub mod file;
 pub(crate) mod https;
 mod key;
+pub(crate) mod leaf;
 mod proof;
 pub(crate) mod random;
 mod stream;

@@ -50,12 +50,12 @@ const ID_BYTES: usize = 8;
 pub(super) type Id = [u8; ID_BYTES];
 
 /// The keys that are derived from one cluster key and the cluster name.
-struct DerivedKeys {
+pub(super) struct DerivedKeys {
     id: Id,
     /// Signs the client's proof.
-    client_proof: hmac::Key,
+    pub(super) client_proof: hmac::Key,
     /// Signs the server's proof.
-    server_proof: hmac::Key,
+    pub(super) server_proof: hmac::Key,
     /// Signs access tokens.
     token_signing: hmac::Key,
     /// Signs the badges of browser clients.
@@ -71,24 +71,23 @@ impl KeyType for OutputLength {
     }
 }
 
+/// Fills `bytes` with HKDF-SHA256 (RFC 5869). The cluster name is an input, so two clusters that share a key remain isolated.
+pub(super) fn expand(key: &Key, purpose: &str, cluster: &str, bytes: &mut [u8]) {
+    let secret = Salt::new(HKDF_SHA256, &[]).extract(key.bytes());
+    let info = [PROTOCOL, purpose.as_bytes(), &[0], cluster.as_bytes()];
+    let derived = secret.expand(&info, OutputLength(bytes.len())).and_then(|derived| derived.fill(bytes));
+    derived.expect("the length is within the HKDF limit");
+}
+
 impl DerivedKeys {
-    /// Derives the keys with HKDF-SHA256 (RFC 5869). The cluster name is an input, so two clusters that share
-    /// a key remain isolated.
-    fn new(key: &Key, cluster: &str) -> Self {
-        let secret = Salt::new(HKDF_SHA256, &[]).extract(key.bytes());
-        let fill = |purpose: &str, bytes: &mut [u8]| {
-            let info = [PROTOCOL, purpose.as_bytes(), &[0], cluster.as_bytes()];
-            let derived =
-                secret.expand(&info, OutputLength(bytes.len())).and_then(|derived| derived.fill(bytes));
-            derived.expect("the length is within the HKDF limit");
-        };
+    pub(super) fn new(key: &Key, cluster: &str) -> Self {
         let mac_key = |purpose| {
             let mut bytes = [0; 32];
-            fill(purpose, &mut bytes);
+            expand(key, purpose, cluster, &mut bytes);
             hmac::Key::new(hmac::HMAC_SHA256, &bytes)
         };
         let mut id = [0; ID_BYTES];
-        fill("id", &mut id);
+        expand(key, "id", cluster, &mut id);
         let [dial, accept, token, badge] = ["dial", "accept", "token", "badge"].map(mac_key);
         Self {
             id,
@@ -99,7 +98,7 @@ impl DerivedKeys {
         }
     }
 
-    fn prove(&self, with: &hmac::Key, binding: &ChannelBinding) -> String {
+    pub(super) fn prove(&self, with: &hmac::Key, binding: &ChannelBinding) -> String {
         let mac = hmac::sign(with, binding.as_ref());
         format!("{}.{}", BASE64URL_NOPAD.encode(&self.id), BASE64URL_NOPAD.encode(mac.as_ref()))
     }
@@ -354,7 +353,7 @@ fn derive_keys(keys: &Keys, cluster: &str) -> Vec<DerivedKeys> {
     keys.iter().map(|key| DerivedKeys::new(key, cluster)).collect()
 }
 
-fn find_matching_key<'a>(
+pub(super) fn find_matching_key<'a>(
     keys: &'a [DerivedKeys],
     header: &HeaderValue,
     binding: &ChannelBinding,
@@ -370,7 +369,7 @@ fn find_matching_key<'a>(
     keys.iter().rev().find(is_proved)
 }
 
-fn to_header_value(text: &str) -> HeaderValue {
+pub(super) fn to_header_value(text: &str) -> HeaderValue {
     text.parse().expect("base64url and separators are valid in headers")
 }
 

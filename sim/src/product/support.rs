@@ -16,6 +16,9 @@ pub(super) const SITE: &str = "site";
 /// The key that `sync` loads.
 pub(super) const BUNDLE: &str = "site/bundle";
 
+/// A part of the keys and values that no leaf may receive.
+pub(super) const SECRET: &str = "secret";
+
 pub(super) fn node_id(node: usize) -> NodeId {
     NodeId::new(&format!("n{node}")).expect("a valid name")
 }

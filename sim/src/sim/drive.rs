@@ -53,7 +53,9 @@ impl Sim {
             Scheduled::Inbox { node } => self.handle_due_inputs(node),
             Scheduled::Machine { node, timer } => self.on_machine_timer(node, timer),
             #[cfg(test)]
-            Scheduled::Site { .. } => unreachable!("only the product swarm has sites"),
+            Scheduled::Site { .. } | Scheduled::Uplink { .. } => {
+                unreachable!("only the product swarm has these")
+            }
             Scheduled::Cpu => self.run_next_cpu_turn(),
             Scheduled::Condition { index } => {
                 let condition = self.conditions[index as usize].condition.clone();

@@ -27,7 +27,7 @@ pub(super) struct Shortlist {
 impl Deployment {
     pub(super) fn shortlist(&self, agent: &Agent, now: Instant) -> Result<Shortlist, RolloutError> {
         let Self { key, body, .. } = self;
-        let inventory = Inventory::read(&agent.engine);
+        let inventory = agent.inventory();
         let machines = inventory.deployment(key).machines;
         // A misspelt name would leave the intended node among the canaries.
         if let Some(unknown) =
@@ -72,6 +72,9 @@ impl Deployment {
                 "none reports '{key}' for the service '{service}'; check both names, or pass --retry if no machine \
                  runs `rumormill sync` yet"
             );
+        }
+        if inventory.has_only_leaves(key) {
+            return format!("all of them are leaves; {NO_CANARIES}, and --max-failures limits the damage");
         }
         if !inventory.has_good_bundle(key) {
             return format!(

@@ -2,8 +2,8 @@
 
 use crate::deploy::inventory::Inventory;
 use crate::deploy::{Bundle, FORMAT_WITH_CHUNKS, FORMAT_WITH_MARKS};
+use rumormill_core::NodeId;
 use rumormill_core::store::Key;
-use rumormill_core::{Engine, NodeId, Store};
 
 /// Maximum number of nodes that a warning names.
 const NODES_SHOWN_MAX: usize = 50;
@@ -40,7 +40,7 @@ pub(super) fn differing_options(deployed: &Bundle, requested: &Bundle) -> Option
 }
 
 /// Names the machines that would reject the format of the bundle, or ignore its options.
-pub(super) fn outdated_machines(key: &Key, bundle: &Bundle, engine: &Engine<Store>) -> Option<String> {
+pub(super) fn outdated_machines(key: &Key, bundle: &Bundle, inventory: &Inventory<'_>) -> Option<String> {
     let effect = match (bundle.options.try_keys, bundle.options.max_failures) {
         _ if bundle.fields.format == FORMAT_WITH_CHUNKS => {
             "keep their files, and reject a bundle of this size"
@@ -51,7 +51,6 @@ pub(super) fn outdated_machines(key: &Key, bundle: &Bundle, engine: &Engine<Stor
         (false, Some(_)) => "ignore --max-failures",
         (false, None) => return None,
     };
-    let inventory = Inventory::read(engine);
     let nodes: Vec<NodeId> = inventory.nodes_without_options(key).into_iter().cloned().collect();
     if nodes.is_empty() {
         return None;

@@ -129,6 +129,7 @@ fn run(args: Args) -> anyhow::Result<()> {
         Command::Rollout(command) => block_on(Threads::One, commands::rollout::run(command)),
         Command::Deploy(command) => block_on(Threads::One, commands::deploy::run(command)),
         Command::Sync(args) => block_on(Threads::One, automation::sync::run(&args)),
+        Command::Leaf(command) => block_on(Threads::One, commands::leaf::run(command)),
         Command::Keygen(args) => commands::keygen::run(args),
         Command::Token(args) => commands::token::run(args),
         Command::Dashboard(args) => block_on(Threads::One, commands::dashboard::run(args)),

@@ -8,7 +8,7 @@ use rumormill_api::inventory::{MachineCause, MachineState, MachineView};
 use rumormill_core::{CheckResult, Health};
 
 impl Cluster {
-    pub(super) fn check_inventory(&self, node: usize) -> Result<(), String> {
+    pub(crate) fn check_inventory(&self, node: usize) -> Result<(), String> {
         let machines = self.agent(node).deployment(&key(BUNDLE)).machines;
         if machines.len() != self.sites.len() {
             return Err(format!("D5: n{node} lists {machines:?}"));

@@ -4,8 +4,8 @@ use crate::product::cluster::{Cluster, Stop};
 use crate::product::support::{BUNDLE, key, node_id};
 use rumormill_agent::chunks::{ChunkHash, manifest_of, missing_chunks};
 use rumormill_agent::deploy::Bundle;
-use rumormill_core::store::{Limits, RegisterWrite, Store};
-use rumormill_core::{Generation, State, Value, Writer};
+use rumormill_core::store::{RegisterWrite, Store};
+use rumormill_core::{State, Value};
 
 const CLAIM_PREFIX: &str = "rumormill:rollout:bundle:";
 
@@ -18,9 +18,9 @@ pub(super) fn stop_and_find_losses(
 ) -> Vec<ChunkHash> {
     let before = cluster.store(node).clone();
     cluster.stop(node, stop);
-    let after = latest_store(cluster, node);
+    let after = cluster.latest_store(node);
     let other_nodes = (0..cluster.hosts.len()).filter(|other| *other != node);
-    let others: Vec<Store> = other_nodes.map(|other| latest_store(cluster, other)).collect();
+    let others: Vec<Store> = other_nodes.map(|other| cluster.latest_store(other)).collect();
     if others.iter().all(|other| other.version() == before.version()) {
         return Vec::new();
     }
@@ -53,15 +53,6 @@ pub(super) fn stop_and_find_losses(
         losses.extend(replaced.filter_map(|bundle| manifest_of(&bundle)));
     }
     losses
-}
-
-/// Returns the store of a running node, or the one on its disk.
-fn latest_store(cluster: &Cluster, node: usize) -> Store {
-    if cluster.is_running(node) {
-        return cluster.store(node).clone();
-    }
-    let writer = Writer { node: node_id(node), generation: Generation(u64::MAX >> 1) };
-    Store::load(&cluster.hosts[node].disk.records, writer, Limits::default()).expect("the store loads")
 }
 
 fn claims(store: &Store) -> impl Iterator<Item = RegisterWrite<'_>> {

@@ -7,6 +7,7 @@ use crate::product::truth::NodeTruth;
 use crate::queue::Scheduled;
 use rumormill_agent::{Agent, Output};
 use rumormill_core::engine::{AckEvent, Notice};
+use rumormill_core::store::Key;
 use rumormill_core::{Cause, Duration, Event, Input, Instant, MessageKind, Output as EngineOutput};
 use std::mem;
 
@@ -51,6 +52,7 @@ impl Cluster {
             Scheduled::Timer { node, .. } => self.on_timer(node as usize, at),
             Scheduled::Machine { node, timer } => self.on_machine_timer(node as usize, timer, at),
             Scheduled::Site { node } => self.advance_site(node as usize),
+            Scheduled::Uplink { number } => self.advance_uplink(number, at),
             _ => self.on_network_event(event),
         }
         self.resume_requests();
@@ -110,6 +112,7 @@ impl Cluster {
                     self.log(node, format_args!("has {key} {state}, from {from:?}"));
                     has_changed = true;
                     self.on_key_changed(node, &key);
+                    self.observe_key_of_leaf(node, &key);
                 }
                 Output::Engine(EngineOutput::Event(
                     event @ (Event::Member { .. } | Event::Service { .. } | Event::NameTaken { .. }),
@@ -125,6 +128,8 @@ impl Cluster {
                 Output::Notice(Notice::Ack(AckEvent::Done { id, acks, .. })) => {
                     self.process_mut(node).tasks.finished_acks.push((id, acks));
                 }
+                Output::Hub(output) => self.perform_hub_output(node, output),
+                Output::Uplink(output) => self.perform_uplink_output(node, output),
                 Output::RunChecks(jobs) => self.run_checks(node, &jobs),
                 Output::SaveMark(update) => self.save_mark(node, update),
                 Output::StagedChanged(staged) => self.on_staged_changed(node, &staged),
@@ -139,7 +144,7 @@ impl Cluster {
         }
         let process = self.hosts[node].process.as_mut().expect("the node is running");
         let engine = process.agent.engine();
-        process.tasks.has_been_ready |= engine.sync_status().is_ready;
+        process.tasks.has_been_ready |= process.agent.has_data();
         self.truth.observe_writes(node, engine.state(), self.now);
         self.truth.observe_progress(node, engine.state(), process.is_synced(), self.now);
         self.schedule_timer(node);
@@ -149,6 +154,13 @@ impl Cluster {
     pub(crate) fn observe_override(&mut self, node: usize) {
         let process = self.hosts[node].process.as_ref().expect("the node is running");
         self.observer.observe_override(process.agent.engine().state());
+    }
+
+    fn observe_key_of_leaf(&mut self, node: usize, key: &Key) {
+        let host = &self.hosts[node];
+        let Some(process) = host.process.as_ref().filter(|_| host.leaf.is_some()) else { return };
+        let is_granted = process.agent.mirrored_scope().is_some_and(|scope| scope.contains(key.as_str()));
+        self.leaf_observer.check_key(node, key, is_granted, process.agent.engine().state());
     }
 
     pub(super) fn observe_store(&mut self, node: usize) {

@@ -7,6 +7,7 @@ use crate::product::support::{address, node_id, shifted};
 use rumormill_agent::checks::{CheckTracker, Outcome};
 use rumormill_agent::commit::{BatchSelector, CommitProgress};
 use rumormill_agent::history::{self, FileRewrite, HistorySettings, RewriteResult};
+use rumormill_agent::leaves::LeafIdentity;
 use rumormill_agent::rollouts::{MarkUpdate, RolloutStartMarks};
 use rumormill_agent::services::network_checks_max;
 use rumormill_agent::{Agent, AgentConfig, Recovered, Savers};
@@ -68,6 +69,8 @@ pub(crate) struct Host {
     pub(crate) service: Machine,
     pub(crate) process: Option<Process>,
     pub(crate) is_outbound_only: bool,
+    /// The identity in the machine's leaf file.
+    pub(crate) leaf: Option<LeafIdentity>,
     pub(crate) is_diskless: bool,
     /// Whether the node has the settings of the Kubernetes manifest: no disk, a new address at each start, and a name as its seed.
     pub(crate) is_pod: bool,

@@ -8,6 +8,7 @@ mod session;
 mod state;
 mod drive;
 mod links;
+mod uplinks;
 mod services;
 mod sites;
 mod requests;

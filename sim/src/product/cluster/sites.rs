@@ -190,7 +190,9 @@ impl Cluster {
         let progress = body.trial.clone().expect("sync reports its progress");
         self.submit(node, ReportMachine { body, scope: Scope::ALL }, None, move |cluster, response| {
             let site = &cluster.sites[&node];
-            if !site.is_uplink_cut || lists_peers(cluster.agent(node).engine()) != Some(true) {
+            let is_alone =
+                cluster.hosts[node].leaf.is_none() && lists_peers(cluster.agent(node).engine()) != Some(true);
+            if !site.is_uplink_cut || is_alone {
                 cluster.deploy_observer.observe_contact(site, cluster.now);
             }
             if site.process.as_ref().is_some_and(|process| process.started_at == started_at) {

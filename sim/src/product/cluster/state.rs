@@ -3,19 +3,22 @@
 use super::disk::{Disk, DiskFault};
 use super::host::{Host, Options, Process, Release, Stop};
 use super::session::SimSession;
+use super::uplinks::Uplinks;
 use crate::latency::Latency;
 use crate::machine::MachineEnvironment;
 use crate::network::Connections;
 use crate::product::deploy_observer::DeployObserver;
+use crate::product::leaf_observer::LeafObserver;
 use crate::product::rollout_observer::RolloutObserver;
 use crate::product::site::Site;
-use crate::product::support::{address, key, shifted};
+use crate::product::support::{address, key, node_id, shifted};
 use crate::product::truth::Truth;
 use crate::queue::EventQueue;
 use crate::scenario::{Act, Network};
 use rumormill_agent::seeds::report_unresolved;
 use rumormill_agent::{Agent, history};
-use rumormill_core::{Duration, Instant, Store};
+use rumormill_core::store::Limits;
+use rumormill_core::{Duration, Generation, Instant, Store, Writer};
 use std::collections::BTreeMap;
 use std::pin::Pin;
 
@@ -44,6 +47,10 @@ pub(crate) struct Cluster {
     /// The machines that run `sync`, by node.
     pub(crate) sites: BTreeMap<usize, Site>,
     pub(crate) deploy_observer: DeployObserver,
+    /// The number of nodes, from the first one, that serve leaves.
+    pub(crate) hub_count: usize,
+    pub(crate) uplinks: Uplinks,
+    pub(crate) leaf_observer: LeafObserver,
     pub(crate) has_run_older_release: bool,
     /// Whether any node has been held back.
     pub(crate) has_held_node: bool,
@@ -77,6 +84,9 @@ impl Cluster {
             is_dns_down: false,
             sites: BTreeMap::new(),
             deploy_observer: DeployObserver::default(),
+            hub_count: 0,
+            uplinks: Uplinks::default(),
+            leaf_observer: LeafObserver::default(),
             trace_hash: 0,
             is_verbose: false,
             queue: EventQueue::default(),
@@ -92,19 +102,30 @@ impl Cluster {
         self.run(Duration::from_secs(3));
     }
 
-    /// Starts a node, whose seeds are the running nodes. An outbound-only node knows all hubs.
+    /// Starts a node, whose seeds are the running nodes. An outbound-only node knows all hubs, and so do the members of a cluster with leaves.
     pub(crate) fn start(&mut self, node: usize, release: Release) {
         self.log(node, format_args!("starts as {release:?}"));
         self.now = self.now + Duration::from_millis(1);
         self.has_run_older_release |= release != Release::Current;
-        let diallable = (0..self.hosts.len()).filter(|other| !self.hosts[*other].is_outbound_only);
-        let seeds = diallable.filter(|other| self.hosts[node].is_outbound_only || self.is_running(*other));
+        let is_leaf = self.hosts[node].leaf.is_some();
+        let members = (0..self.hosts.len()).filter(|other| !is_leaf && self.hosts[*other].leaf.is_none());
+        let diallable = members.filter(|other| !self.hosts[*other].is_outbound_only);
+        let knows_all = self.hosts[node].is_outbound_only || self.hub_count > 0;
+        let seeds = diallable.filter(|other| knows_all || self.is_running(*other));
         let discovery = self.hosts[node].is_pod.then(|| self.start_discovery(node));
         let seeds = match &discovery {
             Some(discovery) => discovery.name.seeds().to_vec(),
             None => seeds.map(address).collect(),
         };
         self.hosts[node].start(node, seeds, release, &self.options, self.now);
+        let hub_count = self.hub_count;
+        let started_at = self.engine_time(node);
+        let agent = &mut self.process_mut(node).agent;
+        if is_leaf {
+            agent.become_leaf(hub_count, started_at.as_micros(), started_at);
+        } else if node < hub_count {
+            agent.become_hub();
+        }
         self.truth.on_start(node, self.hosts[node].wall_offset_us, self.now);
         self.observe_store(node);
         self.step(node, |agent, now| {
@@ -125,6 +146,7 @@ impl Cluster {
         self.truth.on_stop(node, self.hosts[node].disk.history_saved_until, self.now);
         self.disconnect_service(node, stop);
         self.disconnect_site(node, stop);
+        self.disconnect_uplinks(node, stop);
     }
 
     /// Stops a machine, and gives it another disk.
@@ -170,6 +192,19 @@ impl Cluster {
         self.cut_broken_uplinks();
     }
 
+    /// Replaces a partition with one that separates only members.
+    pub(crate) fn reconnect_leaves(&mut self, isolated: &[u32]) {
+        self.isolate(&[]);
+        let size = self.hosts.len() as u32;
+        let members = (0..size).filter(|node| self.hosts[*node as usize].leaf.is_none());
+        let (inside, outside): (Vec<u32>, Vec<u32>) = members.partition(|node| isolated.contains(node));
+        for a in inside {
+            for &b in &outside {
+                self.connections.cut_paths(&Act::CutLink { a, b }, size, self.now, &mut self.queue);
+            }
+        }
+    }
+
     pub(crate) fn running(&self) -> Vec<usize> {
         (0..self.hosts.len()).filter(|node| self.is_running(*node)).collect()
     }
@@ -192,6 +227,15 @@ impl Cluster {
 
     pub(crate) fn store(&self, node: usize) -> &Store {
         self.agent(node).engine().state()
+    }
+
+    /// Returns the store of a running node, or the one on its disk.
+    pub(crate) fn latest_store(&self, node: usize) -> Store {
+        if self.is_running(node) {
+            return self.store(node).clone();
+        }
+        let writer = Writer { node: node_id(node), generation: Generation(u64::MAX >> 1) };
+        Store::load(&self.hosts[node].disk.records, writer, Limits::default()).expect("the store loads")
     }
 
     pub(crate) fn engine_time(&self, node: usize) -> Instant {

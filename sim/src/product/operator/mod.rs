@@ -9,5 +9,6 @@ mod deployments;
 mod revisions;
 mod instances;
 
+pub(super) use requests::OF_OTHER_SWARMS;
 pub(super) use run::{Outcome, run_seed};
 pub(super) use state::Counts;

@@ -6,6 +6,10 @@ use rumormill_agent::request::{AcceptDataLoss, Drain, Forget, Leave, RequestKind
 use rumormill_core::engine::SyncState;
 use rumormill_core::{Duration, Status, Tags};
 
+/// The requests that the swarms of chunks and of leaves send.
+pub(crate) const OF_OTHER_SWARMS: [RequestKind; 4] =
+    [RequestKind::UploadChunks, RequestKind::GrantLeaf, RequestKind::RemoveLeaf, RequestKind::RestoreLeaves];
+
 impl Operator {
     pub(super) fn send_request(&mut self, node: usize) {
         let weighted: Vec<_> =
@@ -22,7 +26,7 @@ impl Operator {
             RequestKind::StartRollout => 24,
             RequestKind::Register => 5,
             RequestKind::Deploy => 12,
-            RequestKind::UploadChunks => 0,
+            _ if OF_OTHER_SWARMS.contains(&kind) => 0,
             // The checks of the other requests need their effect to be immediate.
             _ if !self.cluster.accepts_requests(node) => 0,
             RequestKind::PurgeKey | RequestKind::PurgePrefix => 5 * u64::from(self.has(Fault::Purge)),
@@ -55,7 +59,10 @@ impl Operator {
             }
             RequestKind::StartRollout => self.start_rollout(node),
             RequestKind::AbortRollout => return self.cluster.abort_rollout(node),
-            RequestKind::UploadChunks => unreachable!("the swarm of chunks sends this request"),
+            RequestKind::UploadChunks
+            | RequestKind::GrantLeaf
+            | RequestKind::RemoveLeaf
+            | RequestKind::RestoreLeaves => unreachable!("another swarm sends this request"),
             RequestKind::Deploy => self.change_bundle(node),
             RequestKind::RollBackBundle => return self.roll_back_bundle(node),
             // Each site reports continuously, so the operator changes the subject of the reports.

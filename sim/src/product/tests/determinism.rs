@@ -1,7 +1,7 @@
 //! Compares the frames and responses of a few runs with stored hashes.
 
 use crate::product::operator::run_seed;
-use crate::product::{chunks, recovery};
+use crate::product::{chunks, leaves, recovery};
 
 /// After an intended change of behaviour, run this test once with `RUMORMILL_BLESS=1`.
 #[test]
@@ -15,6 +15,7 @@ fn trace_hashes_are_the_same_on_every_target() {
     }
     for seed in 0..2 {
         found += &format!("chunks-{seed} {:016x}\n", chunks::run_seed(seed, false).trace_hash);
+        found += &format!("leaves-{seed} {:016x}\n", leaves::run_seed(seed, false).trace_hash);
     }
     if std::env::var_os("RUMORMILL_BLESS").is_some() {
         let file = concat!(env!("CARGO_MANIFEST_DIR"), "/src/product/tests/trace_hashes.txt");

@@ -1,7 +1,7 @@
 //! Random runs. `PRODUCT_SEEDS=0..20000` selects other seeds, and a run of one seed prints its events.
 
 use crate::product::operator::{self, Counts, Outcome};
-use crate::product::{chunks, recovery};
+use crate::product::{chunks, leaves, recovery};
 use rumormill_agent::request::RequestKind;
 use std::ops::Range;
 use std::panic::catch_unwind;
@@ -32,6 +32,11 @@ fn retained_bundles_keep_their_chunks() {
     run_swarm(chunks::run_seed, check_chunk_coverage);
 }
 
+#[test]
+fn leaves_keep_their_guarantees() {
+    run_swarm(leaves::run_seed, check_leaf_coverage);
+}
+
 fn run_swarm(run_seed: fn(u64, bool) -> Outcome, check_coverage: fn(&Counts, u64)) {
     let seeds = seeds();
     let seed_count = seeds.end - seeds.start;
@@ -56,7 +61,7 @@ fn run_swarm(run_seed: fn(u64, bool) -> Outcome, check_coverage: fn(&Counts, u64
 
 /// Checks that the runs did not pass merely because the nodes refused their requests.
 fn check_coverage(totals: &Counts, seed_count: u64) {
-    for kind in RequestKind::ALL.iter().filter(|kind| **kind != RequestKind::UploadChunks) {
+    for kind in RequestKind::ALL.iter().filter(|kind| !operator::OF_OTHER_SWARMS.contains(kind)) {
         assert!(totals.contains_key(&format!("{kind:?}")), "{kind:?} never succeeded");
     }
     let plans: u64 =
@@ -110,4 +115,20 @@ fn check_chunk_coverage(totals: &Counts, seed_count: u64) {
     }
     let lost = totals.get("retained: lost with a disk").copied().unwrap_or(0);
     assert!(totals["retained: complete"] > 20 * lost, "the exception for lost disks hides too much");
+}
+
+fn check_leaf_coverage(totals: &Counts, seed_count: u64) {
+    for name in [
+        "GrantLeaf",
+        "grant changed",
+        "RemoveLeaf",
+        "removal: unconfirmed",
+        "RestoreLeaves",
+        "leaf ahead of its hub",
+        "lost write reversed",
+        "trial: passed",
+        "trial: failed",
+    ] {
+        assert!(totals[name] > seed_count / 50, "too few of {name}");
+    }
 }

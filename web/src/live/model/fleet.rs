@@ -39,6 +39,16 @@ impl Condition {
         ["failing", "warning", "absent", "unknown", "maintenance", "healthy"][self as usize]
     }
 
+    /// A leaf reports the health of a service only together with its state.
+    fn of_leaf(machine: &MachineView) -> Self {
+        match machine.state {
+            _ if !machine.is_online => Self::Absent,
+            _ if machine.is_confirmed => Self::Healthy,
+            MachineState::Current => Self::Failing,
+            _ => Self::Unknown,
+        }
+    }
+
     fn of(row: &MemberRow, view: &View) -> Self {
         let has_warning =
             row.instances.degraded > 0 || row.warning.is_some() || row.sync < SyncStatus::Unknown;
@@ -59,6 +69,15 @@ pub struct Tile {
     pub condition: Condition,
     /// Whether the machine has drifted from any key.
     pub has_drift: bool,
+    /// The number of further leaves for which the tile stands.
+    pub similar: u32,
+}
+
+impl Tile {
+    /// Returns the number of machines for which these tiles stand.
+    pub fn count<'a>(tiles: impl Iterator<Item = &'a Self>) -> usize {
+        tiles.map(|tile| 1 + tile.similar as usize).sum()
+    }
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -102,7 +121,7 @@ fn has_many_nodes(deployment: &DeploymentView) -> bool {
     false
 }
 
-/// Returns every member other than a browser tab, and every former member that the inventory still lists.
+/// Returns every member other than a browser tab, and every leaf and former member that the inventory lists.
 pub fn groups(view: &View, rows: &[MemberRow], grouping: Grouping<'_>) -> Vec<TileGroup> {
     let mut tiles: Map<&str, Tile> = Map::new();
     let mut zones: Map<&str, &str> = Map::new();
@@ -110,13 +129,19 @@ pub fn groups(view: &View, rows: &[MemberRow], grouping: Grouping<'_>) -> Vec<Ti
         let node = row.id.as_str();
         tiles.insert(
             node,
-            Tile { node: node.to_owned(), condition: Condition::of(row, view), has_drift: false },
+            Tile { node: node.to_owned(), condition: Condition::of(row, view), has_drift: false, similar: 0 },
         );
         zones.insert(node, &row.zone);
     }
     for machine in view.queries.inventory.deployments.iter().flat_map(|deployment| &deployment.machines) {
-        let former = || Tile { node: machine.node.clone(), condition: Condition::Absent, has_drift: false };
-        tiles.or_insert_with(&machine.node, former).has_drift |= machine.is_drift;
+        let condition = if machine.is_leaf { Condition::of_leaf(machine) } else { Condition::Absent };
+        let new_tile = || Tile { node: machine.node.clone(), condition, has_drift: false, similar: 0 };
+        let tile = tiles.or_insert_with(&machine.node, new_tile);
+        tile.has_drift |= machine.is_drift;
+        if machine.is_leaf {
+            tile.condition = tile.condition.min(condition);
+            tile.similar = tile.similar.max(machine.similar);
+        }
     }
     let mut machines: Map<&str, &MachineView> = Map::new();
     if let Grouping::Revision(deployment) = grouping {
@@ -131,7 +156,11 @@ pub fn groups(view: &View, rows: &[MemberRow], grouping: Grouping<'_>) -> Vec<Ti
             Grouping::Revision(deployment) => Heading::of_revision(deployment, machines.get(node).copied()),
             Grouping::Zone => Heading::of_zone(zones.get(node).copied().unwrap_or_default()),
         };
-        by_heading.or_default(heading).push(tile.clone());
+        let mut tile = tile.clone();
+        if let Grouping::Revision(_) = grouping {
+            tile.similar = machines.get(node).map_or(0, |machine| machine.similar);
+        }
+        by_heading.or_default(heading).push(tile);
     }
     let mut groups = Vec::new();
     for (heading, tiles) in by_heading.iter_mut() {
@@ -175,12 +204,22 @@ impl Heading {
     }
 }
 
-/// Returns the problems of a machine. `row` is `None` if the machine is no longer a member.
+/// Returns the problems of a machine. `row` is `None` if the machine is not a member.
 pub fn findings(view: &View, node: &str, row: Option<&MemberRow>) -> Vec<Finding> {
-    let mut findings = node_findings(view, node, row);
+    let mut machines = view.queries.inventory.deployments.iter().flat_map(|deployment| &deployment.machines);
+    let mut findings = match machines.find(|machine| machine.is_leaf && machine.node == node) {
+        Some(leaf) if leaf.is_online => Vec::new(),
+        Some(_) => {
+            let cause = "The leaf is not connected to a hub.".to_owned();
+            vec![Finding { cause, remedy: Some(Remedy::of_absent_leaf(node)), service: None }]
+        }
+        None => node_findings(view, node, row),
+    };
     for deployment in &view.queries.inventory.deployments {
         for machine in deployment.machines.iter().filter(|machine| machine.node == node) {
-            if machine.state != MachineState::Current {
+            if machine.state != MachineState::Current
+                || (machine.is_leaf && machine.is_online && !machine.is_confirmed)
+            {
                 let key = shown_key(&deployment.key);
                 let cause = format!("{key}: {}; {}", machine.state.as_str(), machine.detail);
                 findings.push(Finding {

@@ -56,6 +56,13 @@ impl Remedy {
         Some(Self { advice, command })
     }
 
+    pub fn of_absent_leaf(leaf: &str) -> Self {
+        Self {
+            advice: "Start the leaf, or restore its network. If it is retired or stolen, remove it:",
+            command: Some(format!("rumormill leaf remove {}", operand(&leaf))),
+        }
+    }
+
     /// Returns the remedy for a node that is down, has left, or is no longer a member.
     pub fn of_absent_node(node: &str) -> Self {
         Self {
@@ -69,6 +76,9 @@ fn retry_options(deployment: &DeploymentView, machine: &MachineView, instances: 
     let mut options = format!("--retry --service={}", shell_word(&machine.service));
     if let Some(revision) = &deployment.revision {
         options += &format!(" --revision={}", shell_word(revision));
+    }
+    if deployment.machines.iter().all(|machine| machine.is_leaf) {
+        return options + " --no-canaries";
     }
     // Without this option, only a healthy machine can be a canary.
     let own = instances.iter().filter(|instance| service_name::is_same(&instance.name, &machine.service));
@@ -91,6 +101,7 @@ mod tests {
         let mut machine = MachineView::default();
         machine.service = "shop".to_owned();
         machine.state = MachineState::Modified;
+        deployment.machines.push(machine.clone());
         let command = Remedy::of_machine(&deployment, &machine, &[]).unwrap().command.unwrap();
         assert_eq!(
             command,

@@ -63,7 +63,7 @@ pub(super) fn machines(screen: &Screen, key: &str) -> Html {
                 { machine_list(screen, first) }
                 { remedies(screen, deployment, first) }
                 if !others.is_empty() {
-                    <details><summary>{ counted(others.len(), "more machine", "more machines") }</summary>{ machine_list(screen, others) }</details>
+                    <details><summary>{ counted(MachineView::count(others.iter().copied()), "more machine", "more machines") }</summary>{ machine_list(screen, others) }</details>
                 }
             </li>
         }
@@ -186,7 +186,7 @@ pub(super) fn load_error(screen: &Screen) -> Html {
 }
 
 fn revision_title(deployment: &DeploymentView, group: &[&MachineView]) -> String {
-    let machines = counted(group.len(), "machine", "machines");
+    let machines = counted(MachineView::count(group.iter().copied()), "machine", "machines");
     let Some(revision) = &group[0].revision else { return format!("No known revision on {machines}") };
     let marker = if group[0].revision == deployment.revision { " (deployed)" } else { "" };
     format!("{}{marker} on {machines}", shown_key(revision))
@@ -195,7 +195,7 @@ fn revision_title(deployment: &DeploymentView, group: &[&MachineView]) -> String
 /// Renders a title, and counts the machines that have drifted, are offline or are confirmed.
 fn heading(title: Html, machines: &[&MachineView]) -> Html {
     let count = |tone, label: &str, is_counted: fn(&MachineView) -> bool| {
-        let count = machines.iter().filter(|machine| is_counted(machine)).count();
+        let count = MachineView::count(machines.iter().copied().filter(|machine| is_counted(machine)));
         (count > 0).then(|| chip(tone, format!("{count} {label}")))
     };
     html! {
@@ -231,7 +231,7 @@ fn machine_row(screen: &Screen, machine: &MachineView) -> Html {
     });
     html! {
         <li data-testid="live-machine">
-            <b>{ node }</b>
+            <b>{ node }if machine.similar > 0 { { format!(" and {}", counted(machine.similar as usize, "more leaf", "more leaves")) } }</b>
             { chip(tone, format!("{}{offline}", machine.state.as_str())) }
             <p>{ escape_direction(&machine.detail) }<span class="muted">{ report }</span></p>
         </li>

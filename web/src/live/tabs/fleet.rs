@@ -8,6 +8,7 @@ use crate::live::model::values::{escape_direction, shown_key};
 use crate::live::panel::cells::{more, node_link, note};
 use crate::live::screen::{Screen, ScreenProps};
 use crate::ui::{Choice, Panel, SelectField};
+use rumormill_api::inventory::MachineView;
 use yew::prelude::*;
 
 /// The value of the option that groups by zone. No key is empty.
@@ -28,10 +29,10 @@ pub(super) fn Fleet(ScreenProps { screen }: &ScreenProps) -> Html {
     let deployments = &view.queries.inventory.deployments;
     let deployment = match &*chosen_key {
         Some(key) => deployments.iter().find(|deployment| deployment.key == **key),
-        None => deployments.iter().rev().max_by_key(|deployment| deployment.machines.len()),
+        None => deployments.iter().rev().max_by_key(|deployment| MachineView::count(&deployment.machines)),
     };
     let groups = fleet::groups(&view, &screen.rows, deployment.map_or(Grouping::Zone, Grouping::Revision));
-    let machine_count: usize = groups.iter().map(|group| group.tiles.len()).sum();
+    let machine_count = Tile::count(groups.iter().flat_map(|group| &group.tiles));
 
     let mut options = vec![Choice::new(BY_ZONE, "Zone")];
     for deployment in deployments {
@@ -58,6 +59,7 @@ pub(super) fn Fleet(ScreenProps { screen }: &ScreenProps) -> Html {
             <div key={group.title.as_str()} class="live-fleet-group" data-testid="live-fleet-group">
                 <div class="live-row"><h3><bdi>{ &group.title }</bdi></h3>{ counts(&group.tiles) }</div>
                 <div class="live-tiles" style={style.clone()} tabindex="0" role="radiogroup" aria-label={group.title.clone()}>{ for group.tiles.iter().map(tile) }</div>
+                { omitted_leaves(&group.tiles) }
                 { selected.map(|tile| details(screen, tile)) }
             </div>
         }
@@ -93,10 +95,20 @@ fn TileButton(TileProps { tile, is_selected, on_select }: &TileProps) -> Html {
     }
 }
 
+fn omitted_leaves(tiles: &[Tile]) -> Option<Html> {
+    let omitted = Tile::count(tiles.iter()) - tiles.len();
+    (omitted > 0).then(|| {
+        note(format!(
+            "Not shown: {} in the same states. The command rumormill leaf list names them.",
+            counted(omitted, "more leaf", "more leaves")
+        ))
+    })
+}
+
 /// Counts the tiles of each kind. The counts look like their tiles, so they are also the legend.
 fn counts(tiles: &[Tile]) -> Html {
     let mut items = Vec::new();
-    let drifted = tiles.iter().filter(|tile| tile.has_drift).count();
+    let drifted = Tile::count(tiles.iter().filter(|tile| tile.has_drift));
     if drifted > 0 {
         items.push(html! { <span class="live-count" data-drift="">{ format!("{} drifted", group(drifted as u64)) }</span> });
     }
@@ -105,7 +117,7 @@ fn counts(tiles: &[Tile]) -> Html {
         let is_counted = |tile: &&Tile| {
             tile.condition == condition && !(tile.has_drift && condition == Condition::Healthy)
         };
-        let count = tiles.iter().filter(is_counted).count();
+        let count = Tile::count(tiles.iter().filter(is_counted));
         if count > 0 {
             let text = format!("{} {}", group(count as u64), condition.as_str());
             items

@@ -22,7 +22,7 @@ const GROUPS: [(&str, &[&str]); 8] = [
             "restore",
         ],
     ),
-    ("Deployment commands", &["deploy", "sync"]),
+    ("Deployment commands", &["deploy", "sync", "leaf"]),
     ("Service discovery commands", &["service", "render", "owners"]),
     ("Cluster commands", &["status", "members", "join", "leave", "forget", "report", "accept-loss", "held"]),
     ("Security commands", &["keygen", "keyring", "token", "revoke"]),

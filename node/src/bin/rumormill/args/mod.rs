@@ -13,6 +13,7 @@ mod sync;
 mod service;
 #[cfg(feature = "program")]
 pub(crate) mod sim;
+mod leaf;
 mod target;
 mod token;
 
@@ -24,6 +25,7 @@ pub(crate) use deploy::*;
 pub(crate) use deploy_apply::*;
 pub(crate) use history::{HistoryArgs, RollbackArgs, Time, parse_prefix_to_purge};
 pub(crate) use key::KeyArgs;
+pub(crate) use leaf::{LeafCommand, LeafGrantArgs};
 pub(crate) use rollout::{RolloutCommand, RolloutStartArgs};
 pub(crate) use service::ServiceCommand;
 pub(crate) use sync::*;
@@ -103,6 +105,9 @@ pub(crate) enum Command {
     Deploy(DeployCommand),
     /// Keep a directory up to date with a bundle, and revert a version that fails here
     Sync(SyncArgs),
+    /// Add and remove leaves: machines that receive only their own keys, and have no cluster key
+    #[command(subcommand)]
+    Leaf(LeafCommand),
     /// Generate a cluster key
     Keygen(KeygenArgs),
     /// Create an access token for a client that should not have the cluster key
@@ -320,9 +325,15 @@ pub(crate) struct RunArgs {
     /// PEM file with the CA certificates for https:// seeds [default: those of the system]
     #[arg(long, value_name = "FILE", value_parser = parse::path_value_parser())]
     pub(crate) ca_file: Option<PathBuf>,
-    /// Accept outbound-only nodes at /tunnel, through a reverse proxy that terminates TLS
+    /// Accept outbound-only nodes and leaves at /tunnel, through a reverse proxy that terminates TLS
     #[arg(long)]
     pub(crate) tunnel: bool,
+    /// Serve leaves, whose keys are derived from the key in this file. Create it with `rumormill keygen --key-file FILE`
+    #[arg(long, value_name = "FILE", value_parser = parse::path_value_parser())]
+    pub(crate) fleet_key_file: Option<PathBuf>,
+    /// Run as a leaf, with this file from `rumormill leaf add`
+    #[arg(long, value_name = "FILE", value_parser = parse::path_value_parser())]
+    pub(crate) leaf: Option<PathBuf>,
     /// Directory for persistent data. After a restart, the node loads its data and rejoins its cluster
     /// automatically [default: keep data in memory only]
     #[arg(long, value_name = "DIR", value_parser = parse::path_value_parser())]

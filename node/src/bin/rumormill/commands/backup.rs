@@ -4,6 +4,7 @@
 mod bundles;
 mod consul;
 mod file;
+mod leaves;
 mod restore;
 mod restorer;
 mod rollouts;
@@ -34,6 +35,10 @@ pub(crate) async fn backup(args: &BackupArgs) -> anyhow::Result<()> {
         args.allow_incomplete_store || before.extension.sync.as_ref().is_none_or(|sync| !sync.may_lack_data),
         "cannot back up: the node has reached none of its seeds, so it may lack the cluster's data; use another node \
          with --url, or --force to continue anyway"
+    );
+    ensure!(
+        before.extension.uplink.is_none(),
+        "cannot back up: the node is a leaf, which has only some keys; use a member with --url"
     );
     if let Some(peer) = before.extension.sync.as_ref().and_then(|sync| sync.held_by.as_ref()) {
         warn!(target: "rumormill::backup", %peer, "the node is held back, so this backup has data from before the restore of the peer's cluster");
@@ -90,6 +95,10 @@ pub(crate) async fn backup(args: &BackupArgs) -> anyhow::Result<()> {
             }
             result => result?,
         }
+    }
+    // Restored leaves would delete the keys that a partial backup lacks.
+    if args.prefix.as_str().is_empty() && before.extension.scope.is_none() {
+        leaves::export(&pooled).await?;
     }
     let status: StatusView = client.get("status").await.map_err(explain_client_error)?;
     ensure!(

@@ -84,7 +84,8 @@ async fn select_down_members(
 /// Reports outlast the record of their member, so the time for which such a machine has been down is unknown.
 fn mention_unlisted_machines(list: &MemberList, inventory: &DeploymentList) {
     let machines = inventory.deployments.iter().flat_map(|deployment| &deployment.machines);
-    let mut unlisted: BTreeSet<&str> = machines.map(|machine| machine.node.as_str()).collect();
+    let mut unlisted: BTreeSet<&str> =
+        machines.filter(|machine| !machine.is_leaf).map(|machine| machine.node.as_str()).collect();
     for member in &list.members {
         unlisted.remove(member.id.as_str());
     }

@@ -13,6 +13,7 @@ pub(crate) mod rollout;
 pub(crate) mod deploy;
 pub(crate) mod keygen;
 mod keyring;
+pub(crate) mod leaf;
 mod owners;
 pub(crate) mod reference;
 mod revoke;

@@ -103,6 +103,8 @@ pub(crate) fn all_keys() -> Vec<ConfigKey> {
         node("proxy", AllowedValues::Text, None),
         node("ca_file", AllowedValues::Path, None),
         node("tunnel", AllowedValues::Bool, Some(false.into())),
+        node("fleet_key_file", AllowedValues::Path, None),
+        node("leaf", AllowedValues::Path, None),
         node("require_seed", AllowedValues::Bool, None),
         node("require_all_seeds", AllowedValues::Bool, Some(false.into())),
         node("tags", AllowedValues::List("tags, such as zone=eu-1"), Some(json!([]))),

@@ -178,6 +178,8 @@ pub(crate) fn read_flags(args: &RunArgs, paths: &mut Paths) -> ConfigLayer {
         ("proxy", "--proxy", args.proxy.clone()),
         ("ca_file", "--ca-file", path(&args.ca_file)),
         ("key_file", "--key-file", path(&args.key_file)),
+        ("fleet_key_file", "--fleet-key-file", path(&args.fleet_key_file)),
+        ("leaf", "--leaf", path(&args.leaf)),
         ("tls.cert", "--tls-cert", path(&args.tls_cert)),
         ("tls.key", "--tls-key", path(&args.tls_key)),
         ("tls.ca", "--tls-ca", path(&args.tls_ca)),

@@ -6,8 +6,8 @@ use std::path::Path;
 use std::time::Duration;
 
 pub(crate) use system::{
-    change_stamp, create_private_file, create_symlink, hard_link_count, mode_of, open_for_metadata,
-    permissions_from_mode, share_lock_with_children, stdout_closed,
+    change_stamp, create_private_file, create_symlink, hard_link_count, make_stdout_private, mode_of,
+    open_for_metadata, permissions_from_mode, share_lock_with_children, stdout_closed,
 };
 
 /// Identifies the latest change of a file. Unlike the modification time, a program cannot set it.
@@ -22,6 +22,7 @@ mod system {
     use super::{ChangeStamp, Duration, File, Metadata, Path, Permissions, io};
     use rustix::event::{PollFd, PollFlags, poll};
     use rustix::io::{FdFlags, fcntl_setfd};
+    use std::os::fd::AsFd;
     use std::os::unix::fs::{MetadataExt, OpenOptionsExt, PermissionsExt};
 
     pub(crate) fn permissions_from_mode(mode: u32) -> io::Result<Permissions> {
@@ -35,6 +36,14 @@ mod system {
     pub(crate) fn change_stamp(file: &Metadata) -> Option<ChangeStamp> {
         let changed_at = Duration::new(file.ctime().try_into().ok()?, file.ctime_nsec().try_into().ok()?);
         Some(ChangeStamp { inode: file.ino(), changed_at })
+    }
+
+    /// Removes the permissions of other users from the file to which stdout is redirected, if possible.
+    pub(crate) fn make_stdout_private() {
+        let Ok(stdout) = io::stdout().as_fd().try_clone_to_owned().map(File::from) else { return };
+        if stdout.metadata().is_ok_and(|metadata| metadata.is_file()) {
+            let _ = stdout.set_permissions(Permissions::from_mode(0o600));
+        }
     }
 
     /// Creates a new file that no other user can open.
@@ -84,6 +93,8 @@ mod system {
     }
 
     /// Returns the mode of an ordinary file, because Windows has no executable bit.
+    pub(crate) fn make_stdout_private() {}
+
     pub(crate) fn mode_of(_file: &Metadata) -> u32 {
         0o644
     }

@@ -11,6 +11,7 @@ use crate::config::{self, Settings, all_keys};
 use crate::os::signals::{self, Termination};
 use crate::os::systemd;
 use crate::support::connect::connector;
+use crate::support::exit::ExitError;
 use crate::support::key_file;
 use crate::support::key_file::KeyFileWatcher;
 use crate::support::logs::LogHandle;
@@ -20,7 +21,8 @@ use rumormill_core::Address;
 use rumormill_node::checks::reload_system_roots;
 use rumormill_node::consul::{ConsulServer, Pause};
 use rumormill_node::dns::DnsServer;
-use rumormill_node::trust::file::default_path;
+use rumormill_node::leaf::LeafFile;
+use rumormill_node::trust::file::{self, default_path};
 use rumormill_node::trust::{KeyFileError, Keys};
 use rumormill_node::{ExitReason, FlushError, LogControl, Node, NodeBuilder, NodeHandle};
 use std::io::{IsTerminal, stdin};
@@ -54,6 +56,15 @@ pub(crate) async fn run(args: RunArgs, mut settings: Settings, log: Arc<LogHandl
     let mut watched = KeyFileWatcher::new(keys);
     if settings.insecure {
         builder = builder.insecure();
+    }
+    if let Some(path) = &settings.fleet_key_file {
+        builder = builder.fleet_keys(file::read(path).context("cannot use the fleet key file")?);
+    }
+    if let Some(path) = &settings.leaf {
+        let leaf = LeafFile::read(path);
+        builder = builder.leaf(leaf.map_err(|error| {
+            ExitError::usage(format!("cannot use the leaf file {}: {error}", path.display()))
+        })?);
     }
     if let Some(files) = &settings.certificate {
         builder = builder.certificate(files.clone());
@@ -104,7 +115,11 @@ pub(crate) async fn run(args: RunArgs, mut settings: Settings, log: Arc<LogHandl
     let consul = bind_consul(&settings).await?;
     let consul_pause = consul.as_ref().map(ConsulServer::pause);
     let (node, dns) = start_with_dns(builder, consul, &settings).await?;
-    let gossip = if settings.outbound_only { "outbound-only" } else { node.address().as_str() };
+    let gossip = match (&settings.leaf, settings.outbound_only) {
+        (Some(_), _) => "leaf",
+        (None, true) => "outbound-only",
+        (None, false) => node.address().as_str(),
+    };
     info!(target: "rumormill::run", node = %node.id(), url = node.url(), %gossip, key_file, pid = std::process::id(), "started");
     let mut checks = DeclaredInstances::default();
     checks.configure(&settings.services, &node).await;
@@ -276,6 +291,7 @@ async fn leave(node: &NodeHandle, settings: &Settings, ends: &mut signals::Termi
 async fn warn_of_unreplicated_keys(node: &NodeHandle, args: &RunArgs, settings: &Settings) {
     if let Ok(keys @ 1..) = node.left_behind().await
         && settings.data_dir.is_none()
+        && settings.leaf.is_none()
         && !args.until_stdin_ends
     {
         warn!(

@@ -43,6 +43,12 @@ pub(crate) fn explain(error: StartError) -> anyhow::Error {
         StartError::TunnelWithoutKey => ExitError::usage(format!(
             "{error}; create one with `rumormill keygen`, and copy it to all machines of the cluster"
         )),
+        StartError::NotForLeaf(_) => {
+            ExitError::usage(format!("{error}; remove that from its flags and its configuration file"))
+        }
+        StartError::UnfitHub => {
+            ExitError::usage(format!("{error}; create each key with `rumormill keygen --key-file FILE`"))
+        }
         StartError::NoHub => {
             ExitError::usage(format!("{error}; pass two members that it can reach with --join"))
         }

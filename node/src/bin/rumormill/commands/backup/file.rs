@@ -51,8 +51,8 @@ pub(super) fn parse_backup(text: &str) -> Result<Vec<BackupLine>, String> {
 /// Validates an entry and normalises its value, so that it compares equal to the node's encoding.
 fn validate_line(mut line: BackupLine) -> Result<BackupLine, String> {
     Key::new(&line.key).map_err(|error| error.to_string())?;
-    // The restore verifies a chunk by its hash.
-    if line.chunk_hash().is_some() {
+    // The restore verifies a chunk by its hash, and the node validates a leaf.
+    if line.chunk_hash().is_some() || line.leaf_record().is_some() {
         return Ok(line);
     }
     if line.key.starts_with(OWN_PREFIX) && line.revoked_token().is_none() {

@@ -2,7 +2,7 @@
 
 use super::file::parse_backup;
 use super::restorer::{Report, Restorer};
-use super::{bundles, consul};
+use super::{bundles, consul, leaves};
 use crate::args::RestoreArgs;
 use crate::commands::delete;
 use crate::support::connect::{client, count_with_noun, print_json, wait_for_sync};
@@ -12,6 +12,7 @@ use crate::support::output::print;
 use crate::support::terminal::Progress;
 use anyhow::bail;
 use rumormill_agent::backup::BackupLine;
+use rumormill_api::leaves::LeafRecord;
 use rumormill_node::archive::Chunks;
 use rumormill_node::client::Client;
 use serde_json::json;
@@ -20,8 +21,9 @@ use std::path::Path;
 
 /// The content of a backup or of a Consul export.
 struct Source {
-    /// The lines other than chunks.
+    /// The lines other than chunks and leaves.
     lines: Vec<BackupLine>,
+    leaves: Vec<LeafRecord>,
     chunks: Chunks,
     skipped_keys: Vec<String>,
 }
@@ -29,7 +31,7 @@ struct Source {
 /// Restores the missing keys of a backup, or all keys with `--overwrite`. Writes nothing if the file is invalid.
 pub(crate) async fn restore(args: &RestoreArgs) -> anyhow::Result<()> {
     let source = read_source(args)?;
-    if source.lines.is_empty() && source.skipped_keys.is_empty() {
+    if source.lines.is_empty() && source.leaves.is_empty() && source.skipped_keys.is_empty() {
         eprintln!("warning: the file contains no keys; check that the backup has succeeded");
     }
     let client = client(&args.target)?;
@@ -44,8 +46,15 @@ pub(crate) async fn restore(args: &RestoreArgs) -> anyhow::Result<()> {
         );
     }
     let surplus = confirm_surplus_keys(&client, &source, args).await?;
+    // A client that cannot restore the leaves then fails before it has written anything.
+    leaves::restore(&source.leaves, true, &client).await?;
     let mut report = Restorer::new(&client, source.chunks, args).run(source.lines, surplus).await?;
     report.skipped = source.skipped_keys.len();
+    // A leaf deletes the keys that its hub lacks, so it is admitted only once the data is complete.
+    let has_grants = source.leaves.iter().any(|record| record.grant.is_some());
+    let mut records = source.leaves;
+    records.retain(|record| report.refused == 0 || record.grant.is_none());
+    report.admitted_leaves = leaves::restore(&records, args.dry_run, &client).await?;
     if args.target.json {
         report.print_json(args)?;
     } else {
@@ -53,8 +62,9 @@ pub(crate) async fn restore(args: &RestoreArgs) -> anyhow::Result<()> {
     }
     if report.refused > 0 {
         let consequence = if args.prune.is_some() { ", so no key was deleted" } else { "" };
+        let leaves = if has_grants { ", and no leaf was admitted" } else { "" };
         bail!(
-            "{} could not be written{consequence}; see the warnings above",
+            "{} could not be written{consequence}{leaves}; see the warnings above",
             count_with_noun(report.refused as u64, "key")
         );
     }
@@ -74,11 +84,13 @@ fn read_source(args: &RestoreArgs) -> anyhow::Result<Source> {
                 || invalid(format!("'{}' is damaged, because it does not match its hash", line.key));
             chunks.insert(bundles::verify(&line).ok_or_else(damaged)?);
         }
-        return Ok(Source { lines, chunks, skipped_keys: Vec::new() });
+        let leaves = lines.iter().filter_map(BackupLine::leaf_record).collect();
+        lines.retain(|line| line.leaf_record().is_none());
+        return Ok(Source { lines, leaves, chunks, skipped_keys: Vec::new() });
     }
     let export = consul::read_export(&text, args.skip_unsupported).map_err(invalid)?;
     let skipped_keys = export.unsupported_keys.into_iter().map(|unsupported| unsupported.key).collect();
-    Ok(Source { lines: export.lines, chunks: Chunks::default(), skipped_keys })
+    Ok(Source { lines: export.lines, leaves: Vec::new(), chunks: Chunks::default(), skipped_keys })
 }
 
 /// Returns the keys that `--prune` deletes, once the user has agreed.
@@ -123,6 +135,9 @@ impl Report {
         if !self.aborted.rollouts.is_empty() {
             counts["aborted"] = json!(self.aborted);
         }
+        if !self.admitted_leaves.is_empty() {
+            counts["admitted_leaves"] = json!(self.admitted_leaves);
+        }
         print_json(&counts)
     }
 
@@ -134,6 +149,13 @@ impl Report {
             {
                 keys.iter().for_each(|key| eprintln!("would {verb} {key}"));
             }
+        }
+        if !self.admitted_leaves.is_empty() {
+            let verb = if args.dry_run { "would admit" } else { "admitted" };
+            eprintln!(
+                "{verb} these leaves: {}\nwarning: if one was removed after the backup, run `rumormill leaf remove` again",
+                self.admitted_leaves.join(" ")
+            );
         }
         let verb = if args.dry_run { "would be written" } else { "written" };
         let mut parts = vec![format!("{} {verb}", count_with_noun(self.written.len() as u64, "key"))];

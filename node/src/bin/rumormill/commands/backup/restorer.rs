@@ -36,6 +36,7 @@ pub(super) struct Report {
     pub(super) written: Vec<String>,
     pub(super) replaced: Vec<String>,
     pub(super) deleted: Vec<String>,
+    pub(super) admitted_leaves: Vec<String>,
     pub(super) kept: usize,
     pub(super) expired: usize,
     pub(super) refused: usize,

@@ -4,6 +4,7 @@ use super::incidents;
 use crate::args::TargetNode;
 use crate::support::connect::{client, explain_client_error, print_json};
 use crate::support::output::print;
+use rumormill_api::leaves::UplinkView;
 use rumormill_api::{
     CapacityLevel, CapacityView, DiskView, DnsView, ExtendedStatus, OutboundPeerView, Protection,
     StatusExtension, StatusView, StoreView, SyncView,
@@ -81,13 +82,15 @@ pub(super) async fn print_status(target: &TargetNode) -> anyhow::Result<()> {
         .map(|line| ("incident", line))
         .chain(connection_warnings(&extension))
         .chain(rows);
+    let rows = rows.chain(extension.leaves.map(|count| ("leaves", format!("{count} connected"))));
     let rows = rows.chain(extension.outbound_peers.iter().map(|site| ("site", describe_site(site))));
     print(&rows.map(|(name, value)| format!("{name:9} {value}\n")).collect::<String>())
 }
 
-/// Returns the rows for unreachable seeds and hubs, and for a wrong clock.
+/// Returns the rows for a leaf's connection, for unreachable seeds and hubs, and for a wrong clock.
 fn connection_warnings(status: &StatusExtension) -> Vec<(&'static str, String)> {
     let mut rows = Vec::new();
+    rows.extend(status.uplink.as_ref().map(|uplink| ("leaf", describe_uplink(uplink))));
     for failed in &status.dial_errors {
         rows.push((
             "connect",
@@ -105,6 +108,21 @@ fn connection_warnings(status: &StatusExtension) -> Vec<(&'static str, String)> 
         ));
     }
     rows
+}
+
+fn describe_uplink(uplink: &UplinkView) -> String {
+    let mut text = match (&uplink.hub, &uplink.error) {
+        (Some(hub), _) => format!("connected to {hub}"),
+        (None, Some(error)) => format!("NOT CONNECTED: {error}"),
+        (None, None) => "connecting".to_owned(),
+    };
+    if let Some(grant) = &uplink.grant {
+        text += &format!("; mirrors {}", grant.prefixes.join(", "));
+    }
+    if uplink.keys_ahead > 0 {
+        text += &format!("; keeps {} values that the hub has not received yet", uplink.keys_ahead);
+    }
+    text
 }
 
 fn describe_site(site: &OutboundPeerView) -> String {

@@ -50,8 +50,8 @@ pub(super) fn deployment_path(key: &str) -> String {
 }
 
 pub(super) fn format_count(machines: &[MachineView]) -> String {
-    let confirmed = machines.iter().filter(|machine| machine.is_confirmed).count();
-    format!("{confirmed} of {} confirmed", count_with_noun(machines.len() as u64, "machine"))
+    let confirmed = MachineView::count(machines.iter().filter(|machine| machine.is_confirmed));
+    format!("{confirmed} of {} confirmed", count_with_noun(MachineView::count(machines) as u64, "machine"))
 }
 
 /// Returns a table, or nothing if there is no machine.
@@ -78,7 +78,11 @@ fn format_deployment(view: &DeploymentView) -> String {
 fn format_row(machine: &MachineView) -> [String; 6] {
     let state = machine.state.as_str();
     let cells = [
-        machine.node.clone(),
+        if machine.similar == 0 {
+            machine.node.clone()
+        } else {
+            format!("{} and {} more", machine.node, machine.similar)
+        },
         if machine.is_online { state.to_owned() } else { format!("offline ({state})") },
         machine.revision.clone().unwrap_or("-".to_owned()),
         machine.reported_us.map_or("-".to_owned(), |at_us| format_age(at_us / 1_000)),

@@ -30,7 +30,7 @@ pub(super) enum WaitError {
     Refused(String),
     #[error("--wait was not reached within {limit:?}: {}", format_progress(.machines))]
     Timeout { limit: Duration, machines: Vec<MachineView> },
-    #[error("{rejected} of {} machines rejected it: {}", .machines.len(), format_progress(.machines))]
+    #[error("{rejected} of {} machines rejected it: {}", MachineView::count(.machines), format_progress(.machines))]
     Rejected { rejected: usize, machines: Vec<MachineView> },
     #[error("--max-failures has halted it: {}", format_progress(.machines))]
     Halted { machines: Vec<MachineView> },
@@ -123,16 +123,18 @@ async fn default_limit(key: &str, chunk_bytes: u64, client: &Client) -> Option<D
 
 /// Fails if rejections have made the quorum unreachable.
 fn has_quorum(quorum: Quorum, machines: &[MachineView]) -> Result<bool, WaitError> {
+    let total = MachineView::count(machines);
     let needed = match quorum {
         Quorum::Count(count) => count,
         // An empty inventory confirms nothing.
-        Quorum::Percent(percent) => (machines.len() * percent).div_ceil(100).max(1),
+        Quorum::Percent(percent) => (total * percent).div_ceil(100).max(1),
     };
-    let rejected = machines.iter().filter(|machine| machine.state == MachineState::Rejected).count();
-    if rejected > 0 && machines.len() - rejected < needed {
+    let rejected =
+        MachineView::count(machines.iter().filter(|machine| machine.state == MachineState::Rejected));
+    if rejected > 0 && total - rejected < needed {
         return Err(WaitError::Rejected { rejected, machines: machines.to_vec() });
     }
-    Ok(machines.iter().filter(|machine| machine.is_confirmed).count() >= needed)
+    Ok(MachineView::count(machines.iter().filter(|machine| machine.is_confirmed)) >= needed)
 }
 
 /// Returns the number of confirmed machines, and the names of the others.
@@ -149,9 +151,10 @@ fn format_progress(machines: &[MachineView]) -> String {
     if missing.is_empty() {
         return format_count(machines);
     }
-    if missing.len() > MACHINES_SHOWN_MAX {
-        let omitted = missing.split_off(MACHINES_SHOWN_MAX);
-        missing.push(format!("and {} more", omitted.len()));
+    missing.truncate(MACHINES_SHOWN_MAX);
+    let omitted = MachineView::count(machines.iter().filter(|machine| !machine.is_confirmed)) - missing.len();
+    if omitted > 0 {
+        missing.push(format!("and {omitted} more"));
     }
     format!("{}, missing {}", format_count(machines), missing.join(", "))
 }

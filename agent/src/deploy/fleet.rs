@@ -1,0 +1,163 @@
+//! An index of the reports of leaves. It groups equal reports, so that the cost of an inventory does not grow with their number.
+
+use super::registers::StoredReport;
+use crate::tokens::Scope;
+use rumormill_api::inventory::MachineState;
+use rumormill_core::store::Key;
+use rumormill_core::{NodeId, hash, record};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+/// The number of a key's reports above which an inventory lists only some of each group.
+const LISTED_MAX: usize = 200;
+
+const MILLION: u64 = 1_000_000;
+
+#[derive(Debug, Default)]
+pub(crate) struct Fleet {
+    reports_by_leaf: BTreeMap<NodeId, Vec<Arc<StoredReport>>>,
+    keys: BTreeMap<String, KeyReports>,
+    /// The keys with a report that can be drift, or that can cause a halt.
+    troubled_keys: BTreeSet<String>,
+}
+
+#[derive(Debug, Default)]
+struct KeyReports {
+    /// The reports, by their encoding without the path and the other keys.
+    groups: BTreeMap<Vec<u8>, Group>,
+    count: usize,
+    troubled_count: usize,
+    spread: Option<Spread>,
+}
+
+/// Equal reports, by their leaf and their position among its reports.
+type Group = BTreeMap<(NodeId, usize), Arc<StoredReport>>;
+
+/// The order in which the leaves try one version.
+#[derive(Debug)]
+struct Spread {
+    version: String,
+    sorted_hashes: Vec<u64>,
+}
+
+impl Fleet {
+    /// Replaces the reports of a leaf.
+    pub(crate) fn set_reports(&mut self, leaf: &NodeId, reports: Vec<StoredReport>) {
+        for (position, stored) in self.reports_by_leaf.remove(leaf).into_iter().flatten().enumerate() {
+            self.remove(position, &stored);
+        }
+        let reports: Vec<_> = reports.into_iter().map(Arc::new).collect();
+        for (position, stored) in reports.iter().enumerate() {
+            self.add(position, stored);
+        }
+        if !reports.is_empty() {
+            self.reports_by_leaf.insert(leaf.clone(), reports);
+        }
+    }
+
+    pub(crate) fn reports_of_leaf(&self, leaf: &NodeId) -> &[Arc<StoredReport>] {
+        self.reports_by_leaf.get(leaf).map_or(&[], Vec::as_slice)
+    }
+
+    /// Returns at least one report of each group, with the number of omitted reports for which it also stands.
+    pub(crate) fn sample(&self, key: &str) -> impl Iterator<Item = (&StoredReport, u32)> {
+        self.keys.get(key).into_iter().flat_map(|reports| {
+            let is_large = reports.count > LISTED_MAX;
+            let quota = if is_large { (LISTED_MAX / reports.groups.len()).max(1) } else { LISTED_MAX };
+            reports.groups.values().flat_map(move |group| {
+                let omitted = group.len().saturating_sub(quota) as u32;
+                let listed = group.values().take(quota).enumerate();
+                listed.map(move |(index, stored)| {
+                    (stored.as_ref(), if index + 1 == quota { omitted } else { 0 })
+                })
+            })
+        })
+    }
+
+    /// Returns up to `limit` keys that can have incidents, and then up to `limit` of all keys.
+    pub(crate) fn keys(&self, scope: &Scope, limit: usize) -> Vec<&String> {
+        let mut troubled = Vec::new();
+        let mut all = Vec::new();
+        for prefix in scope.intersect_prefix("") {
+            let has_prefix = |key: &&String| key.starts_with(&prefix);
+            troubled.extend(self.troubled_keys.range(prefix.clone()..).take_while(has_prefix).take(limit));
+            all.extend(
+                self.keys.range(prefix.clone()..).map(|(key, _)| key).take_while(has_prefix).take(limit),
+            );
+        }
+        troubled.truncate(limit);
+        all.truncate(limit);
+        troubled.extend(all);
+        troubled
+    }
+
+    /// Returns the rank of a leaf among those that report `key`, in millionths of their number. Each version has another order.
+    pub(crate) fn spread_position_ppm(&mut self, leaf: &NodeId, key: &Key, version: &str) -> Option<u32> {
+        let reports = self.keys.get_mut(key.as_str())?;
+        let seed = hash::part(version, &[]);
+        let hash_of = |leaf: &NodeId| hash::part(leaf.as_str(), &[seed]);
+        // A few more leaves hardly move the positions, so the sort is repeated only after a larger change.
+        let count = reports.count;
+        reports.spread.take_if(|spread| {
+            spread.version != version || spread.sorted_hashes.len().abs_diff(count) > count / 8
+        });
+        let Spread { sorted_hashes, .. } = reports.spread.get_or_insert_with(|| {
+            let leaves = reports.groups.values().flat_map(Group::keys);
+            let mut sorted_hashes: Vec<u64> = leaves.map(|(leaf, _)| hash_of(leaf)).collect();
+            sorted_hashes.sort_unstable();
+            Spread { version: version.to_owned(), sorted_hashes }
+        });
+        let rank = sorted_hashes.partition_point(|other| *other < hash_of(leaf));
+        Some((rank as u64 * MILLION / sorted_hashes.len().max(rank + 1) as u64) as u32)
+    }
+
+    fn add(&mut self, position: usize, stored: &Arc<StoredReport>) {
+        for (key, group) in groups_of(stored) {
+            let reports = self.keys.entry(key.to_owned()).or_default();
+            reports.groups.entry(group).or_default().insert((stored.node.clone(), position), stored.clone());
+            reports.count += 1;
+            if is_troubled(stored) {
+                reports.troubled_count += 1;
+                self.troubled_keys.insert(key.to_owned());
+            }
+        }
+    }
+
+    fn remove(&mut self, position: usize, stored: &StoredReport) {
+        for (key, name) in groups_of(stored) {
+            let reports = self.keys.get_mut(key).expect("the report was added");
+            let group = reports.groups.get_mut(&name).expect("the report was added");
+            group.remove(&(stored.node.clone(), position));
+            if group.is_empty() {
+                reports.groups.remove(&name);
+            }
+            reports.count -= 1;
+            reports.troubled_count -= usize::from(is_troubled(stored));
+            if reports.troubled_count == 0 {
+                self.troubled_keys.remove(key);
+            }
+            if reports.count == 0 {
+                self.keys.remove(key);
+            }
+        }
+    }
+}
+
+/// Returns the group of a report for each of its keys.
+fn groups_of(stored: &StoredReport) -> BTreeMap<&str, Vec<u8>> {
+    let report = &stored.report;
+    let state =
+        (report.state, report.cause, &report.failed_version, &report.rejected_version, report.has_fallback);
+    let mut groups = BTreeMap::new();
+    for installed in &report.keys {
+        let facts = (&stored.leaf, &report.service, &installed.version, &installed.revision, state);
+        groups.entry(installed.key.as_str()).or_insert_with(|| record::encode(&facts));
+    }
+    groups
+}
+
+fn is_troubled(stored: &StoredReport) -> bool {
+    let is_calm =
+        matches!(stored.report.state, MachineState::Current | MachineState::Pending | MachineState::Trying);
+    !is_calm || stored.report.rejected_version.is_some()
+}

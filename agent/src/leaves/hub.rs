@@ -1,0 +1,414 @@
+//! The sessions of the leaves that are connected to this node.
+
+use super::protocol::{
+    HubMessage, KeyAdvice, LEAF_MESSAGE_BYTES_MAX, LeafMessage, LeafReport, REPORTS_BYTES_MAX, REPORTS_MAX,
+    REQUEST_ITEMS_MAX, SpreadAdvice,
+};
+use super::registers::{Grant, LeafIdentity, LeafState, RecordKind, parse_record_key};
+use super::responses::{self, Differences};
+use super::subscriptions::Subscriptions;
+use super::throttle::{Throttle, WRITE_COST, read_cost};
+use crate::deploy::fleet::Fleet;
+use crate::deploy::halt::limited_bundle;
+use crate::deploy::inventory::Inventory;
+use crate::deploy::registers::{RunningHub, validate_report};
+use crate::history::recorder::History;
+use crate::history::retention::HistoryLimits;
+use crate::write::is_active_member;
+use bytes::Bytes;
+use rumormill_core::engine::SyncState;
+use rumormill_core::record::{self, Record};
+use rumormill_core::store::Key;
+use rumormill_core::{Duration, Engine, Instant, NodeId, Store};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use tracing::{debug, warn};
+
+const LOG_TARGET: &str = "rumormill_node::leaves";
+
+/// A change notifies this many leaves per interval, so that their requests do not delay gossip.
+const NOTIFIED_MAX: usize = 25;
+const NOTIFY_INTERVAL: Duration = Duration::from_millis(10);
+
+/// The rate at which the leaves of a failed hub should dial another, per second. A handshake takes 2 to 3 ms.
+const REDIALS_PER_S: usize = 250;
+
+/// How long the halt of a key is reused. Deriving it reads the reports of all members.
+const HALT_CACHE_TIME: Duration = Duration::from_millis(100);
+
+pub type SessionId = u64;
+
+#[derive(Debug)]
+pub enum HubOutput {
+    Send {
+        session: SessionId,
+        frame: Bytes,
+    },
+    /// Close the connection, after the frames that precede this output.
+    Close {
+        session: SessionId,
+    },
+}
+
+/// The reason that a hub does not serve a leaf.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+pub enum LeafRefusal {
+    #[error("the node is not a hub; start it with --fleet-key-file")]
+    NotAHub,
+    #[error("the hub is not synced with its cluster, or is leaving it")]
+    NotSynced,
+    #[error(
+        "the cluster has no such leaf; restore its backup, or create a new file with `rumormill leaf add`"
+    )]
+    Unknown,
+    #[error(
+        "the leaf has been removed; to use this machine again, create a new file with `rumormill leaf add`"
+    )]
+    Removed,
+    #[error("the leaf has connected too often")]
+    TooFast,
+    #[error("the leaf has connected again; if this repeats, two machines have the same leaf file")]
+    Replaced,
+    #[error("the leaf has sent an invalid message")]
+    InvalidMessage,
+}
+
+/// The parts of the agent with which a hub responds.
+pub(crate) struct HubContext<'a> {
+    pub(crate) engine: &'a mut Engine<Store>,
+    pub(crate) fleet: &'a mut Fleet,
+    pub(crate) history: Option<&'a History>,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Hub {
+    sessions: BTreeMap<SessionId, Session>,
+    sessions_by_name: BTreeMap<NodeId, SessionId>,
+    last_session: SessionId,
+    subscriptions: Subscriptions,
+    notify_at: Instant,
+    throttle: Throttle,
+    /// Since when no member that may have a write which this node lacks has been out of reach.
+    settled_since: Option<Instant>,
+    /// The spread of each key's bundle, without the position of a leaf.
+    halts: BTreeMap<Key, Option<SpreadAdvice>>,
+    halts_expire_at: Instant,
+    pub(crate) outputs: VecDeque<HubOutput>,
+}
+
+#[derive(Debug)]
+struct Session {
+    identity: LeafIdentity,
+    grant: Grant,
+    /// The number of the latest change of which the leaf knows.
+    sequence: u64,
+    /// `None` until the leaf has sent them.
+    reports: Option<Vec<Record<LeafReport>>>,
+}
+
+impl Hub {
+    pub(crate) fn leaf_count(&self) -> usize {
+        self.sessions.len()
+    }
+
+    pub(crate) fn deadline(&self) -> Option<Instant> {
+        (!self.subscriptions.due.is_empty()).then_some(self.notify_at)
+    }
+
+    /// Decides about a new connection of an authenticated leaf.
+    pub(crate) fn admit(
+        &mut self,
+        identity: &LeafIdentity,
+        engine: &Engine<Store>,
+        now: Instant,
+    ) -> Result<(), LeafRefusal> {
+        current_grant(identity, engine.state())?;
+        require_synced(engine)?;
+        if self.throttle.is_exhausted(&identity.name, now) {
+            return Err(LeafRefusal::TooFast);
+        }
+        self.throttle.charge(&identity.name, WRITE_COST, now);
+        Ok(())
+    }
+
+    /// Handles the first message of an admitted connection.
+    pub(crate) fn open(
+        &mut self,
+        identity: LeafIdentity,
+        frame: &[u8],
+        engine: &Engine<Store>,
+    ) -> Result<SessionId, LeafRefusal> {
+        if decode(frame)? != LeafMessage::Hello {
+            return Err(LeafRefusal::InvalidMessage);
+        }
+        let grant = current_grant(&identity, engine.state())?;
+        require_synced(engine)?;
+        if let Some(replaced) = self.sessions_by_name.get(&identity.name).copied() {
+            self.refuse(replaced, LeafRefusal::Replaced);
+        }
+        self.last_session += 1;
+        let id = self.last_session;
+        debug!(target: LOG_TARGET, leaf = %identity.name, "a leaf has connected");
+        self.subscriptions.subscribe(&grant.scope);
+        self.send(id, &HubMessage::Grant { hub: engine.id().clone(), grant: Record(grant.to_view()) });
+        self.sessions_by_name.insert(identity.name.clone(), id);
+        self.sessions
+            .insert(id, Session { identity, grant, sequence: self.subscriptions.sequence, reports: None });
+        Ok(id)
+    }
+
+    /// Handles a later message. Returns the time for which the driver must not read the next one.
+    pub(crate) fn handle_frame(
+        &mut self,
+        id: SessionId,
+        frame: &[u8],
+        context: HubContext<'_>,
+        now: Instant,
+    ) -> Duration {
+        let Some(session) = self.sessions.get(&id) else { return Duration::ZERO };
+        let name = session.identity.name.clone();
+        let HubContext { engine, fleet, history } = context;
+        let context = HubContext { engine: &mut *engine, fleet, history };
+        let cost = decode(frame).and_then(|message| self.respond(id, message, context, now)).unwrap_or_else(|refusal| {
+            if refusal == LeafRefusal::InvalidMessage {
+                warn!(target: LOG_TARGET, leaf = %name, "closed the connection of a leaf that has sent an invalid message");
+            }
+            self.close(id, Some(refusal), engine, now);
+            WRITE_COST
+        });
+        self.throttle.charge(&name, cost, now)
+    }
+
+    /// Ends a session, and marks its leaf as offline unless another hub has taken it.
+    pub(crate) fn close(
+        &mut self,
+        id: SessionId,
+        refusal: Option<LeafRefusal>,
+        engine: &mut Engine<Store>,
+        now: Instant,
+    ) {
+        let session = match refusal {
+            Some(refusal) => self.refuse(id, refusal),
+            None => self.remove(id),
+        };
+        let Some(Session { identity, .. }) = session else { return };
+        debug!(target: LOG_TARGET, leaf = %identity.name, "a leaf has disconnected");
+        if identity.is_removed(engine.state()) {
+            return identity.delete_state(engine, now);
+        }
+        if let Some((mut state, _)) = identity.state(engine.state())
+            && state.hub.take() == Some(RunningHub::own(engine))
+            && is_active_member(engine)
+        {
+            identity.write_state(&state, engine, now);
+        }
+    }
+
+    /// Ends all sessions without a write, because the store has been replaced.
+    pub(crate) fn close_all(&mut self) {
+        while let Some(id) = self.sessions.keys().next().copied() {
+            self.refuse(id, LeafRefusal::NotSynced);
+        }
+        self.settled_since = None;
+    }
+
+    pub(crate) fn on_key_changed(&mut self, key: &Key, engine: &mut Engine<Store>, now: Instant) {
+        let Some((identity, kind)) = parse_record_key(key) else {
+            self.halts.remove(key);
+            return self.subscriptions.on_key_changed(key);
+        };
+        if let Some(id) = self.sessions_by_name.get(&identity.name).copied() {
+            self.review_grant(id, engine, now);
+        }
+        // A node that copies the store would confirm every removal that has ever been made.
+        if kind == RecordKind::Removal && require_synced(engine).is_ok() {
+            identity.confirm_removal(engine, now);
+            self.throttle.forget(&identity.name);
+        }
+    }
+
+    pub(crate) fn set_settled(&mut self, is_settled: bool, now: Instant) {
+        self.settled_since = is_settled.then(|| self.settled_since.unwrap_or(now));
+    }
+
+    /// Notifies the next few leaves whose keys have changed.
+    pub(crate) fn notify(&mut self, now: Instant) {
+        if self.deadline().is_none_or(|at| now < at) {
+            return;
+        }
+        self.notify_at = now + NOTIFY_INTERVAL;
+        for id in self.subscriptions.next_due(NOTIFIED_MAX) {
+            let session = self.sessions.get_mut(&id).expect("only a session can wait");
+            let keys = self.subscriptions.take_changes(id, &session.grant.scope, session.sequence);
+            session.sequence = self.subscriptions.sequence;
+            self.send(id, &HubMessage::Changed { keys });
+        }
+    }
+
+    /// Responds to a message, and returns its cost.
+    fn respond(
+        &mut self,
+        id: SessionId,
+        message: LeafMessage,
+        context: HubContext<'_>,
+        now: Instant,
+    ) -> Result<Duration, LeafRefusal> {
+        if !is_active_member(context.engine) {
+            return Err(LeafRefusal::NotSynced);
+        }
+        let session = self.sessions.get_mut(&id).expect("the caller has found the session");
+        let scope = &session.grant.scope;
+        let store = context.engine.state();
+        let response = match message {
+            LeafMessage::Status { reports } => {
+                if let Some(reports) = reports {
+                    session.reports = Some(validate_reports(reports)?);
+                }
+                let ack = self.store_status(id, context, now)?;
+                self.send(id, &ack);
+                return Ok(WRITE_COST);
+            }
+            LeafMessage::Watch => {
+                self.subscriptions.wait(id, scope, session.sequence);
+                return Ok(read_cost(0));
+            }
+            LeafMessage::Compare { cached, range } if cached.len() <= REQUEST_ITEMS_MAX => {
+                let Differences { entries, through } =
+                    responses::compare(cached, range.as_ref(), scope, store, now);
+                let settled_s = self.settled_since.map_or(0, |since| now.since(since).as_millis() / 1_000);
+                HubMessage::Entries { entries, through, settled_s: settled_s.try_into().unwrap_or(u32::MAX) }
+            }
+            LeafMessage::Chunks { key, hashes } if hashes.len() <= REQUEST_ITEMS_MAX => {
+                HubMessage::Chunks { chunks: responses::chunks(&key, &hashes, scope, store) }
+            }
+            LeafMessage::Hello | LeafMessage::Compare { .. } | LeafMessage::Chunks { .. } => {
+                return Err(LeafRefusal::InvalidMessage);
+            }
+        };
+        Ok(read_cost(self.send(id, &response)))
+    }
+
+    /// Writes the leaf's state if the store has another one, as after a write of the leaf's previous hub.
+    fn store_status(
+        &mut self,
+        id: SessionId,
+        context: HubContext<'_>,
+        now: Instant,
+    ) -> Result<HubMessage, LeafRefusal> {
+        let HubContext { engine, fleet, history } = context;
+        let Session { identity, grant, reports, .. } = &self.sessions[&id];
+        let mut reports = reports.clone().ok_or(LeafRefusal::InvalidMessage)?;
+        // The leaf may not have received a narrower grant yet, so these reports are no error.
+        reports.retain(|Record(LeafReport { report: Record(report), .. })| {
+            grant.has_service(&report.service)
+                && report.keys.iter().all(|installed| grant.scope.contains(&installed.key))
+        });
+        let first_keys = reports.iter().filter_map(|report| report.0.report.0.keys.first());
+        let keys: BTreeSet<Key> = first_keys.filter_map(|installed| Key::new(&installed.key).ok()).collect();
+        let name = identity.name.clone();
+        let state = LeafState { id: identity.id, hub: Some(RunningHub::own(engine)), reports };
+        identity.write_state(&state, engine, now);
+
+        let limits = HistoryLimits::new(history, engine.state());
+        let mut advice = Vec::new();
+        for key in keys {
+            let mut spread = self.halt_of(&key, engine, fleet, now);
+            if let Some(spread) = &mut spread {
+                spread.position_ppm = fleet.spread_position_ppm(&name, &key, &spread.version);
+            }
+            let purged_until_us = limits.purged_until_us(&key);
+            if spread.is_some() || purged_until_us > 0 {
+                advice.push(Record(KeyAdvice { key, purged_until_us, spread }));
+            }
+        }
+        Ok(HubMessage::Ack { redial_spread_s: (self.sessions.len() / REDIALS_PER_S) as u32, advice })
+    }
+
+    fn halt_of(
+        &mut self,
+        key: &Key,
+        engine: &Engine<Store>,
+        fleet: &Fleet,
+        now: Instant,
+    ) -> Option<SpreadAdvice> {
+        if now >= self.halts_expire_at {
+            self.halts.clear();
+            self.halts_expire_at = now + HALT_CACHE_TIME;
+        }
+        let derive = || {
+            let bundle = limited_bundle(key, engine.state())?;
+            let is_halted = Inventory::read(engine, fleet).halt(key, &bundle).is_some();
+            Some(SpreadAdvice { version: bundle.version, is_halted, position_ppm: None })
+        };
+        self.halts.entry(key.clone()).or_insert_with(derive).clone()
+    }
+
+    fn review_grant(&mut self, id: SessionId, engine: &mut Engine<Store>, now: Instant) {
+        let session = self.sessions.get_mut(&id).expect("the name has a session");
+        let grant = match current_grant(&session.identity, engine.state()) {
+            Ok(grant) if grant == session.grant => return,
+            Ok(grant) => grant,
+            Err(refusal) => return self.close(id, Some(refusal), engine, now),
+        };
+        self.subscriptions.unsubscribe(id, &session.grant.scope);
+        self.subscriptions.subscribe(&grant.scope);
+        let message = HubMessage::Grant { hub: engine.id().clone(), grant: Record(grant.to_view()) };
+        session.grant = grant;
+        session.sequence = self.subscriptions.sequence;
+        self.send(id, &message);
+    }
+
+    fn refuse(&mut self, id: SessionId, refusal: LeafRefusal) -> Option<Session> {
+        let session = self.remove(id)?;
+        self.send(id, &HubMessage::Refused { reason: refusal.to_string() });
+        self.outputs.push_back(HubOutput::Close { session: id });
+        Some(session)
+    }
+
+    fn remove(&mut self, id: SessionId) -> Option<Session> {
+        let session = self.sessions.remove(&id)?;
+        self.sessions_by_name.remove(&session.identity.name);
+        self.subscriptions.unsubscribe(id, &session.grant.scope);
+        Some(session)
+    }
+
+    /// Returns the size of the frame.
+    fn send(&mut self, session: SessionId, message: &HubMessage) -> usize {
+        let frame = Bytes::from(record::encode(message));
+        let size = frame.len();
+        self.outputs.push_back(HubOutput::Send { session, frame });
+        size
+    }
+}
+
+fn current_grant(identity: &LeafIdentity, store: &Store) -> Result<Grant, LeafRefusal> {
+    match LeafIdentity::admitted(&identity.name, store) {
+        Some((admitted, grant)) if admitted == *identity => Ok(grant),
+        _ if identity.is_removed(store) => Err(LeafRefusal::Removed),
+        _ => Err(LeafRefusal::Unknown),
+    }
+}
+
+/// A partial store may lack a removal, and would tell a new leaf that its keys do not exist.
+fn require_synced(engine: &Engine<Store>) -> Result<(), LeafRefusal> {
+    let is_synced = engine.sync_status().state == SyncState::Synced && is_active_member(engine);
+    if is_synced { Ok(()) } else { Err(LeafRefusal::NotSynced) }
+}
+
+fn decode(frame: &[u8]) -> Result<LeafMessage, LeafRefusal> {
+    if frame.len() > LEAF_MESSAGE_BYTES_MAX {
+        return Err(LeafRefusal::InvalidMessage);
+    }
+    record::decode(frame).map_err(|_| LeafRefusal::InvalidMessage)
+}
+
+fn validate_reports(mut reports: Vec<Record<LeafReport>>) -> Result<Vec<Record<LeafReport>>, LeafRefusal> {
+    if reports.len() > REPORTS_MAX || record::encode(&reports).len() > REPORTS_BYTES_MAX {
+        return Err(LeafRefusal::InvalidMessage);
+    }
+    for Record(LeafReport { report: Record(report), .. }) in &mut reports {
+        validate_report(report).map_err(|_| LeafRefusal::InvalidMessage)?;
+        // The acknowledgement is the hub's response, so the flag would only cause two more writes.
+        report.needs_ack = false;
+    }
+    Ok(reports)
+}

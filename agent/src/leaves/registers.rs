@@ -1,0 +1,316 @@
+//! The reserved registers that describe leaves. Their prefix belongs to rollouts, so 0.4.0 relays them and omits them from
+//! listings. None of them contains a secret.
+//!
+//! | Register | Content |
+//! |---|---|
+//! | `id:NAME:ID:grant` | The grant |
+//! | `id:NAME:ID:removed` | A permanent mark. A delete of the grant would lose against a concurrent change. |
+//! | `state:NAME` | The leaf's hub and its reports |
+//! | `hub:NODE` | Present while the member has the fleet key |
+//! | `confirmed:NAME:ID:NODE` | A hub's confirmation of a removal, with a TTL |
+
+use super::protocol::LeafReport;
+use crate::deploy::fleet::Fleet;
+use crate::deploy::registers::{LeafFacts, RunningHub, StoredReport};
+use crate::tokens::{InvalidScope, Scope};
+use rumormill_api::leaves::LeafGrant;
+use rumormill_core::record::Record;
+use rumormill_core::store::{Key, Reading, Value};
+use rumormill_core::{Duration, Engine, Instant, NodeId, Service, Store, record, service_name};
+use serde::{Deserialize, Serialize};
+use std::fmt;
+
+pub(crate) const LEAF_PREFIX: &str = "rumormill:rollout:leaf:";
+
+pub(crate) const IDENTITY_PREFIX: &str = "rumormill:rollout:leaf:id:";
+
+const STATE_PREFIX: &str = "rumormill:rollout:leaf:state:";
+
+const HUB_PREFIX: &str = "rumormill:rollout:leaf:hub:";
+
+const SERVICES_MAX: usize = 8;
+
+/// It exceeds the time for which a removal waits.
+const CONFIRMATION_TTL: Duration = Duration::from_secs(60);
+
+/// One enrolment of a leaf. Its text is `NAME:ID`.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct LeafIdentity {
+    pub name: NodeId,
+    pub id: u64,
+}
+
+/// A validated grant.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Grant {
+    pub(crate) scope: Scope,
+    services: Vec<String>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum InvalidGrant {
+    #[error("a leaf needs 1 to 16 prefixes, none of them empty and 1,024 bytes in total")]
+    Prefixes,
+    #[error(transparent)]
+    Prefix(InvalidScope),
+    #[error("a leaf can have at most {SERVICES_MAX} services")]
+    TooManyServices,
+    #[error("{0}")]
+    Service(String),
+}
+
+/// The content of a leaf's `state` register.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct LeafState {
+    pub(crate) id: u64,
+    /// The leaf is online while this process runs.
+    pub(crate) hub: Option<RunningHub>,
+    pub(crate) reports: Vec<Record<LeafReport>>,
+}
+
+/// The kind of a register under [`IDENTITY_PREFIX`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum RecordKind {
+    Grant,
+    Removal,
+}
+
+impl fmt::Display for LeafIdentity {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}:{:016x}", self.name, self.id)
+    }
+}
+
+impl LeafIdentity {
+    /// Accepts only the result of [`Display`](fmt::Display).
+    pub fn parse(text: &str) -> Option<Self> {
+        let (name, id) = text.split_once(':')?;
+        let identity = Self { name: NodeId::new(name).ok()?, id: u64::from_str_radix(id, 16).ok()? };
+        (identity.to_string() == text).then_some(identity)
+    }
+
+    /// Returns the enrolment that hubs admit under `name`. Of concurrent ones, the greatest ID wins.
+    pub(crate) fn admitted(name: &NodeId, store: &Store) -> Option<(Self, Grant)> {
+        Self::all_named(name, store).into_iter().rev().find_map(|identity| {
+            let grant = identity.grant(store)?;
+            Some((identity, grant))
+        })
+    }
+
+    /// Returns all enrolments of `name`, including the removed ones, in the order of their IDs.
+    pub(crate) fn all_named(name: &NodeId, store: &Store) -> Vec<Self> {
+        let prefix = format!("{IDENTITY_PREFIX}{name}:");
+        let entries = store.scan_from(&prefix).take_while(|(key, _)| key.as_str().starts_with(&prefix));
+        let present = entries.filter(|(_, reading)| reading.is_some());
+        let mut all: Vec<Self> = present.filter_map(|(key, _)| Some(parse_record_key(&key)?.0)).collect();
+        all.dedup();
+        all
+    }
+
+    /// Returns `None` if the leaf is unknown or has been removed.
+    pub(crate) fn grant(&self, store: &Store) -> Option<Grant> {
+        let Value::Bytes(bytes) = store.register(&self.key(RecordKind::Grant))? else { return None };
+        if self.is_removed(store) {
+            return None;
+        }
+        Grant::new(record::decode(bytes).ok()?).ok()
+    }
+
+    pub(crate) fn is_removed(&self, store: &Store) -> bool {
+        store.register(&self.key(RecordKind::Removal)).is_some()
+    }
+
+    pub(crate) fn write_grant(&self, grant: &Grant, engine: &mut Engine<Store>, now: Instant) {
+        write(&self.key(RecordKind::Grant), &grant.to_view(), None, engine, now);
+    }
+
+    /// Writes the mark with a new value, so that hubs confirm a repeated removal too.
+    pub(crate) fn remove(&self, engine: &mut Engine<Store>, now: Instant) {
+        let now_us = engine.state().unix(now).as_micros();
+        write(&self.key(RecordKind::Removal), &now_us, None, engine, now);
+        engine.delete(&self.key(RecordKind::Grant), now);
+        self.delete_state(engine, now);
+    }
+
+    /// Returns the state, and the time of its write. The register may belong to another enrolment.
+    pub(crate) fn state(&self, store: &Store) -> Option<(LeafState, u64)> {
+        let Reading::Register { value: Value::Bytes(bytes), stamp, .. } =
+            store.get(&self.state_key()).next()?
+        else {
+            return None;
+        };
+        let state: LeafState = record::decode(bytes).ok()?;
+        (state.id == self.id).then_some((state, stamp.0))
+    }
+
+    /// Writes the state if it has changed.
+    pub(crate) fn write_state(&self, state: &LeafState, engine: &mut Engine<Store>, now: Instant) {
+        if self.state(engine.state()).is_none_or(|(stored, _)| stored != *state) {
+            write(&self.state_key(), state, None, engine, now);
+        }
+    }
+
+    /// Removes the leaf from the inventory of a key, until it reports again. Returns `true` if it was listed.
+    pub(crate) fn forget_key(&self, key: &str, engine: &mut Engine<Store>, now: Instant) -> bool {
+        let Some((stored, _)) = self.state(engine.state()) else { return false };
+        let mut state = stored.clone();
+        state.reports.retain_mut(|Record(LeafReport { report: Record(report), .. })| {
+            report.keys.retain(|installed| installed.key != key);
+            !report.keys.is_empty()
+        });
+        self.write_state(&state, engine, now);
+        state != stored
+    }
+
+    pub(crate) fn delete_state(&self, engine: &mut Engine<Store>, now: Instant) {
+        if self.state(engine.state()).is_some() {
+            engine.delete(&self.state_key(), now);
+        }
+    }
+
+    pub(crate) fn confirm_removal(&self, engine: &mut Engine<Store>, now: Instant) {
+        write(&self.confirmation_key(engine.id()), &(), Some(CONFIRMATION_TTL), engine, now);
+    }
+
+    pub(crate) fn is_removal_confirmed_by(&self, hub: &NodeId, store: &Store) -> bool {
+        store.register(&self.confirmation_key(hub)).is_some()
+    }
+
+    fn key(&self, kind: RecordKind) -> Key {
+        let suffix = if kind == RecordKind::Grant { "grant" } else { "removed" };
+        reserved_key(&format!("{IDENTITY_PREFIX}{self}:{suffix}"))
+    }
+
+    fn state_key(&self) -> Key {
+        reserved_key(&format!("{STATE_PREFIX}{}", self.name))
+    }
+
+    fn confirmation_key(&self, hub: &NodeId) -> Key {
+        reserved_key(&format!("{LEAF_PREFIX}confirmed:{self}:{hub}"))
+    }
+}
+
+impl Grant {
+    pub(crate) fn new(view: LeafGrant) -> Result<Self, InvalidGrant> {
+        let scope = Scope::new(view.prefixes).map_err(|error| match error {
+            InvalidScope::Empty | InvalidScope::TooLarge => InvalidGrant::Prefixes,
+            error => InvalidGrant::Prefix(error),
+        })?;
+        if view.services.len() > SERVICES_MAX {
+            return Err(InvalidGrant::TooManyServices);
+        }
+        for service in &view.services {
+            Service::new(service).check().map_err(|error| InvalidGrant::Service(error.to_string()))?;
+        }
+        Ok(Self { scope, services: view.services })
+    }
+
+    pub(crate) fn to_view(&self) -> LeafGrant {
+        let mut view = LeafGrant::default();
+        view.prefixes = self.scope.prefixes().to_vec();
+        view.services.clone_from(&self.services);
+        view
+    }
+
+    /// Returns this grant for only those of its keys that are in `scope`, or `None` if there are none.
+    pub(crate) fn within(&self, scope: &Scope) -> Option<Self> {
+        let prefixes = self.scope.prefixes().iter().flat_map(|prefix| scope.intersect_prefix(prefix));
+        Some(Self { scope: Scope::new(prefixes.collect()).ok()?, services: self.services.clone() })
+    }
+
+    pub(crate) fn has_service(&self, service: &str) -> bool {
+        self.services.iter().any(|granted| service_name::is_same(granted, service))
+    }
+}
+
+pub(crate) fn parse_record_key(key: &Key) -> Option<(LeafIdentity, RecordKind)> {
+    let (identity, suffix) = key.as_str().strip_prefix(IDENTITY_PREFIX)?.rsplit_once(':')?;
+    let kind = match suffix {
+        "grant" => RecordKind::Grant,
+        "removed" => RecordKind::Removal,
+        _ => return None,
+    };
+    Some((LeafIdentity::parse(identity)?, kind))
+}
+
+/// Updates the index after a change of any key.
+pub(crate) fn update_fleet(changed: &Key, fleet: &mut Fleet, store: &Store) {
+    let name = match changed.as_str().strip_prefix(STATE_PREFIX) {
+        Some(name) => NodeId::new(name).ok(),
+        None => parse_record_key(changed).map(|(identity, _)| identity.name),
+    };
+    if let Some(name) = name {
+        fleet.set_reports(&name, admitted_reports(&name, store).unwrap_or_default());
+    }
+}
+
+pub(crate) fn read_fleet(store: &Store) -> Fleet {
+    let mut fleet = Fleet::default();
+    for (key, _) in
+        store.scan_from(STATE_PREFIX).take_while(|(key, _)| key.as_str().starts_with(STATE_PREFIX))
+    {
+        update_fleet(&key, &mut fleet, store);
+    }
+    fleet
+}
+
+fn admitted_reports(name: &NodeId, store: &Store) -> Option<Vec<StoredReport>> {
+    let (identity, _) = LeafIdentity::admitted(name, store)?;
+    let (state, written_us) = identity.state(store)?;
+    let register = identity.state_key();
+    let to_stored = |Record(LeafReport { report, is_healthy })| StoredReport {
+        register: register.clone(),
+        node: name.clone(),
+        written_us,
+        report: report.0,
+        leaf: Some(LeafFacts { hub: state.hub.clone(), is_healthy }),
+    };
+    Some(state.reports.iter().cloned().map(to_stored).collect())
+}
+
+/// Records whether this node is a hub.
+pub(crate) fn announce_hub(is_hub: bool, engine: &mut Engine<Store>, now: Instant) {
+    let key = hub_key(engine.id());
+    match (is_hub, engine.state().register(&key).is_some()) {
+        (true, false) => write(&key, &(), None, engine, now),
+        (false, true) => drop(engine.delete(&key, now)),
+        _ => {}
+    }
+}
+
+pub(crate) fn is_hub(node: &NodeId, store: &Store) -> bool {
+    store.register(&hub_key(node)).is_some()
+}
+
+/// Repeats the removals of a discarded store that the engine's store lacks.
+pub(crate) fn carry_over_removals(discarded: &Store, engine: &mut Engine<Store>, now: Instant) {
+    let entries = discarded
+        .iter_from(IDENTITY_PREFIX)
+        .take_while(|entry| entry.key.as_str().starts_with(IDENTITY_PREFIX));
+    for (identity, kind) in entries.filter_map(|entry| parse_record_key(&entry.key)) {
+        if kind == RecordKind::Removal && !identity.is_removed(engine.state()) {
+            identity.remove(engine, now);
+        }
+    }
+}
+
+fn hub_key(node: &NodeId) -> Key {
+    reserved_key(&format!("{HUB_PREFIX}{node}"))
+}
+
+pub(crate) fn reserved_key(text: &str) -> Key {
+    Key::new(text).expect("names and hashes are short, and valid in a key")
+}
+
+/// The store's limits do not apply, because a removal must work on a full store.
+pub(crate) fn write(
+    key: &Key,
+    content: &impl Serialize,
+    ttl: Option<Duration>,
+    engine: &mut Engine<Store>,
+    now: Instant,
+) {
+    let value = Value::bytes(&record::encode(content)).expect("the fields are bounded");
+    // The key is reserved, so it cannot contain another kind of value.
+    let _ = engine.set(key, value, ttl, now);
+}

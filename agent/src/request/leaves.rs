@@ -1,0 +1,229 @@
+//! Adds, changes, removes and restores leaves.
+
+use super::session::{Request, Session, call, require_ready};
+use super::start_rollout::{admit_plan, require_synced};
+use crate::agent::Agent;
+use crate::deploy::registers::remove_machine;
+use crate::error::{FlushError, Stopped};
+use crate::leaves::registers::is_hub;
+use crate::leaves::{Grant, InvalidGrant, LeafIdentity};
+use crate::write::ChangeError;
+use rumormill_api::leaves::{LeafGrant, LeafRecord, LeafRemoval, RestoredLeaves};
+use rumormill_core::{Duration, Instant, NodeId, Status};
+use std::time;
+use tracing::info;
+
+/// How long a removal waits for the hubs. It allows for a few rounds of repair.
+const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(5);
+
+const POLL_INTERVAL: time::Duration = time::Duration::from_millis(25);
+
+/// Maximum number of records in one request.
+pub const LEAF_RECORDS_MAX: usize = 250;
+
+#[derive(Debug, thiserror::Error)]
+pub enum LeafError {
+    #[error(transparent)]
+    Invalid(#[from] InvalidGrant),
+    #[error("a request can have {LEAF_RECORDS_MAX} records, each of which must name a leaf as NAME:ID")]
+    InvalidRecords,
+    #[error("there is no leaf called '{0}'; see `rumormill leaf list`")]
+    NotFound(NodeId),
+    #[error(
+        "a leaf is already called '{0}'; change it with `rumormill leaf set`, or remove it to create a new file"
+    )]
+    Exists(NodeId),
+    #[error("'{0}' is a running member; choose another name, or stop that node first")]
+    IsMember(NodeId),
+    #[error("this node is missing data, or is held back; use a node that is synced")]
+    NotSynced,
+    #[error(transparent)]
+    Change(#[from] ChangeError),
+    /// The change has taken effect.
+    #[error(transparent)]
+    Flush(#[from] FlushError),
+}
+
+impl From<Stopped> for LeafError {
+    fn from(error: Stopped) -> Self {
+        Self::Change(error.into())
+    }
+}
+
+/// Adds a leaf, or replaces the grant of an existing one.
+#[derive(Debug, Clone)]
+pub struct GrantLeaf {
+    pub name: NodeId,
+    /// The random ID of a new leaf. `None` if the leaf must exist.
+    pub new_id: Option<u64>,
+    pub grant: LeafGrant,
+}
+
+impl Request for GrantLeaf {
+    type Response = ();
+    type Error = LeafError;
+
+    async fn run<S: Session>(self, session: S) -> Result<(), LeafError> {
+        require_ready(&session).await?;
+        call(&session, move |agent, now| self.write(agent, now)).await??;
+        save(&session).await
+    }
+}
+
+impl GrantLeaf {
+    fn write(self, agent: &mut Agent, now: Instant) -> Result<(), LeafError> {
+        let Self { name, new_id, grant } = self;
+        let grant = Grant::new(grant)?;
+        require_current_data(agent)?;
+        let identity = match (LeafIdentity::admitted(&name, agent.engine.state()), new_id) {
+            (Some((identity, _)), None) => identity,
+            (Some(_), Some(_)) => return Err(LeafError::Exists(name)),
+            (None, None) => return Err(LeafError::NotFound(name)),
+            (None, Some(_)) if agent.engine.members().status(&name).is_some_and(Status::is_active) => {
+                return Err(LeafError::IsMember(name));
+            }
+            (None, Some(id)) => {
+                admit_plan(agent)?;
+                // The machine may have been a member, whose reports would stay in the inventory.
+                remove_machine(&name, None, &mut agent.engine, now);
+                LeafIdentity { name, id }
+            }
+        };
+        identity.write_grant(&grant, &mut agent.engine, now);
+        info!(target: "rumormill_node::leaves", leaf = %identity, prefixes = ?grant.scope.prefixes(), "granted a leaf its keys");
+        Ok(())
+    }
+}
+
+/// Permanently removes a leaf, and waits briefly until all hubs have confirmed that. It can be repeated.
+#[derive(Debug, Clone)]
+pub struct RemoveLeaf {
+    pub name: NodeId,
+}
+
+impl Request for RemoveLeaf {
+    type Response = LeafRemoval;
+    type Error = LeafError;
+
+    async fn run<S: Session>(self, session: S) -> Result<LeafRemoval, LeafError> {
+        require_ready(&session).await?;
+        let (removed, started_at) = call(&session, move |agent, now| (self.write(agent, now), now)).await?;
+        let removed = removed?;
+        let removal = loop {
+            let removed = removed.clone();
+            let poll = call(&session, move |agent, now| {
+                let mut removal = LeafRemoval::default();
+                removal.unconfirmed_hubs = unconfirmed_hubs(&removed, agent);
+                let has_ended =
+                    removal.unconfirmed_hubs.is_empty() || now >= started_at + CONFIRMATION_TIMEOUT;
+                has_ended.then_some(removal)
+            });
+            if let Some(removal) = poll.await? {
+                break removal;
+            }
+            session.sleep(POLL_INTERVAL).await;
+        };
+        save(&session).await?;
+        Ok(removal)
+    }
+}
+
+impl RemoveLeaf {
+    fn write(self, agent: &mut Agent, now: Instant) -> Result<Vec<LeafIdentity>, LeafError> {
+        agent.require_member()?;
+        let mut identities = LeafIdentity::all_named(&self.name, agent.engine.state());
+        if identities.is_empty() {
+            return Err(LeafError::NotFound(self.name));
+        }
+        // Earlier enrolments need no further confirmation, unless the request repeats a removal.
+        if identities.iter().any(|identity| !identity.is_removed(agent.engine.state())) {
+            identities.retain(|identity| !identity.is_removed(agent.engine.state()));
+        }
+        for identity in &identities {
+            identity.remove(&mut agent.engine, now);
+            info!(target: "rumormill_node::leaves", leaf = %identity, "removed a leaf");
+        }
+        Ok(identities)
+    }
+}
+
+/// Writes the records of a backup. It undoes no removal, and changes no leaf that the cluster admits.
+#[derive(Debug, Clone)]
+pub struct RestoreLeaves {
+    pub records: Vec<LeafRecord>,
+    pub is_dry_run: bool,
+}
+
+impl Request for RestoreLeaves {
+    type Response = RestoredLeaves;
+    type Error = LeafError;
+
+    async fn run<S: Session>(self, session: S) -> Result<RestoredLeaves, LeafError> {
+        require_ready(&session).await?;
+        let restored = call(&session, move |agent, now| self.write(agent, now)).await??;
+        save(&session).await?;
+        Ok(restored)
+    }
+}
+
+impl RestoreLeaves {
+    fn write(self, agent: &mut Agent, now: Instant) -> Result<RestoredLeaves, LeafError> {
+        if self.records.len() > LEAF_RECORDS_MAX {
+            return Err(LeafError::InvalidRecords);
+        }
+        let mut records = Vec::new();
+        for record in self.records {
+            let identity = LeafIdentity::parse(&record.leaf).ok_or(LeafError::InvalidRecords)?;
+            records.push((identity, record.grant.map(Grant::new).transpose()?));
+        }
+        agent.require_member()?;
+        let mut restored = RestoredLeaves::default();
+        for (identity, grant) in records {
+            let store = agent.engine.state();
+            if identity.is_removed(store)
+                || (grant.is_some() && LeafIdentity::admitted(&identity.name, store).is_some())
+            {
+                continue;
+            }
+            restored.admitted.extend(grant.as_ref().map(|_| identity.name.to_string()));
+            match grant {
+                _ if self.is_dry_run => {}
+                Some(grant) => identity.write_grant(&grant, &mut agent.engine, now),
+                None => identity.remove(&mut agent.engine, now),
+            }
+        }
+        Ok(restored)
+    }
+}
+
+fn require_current_data(agent: &Agent) -> Result<(), LeafError> {
+    agent.require_member()?;
+    if require_synced(agent).is_err() || agent.guard.held_by().is_some() {
+        Err(LeafError::NotSynced)
+    } else {
+        Ok(())
+    }
+}
+
+/// A hub that has left syncs before it admits a leaf again. One that is down may only be cut off from this node.
+fn unconfirmed_hubs(removed: &[LeafIdentity], agent: &Agent) -> Vec<NodeId> {
+    let engine = &agent.engine;
+    let store = engine.state();
+    let members =
+        engine.members().iter().chain(engine.purged_members()).filter(|member| member.status != Status::Left);
+    let mut hubs: Vec<NodeId> =
+        members.map(|member| member.id.clone()).filter(|node| is_hub(node, store)).collect();
+    hubs.retain(|hub| {
+        hub != engine.id() && removed.iter().any(|identity| !identity.is_removal_confirmed_by(hub, store))
+    });
+    hubs.sort();
+    hubs.dedup();
+    hubs
+}
+
+async fn save(session: &impl Session) -> Result<(), LeafError> {
+    match session.flush().await {
+        Ok(()) | Err(FlushError::NoDisk) => Ok(()),
+        Err(error) => Err(error.into()),
+    }
+}

@@ -1,0 +1,40 @@
+//! The requests that a leaf refuses.
+
+use super::node_handle::NodeHandle;
+use rumormill_agent::write::ChangeError;
+
+/// The error for a read of keys that a leaf does not have. An empty result would suggest that they do not exist.
+#[derive(Debug, thiserror::Error)]
+#[error(
+    "this node is a leaf, which mirrors only {0}; use a member, or add a prefix with `rumormill leaf set`"
+)]
+pub(crate) struct NotMirrored(String);
+
+impl NodeHandle {
+    pub(crate) fn is_leaf(&self) -> bool {
+        self.0.mirrored_scope.is_some()
+    }
+
+    pub(crate) fn refuse_on_leaf(&self) -> Result<(), ChangeError> {
+        if self.is_leaf() { Err(ChangeError::Leaf) } else { Ok(()) }
+    }
+
+    /// Fails if the node is a leaf that does not mirror `key`.
+    pub(crate) fn require_mirrored_key(&self, key: &str) -> Result<(), NotMirrored> {
+        self.require_mirrored(|prefix| key.starts_with(prefix))
+    }
+
+    /// Fails if the node is a leaf that mirrors no key with this prefix.
+    pub(crate) fn require_mirrored_prefix(&self, wanted: &str) -> Result<(), NotMirrored> {
+        self.require_mirrored(|prefix| wanted.starts_with(prefix) || prefix.starts_with(wanted))
+    }
+
+    fn require_mirrored(&self, is_match: impl Fn(&str) -> bool) -> Result<(), NotMirrored> {
+        let Some(receiver) = &self.0.mirrored_scope else { return Ok(()) };
+        match &*receiver.borrow() {
+            Some(scope) if scope.prefixes().iter().any(|prefix| is_match(prefix)) => Ok(()),
+            Some(scope) => Err(NotMirrored(scope.to_string())),
+            None => Err(NotMirrored("the keys that it has yet to receive from a hub".to_owned())),
+        }
+    }
+}

@@ -1,0 +1,186 @@
+//! `/leaf`: the only route that accepts the credential of a leaf. It accepts no other credential.
+
+use super::policy::{AllowedClients, RoutePolicy, ScopeRule};
+use super::problem::problem;
+use super::quota::{Permit, Quota};
+use super::requests::{RemoteAddr, Tunnelled};
+use super::routes::Routes;
+use super::upgrade::{Socket, validate_upgrade};
+use crate::handle::NodeHandle;
+use crate::leaf::{LEAF_PATH, REFUSAL, receive_frame, send_frame, socket_config};
+use crate::observability::log;
+use crate::os::rlimit;
+use crate::runtime::gate::SyncRequirement;
+use crate::runtime::machine::StoreDriver;
+use crate::trust::leaf::LEAF_PROOF;
+use crate::trust::tls::ChannelBinding;
+use axum::extract::{Request, State};
+use axum::http::{HeaderValue, StatusCode};
+use axum::response::{IntoResponse, Response};
+use bytes::Bytes;
+use rumormill_agent::leaves::protocol::{HubMessage, LEAF_MESSAGE_BYTES_MAX, SILENCE_MAX, SUBPROTOCOL};
+use rumormill_agent::leaves::{LeafIdentity, LeafRefusal, SessionId};
+use rumormill_core::record;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::{Semaphore, mpsc};
+use tokio::time::{Instant, sleep_until, timeout};
+
+/// The number of files that a hub leaves to gossip, clients and checks, unless that is most of its limit.
+const OTHER_FILES: u64 = 8_192;
+
+const HELLO_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Maximum number of queued messages. A leaf that reads its responses has at most four.
+const QUEUED_MAX: usize = 8;
+
+/// Maximum number of calls that leaves have in the driver's queue. The requests of clients wait behind them.
+const CALLS_MAX: usize = 16;
+
+#[derive(Clone)]
+struct Limits {
+    connections: Arc<Quota>,
+    calls: Arc<Semaphore>,
+}
+
+/// A connection whose leaf has been admitted.
+struct LeafConnection {
+    node: NodeHandle,
+    calls: Arc<Semaphore>,
+    _permit: Permit,
+}
+
+pub(super) fn routes() -> Routes {
+    let files = rlimit::open_file_limit().unwrap_or(u64::MAX);
+    let connections =
+        usize::try_from((files / 8).max(files.saturating_sub(OTHER_FILES))).unwrap_or(usize::MAX);
+    let limits =
+        Limits { connections: Quota::new("leaves", connections), calls: Arc::new(Semaphore::new(CALLS_MAX)) };
+    let policy = RoutePolicy {
+        clients: AllowedClients::Leaves,
+        scope: ScopeRule::Refused,
+        sync: SyncRequirement::Nothing,
+    };
+    let handler = async move |State(node), request| accept(node, limits, request).await.into_response();
+    Routes::new().get(LEAF_PATH, handler, policy)
+}
+
+async fn accept(node: NodeHandle, limits: Limits, request: Request) -> Response {
+    let Some(fleet_keys) = &node.0.fleet_keys else {
+        return refuse(StatusCode::NOT_FOUND, LeafRefusal::NotAHub);
+    };
+    let binding = request.extensions().get::<ChannelBinding>();
+    let Some((identity, proof)) =
+        binding.and_then(|binding| fleet_keys.authenticate(request.headers(), binding))
+    else {
+        let remote = request.extensions().get().map(|RemoteAddr(remote)| remote.ip());
+        let forwarded_for =
+            request.extensions().get::<Tunnelled>().and_then(|tunnelled| tunnelled.forwarded_for);
+        log::leaf_key_rejected(node.id(), remote, forwarded_for);
+        return refuse(
+            StatusCode::UNAUTHORIZED,
+            "the leaf's key does not match; give all hubs the fleet key and the cluster name from which its file was made",
+        );
+    };
+    let upgrade = match validate_upgrade(request, "the endpoint for leaves", &[SUBPROTOCOL]) {
+        Ok(upgrade) => upgrade,
+        Err(failure) => return failure.into_response(),
+    };
+    let candidate = identity.clone();
+    let decision = node.call_agent(move |agent, now| agent.admit_leaf(&candidate, now)).await;
+    match decision.unwrap_or(Err(LeafRefusal::NotSynced)) {
+        Ok(()) => {}
+        Err(refusal @ LeafRefusal::NotSynced) => return refuse(StatusCode::SERVICE_UNAVAILABLE, refusal),
+        Err(refusal @ LeafRefusal::TooFast) => return refuse(StatusCode::TOO_MANY_REQUESTS, refusal),
+        Err(refusal) => return refuse(StatusCode::FORBIDDEN, refusal),
+    }
+    let Some(permit) = limits.connections.acquire(None) else {
+        return refuse(
+            StatusCode::SERVICE_UNAVAILABLE,
+            "the hub has reached its limit of leaves; raise its limit on open files",
+        );
+    };
+    let connection = LeafConnection { node, calls: limits.calls, _permit: permit };
+    let config = socket_config(LEAF_MESSAGE_BYTES_MAX);
+    let mut response =
+        upgrade.open(config, async move |socket| { connection.serve(identity, socket).await; });
+    response.headers_mut().insert(LEAF_PROOF, proof);
+    response
+}
+
+fn refuse(status: StatusCode, reason: impl ToString) -> Response {
+    let reason = reason.to_string();
+    let header = HeaderValue::from_str(&reason).expect("the reasons are ASCII");
+    ([(REFUSAL, header)], problem(status, "leaf-refused", "Leaf not admitted", reason)).into_response()
+}
+
+impl LeafConnection {
+    async fn serve(self, identity: LeafIdentity, mut socket: Socket) -> Option<()> {
+        let hello = timeout(HELLO_TIMEOUT, receive_frame(&mut socket)).await.ok()?.ok()?;
+        let (sender, queue) = mpsc::channel(QUEUED_MAX);
+        let opened = self.call(move |driver| {
+            let session = driver.machine.agent.open_leaf_session(identity, &hello)?;
+            driver.machine.leaf_queues.insert(session, sender);
+            Ok::<_, LeafRefusal>(session)
+        });
+        let session = match opened.await? {
+            Ok(session) => session,
+            Err(refusal) => {
+                let frame = record::encode(&HubMessage::Refused { reason: refusal.to_string() });
+                return send(&mut socket, frame.into()).await;
+            }
+        };
+        self.exchange(session, socket, queue).await;
+        let closed = self.call(move |driver| {
+            driver.machine.leaf_queues.remove(&session);
+            driver.machine.agent.close_leaf_session(session, driver.clock.now());
+        });
+        closed.await
+    }
+
+    /// Runs until either end closes the connection.
+    async fn exchange(
+        &self,
+        session: SessionId,
+        mut socket: Socket,
+        mut queue: mpsc::Receiver<Bytes>,
+    ) -> Option<()> {
+        let mut read_at = Instant::now();
+        loop {
+            let received = async {
+                if read_at > Instant::now() {
+                    sleep_until(read_at).await;
+                }
+                receive_frame(&mut socket).await
+            };
+            tokio::select! {
+                // A leaf must read its responses before the hub reads further requests.
+                biased;
+                frame = queue.recv() => send(&mut socket, frame?).await?,
+                frame = received => {
+                    let frame = frame.ok()?;
+                    let pause = self.call(move |driver| driver.machine.agent.handle_leaf_frame(session, &frame, driver.clock.now()));
+                    let pause = pause.await?;
+                    read_at = Instant::now() + to_std_duration(pause);
+                }
+                () = sleep_until(read_at + to_std_duration(SILENCE_MAX)) => return None,
+            }
+        }
+    }
+
+    async fn call<T: Send + 'static>(
+        &self,
+        call: impl FnOnce(&mut StoreDriver) -> T + Send + 'static,
+    ) -> Option<T> {
+        let _turn = self.calls.acquire().await;
+        self.node.call_driver(call).await.ok()
+    }
+}
+
+async fn send(socket: &mut Socket, frame: Bytes) -> Option<()> {
+    timeout(to_std_duration(SILENCE_MAX), send_frame(socket, frame)).await.ok()?.ok()
+}
+
+fn to_std_duration(duration: rumormill_core::Duration) -> Duration {
+    Duration::from_micros(duration.as_micros())
+}
