@@ -124,7 +124,7 @@ pub enum ChangeError {
     },
     /// The value is a large bundle, and this node lacks some of its chunks.
     #[error(
-        "that bundle is stored in chunks, which this node does not have for '{key}'; deploy its files again with `rumormill deploy apply`"
+        "that bundle is stored in chunks, which have been removed or have not reached this node for '{key}'; deploy its files again with `rumormill deploy apply`"
     )]
     #[non_exhaustive]
     MissingChunks {

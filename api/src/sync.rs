@@ -38,6 +38,9 @@ pub struct SyncView {
     #[cfg_attr(feature = "openapi", schema(value_type = Option<String>))]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub held_by: Option<NodeId>,
+    /// Whether the node is a leaf that has not received its keys yet. Absent if false.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub awaits_hub: bool,
 }
 
 impl SyncView {
@@ -54,6 +57,7 @@ impl SyncView {
             no_seed_reached: false,
             may_lack_data: false,
             held_by: None,
+            awaits_hub: false,
         }
     }
 }
@@ -63,6 +67,9 @@ impl fmt::Display for SyncView {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if let Some(peer) = &self.held_by {
             return write!(f, "{} (held back by {peer})", self.state);
+        }
+        if self.awaits_hub {
+            return write!(f, "{} (this leaf has not received its keys from a hub yet)", self.state);
         }
         let progress = self.keys.zip(self.of).map(|(keys, of)| format!("{keys} of {of} entries"));
         let stall =

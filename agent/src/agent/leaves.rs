@@ -2,7 +2,7 @@
 
 use super::output::Output;
 use super::state::Agent;
-use crate::leaves::registers::{announce_hub, carry_over_removals, read_fleet, update_fleet};
+use crate::leaves::registers::{announce_hub, carry_over_removals, known_hubs, read_fleet, update_fleet};
 use crate::leaves::{Hub, HubContext, LeafIdentity, LeafRefusal, SessionId, views};
 use crate::tokens::Scope;
 use crate::uplink::{ConnectionId, Uplink, UplinkInput};
@@ -144,8 +144,10 @@ impl Agent {
         }
         let mut diallable = self.engine.members().iter().filter(|member| member.address.is_some());
         let lacks_member = diallable.any(|member| matches!(member.status, Status::Suspect | Status::Down));
+        // A leaf has each of its values from a hub, which a restarted node may not list.
+        let lacks_hub = known_hubs(self.engine.state()).any(|node| !self.engine.members().is_active(&node));
         let is_cut_off = self.rollouts.connectivity(&self.engine) == Connectivity::CutOff;
-        hub.set_settled(is_synced && !lacks_member && !is_cut_off, now);
+        hub.set_settled(is_synced && !lacks_member && !lacks_hub && !is_cut_off, now);
     }
 
     /// A node that is held back has data from before a restore, and lacks later removals.

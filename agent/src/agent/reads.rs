@@ -72,6 +72,7 @@ impl Agent {
         if self.awaits_first_copy() {
             view.state = SyncState::Starting;
             view.ready = false;
+            view.awaits_hub = true;
             view.no_seed_reached = self.uplink.as_ref().is_some_and(|uplink| !uplink.is_connected());
         }
         view

@@ -4,7 +4,7 @@ use super::registers::StoredReport;
 use crate::tokens::Scope;
 use rumormill_api::inventory::MachineState;
 use rumormill_core::store::Key;
-use rumormill_core::{NodeId, hash, record};
+use rumormill_core::{NodeId, Store, hash, record};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -74,21 +74,25 @@ impl Fleet {
         })
     }
 
-    /// Returns up to `limit` keys that can have incidents, and then up to `limit` of all keys.
-    pub(crate) fn keys(&self, scope: &Scope, limit: usize) -> Vec<&String> {
-        let mut troubled = Vec::new();
-        let mut all = Vec::new();
-        for prefix in scope.intersect_prefix("") {
-            let has_prefix = |key: &&String| key.starts_with(&prefix);
-            troubled.extend(self.troubled_keys.range(prefix.clone()..).take_while(has_prefix).take(limit));
-            all.extend(
-                self.keys.range(prefix.clone()..).map(|(key, _)| key).take_while(has_prefix).take(limit),
-            );
-        }
-        troubled.truncate(limit);
-        all.truncate(limit);
-        troubled.extend(all);
-        troubled
+    /// Returns up to `limit` keys that can have incidents, and up to `limit` others.
+    ///
+    /// A leaf can report any key under its prefixes, so those without a value must not displace the others.
+    pub(crate) fn keys(&self, scope: &Scope, limit: usize, store: &Store) -> Vec<&String> {
+        let prefixes = scope.intersect_prefix("");
+        let troubled = prefixes.iter().flat_map(|prefix| {
+            self.troubled_keys.range(prefix.clone()..).take_while(move |key| key.starts_with(prefix))
+        });
+        let all = prefixes.iter().flat_map(|prefix| {
+            self.keys
+                .range(prefix.clone()..)
+                .map(|(key, _)| key)
+                .take_while(move |key| key.starts_with(prefix))
+        });
+        let has_value = |key: &&String| Key::new(key).is_ok_and(|key| store.register(&key).is_some());
+        let mut keys: Vec<&String> = troubled.filter(has_value).take(limit).collect();
+        keys.extend(all.clone().filter(has_value).take(limit / 2));
+        keys.extend(all.take(limit / 2));
+        keys
     }
 
     /// Returns the rank of a leaf among those that report `key`, in millionths of their number. Each version has another order.

@@ -62,7 +62,7 @@ impl<'a> Inventory<'a> {
     }
 
     fn keys_in(&self, scope: &Scope) -> impl Iterator<Item = Key> + use<'_> {
-        let mut keys = self.fleet.keys(scope, LEAF_KEYS_MAX);
+        let mut keys = self.fleet.keys(scope, LEAF_KEYS_MAX, self.engine.state());
         keys.extend(self.reports_by_key.keys().filter(|key| scope.contains(key)));
         sort_by(&mut keys, Ord::cmp);
         keys.dedup();
@@ -265,7 +265,7 @@ pub(crate) fn describe_cause(cause: MachineCause) -> &'static str {
         MachineCause::Unchecked => "the service has no health check; add one, or deploy with --unchecked",
         MachineCause::Template => "a template could not be rendered",
         MachineCause::Disk => "the files could not be written",
-        MachineCause::Invalid => "the value is not a valid bundle",
+        MachineCause::Invalid => "the value is not a valid bundle, or needs a later release of `sync`",
         MachineCause::Deleted => "the key has been deleted",
         MachineCause::Render => "the template or a command of `render` fails or hangs",
         _ => "see the log of the consumer",

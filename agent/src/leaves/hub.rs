@@ -149,7 +149,7 @@ impl Hub {
         let id = self.last_session;
         debug!(target: LOG_TARGET, leaf = %identity.name, "a leaf has connected");
         self.subscriptions.subscribe(&grant.scope);
-        self.send(id, &HubMessage::Grant { hub: engine.id().clone(), grant: Record(grant.to_view()) });
+        self.send(id, &grant_message(&grant, engine));
         self.sessions_by_name.insert(identity.name.clone(), id);
         self.sessions
             .insert(id, Session { identity, grant, sequence: self.subscriptions.sequence, reports: None });
@@ -195,11 +195,11 @@ impl Hub {
         if identity.is_removed(engine.state()) {
             return identity.delete_state(engine, now);
         }
-        if let Some((mut state, _)) = identity.state(engine.state())
-            && state.hub.take() == Some(RunningHub::own(engine))
+        if let Some((state, _)) = identity.state(engine.state())
+            && state.hub == Some(RunningHub::own(engine))
             && is_active_member(engine)
         {
-            identity.write_state(&state, engine, now);
+            identity.write_offline_state(state, engine, now);
         }
     }
 
@@ -274,8 +274,7 @@ impl Hub {
             LeafMessage::Compare { cached, range } if cached.len() <= REQUEST_ITEMS_MAX => {
                 let Differences { entries, through } =
                     responses::compare(cached, range.as_ref(), scope, store, now);
-                let settled_s = self.settled_since.map_or(0, |since| now.since(since).as_millis() / 1_000);
-                HubMessage::Entries { entries, through, settled_s: settled_s.try_into().unwrap_or(u32::MAX) }
+                HubMessage::Entries { entries, through, settled_s: self.settled_s(now) }
             }
             LeafMessage::Chunks { key, hashes } if hashes.len() <= REQUEST_ITEMS_MAX => {
                 HubMessage::Chunks { chunks: responses::chunks(&key, &hashes, scope, store) }
@@ -305,7 +304,8 @@ impl Hub {
         let first_keys = reports.iter().filter_map(|report| report.0.report.0.keys.first());
         let keys: BTreeSet<Key> = first_keys.filter_map(|installed| Key::new(&installed.key).ok()).collect();
         let name = identity.name.clone();
-        let state = LeafState { id: identity.id, hub: Some(RunningHub::own(engine)), reports };
+        let state =
+            LeafState { id: identity.id, hub: Some(RunningHub::own(engine)), reports, amended_us: None };
         identity.write_state(&state, engine, now);
 
         let limits = HistoryLimits::new(history, engine.state());
@@ -320,7 +320,16 @@ impl Hub {
                 advice.push(Record(KeyAdvice { key, purged_until_us, spread }));
             }
         }
-        Ok(HubMessage::Ack { redial_spread_s: (self.sessions.len() / REDIALS_PER_S) as u32, advice })
+        Ok(HubMessage::Ack {
+            redial_spread_s: (self.sessions.len() / REDIALS_PER_S) as u32,
+            advice,
+            settled_s: self.settled_s(now),
+        })
+    }
+
+    fn settled_s(&self, now: Instant) -> u32 {
+        let seconds = self.settled_since.map_or(0, |since| now.since(since).as_millis() / 1_000);
+        seconds.try_into().unwrap_or(u32::MAX)
     }
 
     fn halt_of(
@@ -351,7 +360,7 @@ impl Hub {
         };
         self.subscriptions.unsubscribe(id, &session.grant.scope);
         self.subscriptions.subscribe(&grant.scope);
-        let message = HubMessage::Grant { hub: engine.id().clone(), grant: Record(grant.to_view()) };
+        let message = grant_message(&grant, engine);
         session.grant = grant;
         session.sequence = self.subscriptions.sequence;
         self.send(id, &message);
@@ -380,11 +389,15 @@ impl Hub {
     }
 }
 
+fn grant_message(grant: &Grant, engine: &Engine<Store>) -> HubMessage {
+    HubMessage::Grant { hub: engine.id().clone(), grant: Record(grant.to_view()), stamp_us: grant.stamp_us }
+}
+
 fn current_grant(identity: &LeafIdentity, store: &Store) -> Result<Grant, LeafRefusal> {
-    match LeafIdentity::admitted(&identity.name, store) {
-        Some((admitted, grant)) if admitted == *identity => Ok(grant),
-        _ if identity.is_removed(store) => Err(LeafRefusal::Removed),
-        _ => Err(LeafRefusal::Unknown),
+    match identity.admitted_grant(store) {
+        Some(grant) => Ok(grant),
+        None if identity.is_removed(store) => Err(LeafRefusal::Removed),
+        None => Err(LeafRefusal::Unknown),
     }
 }
 

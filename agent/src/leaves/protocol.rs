@@ -49,13 +49,15 @@ pub enum LeafMessage {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum HubMessage {
     /// The response to `Hello`. The hub repeats it when the grant changes.
-    Grant { hub: NodeId, grant: Record<LeafGrant> },
+    Grant { hub: NodeId, grant: Record<LeafGrant>, stamp_us: u64 },
     /// The reason for which the hub closes the connection.
     Refused { reason: String },
     Ack {
         /// The time over which this hub's leaves should spread their next dials, in seconds.
         redial_spread_s: u32,
         advice: Vec<Record<KeyAdvice>>,
+        /// As in [`HubMessage::Entries`].
+        settled_s: u32,
     },
     /// `None` if any key may have changed.
     Changed { keys: Option<Vec<Key>> },

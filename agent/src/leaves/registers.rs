@@ -6,17 +6,20 @@
 //! | `id:NAME:ID:grant` | The grant |
 //! | `id:NAME:ID:removed` | A permanent mark. A delete of the grant would lose against a concurrent change. |
 //! | `state:NAME` | The leaf's hub and its reports |
-//! | `hub:NODE` | Present while the member has the fleet key |
+//! | `hub:NODE` | Present until the member starts without the fleet key, or is forgotten |
 //! | `confirmed:NAME:ID:NODE` | A hub's confirmation of a removal, with a TTL |
 
 use super::protocol::LeafReport;
 use crate::deploy::fleet::Fleet;
 use crate::deploy::registers::{LeafFacts, RunningHub, StoredReport};
+use crate::rollouts::local::apply_write;
 use crate::tokens::{InvalidScope, Scope};
 use rumormill_api::leaves::LeafGrant;
 use rumormill_core::record::Record;
+use rumormill_core::rollout::Write;
 use rumormill_core::store::{Key, Reading, Value};
-use rumormill_core::{Duration, Engine, Instant, NodeId, Service, Store, record, service_name};
+use rumormill_core::{Duration, Engine, Hlc, Instant, NodeId, Service, Store, record, service_name};
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
@@ -45,6 +48,8 @@ pub struct LeafIdentity {
 pub(crate) struct Grant {
     pub(crate) scope: Scope,
     services: Vec<String>,
+    /// The timestamp of its write, or 0 before that.
+    pub(crate) stamp_us: u64,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -66,6 +71,8 @@ pub(crate) struct LeafState {
     /// The leaf is online while this process runs.
     pub(crate) hub: Option<RunningHub>,
     pub(crate) reports: Vec<Record<LeafReport>>,
+    /// When a node has amended the state without a message from the leaf.
+    pub(crate) amended_us: Option<u64>,
 }
 
 /// The kind of a register under [`IDENTITY_PREFIX`].
@@ -97,6 +104,12 @@ impl LeafIdentity {
         })
     }
 
+    /// Returns `None` unless hubs admit this enrolment.
+    pub(crate) fn admitted_grant(&self, store: &Store) -> Option<Grant> {
+        let (admitted, grant) = Self::admitted(&self.name, store)?;
+        (admitted == *self).then_some(grant)
+    }
+
     /// Returns all enrolments of `name`, including the removed ones, in the order of their IDs.
     pub(crate) fn all_named(name: &NodeId, store: &Store) -> Vec<Self> {
         let prefix = format!("{IDENTITY_PREFIX}{name}:");
@@ -108,12 +121,12 @@ impl LeafIdentity {
     }
 
     /// Returns `None` if the leaf is unknown or has been removed.
-    pub(crate) fn grant(&self, store: &Store) -> Option<Grant> {
-        let Value::Bytes(bytes) = store.register(&self.key(RecordKind::Grant))? else { return None };
+    fn grant(&self, store: &Store) -> Option<Grant> {
+        let (view, stamp_us) = read(&self.key(RecordKind::Grant), store)?;
         if self.is_removed(store) {
             return None;
         }
-        Grant::new(record::decode(bytes).ok()?).ok()
+        Some(Grant::new(view).ok()?.written_at(stamp_us))
     }
 
     pub(crate) fn is_removed(&self, store: &Store) -> bool {
@@ -132,15 +145,11 @@ impl LeafIdentity {
         self.delete_state(engine, now);
     }
 
-    /// Returns the state, and the time of its write. The register may belong to another enrolment.
+    /// Returns the state, and the time of its latest change. The register may belong to another enrolment.
     pub(crate) fn state(&self, store: &Store) -> Option<(LeafState, u64)> {
-        let Reading::Register { value: Value::Bytes(bytes), stamp, .. } =
-            store.get(&self.state_key()).next()?
-        else {
-            return None;
-        };
-        let state: LeafState = record::decode(bytes).ok()?;
-        (state.id == self.id).then_some((state, stamp.0))
+        let (state, stamp_us): (LeafState, u64) = read(&self.state_key(), store)?;
+        let changed_us = state.amended_us.unwrap_or(stamp_us);
+        (state.id == self.id).then_some((state, changed_us))
     }
 
     /// Writes the state if it has changed.
@@ -148,6 +157,16 @@ impl LeafIdentity {
         if self.state(engine.state()).is_none_or(|(stored, _)| stored != *state) {
             write(&self.state_key(), state, None, engine, now);
         }
+    }
+
+    /// Writes a stored state without its hub. The write hardly advances the timestamp, so that it loses against the reports
+    /// that another hub has received in the meantime.
+    pub(crate) fn write_offline_state(&self, state: LeafState, engine: &mut Engine<Store>, now: Instant) {
+        let key = self.state_key();
+        let stamp = read::<LeafState>(&key, engine.state()).map(|(_, stamp_us)| Hlc(stamp_us + 1));
+        let amended_us = Some(engine.state().unix(now).as_micros());
+        let value = encode(&LeafState { hub: None, amended_us, ..state });
+        apply_write(Write { key, value, ttl: None, stamp }, engine, now);
     }
 
     /// Removes the leaf from the inventory of a key, until it reports again. Returns `true` if it was listed.
@@ -158,8 +177,12 @@ impl LeafIdentity {
             report.keys.retain(|installed| installed.key != key);
             !report.keys.is_empty()
         });
-        self.write_state(&state, engine, now);
-        state != stored
+        let was_listed = state != stored;
+        // The stored hub may be out of date. If it is not, it restores the state with the leaf's next message.
+        if was_listed {
+            self.write_offline_state(state, engine, now);
+        }
+        was_listed
     }
 
     pub(crate) fn delete_state(&self, engine: &mut Engine<Store>, now: Instant) {
@@ -202,7 +225,11 @@ impl Grant {
         for service in &view.services {
             Service::new(service).check().map_err(|error| InvalidGrant::Service(error.to_string()))?;
         }
-        Ok(Self { scope, services: view.services })
+        Ok(Self { scope, services: view.services, stamp_us: 0 })
+    }
+
+    pub(crate) fn written_at(self, stamp_us: u64) -> Self {
+        Self { stamp_us, ..self }
     }
 
     pub(crate) fn to_view(&self) -> LeafGrant {
@@ -215,7 +242,7 @@ impl Grant {
     /// Returns this grant for only those of its keys that are in `scope`, or `None` if there are none.
     pub(crate) fn within(&self, scope: &Scope) -> Option<Self> {
         let prefixes = self.scope.prefixes().iter().flat_map(|prefix| scope.intersect_prefix(prefix));
-        Some(Self { scope: Scope::new(prefixes.collect()).ok()?, services: self.services.clone() })
+        Some(Self { scope: Scope::new(prefixes.collect()).ok()?, ..self.clone() })
     }
 
     pub(crate) fn has_service(&self, service: &str) -> bool {
@@ -278,8 +305,22 @@ pub(crate) fn announce_hub(is_hub: bool, engine: &mut Engine<Store>, now: Instan
     }
 }
 
-pub(crate) fn is_hub(node: &NodeId, store: &Store) -> bool {
-    store.register(&hub_key(node)).is_some()
+/// Returns all hubs, including those that the member list lacks after a restart or a leave.
+pub(crate) fn known_hubs(store: &Store) -> impl Iterator<Item = NodeId> {
+    let entries = store.scan_from(HUB_PREFIX).take_while(|(key, _)| key.as_str().starts_with(HUB_PREFIX));
+    entries
+        .filter(|(_, reading)| reading.is_some())
+        .filter_map(|(key, _)| NodeId::new(&key.as_str()[HUB_PREFIX.len()..]).ok())
+}
+
+/// Returns `true` if the node was a hub.
+pub(crate) fn forget_hub(node: &NodeId, engine: &mut Engine<Store>, now: Instant) -> bool {
+    let key = hub_key(node);
+    let was_hub = engine.state().register(&key).is_some();
+    if was_hub {
+        engine.delete(&key, now);
+    }
+    was_hub
 }
 
 /// Repeats the removals of a discarded store that the engine's store lacks.
@@ -310,7 +351,18 @@ pub(crate) fn write(
     engine: &mut Engine<Store>,
     now: Instant,
 ) {
-    let value = Value::bytes(&record::encode(content)).expect("the fields are bounded");
     // The key is reserved, so it cannot contain another kind of value.
-    let _ = engine.set(key, value, ttl, now);
+    let _ = engine.set(key, encode(content), ttl, now);
+}
+
+/// Returns the content of a register, and its timestamp.
+fn read<T: DeserializeOwned>(key: &Key, store: &Store) -> Option<(T, u64)> {
+    let Reading::Register { value: Value::Bytes(bytes), stamp, .. } = store.get(key).next()? else {
+        return None;
+    };
+    Some((record::decode(bytes).ok()?, stamp.0))
+}
+
+fn encode(content: &impl Serialize) -> Value {
+    Value::bytes(&record::encode(content)).expect("the fields are bounded")
 }

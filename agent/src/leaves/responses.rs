@@ -74,7 +74,7 @@ pub(super) fn chunks(key: &Key, hashes: &[[u8; 32]], scope: &Scope, store: &Stor
 fn scan(range: &KeyRange, scope: &Scope, store: &Store) -> Vec<Key> {
     let after = range.after.as_ref().map_or("", Key::as_str);
     let keys = scope.prefixes().iter().flat_map(|prefix| {
-        let following = store.scan_from(after.max(prefix)).map(|(key, _)| key);
+        let following = store.keys_from(after.max(prefix));
         following.take_while(move |key| key.as_str().starts_with(prefix))
     });
     let in_range = keys.take_while(|key| range.through.as_ref().is_none_or(|last| key <= last));

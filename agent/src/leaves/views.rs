@@ -25,8 +25,7 @@ pub(crate) fn list_leaves(after: &str, engine: &Engine<Store>, fleet: &Fleet) ->
     let mut list = LeafList::default();
     list.next = next;
     for (identity, _) in records.into_iter().filter(|(_, kind)| *kind == RecordKind::Grant) {
-        let admitted = LeafIdentity::admitted(&identity.name, store);
-        let Some((_, grant)) = admitted.filter(|(admitted, _)| *admitted == identity) else { continue };
+        let Some(grant) = identity.admitted_grant(store) else { continue };
         let mut view = LeafView::default();
         view.name = identity.name.to_string();
         view.id = format!("{:016x}", identity.id);
@@ -55,7 +54,7 @@ pub(crate) fn list_records(after: &str, store: &Store) -> LeafRecords {
         let mut record = LeafRecord::default();
         record.leaf = identity.to_string();
         if kind == RecordKind::Grant {
-            let Some(grant) = identity.grant(store) else { continue };
+            let Some(grant) = identity.admitted_grant(store) else { continue };
             record.grant = Some(grant.to_view());
         }
         list.records.push(record);

@@ -5,7 +5,7 @@ use super::start_rollout::{admit_plan, require_synced};
 use crate::agent::Agent;
 use crate::deploy::registers::remove_machine;
 use crate::error::{FlushError, Stopped};
-use crate::leaves::registers::is_hub;
+use crate::leaves::registers::known_hubs;
 use crate::leaves::{Grant, InvalidGrant, LeafIdentity};
 use crate::write::ChangeError;
 use rumormill_api::leaves::{LeafGrant, LeafRecord, LeafRemoval, RestoredLeaves};
@@ -205,19 +205,17 @@ fn require_current_data(agent: &Agent) -> Result<(), LeafError> {
     }
 }
 
-/// A hub that has left syncs before it admits a leaf again. One that is down may only be cut off from this node.
+/// A hub that has left counts too, because it can restart with its data and without reaching a peer.
 fn unconfirmed_hubs(removed: &[LeafIdentity], agent: &Agent) -> Vec<NodeId> {
-    let engine = &agent.engine;
-    let store = engine.state();
-    let members =
-        engine.members().iter().chain(engine.purged_members()).filter(|member| member.status != Status::Left);
-    let mut hubs: Vec<NodeId> =
-        members.map(|member| member.id.clone()).filter(|node| is_hub(node, store)).collect();
-    hubs.retain(|hub| {
-        hub != engine.id() && removed.iter().any(|identity| !identity.is_removal_confirmed_by(hub, store))
-    });
-    hubs.sort();
-    hubs.dedup();
+    let own = agent.engine.id();
+    let store = agent.engine.state();
+    let has_confirmed =
+        |hub: &NodeId| removed.iter().all(|identity| identity.is_removal_confirmed_by(hub, store));
+    let mut hubs: Vec<NodeId> = known_hubs(store).filter(|hub| hub != own && !has_confirmed(hub)).collect();
+    // A partial store may lack hubs.
+    if require_current_data(agent).is_err() {
+        hubs.push(own.clone());
+    }
     hubs
 }
 

@@ -4,6 +4,7 @@ use super::session::{Request, Session, call};
 use crate::agent::Agent;
 use crate::deploy::registers::remove_machine;
 use crate::error::{ForgetNodeError, Stopped};
+use crate::leaves::registers::forget_hub;
 use crate::services::PublishError;
 use rumormill_core::engine::{ForgetError, LEAVE_GRACE};
 use rumormill_core::{Duration, Instant, NodeId, Tags};
@@ -76,7 +77,8 @@ fn forget(node: &NodeId, agent: &mut Agent, now: Instant) -> Result<(), ForgetEr
     }
     // Reports outlast the member's record.
     let was_listed = remove_machine(node, None, &mut agent.engine, now);
-    if was_listed { Ok(()) } else { result }
+    let was_hub = forget_hub(node, &mut agent.engine, now);
+    if was_listed || was_hub { Ok(()) } else { result }
 }
 
 /// Marks the node as synced if it is incomplete.

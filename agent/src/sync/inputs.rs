@@ -63,7 +63,7 @@ impl SyncState {
         if let Err(cause) = trial.check_time(now) {
             self.fail_trial(cause, describe_cause(cause), now);
         } else if can_restore && !self.is_wanted(&trial.change) {
-            self.fail_trial(MachineCause::Interrupted, "the bundle was withdrawn", now);
+            self.fail_trial(MachineCause::Interrupted, "the bundle was replaced or withdrawn", now);
         } else if can_restore && now >= self.node.responded_at + SILENCE_MAX {
             self.fail_trial(MachineCause::Interrupted, "the node does not respond", now);
         }

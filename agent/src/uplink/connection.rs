@@ -17,7 +17,9 @@ const RECHECK_INTERVAL: Duration = Duration::from_secs(10);
 
 #[derive(Debug)]
 pub(super) struct Transfers {
-    pub(super) grant: Grant,
+    grant: Grant,
+    /// Since when the hub's grant precedes the mirror's. The leaf then keeps its own, and copies only the keys in both.
+    stale_since: Option<Instant>,
     scan: Option<Scan>,
     changed: BTreeSet<Key>,
     /// The keys whose cached write the hub has not seen, and since when.
@@ -55,15 +57,29 @@ pub(super) struct LocalData<'a> {
 
 impl Transfers {
     /// Starts to compare all keys. `previous` is the state under the connection's earlier grant.
-    pub(super) fn new(grant: Grant, previous: Option<Self>, now: Instant) -> Self {
+    pub(super) fn new(grant: Grant, previous: Option<Self>, local: LocalData<'_>, now: Instant) -> Self {
+        let is_stale = local.mirror.grant.as_ref().is_some_and(|own| grant.stamp_us < own.stamp_us);
+        if !is_stale {
+            drop_ungranted_keys(&grant, local, now);
+        }
         Self {
             grant,
+            stale_since: is_stale.then_some(now),
             scan: Some(Scan::default()),
             changed: BTreeSet::new(),
             ahead: BTreeMap::new(),
             recheck_at: now,
             is_watching: false,
             request: previous.and_then(|previous| previous.request).map(|_| Request::Obsolete),
+        }
+    }
+
+    /// Accepts an earlier grant once the later one counts as lost.
+    pub(super) fn review_grant(&mut self, settled_for: Duration, local: LocalData<'_>, now: Instant) {
+        if self.stale_since.take_if(|since| now.since(*since).min(settled_for) >= LOST_AFTER).is_some() {
+            drop_ungranted_keys(&self.grant, local, now);
+            self.scan = Some(Scan::default());
+            self.request = self.request.take().map(|_| Request::Obsolete);
         }
     }
 
@@ -141,6 +157,11 @@ impl Transfers {
         }
         let mut applied = Vec::new();
         for entry in entries.into_iter().filter(|entry| self.grant.scope.contains(entry.key.as_str())) {
+            let is_withdrawn =
+                mirror.grant.as_ref().is_some_and(|own| !own.scope.contains(entry.key.as_str()));
+            if self.stale_since.is_some() && is_withdrawn {
+                continue;
+            }
             if !mirror.is_newer(&entry) {
                 let since = ahead_since.get(&entry.key).copied().unwrap_or(now);
                 if now.since(since).min(settled_for) < LOST_AFTER {
@@ -189,6 +210,18 @@ impl Transfers {
             return;
         }
         self.scan = scan.must_repeat.then(Scan::default);
-        mirror.set_grant(Some(self.grant.clone()), engine, now);
+        if self.stale_since.is_none() {
+            mirror.set_grant(Some(self.grant.clone()), engine, now);
+        }
     }
+}
+
+/// Removes the keys outside a new grant. Until the leaf has compared all keys, it serves only those that both grants contain.
+fn drop_ungranted_keys(grant: &Grant, local: LocalData<'_>, now: Instant) {
+    let LocalData { mirror, chunks, engine } = local;
+    for key in mirror.retain(&grant.scope, engine, now) {
+        chunks.review(key);
+    }
+    let common = mirror.grant.as_ref().and_then(|previous| grant.within(&previous.scope));
+    mirror.set_grant(common, engine, now);
 }

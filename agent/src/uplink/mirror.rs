@@ -7,6 +7,7 @@ use crate::leaves::protocol::{CachedKey, Entry, HubWrite, WriteId};
 use crate::leaves::registers::{reserved_key, write};
 use crate::rollouts::local::apply_write;
 use crate::tokens::Scope;
+use rumormill_core::record::Record;
 use rumormill_core::rollout::Write;
 use rumormill_core::store::{Key, Reading, Value};
 use rumormill_core::{Engine, Hlc, Instant, Store, record};
@@ -52,7 +53,9 @@ impl Mirror {
             }
         }
         if let Some(Value::Bytes(bytes)) = store.register(&reserved_key(GRANT_KEY)) {
-            mirror.grant = record::decode(bytes).ok().and_then(|view| Grant::new(view).ok());
+            let stored = record::decode(bytes).ok();
+            mirror.grant =
+                stored.and_then(|(Record(view), stamp_us)| Some(Grant::new(view).ok()?.written_at(stamp_us)));
         }
         mirror
     }
@@ -81,7 +84,7 @@ impl Mirror {
     /// Stores the hub's entry. Both writes are part of the same commit.
     pub(super) fn apply(&mut self, entry: Entry, engine: &mut Engine<Store>, now: Instant) {
         let key = entry.key;
-        let Some(record::Record(HubWrite { id, stamp_us, value, ttl })) = entry.write else {
+        let Some(Record(HubWrite { id, stamp_us, value, ttl })) = entry.write else {
             engine.delete(&key, now);
             return;
         };
@@ -107,7 +110,9 @@ impl Mirror {
     pub(super) fn set_grant(&mut self, grant: Option<Grant>, engine: &mut Engine<Store>, now: Instant) {
         match &grant {
             _ if grant == self.grant => {}
-            Some(grant) => write(&reserved_key(GRANT_KEY), &grant.to_view(), None, engine, now),
+            Some(grant) => {
+                write(&reserved_key(GRANT_KEY), &(Record(grant.to_view()), grant.stamp_us), None, engine, now)
+            }
             None => drop(engine.delete(&reserved_key(GRANT_KEY), now)),
         }
         self.grant = grant;

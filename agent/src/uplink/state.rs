@@ -307,21 +307,21 @@ impl Uplink {
         let local = LocalData { mirror: &mut self.mirror, chunks: &mut self.chunks, engine };
         match (message, &mut connection.session) {
             (HubMessage::Refused { reason }, _) => return Err(reason),
-            (HubMessage::Grant { hub, grant }, session) => {
+            (HubMessage::Grant { hub, grant, stamp_us }, session) => {
                 let grant = Grant::new(grant.0)
                     .map_err(|error| format!("the hub has sent an invalid grant ({error})"))?;
                 let previous = session.take().map(|(_, transfers)| transfers);
                 if previous.is_none() {
                     info!(target: LOG_TARGET, %hub, "connected to a hub");
                 }
-                drop_ungranted_keys(&grant, local, now);
-                *session = Some((hub, Transfers::new(grant, previous, now)));
+                *session = Some((hub, Transfers::new(grant.written_at(stamp_us), previous, local, now)));
                 self.reports.needs_advice = true;
                 self.last_error = None;
                 self.logged_errors.clear();
             }
             (_, None) => return Err("the hub has not sent the grant".to_owned()),
-            (HubMessage::Ack { redial_spread_s, advice }, Some(_)) => {
+            (HubMessage::Ack { redial_spread_s, advice, settled_s }, Some((_, transfers))) => {
+                transfers.review_grant(Duration::from_secs(settled_s.into()), local, now);
                 self.redial.set_spread(redial_spread_s);
                 self.reports.on_ack(advice.into_iter().map(|advice| advice.0).collect());
             }
@@ -383,14 +383,4 @@ impl Uplink {
         let Link::Up(connection) = &self.link else { return None };
         connection.session.as_ref()
     }
-}
-
-/// Removes the keys outside a new grant. Until the leaf has compared all keys, it serves only those that both grants contain.
-fn drop_ungranted_keys(grant: &Grant, local: LocalData<'_>, now: Instant) {
-    let LocalData { mirror, chunks, engine } = local;
-    for key in mirror.retain(&grant.scope, engine, now) {
-        chunks.review(key);
-    }
-    let common = mirror.grant.as_ref().and_then(|previous| grant.within(&previous.scope));
-    mirror.set_grant(common, engine, now);
 }

@@ -165,6 +165,15 @@ impl Store {
         self.scan_from(text).filter_map(|(key, reading)| Some(Entry { reading: reading?, key }))
     }
 
+    /// Returns the keys from `text`, including deleted ones. Each costs one seek, however many entries it has.
+    #[doc(hidden)]
+    pub fn keys_from(&self, text: &str) -> impl Iterator<Item = Key> {
+        let first_from =
+            |start: &str| Some(Key::from_validated(self.entries.iter_from(start).next()?.0.key()));
+        // The entries of a key continue with a zero byte, and no key contains a control character.
+        core::iter::successors(first_from(text), move |key| first_from(&[key.as_str(), "\u{1}"].concat()))
+    }
+
     /// Like [`iter_from`](Self::iter_from), but also yields the keys of deleted values, so that the caller can limit its
     /// work in a long run of tombstones.
     #[doc(hidden)]

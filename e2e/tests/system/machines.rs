@@ -8,6 +8,7 @@ use std::process::Command;
 const GUIDE: &str = concat!(
     include_str!("../../../docs/nat.md"),
     include_str!("../../../docs/proxies.md"),
+    include_str!("../../../docs/leaves.md"),
     include_str!("../../../docs/recovery.md")
 );
 
@@ -101,7 +102,7 @@ pub(crate) fn add_router(site: u8) -> String {
 }
 
 pub(crate) struct Node {
-    machine: String,
+    pub(crate) machine: String,
     directory: PathBuf,
     pub(crate) running: Running,
 }

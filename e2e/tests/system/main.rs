@@ -6,6 +6,7 @@
 mod consumers;
 mod deployments;
 mod full_disk;
+mod leaves;
 mod machines;
 mod names;
 mod nat;
@@ -70,9 +71,9 @@ const SHAPING: Requirement = Requirement {
             ip netns add a; nft add table t; tc qdisc add dev lo root tbf rate 1mbit burst 3k latency 1s'",
 };
 const PROXIES: Requirement = Requirement {
-    description: "nginx, tinyproxy, openssl, python3, `ip`, `nft` and permission to create nested namespaces",
+    description: "nginx, curl, tinyproxy, openssl, python3, `ip`, `nft` and permission to create nested namespaces",
     probe: "PATH=$PATH:/usr/sbin unshare --map-root-user --mount --net sh -ec 'mount -t tmpfs none /run; \
-            ip netns add a; nft add table t; tinyproxy -v; openssl version; python3 --version; \
+            ip netns add a; nft add table t; curl --version; tinyproxy -v; openssl version; python3 --version; \
             ip netns exec a unshare --map-user=1 --map-group=1 nginx -v'",
 };
 const DEBIAN_PACKAGES: Requirement = Requirement {
@@ -119,6 +120,7 @@ fn main() -> ExitCode {
         PROXIES: proxies::restarts_of_the_reverse_proxy_mark_no_member_as_down,
         PROXIES: proxies::reverse_proxy_cannot_read_the_tunnel,
         PROXIES: proxies::each_fault_has_its_own_message,
+        PROXIES: leaves::offline_leaf_catches_up_and_a_bundle_that_cuts_the_uplink_is_reverted,
         MOUNTS: processes::error_for_a_mounted_output_file_names_a_remedy_that_works,
         PIDS: processes::node_as_pid_1_reaps_orphans_and_handles_signals,
         ROOT: processes::data_that_another_user_shares_with_the_group_opens,
@@ -159,6 +161,7 @@ fn main() -> ExitCode {
             SHAPING: slow_links::transfers_at_2000_kbit,
             SHAPING: slow_links::idle_site_uses_less_than_1_gb_a_month,
             SHAPING: slow_links::metered_site_uses_less_than_100_mb_a_month,
+            PROXIES: leaves::idle_leaf_uses_less_than_30_mb_a_month,
             PROXIES: proxies::metered_site_uses_less_than_100_mb_a_month,
         ]);
     }

@@ -23,29 +23,9 @@ struct Servers {
 
 impl Servers {
     fn start() -> Self {
-        add_machine("gateway", "internet", "203.0.113.2");
+        add_gateway();
         add_machine("proxy", "internet", "203.0.113.3");
         add_machine("site", &add_router(1), "192.168.1.2");
-        run("ip -n gateway link add lan type bridge
-            ip -n gateway address add 10.0.0.1/24 dev lan
-            ip -n gateway link set lan up
-            ip netns exec gateway sh -c 'echo 0 > /proc/sys/net/ipv4/ip_unprivileged_port_start'
-            echo 203.0.113.2 gossip.example other.example > hosts");
-        write_certificates();
-        // Like a web application firewall, the proxy rejects requests that have no `User-Agent`.
-        let server = recipe("In the http block of nginx").replace("/etc/ssl/gossip/", "");
-        let server =
-            server.replace("server_name", r#"if ($http_user_agent = "") { return 403; } server_name"#);
-        let temporary = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"]
-            .map(|kind| format!("{kind}_temp_path .;"))
-            .concat();
-        write(
-            "nginx.conf",
-            &format!(
-                "daemon off; master_process off; pid pid; events {{}}
-            http {{ access_log access.log; {temporary} {server} {FAULTY_SERVERS} }}"
-            ),
-        );
         write("tinyproxy.conf", "Port 3128\nListen 203.0.113.3\nBasicAuth site secret\nTimeout 600\n");
         let hubs = [1, 2].map(|hub| {
             Node::start(
@@ -58,6 +38,30 @@ impl Servers {
         hubs[0].wait_for_output("members", "alive", 2);
         Self { hubs, nginx: start_nginx(), proxy: start_proxy() }
     }
+}
+
+/// Adds the machine of the reverse proxy, with its files and the private network of the hubs.
+pub(crate) fn add_gateway() {
+    add_machine("gateway", "internet", "203.0.113.2");
+    run("ip -n gateway link add lan type bridge
+            ip -n gateway address add 10.0.0.1/24 dev lan
+            ip -n gateway link set lan up
+            ip netns exec gateway sh -c 'echo 0 > /proc/sys/net/ipv4/ip_unprivileged_port_start'
+            echo 203.0.113.2 gossip.example other.example > hosts");
+    write_certificates();
+    // Like a web application firewall, the proxy rejects requests that have no `User-Agent`.
+    let server = recipe("In the http block of nginx").replace("/etc/ssl/gossip/", "");
+    let server = server.replace("server_name", r#"if ($http_user_agent = "") { return 403; } server_name"#);
+    let temporary = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"]
+        .map(|kind| format!("{kind}_temp_path .;"))
+        .concat();
+    write(
+        "nginx.conf",
+        &format!(
+            "daemon off; master_process off; pid pid; events {{}}
+            http {{ access_log access.log; {temporary} {server} {FAULTY_SERVERS} }}"
+        ),
+    );
 }
 
 fn write(name: &str, content: &str) {
@@ -77,7 +81,7 @@ fn wait_for_port(machine: &str, port: u16) {
     });
 }
 
-fn start_nginx() -> Node {
+pub(crate) fn start_nginx() -> Node {
     let nginx = Node::spawn(
         "nginx",
         "gateway",

@@ -170,13 +170,19 @@ pub(crate) fn handoff_to_slow_members_loses_nothing() {
 pub(crate) fn measure_monthly_traffic(what: &str, site: &Node, hub: &Node) -> u64 {
     site.wait_for_output("members", ", hub", 1);
     site.assert_write_reaches(hub, "before");
+    let megabytes = measure_idle_traffic(what);
+    hub.assert_write_reaches(site, "after");
+    megabytes
+}
+
+/// Returns the traffic of the first router in 30 days, in MB.
+pub(crate) fn measure_idle_traffic(what: &str) -> u64 {
     sleep(Duration::from_secs(5));
     limit_rate(1, 2_000, 300);
     let seconds = 600;
     sleep(Duration::from_secs(seconds));
     let megabytes = wire_bytes() * 30 * 86_400 / seconds / 1_000_000;
     println!("measured: {what}: {megabytes} MB a month, from {seconds} s");
-    hub.assert_write_reaches(site, "after");
     megabytes
 }
 

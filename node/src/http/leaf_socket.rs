@@ -20,10 +20,11 @@ use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use rumormill_agent::leaves::protocol::{HubMessage, LEAF_MESSAGE_BYTES_MAX, SILENCE_MAX, SUBPROTOCOL};
 use rumormill_agent::leaves::{LeafIdentity, LeafRefusal, SessionId};
-use rumormill_core::record;
-use std::sync::Arc;
+use rumormill_core::{NodeId, record};
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
-use tokio::sync::{Semaphore, mpsc};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tokio::time::{Instant, sleep_until, timeout};
 
 /// The number of files that a hub leaves to gossip, clients and checks, unless that is most of its limit.
@@ -37,9 +38,14 @@ const QUEUED_MAX: usize = 8;
 /// Maximum number of calls that leaves have in the driver's queue. The requests of clients wait behind them.
 const CALLS_MAX: usize = 16;
 
+/// Maximum number of connections of one leaf: its session, a test, and two that it has abandoned.
+const CONNECTIONS_PER_LEAF: usize = 4;
+
 #[derive(Clone)]
 struct Limits {
     connections: Arc<Quota>,
+    /// The permits of each leaf that has ever been admitted.
+    by_leaf: Arc<Mutex<BTreeMap<NodeId, Arc<Semaphore>>>>,
     calls: Arc<Semaphore>,
 }
 
@@ -47,15 +53,18 @@ struct Limits {
 struct LeafConnection {
     node: NodeHandle,
     calls: Arc<Semaphore>,
-    _permit: Permit,
+    _permits: (Permit, OwnedSemaphorePermit),
 }
 
 pub(super) fn routes() -> Routes {
     let files = rlimit::open_file_limit().unwrap_or(u64::MAX);
     let connections =
         usize::try_from((files / 8).max(files.saturating_sub(OTHER_FILES))).unwrap_or(usize::MAX);
-    let limits =
-        Limits { connections: Quota::new("leaves", connections), calls: Arc::new(Semaphore::new(CALLS_MAX)) };
+    let limits = Limits {
+        connections: Quota::new("leaves", connections),
+        by_leaf: Arc::default(),
+        calls: Arc::new(Semaphore::new(CALLS_MAX)),
+    };
     let policy = RoutePolicy {
         clients: AllowedClients::Leaves,
         scope: ScopeRule::Refused,
@@ -94,16 +103,20 @@ async fn accept(node: NodeHandle, limits: Limits, request: Request) -> Response 
         Err(refusal @ LeafRefusal::TooFast) => return refuse(StatusCode::TOO_MANY_REQUESTS, refusal),
         Err(refusal) => return refuse(StatusCode::FORBIDDEN, refusal),
     }
+    let Some(own_permit) = limits.acquire_for(&identity.name) else {
+        return refuse(StatusCode::TOO_MANY_REQUESTS, LeafRefusal::TooFast);
+    };
     let Some(permit) = limits.connections.acquire(None) else {
         return refuse(
             StatusCode::SERVICE_UNAVAILABLE,
             "the hub has reached its limit of leaves; raise its limit on open files",
         );
     };
-    let connection = LeafConnection { node, calls: limits.calls, _permit: permit };
+    let connection = LeafConnection { node, calls: limits.calls, _permits: (permit, own_permit) };
     let config = socket_config(LEAF_MESSAGE_BYTES_MAX);
-    let mut response =
-        upgrade.open(config, async move |socket| { connection.serve(identity, socket).await; });
+    let mut response = upgrade.open(config, async move |socket| {
+        connection.serve(identity, socket).await;
+    });
     response.headers_mut().insert(LEAF_PROOF, proof);
     response
 }
@@ -112,6 +125,15 @@ fn refuse(status: StatusCode, reason: impl ToString) -> Response {
     let reason = reason.to_string();
     let header = HeaderValue::from_str(&reason).expect("the reasons are ASCII");
     ([(REFUSAL, header)], problem(status, "leaf-refused", "Leaf not admitted", reason)).into_response()
+}
+
+impl Limits {
+    fn acquire_for(&self, leaf: &NodeId) -> Option<OwnedSemaphorePermit> {
+        let mut by_leaf = self.by_leaf.lock().unwrap_or_else(PoisonError::into_inner);
+        let permits =
+            by_leaf.entry(leaf.clone()).or_insert_with(|| Arc::new(Semaphore::new(CONNECTIONS_PER_LEAF)));
+        permits.clone().try_acquire_owned().ok()
+    }
 }
 
 impl LeafConnection {

@@ -35,6 +35,9 @@ pub enum LeafFileError {
     /// The file is not the output of `rumormill leaf add`.
     #[error("it is empty, damaged or not a leaf file; copy the whole output of `rumormill leaf add`")]
     Damaged,
+    /// The file is not valid JSON from this line on.
+    #[error("it is damaged at line {0}; correct it, or copy the whole output of `rumormill leaf add`")]
+    Syntax(usize),
     /// A later release has written the file.
     #[error("it has the format {0}; upgrade this machine")]
     Format(u32),
@@ -91,8 +94,9 @@ impl std::str::FromStr for LeafFile {
 
     fn from_str(text: &str) -> Result<Self, LeafFileError> {
         // The parser's message could quote the key.
-        let fields: Fields =
-            serde_json::from_str(text.trim_start_matches('\u{feff}')).map_err(|_| LeafFileError::Damaged)?;
+        let fields: Fields = serde_json::from_str(text.trim_start_matches('\u{feff}')).map_err(|error| {
+            if error.is_syntax() { LeafFileError::Syntax(error.line()) } else { LeafFileError::Damaged }
+        })?;
         if fields.format != FORMAT {
             return Err(LeafFileError::Format(fields.format));
         }

@@ -27,17 +27,20 @@ pub(crate) fn socket_config(received_bytes_max: usize) -> WebSocketConfig {
         .max_frame_size(Some(received_bytes_max))
 }
 
+/// Sends one message, which may be empty.
 pub(crate) async fn send_frame<S: AsyncRead + AsyncWrite + Unpin>(
     socket: &mut WebSocketStream<S>,
     mut frame: Bytes,
 ) -> Result<(), Error> {
     let mut kind = Data::Binary;
-    while !frame.is_empty() {
+    loop {
         let fragment = frame.split_to(frame.len().min(FRAGMENT_BYTES));
         socket.send(Message::Frame(Frame::message(fragment, OpCode::Data(kind), frame.is_empty()))).await?;
+        if frame.is_empty() {
+            return Ok(());
+        }
         kind = Data::Continue;
     }
-    Ok(())
 }
 
 /// Returns the next message. Any other kind ends the connection, because no rate limit would apply to pings.

@@ -161,7 +161,7 @@ pub fn read_or_create(path: &Path) -> Result<Keys, KeyFileError> {
 
 fn format_key_entry(key: &Key) -> String {
     let text = key.to_secret_text();
-    format!("# Rumormill cluster key. It grants full access to the cluster. One key per line.\n{text}\n")
+    format!("# Rumormill key. Protect it like a password. One key per line.\n{text}\n")
 }
 
 /// Writes a temporary file in the same directory as `path`. It has the permissions of `original`, or is

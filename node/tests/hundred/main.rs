@@ -4,6 +4,9 @@
 //! The tests wait for conditions instead of fixed times, and run one at a time. Release builds use 100 nodes.
 //! Debug builds use 30, which keeps the tests short on two cores.
 
+#[cfg(target_os = "linux")]
+mod leaves;
+
 use rumormill_core::{NodeId, Status};
 use rumormill_node::{Faults, Node, NodeHandle, rlimit};
 use serde_json::json;

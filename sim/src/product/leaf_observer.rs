@@ -1,6 +1,7 @@
 //! Checks S1 and S3 after each change of a leaf's store. It knows the order of the writes from what their nodes returned.
 
 use super::support::{SECRET, json_text};
+use rumormill_api::leaves::LeafGrant;
 use rumormill_core::store::Key;
 use rumormill_core::{Store, Writer};
 use std::collections::{BTreeMap, BTreeSet};
@@ -11,6 +12,9 @@ pub(crate) struct LeafObserver {
     writes: BTreeMap<String, ObservedWrite>,
     /// The latest value that each leaf has had for a key, and whether it still has that.
     latest: BTreeMap<(usize, Key), (String, bool)>,
+    /// The value of each grant's register, by the grant's last service, which is unique.
+    grants: BTreeMap<String, String>,
+    latest_grants: BTreeMap<usize, String>,
     /// How often a leaf has returned to an earlier value, because the later one was lost.
     pub(crate) reversal_count: u64,
 }
@@ -58,6 +62,22 @@ impl LeafObserver {
         self.writes.insert(json_text(value), observed);
     }
 
+    pub(crate) fn observe_grant(&mut self, service: &str, key: &Key, previous: &[String], store: &Store) {
+        self.observe_write(key, previous, store);
+        self.grants.extend(store.register(key).map(|value| (service.to_owned(), json_text(value))));
+    }
+
+    pub(crate) fn check_grant(&mut self, leaf: usize, grant: &LeafGrant) {
+        let Some(value) = grant.services.last().and_then(|service| self.grants.get(service)) else { return };
+        if let Some(previous) = self.latest_grants.insert(leaf, value.clone()) {
+            let write = &self.writes[&previous];
+            assert!(
+                !write.predecessors.contains(value) || write.is_lost,
+                "S3: n{leaf} has returned to {grant:?}"
+            );
+        }
+    }
+
     /// Records the losses of a crash. `stores` are those of all members, in memory or on disk.
     pub(crate) fn observe_crash(&mut self, stores: &[Store]) {
         for (value, write) in &mut self.writes {
@@ -70,9 +90,10 @@ impl LeafObserver {
         }
     }
 
-    /// Forgets a leaf's values that are outside `is_kept`, because its grant or its disk has changed.
-    pub(crate) fn forget(&mut self, leaf: usize, is_kept: impl Fn(&Key) -> bool) {
-        self.latest.retain(|(node, key), _| *node != leaf || is_kept(key));
+    /// Forgets the values of a leaf that may have lost them.
+    pub(crate) fn forget(&mut self, leaf: usize) {
+        self.latest.retain(|(node, _), _| *node != leaf);
+        self.latest_grants.remove(&leaf);
     }
 
     /// `is_granted` is `true` if the key is in the grant that the leaf has received last.

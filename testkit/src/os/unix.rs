@@ -26,7 +26,7 @@ impl Running {
 pub struct Group(pub Running);
 
 impl Group {
-    pub(crate) fn spawn(command: &mut Command) -> Result<Self> {
+    pub fn spawn(command: &mut Command) -> Result<Self> {
         Running::spawn(command.process_group(0)).map(Self)
     }
 

@@ -6,7 +6,7 @@ use crate::error::Stopped;
 use crate::request::session::{Session, call};
 use crate::request::start_rollout::{BYSTANDER_TIMEOUT, SURVEY_POLL_INTERVAL, begin_survey};
 use crate::rollouts::RolloutError;
-use crate::rollouts::survey::{ReadinessSurvey, is_up, members_with_agents};
+use crate::rollouts::survey::{ReadinessSurvey, members_with_agents};
 use rumormill_core::store::Key;
 use rumormill_core::{NodeId, Store};
 use std::collections::BTreeMap;
@@ -58,12 +58,13 @@ impl ChunkedArchive {
 impl CapacitySurvey {
     /// Requests the free capacity of all members, and waits briefly for their responses.
     pub(super) async fn run(session: &impl Session, key: Key, transfer: Transfer) -> Result<Self, Stopped> {
-        let request = ReadinessSurvey::of_all_members(key);
+        let request = ReadinessSurvey::of_all_members(key.clone());
         let begun = call(session, move |agent, now| (begin_survey(request, agent, now), now));
         let (survey, started_at) = begun.await?;
         loop {
             session.sleep(SURVEY_POLL_INTERVAL).await;
             let survey = survey.clone();
+            let key = key.clone();
             let result = call(session, move |agent, now| {
                 let engine = &agent.engine;
                 let mut result = Self::default();
@@ -76,10 +77,19 @@ impl CapacitySurvey {
                         Some(free_bytes) if free_bytes <= transfer.stored_bytes => {
                             result.too_small.push(node)
                         }
-                        None if is_up(&node, engine) => result.unknown.push(node),
-                        _ => {}
+                        None => result.unknown.push(node),
+                        Some(_) => {}
                     }
                 }
+                // A stopped machine stays in the inventory, and receives the chunks when it returns.
+                for machine in agent.deployment(&key).machines.iter().filter(|machine| !machine.is_leaf) {
+                    let unlisted = NodeId::new(&machine.node)
+                        .ok()
+                        .filter(|node| engine.members().member(node).is_none());
+                    result.unknown.extend(unlisted);
+                }
+                result.unknown.sort();
+                result.unknown.dedup();
                 Some(result)
             });
             if let Some(result) = result.await? {
@@ -104,7 +114,7 @@ impl CapacitySurvey {
             if !ignores_capacity {
                 return Err(RolloutError::Refused(format!(
                     "{problem}; raise `store_memory_max` or `store_bytes_max` there, or remove earlier revisions with \
-                     `rumormill history KEY --purge`; with --ignore-capacity, such a member stores the chunks anyway, \
+                     `rumormill history KEY --purge`, after which no rollback can return to them or to the current one; with --ignore-capacity, such a member stores the chunks anyway, \
                      then rejects writes, and can run out of memory"
                 )));
             }
@@ -112,7 +122,7 @@ impl CapacitySurvey {
         }
         if !self.unknown.is_empty() {
             warnings.push(format!(
-                "the free capacity of these members is unknown, because they are slow to respond or run a release before \
+                "the free capacity of these members is unknown, because they are offline, are slow to respond or run a release before \
                  0.5.0: {}",
                 format_nodes(&self.unknown)
             ));

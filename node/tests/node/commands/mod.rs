@@ -74,6 +74,9 @@ mod rollouts;
 /// `deploy`, `sync` and the inventory.
 #[cfg(unix)]
 mod bundles;
+/// Leaves, their hubs and `rumormill leaf`.
+#[cfg(unix)]
+mod leaves;
 /// The code blocks in `docs/recipes.md`.
 #[cfg(unix)]
 mod recipes;

@@ -13,6 +13,8 @@ mod clocks;
 pub(crate) mod scopes;
 /// Authentication of browser clients.
 mod badges;
+/// The credentials of leaves.
+mod leaves;
 /// Certificates in addition to the cluster key.
 pub(crate) mod certificates;
 

@@ -80,6 +80,8 @@ fn required_role(method: &str, path: &str) -> Option<Role> {
         | ("PUT", "/api/v1/inventory") => Role::Read,
         ("POST" | "DELETE", "/api/v1/rollouts/secret" | "/api/v1/deployments/secret") => Role::Write,
         ("DELETE", "/api/v1/halts/secret") | ("POST", "/api/v1/restores") => Role::Write,
+        ("GET", "/api/v1/leaves" | "/api/v1/leaf-records") => Role::Read,
+        ("PUT" | "DELETE", "/api/v1/leaves/secret") | ("POST", "/api/v1/leaf-records") => Role::Admin,
         ("GET", "/api/v1/held") => Role::Read,
         ("PUT", "/api/v1/held") | ("GET", "/api/v1/held/copy") => Role::Admin,
         other => panic!("{other:?} is a new route: add its required role here"),
@@ -101,6 +103,11 @@ async fn each_route_requires_its_documented_role() {
             check_problem(&refused, 403, "no-key", "--key-file");
             let wrong_method = request_with(&node, &token(&key, Role::Read), "GET", &path, "").await;
             check_problem(&wrong_method, 403, "no-key", "--key-file");
+            continue;
+        }
+        if method == "POST" && path == "/api/v1/leaves/secret" {
+            let refused = request_with(&node, &token(&key, Role::Admin), &method, &path, body).await;
+            check_problem(&refused, 403, "no-key", "--key-file");
             continue;
         }
         let needed = required_role(&method, &path);

@@ -159,6 +159,9 @@ impl Cluster {
     fn observe_key_of_leaf(&mut self, node: usize, key: &Key) {
         let host = &self.hosts[node];
         let Some(process) = host.process.as_ref().filter(|_| host.leaf.is_some()) else { return };
+        if let Some(grant) = process.agent.uplink_view().and_then(|view| view.grant) {
+            self.leaf_observer.check_grant(node, &grant);
+        }
         let is_granted = process.agent.mirrored_scope().is_some_and(|scope| scope.contains(key.as_str()));
         self.leaf_observer.check_key(node, key, is_granted, process.agent.engine().state());
     }

@@ -14,6 +14,7 @@ use rumormill_api::leaves::{LeafGrant, LeafRecord};
 use rumormill_core::{Duration, Store};
 use std::collections::BTreeSet;
 use std::ops::Range;
+use std::sync::mpsc;
 
 pub(super) const KEYS: [&str; 5] = ["shop/a", "shop/a", "shop/b", "till/a", "tiller"];
 
@@ -54,7 +55,9 @@ impl Operator {
     pub(super) fn stop(&mut self, node: usize, stop: Stop) {
         if self.leaves.contains(&node) {
             // A leaf that crashes can lose its latest commit.
-            self.cluster.leaf_observer.forget(node, |_| stop == Stop::Shutdown);
+            if stop != Stop::Shutdown {
+                self.cluster.leaf_observer.forget(node);
+            }
             return self.cluster.stop(node, stop);
         }
         self.cluster.stop(node, stop);
@@ -98,18 +101,18 @@ impl Operator {
     /// Gives a machine a new file and an empty data directory, unless the member refuses its name.
     pub(super) fn enrol(&mut self, node: usize, leaf: usize) {
         let identity = LeafIdentity { name: node_id(leaf), id: self.picker.between(1, 1 << 40) };
-        let request = GrantLeaf { name: node_id(leaf), new_id: Some(identity.id), grant: self.draw_grant() };
-        let Some(Ok(())) = self.cluster.request(node, request) else { return };
+        if !self.grant(node, &identity, true) {
+            return;
+        }
         self.count("GrantLeaf");
         self.cluster.replace_disk(leaf, Disk::default());
-        self.cluster.leaf_observer.forget(leaf, |_| false);
+        self.cluster.leaf_observer.forget(leaf);
         self.cluster.hosts[leaf].leaf = Some(identity);
         self.cluster.start(leaf, Release::Current);
     }
 
     pub(super) fn change_grant(&mut self, node: usize, leaf: usize) {
-        let request = GrantLeaf { name: node_id(leaf), new_id: None, grant: self.draw_grant() };
-        if let Some(Ok(())) = self.cluster.request(node, request) {
+        if self.grant(node, &self.identity(leaf), false) {
             self.count("grant changed");
         }
     }
@@ -132,9 +135,7 @@ impl Operator {
         self.count(if removal.unconfirmed_hubs.is_empty() { "RemoveLeaf" } else { "removal: unconfirmed" });
         for hub in self.cluster.uplinks.hubs_serving(&identity) {
             let is_named = removal.unconfirmed_hubs.contains(&node_id(hub));
-            // A cluster that has been founded again does not know the other hubs.
-            let is_known = self.cluster.agent(node).engine().members().member(&node_id(hub)).is_some();
-            assert!(is_named || !is_known, "S2: n{hub} serves {identity} after {removal:?}");
+            assert!(is_named, "S2: n{hub} serves {identity} after {removal:?}");
         }
         self.removed.insert(identity);
     }
@@ -193,11 +194,28 @@ impl Operator {
         digest
     }
 
-    fn draw_grant(&mut self) -> LeafGrant {
+    /// Returns `true` if the member has accepted the grant.
+    fn grant(&mut self, node: usize, identity: &LeafIdentity, is_new: bool) -> bool {
+        self.value_count += 1;
+        let service = format!("g{}", self.value_count);
         let mut grant = LeafGrant::default();
         grant.prefixes = vec!["shop/".into(), "site/".into()];
         grant.prefixes.extend(self.picker.pick(&[None, Some("till/"), Some("till")]).map(String::from));
-        grant.services = vec![SITE.into()];
-        grant
+        grant.services = vec![SITE.into(), service.clone()];
+        let register = key(&format!("rumormill:rollout:leaf:id:{identity}:grant"));
+        let previous = live_values(&register, self.cluster.store(node));
+        let (sender, receiver) = mpsc::channel();
+        let request = GrantLeaf { name: identity.name.clone(), new_id: is_new.then_some(identity.id), grant };
+        self.cluster.submit(node, request, None, move |_, response| {
+            sender.send(response.is_ok()).expect("the operator waits")
+        });
+        let store = self.cluster.store(node).clone();
+        if live_values(&register, &store) != previous {
+            self.cluster.leaf_observer.observe_grant(&service, &register, &previous, &store);
+        }
+        while self.cluster.has_pending_requests() {
+            self.cluster.run(Duration::from_millis(20));
+        }
+        receiver.try_recv() == Ok(true)
     }
 }

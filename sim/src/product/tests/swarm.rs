@@ -125,10 +125,10 @@ fn check_leaf_coverage(totals: &Counts, seed_count: u64) {
         "removal: unconfirmed",
         "RestoreLeaves",
         "leaf ahead of its hub",
-        "lost write reversed",
         "trial: passed",
         "trial: failed",
     ] {
         assert!(totals[name] > seed_count / 50, "too few of {name}");
     }
+    assert!(totals["lost write reversed"] < seed_count / 20, "the exception for lost writes hides too much");
 }

@@ -14,6 +14,7 @@ The command needs the cluster key, and --url must name a hub. The output contain
 
 Examples:
   rumormill leaf add shop-17 --prefix shop/ --service shop --hub https://hub.example > shop-17.leaf")]
+    #[command(mut_arg("prefixes", |prefixes| prefixes.required(true)))]
     Add {
         #[command(flatten)]
         grant: LeafGrantArgs,
@@ -21,7 +22,10 @@ Examples:
         #[arg(long = "hub", value_name = "URL", required = true, value_parser = parse_hub)]
         hubs: Vec<String>,
     },
-    /// Replace the prefixes and the services of a leaf. Its file stays valid
+    /// Replace the prefixes or the services of a leaf. Its file stays valid
+    #[command(
+        after_help = "Give all prefixes or all services that the leaf should have. A list that you omit stays as it is."
+    )]
     Set(LeafGrantArgs),
     /// List the leaves, with their hubs and the state of their directories
     List {
@@ -46,7 +50,7 @@ pub(crate) struct LeafGrantArgs {
     #[arg(value_parser = |name: &str| NodeId::new(name))]
     pub(crate) name: NodeId,
     /// Prefix of the keys that the leaf receives, such as shop/. Can be repeated
-    #[arg(long = "prefix", value_name = "PREFIX", required = true)]
+    #[arg(long = "prefix", value_name = "PREFIX")]
     pub(crate) prefixes: Vec<String>,
     /// Service for which the leaf may run `sync` or `render --staged`. Can be repeated
     #[arg(long = "service", value_name = "NAME")]

@@ -108,7 +108,7 @@ pub(crate) enum Command {
     /// Add and remove leaves: machines that receive only their own keys, and have no cluster key
     #[command(subcommand)]
     Leaf(LeafCommand),
-    /// Generate a cluster key
+    /// Generate a cluster key or a fleet key
     Keygen(KeygenArgs),
     /// Create an access token for a client that should not have the cluster key
     Token(TokenArgs),
@@ -144,6 +144,9 @@ Examples:
 pub(crate) struct KeygenArgs {
     #[command(flatten)]
     pub(crate) key: KeyArgs,
+    /// Write a fleet key, for the hubs of leaves, to this file instead
+    #[arg(long, value_name = "FILE", conflicts_with = "print", value_parser = parse::path_value_parser())]
+    pub(crate) fleet_key_file: Option<PathBuf>,
     /// Append a new key to the existing key file
     #[arg(long)]
     pub(crate) add: bool,
@@ -328,7 +331,7 @@ pub(crate) struct RunArgs {
     /// Accept outbound-only nodes and leaves at /tunnel, through a reverse proxy that terminates TLS
     #[arg(long)]
     pub(crate) tunnel: bool,
-    /// Serve leaves, whose keys are derived from the key in this file. Create it with `rumormill keygen --key-file FILE`
+    /// Serve leaves, whose keys are derived from the key in this file. Create it with `rumormill keygen --fleet-key-file FILE`
     #[arg(long, value_name = "FILE", value_parser = parse::path_value_parser())]
     pub(crate) fleet_key_file: Option<PathBuf>,
     /// Run as a leaf, with this file from `rumormill leaf add`

@@ -10,6 +10,17 @@ pub(crate) fn run(args: KeygenArgs) -> anyhow::Result<()> {
     if args.print {
         return print(&format!("{}\n", Key::random().to_secret_text()));
     }
+    if let Some(path) = &args.fleet_key_file {
+        if args.add {
+            file::add(path)?
+        } else {
+            file::create(path)?
+        }
+        return print(&format!(
+            "Wrote a new fleet key to {}\nCopy the file only to the hubs, and keep it with your backups. It opens every leaf.\n",
+            path.display()
+        ));
+    }
     let nowhere = || ExitError::usage("cannot determine your configuration directory; pass --key-file");
     let path = args.key.key_file.or_else(file::default_path).ok_or_else(nowhere)?;
     let shown = path.display();

@@ -46,8 +46,18 @@ async fn add(args: &LeafGrantArgs, hubs: Vec<String>) -> anyhow::Result<()> {
 
 async fn set(args: &LeafGrantArgs) -> anyhow::Result<()> {
     let name = &args.name;
-    let changed =
-        client(&args.target)?.send(Method::PUT, &format!("leaves/{name}"), Some(&grant_of(args))).await;
+    let client = client(&args.target)?;
+    let page: LeafList = client.get(&format!("leaves?after={name}:")).await.map_err(explain_leaf_error)?;
+    let mut grant = grant_of(args);
+    if let Some(current) = page.leaves.into_iter().find(|leaf| leaf.name == name.as_str()) {
+        if grant.prefixes.is_empty() {
+            grant.prefixes = current.grant.prefixes;
+        }
+        if grant.services.is_empty() {
+            grant.services = current.grant.services;
+        }
+    }
+    let changed = client.send(Method::PUT, &format!("leaves/{name}"), Some(&grant)).await;
     let grant: LeafGrant = changed.map_err(explain_leaf_error)?;
     if args.target.json {
         return print_json(&grant);
@@ -91,7 +101,7 @@ async fn remove(name: &NodeId, target: &TargetNode) -> anyhow::Result<()> {
     ensure!(
         hubs.is_empty(),
         "the removal of {name} is recorded, but these hubs have not confirmed it and may still serve the leaf: {}; repeat the \
-         command once they are reachable, or run it on them",
+         command once they are reachable and synced, or exclude a retired hub with `rumormill forget`",
         hubs.join(", ")
     );
     if target.json { Ok(()) } else { print(&format!("removed {name}; no hub admits it\n")) }

@@ -46,9 +46,9 @@ pub(crate) fn explain(error: StartError) -> anyhow::Error {
         StartError::NotForLeaf(_) => {
             ExitError::usage(format!("{error}; remove that from its flags and its configuration file"))
         }
-        StartError::UnfitHub => {
-            ExitError::usage(format!("{error}; create each key with `rumormill keygen --key-file FILE`"))
-        }
+        StartError::UnfitHub => ExitError::usage(format!(
+            "{error}; create them with `rumormill keygen` and `rumormill keygen --fleet-key-file FILE`"
+        )),
         StartError::NoHub => {
             ExitError::usage(format!("{error}; pass two members that it can reach with --join"))
         }

@@ -1,0 +1,198 @@
+use super::fixture::{Fixture, Group};
+use super::{Process, free_ports, rumormill, until};
+
+/// A hub, in whose directory the leaves also run.
+struct Hub(Fixture);
+
+impl Hub {
+    fn start(name: &str) -> Self {
+        let mut fixture = Fixture::new(&format!("leaves-{name}"), "");
+        fixture.run("rumormill keygen --fleet-key-file fleet.key");
+        fixture.write("node.yaml", "fleet_key_file: fleet.key\ndata_dir: data");
+        fixture.restart_node();
+        Self(fixture)
+    }
+
+    fn add_leaf(&self, name: &str) -> Process {
+        self.0.run(&format!("umask 0; rumormill leaf add {name} --prefix shop/ --service shop --hub $RUMORMILL_URL > {name}.leaf"));
+        self.start_leaf(name)
+    }
+
+    /// The leaf's API uses the same key file as the hub, which shows that the uplink does not use that.
+    fn start_leaf(&self, name: &str) -> Process {
+        self.0.write("leaf.yaml", "services: [{name: shop, check: {command: [test, '!', -e, live/sick], interval_ms: 200, timeout_ms: 20000}}]");
+        self.start_node(
+            name,
+            &free_ports(1),
+            &["--leaf", &format!("{name}.leaf"), "--data-dir", name, "--config", "leaf.yaml"],
+        )
+    }
+
+    fn start_node(&self, name: &str, listen: &str, flags: &[&str]) -> Process {
+        let mut command = rumormill(&[]);
+        command.current_dir(&self.0.folder);
+        Process::start_by(command, name, listen, flags)
+    }
+
+    fn start_sync(&self, leaf: &Process) -> Group {
+        self.0.spawn(&format!("exec rumormill sync shop/conf live --service shop --url {}", leaf.url))
+    }
+
+    fn wait_for_commit(&self, text: &str, directory: &str) {
+        let search = format!("grep -rl {text} {directory} --exclude='history*' || true");
+        until("the commit", || (!self.0.run(&search).is_empty()).then_some(()));
+    }
+
+    #[track_caller]
+    fn wait_for_output(&self, command: &str, node: &Process, part: &str) {
+        let script = format!("rumormill {command} --url {} 2>&1 || true", node.url);
+        until(&format!("`{command}` to print {part:?}"), || self.0.run(&script).contains(part).then_some(()));
+    }
+}
+
+#[test]
+fn leaf_serves_only_its_prefixes_also_without_a_hub() {
+    let mut hub = Hub::start("mirror");
+    hub.0.run("rumormill set shop/a one; rumormill set till/a s3cret; rumormill set till/s3cret two; rumormill incr shop/count");
+    let mut leaf = hub.add_leaf("shop-1");
+    hub.wait_for_output("get shop/a", &leaf, "one");
+    let url = leaf.url.clone();
+    for (command, reason) in [
+        ("set shop/a two", "only mirrors its keys"),
+        ("del shop/a", "only mirrors its keys"),
+        ("get till/a", "mirrors only keys that start with 'shop/'"),
+        ("keys till/", "mirrors only keys"),
+        ("backup", "is a leaf"),
+        ("leaf list", "is a leaf"),
+        ("leaf remove shop-1", "is a leaf"),
+        ("join $RUMORMILL_URL", "cannot join"),
+    ] {
+        hub.0.fails(&format!("rumormill {command} --url {url}"), 1, reason);
+    }
+    hub.0.fails(&format!("rumormill get shop/count --url {url}"), 3, "mirrors only registers");
+    hub.0.run(&format!("rumormill join {url} || true"));
+    assert_eq!(hub.0.node.member("shop-1"), None);
+
+    hub.0.run("rumormill set shop/b two; rumormill del shop/a");
+    hub.wait_for_output("get shop/a", &leaf, "does not exist");
+    hub.wait_for_output("get shop/b", &leaf, "two");
+    hub.wait_for_commit("shop/b", "shop-1");
+    hub.0.run("! grep -r s3cret shop-1; test $(ls -l shop-1.leaf | cut -c 1-10) = -rw-------");
+
+    hub.0.node.running.kill();
+    leaf.running.kill();
+    let leaf = hub.start_leaf("shop-1");
+    assert_eq!(hub.0.run(&format!("rumormill get shop/b --url {}", leaf.url)), "two\n");
+    hub.wait_for_output("status", &leaf, "NOT CONNECTED");
+    hub.0.restart_node();
+    hub.0.run("rumormill leaf set shop-1 --prefix till/a | grep 'the services shop'");
+    hub.wait_for_output("get till/a", &leaf, "s3cret");
+    assert!(!hub.0.run(&format!("rumormill keys --url {}", leaf.url)).contains("shop/b"));
+}
+
+#[test]
+fn removal_reaches_every_hub_and_survives_a_rebuild() {
+    let mut hub = Hub::start("removal");
+    hub.0.run("rumormill set shop/a one");
+    let other_flags = ["--fleet-key-file", "fleet.key", "--join", &hub.0.node.url];
+    let mut other_hub = hub.start_node("other", &free_ports(1), &other_flags);
+    let kept = hub.add_leaf("kept");
+    hub.0.run(&format!("rumormill leaf add stolen --prefix shop/ --hub {} > stolen.leaf", other_hub.url));
+    let mut stolen = hub.start_leaf("stolen");
+    hub.wait_for_output("get shop/a", &stolen, "one");
+    hub.wait_for_commit("id:stolen", "data");
+    hub.0.run("cp -r data copy");
+
+    hub.0.run("rumormill leaf remove stolen");
+    assert_eq!(other_hub.request(&["status"])["leaves"], 0);
+    hub.wait_for_output("status", &stolen, "has been removed");
+    other_hub.running.kill();
+    hub.0.run("rumormill leaf add spare --prefix shop/ --hub $RUMORMILL_URL");
+    hub.0.fails("rumormill leaf remove spare", 1, "may still serve the leaf: other");
+    hub.0.restart_node();
+    hub.0.fails("rumormill leaf remove spare", 1, "may still serve the leaf: other");
+    hub.0.run("rumormill forget other; rumormill leaf remove spare");
+
+    // A copy from before the removal, which an operator inspects under another cluster name.
+    let copy_flags =
+        ["--fleet-key-file", "fleet.key", "--data-dir", "copy", "--adopt-data", "--cluster", "inspection"];
+    let copy = hub.start_node("copy", other_hub.listen(), &copy_flags);
+    stolen.running.kill();
+    let mut stolen = hub.start_leaf("stolen");
+    hub.wait_for_output("status", &stolen, "key does not match");
+    drop(copy);
+
+    hub.0.run("rumormill backup > backup.jsonl; ! grep rmk1 backup.jsonl");
+    hub.0.node.running.kill();
+    hub.0.run("rm -r data");
+    hub.0.restart_node();
+    hub.wait_for_output("status", &kept, "has no such leaf");
+    hub.wait_for_output("get shop/a", &kept, "one");
+    let restored = hub.0.run("rumormill restore backup.jsonl 2>&1");
+    assert!(restored.contains("admitted these leaves: kept\n"), "{restored}");
+    hub.0.run("rumormill set shop/a two");
+    hub.wait_for_output("get shop/a", &kept, "two");
+    hub.0.write("stolen.leaf", &hub.0.read("stolen.leaf").replace(&other_hub.url, &hub.0.node.url));
+    stolen.running.kill();
+    let stolen = hub.start_leaf("stolen");
+    hub.wait_for_output("status", &stolen, "has been removed");
+    hub.wait_for_output("get shop/a", &stolen, "one");
+}
+
+#[test]
+fn leaf_tests_bundles_and_reports_drift_and_halts() {
+    let hub = Hub::start("deploy");
+    let leaf = hub.add_leaf("shop-1");
+    let _sync = hub.start_sync(&leaf);
+    let apply = "rumormill deploy apply shop/conf src --service shop --create --soak 1s --yes";
+    let wait = "--no-canaries --wait 100% --timeout 1m";
+    hub.0.run("mkdir .git src other; echo one > src/conf; head -c 300000 /dev/urandom > src/large; head -c 900000 /dev/urandom > other/large");
+    hub.0.run("rumormill deploy apply till/conf other --service till --create --yes");
+    hub.0.run(&format!("{apply} {wait} --revision first; diff -r src/ live/"));
+    let stored_bytes = leaf.request(&["status"])["store"]["bytes"].as_u64().expect("a number");
+    assert!(stored_bytes < 400_000, "the leaf stores {stored_bytes} bytes");
+
+    hub.0.run("touch src/sick");
+    hub.0.fails(apply, 1, "all of them are leaves");
+    hub.0.fails(&format!("{apply} {wait} --max-failures 1"), 5, "halted");
+    hub.0.run("test ! -e live/sick; rumormill deploy rollback shop/conf --yes");
+    hub.wait_for_output("leaf list", &hub.0.node, "shop/conf current (first)");
+    hub.0.run("echo edited > live/conf");
+    hub.wait_for_output("deploy status", &hub.0.node, "modified");
+    drop(leaf);
+    hub.wait_for_output("deploy status", &hub.0.node, "offline (modified)");
+    hub.0.run("rumormill leaf remove shop-1; ! rumormill deploy status shop/conf | grep shop-1");
+}
+
+#[test]
+fn wrong_settings_and_files_are_refused_with_the_reason() {
+    let mut hub = Hub::start("settings");
+    hub.0.run("rumormill set shop/a one");
+    let leaf = hub.add_leaf("shop-1");
+    hub.wait_for_commit("shop/a", "shop-1");
+    hub.wait_for_commit("shop/a", "data");
+    drop(leaf);
+    let add = "rumormill leaf add --hub https://hub.example";
+    hub.0.fails(&format!("{add} shop-1 --prefix shop/"), 1, "already called");
+    hub.0.fails(&format!("{add} leaves-settings --prefix shop/"), 1, "running member");
+    hub.0.fails(&format!("{add} shop-2 --prefix rumor"), 2, "reserved keys");
+    hub.0.fails(
+        &format!("{add} shop-2 --prefix shop/ --token $(rumormill token --role admin)"),
+        1,
+        "requires the cluster key",
+    );
+    hub.0.fails("rumormill leaf remove missing", 3, "no leaf called");
+    hub.0.node.running.kill();
+    hub.0.run("head -c 100 shop-1.leaf > cut.leaf; cp shop-1.leaf shared.leaf; chmod 666 shared.leaf");
+    for (flags, reason) in [
+        ("--leaf cut.leaf", "damaged"),
+        ("--leaf shared.leaf", "chmod 600"),
+        ("--leaf shop-1.leaf --join $RUMORMILL_URL", "cannot have seeds"),
+        ("--leaf shop-1.leaf --name other", "another name"),
+        ("--leaf shop-1.leaf --data-dir data", "use an empty data directory"),
+        ("--data-dir shop-1 --adopt-data", "use an empty data directory"),
+        ("--fleet-key-file fleet.key --key-file fleet.key", "differs from its fleet key"),
+    ] {
+        hub.0.fails(&format!("timeout 60 rumormill run --listen 127.0.0.1:0 {flags}"), 2, reason);
+    }
+}
