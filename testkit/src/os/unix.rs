@@ -26,6 +26,7 @@ impl Running {
 pub struct Group(pub Running);
 
 impl Group {
+    /// Starts the command as the leader of a new process group.
     pub fn spawn(command: &mut Command) -> Result<Self> {
         Running::spawn(command.process_group(0)).map(Self)
     }

@@ -87,6 +87,28 @@ async fn thousand_machines_have_labelled_tiles_with_their_problems_first() {
     check_layout(&browser, "live-fleet-large").await;
 }
 
+#[tokio::test]
+async fn ten_thousand_leaves_are_summarised() {
+    let browser = Browser::start().await;
+    let cluster = Cluster::demo(1, &[]).await;
+    browser.open(&cluster.url(0)).await;
+    let mut machines = Vec::new();
+    for number in (1..=60).chain([150]) {
+        let mut machine = mock_machine(number);
+        machine["is_leaf"] = json!(true);
+        machine["similar"] = json!(if number == 60 { 9_939 } else { 0 });
+        machines.push(machine);
+    }
+    let deployment = json!({ "key": "shop/conf", "is_bundle": true, "revision": "v2", "machines": machines });
+    browser.script(MOCK_INVENTORY, vec![json!(200), json!({ "deployments": [deployment] })]).await;
+    put(&cluster, 0, "shop/conf", json!(1)).await;
+    let parts = ["10,001 machines", "9,989 healthy", "10 absent", "1 drifted", "9,939 more leaves"];
+    wait_for_text(&browser, "live-fleet", &parts).await;
+    select(&browser, "site-20", &["not connected to a hub"]).await;
+    assert_eq!(remedy(&browser).await, "rumormill leaf remove site-20");
+    check_layout(&browser, "live-fleet-leaves").await;
+}
+
 async fn select(browser: &Browser, node: &str, causes: &[&str]) {
     choose(browser, &format!("[data-testid=live-tile-{node}] input")).await;
     wait_for_text(browser, "live-tile-details", causes).await;
