@@ -35,6 +35,9 @@ const REDIALS_PER_S: usize = 250;
 /// How long the halt of a key is reused. Deriving it reads the reports of all members.
 const HALT_CACHE_TIME: Duration = Duration::from_millis(100);
 
+/// A leaf that moves to another hub can cause two: its old record, and one that was delayed.
+const DISPLACEMENTS_OF_A_COPY: u32 = 3;
+
 pub type SessionId = u64;
 
 #[derive(Debug)]
@@ -103,6 +106,24 @@ struct Session {
     sequence: u64,
     /// `None` until the leaf has sent them.
     reports: Option<Vec<Record<LeafReport>>>,
+    /// The number of reports before which the store has named another running hub for the leaf.
+    displaced_count: u32,
+}
+
+impl Session {
+    fn detect_copied_file(&mut self, engine: &Engine<Store>) {
+        let hub = self.identity.state(engine.state()).and_then(|(state, _)| state.hub);
+        let Some(other) = hub.filter(|hub| hub.node != *engine.id() && hub.is_running(engine)) else {
+            return;
+        };
+        self.displaced_count += 1;
+        if self.displaced_count == DISPLACEMENTS_OF_A_COPY {
+            warn!(
+                target: LOG_TARGET, leaf = %self.identity.name, other_hub = %other.node,
+                "two machines use the file of one leaf; remove the leaf, and give each machine a file of its own"
+            );
+        }
+    }
 }
 
 impl Hub {
@@ -151,8 +172,16 @@ impl Hub {
         self.subscriptions.subscribe(&grant.scope);
         self.send(id, &grant_message(&grant, engine));
         self.sessions_by_name.insert(identity.name.clone(), id);
-        self.sessions
-            .insert(id, Session { identity, grant, sequence: self.subscriptions.sequence, reports: None });
+        self.sessions.insert(
+            id,
+            Session {
+                identity,
+                grant,
+                sequence: self.subscriptions.sequence,
+                reports: None,
+                displaced_count: 0,
+            },
+        );
         Ok(id)
     }
 
@@ -294,7 +323,9 @@ impl Hub {
         now: Instant,
     ) -> Result<HubMessage, LeafRefusal> {
         let HubContext { engine, fleet, history } = context;
-        let Session { identity, grant, reports, .. } = &self.sessions[&id];
+        let session = self.sessions.get_mut(&id).expect("the caller has found the session");
+        session.detect_copied_file(engine);
+        let Session { identity, grant, reports, .. } = session;
         let mut reports = reports.clone().ok_or(LeafRefusal::InvalidMessage)?;
         // The leaf may not have received a narrower grant yet, so these reports are no error.
         reports.retain(|Record(LeafReport { report: Record(report), .. })| {

@@ -116,7 +116,9 @@ fn deploy(hub: &Node, revision: &str, uplink: &str) {
         "mkdir -p .git shop; echo {revision} > shop/revision; echo {uplink} > shop/uplink
         echo 'daemon off; pid nginx.pid; events {{}} http {{ access_log off; {temporary} {server} }}' > shop/nginx.conf"
     ));
-    run_on(hub, "", &format!("{} --create --revision {revision}", recipe("Deploy to leaves")));
+    // Some leaves are offline, or not running `sync` yet. The default spread would take minutes.
+    let apply = recipe("Deploy to leaves").replace("--wait 90%", "--spread 5s");
+    run_on(hub, "", &format!("{apply} --revision {revision}"));
 }
 
 pub(crate) fn offline_leaf_catches_up_and_a_bundle_that_cuts_the_uplink_is_reverted() {

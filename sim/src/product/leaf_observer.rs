@@ -67,8 +67,16 @@ impl LeafObserver {
         self.grants.extend(store.register(key).map(|value| (service.to_owned(), json_text(value))));
     }
 
+    /// A restore writes a grant again, so its service no longer identifies one write.
+    pub(crate) fn observe_restore(&mut self, grant: &LeafGrant) {
+        self.grants.retain(|service, _| !grant.services.contains(service));
+    }
+
     pub(crate) fn check_grant(&mut self, leaf: usize, grant: &LeafGrant) {
-        let Some(value) = grant.services.last().and_then(|service| self.grants.get(service)) else { return };
+        let Some(value) = grant.services.last().and_then(|service| self.grants.get(service)) else {
+            self.latest_grants.remove(&leaf);
+            return;
+        };
         if let Some(previous) = self.latest_grants.insert(leaf, value.clone()) {
             let write = &self.writes[&previous];
             assert!(

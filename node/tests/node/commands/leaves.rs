@@ -156,12 +156,36 @@ fn leaf_tests_bundles_and_reports_drift_and_halts() {
     hub.0.fails(apply, 1, "all of them are leaves");
     hub.0.fails(&format!("{apply} {wait} --max-failures 1"), 5, "halted");
     hub.0.run("test ! -e live/sick; rumormill deploy rollback shop/conf --yes");
-    hub.wait_for_output("leaf list", &hub.0.node, "shop/conf current (first)");
+    hub.wait_for_output("leaf list", &hub.0.node, "shop/conf current (runs first)");
+    hub.0.run("rumormill leaf set shop-1 --prefix till/");
+    hub.0.wait_for_text("log", "mirrors only keys that start with 'till/'");
+    hub.0.run("rumormill leaf set shop-1 --prefix shop/");
     hub.0.run("echo edited > live/conf");
     hub.wait_for_output("deploy status", &hub.0.node, "modified");
     drop(leaf);
     hub.wait_for_output("deploy status", &hub.0.node, "offline (modified)");
     hub.0.run("rumormill leaf remove shop-1; ! rumormill deploy status shop/conf | grep shop-1");
+}
+
+#[test]
+fn hub_warns_of_a_file_that_two_machines_use() {
+    let hub = Hub::start("copied");
+    let other_hub = hub.start_node(
+        "other",
+        &free_ports(1),
+        &["--fleet-key-file", "fleet.key", "--join", &hub.0.node.url],
+    );
+    let original = hub.add_leaf("shop-1");
+    hub.0.write("copy.leaf", &hub.0.read("shop-1.leaf").replace(&hub.0.node.url, &other_hub.url));
+    hub.0.run("chmod 600 copy.leaf");
+    let copy = hub.start_node("shop-1", &free_ports(1), &["--leaf", "copy.leaf"]);
+    hub.wait_for_output("status", &original, "connected to");
+    hub.wait_for_output("status", &copy, "connected to other");
+    // Each change of the grant makes both leaves report, without a wait for their heartbeats.
+    until("the warning", || {
+        hub.0.run("rumormill leaf set shop-1 --prefix shop/");
+        hub.0.node.logged("two machines").or(other_hub.logged("two machines"))
+    });
 }
 
 #[test]

@@ -145,6 +145,9 @@ impl Operator {
             self.backup = self.cluster.agent(node).leaf_records("").records;
             return;
         }
+        for grant in self.backup.iter().filter_map(|record| record.grant.as_ref()) {
+            self.cluster.leaf_observer.observe_restore(grant);
+        }
         let request = RestoreLeaves { records: std::mem::take(&mut self.backup), is_dry_run: false };
         if let Some(Ok(_)) = self.cluster.request(node, request) {
             self.count("RestoreLeaves");

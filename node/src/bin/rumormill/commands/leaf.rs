@@ -118,7 +118,7 @@ fn format_row(leaf: &LeafView) -> [String; 6] {
     let mut reports = Vec::new();
     for (key, machine) in &leaf.machines {
         let revision = machine.revision.as_deref().unwrap_or("-");
-        reports.push(format!("{key} {} ({revision})", machine.state.as_str()));
+        reports.push(format!("{key} {} (runs {revision})", machine.state.as_str()));
     }
     let cells = [
         leaf.name.clone(),

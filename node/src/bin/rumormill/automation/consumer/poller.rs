@@ -89,6 +89,10 @@ impl Poller {
 }
 
 fn is_permanent(error: &ClientError) -> bool {
+    // A leaf can be granted the key again.
+    if matches!(error, ClientError::Refused(problem) if problem.kind == "/problems/leaf") {
+        return false;
+    }
     // 409 means that the node has too many consumers, some of which may be about to expire.
     error
         .status()

@@ -153,7 +153,8 @@ impl Report {
         if !self.admitted_leaves.is_empty() {
             let verb = if args.dry_run { "would admit" } else { "admitted" };
             eprintln!(
-                "{verb} these leaves: {}\nwarning: if one was removed after the backup, run `rumormill leaf remove` again",
+                "{verb} these leaves: {}\nwarning: they follow the restored data, even if they have newer values or bundles; if one was removed after the \
+                 backup, run `rumormill leaf remove` again",
                 self.admitted_leaves.join(" ")
             );
         }

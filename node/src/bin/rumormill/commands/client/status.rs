@@ -120,7 +120,7 @@ fn describe_uplink(uplink: &UplinkView) -> String {
         text += &format!("; mirrors {}", grant.prefixes.join(", "));
     }
     if uplink.keys_ahead > 0 {
-        text += &format!("; keeps {} values that the hub has not received yet", uplink.keys_ahead);
+        text += &format!("; keys that are newer here than on the hub: {}", uplink.keys_ahead);
     }
     text
 }
