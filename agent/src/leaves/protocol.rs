@@ -19,7 +19,7 @@ pub const LEAF_MESSAGE_BYTES_MAX: usize = 32 << 10;
 pub const HUB_MESSAGE_BYTES_MAX: usize = 256 << 10;
 
 /// The interval of an idle leaf's [`LeafMessage::Status`]. It is below the 60 s after which nginx closes an idle connection.
-pub const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(40);
+pub const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(50);
 
 /// The time without a message after which a hub closes a connection.
 pub const SILENCE_MAX: Duration = Duration::from_secs(90);

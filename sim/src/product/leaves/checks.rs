@@ -11,7 +11,7 @@ use rumormill_api::leaves::LeafView;
 use rumormill_core::store::{Key, Value};
 use rumormill_core::{Duration, State, Store, rollout};
 
-/// It exceeds two heartbeats, and the TTLs of values and of confirmations.
+/// It exceeds a heartbeat, and the TTLs of values and of confirmations.
 const IDLE_TIME: Duration = Duration::from_secs(85);
 
 impl Operator {
