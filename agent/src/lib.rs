@@ -30,7 +30,7 @@ pub mod rollouts;
 pub mod deploy;
 pub mod leaves;
 pub mod uplink;
-pub mod sync;
+pub mod installer;
 pub mod backup;
 pub mod rebuild;
 mod incidents;

@@ -60,7 +60,7 @@ impl NodeHandle {
     /// # Errors
     /// Fails if the node has stopped.
     pub async fn member_events(&self) -> Result<MemberEvents, Stopped> {
-        let subscription = self.call_driver(|driver| driver.machine.events.watch_members()).await?;
+        let subscription = self.call_driver(|driver| driver.logic.events.watch_members()).await?;
         Ok(MemberEvents::start(subscription, self.clone()))
     }
 }

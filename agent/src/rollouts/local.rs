@@ -18,7 +18,7 @@ use crate::write::is_active_member;
 use rumormill_api::NOT_CHECKED;
 use rumormill_api::rollouts::ConsumerView;
 use rumormill_core::rollout::{
-    Action, Connectivity, Eraser, Machine, Mark, PREFIX, Retention, RolloutId, Rollouts, ServiceState,
+    Action, Connectivity, Eraser, Mark, PREFIX, Retention, RolloutContext, RolloutId, Rollouts, ServiceState,
     Status, Write, lists_peers, running_generation,
 };
 use rumormill_core::store::{Key, Value};
@@ -168,7 +168,7 @@ impl LocalRollouts {
         self.record_peers(engine);
         let surveys = mem::take(&mut self.unanswered_survey_keys);
         if engine.sync_status().is_ready && !engine.is_stopped() {
-            let machine = LocalMachine {
+            let context = AgentContext {
                 engine,
                 revoked_tokens,
                 registry,
@@ -177,9 +177,9 @@ impl LocalRollouts {
                 start_marks: &self.start_marks,
                 now,
             };
-            let mut actions = self.protocol.decide(engine.state(), &machine, now);
+            let mut actions = self.protocol.decide(engine.state(), &context, now);
             let responses =
-                surveys.iter().filter_map(|key| ReadinessSurvey::respond(key, engine, &machine, free_bytes));
+                surveys.iter().filter_map(|key| ReadinessSurvey::respond(key, engine, &context, free_bytes));
             actions.extend(responses.map(Action::Write));
             for action in actions {
                 self.perform_action(action, engine, history, now);
@@ -295,7 +295,7 @@ pub(crate) fn apply_write(write: Write, engine: &mut Engine<Store>, now: Instant
     }
 }
 
-struct LocalMachine<'a> {
+struct AgentContext<'a> {
     engine: &'a Engine<Store>,
     revoked_tokens: &'a BTreeSet<TokenId>,
     registry: &'a ServiceRegistry,
@@ -305,7 +305,7 @@ struct LocalMachine<'a> {
     now: Instant,
 }
 
-impl Machine for LocalMachine<'_> {
+impl RolloutContext for AgentContext<'_> {
     fn service_state(&self, service: &str, key: &Key) -> ServiceState {
         let consumers = self.consumers.using_key(service, key);
         let is_applied = consumers.iter().any(|consumer| consumer.applied.is_some());

@@ -4,7 +4,7 @@
 //! advertise their consumers while there is no rollout.
 
 use rumormill_api::rollouts::Obstacle;
-use rumormill_core::rollout::{Machine, Plan, Write};
+use rumormill_core::rollout::{Plan, RolloutContext, Write};
 use rumormill_core::store::{Key, Value};
 use rumormill_core::{Duration, Engine, NodeId, Status, Store, service_name};
 use serde::de::DeserializeOwned;
@@ -65,7 +65,7 @@ impl ReadinessSurvey {
     pub(crate) fn respond(
         key: &Key,
         engine: &Engine<Store>,
-        machine: &dyn Machine,
+        context: &dyn RolloutContext,
         free_bytes: u64,
     ) -> Option<Write> {
         let survey: Self = read_json(engine.state(), key)?;
@@ -79,7 +79,7 @@ impl ReadinessSurvey {
         if instances.is_empty() && !survey.includes_bystanders {
             return None;
         }
-        let service = machine.service_state(&survey.service, &survey.key);
+        let service = context.service_state(&survey.service, &survey.key);
         let response = SurveyResponse {
             has_consumer: !service.consumers.is_empty(),
             has_checks: service.checks.covers_all_instances,

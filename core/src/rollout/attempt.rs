@@ -1,6 +1,6 @@
 //! One participant's attempt to run the value of a live plan.
 
-use super::machine::{Machine, Mark, ServiceState};
+use super::context::{Mark, RolloutContext, ServiceState};
 use super::plan::{Cause, Plan};
 use super::status::Status;
 use crate::id::NodeId;
@@ -67,17 +67,17 @@ impl Attempt {
         node: &NodeId,
         status: &Status,
         may_start: impl Fn() -> bool,
-        machine: &dyn Machine,
+        context: &dyn RolloutContext,
         now: Instant,
     ) -> Option<AttemptStep> {
         let plan = &status.plan;
-        let service = machine.service_state(&plan.service, &plan.key);
+        let service = context.service_state(&plan.service, &plan.key);
         let is_health_acceptable = service.health.is_ok() || plan.options.repairs;
         let is_ready = is_health_acceptable && !service.consumers.is_empty();
         match self {
             // A node without a data directory has no marks, but can receive its own report from a peer.
             Self::NotStarted
-                if machine.start_mark(plan.id) == Mark::Saved || status.reports.contains_key(node) =>
+                if context.start_mark(plan.id) == Mark::Saved || status.reports.contains_key(node) =>
             {
                 Some(AttemptStep::fail(Cause::Restart, ""))
             }
@@ -85,7 +85,7 @@ impl Attempt {
                 *self = Self::SavingMark;
                 Some(AttemptStep::SaveMark)
             }
-            Self::SavingMark => match machine.start_mark(plan.id) {
+            Self::SavingMark => match context.start_mark(plan.id) {
                 Mark::Saved if is_ready && may_start() => {
                     let consumers = service.consumers.iter().map(|consumer| consumer.number).collect();
                     *self = Self::Staging(StagedValueTrial {

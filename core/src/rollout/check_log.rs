@@ -3,7 +3,7 @@
 //! The health of an instance counts only consecutive failures, and so hides a service that keeps crashing and
 //! restarting. A rollout counts every failure after its warm-up.
 
-use super::machine::FailedChecks;
+use super::context::FailedChecks;
 use crate::time::Instant;
 use alloc::collections::VecDeque;
 use alloc::format;

@@ -1,8 +1,8 @@
 //! Decides a node's next actions for all plans in its replica.
 
 use super::attempt::{Attempt, AttemptStep};
+use super::context::RolloutContext;
 use super::index::changed_plans;
-use super::machine::Machine;
 use super::plan::{Cause, Circumstance, Failure, Plan, Report, RolloutId, Starter};
 use super::registers::{PlanRecord, Write, closing_write, write_report};
 use super::status::{Stage, Status};
@@ -25,7 +25,7 @@ const BYSTANDER_SPREAD: Duration = Duration::from_secs(10);
 /// An action that the driver must perform.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Action {
-    /// Save a start mark. [`Machine::start_mark`] reports the result.
+    /// Save a start mark. [`RolloutContext::start_mark`] reports the result.
     SaveMark(RolloutId),
     /// Write a reserved register.
     Write(Write),
@@ -99,7 +99,7 @@ impl Rollouts {
     /// - at the [deadline](Self::deadline);
     /// - unless the node [is idle](Self::is_idle), after a change of a planned key, a health, a mark, a consumer
     ///   or the revocations.
-    pub fn decide(&mut self, store: &Store, machine: &dyn Machine, now: Instant) -> Vec<Action> {
+    pub fn decide(&mut self, store: &Store, context: &dyn RolloutContext, now: Instant) -> Vec<Action> {
         self.read_plans(store, now);
         sort_by(&mut self.active, |a, b| a.record.plan.id.cmp(&b.record.plan.id));
         let mut actions = Vec::new();
@@ -107,7 +107,7 @@ impl Rollouts {
             let availability = self.service_availability(&self.active[index].record.plan);
             let active = &mut self.active[index];
             active.update_deadline(!self.has_decided, store, now);
-            active.decide(availability, &mut actions, store, machine, now);
+            active.decide(availability, &mut actions, store, context, now);
         }
         self.has_decided = true;
         self.active.retain(|active| {
@@ -211,12 +211,12 @@ impl ActiveRollout {
         availability: ServiceAvailability,
         actions: &mut Vec<Action>,
         store: &Store,
-        machine: &dyn Machine,
+        context: &dyn RolloutContext,
         now: Instant,
     ) {
         let node = &store.writer().node;
         let unix = store.unix(now);
-        let status = self.local_status(availability, store, machine, now);
+        let status = self.local_status(availability, store, context, now);
         let plan = &status.plan;
         match status.stage() {
             Stage::Live => {
@@ -224,10 +224,10 @@ impl ActiveRollout {
                 let may_start = || {
                     let is_free = availability == ServiceAvailability::Free;
                     is_free
-                        && may_proceed(&status, store, machine)
-                        && value.is_none_or(|value| machine.is_complete(&plan.key, value))
+                        && may_proceed(&status, store, context)
+                        && value.is_none_or(|value| context.is_complete(&plan.key, value))
                 };
-                if let Some(step) = self.attempt.advance(node, &status, may_start, machine, now) {
+                if let Some(step) = self.attempt.advance(node, &status, may_start, context, now) {
                     actions.push(self.action_for(step, node, unix));
                     return;
                 }
@@ -237,7 +237,7 @@ impl ActiveRollout {
             Stage::Committed | Stage::Stopped(_) => self.attempt = Attempt::Ended,
         }
 
-        let can_commit = self.can_commit(&status, store, machine);
+        let can_commit = self.can_commit(&status, store, context);
         let can_close = self.needs_closing && !status.is_running();
         if !can_commit && !can_close {
             self.commit_or_close_at = None;
@@ -260,7 +260,7 @@ impl ActiveRollout {
         self.commit_or_close_at = None;
     }
 
-    fn can_commit(&self, status: &Status, store: &Store, machine: &dyn Machine) -> bool {
+    fn can_commit(&self, status: &Status, store: &Store, context: &dyn RolloutContext) -> bool {
         let Some(value) = &self.staged_value else { return false };
         let is_due = match status.stage() {
             _ if self.has_committed => false,
@@ -268,13 +268,13 @@ impl ActiveRollout {
                 // A participant that was cut off during its soak has all passes, but none of the later failures.
                 // Leaving the decision to the first one costs no progress, because all of them must be running.
                 let is_first = status.plan.participants().next() == Some(&store.writer().node);
-                is_first && status.first_pending().is_none() && may_proceed(status, store, machine)
+                is_first && status.first_pending().is_none() && may_proceed(status, store, context)
             }
             // The closed plan has arrived without the commit, which may have been lost together with its writer.
             Stage::Committed => status.current == Some(status.plan.base),
             Stage::AwaitingBase | Stage::Stopped(_) => false,
         };
-        is_due && machine.is_complete(&status.plan.key, value)
+        is_due && context.is_complete(&status.plan.key, value)
     }
 
     /// Returns the status in the replica, together with the failures that depend on this node's memory and clock.
@@ -282,7 +282,7 @@ impl ActiveRollout {
         &mut self,
         availability: ServiceAvailability,
         store: &Store,
-        machine: &dyn Machine,
+        context: &dyn RolloutContext,
         now: Instant,
     ) -> Status {
         let mut status = Status::new(store, self.record.clone());
@@ -293,8 +293,8 @@ impl ActiveRollout {
             Stage::AwaitingBase if self.has_reached_live_stage => {
                 Some(Failure::new(Cause::Write, None, "", unix))
             }
-            _ if now >= self.expires_at => Some(deadline_failure(&status, store, machine, unix)),
-            _ if is_starter_revoked(&status.plan, machine) => {
+            _ if now >= self.expires_at => Some(deadline_failure(&status, store, context, unix)),
+            _ if is_starter_revoked(&status.plan, context) => {
                 Some(Failure::from_circumstance(Circumstance::TokenRevoked, None, unix))
             }
             _ if availability == ServiceAvailability::Reserved && self.attempt.occupies_service() => {
@@ -340,27 +340,27 @@ impl ActiveRollout {
 /// still run.
 ///
 /// A lost participant does not fail the rollout, because this node may be the one that is cut off.
-fn may_proceed(status: &Status, store: &Store, machine: &dyn Machine) -> bool {
-    !is_timer_missing(store, &status.plan) && first_lost_participant(status, store, machine).is_none()
+fn may_proceed(status: &Status, store: &Store, context: &dyn RolloutContext) -> bool {
+    !is_timer_missing(store, &status.plan) && first_lost_participant(status, store, context).is_none()
 }
 
 fn first_lost_participant<'a>(
     status: &'a Status,
     store: &Store,
-    machine: &dyn Machine,
+    context: &dyn RolloutContext,
 ) -> Option<&'a NodeId> {
-    status.plan.participants().find(|node| status.has_lost(node, machine.running_generation(node), store))
+    status.plan.participants().find(|node| status.has_lost(node, context.running_generation(node), store))
 }
 
-fn deadline_failure(status: &Status, store: &Store, machine: &dyn Machine, unix: Instant) -> Failure {
-    match first_lost_participant(status, store, machine) {
+fn deadline_failure(status: &Status, store: &Store, context: &dyn RolloutContext, unix: Instant) -> Failure {
+    match first_lost_participant(status, store, context) {
         Some(node) => Failure::from_circumstance(Circumstance::ParticipantLost, Some(node), unix),
         None => Failure::new(Cause::Deadline, status.first_pending(), "", unix),
     }
 }
 
-fn is_starter_revoked(plan: &Plan, machine: &dyn Machine) -> bool {
-    matches!(&plan.options.starter, Starter::Token(id) if machine.is_revoked(id))
+fn is_starter_revoked(plan: &Plan, context: &dyn RolloutContext) -> bool {
+    matches!(&plan.options.starter, Starter::Token(id) if context.is_revoked(id))
 }
 
 /// Returns how long a node waits before it closes a plan or repeats a commit.

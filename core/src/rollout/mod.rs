@@ -25,7 +25,7 @@ mod waves;
 mod status;
 mod commands;
 mod undo;
-mod machine;
+mod context;
 mod check_log;
 mod peers;
 mod attempt;
@@ -40,10 +40,10 @@ mod tests;
 pub use attempt::DEFAULT_WARM_UP_MAX;
 pub use check_log::CheckLog;
 pub use commands::{DEADLINE_MAX, Proposal, StartError, abort, abort_for_revocation, start};
+pub use context::{Checks, Consumer, FailedChecks, Mark, Rejection, RolloutContext, ServiceState};
 pub use decide::{Action, Rollouts, Staged};
 pub use eraser::{Eraser, Retention};
 pub use index::{Changes, PlanIndex};
-pub use machine::{Checks, Consumer, FailedChecks, Machine, Mark, Rejection, ServiceState};
 pub use peers::{Connectivity, lists_peers, running_generation};
 pub use plan::{
     Cause, Circumstance, Failure, OUTPUT_BYTES_MAX, Options, Outcome, Plan, Report, RolloutId, Starter,

@@ -16,7 +16,7 @@ use crate::runtime::budget::{self, MemoryBudget, UnsentResponses};
 use crate::runtime::commit_task::CommitTask;
 use crate::runtime::driver::Driver;
 use crate::runtime::events::EventHub;
-use crate::runtime::machine::NodeMachine;
+use crate::runtime::logic::NodeLogic;
 use crate::runtime::scheduling::Scheduling;
 use crate::runtime::uplink::UplinkTask;
 use crate::runtime::{check_runner, mark_writer};
@@ -155,7 +155,7 @@ impl NodeBuilder {
         let (check_jobs, job_receiver) = watch::channel(Default::default());
         let (mark_updates, mark_receiver) = mpsc::unbounded_channel();
         let (uplink_outputs, uplink_receiver) = mpsc::unbounded_channel();
-        let machine = NodeMachine {
+        let logic = NodeLogic {
             leaf_queues: Default::default(),
             uplink_outputs,
             mirrored_scope: watch::Sender::new(agent.mirrored_scope().cloned()),
@@ -170,7 +170,7 @@ impl NodeBuilder {
             mark_updates,
             staged_changes: Default::default(),
         };
-        let (mut driver, caller, acceptor) = Driver::new(machine, clock, self.faults.clone());
+        let (mut driver, caller, acceptor) = Driver::new(logic, clock, self.faults.clone());
         driver.proofs = proofs;
         driver.scheduling = scheduling;
         driver.link_opener = link_opener;
@@ -183,14 +183,14 @@ impl NodeBuilder {
             zone_tag: self.zone_tag_name().to_owned(),
             requires_seed: self.is_seed_required() || self.leaf.is_some(),
             fleet_keys: self.fleet_keys.clone().map(|keys| FleetKeys::new(keys, self.cluster_name())),
-            mirrored_scope: self.leaf.is_some().then(|| driver.machine.mirrored_scope.subscribe()),
+            mirrored_scope: self.leaf.is_some().then(|| driver.logic.mirrored_scope.subscribe()),
             caller: caller.clone(),
             large_page_budget: MemoryBudget::new(budget_bytes),
             unsent_responses: UnsentResponses::new(budget_bytes),
             acceptor,
             dashboard_dir: self.dashboard_dir.clone(),
             exit_reason: driver.exit_reason.subscribe(),
-            has_been_ready: driver.machine.gate.subscribe(),
+            has_been_ready: driver.logic.gate.subscribe(),
             server_exit,
             disk,
             log: self.log.clone(),
@@ -202,7 +202,7 @@ impl NodeBuilder {
             #[cfg(feature = "dns")]
             dns_addr: Default::default(),
         });
-        let queries = driver.machine.acks.subscribe_to_queries();
+        let queries = driver.logic.acks.subscribe_to_queries();
         tokio::spawn(driver.run());
         if let Some(file) = self.leaf.clone() {
             let task = UplinkTask { file, connector: self.connector.clone(), caller: caller.clone() };

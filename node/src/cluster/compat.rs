@@ -3,7 +3,7 @@
 use super::selection::select;
 use super::updates::Updates;
 use crate::handle::{NodeHandle, Stopped};
-use crate::runtime::machine::StoreDriver;
+use crate::runtime::logic::StoreDriver;
 use rumormill_agent::convert;
 use rumormill_api::{Catalog, ClusterView, ServiceView};
 

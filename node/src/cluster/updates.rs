@@ -3,7 +3,7 @@
 //! Updates are not queued. A slow subscriber receives the latest state when it polls.
 
 use crate::handle::{NodeHandle, Stopped};
-use crate::runtime::machine::StoreDriver;
+use crate::runtime::logic::StoreDriver;
 use futures_util::stream::{self, BoxStream};
 use futures_util::{Stream, StreamExt};
 use rumormill_api::Catalog;
@@ -50,7 +50,7 @@ impl NodeHandle {
     /// # Errors
     /// Fails if the node has stopped.
     pub async fn catalog_changes(&self) -> Result<Updates<()>, Stopped> {
-        let changes = self.call_driver(|driver| driver.machine.events.watch_cluster()).await?;
+        let changes = self.call_driver(|driver| driver.logic.events.watch_cluster()).await?;
         Ok(to_updates(changes))
     }
 
@@ -62,7 +62,7 @@ impl NodeHandle {
     ) -> Result<Updates<()>, Stopped> {
         let watch = |driver: &mut StoreDriver| {
             let now = driver.now();
-            driver.machine.events.catalog_watchers.watch(part, driver.machine.agent.engine(), now)
+            driver.logic.events.catalog_watchers.watch(part, driver.logic.agent.engine(), now)
         };
         Ok(to_updates(self.call_driver(watch).await?))
     }
@@ -82,7 +82,7 @@ impl NodeHandle {
         read: impl Fn(&mut StoreDriver) -> T + Clone + Send + 'static,
     ) -> Result<Updates<T>, Stopped> {
         self.wait_until_ready().await?;
-        let mut changes = self.call_driver(|driver| driver.machine.events.watch_cluster()).await?;
+        let mut changes = self.call_driver(|driver| driver.logic.events.watch_cluster()).await?;
         changes.mark_changed();
         let node = self.clone();
         let readings = stream::unfold((changes, Instant::now()), move |(mut changes, earliest)| {
@@ -109,7 +109,7 @@ fn to_updates<T: Send + Sync + 'static>(changes: watch::Receiver<T>) -> Updates<
 
 fn catalog(driver: &mut StoreDriver) -> Arc<Catalog> {
     let now = driver.now();
-    driver.machine.events.catalog(driver.machine.agent.engine(), now)
+    driver.logic.events.catalog(driver.logic.agent.engine(), now)
 }
 
 impl<T> Updates<T> {

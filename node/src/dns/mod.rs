@@ -96,7 +96,7 @@ impl DnsServer {
     /// # Errors
     /// Fails if the node has stopped.
     pub async fn start(self, node: &NodeHandle, ttl_s: u32) -> Result<(), Stopped> {
-        let changes = node.call_driver(|driver| driver.machine.events.watch_cluster()).await?;
+        let changes = node.call_driver(|driver| driver.logic.events.watch_cluster()).await?;
         let responder = Arc::new(DnsResponder {
             node: node.clone(),
             ttl_s,

@@ -61,8 +61,8 @@ impl NodeHandle {
     ) -> Result<u32, Stopped> {
         let done = self.call_driver(|driver| {
             let now = driver.now();
-            let id = start(driver.machine.agent.engine_mut(now), now);
-            driver.machine.acks.subscribe(id)
+            let id = start(driver.logic.agent.engine_mut(now), now);
+            driver.logic.acks.subscribe(id)
         });
         done.await?.await.map_err(|_| Stopped)
     }

@@ -47,7 +47,7 @@ impl NodeHandle {
         let received = declaration.received_rollout;
         let mut guard = RemoveOnDrop { node: self.clone(), id: Some(declaration.id.clone()) };
         let number = self.call_agent(|agent, now| agent.renew_consumer(declaration, now)).await??;
-        let mut changes = self.call_driver(|driver| driver.machine.staged_changes.subscribe()).await?;
+        let mut changes = self.call_driver(|driver| driver.logic.staged_changes.subscribe()).await?;
 
         let is_up_to_date = self.call_agent(move |agent, _| agent.confirm_delivery(number, received)).await?;
         if is_up_to_date {

@@ -3,7 +3,7 @@
 use super::node_handle::{NodeHandle, POLL_INTERVAL};
 use crate::runtime::disk::{CommitHandle, FlushError};
 use crate::runtime::driver::ExitReason;
-use crate::runtime::machine::StoreDriver;
+use crate::runtime::logic::StoreDriver;
 use crate::runtime::status::extended_status;
 use rumormill_agent::Stopped;
 use rumormill_agent::request::{AcceptDataLoss, Drain, Leave};

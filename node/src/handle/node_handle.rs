@@ -6,7 +6,7 @@ use crate::observability::log::LogControl;
 use crate::runtime::budget::{MemoryBudget, UnsentResponses};
 use crate::runtime::disk::{CommitHandle, FlushError};
 use crate::runtime::driver::ExitReason;
-use crate::runtime::machine::{StoreCaller, StoreDriver};
+use crate::runtime::logic::{StoreCaller, StoreDriver};
 use crate::runtime::rate_limits::RateLimits;
 use crate::trust::Scope;
 use crate::trust::leaf::FleetKeys;

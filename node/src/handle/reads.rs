@@ -92,7 +92,7 @@ impl NodeHandle {
     pub async fn trace(&self) -> Result<Vec<TraceRecord>, Stopped> {
         self.call_driver(|driver| {
             let now = driver.now();
-            driver.machine.events.recent_trace(driver.machine.agent.engine_mut(now), now)
+            driver.logic.events.recent_trace(driver.logic.agent.engine_mut(now), now)
         })
         .await
     }

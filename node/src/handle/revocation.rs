@@ -65,7 +65,7 @@ mod tests {
         let start = node.call_driver(|driver| {
             let now = driver.now();
             for write in rollout::start(proposal, driver.engine().state(), now).unwrap().1 {
-                driver.machine.agent.engine_mut(now).write(now, |store| write.apply(store, now)).unwrap();
+                driver.logic.agent.engine_mut(now).write(now, |store| write.apply(store, now)).unwrap();
             }
         });
         start.await.unwrap();

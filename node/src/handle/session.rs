@@ -68,8 +68,8 @@ impl Session for NodeSession {
     {
         let last_batch = self.last_batch.clone();
         self.node.call_driver(move |driver| {
-            let result = step(&mut driver.machine.agent, driver.clock.now());
-            if let Some((last_batch, disk)) = last_batch.zip(driver.machine.disk.as_ref()) {
+            let result = step(&mut driver.logic.agent, driver.clock.now());
+            if let Some((last_batch, disk)) = last_batch.zip(driver.logic.disk.as_ref()) {
                 last_batch.store(disk.next_batch(), Ordering::SeqCst);
             }
             result

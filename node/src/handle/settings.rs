@@ -66,7 +66,7 @@ impl NodeHandle {
         self.call_driver(|driver| {
             let now = driver.now();
             let always = tracing::enabled!(target: crate::observability::log::TARGET, tracing::Level::DEBUG);
-            driver.machine.events.set_traces_always(always, driver.machine.agent.engine_mut(now));
+            driver.logic.events.set_traces_always(always, driver.logic.agent.engine_mut(now));
         })
         .await?;
         Ok(())

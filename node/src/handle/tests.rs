@@ -19,7 +19,7 @@ async fn fill(node: &NodeHandle, count: usize, ttl: Option<rumormill_core::Durat
         for number in 0..count {
             let key = Key::new(&format!("k/{number}")).expect("a key");
             let value = Value::json(&number.into()).expect("a value");
-            driver.machine.agent.engine_mut(now).set(&key, value, ttl, now).expect("the write succeeds");
+            driver.logic.agent.engine_mut(now).set(&key, value, ttl, now).expect("the write succeeds");
         }
     });
     fill.await.expect("the node is running");

@@ -11,7 +11,7 @@ use crate::leaf::{LEAF_PATH, REFUSAL, receive_frame, send_frame, socket_config};
 use crate::observability::log;
 use crate::os::rlimit;
 use crate::runtime::gate::SyncRequirement;
-use crate::runtime::machine::StoreDriver;
+use crate::runtime::logic::StoreDriver;
 use crate::trust::leaf::LEAF_PROOF;
 use crate::trust::tls::ChannelBinding;
 use axum::extract::{Request, State};
@@ -141,8 +141,8 @@ impl LeafConnection {
         let hello = timeout(HELLO_TIMEOUT, receive_frame(&mut socket)).await.ok()?.ok()?;
         let (sender, queue) = mpsc::channel(QUEUED_MAX);
         let opened = self.call(move |driver| {
-            let session = driver.machine.agent.open_leaf_session(identity, &hello)?;
-            driver.machine.leaf_queues.insert(session, sender);
+            let session = driver.logic.agent.open_leaf_session(identity, &hello)?;
+            driver.logic.leaf_queues.insert(session, sender);
             Ok::<_, LeafRefusal>(session)
         });
         let session = match opened.await? {
@@ -154,8 +154,8 @@ impl LeafConnection {
         };
         self.exchange(session, socket, queue).await;
         let closed = self.call(move |driver| {
-            driver.machine.leaf_queues.remove(&session);
-            driver.machine.agent.close_leaf_session(session, driver.clock.now());
+            driver.logic.leaf_queues.remove(&session);
+            driver.logic.agent.close_leaf_session(session, driver.clock.now());
         });
         closed.await
     }
@@ -181,7 +181,7 @@ impl LeafConnection {
                 frame = queue.recv() => send(&mut socket, frame?).await?,
                 frame = received => {
                     let frame = frame.ok()?;
-                    let pause = self.call(move |driver| driver.machine.agent.handle_leaf_frame(session, &frame, driver.clock.now()));
+                    let pause = self.call(move |driver| driver.logic.agent.handle_leaf_frame(session, &frame, driver.clock.now()));
                     let pause = pause.await?;
                     read_at = Instant::now() + to_std_duration(pause);
                 }

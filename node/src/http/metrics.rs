@@ -5,7 +5,7 @@ use super::problem::{Failure, problem};
 use super::requests::RequestMetrics;
 use crate::handle::NodeHandle;
 use crate::runtime::disk::CommitHandle;
-use crate::runtime::machine::StoreDriver;
+use crate::runtime::logic::StoreDriver;
 use axum::Extension;
 use axum::extract::State;
 use axum::http::{HeaderValue, StatusCode, header};
@@ -150,14 +150,14 @@ fn render_metrics(
         "Number of writes that the store has seen.",
         engine.state().version().writes,
     )?;
-    if let Some(history) = driver.machine.agent.history_stats() {
+    if let Some(history) = driver.logic.agent.history_stats() {
         page.add_gauge("history_memory_bytes", "Estimated memory use of the history.", history.memory_bytes)?;
         let help = "Unix time before which this node refuses a prefix rollback.";
         page.add_gauge("history_start_time_seconds", help, history.recorded_since_us.div_ceil(1_000_000))?;
         let help = "Keys whose earlier versions were all evicted because the history was full.";
         page.add_counter("history_evicted_keys_total", help, history.evicted_keys)?;
     }
-    if let Some(disk) = driver.machine.disk.as_ref().map(CommitHandle::view) {
+    if let Some(disk) = driver.logic.disk.as_ref().map(CommitHandle::view) {
         page.add_counter("disk_commits_total", "Commits to the data directory.", disk.commits)?;
         let refuses = u64::from(disk.refused.is_some());
         page.add_gauge(
@@ -166,11 +166,11 @@ fn render_metrics(
             refuses,
         )?;
     }
-    if let Some(disk) = &driver.machine.disk {
+    if let Some(disk) = &driver.logic.disk {
         let help = "1 while commits to the data directory take more than 5 s.";
         page.add_gauge("disk_stalled", help, u64::from(disk.is_stalled()))?;
     }
-    let held = driver.machine.agent.held_view();
+    let held = driver.logic.agent.held_view();
     let help = "Nodes whose data is older than a restore from a backup, as far as this node knows, including itself.";
     page.add_gauge("held_nodes", help, held.nodes.len() as u64 + u64::from(held.held_by.is_some()))?;
     if let Some(left) =
@@ -189,17 +189,17 @@ fn render_metrics(
     page.add_gauge(
         "followers",
         "Watchers and dashboards subscribed to this node.",
-        driver.machine.events.subscriber_count(),
+        driver.logic.events.subscriber_count(),
     )?;
-    let behind = driver.machine.events.largest_backlog();
+    let behind = driver.logic.events.largest_backlog();
     page.add_gauge(
         "followers_behind",
         "Largest number of changes queued for one watcher or dashboard.",
         behind,
     )?;
     page.0.register(Box::new(requests.collector()))?;
-    page.add_histogram(&driver.machine.events.timings.write_propagation)?;
-    page.add_histogram(&driver.machine.events.timings.message_handling)?;
+    page.add_histogram(&driver.logic.events.timings.write_propagation)?;
+    page.add_histogram(&driver.logic.events.timings.message_handling)?;
     if let Some(ahead_s) = driver.clock_ahead_of_peers_s() {
         page.add_float_gauge(
             "clock_ahead_seconds",
@@ -226,7 +226,7 @@ struct ScrapeRegistry(Registry);
 impl ScrapeRegistry {
     /// Adds the store's limits and its usage of them.
     fn add_capacity_metrics(&self, driver: &StoreDriver) -> prometheus::Result<()> {
-        let capacity = driver.machine.agent.capacity();
+        let capacity = driver.logic.agent.capacity();
         let store = driver.engine().state();
         let view = capacity.view(store);
         self.add_gauge("store_bytes_max", "Limit on the total size of keys and values.", view.bytes_max)?;
@@ -256,27 +256,27 @@ impl ScrapeRegistry {
     }
 
     fn add_rollout_metrics(&self, driver: &mut StoreDriver) -> prometheus::Result<()> {
-        let counts = driver.machine.agent.rollout_counts(driver.clock.now());
+        let counts = driver.logic.agent.rollout_counts(driver.clock.now());
         let states =
             [(["running"], counts.running), (["stalled"], counts.stalled), (["failed"], counts.failed)];
         let help =
             "Rollouts that are running, are running without progress, or have failed in the last hour.";
         self.add_labelled_gauges("rollouts", help, ["state"], states)?;
         let help = "Machines that rejected or failed to apply a value, were edited, or lost their consumer.";
-        self.add_gauge("drifted_machines", help, driver.machine.agent.drifted_machine_count() as u64)?;
+        self.add_gauge("drifted_machines", help, driver.logic.agent.drifted_machine_count() as u64)?;
         let help = "Keys whose bundle is halted, because too many machines have rejected it.";
-        self.add_gauge("halted_deployments", help, driver.machine.agent.halted_deployment_count() as u64)?;
-        if let Some(count) = driver.machine.agent.leaf_count() {
+        self.add_gauge("halted_deployments", help, driver.logic.agent.halted_deployment_count() as u64)?;
+        if let Some(count) = driver.logic.agent.leaf_count() {
             self.add_gauge("leaves", "Leaves that are connected to this hub.", count as u64)?;
         }
-        if let Some(uplink) = driver.machine.agent.uplink_view() {
+        if let Some(uplink) = driver.logic.agent.uplink_view() {
             self.add_gauge(
                 "leaf_connected",
                 "1 if this leaf is connected to a hub.",
                 u64::from(uplink.hub.is_some()),
             )?;
         }
-        let consumers = driver.machine.agent.consumer_count() as u64;
+        let consumers = driver.logic.agent.consumer_count() as u64;
         self.add_gauge("rollout_consumers", "Programs that receive staged values from this node.", consumers)
     }
 

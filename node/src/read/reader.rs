@@ -6,7 +6,7 @@ use crate::handle::{NodeHandle, Stopped};
 use crate::observability::subscription::{SubscriberKind, Subscription};
 use crate::runtime::budget::UNCOUNTED_BYTES_MAX;
 use crate::runtime::events::{WatchFrom, WatchStart};
-use crate::runtime::machine::StoreDriver;
+use crate::runtime::logic::StoreDriver;
 use crate::runtime::status::extended_status;
 use crate::trust::{Credential, Invalidated, Scope};
 use rumormill_agent::convert::KeyEvent;
@@ -93,7 +93,7 @@ impl ScopedReader {
     ) -> Result<WatchStart, ReadInterrupted> {
         let prefixes = selection.prefixes.clone();
         let subscriber = self.subscriber;
-        self.call_driver(move |driver| driver.machine.events.watch_keys(&prefixes, &start, subscriber)).await
+        self.call_driver(move |driver| driver.logic.events.watch_keys(&prefixes, &start, subscriber)).await
     }
 
     /// Removes the oldest page of changes from a subscription, and returns it with the current values.
@@ -109,7 +109,7 @@ impl ScopedReader {
                 if page.is_full() {
                     break;
                 }
-                let event = driver.machine.events.to_watch_event(change, driver.engine());
+                let event = driver.logic.events.to_watch_event(change, driver.engine());
                 page.push(event.entry.as_ref().map_or(event.key.len(), PageItem::bytes), event);
             }
             page
@@ -159,7 +159,7 @@ impl ScopedReader {
     }
 
     pub(crate) async fn minute_stats(&self) -> Result<MinuteList, ReadInterrupted> {
-        self.read_redacted(|driver| MinuteList { minutes: driver.machine.events.minutes.completed_minutes() })
+        self.read_redacted(|driver| MinuteList { minutes: driver.logic.events.minutes.completed_minutes() })
             .await
     }
 

@@ -7,7 +7,7 @@
 //! The task also saves the history, so that its file has a checkpoint for each commit.
 
 use super::disk::CommitHandle;
-use super::machine::StoreCaller;
+use super::logic::StoreCaller;
 use super::scheduling::{Scheduling, select_by};
 use rumormill_agent::Savers;
 use rumormill_agent::commit::{

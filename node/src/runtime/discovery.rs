@@ -1,6 +1,6 @@
 //! Resolves the names of seeds. [`rumormill_agent::seeds`] decides when, and which addresses the node joins.
 
-use super::machine::StoreCaller;
+use super::logic::StoreCaller;
 use crate::net::address::{pin_to_ip, socket_address};
 use crate::net::resolver;
 use crate::observability::log::warn_once;

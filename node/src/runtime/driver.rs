@@ -1,6 +1,6 @@
 //! The task that owns a state machine and its links.
 //!
-//! The driver passes link events, calls from handles and timeouts to the machine, performs its outputs, and sleeps until
+//! The driver passes link events, calls from handles and timeouts to the logic, performs its outputs, and sleeps until
 //! the next deadline. It makes no decisions.
 
 use super::dial_errors::DialErrors;
@@ -55,8 +55,8 @@ const BATCH: usize = 32;
 /// Time after which a batch of calls ends, so that links and timers are not delayed.
 const CALL_BATCH_DURATION: Duration = Duration::from_micros(200);
 
-/// A state machine that contains an engine.
-pub(crate) trait Machine: Send + 'static {
+/// The logic that a driver runs: a state machine that contains an engine.
+pub(crate) trait Logic: Send + 'static {
     type State: State;
 
     fn engine(&self) -> &Engine<Self::State>;
@@ -66,7 +66,7 @@ pub(crate) trait Machine: Send + 'static {
     /// See [`Engine::on_link_progress`].
     fn on_link_progress(&mut self, link: LinkId, now: Instant);
 
-    /// Returns the next output of the engine. The machine performs all other work itself.
+    /// Returns the next output of the engine. The logic performs all other work itself.
     fn poll(&mut self, now: Instant) -> Option<Output>;
 
     fn deadline(&self) -> Option<Instant>;
@@ -74,7 +74,7 @@ pub(crate) trait Machine: Send + 'static {
     /// Publishes an event that the driver has logged.
     fn on_event(&mut self, event: Event, now: Instant);
 
-    /// Records how long the machine took to process a message.
+    /// Records how long the logic took to process a message.
     fn record_latency(&mut self, _span: std::time::Duration) {}
 
     /// Called when the system clock has been stepped. `unix` is its new time.
@@ -109,34 +109,34 @@ impl Acceptor {
     }
 }
 
-type Call<M> = Box<dyn FnOnce(&mut Driver<M>) + Send>;
+type Call<L> = Box<dyn FnOnce(&mut Driver<L>) + Send>;
 
 /// A handle for running closures on the driver's task. Cloning is cheap.
-pub(crate) struct DriverHandle<M> {
-    calls: mpsc::Sender<Call<M>>,
+pub(crate) struct DriverHandle<L> {
+    calls: mpsc::Sender<Call<L>>,
     stop: watch::Sender<bool>,
 }
 
-impl<M> Clone for DriverHandle<M> {
+impl<L> Clone for DriverHandle<L> {
     fn clone(&self) -> Self {
         Self { calls: self.calls.clone(), stop: self.stop.clone() }
     }
 }
 
-impl<M> fmt::Debug for DriverHandle<M> {
+impl<L> fmt::Debug for DriverHandle<L> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Caller").finish_non_exhaustive()
     }
 }
 
-impl<M: Machine> DriverHandle<M> {
+impl<L: Logic> DriverHandle<L> {
     /// Runs `call` on the driver's task and returns its result, or `None` if the node has stopped.
     pub(crate) async fn call<T: Send + 'static>(
         &self,
-        call: impl FnOnce(&mut Driver<M>) -> T + Send + 'static,
+        call: impl FnOnce(&mut Driver<L>) -> T + Send + 'static,
     ) -> Option<T> {
         let (answer, answered) = tokio::sync::oneshot::channel();
-        let call: Call<M> = Box::new(move |driver| {
+        let call: Call<L> = Box::new(move |driver| {
             // The caller may have been cancelled.
             let _ = answer.send(call(driver));
         });
@@ -179,8 +179,8 @@ pub enum ExitReason {
 }
 
 /// A state machine together with its clock and its links.
-pub(crate) struct Driver<M> {
-    pub(crate) machine: M,
+pub(crate) struct Driver<L> {
+    pub(crate) logic: L,
     pub(crate) clock: Clock,
     /// Reads the system clock. Tests replace this function.
     pub(crate) read_system_clock: fn(&Clock) -> Instant,
@@ -190,7 +190,7 @@ pub(crate) struct Driver<M> {
     /// Set once the node is no longer a member of its cluster.
     pub(crate) exit_reason: watch::Sender<Option<ExitReason>>,
     /// The calls that run as soon as the engine has stopped, before the driver can exit.
-    pub(crate) calls_after_leave: Vec<Call<M>>,
+    pub(crate) calls_after_leave: Vec<Call<L>>,
     /// The node's credentials, if the cluster has a key.
     pub(crate) proofs: Option<Arc<KeyProofs>>,
     pub(crate) connector: Connector,
@@ -205,13 +205,13 @@ pub(crate) struct Driver<M> {
     accepted_link_count: u64,
     link_tasks: JoinSet<()>,
     link_events: mpsc::Sender<LinkEvent>,
-    mailbox: Option<Mailbox<M>>,
+    mailbox: Option<Mailbox<L>>,
 }
 
-struct Mailbox<M> {
+struct Mailbox<L> {
     link_events: mpsc::Receiver<LinkEvent>,
     accepted_connections: mpsc::Receiver<AcceptedConnection>,
-    calls: mpsc::Receiver<Call<M>>,
+    calls: mpsc::Receiver<Call<L>>,
     stop: watch::Receiver<bool>,
 }
 
@@ -225,9 +225,9 @@ struct LinkHandle {
     dialled_address: Option<Address>,
 }
 
-impl<M: Machine> Driver<M> {
+impl<L: Logic> Driver<L> {
     /// Creates a driver, and the handles for calling it and for passing connections to it.
-    pub(crate) fn new(machine: M, clock: Clock, faults: Option<Faults>) -> (Self, DriverHandle<M>, Acceptor) {
+    pub(crate) fn new(logic: L, clock: Clock, faults: Option<Faults>) -> (Self, DriverHandle<L>, Acceptor) {
         let (reports, reports_end) = mpsc::channel(REPORTS_MAX);
         let (calls, calls_end) = mpsc::channel(CALLS_MAX);
         let (accepted, accepted_end) = mpsc::channel(ACCEPTED_MAX);
@@ -239,7 +239,7 @@ impl<M: Machine> Driver<M> {
             stop: stop_end,
         };
         let driver = Self {
-            machine,
+            logic,
             clock,
             read_system_clock: Clock::unix_now,
             system_clock_ahead_us: 0,
@@ -269,7 +269,7 @@ impl<M: Machine> Driver<M> {
         let mut batch = Vec::with_capacity(BATCH);
         loop {
             self.handle_outputs();
-            let deadline = self.machine.deadline();
+            let deadline = self.logic.deadline();
             let is_due = deadline.is_some_and(|at| at <= self.now());
             if is_due {
                 // More work is already due, for example because many values expire together. Let other tasks
@@ -308,7 +308,7 @@ impl<M: Machine> Driver<M> {
             });
             while self.link_tasks.try_join_next().is_some() {}
         }
-        self.log_throttle.log_summary(self.machine.engine().id());
+        self.log_throttle.log_summary(self.logic.engine().id());
         self.set_exit_reason_once(ExitReason::ShutDown);
         self.close_all().await;
     }
@@ -325,12 +325,12 @@ impl<M: Machine> Driver<M> {
         Some(self.system_clock_ahead_us.saturating_sub(peers_ahead) as f64 / 1e6)
     }
 
-    pub(crate) fn engine(&self) -> &Engine<M::State> {
-        self.machine.engine()
+    pub(crate) fn engine(&self) -> &Engine<L::State> {
+        self.logic.engine()
     }
 
     /// Runs `call` and the calls that are queued behind it. They share one update of the timer.
-    fn run_calls(&mut self, mut call: Call<M>, queued: &mut mpsc::Receiver<Call<M>>) {
+    fn run_calls(&mut self, mut call: Call<L>, queued: &mut mpsc::Receiver<Call<L>>) {
         let batch_ends_at = self.now() + CALL_BATCH_DURATION;
         loop {
             self.detect_clock_step();
@@ -344,7 +344,7 @@ impl<M: Machine> Driver<M> {
         }
     }
 
-    /// Detects a step of the system clock and reports it to the machine. This precedes each input, so that the
+    /// Detects a step of the system clock and reports it to the logic. This precedes each input, so that the
     /// history records the input after the step.
     fn detect_clock_step(&mut self) {
         let now = self.now();
@@ -357,9 +357,9 @@ impl<M: Machine> Driver<M> {
         if self.now().since(now).as_micros() > CLOCK_READ_MAX_US {
             return;
         }
-        log::clock_stepped(self.machine.engine().id(), ahead.saturating_sub(self.system_clock_ahead_us));
+        log::clock_stepped(self.logic.engine().id(), ahead.saturating_sub(self.system_clock_ahead_us));
         self.system_clock_ahead_us = ahead;
-        self.machine.on_clock_step(unix, now);
+        self.logic.on_clock_step(unix, now);
     }
 
     fn tick(&mut self) {
@@ -369,7 +369,7 @@ impl<M: Machine> Driver<M> {
         if let Some(due) = self.stuck_timer_watchdog.on_timeout(due) {
             log::timer_stuck(self.engine().id(), due);
         }
-        self.machine.handle(Input::Timeout, now);
+        self.logic.handle(Input::Timeout, now);
     }
 
     fn on_link_event(&mut self, report: LinkEvent) {
@@ -382,25 +382,25 @@ impl<M: Machine> Driver<M> {
                 if let Some(LinkHandle { dialled_address: Some(address), .. }) = self.links.get(&link) {
                     self.dial_errors.remove(address);
                 }
-                self.machine.handle(Input::LinkUp { link, codec }, now);
+                self.logic.handle(Input::LinkUp { link, codec }, now);
             }
             LinkEvent::Received { link, frame } => {
                 let begun = std::time::Instant::now();
-                self.machine.handle(Input::Received { link, frame }, now);
-                self.machine.record_latency(begun.elapsed());
+                self.logic.handle(Input::Received { link, frame }, now);
+                self.logic.record_latency(begun.elapsed());
             }
-            LinkEvent::Progress { link } => self.machine.on_link_progress(link, now),
-            LinkEvent::Broke { link, refusal } => self.machine.handle(Input::Invalid { link, refusal }, now),
+            LinkEvent::Progress { link } => self.logic.on_link_progress(link, now),
+            LinkEvent::Broke { link, refusal } => self.logic.handle(Input::Invalid { link, refusal }, now),
             LinkEvent::Sent { link, frames } => {
                 for _ in 0..frames {
-                    self.machine.handle(Input::Sent { link }, now);
+                    self.logic.handle(Input::Sent { link }, now);
                 }
             }
             LinkEvent::Closed { link, refusal } => {
                 if let Some(line) = self.links.remove(&link) {
-                    log::closed_by_peer(self.machine.engine().id(), &line.remote_addr, &refusal);
+                    log::closed_by_peer(self.logic.engine().id(), &line.remote_addr, &refusal);
                     self.record_close(&line, &refusal);
-                    self.machine.handle(Input::LinkClosed { link, refusal }, now);
+                    self.logic.handle(Input::LinkClosed { link, refusal }, now);
                 }
             }
             LinkEvent::Down { link, failure, reason, is_refused } => {
@@ -412,7 +412,7 @@ impl<M: Machine> Driver<M> {
                         Some(failure) => Input::LinkFailed { link, failure, reason },
                         None => Input::LinkDown { link, reason },
                     };
-                    self.machine.handle(down, now);
+                    self.logic.handle(down, now);
                 }
             }
         }
@@ -426,7 +426,7 @@ impl<M: Machine> Driver<M> {
 
     fn record_dial_error(&mut self, link: &LinkHandle, reason: &str) {
         if let Some(address) = &link.dialled_address {
-            self.dial_errors.record(self.machine.engine(), address, reason, self.clock.now());
+            self.dial_errors.record(self.logic.engine(), address, reason, self.clock.now());
         }
     }
 
@@ -452,10 +452,10 @@ impl<M: Machine> Driver<M> {
             Some(name) => Input::GuestUp { link, codec, name },
             None => Input::LinkUp { link, codec },
         };
-        self.machine.handle(up, now);
+        self.logic.handle(up, now);
     }
 
-    /// Adds a link that a peer has dialled. The caller reports to the machine that it is up.
+    /// Adds a link that a peer has dialled. The caller reports to the logic that it is up.
     pub(crate) fn add_incoming_link(&mut self, remote_addr: SocketAddr) -> LinkEnd {
         self.accepted_link_count += 1;
         self.add_link(LinkId::Accepted(self.accepted_link_count), remote_addr.to_string(), None)
@@ -477,7 +477,7 @@ impl<M: Machine> Driver<M> {
         let network_path = self
             .faults
             .as_ref()
-            .and_then(|faults| faults.network_path(self.machine.engine().id(), address.as_str()));
+            .and_then(|faults| faults.network_path(self.logic.engine().id(), address.as_str()));
         let dialler = Dialler {
             connector: self.connector.clone(),
             own_address: self.engine().config().address.clone(),
@@ -521,20 +521,20 @@ impl<M: Machine> Driver<M> {
     /// Performs all pending outputs.
     fn handle_outputs(&mut self) {
         let now = self.now();
-        while let Some(output) = self.machine.poll(now) {
+        while let Some(output) = self.logic.poll(now) {
             match output {
                 Output::Dial { link, address } => self.dial(link, address),
                 Output::Send { link, frame } => self.send(link, frame),
                 Output::Close { link, refusal } => self.close(link, refusal),
                 Output::Event(event) => {
-                    let node = self.machine.engine().id();
+                    let node = self.logic.engine().id();
                     if self.log_throttle.add_to_summary(node, &event, now) {
                         debug!(target: log::TARGET, %node, ?event, "a member or a service changed");
                     } else {
                         log::engine_event(node, &event);
                     }
                     self.record_exit_reason(&event);
-                    self.machine.on_event(event, now);
+                    self.logic.on_event(event, now);
                 }
             }
         }
@@ -576,7 +576,7 @@ impl<M: Machine> Driver<M> {
 
     fn close(&mut self, link: LinkId, refusal: Refusal) {
         let Some(line) = self.links.remove(&link) else { return };
-        log::link_closed(self.machine.engine().id(), link, &line.remote_addr, &refusal);
+        log::link_closed(self.logic.engine().id(), link, &line.remote_addr, &refusal);
         self.record_close(&line, &refusal);
         // If the task has already exited, the link is already closed.
         let _ = line.commands.close_request.send(refusal);

@@ -1,6 +1,6 @@
 //! The task that saves start marks, so that the driver never waits for the disk.
 
-use super::machine::StoreCaller;
+use super::logic::StoreCaller;
 use super::scheduling::Scheduling;
 use rumormill_agent::files::Files;
 use rumormill_agent::rollouts::{MarkUpdate, RolloutStartMarks};

@@ -2,7 +2,7 @@
 
 pub(crate) mod scheduling;
 pub(crate) mod driver;
-pub(crate) mod machine;
+pub(crate) mod logic;
 pub(crate) mod uplink;
 pub mod events;
 mod catalog_watchers;

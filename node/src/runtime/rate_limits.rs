@@ -2,7 +2,7 @@
 //!
 //! Requests lock a table directly, instead of calling the driver. The driver takes that lock for a bounded number of segments.
 
-use super::machine::{StoreCaller, StoreDriver};
+use super::logic::{StoreCaller, StoreDriver};
 use crate::clock::Clock;
 use crate::observability::subscription::Subscription;
 use rumormill_agent::rate_limit::{RateDecision, RateTable, UserHash};
@@ -53,7 +53,7 @@ impl RateLimits {
         }
         let clock = driver.clock;
         let table = RateTable::new(&id.0, window, users_max, driver.engine().state(), clock.unix_now());
-        let subscription = driver.machine.events.watch_rate_segments(table.key_prefix());
+        let subscription = driver.logic.events.watch_rate_segments(table.key_prefix());
         let table = Arc::new(SharedTable { table: Mutex::new(table), clock, request_counted: Notify::new() });
         tokio::spawn(exchange_counts(table.clone(), subscription, caller));
         tables.insert(id, table.clone());

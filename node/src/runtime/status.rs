@@ -1,26 +1,26 @@
 //! The status that a node reports.
 
 use super::disk::CommitHandle;
-use super::machine::StoreDriver;
+use super::logic::StoreDriver;
 use crate::clock::unix_at;
 use rumormill_agent::observe;
 use rumormill_api::{ExtendedStatus, StatusView};
 
 /// Returns the node's status, including the fields that were added after 0.1.1.
 pub(crate) fn extended_status(driver: &StoreDriver) -> ExtendedStatus {
-    let mut status = observe::extend_status(status(driver), &driver.machine.agent, driver.now());
+    let mut status = observe::extend_status(status(driver), &driver.logic.agent, driver.now());
     status.extension.dial_errors = driver.dial_errors.views(driver.engine(), driver.now());
     status.extension.clock_ahead_ms = driver.clock_ahead_of_peers_s().map(|seconds| (seconds * 1e3) as i64);
-    status.extension.disk_stalled = driver.machine.disk.as_ref().is_some_and(CommitHandle::is_stalled);
+    status.extension.disk_stalled = driver.logic.disk.as_ref().is_some_and(CommitHandle::is_stalled);
     status
 }
 
 /// Returns the node's status.
 pub(crate) fn status(driver: &StoreDriver) -> StatusView {
     let uptime_ms = u64::try_from(driver.clock.uptime().as_millis()).unwrap_or(u64::MAX);
-    let mut status = observe::status(driver.engine(), driver.machine.protection, uptime_ms, driver.now());
+    let mut status = observe::status(driver.engine(), driver.logic.protection, uptime_ms, driver.now());
     status.pid = std::process::id();
-    status.disk = driver.machine.disk.as_ref().map(CommitHandle::view);
+    status.disk = driver.logic.disk.as_ref().map(CommitHandle::view);
     if let Some(proofs) = &driver.proofs {
         status.keys = proofs.key_ids();
         status.certificate_expires_us = proofs.tls().expires_at().map(|at| unix_at(at).as_micros());

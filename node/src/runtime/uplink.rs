@@ -1,6 +1,6 @@
 //! Performs the dials of a leaf, and carries its messages.
 
-use super::machine::StoreCaller;
+use super::logic::StoreCaller;
 use crate::leaf::{LeafFile, dial_hub};
 use crate::net::connector::Connector;
 use bytes::Bytes;

@@ -1,7 +1,7 @@
 //! The nodes and the faults of a simulated network.
 
 use crate::net::address::gossip_address;
-use crate::runtime::machine::StoreCaller;
+use crate::runtime::logic::StoreCaller;
 use rumormill_core::{Address, hash};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{Ipv4Addr, SocketAddr};

@@ -8,7 +8,7 @@ use crate::clock::Clock;
 use crate::handle::Stopped;
 use crate::http;
 use crate::net::address::gossip_address;
-use crate::runtime::driver::{Driver, DriverHandle, Machine};
+use crate::runtime::driver::{Driver, DriverHandle, Logic};
 use rumormill_core::config::INTERVAL_MAX;
 use rumormill_core::state::text::TextTooLong;
 use rumormill_core::{
@@ -42,7 +42,7 @@ pub struct ManualCluster {
 struct ManualNode {
     id: NodeId,
     local_addr: SocketAddr,
-    caller: DriverHandle<TextMachine>,
+    caller: DriverHandle<TextLogic>,
     server_exit: Arc<Semaphore>,
 }
 
@@ -71,12 +71,12 @@ pub struct Exchange {
 
 /// An engine that forwards its events to the cluster's queue.
 #[derive(Debug)]
-struct TextMachine {
+struct TextLogic {
     engine: Engine<Text>,
     events: mpsc::Sender<Heard>,
 }
 
-impl Machine for TextMachine {
+impl Logic for TextLogic {
     type State = Text;
 
     fn engine(&self) -> &Engine<Text> {
@@ -145,8 +145,8 @@ impl ManualCluster {
             let text = Text::new(id.clone(), generation);
             let seed = generation.0.wrapping_add(seed as u64);
             let engine = Engine::with_members(config, text, members.clone(), seed, clock.now())?;
-            let machine = TextMachine { engine, events: sender.clone() };
-            let (driver, caller, acceptor) = Driver::new(machine, clock, None);
+            let logic = TextLogic { engine, events: sender.clone() };
+            let (driver, caller, acceptor) = Driver::new(logic, clock, None);
             tokio::spawn(driver.run());
             let serving = Arc::new(Semaphore::new(0));
             let stop = caller.clone();
@@ -173,7 +173,7 @@ impl ManualCluster {
     pub async fn values(&self) -> Result<Vec<String>, Stopped> {
         let mut values = Vec::new();
         for node in &self.nodes {
-            values.push(node.call(|driver| driver.machine.engine.state().value().to_owned()).await?);
+            values.push(node.call(|driver| driver.logic.engine.state().value().to_owned()).await?);
         }
         Ok(values)
     }
@@ -187,7 +187,7 @@ impl ManualCluster {
         self.nodes[at]
             .call(move |driver| {
                 let now = driver.now();
-                driver.machine.engine.write(now, |state| state.set(&text, now).map(|merged| ((), merged)))
+                driver.logic.engine.write(now, |state| state.set(&text, now).map(|merged| ((), merged)))
             })
             .await
     }
@@ -203,7 +203,7 @@ impl ManualCluster {
         let selected_peer = sender
             .call(|driver| {
                 let now = driver.now();
-                driver.machine.engine.gossip_once(now)
+                driver.logic.engine.gossip_once(now)
             })
             .await?;
         let Some(peer) = selected_peer else { return Ok(None) };
@@ -234,7 +234,7 @@ impl ManualCluster {
 impl ManualNode {
     async fn call<T: Send + 'static>(
         &self,
-        call: impl FnOnce(&mut Driver<TextMachine>) -> T + Send + 'static,
+        call: impl FnOnce(&mut Driver<TextLogic>) -> T + Send + 'static,
     ) -> Result<T, Stopped> {
         self.caller.call(call).await.ok_or(Stopped)
     }

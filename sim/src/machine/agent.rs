@@ -102,7 +102,7 @@ pub(crate) struct LocalFacts<'a> {
     pub(crate) now: Instant,
 }
 
-impl rollout::Machine for LocalFacts<'_> {
+impl rollout::RolloutContext for LocalFacts<'_> {
     fn service_state(&self, _service: &str, key: &Key) -> ServiceState {
         let mut state = ServiceState {
             health: if self.agent.is_healthy() { Ok(()) } else { Err("the health check failed".into()) },

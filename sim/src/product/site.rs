@@ -4,7 +4,7 @@ use super::neighbour::Neighbour;
 use super::support::{BUNDLE, SITE};
 use rumormill_agent::chunks::manifest_of;
 use rumormill_agent::deploy::Bundle;
-use rumormill_agent::sync::{Journal, Release, Step, StoredReleases, SyncConfig, SyncState};
+use rumormill_agent::installer::{Installer, InstallerConfig, Journal, Release, Step, StoredReleases};
 use rumormill_api::inventory::MachineCause;
 use rumormill_core::{Duration, Instant};
 use serde::{Deserialize, Serialize};
@@ -43,7 +43,7 @@ pub(crate) struct LoadedBundle {
 }
 
 pub(crate) struct SyncProcess {
-    pub(crate) state: SyncState,
+    pub(crate) state: Installer,
     pub(crate) started_at: Instant,
     /// The running step, and its end.
     pub(crate) step: Option<(Step, Instant)>,
@@ -106,7 +106,7 @@ impl Site {
     }
 
     pub(crate) fn start_sync(&mut self, now: Instant) {
-        let config = SyncConfig {
+        let config = InstallerConfig {
             key: BUNDLE.into(),
             service: SITE.into(),
             path: "/site".into(),
@@ -119,7 +119,7 @@ impl Site {
             active: self.linked().cloned(),
             last_number: self.releases.keys().copied().max().max(self.journal.previous_release).unwrap_or(0),
         };
-        let state = SyncState::new(config, stored, now);
+        let state = Installer::new(config, stored, now);
         self.process = Some(SyncProcess {
             state,
             started_at: now,
@@ -228,7 +228,7 @@ impl Site {
     /// Removes and retires releases, as the worker does between its steps.
     pub(crate) fn clean_up(&mut self) {
         self.remove_unused_releases();
-        self.retire_all_but(&self.sync_state().used_releases());
+        self.retire_all_but(&self.installer().used_releases());
     }
 
     fn reload(&mut self, now: Instant) -> Result<(), MachineCause> {
@@ -271,7 +271,7 @@ impl Site {
     }
 
     fn remove_unused_releases(&mut self) {
-        let kept = self.sync_state().kept_releases();
+        let kept = self.installer().kept_releases();
         self.releases.retain(|number, _| kept.contains(number));
         self.opened_release.take_if(|number| !kept.contains(number));
     }
@@ -284,7 +284,7 @@ impl Site {
         !self.retired_releases.contains(&number)
     }
 
-    fn sync_state(&self) -> &SyncState {
+    fn installer(&self) -> &Installer {
         &self.process.as_ref().expect("a process runs").state
     }
 }

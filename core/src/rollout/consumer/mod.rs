@@ -9,7 +9,7 @@
 #[cfg(test)]
 mod tests;
 
-use super::machine::Rejection;
+use super::context::Rejection;
 use super::plan::{OUTPUT_BYTES_MAX, RolloutId};
 use crate::time::{Duration, Instant};
 use alloc::string::String;

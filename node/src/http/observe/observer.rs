@@ -128,7 +128,7 @@ impl Observer {
             .call_driver(|driver| {
                 let now = driver.now();
                 (
-                    driver.machine.events.subscribe_to_trace(driver.machine.agent.engine_mut(now), now),
+                    driver.logic.events.subscribe_to_trace(driver.logic.agent.engine_mut(now), now),
                     driver.engine().state().fact_count(),
                 )
             })

@@ -7,7 +7,7 @@ use crate::support::connect::client;
 use anyhow::Context;
 use rumormill_agent::chunks::manifest_of;
 use rumormill_agent::deploy::Bundle;
-use rumormill_agent::sync::StepError;
+use rumormill_agent::installer::StepError;
 use rumormill_api::inventory::MachineCause;
 use rumormill_node::archive::{Chunks, Contents};
 use rumormill_node::client::Client;

@@ -1,6 +1,6 @@
 //! `rumormill sync`: keeps a directory up to date with a bundle.
 //!
-//! [`SyncState`] makes the decisions. `shared` connects it to the node, and `worker` performs its steps.
+//! [`Installer`] makes the decisions. `shared` connects it to the node, and `worker` performs its steps.
 
 mod shared;
 mod tree;
@@ -19,7 +19,7 @@ use super::consumer::inventory::reported_path;
 use crate::args::SyncArgs;
 use crate::support::exit::ExitError;
 use releases::Releases;
-use rumormill_agent::sync::{SyncConfig, SyncState};
+use rumormill_agent::installer::{Installer, InstallerConfig};
 use rumormill_core::Instant;
 use shared::SharedState;
 use std::sync::Arc;
@@ -35,8 +35,8 @@ pub(crate) async fn run(args: &SyncArgs) -> anyhow::Result<()> {
         return once::install(&Arc::new(releases), stored, args).await;
     };
     let path = reported_path(releases.layout.path());
-    let config = SyncConfig { key: args.key.clone(), service, path, seed: rand::random() };
-    let state = SharedState::new(SyncState::new(config, stored, Instant::ZERO));
+    let config = InstallerConfig { key: args.key.clone(), service, path, seed: rand::random() };
+    let state = SharedState::new(Installer::new(config, stored, Instant::ZERO));
     let mut worker = Worker::new(releases, &state, args)?;
     // The first report must not hide an edit that was made while no process was running.
     worker.inspect_files().await;

@@ -13,7 +13,7 @@ use crate::support::connect::{client, explain_client_error, wait_for_sync};
 use crate::support::runner::{CommandRunner, Supervisor};
 use anyhow::{Context, bail, ensure};
 use rumormill_agent::deploy::Bundle;
-use rumormill_agent::sync::{Release, StoredReleases};
+use rumormill_agent::installer::{Release, StoredReleases};
 use rumormill_api::exact::EntryView;
 use rumormill_api::inventory::MachineCause;
 use rumormill_node::archive::Contents;

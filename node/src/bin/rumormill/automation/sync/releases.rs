@@ -23,7 +23,7 @@ use crate::support::locked_file::{LockedFile, hidden_sibling};
 use anyhow::{Context, bail, ensure};
 use rumormill_agent::chunks::manifest_of;
 use rumormill_agent::deploy::Bundle;
-use rumormill_agent::sync::{Journal, Release, StoredReleases};
+use rumormill_agent::installer::{Journal, Release, StoredReleases};
 use rumormill_disk::sync_directory;
 use rumormill_node::archive::Contents;
 use rumormill_node::draft::{Draft, PRIVATE};

@@ -4,7 +4,7 @@ use crate::automation::consumer::inventory::send_report;
 use crate::automation::consumer::{Consumer, Shared};
 use crate::support::connect::explain_deploy_error;
 use crate::support::runner::Supervisor;
-use rumormill_agent::sync::SyncState;
+use rumormill_agent::installer::Installer;
 use rumormill_api::rollouts::{ConsumerBody, ConsumerView};
 use rumormill_core::Instant;
 use rumormill_core::rollout::consumer::{GRACE, Reconnect};
@@ -15,17 +15,17 @@ use tokio::time::{sleep, timeout};
 /// The precision of the state machine's time limits.
 const TICK: Duration = Duration::from_millis(500);
 
-pub(super) type SharedState = Shared<SyncState>;
+pub(super) type SharedState = Shared<Installer>;
 
 impl SharedState {
     /// Waits for an input or for the next tick.
     pub(super) async fn tick(&self) {
         let _ = timeout(TICK, self.changed()).await;
-        self.modify(SyncState::handle_time);
+        self.modify(Installer::handle_time);
     }
 
     pub(super) fn stop(&self) {
-        self.modify(SyncState::handle_stop);
+        self.modify(Installer::handle_stop);
     }
 
     pub(super) async fn stopped(&self) {

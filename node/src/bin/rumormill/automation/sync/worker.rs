@@ -12,8 +12,8 @@ use crate::os::signals::Hangups;
 use crate::support::runner::{CommandRunner, Supervisor};
 use anyhow::{Context, anyhow};
 use rumormill_agent::deploy::Bundle;
+use rumormill_agent::installer::{Installer, Release, Step, StepError};
 use rumormill_agent::rollouts::OLD_FILES_ADVICE;
-use rumormill_agent::sync::{Release, Step, StepError, SyncState};
 use rumormill_api::inventory::MachineCause;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -64,7 +64,7 @@ impl<'a> Worker<'a> {
         loop {
             self.notice_stop_signal();
             let is_stopping = self.state.read().is_stopping();
-            let step = self.state.modify(SyncState::next_step);
+            let step = self.state.modify(Installer::next_step);
             self.fetcher.retain(self.state.read().bundle_to_fetch());
             let Some(step) = step else {
                 if is_stopping {

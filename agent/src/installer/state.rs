@@ -15,7 +15,7 @@ use rumormill_core::Instant;
 use tracing::{info, warn};
 
 #[derive(Debug, Clone)]
-pub struct SyncConfig {
+pub struct InstallerConfig {
     pub key: String,
     pub service: String,
     pub path: String,
@@ -25,8 +25,8 @@ pub struct SyncConfig {
 
 /// The state machine of one process.
 #[derive(Debug)]
-pub struct SyncState {
-    pub(super) config: SyncConfig,
+pub struct Installer {
+    pub(super) config: InstallerConfig,
     pub(super) journal: Journal,
     /// `None` if another program has removed the file.
     pub(super) saved_journal: Option<Journal>,
@@ -38,9 +38,9 @@ pub struct SyncState {
     pub(super) verdict: Verdict,
 }
 
-impl SyncState {
+impl Installer {
     /// Creates the state of a new process.
-    pub fn new(config: SyncConfig, stored: StoredReleases, now: Instant) -> Self {
+    pub fn new(config: InstallerConfig, stored: StoredReleases, now: Instant) -> Self {
         let StoredReleases { mut journal, good, previous, active, last_number } = stored;
         // The operator may have corrected the command or the machine, and a check does not affect the service.
         journal.clear_check_rejections();

@@ -2,7 +2,7 @@
 
 use super::journal::Change;
 use super::reach::Reach;
-use super::state::SyncState;
+use super::state::Installer;
 use super::trial::{Trial, TrialKind};
 use super::turn::Turn;
 use crate::rollouts::consumer_body;
@@ -11,7 +11,7 @@ use rumormill_api::reports::{InstalledKey, MachineReport, ReportBody, TrialPhase
 use rumormill_api::rollouts::ConsumerBody;
 use rumormill_core::rollout::DEFAULT_WARM_UP_MAX;
 
-impl SyncState {
+impl Installer {
     /// Returns the request that registers the process as a consumer of rollouts.
     pub fn consumer_body(&self) -> ConsumerBody {
         let mut body = consumer_body(self.canary.consumer.request(), &self.config.service);

@@ -15,17 +15,17 @@ const BUNDLE: &str = r#"{"bundle":1,"revision":"old","service":"shop","created_u
 const JOURNAL: &str = r#"{"good_release":1,"needs_reload":false,"versions":[
     {"version":"v","attempts":3,"failure":"uplink","has_passed":false,"is_rejected":true}]}"#;
 
-fn start(seed: u64, journal: Journal, good: Option<Release>) -> SyncState {
-    let config = SyncConfig { key: "conf".into(), service: "shop".into(), path: "/etc".into(), seed };
+fn start(seed: u64, journal: Journal, good: Option<Release>) -> Installer {
+    let config = InstallerConfig { key: "conf".into(), service: "shop".into(), path: "/etc".into(), seed };
     let stored = StoredReleases { journal, active: good.clone(), good, previous: None, last_number: 1 };
-    SyncState::new(config, stored, Instant::ZERO)
+    Installer::new(config, stored, Instant::ZERO)
 }
 
 fn old_release() -> Option<Release> {
     Bundle::parse(BUNDLE).map(|bundle| Release { number: 1, bundle })
 }
 
-fn machine(seed: u64) -> SyncState {
+fn machine(seed: u64) -> Installer {
     start(seed, serde_json::from_str(JOURNAL).unwrap(), old_release())
 }
 
@@ -42,7 +42,7 @@ fn times_of(steps: &[(u64, Step)], is_selected: impl Fn(&Step) -> bool) -> Vec<u
 
 /// Offers a bundle, and returns the steps with their times. `change` is as for [`switch_times`].
 fn run(
-    state: &mut SyncState,
+    state: &mut Installer,
     bundle: &str,
     seconds: std::ops::Range<u64>,
     change: impl Fn(&mut Evidence, bool),
@@ -51,7 +51,7 @@ fn run(
 }
 
 fn run_with_results(
-    state: &mut SyncState,
+    state: &mut Installer,
     bundle: &str,
     seconds: std::ops::Range<u64>,
     change: impl Fn(&mut Evidence, bool),
@@ -99,7 +99,7 @@ fn set_dial_failing(evidence: &mut Evidence, is_failing: bool) {
     }
 }
 
-fn state_and_cause(state: &mut SyncState) -> (&'static str, Option<MachineCause>) {
+fn state_and_cause(state: &mut Installer) -> (&'static str, Option<MachineCause>) {
     let report = state.report_body().report;
     (report.state.as_str(), report.cause)
 }
@@ -170,7 +170,7 @@ fn forced_bundle_is_current_only_after_a_new_health_check() {
 
 /// Offers a new bundle for ten minutes, during which `--check` has this result. Returns the number of checks, and stores the
 /// journal in `journal`.
-fn count_checks(state: &mut SyncState, check_passes: bool, journal: &mut Journal) -> usize {
+fn count_checks(state: &mut Installer, check_passes: bool, journal: &mut Journal) -> usize {
     let mut response = ReportResponse::default();
     response.stamp = "new".into();
     response.value = serde_json::from_str(&BUNDLE.replace("old", "new")).unwrap();

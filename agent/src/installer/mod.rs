@@ -26,5 +26,5 @@ mod tests;
 
 pub use journal::Journal;
 pub use releases::{Release, StoredReleases};
-pub use state::{SyncConfig, SyncState};
+pub use state::{Installer, InstallerConfig};
 pub use work::{Step, StepError};

@@ -1,7 +1,7 @@
 //! Handles the responses of the node, the passing of time, and the driver's observations of the files.
 
 use super::backoff::Backoff;
-use super::state::SyncState;
+use super::state::Installer;
 use super::trial::{SILENCE_MAX, TrialKind};
 use crate::deploy::Bundle;
 use crate::deploy::inventory::describe_cause;
@@ -12,7 +12,7 @@ use rumormill_api::rollouts::{ConsumerView, StagedValue};
 use rumormill_core::Instant;
 use rumormill_core::rollout::consumer::{self, Reconnect, Response};
 
-impl SyncState {
+impl Installer {
     /// Handles the responses to [`Self::consumer_body`] and [`Self::report_body`]. The poller sends them in that order, so the
     /// key's value is never older than the end of a rollout.
     pub fn handle_responses(&mut self, view: ConsumerView, response: ReportResponse, now: Instant) {

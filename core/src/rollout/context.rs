@@ -7,8 +7,8 @@ use crate::time::Instant;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-/// The machine on which a node runs. All times are on the engine's monotonic clock.
-pub trait Machine {
+/// The local inputs of the decisions about a rollout. All times are on the engine's monotonic clock.
+pub trait RolloutContext {
     /// Returns the state of this node's instances of `service`, with the consumers that use `key` for it.
     fn service_state(&self, service: &str, key: &Key) -> ServiceState;
 

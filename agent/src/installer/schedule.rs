@@ -5,7 +5,7 @@
 
 use super::journal::{Change, VersionRecord};
 use super::reach::Reach;
-use super::state::{SyncState, is_service_failure};
+use super::state::{Installer, is_service_failure};
 use super::trial::{Before, TrialKind};
 use super::turn::{Schedule, Turn};
 use super::work::{Job, Purpose};
@@ -24,7 +24,7 @@ const DATA_RETRY_DELAY: Duration = Duration::from_secs(30);
 
 const MILLION: u64 = 1_000_000;
 
-impl SyncState {
+impl Installer {
     /// Starts a job that needs no turn, or asks for a turn, or releases it.
     pub(super) fn update_schedule(&mut self, now: Instant) {
         let is_free = self.is_settled() && self.work.job.is_none();

@@ -4,14 +4,14 @@ use super::backoff::Backoff;
 use super::fetch::Fetch;
 use super::journal::Change;
 use super::releases::{Candidate, Release, number_of};
-use super::state::SyncState;
+use super::state::Installer;
 use super::trial::{Trial, TrialKind};
 use super::work::{Job, Purpose, Step, StepError};
 use crate::deploy::Bundle;
 use rumormill_api::inventory::MachineCause;
 use rumormill_core::Instant;
 
-impl SyncState {
+impl Installer {
     /// Takes the step that is due. The driver calls this after each input, and passes the result to [`Self::finish_step`].
     pub fn next_step(&mut self, now: Instant) -> Option<Step> {
         self.handle_time(now);

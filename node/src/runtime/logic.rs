@@ -2,7 +2,7 @@
 
 use super::acks::AckReceivers;
 use super::disk::CommitHandle;
-use super::driver::{Driver, DriverHandle, Machine};
+use super::driver::{Driver, DriverHandle, Logic};
 use super::events::EventHub;
 use super::gate::ReadinessGate;
 use crate::observability::log;
@@ -20,10 +20,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use tokio::sync::{mpsc, watch};
 
-pub(crate) type StoreDriver = Driver<NodeMachine>;
-pub(crate) type StoreCaller = DriverHandle<NodeMachine>;
+pub(crate) type StoreDriver = Driver<NodeLogic>;
+pub(crate) type StoreCaller = DriverHandle<NodeLogic>;
 
-pub(crate) struct NodeMachine {
+pub(crate) struct NodeLogic {
     pub(crate) agent: Agent,
     pub(crate) events: EventHub,
     pub(crate) gate: ReadinessGate,
@@ -45,7 +45,7 @@ pub(crate) struct NodeMachine {
     pub(crate) mirrored_scope: watch::Sender<Option<Scope>>,
 }
 
-impl NodeMachine {
+impl NodeLogic {
     fn perform_hub_output(&mut self, output: HubOutput) {
         let (session, is_sent) = match output {
             HubOutput::Send { session, frame } => {
@@ -59,7 +59,7 @@ impl NodeMachine {
     }
 }
 
-impl Machine for NodeMachine {
+impl Logic for NodeLogic {
     type State = Store;
 
     fn engine(&self) -> &Engine<Store> {
@@ -146,6 +146,6 @@ impl StoreCaller {
         &self,
         call: impl FnOnce(&mut Agent, Instant) -> T + Send + 'static,
     ) -> Result<T, Stopped> {
-        self.call(|driver| call(&mut driver.machine.agent, driver.clock.now())).await.ok_or(Stopped)
+        self.call(|driver| call(&mut driver.logic.agent, driver.clock.now())).await.ok_or(Stopped)
     }
 }
