@@ -45,3 +45,11 @@ pub enum ForgetNodeError {
     #[error(transparent)]
     Stopped(#[from] Stopped),
 }
+
+/// A file in the data directory could not be replaced.
+#[derive(Debug, thiserror::Error)]
+#[error("failed to write {name}: {cause}")]
+pub struct WriteFileError {
+    pub(crate) name: String,
+    pub(crate) cause: std::io::Error,
+}

@@ -46,5 +46,5 @@ pub mod observe;
 mod imitation;
 
 pub use agent::{Agent, AgentConfig, CheckReport, Output, UncommittedChanges};
-pub use error::{FlushError, ForgetNodeError, NotReady, Stopped};
+pub use error::{FlushError, ForgetNodeError, NotReady, Stopped, WriteFileError};
 pub use recovery::{Recovered, Savers};

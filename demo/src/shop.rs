@@ -70,7 +70,9 @@ async fn check(node: &NodeHandle, config: Option<&Json>, tracker: &mut CheckTrac
 
 fn poll_as_consumer(node: &NodeHandle, consumer: &ConsumerBody) -> Result<ConsumerView, Failure> {
     let id = ConsumerId { name: SERVICE.into(), token: None };
-    let declaration = ConsumerDeclaration::new(id, consumer.clone(), Scope::ALL)?;
+    // Boxing the error itself would add its `Debug` code to the download.
+    let declaration =
+        ConsumerDeclaration::new(id, consumer.clone(), Scope::ALL).map_err(|error| error.to_string())?;
     let received = declaration.received_rollout;
     let number = node.call_agent(|agent, now| agent.renew_consumer(declaration, now))??;
     Ok(node.call_agent(|agent, now| agent.consumer_view(number, received, now))?)

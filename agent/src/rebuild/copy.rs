@@ -1,6 +1,7 @@
 //! The copy of a node's discarded data, in the format of a backup.
 
 use crate::backup::encode_store;
+use crate::error::WriteFileError;
 use crate::files::Files;
 use rumormill_core::store::Saved;
 use rumormill_core::{Instant, Store};
@@ -65,7 +66,7 @@ impl CopySaver {
         &mut self,
         copies: Vec<DiscardedCopy>,
         mut changes: Vec<Saved>,
-    ) -> Result<Vec<Saved>, String> {
+    ) -> Result<Vec<Saved>, WriteFileError> {
         self.unsaved.extend(copies);
         if self.unsaved.is_empty() {
             return Ok(changes);
@@ -75,7 +76,7 @@ impl CopySaver {
             let name = copy.file_name();
             self.files
                 .replace(&name, &copy.to_backup())
-                .map_err(|error| format!("failed to write {name}: {error}"))?;
+                .map_err(|cause| WriteFileError { name: name.clone(), cause })?;
             warn!(target: "rumormill_node::rebuild", file = %self.files.path().join(name).display(), "saved the discarded data as a backup");
             self.unsaved.pop();
         }

@@ -6,7 +6,7 @@ use rumormill_api::rollouts::{ConsumerBody, StagedValue};
 use rumormill_core::rollout::consumer::Offer;
 use rumormill_core::rollout::{Consumer, DEADLINE_MAX, OUTPUT_BYTES_MAX, Rejection, RolloutId, consumer};
 use rumormill_core::store::Key;
-use rumormill_core::{Duration, Instant, Service, service_name};
+use rumormill_core::{Duration, Instant, InvalidMetadata, Service, service_name};
 
 /// How long a consumer remains without a request. It is twice the time after which a consumer gives up on its node.
 const LEASE: Duration = Duration::from_secs(10);
@@ -40,18 +40,29 @@ pub struct ConsumerDeclaration {
     rejection: Option<Rejection>,
 }
 
+/// The reason that a consumer's request is invalid.
+#[derive(Debug, thiserror::Error)]
+pub enum InvalidConsumer {
+    #[error("the ID of a consumer must be at most {ID_BYTES_MAX} bytes long")]
+    IdTooLong,
+    #[error(transparent)]
+    Service(InvalidMetadata),
+    #[error("the keys and prefixes must fit in {INTEREST_BYTES_MAX} bytes; use a common prefix")]
+    TooManyKeys,
+    #[error("'{field}' must be the ID of a rollout, or null")]
+    RolloutId { field: &'static str },
+}
+
 impl ConsumerDeclaration {
-    pub fn new(id: ConsumerId, body: ConsumerBody, scope: Scope) -> Result<Self, String> {
+    pub fn new(id: ConsumerId, body: ConsumerBody, scope: Scope) -> Result<Self, InvalidConsumer> {
         let ConsumerBody { service, keys, prefixes, received, applied, failed, output, .. } = body;
         if id.name.len() > ID_BYTES_MAX {
-            return Err(format!("the ID of a consumer must be at most {ID_BYTES_MAX} bytes long"));
+            return Err(InvalidConsumer::IdTooLong);
         }
-        Service::new(&service).check().map_err(|error| error.to_string())?;
+        Service::new(&service).check().map_err(InvalidConsumer::Service)?;
         let interest_bytes: usize = keys.iter().chain(&prefixes).map(|text| text.len().max(1)).sum();
         if interest_bytes > INTEREST_BYTES_MAX {
-            return Err(format!(
-                "the keys and prefixes must fit in {INTEREST_BYTES_MAX} bytes; use a common prefix"
-            ));
+            return Err(InvalidConsumer::TooManyKeys);
         }
         let output = output[..output.floor_char_boundary(OUTPUT_BYTES_MAX)].to_owned();
         let rejection = parse_rollout_id("failed", failed)?.map(|id| Rejection { id, output });
@@ -104,9 +115,9 @@ pub fn parse_offer<V>(
     Some(Offer { id, value: parse_value(staged), expires_at: now + remaining, is_repair })
 }
 
-fn parse_rollout_id(field: &str, text: Option<String>) -> Result<Option<RolloutId>, String> {
+fn parse_rollout_id(field: &'static str, text: Option<String>) -> Result<Option<RolloutId>, InvalidConsumer> {
     let Some(text) = text else { return Ok(None) };
-    RolloutId::parse(&text).map(Some).ok_or_else(|| format!("'{field}' must be the ID of a rollout, or null"))
+    RolloutId::parse(&text).map(Some).ok_or(InvalidConsumer::RolloutId { field })
 }
 
 #[derive(Debug, Clone, Copy, thiserror::Error)]

@@ -311,7 +311,8 @@ impl RolloutContext for AgentContext<'_> {
         let is_applied = consumers.iter().any(|consumer| consumer.applied.is_some());
         let mut checks = evidence::summarize_checks(self.registry, service, self.now);
         self.turns.adjust_rollout_checks(&mut checks, is_applied, service, key.as_str(), self.now);
-        ServiceState { health: evidence::require_healthy(self.registry, service), checks, consumers }
+        let health = evidence::require_healthy(self.registry, service).map_err(|error| error.to_string());
+        ServiceState { health, checks, consumers }
     }
 
     fn running_generation(&self, node: &NodeId) -> Option<Generation> {

@@ -10,6 +10,7 @@ use crate::files::Files;
 use rumormill_core::rollout::{Mark, RolloutId};
 use serde::{Deserialize, Serialize};
 use std::io;
+use std::sync::Arc;
 use tracing::warn;
 
 const FILE: &str = "rollouts.json";
@@ -37,7 +38,7 @@ pub enum MarkUpdate {
 pub struct RolloutStartMarks {
     contents: MarkFile,
     /// The error from reading the file. Earlier attempts are then unknown, so the node starts no rollout.
-    read_error: Option<String>,
+    read_error: Option<Arc<io::Error>>,
     last_failure: Option<SaveFailure>,
 }
 
@@ -47,15 +48,21 @@ struct SaveFailure {
     reason: String,
 }
 
+/// The reason that the file was not replaced.
+#[derive(Debug, thiserror::Error)]
+enum SaveError {
+    #[error("failed to read {FILE}: {0}; remove it and restart the node")]
+    Unreadable(Arc<io::Error>),
+    #[error("failed to write {FILE}: {0}")]
+    Write(io::Error),
+}
+
 impl RolloutStartMarks {
     pub(crate) fn open(files: &dyn Files) -> Self {
         let mut marks = Self::default();
         match read_mark_file(files) {
             Ok(contents) => marks.contents = contents,
-            Err(error) => {
-                marks.read_error =
-                    Some(format!("failed to read {FILE}: {error}; remove it and restart the node"));
-            }
+            Err(error) => marks.read_error = Some(Arc::new(error)),
         }
         marks
     }
@@ -95,18 +102,18 @@ impl RolloutStartMarks {
         }
         match self.write(&contents, files) {
             Ok(()) => self.contents = contents,
-            Err(reason) => self.last_failure = Some(SaveFailure { id, reason }),
+            Err(error) => self.last_failure = Some(SaveFailure { id, reason: error.to_string() }),
         }
         self
     }
 
-    fn write(&self, contents: &MarkFile, files: Option<&dyn Files>) -> Result<(), String> {
+    fn write(&self, contents: &MarkFile, files: Option<&dyn Files>) -> Result<(), SaveError> {
         let Some(files) = files else { return Ok(()) };
         if let Some(error) = &self.read_error {
-            return Err(error.clone());
+            return Err(SaveError::Unreadable(error.clone()));
         }
         let text = serde_json::to_string(contents).expect("marks always encode");
-        files.replace(FILE, &text).map_err(|error| format!("failed to write {FILE}: {error}"))
+        files.replace(FILE, &text).map_err(SaveError::Write)
     }
 }
 

@@ -12,7 +12,9 @@ pub(crate) mod warnings;
 pub(crate) mod turns;
 pub(crate) mod local;
 
-pub use consumers::{ConsumerDeclaration, ConsumerId, TooManyConsumers, consumer_body, parse_offer};
+pub use consumers::{
+    ConsumerDeclaration, ConsumerId, InvalidConsumer, TooManyConsumers, consumer_body, parse_offer,
+};
 pub use counts::RolloutCounts;
 pub use error::RolloutError;
 pub use marks::{MarkUpdate, RolloutStartMarks};

@@ -6,26 +6,43 @@ use crate::checks::RecentRuns;
 use rumormill_core::rollout::{Checks, FailedChecks};
 use rumormill_core::{Duration, Health, Instant, service_name};
 
+/// The reason that a local service is not healthy.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum Unhealthy {
+    #[error("the node has no instance of '{service}'")]
+    NoInstance { service: String },
+    #[error("'{id}' is in maintenance")]
+    InMaintenance { id: String },
+    #[error("'{id}' is {health}")]
+    Unexplained { id: String, health: Health },
+    /// The reason of a check that the node runs starts with the time of the change.
+    #[error("'{id}' has been {health} {reason}")]
+    Checked { id: String, health: Health, reason: String },
+    #[error("'{id}' is {health}: {reason}")]
+    Reported { id: String, health: Health, reason: String },
+}
+
 /// Returns `Ok` if the node has instances of `service` and all of them are up, and otherwise the reason.
-pub(crate) fn require_healthy(registry: &ServiceRegistry, service: &str) -> Result<(), String> {
+pub(crate) fn require_healthy(registry: &ServiceRegistry, service: &str) -> Result<(), Unhealthy> {
     let mut instances = registry.table.published_instances();
     instances.retain(|instance| service_name::is_same(&instance.service.name, service));
     if instances.is_empty() {
-        return Err(format!("the node has no instance of '{service}'"));
+        return Err(Unhealthy::NoInstance { service: service.to_owned() });
     }
     for instance in instances {
-        let id = &instance.id;
+        let id = || instance.id.clone();
         if instance.maintenance.is_some() {
-            return Err(format!("'{id}' is in maintenance"));
+            return Err(Unhealthy::InMaintenance { id: id() });
         }
         match (instance.service.health, instance.service.reason.as_str()) {
             (Health::Up, _) => {}
-            (health, "") => return Err(format!("'{id}' is {health}")),
-            // The reason of a check that the node runs starts with the time of the change.
+            (health, "") => return Err(Unhealthy::Unexplained { id: id(), health }),
             (health, reason) if reason.starts_with("since ") => {
-                return Err(format!("'{id}' has been {health} {reason}"));
+                return Err(Unhealthy::Checked { id: id(), health, reason: reason.to_owned() });
             }
-            (health, reason) => return Err(format!("'{id}' is {health}: {reason}")),
+            (health, reason) => {
+                return Err(Unhealthy::Reported { id: id(), health, reason: reason.to_owned() });
+            }
         }
     }
     Ok(())

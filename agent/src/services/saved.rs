@@ -6,6 +6,7 @@
 use super::registry::ServiceRegistry;
 use super::snapshot::SavedRegistry;
 use super::table::RegistryRevisions;
+use crate::error::WriteFileError;
 use crate::files::Files;
 use rumormill_core::{Duration, Instant};
 use std::error::Error;
@@ -87,10 +88,10 @@ impl SavedInstances {
     }
 
     /// Replaces the file. Only its owner can read it, because checks can contain credentials.
-    pub fn save(&mut self, update: Option<RegistryFileUpdate>) -> Result<(), String> {
+    pub fn save(&mut self, update: Option<RegistryFileUpdate>) -> Result<(), WriteFileError> {
         let Some(update) = update else { return Ok(()) };
         let text = serde_json::to_string(&update.snapshot).expect("instances always encode");
-        self.files.replace(FILE, &text).map_err(|error| format!("failed to write {FILE}: {error}"))?;
+        self.files.replace(FILE, &text).map_err(|cause| WriteFileError { name: FILE.to_owned(), cause })?;
         self.revisions = update.revisions;
         self.saved_at = update.taken_at;
         Ok(())

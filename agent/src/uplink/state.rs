@@ -6,10 +6,10 @@ use super::mirror::Mirror;
 use super::redial::Redial;
 use super::reports::Reports;
 use crate::deploy::registers::{REPORT_PREFIX, read_reports};
-use crate::leaves::Grant;
 use crate::leaves::protocol::{
     HubMessage, KeyAdvice, LeafMessage, LeafReport, REPORTS_BYTES_MAX, REPORTS_MAX,
 };
+use crate::leaves::{Grant, InvalidGrant};
 use bytes::Bytes;
 use rumormill_api::leaves::UplinkView;
 use rumormill_api::reports::{MachineReport, TrialEvidence, TrialProgress};
@@ -62,6 +62,19 @@ pub(crate) enum RefusedReport {
         "a leaf can have {REPORTS_MAX} reports, with {REPORTS_BYTES_MAX} bytes in total; remove unused ones with `rumormill deploy forget` on the leaf"
     )]
     TooMany,
+}
+
+/// The reason that a frame from the hub ends the connection.
+#[derive(Debug, thiserror::Error)]
+enum FrameError {
+    #[error("the hub has sent an invalid message ({cause})")]
+    Undecodable { cause: String },
+    #[error("{reason}")]
+    Refused { reason: String },
+    #[error("the hub has sent an invalid grant ({0})")]
+    InvalidGrant(InvalidGrant),
+    #[error("the hub has not sent the grant")]
+    MissingGrant,
 }
 
 #[derive(Debug)]
@@ -264,8 +277,8 @@ impl Uplink {
                 self.send(id, &LeafMessage::Hello);
             }
             UplinkInput::Received(frame) => {
-                if let Err(reason) = self.on_frame(&frame, engine, now) {
-                    self.disconnect(reason, now);
+                if let Err(error) = self.on_frame(&frame, engine, now) {
+                    self.disconnect(error.to_string(), now);
                 }
             }
             UplinkInput::Down(reason) => self.disconnect(reason, now),
@@ -298,18 +311,15 @@ impl Uplink {
         }
     }
 
-    /// Returns the reason for ending the connection.
-    fn on_frame(&mut self, frame: &[u8], engine: &mut Engine<Store>, now: Instant) -> Result<(), String> {
+    fn on_frame(&mut self, frame: &[u8], engine: &mut Engine<Store>, now: Instant) -> Result<(), FrameError> {
         let Link::Up(connection) = &mut self.link else { return Ok(()) };
         connection.progress_at = now;
-        let message = record::decode(frame)
-            .map_err(|error| format!("the hub has sent an invalid message ({error})"))?;
+        let message = record::decode(frame).map_err(|cause| FrameError::Undecodable { cause })?;
         let local = LocalData { mirror: &mut self.mirror, chunks: &mut self.chunks, engine };
         match (message, &mut connection.session) {
-            (HubMessage::Refused { reason }, _) => return Err(reason),
+            (HubMessage::Refused { reason }, _) => return Err(FrameError::Refused { reason }),
             (HubMessage::Grant { hub, grant, stamp_us }, session) => {
-                let grant = Grant::new(grant.0)
-                    .map_err(|error| format!("the hub has sent an invalid grant ({error})"))?;
+                let grant = Grant::new(grant.0).map_err(FrameError::InvalidGrant)?;
                 let previous = session.take().map(|(_, transfers)| transfers);
                 if previous.is_none() {
                     info!(target: LOG_TARGET, %hub, "connected to a hub");
@@ -319,7 +329,7 @@ impl Uplink {
                 self.last_error = None;
                 self.logged_errors.clear();
             }
-            (_, None) => return Err("the hub has not sent the grant".to_owned()),
+            (_, None) => return Err(FrameError::MissingGrant),
             (HubMessage::Ack { redial_spread_s, advice, settled_s }, Some((_, transfers))) => {
                 transfers.review_grant(Duration::from_secs(settled_s.into()), local, now);
                 self.redial.set_spread(redial_spread_s);

@@ -1,13 +1,16 @@
 //! Runs a network check once. No connection outlives the run, even if it times out.
 
 use super::http::{self, Response};
+use super::lookup::{self, LookupError};
 use super::policy::{CheckPolicy, Forbidden};
-use super::{lookup, redirect, tls};
+use super::redirect;
+use super::tls::{self, TlsError};
 use crate::net::{resolver, tcp};
 use crate::trust::Stream;
 use rumormill_agent::checks::{CheckRequester, Outcome, Target};
 use rumormill_core::Health;
 use std::error::Error;
+use std::io;
 use std::net::SocketAddr;
 use std::pin::pin;
 use std::time::Duration;
@@ -23,6 +26,43 @@ const TIME_SLICE: Duration = Duration::from_millis(100);
 enum CheckOrigin<'a> {
     Declared { shows_body: bool },
     Registered { policy: &'a CheckPolicy, requester: CheckRequester },
+}
+
+/// The reason that a check has no address to connect to.
+#[derive(Debug, thiserror::Error)]
+enum AddressError {
+    #[error(transparent)]
+    Resolver(#[from] io::Error),
+    #[error(transparent)]
+    Lookup(#[from] LookupError),
+    #[error(transparent)]
+    Forbidden(#[from] Forbidden),
+}
+
+/// The reason that a check received no response to evaluate.
+#[derive(Debug, thiserror::Error)]
+enum ProbeError {
+    #[error("cannot connect to {address}: {cause}")]
+    Connect { address: String, cause: io::Error },
+    #[error(transparent)]
+    Tls(#[from] TlsError),
+    /// The released methods of `HttpTarget` return their errors as strings.
+    #[error("{0}")]
+    InvalidTarget(String),
+    #[cfg(feature = "grpc")]
+    #[error(transparent)]
+    Grpc(#[from] super::grpc::NotServing),
+    #[cfg(not(feature = "grpc"))]
+    #[error("this program was built without the feature `grpc`")]
+    GrpcUnsupported,
+    #[error("{}", describe_http_error(.0))]
+    Http(hyper::Error),
+    #[error("HTTP {status}")]
+    InvalidRedirect { status: u16 },
+    #[error("HTTP {status}: more than {REDIRECTS_MAX} redirects")]
+    TooManyRedirects { status: u16 },
+    #[error("HTTP {status}: redirects to another scheme, host or port are not followed; check the final URL")]
+    ForeignRedirect { status: u16 },
 }
 
 /// Runs a check from the node's configuration. With `shows_body`, a failure includes the start of the response.
@@ -46,7 +86,7 @@ async fn run_check(target: &Target, limit: Duration, source: CheckOrigin<'_>) ->
         Ok(addresses) => {
             match timeout_without_pauses(limit, connect_and_probe(target, &addresses, source)).await {
                 Some(Ok(outcome)) => outcome,
-                Some(Err(cause)) => Outcome::new(Health::Down, cause),
+                Some(Err(error)) => Outcome::new(Health::Down, error.to_string()),
                 None => Outcome::timed_out(limit),
             }
         }
@@ -81,11 +121,11 @@ async fn timeout_without_pauses<T>(limit: Duration, work: impl Future<Output = T
 async fn resolve_allowed_addresses(
     target: &Target,
     source: CheckOrigin<'_>,
-) -> Result<Vec<SocketAddr>, String> {
+) -> Result<Vec<SocketAddr>, AddressError> {
     let CheckOrigin::Registered { policy, requester } = source else {
-        return resolver::look_up(&target.host, target.port).await.map_err(|error| error.to_string());
+        return Ok(resolver::look_up(&target.host, target.port).await?);
     };
-    policy.check_host(&target.host, requester).map_err(|error| error.to_string())?;
+    policy.check_host(&target.host, requester)?;
     let mut allowed = Vec::new();
     let mut refusal = Forbidden::Unlisted;
     for address in lookup::resolve(&target.host).await? {
@@ -94,47 +134,45 @@ async fn resolve_allowed_addresses(
             Err(forbidden) => refusal = forbidden,
         }
     }
-    if allowed.is_empty() { Err(refusal.to_string()) } else { Ok(allowed) }
+    if allowed.is_empty() { Err(refusal.into()) } else { Ok(allowed) }
 }
 
 async fn connect_and_probe(
     target: &Target,
     addresses: &[SocketAddr],
     source: CheckOrigin<'_>,
-) -> Result<Outcome, String> {
+) -> Result<Outcome, ProbeError> {
     let mut stream = connect(target, addresses, source).await?;
     let Some(http) = &target.http else { return Ok(Outcome::new(Health::Up, "connected".to_owned())) };
     match &http.grpc_service {
         #[cfg(feature = "grpc")]
         Some(service) => {
-            Box::pin(super::grpc::check(http.uri()?, service, stream))
-                .await
-                .map_err(|error| error.to_string())?;
+            let url = http.uri().map_err(ProbeError::InvalidTarget)?;
+            Box::pin(super::grpc::check(url, service, stream)).await?;
             return Ok(Outcome::new(Health::Up, "gRPC SERVING".to_owned()));
         }
         #[cfg(not(feature = "grpc"))]
-        Some(_) => return Err("this program was built without the feature `grpc`".to_owned()),
+        Some(_) => return Err(ProbeError::GrpcUnsupported),
         None => {}
     }
-    let mut request = http.build_request()?;
+    let mut request = http.build_request().map_err(ProbeError::InvalidTarget)?;
     let mut redirects = 0;
     loop {
-        let response = http::send(request.clone(), stream).await.map_err(|error| {
-            error.source().map_or_else(|| error.to_string(), |cause| format!("{error}: {cause}"))
-        })?;
+        let response = http::send(request.clone(), stream).await.map_err(ProbeError::Http)?;
         if !http.follows_redirects || !response.status.is_redirection() {
             return Ok(outcome_of_response(&response, source));
         }
         let status = response.status.as_u16();
         let (301 | 302 | 303 | 307 | 308, Some(location)) = (status, &response.location) else {
-            return Err(format!("HTTP {status}"));
+            return Err(ProbeError::InvalidRedirect { status });
         };
         redirects += 1;
         if redirects > REDIRECTS_MAX {
-            return Err(format!("HTTP {status}: more than {REDIRECTS_MAX} redirects"));
+            return Err(ProbeError::TooManyRedirects { status });
         }
-        let next = redirect::next_path(&http.uri()?, &request, location);
-        *request.uri_mut() = next.ok_or_else(|| format!("HTTP {status}: redirects to another scheme, host or port are not followed; check the final URL"))?;
+        let url = http.uri().map_err(ProbeError::InvalidTarget)?;
+        let next = redirect::next_path(&url, &request, location);
+        *request.uri_mut() = next.ok_or(ProbeError::ForeignRedirect { status })?;
         stream = connect(target, addresses, source).await?;
     }
 }
@@ -143,13 +181,17 @@ async fn connect(
     target: &Target,
     addresses: &[SocketAddr],
     source: CheckOrigin<'_>,
-) -> Result<Stream, String> {
+) -> Result<Stream, ProbeError> {
     let connected = tcp::connect(addresses).await;
-    let stream = connected.map_err(|error| format!("cannot connect to {}: {error}", target.address()))?;
+    let stream = connected.map_err(|cause| ProbeError::Connect { address: target.address(), cause })?;
     let Some(http) = target.http.as_ref().filter(|http| http.is_tls()) else { return Ok(Box::new(stream)) };
     let is_declared = matches!(source, CheckOrigin::Declared { .. });
     // The state of a TLS connection is large, and most checks do not need it.
     Ok(Box::new(Box::pin(tls::connect(stream, &target.host, http, is_declared)).await?))
+}
+
+fn describe_http_error(error: &hyper::Error) -> String {
+    error.source().map_or_else(|| error.to_string(), |cause| format!("{error}: {cause}"))
 }
 
 fn outcome_of_response(response: &Response, source: CheckOrigin<'_>) -> Outcome {

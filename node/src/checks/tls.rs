@@ -9,21 +9,33 @@ use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 
+/// The reason that a check has no TLS connection. The remedy depends on whether the check is declared or registered.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum TlsError {
+    #[error("the system has no CA certificates; {}", untrusted_certificate_hint(*.is_declared))]
+    NoRoots { is_declared: bool },
+    /// The released [`HttpTarget::tls_name`] returns its error as a string.
+    #[error("{0}")]
+    InvalidName(String),
+    #[error("{}", explain_handshake_error(.cause, *.is_declared))]
+    Handshake { cause: io::Error, is_declared: bool },
+}
+
 /// Performs the handshake. Sessions are not resumed, so every call verifies the server's certificate.
 pub(super) async fn connect(
     stream: TcpStream,
     host: &str,
     target: &HttpTarget,
     is_declared: bool,
-) -> Result<TlsStream<TcpStream>, String> {
-    let mut config = https::client_config(target.ca.as_deref(), target.skip_verify).map_err(|NoRoots| {
-        format!("the system has no CA certificates; {}", untrusted_certificate_hint(is_declared))
-    })?;
+) -> Result<TlsStream<TcpStream>, TlsError> {
+    let mut config = https::client_config(target.ca.as_deref(), target.skip_verify)
+        .map_err(|NoRoots| TlsError::NoRoots { is_declared })?;
     if target.grpc_service.is_some() {
         config.alpn_protocols = vec![b"h2".to_vec()];
     }
-    let handshake = TlsConnector::from(Arc::new(config)).connect(target.tls_name(host)?, stream);
-    handshake.await.map_err(|error| explain_handshake_error(&error, is_declared))
+    let name = target.tls_name(host).map_err(TlsError::InvalidName)?;
+    let handshake = TlsConnector::from(Arc::new(config)).connect(name, stream);
+    handshake.await.map_err(|cause| TlsError::Handshake { cause, is_declared })
 }
 
 fn untrusted_certificate_hint(is_declared: bool) -> &'static str {

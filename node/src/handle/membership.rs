@@ -1,10 +1,10 @@
 //! Joins a cluster, and lists and removes its members.
 
 use super::node_handle::{NodeHandle, POLL_INTERVAL};
-use crate::client::Client;
+use crate::client::{Client, ClientError};
 use crate::net::address::{InvalidAddress, OutOfReach, check_reachable_from_seeds, join_address};
 use crate::runtime::discovery;
-use rumormill_agent::observe::member_address;
+use rumormill_agent::observe::{QueryError, member_address};
 use rumormill_agent::request::Forget;
 use rumormill_agent::{ForgetNodeError, Stopped, convert};
 use rumormill_api::{MemberView, Role};
@@ -46,6 +46,17 @@ pub enum JoinError {
     Stopped(#[from] Stopped),
 }
 
+/// The reason that a request to another member's HTTP API failed.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum MemberRequestError {
+    #[error(transparent)]
+    Stopped(#[from] Stopped),
+    #[error(transparent)]
+    NoAddress(QueryError),
+    #[error(transparent)]
+    Client(#[from] ClientError),
+}
+
 impl NodeHandle {
     /// Returns all known members, including this node, ordered by name.
     ///
@@ -70,7 +81,7 @@ impl NodeHandle {
         let seeds = match discovery::seed_host(&address) {
             Some(name) => {
                 let found = discovery::resolve_with_system(name.clone()).await;
-                found.map_err(|why| JoinError::NoSuchHost { host: name.host, why })?
+                found.map_err(|error| JoinError::NoSuchHost { host: name.host, why: error.to_string() })?
             }
             None => vec![address],
         };
@@ -97,13 +108,13 @@ impl NodeHandle {
 
     /// Returns a client for the HTTP API of the member `at`, limited to `role`. The API has the same address as
     /// the gossip socket.
-    pub(crate) async fn member_client(&self, at: &NodeId, role: Role) -> Result<Client, String> {
+    pub(crate) async fn member_client(&self, at: &NodeId, role: Role) -> Result<Client, MemberRequestError> {
         let id = at.clone();
         let known =
             self.call_driver(move |driver| (member_address(driver.engine(), &id), driver.proofs.clone()));
-        let (address, proofs) = known.await.map_err(|error| error.to_string())?;
-        let address = address.map_err(|error| error.to_string())?;
-        let client = Client::of_member(address.as_str()).map_err(|error| error.to_string())?;
+        let (address, proofs) = known.await?;
+        let address = address.map_err(MemberRequestError::NoAddress)?;
+        let client = Client::of_member(address.as_str())?;
         Ok(client.meant_for(at).with_proofs(proofs, role))
     }
 

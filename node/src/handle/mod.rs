@@ -24,5 +24,6 @@ pub use reads::ReadError;
 pub use rumormill_agent::{ForgetNodeError, Stopped};
 pub use settings::{LogError, TuneError};
 
+pub(crate) use membership::MemberRequestError;
 pub(crate) use node_handle::NodeShared;
 pub(crate) use rumormill_agent::request::ENTRIES_PER_CALL;

@@ -147,8 +147,9 @@ async fn leave_member(
         return leave(State(node)).await;
     }
     let left = peers::request_leave(&node, &member).await;
-    left.map(Json)
-        .map_err(|why| problem(StatusCode::BAD_GATEWAY, "member-failed", "Member request failed", why))
+    left.map(Json).map_err(|error| {
+        problem(StatusCode::BAD_GATEWAY, "member-failed", "Member request failed", error.to_string())
+    })
 }
 
 /// Lists the periods in which this node saw a member not alive, a service not up, drift or a halted deployment.

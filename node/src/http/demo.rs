@@ -12,6 +12,8 @@ use rumormill_api::Role;
 use rumormill_api::demo::DemoView;
 use rumormill_api::demo::stage::StageView;
 use rumormill_api::exact::Json as JsonText;
+use std::error::Error;
+use std::iter;
 use tokio::sync::{mpsc, oneshot, watch};
 
 /// Connects a node to the program that runs a demo. This type is internal, and can change in any version.
@@ -51,8 +53,8 @@ pub struct DemoRequest {
     pub action_index: usize,
     /// The node that has received the request.
     pub node: NodeHandle,
-    /// Receives the outcome, or a message for the user.
-    pub response: oneshot::Sender<Result<(), String>>,
+    /// Receives the outcome, whose error is shown to the user with its causes.
+    pub response: oneshot::Sender<Result<(), Box<dyn Error + Send + Sync>>>,
 }
 
 pub(super) fn routes(controls: Option<DemoControls>) -> Routes {
@@ -78,6 +80,14 @@ async fn perform(controls: &DemoControls, id: &str, node: NodeHandle) -> Result<
     controls.requests.send(DemoRequest { action_index, node, response }).await.map_err(|_| Stopped)?;
     match outcome.await.map_err(|_| Stopped)? {
         Ok(()) => Ok(StatusCode::NO_CONTENT),
-        Err(detail) => Err(problem(StatusCode::CONFLICT, "demo", "The action failed", detail)),
+        Err(error) => {
+            Err(problem(StatusCode::CONFLICT, "demo", "The action failed", describe_with_causes(&*error)))
+        }
     }
+}
+
+fn describe_with_causes(error: &dyn Error) -> String {
+    let chain = iter::successors(Some(error), |&error| error.source());
+    let messages: Vec<String> = chain.map(ToString::to_string).collect();
+    messages.join(": ")
 }

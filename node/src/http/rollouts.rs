@@ -166,8 +166,9 @@ async fn poll_consumer(
 ) -> Result<Json<ConsumerView>, Failure> {
     permissions.check_rollout_consumer(&body.service)?;
     let id = ConsumerId { name, token: permissions.token_id().cloned() };
-    let declaration = ConsumerDeclaration::new(id, body, reader.scope().clone())
-        .map_err(|detail| problem(StatusCode::BAD_REQUEST, "invalid-consumer", "Invalid consumer", detail))?;
+    let declaration = ConsumerDeclaration::new(id, body, reader.scope().clone()).map_err(|error| {
+        problem(StatusCode::BAD_REQUEST, "invalid-consumer", "Invalid consumer", error.to_string())
+    })?;
     respond_if_still_authorized(&reader, reader.node().poll_consumer(declaration).await?)
 }
 

@@ -10,6 +10,7 @@ use super::disk::CommitHandle;
 use super::logic::StoreCaller;
 use super::scheduling::{Scheduling, select_by};
 use rumormill_agent::Savers;
+use rumormill_agent::WriteFileError;
 use rumormill_agent::commit::{
     BatchSelector, COMMIT_INTERVAL, CommitProgress, RETRY_INTERVAL, STALLED_AFTER,
 };
@@ -152,10 +153,10 @@ impl CommitTask {
             let saver = saver.clone();
             let mut committed = scheduling.spawn_blocking(move || {
                 let rewrite = saver.zip(changes.history).and_then(|(saver, batch)| saver.append(batch));
-                let records =
-                    copies.save(changes.discarded_copies, changes.store).map_err(CommitError::Refused);
+                let refused = |error: WriteFileError| CommitError::Refused(error.to_string());
+                let records = copies.save(changes.discarded_copies, changes.store).map_err(refused);
                 let outcome = records.and_then(|records| disk.commit(records, &contacts));
-                let outcome = outcome.and_then(|()| saved.save(instances).map_err(CommitError::Refused));
+                let outcome = outcome.and_then(|()| saved.save(instances).map_err(refused));
                 ((disk, saved, copies), rewrite, outcome)
             });
             let prompt = timeout(STALLED_AFTER, &mut committed).await;

@@ -9,6 +9,7 @@ use hyper::Uri;
 use rumormill_agent::seeds::{LOOKUP_INTERVAL, SeedName, is_lookup_due, report_unresolved};
 use rumormill_core::Address;
 use std::collections::BTreeSet;
+use std::io;
 use std::net::{IpAddr, SocketAddr};
 use tokio::time::sleep;
 
@@ -36,13 +37,13 @@ pub(crate) fn seed_host(address: &Address) -> Option<SeedHost> {
 }
 
 /// Resolves a name to all of its addresses. It is a function pointer so that tests can replace it.
-pub(crate) type Lookup = fn(SeedHost) -> BoxFuture<'static, Result<Vec<Address>, String>>;
+pub(crate) type Lookup = fn(SeedHost) -> BoxFuture<'static, io::Result<Vec<Address>>>;
 
 /// Resolves a name with the system resolver.
-pub(crate) fn resolve_with_system(name: SeedHost) -> BoxFuture<'static, Result<Vec<Address>, String>> {
+pub(crate) fn resolve_with_system(name: SeedHost) -> BoxFuture<'static, io::Result<Vec<Address>>> {
     Box::pin(async move {
-        let found = resolver::look_up(&name.host, name.port).await;
-        Ok(pinned_addresses(&name, found.map_err(|error| error.to_string())?.into_iter()))
+        let found = resolver::look_up(&name.host, name.port).await?;
+        Ok(pinned_addresses(&name, found.into_iter()))
     })
 }
 
@@ -56,7 +57,7 @@ async fn resolve_seed_host(name: &SeedHost, look_up: Lookup) -> Vec<Address> {
             "look up",
             host,
             host,
-            error,
+            error = error.to_string(),
             "failed to resolve the seed name; retrying in the background"
         );
         Vec::new()

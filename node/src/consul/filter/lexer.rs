@@ -1,5 +1,7 @@
 //! Splits a filter into tokens.
 
+use super::error::FilterError;
+
 const SYMBOLS: [&str; 6] = ["==", "!=", "(", ")", "[", "]"];
 
 #[derive(Debug)]
@@ -20,7 +22,7 @@ impl Token<'_> {
     }
 }
 
-pub(super) fn tokenize(text: &str) -> Result<Vec<Token<'_>>, String> {
+pub(super) fn tokenize(text: &str) -> Result<Vec<Token<'_>>, FilterError> {
     let mut tokens = Vec::new();
     let mut rest = text.trim_start();
     while !rest.is_empty() {
@@ -32,31 +34,27 @@ pub(super) fn tokenize(text: &str) -> Result<Vec<Token<'_>>, String> {
 }
 
 /// Returns the first token and the text after it.
-fn split_token(text: &str) -> Result<(Token<'_>, &str), String> {
+fn split_token(text: &str) -> Result<(Token<'_>, &str), FilterError> {
     for symbol in SYMBOLS {
         if let Some(rest) = text.strip_prefix(symbol) {
             return Ok((Token::Symbol(symbol), rest));
         }
     }
     if let Some(rest) = text.strip_prefix('`') {
-        let (content, rest) = rest.split_once('`').ok_or("a string has no closing backtick")?;
+        let (content, rest) = rest.split_once('`').ok_or(FilterError::UnclosedBacktick)?;
         return Ok((Token::Quoted(content.to_owned()), rest));
     }
     if text.starts_with('"') {
         let mut strings = serde_json::Deserializer::from_str(text).into_iter::<String>();
         let Some(Ok(content)) = strings.next() else {
-            return Err(
-                "a string has no closing quote, or has an escape that is not valid in JSON".to_owned()
-            );
+            return Err(FilterError::InvalidString);
         };
         return Ok((Token::Quoted(content), &text[strings.byte_offset()..]));
     }
     let length =
         text.bytes().take_while(|byte| byte.is_ascii_alphanumeric() || b"_-.".contains(byte)).count();
     if length == 0 {
-        return Err(format!(
-            "unexpected character at '{text:.16}'; check the operator, and put values in double quotes"
-        ));
+        return Err(FilterError::UnexpectedCharacter { rest: text.to_owned() });
     }
     let (word, rest) = text.split_at(length);
     Ok((Token::Word(word), rest))

@@ -3,6 +3,7 @@
 //! An expression is checked against the type of the elements when it is parsed. A misspelt selector is therefore
 //! rejected even if there are no elements, and evaluation cannot fail.
 
+mod error;
 mod lexer;
 mod parser;
 mod schema;
@@ -32,7 +33,8 @@ impl ExpressionFilter {
         let Some(element) = element_type(route) else {
             return Err(invalid_filter_error("this endpoint has no filter; remove the parameter"));
         };
-        let expression = parser::parse(text, element).map_err(|cause| invalid_filter_error(&cause))?;
+        let expression =
+            parser::parse(text, element).map_err(|cause| invalid_filter_error(&cause.to_string()))?;
         Ok(Self(Some(expression)))
     }
 

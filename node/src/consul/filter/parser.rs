@@ -10,6 +10,7 @@
 //! selector    = name { "." name | "[" string "]" }
 //! ```
 
+use super::error::{FilterError, SelectorError};
 use super::expression::{Expression, FilterCondition};
 use super::lexer::{Token, tokenize};
 use super::schema::{Operator, SelectorType};
@@ -31,21 +32,21 @@ struct FilterParser<'a> {
 }
 
 /// Parses a filter for elements of the given type.
-pub(super) fn parse(text: &str, element: SelectorType) -> Result<Expression, String> {
+pub(super) fn parse(text: &str, element: SelectorType) -> Result<Expression, FilterError> {
     if text.len() > BYTES_MAX {
-        return Err(format!("it is longer than {BYTES_MAX} bytes; shorten it"));
+        return Err(FilterError::TooLong { bytes_max: BYTES_MAX });
     }
     let tokens = tokenize(text)?;
     let mut parser = FilterParser { remaining_tokens: &tokens, element_type: element, condition_count: 0 };
     let expression = parser.parse_disjunction(0)?;
     if !parser.remaining_tokens.is_empty() {
-        return Err(parser.expected_token_message("'and', 'or' or the end"));
+        return Err(parser.expected_token_error("'and', 'or' or the end"));
     }
     Ok(expression)
 }
 
 impl FilterParser<'_> {
-    fn parse_disjunction(&mut self, depth: usize) -> Result<Expression, String> {
+    fn parse_disjunction(&mut self, depth: usize) -> Result<Expression, FilterError> {
         let mut left = self.parse_conjunction(depth)?;
         while self.accept_token("or") {
             let right = self.parse_conjunction(depth)?;
@@ -54,7 +55,7 @@ impl FilterParser<'_> {
         Ok(left)
     }
 
-    fn parse_conjunction(&mut self, depth: usize) -> Result<Expression, String> {
+    fn parse_conjunction(&mut self, depth: usize) -> Result<Expression, FilterError> {
         let mut left = self.parse_operand(depth)?;
         while self.accept_token("and") {
             let right = self.parse_operand(depth)?;
@@ -63,9 +64,9 @@ impl FilterParser<'_> {
         Ok(left)
     }
 
-    fn parse_operand(&mut self, depth: usize) -> Result<Expression, String> {
+    fn parse_operand(&mut self, depth: usize) -> Result<Expression, FilterError> {
         if depth > DEPTH_MAX {
-            return Err(format!("it has more than {DEPTH_MAX} levels of nesting; simplify it"));
+            return Err(FilterError::TooDeep { depth_max: DEPTH_MAX });
         }
         if self.accept_token("not") {
             let inner = self.parse_operand(depth + 1)?;
@@ -78,7 +79,7 @@ impl FilterParser<'_> {
         }
         self.condition_count += 1;
         if self.condition_count > CONDITIONS_MAX {
-            return Err(format!("it has more than {CONDITIONS_MAX} conditions; simplify it"));
+            return Err(FilterError::TooManyConditions { conditions_max: CONDITIONS_MAX });
         }
         let condition = match self.remaining_tokens {
             [_, Token::Word("in"), ..] | [_, Token::Word("not"), Token::Word("in"), ..] => {
@@ -90,7 +91,7 @@ impl FilterParser<'_> {
     }
 
     /// Parses a condition that starts with its value.
-    fn parse_in_condition(&mut self) -> Result<FilterCondition, String> {
+    fn parse_in_condition(&mut self) -> Result<FilterCondition, FilterError> {
         let value = self.parse_value()?;
         let is_negated = self.accept_token("not");
         self.require_token("in")?;
@@ -99,7 +100,7 @@ impl FilterParser<'_> {
     }
 
     /// Parses a condition that starts with its selector.
-    fn parse_comparison(&mut self) -> Result<FilterCondition, String> {
+    fn parse_comparison(&mut self) -> Result<FilterCondition, FilterError> {
         let selector = self.parse_selector()?;
         if self.accept_token("is") {
             let is_negated = self.accept_token("not");
@@ -113,20 +114,18 @@ impl FilterParser<'_> {
         }
         let is_negated = self.accept_token("not");
         if self.accept_token("matches") {
-            return Err(
-                "Rumormill has no regular expressions; use 'contains' instead of 'matches'".to_owned()
-            );
+            return Err(FilterError::RegularExpression);
         }
         if !self.accept_token("contains") {
-            return Err(self.expected_token_message("'==', '!=', 'in', 'contains' or 'is empty'"));
+            return Err(self.expected_token_error("'==', '!=', 'in', 'contains' or 'is empty'"));
         }
         let value = self.parse_value()?;
         self.element_type.build_condition(&selector, Operator::Contains(value), is_negated)
     }
 
-    fn parse_selector(&mut self) -> Result<Vec<String>, String> {
+    fn parse_selector(&mut self) -> Result<Vec<String>, FilterError> {
         let [Token::Word(first), rest @ ..] = self.remaining_tokens else {
-            return Err(self.expected_token_message("a selector"));
+            return Err(self.expected_token_error("a selector"));
         };
         self.remaining_tokens = rest;
         let mut names: Vec<String> = first.split('.').map(str::to_owned).collect();
@@ -144,14 +143,14 @@ impl FilterParser<'_> {
             }
         }
         if names.iter().any(String::is_empty) {
-            return Err(format!("the selector '{}' contains an empty name", names.join(".")));
+            return Err(FilterError::Selector { selector: names.join("."), cause: SelectorError::EmptyName });
         }
         Ok(names)
     }
 
-    fn parse_value(&mut self) -> Result<String, String> {
+    fn parse_value(&mut self) -> Result<String, FilterError> {
         let [token @ (Token::Word(_) | Token::Quoted(_)), rest @ ..] = self.remaining_tokens else {
-            return Err(self.expected_token_message("a value"));
+            return Err(self.expected_token_error("a value"));
         };
         self.remaining_tokens = rest;
         Ok(token.text().to_owned())
@@ -168,17 +167,18 @@ impl FilterParser<'_> {
         }
     }
 
-    fn require_token(&mut self, wanted: &str) -> Result<(), String> {
+    fn require_token(&mut self, wanted: &str) -> Result<(), FilterError> {
         if self.accept_token(wanted) {
             return Ok(());
         }
-        Err(self.expected_token_message(&format!("'{wanted}'")))
+        Err(self.expected_token_error(&format!("'{wanted}'")))
     }
 
-    fn expected_token_message(&self, wanted: &str) -> String {
+    fn expected_token_error(&self, wanted: &str) -> FilterError {
+        let wanted = wanted.to_owned();
         match self.remaining_tokens.first() {
-            Some(token) => format!("expected {wanted}, but found '{}'", token.text()),
-            None => format!("expected {wanted} at the end"),
+            Some(token) => FilterError::UnexpectedToken { wanted, found: token.text().to_owned() },
+            None => FilterError::UnexpectedEnd { wanted },
         }
     }
 }

@@ -1,5 +1,6 @@
 //! The selectors of each kind of element, and the operators that apply to them.
 
+use super::error::{FilterError, SelectorError};
 use super::expression::{FilterCondition, PathStep, ValueTest};
 use crate::consul::params::parse_boolean;
 
@@ -104,8 +105,8 @@ impl SelectorType {
         selector: &[String],
         operator: Operator,
         is_negated: bool,
-    ) -> Result<FilterCondition, String> {
-        let explain = |cause: String| format!("the selector '{}' {cause}", selector.join("."));
+    ) -> Result<FilterCondition, FilterError> {
+        let explain = |cause| FilterError::Selector { selector: selector.join("."), cause };
         let mut path = Vec::new();
         let mut selected = self;
         for name in selector {
@@ -116,11 +117,14 @@ impl SelectorType {
     }
 
     /// Returns the type of a field or entry, and appends the steps that lead to it.
-    fn descend_into_field(self, name: &str, path: &mut Vec<PathStep>) -> Result<Self, String> {
+    fn descend_into_field(self, name: &str, path: &mut Vec<PathStep>) -> Result<Self, SelectorError> {
         match self {
             Self::Record(fields) => {
                 let Some((field, inner)) = fields.iter().find(|(field, _)| *field == name) else {
-                    return Err(format!("is unknown; replace '{name}' with one of {}", field_names(fields)));
+                    return Err(SelectorError::UnknownField {
+                        name: name.to_owned(),
+                        fields: field_names(fields),
+                    });
                 };
                 path.push(PathStep::Field(field));
                 Ok(*inner)
@@ -134,12 +138,12 @@ impl SelectorType {
                 inner.descend_into_field(name, path)
             }
             Self::Text | Self::Integer | Self::Boolean => {
-                Err(format!("is unknown; the value before '{name}' has no fields"))
+                Err(SelectorError::NoFields { name: name.to_owned() })
             }
         }
     }
 
-    fn test_for_operator(self, operator: Operator) -> Result<ValueTest, String> {
+    fn test_for_operator(self, operator: Operator) -> Result<ValueTest, SelectorError> {
         let test = match (self, operator) {
             (Self::Text, Operator::Equals(text)) => Some(ValueTest::EqualsText(text)),
             (Self::Text, Operator::Contains(text)) => Some(ValueTest::HasSubstring(text)),
@@ -150,23 +154,22 @@ impl SelectorType {
             (Self::List(_) | Self::Map(_), Operator::IsEmpty) => Some(ValueTest::IsEmpty),
             _ => None,
         };
-        test.ok_or_else(|| self.usage_hint())
+        test.ok_or_else(|| self.operator_error())
     }
 
-    fn usage_hint(self) -> String {
+    fn operator_error(self) -> SelectorError {
         match self {
-            Self::Text => "is a string; use '==', '!=', 'in' or 'contains'".to_owned(),
-            Self::Integer => "is a number; use '==' or '!=' with an integer".to_owned(),
-            Self::Boolean => "is a boolean; use '==' or '!=' with true or false".to_owned(),
+            Self::Text => SelectorError::TextMismatch,
+            Self::Integer => SelectorError::IntegerMismatch,
+            Self::Boolean => SelectorError::BooleanMismatch,
             Self::Record(fields) | Self::List(&Self::Record(fields)) => {
-                format!("is incomplete; append one of {}", field_names(fields))
+                SelectorError::Incomplete { fields: field_names(fields) }
             }
-            Self::List(_) | Self::Map(_) => "is a collection; use 'in', 'contains' or 'is empty'".to_owned(),
+            Self::List(_) | Self::Map(_) => SelectorError::CollectionMismatch,
         }
     }
 }
 
-fn field_names(fields: &[(&str, SelectorType)]) -> String {
-    let names: Vec<&str> = fields.iter().map(|(name, _)| *name).collect();
-    names.join(", ")
+fn field_names(fields: &[(&'static str, SelectorType)]) -> Vec<&'static str> {
+    fields.iter().map(|(name, _)| *name).collect()
 }

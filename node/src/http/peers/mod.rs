@@ -10,7 +10,7 @@ mod clock;
 pub(crate) use source::local_seen_sequence;
 
 use super::pending_queries::ReplySlot;
-use crate::handle::NodeHandle;
+use crate::handle::{MemberRequestError, NodeHandle};
 use crate::read::ScopedReader;
 use hyper::Method;
 use rumormill_agent::observe::{evaluate, find_write_arrival, to_json, to_reply};
@@ -59,7 +59,10 @@ pub(super) async fn query_write_arrival(reader: ScopedReader, request: ArrivalRe
 }
 
 /// Makes the member `at` leave the cluster. The server's request timeout limits the wait.
-pub(super) async fn request_leave(node: &NodeHandle, at: &NodeId) -> Result<ExtendedStatus, String> {
+pub(super) async fn request_leave(
+    node: &NodeHandle,
+    at: &NodeId,
+) -> Result<ExtendedStatus, MemberRequestError> {
     let client = node.member_client(at, Role::Admin).await?;
-    client.send(Method::POST, "leave", None::<&()>).await.map_err(|error| error.to_string())
+    Ok(client.send(Method::POST, "leave", None::<&()>).await?)
 }

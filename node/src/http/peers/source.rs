@@ -58,7 +58,8 @@ impl<'a> QueriedMember<'a> {
         if id == reader.node().id() {
             return Ok(Self { reader, peer: None });
         }
-        let client = reader.node().member_client(id, role).await.map_err(QueryError)?;
+        let client =
+            reader.node().member_client(id, role).await.map_err(|error| QueryError(error.to_string()))?;
         Ok(Self { reader, peer: Some(Peer { id, client }) })
     }
 

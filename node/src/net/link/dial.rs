@@ -2,7 +2,7 @@
 
 use super::socket::{socket_config, to_link_failure};
 use crate::clock::{Clock, ClockOffset};
-use crate::net::address::{self, GOSSIP_PATH, pin_to_ip, split_pinned_ip};
+use crate::net::address::{self, GOSSIP_PATH, OutOfReach, pin_to_ip, split_pinned_ip};
 use crate::net::connector::{ConnectError, Connector, Route, Server, Transport};
 use crate::net::faults::NetworkPath;
 use crate::net::progress::ReadProgress;
@@ -53,6 +53,23 @@ pub(crate) struct DialError {
 impl From<String> for DialError {
     fn from(reason: String) -> Self {
         Self { failure: None, reason, is_rejected_by_peer: false }
+    }
+}
+
+/// The reason that a connection cannot become a link.
+#[derive(Debug, thiserror::Error)]
+enum HandshakeError {
+    #[error("{0}; set --advertise")]
+    OutOfReach(OutOfReach),
+    #[error(transparent)]
+    InvalidRequest(Box<Error>),
+    #[error("the peer supports WebSocket but no Rumormill subprotocol")]
+    NoSubprotocol,
+}
+
+impl From<HandshakeError> for DialError {
+    fn from(error: HandshakeError) -> Self {
+        error.to_string().into()
     }
 }
 
@@ -140,16 +157,22 @@ async fn connect(
 
 /// Checks that the peer at `remote` can reach this node's advertised address. The check at startup is not
 /// enough, because the peer's name may not have resolved then.
-fn check_reachable_from_peer(own: Option<&Address>, address: &Address, remote: IpAddr) -> Result<(), String> {
+fn check_reachable_from_peer(
+    own: Option<&Address>,
+    address: &Address,
+    remote: IpAddr,
+) -> Result<(), HandshakeError> {
     match (own, pin_to_ip(address, remote)) {
-        (Some(own), Some(there)) => address::check_reachable_from_seeds(own, &[there])
-            .map_err(|error| format!("{error}; set --advertise")),
+        (Some(own), Some(there)) => {
+            address::check_reachable_from_seeds(own, &[there]).map_err(HandshakeError::OutOfReach)
+        }
         _ => Ok(()),
     }
 }
 
-fn handshake_request(uri: &Uri) -> Result<Request, String> {
-    let mut request = uri.clone().into_client_request().map_err(|error| error.to_string())?;
+fn handshake_request(uri: &Uri) -> Result<Request, HandshakeError> {
+    let mut request =
+        uri.clone().into_client_request().map_err(|error| HandshakeError::InvalidRequest(Box::new(error)))?;
     let offered = Codec::ALL.map(Codec::subprotocol).join(", ");
     let offered = offered.parse().expect("subprotocol names are valid in headers");
     request.headers_mut().insert(header::SEC_WEBSOCKET_PROTOCOL, offered);
@@ -157,13 +180,13 @@ fn handshake_request(uri: &Uri) -> Result<Request, String> {
     Ok(request)
 }
 
-fn negotiated_codec(response: &Response) -> Result<Codec, String> {
+fn negotiated_codec(response: &Response) -> Result<Codec, HandshakeError> {
     let chosen = response.headers().get(header::SEC_WEBSOCKET_PROTOCOL);
     let chosen = chosen.and_then(|value| value.to_str().ok());
     Codec::ALL
         .into_iter()
         .find(|codec| Some(codec.subprotocol()) == chosen)
-        .ok_or_else(|| "the peer supports WebSocket but no Rumormill subprotocol".to_owned())
+        .ok_or(HandshakeError::NoSubprotocol)
 }
 
 fn describe_rejection(error: Error, has_key: bool) -> String {
@@ -258,9 +281,10 @@ mod tests {
         let name = address("ws://seed.test:7700/gossip");
         let reached =
             |remote: &str| check_reachable_from_peer(Some(&own), &name, remote.parse().expect("a number"));
-        assert_eq!(reached("127.0.0.1"), Ok(()));
+        reached("127.0.0.1").expect("a local peer can reach a loopback address");
         // A documentation address (RFC 5737), which is never local.
-        let why = reached("192.0.2.1").expect_err("a remote peer cannot reach a loopback address");
+        let why =
+            reached("192.0.2.1").expect_err("a remote peer cannot reach a loopback address").to_string();
         assert!(why.contains("cannot reach this one at ws://127.0.0.1:7701"), "{why}");
         assert!(why.contains("--advertise"), "{why}");
     }

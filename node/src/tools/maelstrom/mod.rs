@@ -16,7 +16,8 @@ pub use workloads::{UnknownWorkload, Workload};
 use crate::clock::Clock;
 use links::{BatchPart, VirtualLinks, address_of};
 use protocol::{Code, Gossip, Message, Reply, ReplyBody, Request, RequestBody};
-use rumormill_core::config::EngineConfig;
+use rumormill_core::config::{ConfigError, EngineConfig};
+use rumormill_core::id::InvalidName;
 use rumormill_core::{
     Address, Engine, Generation, Input, Instant, Member, Members, NodeId, Status, Store, Tuning,
 };
@@ -36,6 +37,17 @@ pub const ARITY: u32 = 5;
 
 /// Capacity of the input queue, in lines. A full queue applies backpressure to Maelstrom.
 const LINES_MAX: usize = 1_024;
+
+/// The reason that `init` did not start a node.
+#[derive(Debug, thiserror::Error)]
+enum InitError {
+    #[error("the node name '{name}' {cause}")]
+    Name { name: String, cause: InvalidName },
+    #[error("the address of '{name}' {cause}")]
+    Address { name: String, cause: InvalidName },
+    #[error(transparent)]
+    Config(#[from] ConfigError),
+}
 
 /// Serves the Maelstrom protocol until the input ends.
 ///
@@ -198,15 +210,17 @@ impl MaelstromServer {
                 self.node = Some(node);
                 ReplyBody::InitOk
             }
-            Err(text) => ReplyBody::Error { code: Code::MalformedRequest, text },
+            Err(error) => ReplyBody::Error { code: Code::MalformedRequest, text: error.to_string() },
         }
     }
 
     /// Starts a node with the complete member list from `init`, so no join is needed.
-    fn start_node(&self, name: String, others: &[String], now: Instant) -> Result<Node, String> {
-        let id = |name: &str| NodeId::new(name).map_err(|why| format!("the node name '{name}' {why}"));
+    fn start_node(&self, name: String, others: &[String], now: Instant) -> Result<Node, InitError> {
+        let id =
+            |name: &str| NodeId::new(name).map_err(|cause| InitError::Name { name: name.to_owned(), cause });
         let address = |name: &str| {
-            Address::new(&address_of(name)).map_err(|why| format!("the address of '{name}' {why}"))
+            Address::new(&address_of(name))
+                .map_err(|cause| InitError::Address { name: name.to_owned(), cause })
         };
         // A fixed generation makes each member record identical on all nodes, so the records need not be
         // gossiped.
@@ -223,8 +237,7 @@ impl MaelstromServer {
             ..EngineConfig::new(CLUSTER, own.clone())
         };
         let store = Store::new(own, Generation(self.generation_ms));
-        let mut engine = Engine::with_members(config, store, members, self.seed, now)
-            .map_err(|error| error.to_string())?;
+        let mut engine = Engine::with_members(config, store, members, self.seed, now)?;
         let mut links = VirtualLinks::default();
         links.handle_outputs(&mut engine, now);
         Ok(Node { name, engine, links })

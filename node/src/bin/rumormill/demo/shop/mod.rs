@@ -45,7 +45,7 @@ async fn start_and_serve(
     while let Some(DemoRequest { action_index, node, response }) = requests.recv().await {
         let outcome = fleet.perform(Action::ALL[action_index], &node).await;
         // The client may have disconnected.
-        let _ = response.send(outcome.map_err(|error| format!("{error:#}")));
+        let _ = response.send(outcome.map_err(Into::into));
     }
     Ok(())
 }
