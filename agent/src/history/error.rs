@@ -37,7 +37,7 @@ pub enum HistoryError {
     /// The value before the current one had a TTL, so it was not recorded.
     #[error(
         "the previous value of '{key}' had a TTL and was not recorded; select an earlier version from \
-         `rumormill history` with --to"
+         `rumormill history` with the field `version`"
     )]
     #[non_exhaustive]
     PreviousHadTtl {
@@ -94,7 +94,7 @@ pub enum HistoryError {
     /// [`PrefixRollback::force`](rumormill_api::history::PrefixRollback::force) overrides this.
     #[error(
         "this node was behind at that time: it had not received a write from node '{writer}' that was more than 5 s \
-         old or of unknown age (or the nodes' clocks differ by that much); {usable}; or pass --force to restore what \
+         old or of unknown age (or the nodes' clocks differ by that much); {usable}; or pass the field `force` to restore what \
          this node returned at that time"
     )]
     #[non_exhaustive]
@@ -218,10 +218,14 @@ impl fmt::Display for UsableTimes {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match (self.earlier_us.map(format_time), self.later_us.map(format_time)) {
             (Some(earlier), Some(later)) => {
-                write!(f, "try another node, or the nearest usable time: --to {earlier} or --to {later}")
+                write!(
+                    f,
+                    "try another node, or the nearest usable time: the field `to_us` naming {earlier} or \
+                     the field `to_us` naming {later}"
+                )
             }
             (Some(time), None) | (None, Some(time)) => {
-                write!(f, "try another node, or the nearest usable time: --to {time}")
+                write!(f, "try another node, or the nearest usable time: the field `to_us` naming {time}")
             }
             (None, None) => f.write_str("try another node"),
         }

@@ -243,12 +243,12 @@ impl Deployment {
             Some(_) => return Ok(DeployAction::Rollout),
             None if store.get(key).next().is_some() => {
                 format!(
-                    "the value of '{key}' is not a bundle; use another key, or delete this one and pass --create; \
-                     --force replaces the value, but skips all trials"
+                    "the value of '{key}' is not a bundle; use another key, or delete this one and pass the field `create`; \
+                     the field `force` replaces the value, but skips all trials"
                 )
             }
             None if body.create => return Ok(DeployAction::Write),
-            None => format!("'{key}' does not exist; pass --create for the first deployment"),
+            None => format!("'{key}' does not exist; pass the field `create` for the first deployment"),
         };
         Err(RolloutError::Refused(refusal))
     }
@@ -260,7 +260,7 @@ impl Deployment {
         let is_cut_off = agent.rollouts.connectivity(&agent.engine) == Connectivity::CutOff;
         if is_cut_off && !self.body.no_canaries {
             let refusal = "this node is cut off from its cluster; use a connected node; if all others are offline, pass \
-                           --no-canaries, and each machine tests the bundle when it returns"
+                           the field `no_canaries`, and each machine tests the bundle when it returns"
                 .to_owned();
             return Err(RolloutError::Refused(refusal));
         }

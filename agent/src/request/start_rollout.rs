@@ -196,7 +196,7 @@ impl StartRequest {
         if agent.rollouts.connectivity(&agent.engine) == Connectivity::CutOff && !self.allows_cut_off {
             return Err(RolloutError::Refused(
                 "this node is cut off from its cluster, whose machines would all receive the value without trying \
-                 it; use a connected node, or pass --alone if the other nodes no longer exist".to_owned(),
+                 it; use a connected node, or pass the field `alone` if the other nodes no longer exist".to_owned(),
             ));
         }
         admit_plan(agent)?;

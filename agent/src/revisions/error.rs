@@ -14,7 +14,7 @@ pub enum RevisionError {
     )]
     NoSuchRevision { key: String, revision: String },
     #[error(
-        "the revision '{revision}' of '{key}' names bundles with different files; pass one of their versions to --to, \
+        "the revision '{revision}' of '{key}' names bundles with different files; pass one of their versions to the field `to`, \
          newest first: {}",
         .versions.join(", ")
     )]

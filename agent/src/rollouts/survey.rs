@@ -119,7 +119,7 @@ impl ReadinessSurvey {
             obstacles.push(obstacle(node, "no-consumer", &problem));
         }
         if !response.is_upgraded && plan.options.needs_upgraded_participants() {
-            let problem = "runs 0.3.0, which supports neither --warm-up nor --repair; upgrade it";
+            let problem = "runs 0.3.0, which supports neither the field `warm_up_ms` nor the field `repair`; upgrade it";
             obstacles.push(obstacle(node, "outdated", problem));
         }
         if response.is_in_maintenance {
@@ -128,12 +128,13 @@ impl ReadinessSurvey {
         } else if let Some(reason) = response.health_problem
             && !plan.options.repairs
         {
-            let problem =
-                format!("is already unhealthy ({reason}); pass --repair if the new value is the fix");
+            let problem = format!(
+                "is already unhealthy ({reason}); pass the field `repair` if the new value is the fix"
+            );
             obstacles.push(obstacle(node, "unhealthy", &problem));
         }
         if !response.has_checks && !plan.allows_unchecked {
-            let problem = format!("has no health check for '{service}'; add one, pass --unchecked");
+            let problem = format!("has no health check for '{service}'; add one, pass the field `unchecked`");
             obstacles.push(obstacle(node, "no-check", &problem));
         }
         obstacles
@@ -187,7 +188,7 @@ fn obstacle(node: &NodeId, cause: &str, problem: &str) -> Obstacle {
     let mut obstacle = Obstacle::default();
     obstacle.node = node.to_string();
     obstacle.cause = cause.to_owned();
-    obstacle.detail = format!("{node} {problem}, or exclude the node with --without {node}");
+    obstacle.detail = format!("{node} {problem}, or exclude the node with the field `without` naming {node}");
     obstacle
 }
 

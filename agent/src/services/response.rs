@@ -59,19 +59,19 @@ impl Registered {
             if !service_name::is_same(&old.service.name, &service.name) {
                 let name = &old.service.name;
                 warnings.push(format!(
-                    "replaced the instance '{id}' of the service '{name}'; to keep both, use another --id"
+                    "replaced the instance '{id}' of the service '{name}'; to keep both, pass another ID in the field `id`"
                 ));
             } else if let Some(port) = old.service.port
                 && service.port != Some(port)
             {
                 warnings.push(format!(
                     "replaced the instance '{id}', which had port {port}; to run several instances on one \
-                     node, give each its own ID with --id"
+                     node, give each its own ID with the field `id`"
                 ));
             }
             if old.persist && !persist {
                 warnings.push(format!(
-                    "the instance '{id}' no longer survives a restart; add it again with --persist to keep it"
+                    "the instance '{id}' no longer survives a restart; add it again with the field `persist` to keep it"
                 ));
             }
         }

@@ -202,7 +202,7 @@ async fn replacing_another_service_or_dropping_persistence_causes_a_warning() {
         node.register(instance).await.expect("a valid instance").warnings.concat()
     };
     assert_eq!(register("shop", true).await, "");
-    assert!(register("shop", false).await.contains("--persist"));
+    assert!(register("shop", false).await.contains("the field `persist`"));
     assert!(register("mail", false).await.contains("of the service 'shop'"));
     assert_eq!(register("mail", true).await, "");
 }

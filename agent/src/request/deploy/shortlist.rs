@@ -45,7 +45,7 @@ impl Deployment {
                 .map_err(|error| RolloutError::Refused(format!("no machine can be a canary: {error}")))?;
             let reason = self.explain_missing_canaries(&inventory, agent);
             return Err(RolloutError::Refused(format!(
-                "no machine can be a canary: {reason}; as a last resort, --force skips all trials"
+                "no machine can be a canary: {reason}; as a last resort, the field `force` skips all trials"
             )));
         }
         if self.bundle.fields.format != FORMAT {
@@ -64,33 +64,35 @@ impl Deployment {
     /// Returns the cause, followed by the remedies that would work, with the safest first.
     fn explain_missing_canaries(&self, inventory: &Inventory, agent: &Agent) -> String {
         const NO_CANARIES: &str =
-            "--no-canaries commits immediately, and each machine still tests the bundle";
+            "the field `no_canaries` commits immediately, and each machine still tests the bundle";
         let Self { key, body, .. } = self;
         let service = &body.service;
         if !inventory.is_reported_for(key, service) {
             return format!(
-                "none reports '{key}' for the service '{service}'; check both names, or pass --retry if no machine \
+                "none reports '{key}' for the service '{service}'; check both names, or pass the field `retry` if no machine \
                  runs `rumormill sync` yet"
             );
         }
         if inventory.has_only_leaves(key) {
-            return format!("all of them are leaves; {NO_CANARIES}, and --max-failures limits the damage");
+            return format!(
+                "all of them are leaves; {NO_CANARIES}, and the field `max_failures` limits the damage"
+            );
         }
         if !inventory.has_good_bundle(key) {
             return format!(
                 "none has passed a bundle yet; wait if `rumormill deploy status {argument}` shows a running trial, or \
-                 pass --retry, which needs no canary until one has passed",
+                 pass the field `retry`, which needs no canary until one has passed",
                 argument = operand(&key)
             );
         }
         if !inventory.canary_candidates(key, service, body.repair, |_| true).is_empty() {
             return format!(
-                "--canary-tag or --without excludes all eligible ones; exclude fewer; {NO_CANARIES}"
+                "the field `canary_tag` or the field `without` excludes all eligible ones; exclude fewer; {NO_CANARIES}"
             );
         }
         if !inventory.canary_candidates(key, service, true, |node| self.is_allowed(node, agent)).is_empty() {
             return format!(
-                "the service is unhealthy on all eligible ones; pass --repair if this bundle is the fix; {NO_CANARIES}"
+                "the service is unhealthy on all eligible ones; pass the field `repair` if this bundle is the fix; {NO_CANARIES}"
             );
         }
         format!(

@@ -114,7 +114,8 @@ impl CapacitySurvey {
             if !ignores_capacity {
                 return Err(RolloutError::Refused(format!(
                     "{problem}; raise `store_memory_max` or `store_bytes_max` there, or remove earlier revisions with \
-                     `rumormill history KEY --purge`, after which no rollback can return to them or to the current one; with --ignore-capacity, such a member stores the chunks anyway, \
+                     `rumormill history KEY --purge`, after which no rollback can return to them or to the current one; \
+                     with the field `ignore_capacity`, such a member stores the chunks anyway, \
                      then rejects writes, and can run out of memory"
                 )));
             }

@@ -11,30 +11,30 @@ const NODES_SHOWN_MAX: usize = 50;
 /// Names the options in which a request for unchanged files differs from the deployed bundle.
 pub(super) fn differing_options(deployed: &Bundle, requested: &Bundle) -> Option<String> {
     let mut differences = Vec::new();
-    let mut compare = |flag: &str, describe: fn(&Bundle) -> String| {
+    let mut compare = |field: &str, describe: fn(&Bundle) -> String| {
         let old = describe(deployed);
         let new = describe(requested);
         if old != new {
-            differences.push(format!("{flag} ({old}, not {new})"));
+            differences.push(format!("the field `{field}` ({old}, not {new})"));
         }
     };
-    compare("--soak", |bundle| format_time(bundle.fields.soak_ms));
-    compare("--warm-up", |bundle| format_time(bundle.fields.warm_up_ms));
+    compare("soak_ms", |bundle| format_time(bundle.fields.soak_ms));
+    compare("warm_up_ms", |bundle| format_time(bundle.fields.warm_up_ms));
     // Two default spreads differ only because other options do.
     if !has_default_spread(deployed) || !has_default_spread(requested) {
-        compare("--spread", |bundle| format_time(bundle.fields.spread_ms));
+        compare("spread_ms", |bundle| format_time(bundle.fields.spread_ms));
     }
-    compare("--unchecked", |bundle| format_switch(bundle.fields.unchecked));
-    compare("--try-keys", |bundle| format_switch(bundle.options.try_keys));
-    compare("--max-failures", |bundle| {
+    compare("unchecked", |bundle| format_switch(bundle.fields.unchecked));
+    compare("try_keys", |bundle| format_switch(bundle.options.try_keys));
+    compare("max_failures", |bundle| {
         bundle.options.max_failures.map_or("off".to_owned(), |count| count.to_string())
     });
-    compare("--force", |bundle| format_switch(bundle.fields.force));
+    compare("force", |bundle| format_switch(bundle.fields.force));
     if differences.is_empty() {
         return None;
     }
     Some(format!(
-        "the files are unchanged, so the deployed bundle keeps its {}; pass --retry to change that",
+        "the files are unchanged, so the deployed bundle keeps {}; pass the field `retry` to change that",
         differences.join(", ")
     ))
 }
@@ -46,9 +46,9 @@ pub(super) fn outdated_machines(key: &Key, bundle: &Bundle, inventory: &Inventor
             "keep their files, and reject a bundle of this size"
         }
         _ if bundle.fields.format == FORMAT_WITH_MARKS => "reject a bundle with private or literal files",
-        (true, Some(_)) => "ignore --try-keys and --max-failures",
-        (true, None) => "ignore --try-keys",
-        (false, Some(_)) => "ignore --max-failures",
+        (true, Some(_)) => "ignore the field `try_keys` and the field `max_failures`",
+        (true, None) => "ignore the field `try_keys`",
+        (false, Some(_)) => "ignore the field `max_failures`",
         (false, None) => return None,
     };
     let nodes: Vec<NodeId> = inventory.nodes_without_options(key).into_iter().cloned().collect();

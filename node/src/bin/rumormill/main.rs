@@ -23,7 +23,7 @@ use rumormill_node::maelstrom;
 use std::io::{BufReader, Write};
 use std::process::ExitCode;
 use std::sync::Arc;
-use support::{exit, logs, output, threads};
+use support::{advice, exit, logs, output, threads};
 
 /// mimalloc returns unused memory to the operating system in cases where the system allocator retains it.
 #[global_allocator]
@@ -43,7 +43,7 @@ fn main() -> ExitCode {
     match Args::from_arg_matches(&args).map_or_else(|error| error.exit(), run) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
-            let message = format_error(&error);
+            let message = advice::with_flags(&format_error(&error));
             if !message.is_empty() {
                 // If stderr is closed, the exit code still reports the failure.
                 let _ = writeln!(std::io::stderr(), "error: {message}");

@@ -92,7 +92,7 @@ async fn unhealthy_participant_starts_only_in_a_repair() {
     node.set_health(SERVICE, Health::Down, "bad port").await.expect("heartbeat");
     let consumer = Consumer::start(node, NoHeartbeats).await;
     let refusal = node.start_rollout(KEY, new_request()).await.expect_err("the service is down");
-    assert!(refusal.to_string().contains("--repair"), "{refusal}");
+    assert!(refusal.to_string().contains("pass the field `repair`"), "{refusal}");
 
     let mut request = new_request();
     request.repair = true;

@@ -1,6 +1,7 @@
 //! `rumormill service`: registers, removes and lists services.
 
 use crate::args::ServiceCommand;
+use crate::support::advice::with_flags;
 use crate::support::connect::{client, explain_client_error, print_json};
 use crate::support::output::{print, table};
 use rumormill_api::{InstanceBody, InstanceList, InstanceView, StatusView};
@@ -70,7 +71,7 @@ pub(crate) async fn run(command: ServiceCommand) -> anyhow::Result<()> {
     list.instances
         .retain(|instance| name.as_ref().is_none_or(|name| service_name::is_same(&instance.name, name)));
     for warning in &list.warnings {
-        eprintln!("warning: {warning}");
+        eprintln!("warning: {}", with_flags(warning));
     }
     if target.json {
         return print_json(&list);

@@ -2,6 +2,7 @@
 
 #[macro_use]
 pub(crate) mod output;
+pub(crate) mod advice;
 pub(crate) mod exit;
 pub(crate) mod input;
 pub(crate) mod key_file;

@@ -88,7 +88,7 @@ fn retry_needs_no_canary_until_a_machine_has_a_good_bundle() {
     fixture.run(APPLY);
     wait_for(&fixture, "cause", "unchecked");
     let output = fixture.run(&format!("{APPLY} --unchecked 2>&1"));
-    assert!(output.contains("keeps its --unchecked (off, not on); pass --retry"), "{output}");
+    assert!(output.contains("keeps --unchecked (off, not on); pass --retry"), "{output}");
     let output = fixture.run(&format!("{APPLY} --retry --json"));
     assert!(output.contains(r#""action":"write""#), "{output}");
 
@@ -127,7 +127,7 @@ fn options_are_stored_and_named_if_they_differ() {
     let options = "--try-keys --max-failures 2 --warm-up 5s";
     let output = apply(options);
     let expected =
-        "keeps its --warm-up (0s, not 5s), --try-keys (off, not on), --max-failures (off, not 2); pass";
+        "keeps --warm-up (0s, not 5s), --try-keys (off, not on), --max-failures (off, not 2); pass";
     assert!(output.contains(expected), "{output}");
     assert_eq!(stored_bundle(&fixture), plain);
 
@@ -143,9 +143,7 @@ fn options_are_stored_and_named_if_they_differ() {
         apply(&format!("--max-failures 1 --force {flags}"));
         assert_eq!(stored_bundle(&fixture)["spread_ms"], spread_ms);
     }
-    assert!(
-        apply("--max-failures 1").contains("keeps its --spread (3s, not 60003ms), --force (on, not off);")
-    );
+    assert!(apply("--max-failures 1").contains("keeps --spread (3s, not 60003ms), --force (on, not off);"));
 }
 
 #[tokio::test]

@@ -7,6 +7,7 @@ use super::wait::WaitError;
 use super::{directory, wait};
 use crate::args::DeployApplyArgs;
 use crate::commands::rollout::{describe, follow};
+use crate::support::advice::with_flags;
 use crate::support::chunks::RemoteChunks;
 use crate::support::connect::{client, explain_deploy_error, print_json};
 use crate::support::exit::ExitError;
@@ -48,7 +49,7 @@ pub(super) async fn run(args: &DeployApplyArgs) -> anyhow::Result<()> {
     let has_predecessor = matches!(deployed, Deployed::Bundle(_));
     let files = changed_files(deployed, &packed, args.packing.allow_incomplete)?;
     for warning in &start.warnings {
-        eprintln!("warning: {warning}");
+        eprintln!("warning: {}", with_flags(warning));
     }
     let preview = format_preview(&start, &files, &packed, args);
     let files = files.into_iter().map(|file| file.path).collect();

@@ -2,6 +2,7 @@
 
 use super::{describe, diff, follow};
 use crate::args::{RolloutStartArgs, parse};
+use crate::support::advice::with_flags;
 use crate::support::connect::{
     client, count_with_noun, decode_entry, explain_client_error, explain_rollout_error, print_json,
 };
@@ -183,6 +184,6 @@ fn print_warnings(preview: &RolloutStart) {
         return;
     };
     for warning in warnings {
-        eprintln!("warning: {}", warning.detail);
+        eprintln!("warning: {}", with_flags(&warning.detail));
     }
 }
