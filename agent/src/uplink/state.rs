@@ -229,13 +229,12 @@ impl Uplink {
                 self.reports.refresh(engine)
             }
             Event::Changed { key, .. }
-                if self.grant().is_some_and(|grant| grant.scope.contains(key.as_str())) =>
+                if self.grant().is_some_and(|grant| grant.scope.contains(key.as_str()))
+                    && engine.state().register(key).is_none() =>
             {
-                if engine.state().register(key).is_none() {
-                    // The value may have been a bundle with a TTL.
-                    self.chunks.review(key.clone());
-                    self.mirror.on_delete(engine, now);
-                }
+                // The value may have been a bundle with a TTL.
+                self.chunks.review(key.clone());
+                self.mirror.on_delete(engine, now);
             }
             Event::Service { .. } | Event::Round { .. } => self.reports.refresh(engine),
             _ => {}
