@@ -1,7 +1,7 @@
 //! Benchmarks of the most frequent operations of a node: digests, deltas, merges, tree lookups, the codecs
 //! and message handling.
 //!
-//! `cargo xtask bench` runs them to generate the table in `docs/benchmarks.md`. To run only these, use `cargo
+//! `cargo xtask bench` runs them to generate the table in `docs/internals/benchmarks.md`. To run only these, use `cargo
 //! bench -p rumormill-core`.
 
 use bytes::Bytes;

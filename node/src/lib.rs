@@ -21,7 +21,7 @@
 //! # }
 //! ```
 //!
-//! The guide, `docs/library.md` in the repository, goes from the dependency to a tested service.
+//! The guide, `docs/embed/library.md` in the repository, goes from the dependency to a tested service.
 //!
 //! # By task
 //!

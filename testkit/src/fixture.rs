@@ -10,9 +10,9 @@ use std::path::{Path, PathBuf};
 #[cfg(unix)]
 pub use crate::os::Group;
 
-const RECIPES: &str = include_str!("../../docs/recipes.md");
+const RECIPES: &str = include_str!("../../docs/reference/recipes.md");
 
-/// Returns the two code blocks in the section of `docs/recipes.md` whose title starts with `heading`.
+/// Returns the two code blocks in the section of `docs/reference/recipes.md` whose title starts with `heading`.
 pub fn recipe(heading: &str) -> [&'static str; 2] {
     assert_eq!(RECIPES.matches("\n## ").count(), 6, "each recipe needs a test");
     let section = RECIPES.split("\n## ").find(|section| section.starts_with(heading)).expect("that heading");

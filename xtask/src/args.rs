@@ -34,13 +34,13 @@ pub(crate) enum Command {
         #[arg(long, value_name = "URL", default_value = "http://127.0.0.1:7700")]
         node: String,
     },
-    /// Run the simulations and write docs/simulations.md (up to an hour)
+    /// Run the simulations and write docs/internals/simulations.md (up to an hour)
     Tables {
         /// Print only these tables, and do not write the file
         #[arg(value_name = "NAME")]
         names: Vec<String>,
     },
-    /// Run benchmarks, record their results and generate docs/benchmarks.md
+    /// Run benchmarks, record their results and generate docs/internals/benchmarks.md
     ///
     /// Keep the machine idle. The section `servers` needs etcd and Consul on PATH, and `formation` starts 1,000
     /// processes.

@@ -1,4 +1,4 @@
-//! Runs benchmarks, records their results in `docs/benchmarks.json`, and generates the page and its chart from that file.
+//! Runs benchmarks, records their results in `docs/internals/benchmarks.json`, and generates the page and its chart from that file.
 //!
 //! Criterion measures the hot paths, and `testkit bench` measures everything else.
 
@@ -22,9 +22,9 @@ use std::{
     process::Stdio,
 };
 
-const RESULTS: &str = "docs/benchmarks.json";
-const PAGE: &str = "docs/benchmarks.md";
-const CHART: &str = "docs/benchmarks.svg";
+const RESULTS: &str = "docs/internals/benchmarks.json";
+const PAGE: &str = "docs/internals/benchmarks.md";
+const CHART: &str = "docs/internals/benchmarks.svg";
 
 #[derive(Debug, PartialEq, Eq, clap::Args)]
 pub(crate) struct Options {

@@ -110,10 +110,10 @@ impl Release<'_> {
             "description": "A gossip cluster that runs in your page: the <rumormill-lab> element",
             "license": "MIT OR Apache-2.0",
         });
-        let manual = fs::read_to_string(self.project.root().join("docs/lab.md"))?;
+        let manual = fs::read_to_string(self.project.root().join("docs/reference/lab.md"))?;
         let (_, section) = manual
             .split_once("\n## Embedding the Lab\n")
-            .context("docs/lab.md has no section 'Embedding the Lab'")?;
+            .context("docs/reference/lab.md has no section 'Embedding the Lab'")?;
         let mut package = read(finish::files(&dist)?)?;
         package.push(File::new("package.json", serde_json::to_vec_pretty(&manifest)?));
         package.push(File::new("README.md", format!("# rumormill-lab\n{section}")));

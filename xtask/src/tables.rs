@@ -4,7 +4,7 @@ use crate::{process, project::Project};
 use anyhow::Result;
 
 /// The document that contains all tables.
-const PAGE: &str = "docs/simulations.md";
+const PAGE: &str = "docs/internals/simulations.md";
 
 /// Writes the document with all tables, or prints only those in `names`.
 pub(crate) fn run(project: &Project, names: &[String]) -> Result<()> {

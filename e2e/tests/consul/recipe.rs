@@ -1,4 +1,4 @@
-//! Runs the recipe in `docs/consul.md`. Only its addresses are replaced, with loopback addresses and free ports.
+//! Runs the recipe in `docs/reference/consul.md`. Only its addresses are replaced, with loopback addresses and free ports.
 
 use crate::http::Client;
 use crate::outside::{directory, run, without_user_settings};
@@ -12,7 +12,7 @@ use std::os::unix::process::CommandExt;
 use std::path::PathBuf;
 use std::process::Command;
 
-const MANUAL: &str = include_str!("../../../docs/consul.md");
+const MANUAL: &str = include_str!("../../../docs/reference/consul.md");
 
 /// One of the recipe's machines, with its node, Traefik, Prometheus and backend. Dropping it kills all of them.
 pub(crate) struct Machine {

@@ -9,7 +9,7 @@ mod compare;
 mod determinism;
 /// Cross-origin access to a node.
 mod cross_origin;
-/// The examples in `docs/using.md`.
+/// The examples in `docs/reference/clients.md`.
 mod quick_start;
 /// Tests of the test harness.
 mod harness;

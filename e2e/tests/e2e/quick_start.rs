@@ -1,10 +1,10 @@
-//! Runs the quick start in `docs/using.md` from the text of the page. Only the address and the token are replaced.
+//! Runs the quick start in `docs/reference/clients.md` from the text of the page. Only the address and the token are replaced.
 
 use rumormill_e2e::{Browser, FileServer, Guard, Server, free_address, shell, temp_dir, until};
 use serde_json::json;
 use std::{fs, path::PathBuf, process::Command, time::Duration};
 
-const PAGE: &str = include_str!("../../../docs/using.md");
+const PAGE: &str = include_str!("../../../docs/reference/clients.md");
 
 const LIMIT: Duration = Duration::from_secs(60);
 

@@ -1,4 +1,4 @@
-//! The pictures of `docs/lab.md`.
+//! The pictures of `docs/reference/lab.md`.
 
 use crate::{LIMIT, open, save_page, wait_for};
 use fantoccini::Locator;

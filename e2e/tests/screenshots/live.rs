@@ -1,4 +1,4 @@
-//! The pictures of `docs/live.md`, from native nodes.
+//! The pictures of `docs/reference/dashboard.md`, from native nodes.
 
 use crate::{LIMIT, open, save, save_page, wait_for};
 use fantoccini::Locator;

@@ -1,4 +1,4 @@
-//! The commands of `docs/leaves.md`, with nginx as the reverse proxy of two hubs, and as the service of three leaves.
+//! The commands of `docs/operate/leaves.md`, with nginx as the reverse proxy of two hubs, and as the service of three leaves.
 
 use crate::fixture::Group;
 use crate::machines::{Node, add_machine, add_router, directory, in_namespace, recipe, run, shell};

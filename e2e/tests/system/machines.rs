@@ -6,10 +6,11 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 const GUIDE: &str = concat!(
-    include_str!("../../../docs/nat.md"),
-    include_str!("../../../docs/proxies.md"),
-    include_str!("../../../docs/leaves.md"),
-    include_str!("../../../docs/recovery.md")
+    include_str!("../../../docs/operate/remote-machines.md"),
+    include_str!("../../../docs/reference/networks.md"),
+    include_str!("../../../docs/reference/storage.md"),
+    include_str!("../../../docs/operate/leaves.md"),
+    include_str!("../../../docs/operate/backups.md")
 );
 
 /// Environment variable that is set when the test re-executes itself in a private network namespace.

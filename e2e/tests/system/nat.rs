@@ -1,4 +1,4 @@
-//! The layouts of `docs/nat.md`, behind masquerading routers in private network namespaces.
+//! The layouts of `docs/operate/remote-machines.md`, behind masquerading routers in private network namespaces.
 
 use crate::machines::{Node, add_router, in_namespace, run, start_hubs};
 use crate::until;

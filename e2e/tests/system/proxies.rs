@@ -1,4 +1,4 @@
-//! The recipe of `docs/proxies.md`, with nginx and tinyproxy. The site has no DNS, and no route to the hubs.
+//! The recipe of `docs/operate/remote-machines.md`, with nginx and tinyproxy. The site has no DNS, and no route to the hubs.
 
 use crate::machines::{Node, add_machine, add_router, directory, in_namespace, recipe, run, shell};
 use crate::slow_links::measure_monthly_traffic;

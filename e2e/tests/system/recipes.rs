@@ -1,4 +1,4 @@
-//! The recipes in `docs/recipes.md` that use nginx or OpenSSL.
+//! The recipes in `docs/reference/recipes.md` that use nginx or OpenSSL.
 
 use crate::fixture::{Fixture, recipe};
 use crate::{free_ports, until};

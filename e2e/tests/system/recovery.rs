@@ -1,4 +1,4 @@
-//! The procedures of `docs/recovery.md`.
+//! The procedures of `docs/operate/backups.md`.
 
 use crate::machines::{Node, add_machine, in_namespace, recipe, run, shell};
 use crate::{text, until};

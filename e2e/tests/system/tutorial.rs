@@ -1,4 +1,4 @@
-//! Runs `docs/tutorial.md` in one shell, from the text of the page. Only the ports are replaced.
+//! Runs `docs/start/tutorial.md` in one shell, from the text of the page. Only the ports are replaced.
 //!
 //! Every command of an `sh` block must succeed. If a `text` block follows, the last command is repeated until it
 //! prints that text.
@@ -13,7 +13,7 @@ use std::path::PathBuf;
 use std::process::Stdio;
 use std::time::Instant;
 
-const PAGE: &str = include_str!("../../../docs/tutorial.md");
+const PAGE: &str = include_str!("../../../docs/start/tutorial.md");
 
 pub(crate) fn commands_print_the_documented_output() {
     let address: SocketAddr = free_ports(4).parse().expect("a socket address");

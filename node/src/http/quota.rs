@@ -51,7 +51,7 @@ impl Quota {
             let Self { subject, limit, .. } = &**self;
             warn_once!(
                 target: "rumormill_node::http", "limit", subject, limit,
-                "rejecting clients, because the node has reached its limit of {subject}; see docs/limits.md"
+                "rejecting clients, because the node has reached its limit of {subject}; see docs/reference/limits.md"
             );
         }
         permit

@@ -1,4 +1,4 @@
-//! The experiments behind the tables of `docs/simulations.md`.
+//! The experiments behind the tables of `docs/internals/simulations.md`.
 //!
 //! Each submodule defines one table: its method, parameters and seeds, and any external figures for
 //! comparison. Rows are independent, so the caller can compute them in parallel. This module starts no

@@ -1,4 +1,4 @@
-//! The differences from Consul that the comparison allows. `docs/consul.md` must list each of them.
+//! The differences from Consul that the comparison allows. `docs/reference/consul.md` must list each of them.
 
 use crate::http::Response;
 use serde_json::Value;

@@ -21,7 +21,7 @@ pub(super) struct Request {
     /// The path below `/v1/`.
     pub(super) path: String,
     pub(super) body: String,
-    /// Whether `docs/consul.md` lists the request as rejected. Consul does not receive such a request.
+    /// Whether `docs/reference/consul.md` lists the request as rejected. Consul does not receive such a request.
     pub(super) is_unsupported: bool,
 }
 

@@ -1,4 +1,4 @@
-//! The requests that a node treats differently from Consul. `docs/consul.md` must list each case.
+//! The requests that a node treats differently from Consul. `docs/reference/consul.md` must list each case.
 //!
 //! Consul receives other requests that have the documented effect, so the comparison still covers that effect.
 

@@ -1,12 +1,12 @@
-//! Runs the commands of `docs/deployments.md` on three servers and an operator's machine.
+//! Runs the commands of `docs/configure/deployments.md` on three servers and an operator's machine.
 
 use super::fleet::{wait_for_report, wait_for_response};
 use crate::fixture::Group;
 use crate::network::{Machine, Network};
 use crate::text;
 
-const GUIDE: &str = include_str!("../../../../docs/deployments.md");
-const RECIPES: &str = include_str!("../../../../docs/deployment-recipes.md");
+const GUIDE: &str = include_str!("../../../../docs/configure/deployments.md");
+const RECIPES: &str = include_str!("../../../../docs/reference/deployment-recipes.md");
 
 /// Hides the cluster key, so that only the tokens grant access, and isolates git from the user's settings.
 const ENVIRONMENT: &str = "unset $(git rev-parse --local-env-vars)

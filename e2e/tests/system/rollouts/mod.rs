@@ -1,4 +1,4 @@
-//! The recipe of `docs/rollouts.md` on ten machines, in waves of 1, 3 and 6. An eleventh machine runs the commands.
+//! The recipe of `docs/configure/rollouts.md` on ten machines, in waves of 1, 3 and 6. An eleventh machine runs the commands.
 //!
 //! The test prints its recovery times, but does not assert them.
 
@@ -11,7 +11,7 @@ use crate::network::{Machine, Network};
 use crate::{LIMIT, until, until_within};
 use std::time::{Duration, SystemTime};
 
-const GUIDE: &str = include_str!("../../../../docs/rollouts.md");
+const GUIDE: &str = include_str!("../../../../docs/configure/rollouts.md");
 
 /// Wraps nginx. The validation of a configuration waits while the file `hold-check` is not empty.
 const NGINX: &str = r#"#!/bin/sh -e

@@ -77,7 +77,7 @@ mod bundles;
 /// Leaves, their hubs and `rumormill leaf`.
 #[cfg(unix)]
 mod leaves;
-/// The code blocks in `docs/recipes.md`.
+/// The code blocks in `docs/reference/recipes.md`.
 #[cfg(unix)]
 mod recipes;
 /// Nodes that are still syncing, or that cannot finish.

@@ -1,12 +1,12 @@
-//! Builds `docs/cli.md` from the `--help` output of every command.
+//! Builds `docs/reference/cli.md` from the `--help` output of every command.
 
 use std::process::Command;
 
 const INTRODUCTION: &str = "\
 # Command-line reference
 
-This page contains the `--help` output of every command. See also the [exit codes](operating.md#exit-codes) and the
-[settings](configuration.md#settings) that have no flag.
+This page contains the `--help` output of every command. See also the [exit codes](../operating.md#exit-codes) and the
+[settings](../configuration.md#settings) that have no flag.
 ";
 
 /// Returns the page as Markdown.

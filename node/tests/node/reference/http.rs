@@ -1,4 +1,4 @@
-//! Builds `docs/http-api.md` from the OpenAPI document.
+//! Builds `docs/reference/http-api.md` from the OpenAPI document.
 
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -7,9 +7,9 @@ const INTRODUCTION: &str = "\
 # HTTP API reference
 
 This page is generated from the OpenAPI document that every node serves at `GET /api/v1/openapi.json`. For examples, see
-[Using Rumormill from a program](using.md). For authentication, see [Tokens and roles](security.md#tokens-and-roles).
-The node's port also serves [`/healthz` and `/readyz`](operating.md#readiness), [`/metrics`](operating.md#metrics) and the
-[WebSocket endpoints](protocol.md#endpoints).
+[Using Rumormill from a program](clients.md). For authentication, see [Tokens and roles](../operate/security.md#tokens-and-roles).
+The node's port also serves [`/healthz` and `/readyz`](../operating.md#readiness), [`/metrics`](../operating.md#metrics) and the
+[WebSocket endpoints](../internals/protocol.md#endpoints).
 ";
 
 const RESPONSE_COLUMNS: [&str; 3] = ["Status", "Body", "Meaning"];

@@ -26,7 +26,7 @@ const CONSUL_PATHS: [&str; 6] = [
     "/v1/status/leader",
 ];
 
-/// A client with the key of a leaf. It follows `docs/protocol.md`, and shares no code with the node.
+/// A client with the key of a leaf. It follows `docs/internals/protocol.md`, and shares no code with the node.
 #[derive(Clone)]
 struct Leaf {
     identity: String,
