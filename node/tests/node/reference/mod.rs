@@ -17,7 +17,7 @@ const UPDATE: &str = "UPDATE_DOCS=1 cargo test --workspace --test node reference
 
 #[test]
 fn cli_reference_matches_help_output() {
-    check("cli.md", &cli::page());
+    check("reference/cli.md", &cli::page());
 }
 
 #[tokio::test]
@@ -27,7 +27,7 @@ async fn http_reference_matches_openapi_document() {
     let client = Client::new(&format!("http://{}", node.local_addr())).expect("the URL is valid");
     let document = client.get("openapi.json").await.expect("the node serves its OpenAPI document");
     node.shutdown().await;
-    check("http-api.md", &http::page(&document));
+    check("reference/http-api.md", &http::page(&document));
 }
 
 /// Compares `docs/{name}` with `content`, after overwriting the file if `UPDATE_DOCS` is set.
