@@ -17,6 +17,8 @@ mod imports;
 mod interop;
 mod isolation;
 mod groups;
+#[cfg(test)]
+mod manual;
 mod page;
 mod platforms;
 mod process;

@@ -49,7 +49,7 @@ const DEMO_NODES_MAX: u16 = 1_000;
 #[command(
     name = "rumormill",
     version,
-    about = "An eventually consistent key-value store with gossip replication, service discovery and a dashboard",
+    about = "Delivers configuration and service addresses to machines that are not always connected",
     after_help = "To get started, run `rumormill demo --scenario shop`. It starts five nodes to break and repair.",
     max_term_width = help::WIDTH,
     grouped_help()
