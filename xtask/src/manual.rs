@@ -65,7 +65,7 @@ fn word_count(text: &str) -> usize {
 
 #[test]
 fn every_link_has_a_target() {
-    let project = Project::locate().unwrap();
+    let project = Project::find().unwrap();
     let root = project.root();
     let mut broken = Vec::new();
     let mut count = 0;
@@ -82,7 +82,7 @@ fn every_link_has_a_target() {
 
 #[test]
 fn manual_lists_every_page_and_stays_short() {
-    let project = Project::locate().unwrap();
+    let project = Project::find().unwrap();
     let docs = project.root().join("docs");
     let contents = fs::read_to_string(docs.join("README.md")).unwrap();
     let mut total_words = 0;
