@@ -41,14 +41,6 @@ async fn simulator() {
 }
 
 #[tokio::test]
-async fn simulator_on_a_phone() {
-    let (browser, _server) = open_simulator(Viewport::PHONE).await;
-    select_node(&browser, 0).await;
-    browser.script("scrollTo(0, 0)", vec![]).await;
-    save_page(&browser, "lab-phone").await;
-}
-
-#[tokio::test]
 async fn compare() {
     let (browser, _server) = open_at("#/lab?view=ring", Viewport::DESKTOP).await;
     browser.click("[data-testid=to-compare]").await;

@@ -1,4 +1,4 @@
-//! Sites on slow and metered links. The tests print their measurements, which `docs/operate/remote-machines.md` reports.
+//! Sites on slow and metered links. The tests print their measurements, which `docs/reference/networks.md` reports.
 
 use crate::machines::{Node, add_machine, add_router, directory, in_namespace, recipe, run, start_hubs};
 use crate::{until, until_within};

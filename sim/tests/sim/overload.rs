@@ -33,7 +33,7 @@ fn overloaded_cluster_forms_and_marks_no_member_down() {
     }
 }
 
-/// The limit is the measured rate that `docs/reference/limits.md` states. Only the nightly run has enough seeds to exceed it.
+/// The limit is the measured rate. Only the nightly run has enough seeds to exceed it.
 #[test]
 fn severe_overload_detects_a_frozen_member_and_spares_the_others_in_most_runs() {
     let seeds: Vec<u64> =

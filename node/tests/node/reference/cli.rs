@@ -5,7 +5,7 @@ use std::process::Command;
 const INTRODUCTION: &str = "\
 # Command-line reference
 
-This page contains the `--help` output of every command. See also the [exit codes](../operating.md#exit-codes) and the
+This page contains the `--help` output of every command. See also the [exit codes](errors.md#exit-codes) and the
 [settings](../configuration.md#settings) that have no flag.
 ";
 
