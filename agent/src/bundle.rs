@@ -32,7 +32,7 @@ pub(crate) const FINAL_CHECKS_LIMIT: Duration = Duration::from_secs(3 * 60);
 const TIME_MS_MAX: u64 = 24 * 3_600_000;
 
 /// The time that a failing trial needs in addition to its warm-up and soak, until other machines know of the rejection.
-const REJECTION_DELAY_MS: u64 = 20_000;
+pub(crate) const REJECTION_DELAY_MS: u64 = 20_000;
 
 /// With a limit of failures, the spread lasts as long as this many trials, so that most machines start after the first has ended.
 const TRIALS_PER_SPREAD: u64 = 3;

@@ -8,7 +8,8 @@ use anyhow::{Result, ensure};
 use std::{fs, path::Path, process::Command};
 
 /// The pages whose Rust blocks are whole files. A block that starts with `#[cfg(test)]` continues the previous one.
-const PAGES: [&str; 4] = ["docs/embed/library.md", "docs/reference/library.md", "node/README.md", "README.md"];
+const PAGES: [&str; 4] =
+    ["docs/embed/library.md", "docs/reference/library.md", "node/README.md", "README.md"];
 
 /// The dependencies of the guide. They have fewer features here, so that the workspace's lock file covers them.
 const MANIFEST: &str = r#"[workspace]

@@ -6,8 +6,12 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-const GENERATED: [&str; 4] =
-    ["docs/reference/cli.md", "docs/reference/http-api.md", "docs/internals/benchmarks.md", "docs/internals/simulations.md"];
+const GENERATED: [&str; 4] = [
+    "docs/reference/cli.md",
+    "docs/reference/http-api.md",
+    "docs/internals/benchmarks.md",
+    "docs/internals/simulations.md",
+];
 
 /// Returns the path and the content of each tracked text file, except the files of earlier releases and the built dashboard.
 fn text_files(root: &Path) -> Vec<(String, String)> {
@@ -47,7 +51,12 @@ fn anchors(markdown: &str) -> BTreeSet<String> {
     let mut anchors = BTreeSet::new();
     for heading in prose(markdown).filter(|line| line.starts_with('#')) {
         let title = heading.trim_start_matches('#').trim().to_lowercase().replace(' ', "-");
-        anchors.insert(title.chars().filter(|character| character.is_alphanumeric() || "-_".contains(*character)).collect());
+        anchors.insert(
+            title
+                .chars()
+                .filter(|character| character.is_alphanumeric() || "-_".contains(*character))
+                .collect(),
+        );
     }
     anchors
 }
@@ -56,7 +65,11 @@ fn anchors(markdown: &str) -> BTreeSet<String> {
 fn exists(target: &str, page: &Path, directory: &Path) -> bool {
     let (path, anchor) = target.split_once('#').unwrap_or((target, ""));
     let file: PathBuf = if path.is_empty() { page.to_owned() } else { directory.join(path) };
-    if anchor.is_empty() { file.exists() } else { fs::read_to_string(file).is_ok_and(|text| anchors(&text).contains(anchor)) }
+    if anchor.is_empty() {
+        file.exists()
+    } else {
+        fs::read_to_string(file).is_ok_and(|text| anchors(&text).contains(anchor))
+    }
 }
 
 fn word_count(text: &str) -> usize {
@@ -71,10 +84,18 @@ fn every_link_has_a_target() {
     let mut count = 0;
     for (path, text) in text_files(root) {
         let page = root.join(&path);
-        let (targets, directory) =
-            if path.ends_with(".md") { (links(&text), page.parent().unwrap()) } else { (mentions(&text), root) };
+        let (targets, directory) = if path.ends_with(".md") {
+            (links(&text), page.parent().unwrap())
+        } else {
+            (mentions(&text), root)
+        };
         count += targets.len();
-        broken.extend(targets.into_iter().filter(|target| !exists(target, &page, directory)).map(|target| format!("{path}: {target}")));
+        broken.extend(
+            targets
+                .into_iter()
+                .filter(|target| !exists(target, &page, directory))
+                .map(|target| format!("{path}: {target}")),
+        );
     }
     assert!(count > 300, "only {count} links were found");
     assert!(broken.is_empty(), "{broken:#?}");
@@ -99,6 +120,7 @@ fn manual_lists_every_page_and_stays_short() {
     }
     assert!(total_words <= 48_000, "the documentation has {total_words} words");
     let (guide, _) = contents.split_once("## Reference").unwrap();
-    let guide_words: usize = links(guide).iter().map(|page| word_count(&fs::read_to_string(docs.join(page)).unwrap())).sum();
+    let guide_words: usize =
+        links(guide).iter().map(|page| word_count(&fs::read_to_string(docs.join(page)).unwrap())).sum();
     assert!(guide_words <= 11_000, "the guide has {guide_words} words");
 }

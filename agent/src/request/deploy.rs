@@ -192,6 +192,7 @@ impl Deployment {
                     &self.bundle,
                     &agent.inventory(),
                 ));
+                start.warnings.extend(warnings::short_spread(&self.bundle));
                 &self.bundle
             }
         };

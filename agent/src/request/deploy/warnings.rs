@@ -1,5 +1,6 @@
 //! Explains which options of a deployment will have no effect.
 
+use crate::bundle::REJECTION_DELAY_MS;
 use crate::deploy::inventory::Inventory;
 use crate::deploy::{Bundle, FORMAT_WITH_CHUNKS, FORMAT_WITH_MARKS};
 use rumormill_core::NodeId;
@@ -37,6 +38,16 @@ pub(super) fn differing_options(deployed: &Bundle, requested: &Bundle) -> Option
         "the files are unchanged, so the deployed bundle keeps {}; pass the field `retry` to change that",
         differences.join(", ")
     ))
+}
+
+/// Warns if all machines can have started their trials before the first one reports a rejection.
+pub(super) fn short_spread(bundle: &Bundle) -> Option<String> {
+    let is_short = bundle.options.max_failures.is_some() && bundle.fields.spread_ms < REJECTION_DELAY_MS;
+    is_short.then(|| {
+        "the spread is so short that all machines can fail before the field `max_failures` halts the deployment; omit the field \
+         `spread_ms` for a safe default"
+            .to_owned()
+    })
 }
 
 /// Names the machines that would reject the format of the bundle, or ignore its options.
