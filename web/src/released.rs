@@ -1,5 +1,5 @@
 //! Compatibility tests for data saved by a previous release. They check that the simulation link and the
-//! recording stored in `released/` still open without losing data.
+//! recording stored in `tests/released/` still open without losing data.
 
 use crate::lab::link::{self, Opened};
 use crate::worker::recording::file;
@@ -11,8 +11,8 @@ use std::io::Read;
 
 /// A scenario file saved by the Lab in version 0.1.0. A comment in the file contains the link that reopens
 /// the simulation.
-const SCENARIO: &[u8] = include_bytes!("../../released/0.1.0/scenario.yaml");
-const RECORDING: &[u8] = include_bytes!("../../released/0.1.0/recording.jsonl.gz");
+const SCENARIO: &[u8] = include_bytes!("../../tests/released/0.1.0/scenario.yaml");
+const RECORDING: &[u8] = include_bytes!("../../tests/released/0.1.0/recording.jsonl.gz");
 
 /// Asserts that the JSON form of `now` contains every field and value in `before`. `now` may have additional
 /// fields.

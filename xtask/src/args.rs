@@ -76,7 +76,7 @@ pub(crate) enum Command {
     Screenshots,
     /// Build the dashboard into dist/
     Bundle,
-    /// Rebuild the prebuilt dashboard in page/, which is embedded in the binary
+    /// Rebuild the prebuilt dashboard in crates/page, which is embedded in the binary
     RenewPage,
     /// Package the dashboard in target/dist, as an archive for static hosting and as an npm package
     PackPage,

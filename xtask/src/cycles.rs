@@ -11,8 +11,8 @@ use std::path::Path;
 
 /// The crates, or modules of crates, in which even single files must not form a cycle.
 const CHECKED_BY_FILE: [(&str, &[&str]); 9] = [
-    ("agent/src", &[]),
-    ("demo/src", &[]),
+    ("crates/agent/src", &[]),
+    ("crates/demo/src", &[]),
     ("node/src", &[]),
     ("node/src/bin/rumormill", &[]),
     ("core/src", &["broadcast"]),

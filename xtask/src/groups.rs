@@ -135,7 +135,7 @@ pub(crate) fn run_with(
 /// Returns the command that runs one of the [`Programs`].
 pub(crate) fn e2e_command(project: &Project, tools: &Tools, program: &Path) -> Command {
     let mut command = Command::new(program);
-    command.current_dir(project.root().join("e2e"));
+    command.current_dir(project.root().join("tests").join("e2e"));
     set_browser_environment(project, tools, &mut command);
     command.envs(&tools.clients);
     command.env("E2E_DEBIAN_PACKAGES", tools::debian_packages(project));

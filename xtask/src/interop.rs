@@ -1,5 +1,5 @@
 //! `cargo xtask interop`, which tests the Consul-compatible API with Consul, Traefik, Prometheus and the client
-//! libraries. The tests are in `e2e/tests/consul`, and run in a network namespace that has only loopback. It also runs
+//! libraries. The tests are in `tests/e2e/tests/consul`, and run in a network namespace that has only loopback. It also runs
 //! the deployment recipe for Traefik, which creates its own namespaces.
 
 use crate::{

@@ -18,7 +18,7 @@ fn text_files(root: &Path) -> Vec<(String, String)> {
     let listing = Command::new("git").args(["ls-files", "-z"]).current_dir(root).output().unwrap();
     assert!(listing.status.success(), "{listing:?}");
     let paths = String::from_utf8(listing.stdout).unwrap();
-    let is_current = |path: &&str| !path.contains("released/0.") && !path.contains("page/files/");
+    let is_current = |path: &&str| !path.contains("released/0.") && !path.contains("crates/page/files/");
     let read = |path: &str| Some((path.to_owned(), fs::read_to_string(root.join(path)).ok()?));
     paths.split_terminator('\0').filter(is_current).filter_map(read).collect()
 }

@@ -1,4 +1,4 @@
-//! Maintains the prebuilt dashboard in `page/files`, which lets a plain `cargo build` produce a binary with a
+//! Maintains the prebuilt dashboard in `crates/page/files`, which lets a plain `cargo build` produce a binary with a
 //! dashboard. It is regenerated after a series of changes, not for every commit.
 
 use crate::{
@@ -12,8 +12,16 @@ use anyhow::{Context, Result, ensure};
 use std::{fs, path::PathBuf};
 
 /// The sources of the dashboard, without tests.
-const SOURCES: [&str; 8] =
-    ["index.html", "agent/src", "demo/src", "api/src", "core/src", "sim/src", "web/src", "web/style"];
+const SOURCES: [&str; 8] = [
+    "index.html",
+    "crates/agent/src",
+    "crates/demo/src",
+    "crates/api/src",
+    "core/src",
+    "crates/sim/src",
+    "web/src",
+    "web/style",
+];
 
 /// Builds the dashboard and replaces the prebuilt copy.
 pub(crate) fn renew(project: &Project) -> Result<()> {
@@ -71,7 +79,7 @@ fn git(project: &Project, arguments: &[&str]) -> Result<String> {
 }
 
 fn folder(project: &Project) -> PathBuf {
-    project.root().join("page")
+    project.root().join("crates").join("page")
 }
 
 fn source_ids_file(project: &Project) -> PathBuf {

@@ -43,8 +43,14 @@ const RELEASES: [Release; 5] = [
 /// The workspace version of the working tree.
 const CURRENT: &str = env!("CARGO_PKG_VERSION");
 
-/// The packages that have a public Rust API.
-const LIBRARIES: [&str; 5] = ["core", "disk", "api", "sim", "node"];
+/// The packages that have a public Rust API, and their present directories. Up to 0.4.0, a directory had its package's name.
+const LIBRARIES: [(&str, &str); 5] = [
+    ("core", "core"),
+    ("disk", "crates/disk"),
+    ("api", "crates/api"),
+    ("sim", "crates/sim"),
+    ("node", "node"),
+];
 
 /// Runs every check against every release. A failed check does not prevent the others from running.
 pub(crate) fn run(project: &Project) -> Result<()> {
@@ -215,10 +221,14 @@ fn write_if_changed(path: &Path, bytes: &[u8]) -> Result<()> {
 
 /// Type-checks the release's examples against the current libraries, by writing them over those in `copy`.
 fn check_examples(project: &Project, source: &Path, copy: &Path) -> Result<()> {
-    let directories = LIBRARIES.map(|library| source.join(library).join("examples"));
-    for examples in directories.iter().filter(|examples| examples.is_dir()) {
-        for file in finish::all_files(examples)? {
-            write_if_changed(&copy.join(file.strip_prefix(source)?), &fs::read(&file)?)?;
+    for (library, directory) in LIBRARIES {
+        let candidates = [library, directory].map(|name| source.join(name).join("examples"));
+        let Some(examples) = candidates.into_iter().find(|examples| examples.is_dir()) else { continue };
+        for file in finish::all_files(&examples)? {
+            write_if_changed(
+                &copy.join(directory).join("examples").join(file.strip_prefix(&examples)?),
+                &fs::read(&file)?,
+            )?;
         }
     }
     let mut cargo = cargo_with_shared_build(project, copy, &directory(project).join("copy-target"))?;
@@ -231,7 +241,7 @@ fn check_rust_api(project: &Project, source: &Path, copy: &Path) -> Result<()> {
     let mut tool = Command::new(tools::semver_checks(project)?);
     // Without `--release-type`, a new minor version before 1.0 would be allowed to break anything.
     tool.current_dir(copy).args(["semver-checks", "--release-type", "patch"]);
-    for library in LIBRARIES {
+    for (library, _) in LIBRARIES {
         tool.args(["--package", &format!("rumormill-{library}")]);
     }
     // Use the default features. With all features, the node would need a built dashboard.

@@ -1,4 +1,4 @@
-//! `cargo xtask screenshots`, which runs `e2e/tests/screenshots`.
+//! `cargo xtask screenshots`, which runs `tests/e2e/tests/screenshots`.
 
 use crate::{bundle, groups, process, project::Project, tools::Need};
 use anyhow::Result;

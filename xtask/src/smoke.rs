@@ -1,4 +1,4 @@
-//! `cargo xtask smoke`, which runs the smoke test in `e2e/tests/smoke`.
+//! `cargo xtask smoke`, which runs the smoke test in `tests/e2e/tests/smoke`.
 
 use crate::{
     bundle,

@@ -1,5 +1,5 @@
 //! Builds and starts the soak test, which runs real nodes under injected faults. The test is in
-//! `testkit/src/bin/testkit/soak/`.
+//! `tests/testkit/src/bin/testkit/soak/`.
 
 use crate::{process, project::Project, testkit};
 use anyhow::{Context, Result};

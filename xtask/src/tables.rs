@@ -1,4 +1,4 @@
-//! Regenerates the tables of simulation results. The measurements are defined in `sim/src/tables/`.
+//! Regenerates the tables of simulation results. The measurements are defined in `crates/sim/src/tables/`.
 
 use crate::{process, project::Project};
 use anyhow::Result;

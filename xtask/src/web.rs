@@ -11,7 +11,8 @@ use anyhow::Result;
 const PORT: &str = "7780";
 
 /// The sources whose changes trigger a rebuild.
-const WATCHED: [&str; 7] = ["index.html", "web", "demo", "agent", "api", "core", "sim"];
+const WATCHED: [&str; 7] =
+    ["index.html", "web", "crates/demo", "crates/agent", "crates/api", "core", "crates/sim"];
 
 /// Serves the dashboard until interrupted. `node` is used only in the printed link to the Live view.
 pub(crate) fn run(project: &Project, node: &str) -> Result<()> {

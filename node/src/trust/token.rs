@@ -193,18 +193,18 @@ mod tests {
     #[test]
     fn released_token_keeps_its_role_name_and_scope() {
         assert_released_token(
-            include_str!("../../../released/0.2.0/test-cluster-key"),
-            include_str!("../../../released/0.2.0/scoped-token"),
+            include_str!("../../../tests/released/0.2.0/test-cluster-key"),
+            include_str!("../../../tests/released/0.2.0/scoped-token"),
             1_798_428_720,
         );
         assert_released_token(
-            include_str!("../../../released/0.3.0/test-cluster-key"),
-            include_str!("../../../released/0.3.0/scoped-token"),
+            include_str!("../../../tests/released/0.3.0/test-cluster-key"),
+            include_str!("../../../tests/released/0.3.0/scoped-token"),
             1_798_523_648,
         );
         assert_released_token(
-            include_str!("../../../released/0.4.0/test-cluster-key"),
-            include_str!("../../../released/0.4.0/scoped-token"),
+            include_str!("../../../tests/released/0.4.0/test-cluster-key"),
+            include_str!("../../../tests/released/0.4.0/scoped-token"),
             1_798_692_448,
         );
     }

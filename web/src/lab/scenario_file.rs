@@ -57,7 +57,7 @@ fn has_parts(text: &str, query: &str) -> bool {
 mod tests {
     use super::*;
 
-    const RELEASED: &str = include_str!("../../../released/0.1.0/scenario.yaml");
+    const RELEASED: &str = include_str!("../../../tests/released/0.1.0/scenario.yaml");
 
     #[test]
     fn saved_scenario_opens_unless_edited() {

@@ -1,4 +1,4 @@
-//! Runs the Criterion benchmarks in `core/benches` and `sim/benches`, and reads their estimates.
+//! Runs the Criterion benchmarks in `core/benches` and `crates/sim/benches`, and reads their estimates.
 
 use super::results::Table;
 use crate::{

@@ -13,7 +13,7 @@ pub(super) fn inline_agent(files: &mut BTreeMap<String, Vec<u8>>) -> Result<()> 
     let mut changed = BTreeMap::new();
     for (path, bytes) in files.iter().filter(|(path, _)| path.ends_with(".rs")) {
         let code = str::from_utf8(bytes)?;
-        if let Some(name) = path.strip_prefix("agent/src/") {
+        if let Some(name) = path.strip_prefix("crates/agent/src/") {
             let name = if name == "lib.rs" { "mod.rs" } else { name };
             changed.insert(format!("node/src/agent/{name}"), code.replace("crate::", "crate::agent::"));
         } else if path.starts_with("node/src/") {
@@ -28,7 +28,7 @@ pub(super) fn inline_agent(files: &mut BTreeMap<String, Vec<u8>>) -> Result<()> 
         |path| Ok::<_, anyhow::Error>(str::from_utf8(files.get(path).context("a manifest is missing")?)?);
     changed.insert(
         "node/Cargo.toml".into(),
-        add_dependencies(read("node/Cargo.toml")?, read("agent/Cargo.toml")?)?,
+        add_dependencies(read("node/Cargo.toml")?, read("crates/agent/Cargo.toml")?)?,
     );
     files.extend(changed.into_iter().map(|(path, text)| (path, text.into_bytes())));
     Ok(())

@@ -1,11 +1,11 @@
-//! The fonts that `e2e/fonts.conf` selects for the browser tests. Browsers use fontconfig only on Linux.
+//! The fonts that `tests/e2e/fonts.conf` selects for the browser tests. Browsers use fontconfig only on Linux.
 
 use crate::finish;
 use anyhow::{Result, ensure};
 use std::path::Path;
 
 /// The browser's fontconfig file.
-const CONFIGURATION: &str = include_str!("../../../e2e/fonts.conf");
+const CONFIGURATION: &str = include_str!("../../../tests/e2e/fonts.conf");
 
 /// Returns the Debian packages to install if a font is missing.
 pub(super) fn missing_packages() -> &'static [&'static str] {

@@ -1,5 +1,5 @@
 //! Tests that run the `rumormill` binary. Those that need outside programs or privileges are in
-//! `e2e/tests/system`. Those that send signals or run shell scripts need Unix.
+//! `tests/e2e/tests/system`. Those that send signals or run shell scripts need Unix.
 
 /// Output and shutdown of `rumormill demo`.
 mod demo;

@@ -1,4 +1,4 @@
-//! Tests of the Consul-compatible API with a raw HTTP client. The tests with real clients are in `e2e/tests/consul`.
+//! Tests of the Consul-compatible API with a raw HTTP client. The tests with real clients are in `tests/e2e/tests/consul`.
 
 /// Tokens, host names, origins, TLS and readiness.
 mod access;

@@ -25,7 +25,7 @@ const WITH_HISTORY: [&str; 3] = ["0.2.0", "0.3.0", "0.4.0"];
 /// The data directories list a peer at this address. A node that advertises it does not dial it.
 const PEER: &str = "http://127.0.0.1:7791";
 
-/// Returns the path of a file in `released/`.
+/// Returns the path of a file in `tests/released/`.
 pub(super) fn fixture(path: &str) -> String {
     folder().join(path).display().to_string()
 }

@@ -1,4 +1,4 @@
-//! Compatibility with the interfaces and files of all releases. `released/README.md` describes the fixtures.
+//! Compatibility with the interfaces and files of all releases. `tests/released/README.md` describes the fixtures.
 
 /// Routes, parameters, fields and metrics.
 mod api;
@@ -20,7 +20,7 @@ use std::path::{Path, PathBuf};
 const NEEDED: &str = " needed";
 
 fn folder() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("../released")
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/released")
 }
 
 /// Creates an empty directory.

@@ -70,7 +70,7 @@ mod tests {
 
     #[test]
     fn released_scenario_parses_without_loss() {
-        let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../released/0.1.0/scenario.yaml");
+        let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/released/0.1.0/scenario.yaml");
         let text = std::fs::read_to_string(&path).expect("read file");
         let before: Value = serde_saphyr::from_str(&text).expect("valid YAML");
         let scenario = read(&path).expect("valid scenario");
