@@ -62,16 +62,14 @@ async fn replay() {
     let output = settings::node_binary().args(["sim", "run", "--trace"]).args([&trace, &scenario]).output();
     assert!(output.expect("failed to run the binary").status.success());
 
-    for (name, viewport) in [("replay", Viewport::DESKTOP), ("replay-dark", Viewport::DESKTOP.dark())] {
-        let (browser, _server) = open_at("#/replay", viewport).await;
-        send_keys(&browser, "[data-testid=trace-file]", &trace.display().to_string()).await;
-        wait_for(&browser, "[data-testid=recording-facts]").await;
-        seek(&browser, 11_000_000).await;
-        browser.text(STATUS, |text| text.starts_with("11 of 11")).await;
-        select_node(&browser, 11).await;
-        browser.script("document.querySelector('[data-testid=inspector] details').open = true", vec![]).await;
-        save_page(&browser, name).await;
-    }
+    let (browser, _server) = open_at("#/replay", Viewport::DESKTOP.dark()).await;
+    send_keys(&browser, "[data-testid=trace-file]", &trace.display().to_string()).await;
+    wait_for(&browser, "[data-testid=recording-facts]").await;
+    seek(&browser, 11_000_000).await;
+    browser.text(STATUS, |text| text.starts_with("11 of 11")).await;
+    select_node(&browser, 11).await;
+    browser.script("document.querySelector('[data-testid=inspector] details').open = true", vec![]).await;
+    save_page(&browser, "replay-dark").await;
     fs::remove_dir_all(directory).expect("failed to remove the directory");
 }
 
