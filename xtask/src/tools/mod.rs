@@ -148,6 +148,7 @@ fn packages(project: &Project, path: &OsStr, needs: &[Need]) -> Result<Tools> {
         let programs = [
             ("nginx", "nginx"),
             ("curl", "curl"),
+            ("dig", "bind9-dnsutils"),
             ("git", "git"),
             ("pgrep", "procps"),
             ("openssl", "openssl"),

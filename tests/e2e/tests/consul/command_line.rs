@@ -2,10 +2,11 @@
 
 use crate::changes::{KEY, SERVICE, sees_every_change};
 use crate::node::{Node, TOKEN};
-use crate::outside::{command, directory, run};
+use crate::outside::{command, directory, run, without_user_settings};
+use crate::reference::start_consul;
 use base64::prelude::{BASE64_STANDARD, Engine};
 use rumormill_testkit::Guard;
-use rumormill_testkit::testing::text;
+use rumormill_testkit::testing::{shell_command, text};
 use serde_json::json;
 use std::fs;
 use std::process::Command;
@@ -73,4 +74,33 @@ pub(crate) fn lock_fails_with_the_reason_and_runs_nothing() {
     assert!(!output.status.success());
     assert!(!directory.join("ran").exists());
     assert!(text(&output.stderr).contains("no sessions or locks"), "{}", text(&output.stderr));
+}
+
+pub(crate) fn guide_moves_keys_and_a_service_from_consul_and_back() {
+    let page = include_str!("../../../../docs/moving-from-consul.md");
+    let scripts = page.split("```").skip(1).step_by(2).filter_map(|block| block.strip_prefix("sh\n"));
+    let [import, register, go_back] = scripts.collect::<Vec<_>>().try_into().expect("three scripts");
+    let (old, _program) = start_consul("moving");
+    let node = Node::start("moving", json!({}));
+    let directory = directory("moving-client");
+    let run_script = |script: &str| {
+        let mut shell = without_user_settings(shell_command());
+        shell.env("CONSUL_HTTP_ADDR", &old.address);
+        shell.env("RUMORMILL_URL", format!("http://{}", node.native.address));
+        shell.args(["-ec", &script.replace("127.0.0.1:8510", &node.consul.address)]);
+        run(shell.current_dir(&directory))
+    };
+
+    run_script("consul kv put app/color blue");
+    run_script(import);
+    assert_eq!(run_script("rumormill get app/color"), "blue\n");
+
+    let service = json!({ "service": { "name": "web", "port": 80 } });
+    fs::write(directory.join("web.json"), service.to_string()).expect("a file");
+    run_script(register);
+    assert!(run_script("rumormill service list web").contains(" 80"));
+
+    run_script("rumormill set app/color green");
+    run_script(go_back);
+    assert_eq!(run_script("consul kv get app/color"), "green\n");
 }

@@ -53,6 +53,7 @@ fn main() -> ExitCode {
         filters::random_filters_select_the_same_elements_as_in_consul,
         command_line::watch_sees_every_change,
         command_line::keys_and_services_can_be_managed,
+        command_line::guide_moves_keys_and_a_service_from_consul_and_back,
         command_line::lock_fails_with_the_reason_and_runs_nothing,
         protocol::restarted_node_never_returns_an_incomplete_list,
         protocol::unrelated_writes_and_unchanged_heartbeats_end_no_query,

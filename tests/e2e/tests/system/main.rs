@@ -5,6 +5,7 @@
 
 mod consumers;
 mod deployments;
+mod examples;
 mod full_disk;
 mod leaves;
 mod machines;
@@ -80,6 +81,11 @@ const DEBIAN_PACKAGES: Requirement = Requirement {
     description: "the files of Debian's fail2ban, modsecurity-crs and freeradius-config, which `cargo xtask` unpacks as root",
     probe: r#"test -d "$E2E_DEBIAN_PACKAGES/freeradius-config/etc""#,
 };
+const EXAMPLES: Requirement = Requirement {
+    description: "curl, dig, openssl, python3, `ip` and permission to create nested namespaces",
+    probe: "PATH=$PATH:/usr/sbin unshare --map-root-user --mount --net sh -ec 'mount -t tmpfs none /run; \
+            ip netns add a; ip link add lan type bridge; curl --version; dig -v; openssl version; python3 --version'",
+};
 const PIDS: Requirement = Requirement {
     description: "permission to create a PID namespace",
     probe: "unshare --map-root-user --pid --fork --mount-proc true",
@@ -151,6 +157,12 @@ fn main() -> ExitCode {
         DEBIAN_PACKAGES: deployments::large::debian_directories_arrive_exactly,
         SHAPING: deployments::large::small_change_of_12_mb_sends_less_than_100_kb,
         SHAPING: deployments::large::two_mb_reach_slow_sites_despite_disconnections,
+        EXAMPLES: examples::readme_sets_and_gets_a_key,
+        EXAMPLES: examples::writes_are_listed_undone_and_purged,
+        EXAMPLES: examples::changes_render_a_file_and_run_a_command,
+        EXAMPLES: examples::services_are_registered_checked_and_resolved,
+        EXAMPLES: examples::key_tokens_and_certificate_protect_a_node,
+        EXAMPLES: examples::backup_restores_the_keys,
         PYTHON: tutorial::commands_print_the_documented_output,
     ];
     // These measurements take up to ten minutes each.

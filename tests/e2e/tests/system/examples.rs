@@ -1,0 +1,166 @@
+//! Runs the commands of the README and of the guide pages that describe no scenario of their own.
+//!
+//! Each test has a private network, so the commands keep their default ports and their addresses.
+
+use crate::fixture::Group;
+use crate::machines::{directory, in_namespace, run, shell};
+use crate::until;
+use std::fs;
+use std::thread::sleep;
+use std::time::Duration;
+
+/// Returns the code blocks of a page that are in `language`.
+fn blocks<'a>(page: &'a str, language: &str) -> Vec<&'a str> {
+    let all = page.split("```").skip(1).step_by(2);
+    all.filter_map(|block| block.strip_prefix(language)?.strip_prefix('\n')).collect()
+}
+
+/// Returns the scripts of a page. Panics unless it has `COUNT`, so that a new script needs a test.
+fn scripts<const COUNT: usize>(page: &str) -> [&str; COUNT] {
+    blocks(page, "sh").try_into().expect("the test knows every script of the page")
+}
+
+fn write(file: &str, content: &str) {
+    fs::write(directory().join(file), content).expect("write the file");
+}
+
+fn read(file: &str) -> String {
+    fs::read_to_string(directory().join(file)).unwrap_or_default()
+}
+
+fn spawn(script: &str) -> Group {
+    Group::spawn(&mut shell(script)).expect("a shell")
+}
+
+fn start_node(script: &str) -> Group {
+    run("ip link set lo up");
+    let node = spawn(&format!("exec {script}"));
+    wait_for_output("rumormill members", "alive");
+    node
+}
+
+#[track_caller]
+fn wait_for_output(script: &str, part: &str) {
+    let script = format!("{} || true", script.trim());
+    until(&format!("{part:?} from {script}"), || run(&script).contains(part).then_some(()));
+}
+
+pub(crate) fn readme_sets_and_gets_a_key() {
+    in_namespace("examples::readme_sets_and_gets_a_key", || {
+        let [_tasks, script] = scripts(include_str!("../../../../README.md"));
+        let (_installation, commands) = script.split_once('\n').expect("several lines");
+        let (start, requests) = commands.split_once("&\n").expect("the node runs in the background");
+        let _node = start_node(start);
+        assert!(run(requests).ends_with("\nblue\n"));
+    });
+}
+
+pub(crate) fn writes_are_listed_undone_and_purged() {
+    in_namespace("examples::writes_are_listed_undone_and_purged", || {
+        let [list, rollbacks, purge] = scripts(include_str!("../../../../docs/configure/undo.md"));
+        let _node = start_node("rumormill run");
+        run("rumormill set app/pool good");
+        sleep(Duration::from_millis(100));
+        let good_time = run("date -u +%FT%T.%6NZ");
+        let history: serde_json::Value =
+            serde_json::from_str(&run("rumormill history app/pool --json")).expect("JSON");
+        let good_version = history["versions"][0]["id"].as_str().expect("the version has an ID");
+
+        // The node is too young for the page's times.
+        assert_eq!(run(&list.replace("5m", good_time.trim())).matches("\"good\"").count(), 2);
+        for rollback in rollbacks.lines() {
+            run("rumormill set app/pool bad");
+            run(&rollback.replace("10m", good_time.trim()).replace("5f0c1e9a7b3d2c48", good_version));
+            assert_eq!(run("rumormill get app/pool"), "good\n", "{rollback}");
+        }
+
+        run("rumormill set app/password leaked; rumormill set secret/a leaked; rumormill set secret/a new");
+        assert_eq!(run("rumormill history --prefix ''").matches("leaked").count(), 2);
+        run(&purge.replace("--purge", "--purge --yes"));
+        assert!(!run("rumormill history --prefix ''").contains("leaked"));
+    });
+}
+
+pub(crate) fn changes_render_a_file_and_run_a_command() {
+    in_namespace("examples::changes_render_a_file_and_run_a_command", || {
+        let page = include_str!("../../../../docs/configure/templates.md");
+        let [render, watch] = scripts(page);
+        let (preview, follow) = render.split_once('\n').expect("two commands");
+        let _node = start_node("rumormill run");
+        write("app.j2", blocks(page, "jinja")[0]);
+        for program in ["app", "systemctl", "apply"] {
+            write(program, &format!("#!/bin/sh\necho {program} $1 $RUMORMILL_KEY >> calls\n"));
+        }
+        run("chmod +x app systemctl apply");
+        assert_eq!(run(preview), "port = 80\n");
+
+        let _render = spawn(&format!("PATH=$PWD:$PATH; {follow}"));
+        let _watch = spawn(watch);
+        run("rumormill set app/port 81; rumormill service add shop --port 8080");
+        until("the file", || (read("app.conf") == "port = 81\nbackend = 127.0.0.1:8080\n").then_some(()));
+        for call in ["app --test", "systemctl reload", "apply --quiet app/port"] {
+            wait_for_output("cat calls", call);
+        }
+    });
+}
+
+pub(crate) fn services_are_registered_checked_and_resolved() {
+    in_namespace("examples::services_are_registered_checked_and_resolved", || {
+        let page = include_str!("../../../../docs/services.md");
+        let [register, resolve] = scripts(page);
+        write("node.yaml", "dns: 127.0.0.1:7753\n");
+        let node = start_node("rumormill run --config node.yaml");
+        run(register);
+        let answer = run(resolve);
+        assert!(answer.contains("ANSWER: 1,") && answer.contains(" 8080 "), "{answer}");
+        drop(node);
+
+        write("node.yaml", blocks(page, "yaml")[0]);
+        write("healthz", "");
+        let _shop = spawn("python3 -m http.server 8080 --bind 127.0.0.1");
+        let _node = start_node("rumormill run --config node.yaml");
+        wait_for_output("rumormill service list shop", " up ");
+        wait_for_output("rumormill service list db", " down ");
+    });
+}
+
+pub(crate) fn key_tokens_and_certificate_protect_a_node() {
+    in_namespace("examples::key_tokens_and_certificate_protect_a_node", || {
+        let [keygen, tokens, scoped_token, certificates] =
+            scripts(include_str!("../../../../docs/operate/security.md"));
+        run(&format!("export XDG_CONFIG_HOME=$PWD/config; {keygen} test -s config/rumormill/key"));
+        run("key='-newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes'
+            openssl req -x509 $key -subj /CN=ca -keyout ca.key -out ca.pem
+            openssl req -x509 $key -subj /CN=gossip -keyout node.key -out node.pem -CA ca.pem -CAkey ca.key \\
+                -addext subjectAltName=DNS:gossip.example,IP:10.0.0.1 -addext basicConstraints=CA:FALSE
+            ip address add 10.0.0.1/32 dev lo
+            echo 10.0.0.1 gossip.example > hosts
+            mount --bind hosts /etc/hosts");
+        let (start, request) = certificates.split_at(certificates.find("curl").expect("a request"));
+        let _node = start_node(start);
+
+        let token = run(scoped_token);
+        let set = |key: &str| format!("rumormill set {key} 1 --token {} 2>&1 || echo refused", token.trim());
+        assert_eq!(run(&set("web/a")), "web/a = 1\n");
+        assert!(run(&set("other")).ends_with("refused\n"));
+        assert!(run(request).contains("web/a"));
+
+        write("xdg-open", "#!/bin/sh\necho \"$1\" > opened\n");
+        run(&format!("chmod +x xdg-open; PATH=$PWD:$PATH; {}", tokens.replace("TOKEN", token.trim())));
+        assert!(run(&set("web/a")).ends_with("refused\n"));
+    });
+}
+
+pub(crate) fn backup_restores_the_keys() {
+    in_namespace("examples::backup_restores_the_keys", || {
+        // The tests in `recovery` run the other scripts of this page.
+        let script = blocks(include_str!("../../../../docs/operate/backups.md"), "sh")[0];
+        let (backup, restore) = script.split_once('\n').expect("two commands");
+        let node = start_node("rumormill run");
+        run(&format!("rumormill set color blue; {backup}"));
+        drop(node);
+        let _empty_node = start_node("rumormill run");
+        run(restore);
+        assert_eq!(run("rumormill get color"), "blue\n");
+    });
+}
