@@ -13,7 +13,9 @@ use time::OffsetDateTime;
 #[derive(Debug, Clone, PartialEq, thiserror::Error)]
 pub enum HistoryError {
     /// The node records no history.
-    #[error("this node records no history, because `history_bytes_max` is 0; use another node")]
+    #[error(
+        "this node records no history, because it is a leaf or `history_bytes_max` is 0; use another node"
+    )]
     Disabled,
     /// The node does not have the requested version.
     #[error("{}", describe_missing_version(.key, .version.as_deref()))]

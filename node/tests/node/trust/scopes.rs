@@ -165,8 +165,10 @@ fn expected_access(method: &str, route: &str) -> Expected {
         ("GET" | "DELETE", "rollouts/{key}") => Expected::KeyedStatus(404),
         ("GET", "deployments/{key}") => Expected::KeyedStatus(404),
         ("DELETE", "halts/{key}") => Expected::KeyedStatus(409),
-        ("DELETE", "deployments/{key}") => Expected::KeyedStatus(400),
-        ("POST", "rollouts/{key}" | "deployments/{key}" | "diffs/{key}") => Expected::KeyedStatus(422),
+        ("DELETE", "deployments/{key}") | ("GET", "chunks/{key}") => Expected::KeyedStatus(400),
+        ("POST", "rollouts/{key}" | "deployments/{key}" | "diffs/{key}" | "chunks/{key}") => {
+            Expected::KeyedStatus(422)
+        }
         // The tests of rollouts check what a consumer with a valid body receives.
         ("PUT", "consumers/{id}" | "inventory") => Expected::Status(415),
         ("DELETE", "consumers/{id}") => Expected::Status(204),
