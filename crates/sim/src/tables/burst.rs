@@ -63,7 +63,7 @@ pub(super) fn write_burst_table() -> Table {
                 percentiles of their latency.\n\n\
                 **Comparison (published, from kinship's simulator).** For kinship, the p50, p99 and \
                 maximum are 0.40, 0.76 and 1.26 s at 100 nodes, and 1.5, 14.6 and 34 s at 1,000 nodes \
-                (bytevader/kinship, `docs/results/digest.md`).",
+                (`bytevader/kinship/docs/results/digest.md`).",
         columns: &["strategy", "nodes", "p50 latency (s)", "p99 latency (s)", "max latency (s)"],
         rows: vec![
             write_burst_row(Strategy::Hybrid, 100),

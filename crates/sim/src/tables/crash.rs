@@ -57,7 +57,7 @@ pub(super) fn crash_detection_table() -> Table {
                 no reply at all.\n\n\
                 **Comparison (published, measured on real sockets).** For a killed process, the p50 and \
                 p99 are 9.5 and 12.5 s for kinship, and 9.9 and 12.0 s for memberlist \
-                (bytevader/kinship, `docs/results/detection.md`). Both probe over UDP, where there is \
+                (`bytevader/kinship/docs/results/detection.md`). Both probe over UDP, where there is \
                 no connection to refuse. The Rumormill figures below are simulated.",
         columns: &[
             "failure",

@@ -62,8 +62,8 @@ pub(super) fn false_deaths_after_partition_table() -> Table {
                 node marked a running member as down although it could always reach that member.\n\n\
                 **Comparison (published, from kinship's simulator).** kinship had a false death in 429 \
                 of 1,000 runs before its authors fixed the problem, and in none afterwards. They report \
-                that memberlist behaves like kinship before the fix (bytevader/kinship, \
-                `docs/results/heal-flap.md`).",
+                that memberlist behaves like kinship before the fix \
+                (`bytevader/kinship/docs/results/heal-flap.md`).",
         columns: &["nodes", "runs with a false death, of 1,000"],
         rows: vec![row(6), row(50)],
     }

@@ -59,7 +59,7 @@ pub(super) fn cpu_starvation_table() -> Table {
                 incarnation. *SWIM* and *Lifeguard* are defined in the previous section.\n\n\
                 **Comparison (published, from kinship's simulator).** At 50 members, kinship reports \
                 0.9 to 4.5 false deaths per run with SWIM, and 0 to 0.18 with Lifeguard \
-                (bytevader/kinship, `docs/results/lifeguard.md`).",
+                (`bytevader/kinship/docs/results/lifeguard.md`).",
         columns: &[
             "nodes",
             "seeds",
