@@ -70,7 +70,8 @@ pub(crate) fn writes_are_listed_undone_and_purged() {
         assert_eq!(run(&list.replace("5m", good_time.trim())).matches("\"good\"").count(), 2);
         for rollback in rollbacks.lines() {
             run("rumormill set app/pool bad");
-            run(&rollback.replace("10m", good_time.trim()).replace("5f0c1e9a7b3d2c48", good_version));
+            let confirmed = rollback.replace("rumormill rollback", "rumormill rollback --yes");
+            run(&confirmed.replace("10m", good_time.trim()).replace("5f0c1e9a7b3d2c48", good_version));
             assert_eq!(run("rumormill get app/pool"), "good\n", "{rollback}");
         }
 
