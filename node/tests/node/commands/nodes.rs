@@ -42,7 +42,7 @@ fn cli_drives_nodes_through_crash_restart_and_leave() {
         table.starts_with("KEY     KIND      VALUE  AUTHOR\ncolour  register  \"red\"  second\n"),
         "{table}"
     );
-    assert!(succeeds(&[&["members"][..], &url].concat()).contains("the asked node"));
+    assert!(succeeds(&[&["members"][..], &url].concat()).contains("queried node"));
     assert!(succeeds(&[&["status"][..], &url].concat()).contains("members   2 alive"));
     fails(&[&["get", "none"][..], &url].concat(), 3, &["'none' does not exist"]);
     fails(&[&["set", "hits", "1"][..], &url].concat(), 1, &["'hits' is a counter"]);

@@ -120,8 +120,8 @@ async fn print_members(target: &TargetNode) -> anyhow::Result<()> {
         .iter()
         .map(|member| {
             let note = match (member.is_self, member.linked, member.unanswered_ms) {
-                (true, ..) => Some("the asked node".to_owned()),
-                (_, _, Some(ms)) => Some(format!("owes an answer for {}", format_seconds(ms))),
+                (true, ..) => Some("queried node".to_owned()),
+                (_, _, Some(ms)) => Some(format!("response pending for {}", format_seconds(ms))),
                 (_, true, None) => Some("linked".to_owned()),
                 _ => None,
             };
