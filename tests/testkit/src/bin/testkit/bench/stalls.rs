@@ -26,6 +26,11 @@ const LABELS: usize = 24;
 /// The most terms that a Consul filter may have.
 const FILTER_TERMS: usize = 32;
 
+const ROUTES_WITHOUT_DATA: [&str; 3] = ["/rollouts/", "/deployments/", "/chunks/"];
+
+/// A SHA-256 hash of zeros, in Base64.
+const CHUNK_HASH: &str = "AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA";
+
 struct Stall {
     longest: Duration,
     request: String,
@@ -42,9 +47,8 @@ pub(crate) async fn run(program: &Path, quick: bool) -> Result<Table> {
     for path in native_paths(&openapi)?.into_iter().chain(consul_paths()) {
         stalls.push(measure(&reader, &path, || {
             let status = reader.get(&path)?;
-            // Some routes need a higher role or a WebSocket, and no key has a rollout or a deployment.
-            let is_missing =
-                status == 404 && ["/rollouts/", "/deployments/"].iter().any(|route| path.contains(route));
+            // Some routes need a higher role or a WebSocket, and no key has a rollout, a deployment or a chunk.
+            let is_missing = status == 404 && ROUTES_WITHOUT_DATA.iter().any(|route| path.contains(route));
             ensure!(matches!(status, 200 | 403 | 426) || is_missing, "status {status}");
             Ok(())
         })?);
@@ -92,6 +96,7 @@ fn native_paths(openapi: &Value) -> Result<Vec<String>> {
             continue;
         }
         let mut path = pattern.replace("counters/{name}", "counters/counter");
+        path = path.replace("chunks/{key}", &format!("chunks/set?hash={CHUNK_HASH}"));
         for (parameter, value) in
             [("{key}", "set"), ("{name}", "set"), ("{node}", "n0"), ("{generation}", "1")]
         {
