@@ -124,12 +124,14 @@ pub enum ChangeError {
     },
     /// The value is a large bundle, and this node lacks some of its chunks.
     #[error(
-        "that bundle is stored in chunks, which have been removed or have not reached this node for '{key}'; deploy its files again with `rumormill deploy apply`"
+        "revision {revision} of '{key}' is stored in chunks, which have been removed or have not reached this node; deploy its files again with `rumormill deploy apply`"
     )]
     #[non_exhaustive]
     MissingChunks {
         /// The key of the bundle.
         key: Key,
+        /// The revision of the bundle.
+        revision: String,
     },
     /// The node is a leaf, which cannot change the cluster.
     #[error("this node is a leaf, which only mirrors its keys; send the request to a member")]

@@ -119,12 +119,13 @@ pub(crate) fn has_files(key: &Key, bundle: &Bundle, store: &Store) -> bool {
 
 /// Fails if the value is a bundle of which the store lacks a chunk.
 pub(crate) fn require_chunks(key: &Key, value: &Value, store: &Store) -> Result<(), ChangeError> {
-    match manifest_in(value) {
-        Some(manifest) if !missing_chunks(key, manifest, store).is_empty() => {
-            Err(ChangeError::MissingChunks { key: key.clone() })
-        }
-        _ => Ok(()),
+    let Value::Json(json) = value else { return Ok(()) };
+    let Some(manifest) = manifest_in_json(json) else { return Ok(()) };
+    if missing_chunks(key, manifest, store).is_empty() {
+        return Ok(());
     }
+    let bundle = Bundle::parse(json).expect("only a bundle has a manifest");
+    Err(ChangeError::MissingChunks { key: key.clone(), revision: bundle.fields.revision.clone() })
 }
 
 /// Returns the chunks of `key` in the store.

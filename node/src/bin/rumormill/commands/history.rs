@@ -17,6 +17,9 @@ use rumormill_node::prefix::Prefix;
 const UNREPORTED_ROLLOUTS: &str = "note: this node runs a release before 0.4.0, so a rollout may keep a staged value or \
                                    failure output; repeat the purge on an upgraded node";
 
+const NO_ROLLBACK: &str = "note: a later rollback cannot return to a value that the purge has kept; to allow that, write it \
+                           again, or repeat its deployment with --retry";
+
 pub(crate) async fn history(args: HistoryArgs) -> anyhow::Result<()> {
     let client = client(&args.target)?;
     match (&args.key, args.purge) {
@@ -97,6 +100,7 @@ async fn purge_key(client: &Client, key: &str, args: &HistoryArgs) -> anyhow::Re
         eprintln!(
             "note: a purge keeps the current value of '{key}'; if it is the secret, delete or replace it"
         );
+        eprintln!("{NO_ROLLBACK}");
     } else if purge.purged == 0 {
         eprintln!("note: this node has neither a value nor versions of '{key}'; check the key's name");
     }
@@ -131,6 +135,7 @@ async fn purge_prefix(client: &Client, args: &HistoryArgs) -> anyhow::Result<()>
     if purge.values > 0 {
         let values = count_with_noun(purge.values, "current value");
         eprintln!("note: the purge keeps {values} under '{prefix}'; delete or replace any that is a secret");
+        eprintln!("{NO_ROLLBACK}");
     } else if purge.purged == 0 {
         eprintln!("note: this node has neither values nor versions under '{prefix}'; check the prefix");
     }

@@ -13,6 +13,9 @@ const PROGRESS_DELAY: Duration = Duration::from_secs(1);
 /// Interval at which the progress line is redrawn.
 const REDRAW_INTERVAL: Duration = Duration::from_millis(200);
 
+/// Interval at which an upload reports to a log. CI systems cancel jobs that print nothing for several minutes.
+const LOG_INTERVAL: Duration = Duration::from_secs(15);
+
 /// A line such as `restoring: 1200 of 5000 keys (24%)`. It appears only if stderr is a terminal and the operation
 /// takes long, and it is erased when this value is dropped.
 #[derive(Debug)]
@@ -35,11 +38,15 @@ impl Progress {
         })
     }
 
-    /// Starts to count the uploaded chunks.
+    /// Starts to count the uploaded chunks. Without a terminal, it prints whole lines.
     pub(crate) fn start_upload(total: usize) -> Self {
-        Self::spawn_redraw_task(move |done| {
-            format!("uploading: {done} of {total} chunks ({}%)", done * 100 / total.max(1))
-        })
+        let describe =
+            move |done| format!("uploading: {done} of {total} chunks ({}%)", done * 100 / total.max(1));
+        let progress = Self::spawn_redraw_task(describe);
+        if !stderr().is_terminal() {
+            tokio::spawn(report(progress.0.clone(), move |done| eprintln!("{}", describe(done))));
+        }
+        progress
     }
 
     /// Starts to show the duration of an `activity` that is a single request.
@@ -88,6 +95,18 @@ async fn draw(line: Arc<Mutex<ProgressLine>>, describe: impl Fn(usize) -> String
     }
 }
 
+/// Passes the count to `print` at intervals, until the operation ends.
+async fn report(line: Arc<Mutex<ProgressLine>>, mut print: impl FnMut(usize)) {
+    loop {
+        sleep(LOG_INTERVAL).await;
+        let line = lock(&line);
+        if line.is_finished {
+            return;
+        }
+        print(line.processed);
+    }
+}
+
 fn lock(line: &Mutex<ProgressLine>) -> MutexGuard<'_, ProgressLine> {
     line.lock().unwrap_or_else(PoisonError::into_inner)
 }
@@ -116,4 +135,25 @@ pub(crate) fn confirm(action: &str) -> anyhow::Result<()> {
     }
     ensure!(matches!(reply.trim().to_lowercase().as_str(), "y" | "yes"), "cancelled; nothing was changed");
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn log_receives_the_count_until_the_operation_ends() {
+        let progress = Progress(Arc::default());
+        let mut counts = Vec::new();
+        let reports = report(progress.0.clone(), |count| counts.push(count));
+        let operation = async move {
+            for _ in 0..2 {
+                progress.advance(3);
+                sleep(LOG_INTERVAL + Duration::from_secs(1)).await;
+            }
+            drop(progress);
+        };
+        tokio::join!(reports, operation);
+        assert_eq!(counts, [3, 6]);
+    }
 }

@@ -185,13 +185,15 @@ fn only_three_revisions_keep_their_chunks() {
     assert_eq!(is_restorable(), [true, true, true, false, false]);
     until("the surveys to expire", || (store_bytes(&fixture) < 4 * 50_000).then_some(()));
     fixture.fails("rumormill deploy rollback shop/conf --to r97 --yes", 1, "deploy its files again");
+    fixture.fails("rumormill deploy rollback shop/conf --to r96 --yes", 1, "revision r96 of 'shop/conf'");
 
     let preview = fixture.run("rumormill deploy rollback shop/conf --to r98 --yes 2>&1");
     assert!(preview.contains("changed  0/0"), "{preview}");
     write_random_files(&fixture, 2, 50_000, 98);
     wait_for(&fixture, "revision", "r98");
     assert_eq!(fixture.run("diff -r src live/"), "");
-    fixture.run("rumormill history shop/conf --purge --yes");
+    let notes = fixture.run("rumormill history shop/conf --purge --yes 2>&1");
+    assert!(notes.contains("a later rollback cannot return"), "{notes}");
     assert!(store_bytes(&fixture) < 2 * 50_000);
 }
 

@@ -100,7 +100,7 @@ async fn follow_deployment(
     client: &Client,
 ) -> anyhow::Result<()> {
     let DeployApplyArgs { key, target, .. } = args;
-    let DeployStart { action, version, revision, rollout, .. } = &mut outcome.start;
+    let DeployStart { action, version, revision, rollout, transfer_bytes, .. } = &mut outcome.start;
     if !matches!(action, DeployAction::Unchanged | DeployAction::Write) {
         outcome.committed = None;
         let rollout = rollout.as_mut().context("the node's action is unknown; upgrade this command")?;
@@ -109,6 +109,11 @@ async fn follow_deployment(
                 "Ctrl-C leaves the canaries running, and `rumormill rollout abort {argument}` stops them",
                 argument = operand(&key)
             );
+            if let Some(bytes @ 1..) = transfer_bytes {
+                eprintln!(
+                    "each canary starts once it has received {bytes} bytes, and reports its old revision until then"
+                );
+            }
         }
         *rollout = follow::wait_for_end(rollout.clone(), target).await?;
         outcome.committed = Some(false);
