@@ -205,7 +205,7 @@ impl QueryWatcher {
             tokio::select! {
                 Some(()) = changes.next() => {
                     context.metrics.blocking_query_wakeups.inc();
-                    // This fails only if the node is leaving or has stopped. The requests then get the last result.
+                    // If the node is leaving, or no longer mirrors the keys, the requests get the last result.
                     let _ = self.refresh(&context, Instant::now()).await;
                     sleep(WAKEUP_INTERVAL_MIN).await;
                 }

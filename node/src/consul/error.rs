@@ -84,6 +84,7 @@ impl From<ReadInterrupted> for Error {
         match error {
             ReadInterrupted::Stopped(error) => error.into(),
             ReadInterrupted::Invalidated(reason) => reason.into(),
+            ReadInterrupted::Withdrawn => Self::denied(error),
             ReadInterrupted::Overrun => Self::new(StatusCode::TOO_MANY_REQUESTS, error.to_string()),
         }
     }

@@ -51,9 +51,15 @@ impl KvRead {
     pub(super) async fn evaluate(&self, reader: &ScopedReader) -> Result<QueryResponse, ReadInterrupted> {
         let key = match self {
             Self::Entry(key) | Self::Raw(key) => key,
-            Self::Listing(listing) => return QueryResponse::of_listing(listing, reader).await,
+            Self::Listing(listing) => {
+                let response = QueryResponse::of_listing(listing, reader).await?;
+                reader.check_mirrored(listing.selection())?;
+                return Ok(response);
+            }
         };
-        Ok(match reader.entry::<KvItem>(key).await? {
+        let item = reader.entry::<KvItem>(key).await?;
+        reader.node().require_mirrored_key(key.as_str()).map_err(|_| ReadInterrupted::Withdrawn)?;
+        Ok(match item {
             None => QueryResponse::not_found(index::fingerprint(&item::fingerprint_path(key.as_str()), &[])),
             Some(item) if matches!(self, Self::Raw(_)) => QueryResponse::raw(item.fingerprint(), item.value),
             Some(item) => QueryResponse::json(item.fingerprint(), &json!([item.to_json()])),

@@ -6,7 +6,7 @@ use rumormill_agent::write::ChangeError;
 /// The error for a read of keys that a leaf does not have. An empty result would suggest that they do not exist.
 #[derive(Debug, thiserror::Error)]
 #[error(
-    "this node is a leaf, which mirrors only {0}; use a member, or add a prefix with `rumormill leaf set`"
+    "this node is a leaf, which mirrors only {0}; use a member, or run `rumormill leaf set` with all the prefixes that it needs"
 )]
 pub(crate) struct NotMirrored(String);
 

@@ -242,6 +242,7 @@ impl From<ReadInterrupted> for Failure {
         match error {
             ReadInterrupted::Stopped(error) => error.into(),
             ReadInterrupted::Invalidated(reason) => reason.into(),
+            ReadInterrupted::Withdrawn => super::problem::leaf_error(error),
             ReadInterrupted::Overrun => super::problem::over_budget_error(error),
         }
     }

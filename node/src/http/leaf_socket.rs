@@ -30,6 +30,9 @@ use tokio::time::{Instant, sleep_until, timeout};
 /// The number of files that a hub leaves to gossip, clients and checks, unless that is most of its limit.
 const OTHER_FILES: u64 = 8_192;
 
+/// The number of further connections that a full hub accepts, without a session. Its leaves need them to test the network.
+const SPARE_CONNECTIONS: usize = 32;
+
 const HELLO_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Maximum number of queued messages. A leaf that reads its responses has at most four.
@@ -44,6 +47,7 @@ const CONNECTIONS_PER_LEAF: usize = 4;
 #[derive(Clone)]
 struct Limits {
     connections: Arc<Quota>,
+    spare_connections: Arc<Quota>,
     /// The permits of each leaf that has ever been admitted.
     by_leaf: Arc<Mutex<BTreeMap<NodeId, Arc<Semaphore>>>>,
     calls: Arc<Semaphore>,
@@ -53,6 +57,7 @@ struct Limits {
 struct LeafConnection {
     node: NodeHandle,
     calls: Arc<Semaphore>,
+    is_spare: bool,
     _permits: (Permit, OwnedSemaphorePermit),
 }
 
@@ -62,6 +67,7 @@ pub(super) fn routes() -> Routes {
         usize::try_from((files / 8).max(files.saturating_sub(OTHER_FILES))).unwrap_or(usize::MAX);
     let limits = Limits {
         connections: Quota::new("leaves", connections),
+        spare_connections: Quota::new("spare connections for leaves", SPARE_CONNECTIONS.min(connections)),
         by_leaf: Arc::default(),
         calls: Arc::new(Semaphore::new(CALLS_MAX)),
     };
@@ -106,13 +112,12 @@ async fn accept(node: NodeHandle, limits: Limits, request: Request) -> Response 
     let Some(own_permit) = limits.acquire_for(&identity.name) else {
         return refuse(StatusCode::TOO_MANY_REQUESTS, LeafRefusal::TooFast);
     };
-    let Some(permit) = limits.connections.acquire(None) else {
-        return refuse(
-            StatusCode::SERVICE_UNAVAILABLE,
-            "the hub has reached its limit of leaves; raise its limit on open files",
-        );
+    let permit = limits.connections.acquire(None);
+    let is_spare = permit.is_none();
+    let Some(permit) = permit.or_else(|| limits.spare_connections.acquire(None)) else {
+        return refuse(StatusCode::SERVICE_UNAVAILABLE, LeafRefusal::Full);
     };
-    let connection = LeafConnection { node, calls: limits.calls, _permits: (permit, own_permit) };
+    let connection = LeafConnection { node, calls: limits.calls, is_spare, _permits: (permit, own_permit) };
     let config = socket_config(LEAF_MESSAGE_BYTES_MAX);
     let mut response = upgrade.open(config, async move |socket| {
         connection.serve(identity, socket).await;
@@ -139,6 +144,9 @@ impl Limits {
 impl LeafConnection {
     async fn serve(self, identity: LeafIdentity, mut socket: Socket) -> Option<()> {
         let hello = timeout(HELLO_TIMEOUT, receive_frame(&mut socket)).await.ok()?.ok()?;
+        if self.is_spare {
+            return send_refusal(&mut socket, LeafRefusal::Full).await;
+        }
         let (sender, queue) = mpsc::channel(QUEUED_MAX);
         let opened = self.call(move |driver| {
             let session = driver.logic.agent.open_leaf_session(identity, &hello)?;
@@ -147,10 +155,7 @@ impl LeafConnection {
         });
         let session = match opened.await? {
             Ok(session) => session,
-            Err(refusal) => {
-                let frame = record::encode(&HubMessage::Refused { reason: refusal.to_string() });
-                return send(&mut socket, frame.into()).await;
-            }
+            Err(refusal) => return send_refusal(&mut socket, refusal).await,
         };
         self.exchange(session, socket, queue).await;
         let closed = self.call(move |driver| {
@@ -197,6 +202,11 @@ impl LeafConnection {
         let _turn = self.calls.acquire().await;
         self.node.call_driver(call).await.ok()
     }
+}
+
+async fn send_refusal(socket: &mut Socket, refusal: LeafRefusal) -> Option<()> {
+    let frame = record::encode(&HubMessage::Refused { reason: refusal.to_string() });
+    send(socket, frame.into()).await
 }
 
 async fn send(socket: &mut Socket, frame: Bytes) -> Option<()> {

@@ -96,7 +96,7 @@ pub(super) fn over_budget_error(cause: impl ToString) -> Failure {
     problem(StatusCode::SERVICE_UNAVAILABLE, "busy", "Node is busy", cause.to_string())
 }
 
-fn leaf_error(reason: impl ToString) -> Failure {
+pub(super) fn leaf_error(reason: impl ToString) -> Failure {
     problem(StatusCode::FORBIDDEN, "leaf", "The node is a leaf", reason.to_string())
 }
 

@@ -16,6 +16,7 @@ use std::sync::Arc;
 #[derive(Debug)]
 pub(crate) struct WatchFeed {
     reader: ScopedReader,
+    selection: KeySelection,
     preamble: Preamble,
     /// The unread part of the snapshot.
     snapshot: Option<InitialScan>,
@@ -56,13 +57,14 @@ impl WatchFeed {
             WatchFrom::Now => Preamble::Place(latest_event_id),
             WatchFrom::After(_) if is_resumed => Preamble::Nothing,
             WatchFrom::After(_) | WatchFrom::Current => {
-                let scan = KeyScan::new(&reader, selection);
+                let scan = KeyScan::new(&reader, selection.clone());
                 let is_empty = !scan.has_entry_after("").await?;
                 snapshot = Some(InitialScan { scan, resume_event_id: latest_event_id.clone() });
                 Preamble::Everything { latest_event_id, is_empty }
             }
         };
-        Ok(Self { reader, preamble, snapshot, subscription, memory_reservation: None })
+        reader.check_mirrored(&selection)?;
+        Ok(Self { reader, selection, preamble, snapshot, subscription, memory_reservation: None })
     }
 
     /// Returns the message to send before the first event.
@@ -75,7 +77,9 @@ impl WatchFeed {
         self.memory_reservation = None;
         self.snapshot.take_if(|snapshot| snapshot.scan.is_done());
         if let Some(snapshot) = &mut self.snapshot {
-            return snapshot.next_page(self.reader.node().id()).await;
+            let events = snapshot.next_page(self.reader.node().id()).await?;
+            self.reader.check_mirrored(&self.selection)?;
+            return Ok(events);
         }
         while self.subscription.is_up_to_date() {
             tokio::select! {
@@ -84,6 +88,7 @@ impl WatchFeed {
             }
         }
         let page = self.reader.page_of_changes(&self.subscription).await?;
+        self.reader.check_mirrored(&self.selection)?;
         self.memory_reservation = page.memory_reservation;
         Ok(page.items)
     }

@@ -33,6 +33,8 @@ pub(crate) enum ReadInterrupted {
     Invalidated(#[from] Invalidated),
     #[error("the client has fallen too far behind; reconnect to resume")]
     Overrun,
+    #[error("this node is a leaf, which no longer mirrors the keys")]
+    Withdrawn,
 }
 
 impl ScopedReader {
@@ -192,6 +194,16 @@ impl ScopedReader {
         let result = self.node.call_driver(read).await?;
         self.check_credential()?;
         Ok(result)
+    }
+
+    /// Fails if the node is a leaf that has lost all selected keys with their prefix. Call this after a read, in which those
+    /// keys would appear as deleted.
+    pub(crate) fn check_mirrored(&self, selection: &KeySelection) -> Result<(), ReadInterrupted> {
+        let is_withdrawn = |prefix: &String| self.node.require_mirrored_prefix(prefix).is_err();
+        if !selection.is_empty() && selection.prefixes.iter().all(is_withdrawn) {
+            return Err(ReadInterrupted::Withdrawn);
+        }
+        Ok(())
     }
 
     /// Fails if the credential is no longer valid.

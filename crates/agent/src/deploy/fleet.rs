@@ -1,6 +1,7 @@
 //! An index of the reports of leaves. It groups equal reports, so that the cost of an inventory does not grow with their number.
 
 use super::registers::StoredReport;
+use crate::bundle::Bundle;
 use crate::tokens::Scope;
 use rumormill_api::inventory::MachineState;
 use rumormill_core::store::Key;
@@ -17,7 +18,8 @@ const MILLION: u64 = 1_000_000;
 pub(crate) struct Fleet {
     reports_by_leaf: BTreeMap<NodeId, Vec<Arc<StoredReport>>>,
     keys: BTreeMap<String, KeyReports>,
-    /// The keys with a report that can be drift, or that can cause a halt.
+    keys_with_values: BTreeSet<String>,
+    /// Those of `keys_with_values` with a report that can be drift, or that can halt their present bundle.
     troubled_keys: BTreeSet<String>,
 }
 
@@ -26,7 +28,9 @@ struct KeyReports {
     /// The reports, by their encoding without the path and the other keys.
     groups: BTreeMap<Vec<u8>, Group>,
     count: usize,
-    troubled_count: usize,
+    drift_count: usize,
+    /// The number of reports that remember a rejection, by the rejected version.
+    rejections: BTreeMap<String, usize>,
     spread: Option<Spread>,
 }
 
@@ -40,18 +44,47 @@ struct Spread {
     sorted_hashes: Vec<u64>,
 }
 
+impl KeyReports {
+    fn rejects_present_bundle(&self, key: &Key, store: &Store) -> bool {
+        // Most keys have no rejection, and reading a bundle hashes it.
+        if self.rejections.is_empty() {
+            return false;
+        }
+        Bundle::read(key, store).is_some_and(|bundle| self.rejections.contains_key(&bundle.version))
+    }
+}
+
 impl Fleet {
     /// Replaces the reports of a leaf.
-    pub(crate) fn set_reports(&mut self, leaf: &NodeId, reports: Vec<StoredReport>) {
-        for (position, stored) in self.reports_by_leaf.remove(leaf).into_iter().flatten().enumerate() {
-            self.remove(position, &stored);
+    pub(crate) fn set_reports(&mut self, leaf: &NodeId, reports: Vec<StoredReport>, store: &Store) {
+        let previous = self.reports_by_leaf.remove(leaf).unwrap_or_default();
+        for (position, stored) in previous.iter().enumerate() {
+            self.remove(position, stored);
         }
         let reports: Vec<_> = reports.into_iter().map(Arc::new).collect();
         for (position, stored) in reports.iter().enumerate() {
             self.add(position, stored);
         }
+        for installed in previous.iter().chain(&reports).flat_map(|stored| &stored.report.keys) {
+            self.classify(&installed.key, store);
+        }
         if !reports.is_empty() {
             self.reports_by_leaf.insert(leaf.clone(), reports);
+        }
+    }
+
+    /// Updates the indexes after a change of a key's value or reports.
+    pub(crate) fn classify(&mut self, name: &str, store: &Store) {
+        self.keys_with_values.remove(name);
+        self.troubled_keys.remove(name);
+        let Some(reports) = self.keys.get(name) else { return };
+        let Ok(key) = Key::new(name) else { return };
+        if store.register(&key).is_none() {
+            return;
+        }
+        self.keys_with_values.insert(name.to_owned());
+        if reports.drift_count > 0 || reports.rejects_present_bundle(&key, store) {
+            self.troubled_keys.insert(name.to_owned());
         }
     }
 
@@ -77,20 +110,16 @@ impl Fleet {
     /// Returns up to `limit` keys that can have incidents, and up to `limit` others.
     ///
     /// A leaf can report any key under its prefixes, so those without a value must not displace the others.
-    pub(crate) fn keys(&self, scope: &Scope, limit: usize, store: &Store) -> Vec<&String> {
+    pub(crate) fn keys(&self, scope: &Scope, limit: usize) -> Vec<&String> {
         let prefixes = scope.intersect_prefix("");
-        let troubled = prefixes.iter().flat_map(|prefix| {
-            self.troubled_keys.range(prefix.clone()..).take_while(move |key| key.starts_with(prefix))
-        });
         let all = prefixes.iter().flat_map(|prefix| {
             self.keys
                 .range(prefix.clone()..)
                 .map(|(key, _)| key)
                 .take_while(move |key| key.starts_with(prefix))
         });
-        let has_value = |key: &&String| Key::new(key).is_ok_and(|key| store.register(&key).is_some());
-        let mut keys: Vec<&String> = troubled.filter(has_value).take(limit).collect();
-        keys.extend(all.clone().filter(has_value).take(limit / 2));
+        let mut keys = first_keys(&self.troubled_keys, &prefixes, limit);
+        keys.extend(first_keys(&self.keys_with_values, &prefixes, limit / 2));
         keys.extend(all.take(limit / 2));
         keys
     }
@@ -120,9 +149,9 @@ impl Fleet {
             let reports = self.keys.entry(key.to_owned()).or_default();
             reports.groups.entry(group).or_default().insert((stored.node.clone(), position), stored.clone());
             reports.count += 1;
-            if is_troubled(stored) {
-                reports.troubled_count += 1;
-                self.troubled_keys.insert(key.to_owned());
+            reports.drift_count += usize::from(can_be_drift(stored));
+            if let Some(version) = &stored.report.rejected_version {
+                *reports.rejections.entry(version.clone()).or_default() += 1;
             }
         }
     }
@@ -136,9 +165,13 @@ impl Fleet {
                 reports.groups.remove(&name);
             }
             reports.count -= 1;
-            reports.troubled_count -= usize::from(is_troubled(stored));
-            if reports.troubled_count == 0 {
-                self.troubled_keys.remove(key);
+            reports.drift_count -= usize::from(can_be_drift(stored));
+            if let Some(version) = &stored.report.rejected_version {
+                let count = reports.rejections.get_mut(version).expect("the report was added");
+                *count -= 1;
+                if *count == 0 {
+                    reports.rejections.remove(version);
+                }
             }
             if reports.count == 0 {
                 self.keys.remove(key);
@@ -160,8 +193,20 @@ fn groups_of(stored: &StoredReport) -> BTreeMap<&str, Vec<u8>> {
     groups
 }
 
-fn is_troubled(stored: &StoredReport) -> bool {
-    let is_calm =
-        matches!(stored.report.state, MachineState::Current | MachineState::Pending | MachineState::Trying);
-    !is_calm || stored.report.rejected_version.is_some()
+fn first_keys<'a>(keys: &'a BTreeSet<String>, prefixes: &[String], limit: usize) -> Vec<&'a String> {
+    let mut first = Vec::new();
+    for prefix in prefixes {
+        let matches = keys.range(prefix.clone()..).take_while(|key| key.starts_with(prefix));
+        first.extend(matches.take(limit - first.len()));
+    }
+    first
+}
+
+fn can_be_drift(stored: &StoredReport) -> bool {
+    match stored.report.state {
+        MachineState::Current | MachineState::Pending | MachineState::Trying => false,
+        // A machine that shuts down may stop its consumer first.
+        MachineState::NoConsumer => stored.leaf.as_ref().is_some_and(|leaf| leaf.hub.is_some()),
+        _ => true,
+    }
 }

@@ -39,8 +39,16 @@ pub(crate) struct PresentValue {
 impl<'a> Inventory<'a> {
     /// Reads the reports of the members. `fleet` has those of the leaves.
     pub(crate) fn read(engine: &'a Engine<Store>, fleet: &'a Fleet) -> Self {
+        Self::new(read_reports(None, engine.state()), engine, fleet)
+    }
+
+    pub(crate) fn new(
+        member_reports: Vec<StoredReport>,
+        engine: &'a Engine<Store>,
+        fleet: &'a Fleet,
+    ) -> Self {
         let mut reports_by_key: BTreeMap<String, Vec<_>> = BTreeMap::new();
-        for stored in read_reports(None, engine.state()).into_iter().map(Rc::new) {
+        for stored in member_reports.into_iter().map(Rc::new) {
             for installed in &stored.report.keys {
                 reports_by_key.entry(installed.key.clone()).or_default().push(stored.clone());
             }
@@ -62,7 +70,7 @@ impl<'a> Inventory<'a> {
     }
 
     fn keys_in(&self, scope: &Scope) -> impl Iterator<Item = Key> + use<'_> {
-        let mut keys = self.fleet.keys(scope, LEAF_KEYS_MAX, self.engine.state());
+        let mut keys = self.fleet.keys(scope, LEAF_KEYS_MAX);
         keys.extend(self.reports_by_key.keys().filter(|key| scope.contains(key)));
         sort_by(&mut keys, Ord::cmp);
         keys.dedup();

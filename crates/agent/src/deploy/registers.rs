@@ -20,7 +20,7 @@ pub const KEYS_MAX: usize = 32;
 
 pub const PATH_BYTES_MAX: usize = 256;
 
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(crate) struct StoredReport {
     pub(crate) register: Key,
     pub(crate) node: NodeId,
@@ -31,7 +31,7 @@ pub(crate) struct StoredReport {
 }
 
 /// The facts about a leaf that the member list has about a member.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Clone, Serialize)]
 pub(crate) struct LeafFacts {
     pub(crate) hub: Option<RunningHub>,
     /// `None` if the leaf has no instance of the report's service.

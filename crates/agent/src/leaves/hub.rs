@@ -9,9 +9,9 @@ use super::responses::{self, Differences};
 use super::subscriptions::Subscriptions;
 use super::throttle::{Throttle, WRITE_COST, read_cost};
 use crate::deploy::fleet::Fleet;
-use crate::deploy::halt::limited_bundle;
+use crate::deploy::halt::{limited_bundle, rejected_version};
 use crate::deploy::inventory::Inventory;
-use crate::deploy::registers::{RunningHub, validate_report};
+use crate::deploy::registers::{REPORT_PREFIX, RunningHub, StoredReport, read_reports, validate_report};
 use crate::history::recorder::History;
 use crate::history::retention::HistoryLimits;
 use crate::write::is_active_member;
@@ -32,7 +32,7 @@ const NOTIFY_INTERVAL: Duration = Duration::from_millis(10);
 /// The rate at which the leaves of a failed hub should dial another, per second. A handshake takes 2 to 3 ms.
 const REDIALS_PER_S: usize = 250;
 
-/// How long the halt of a key is reused. Deriving it reads the reports of all members.
+/// How long the halt of a key is reused. Deriving it parses the bundle.
 const HALT_CACHE_TIME: Duration = Duration::from_millis(100);
 
 /// A leaf that moves to another hub can cause two: its old record, and one that was delayed.
@@ -69,6 +69,8 @@ pub enum LeafRefusal {
     Removed,
     #[error("the leaf has connected too often")]
     TooFast,
+    #[error("the hub has reached its limit of leaves; raise its limit on open files")]
+    Full,
     #[error("the leaf has connected again; if this repeats, two machines have the same leaf file")]
     Replaced,
     #[error("the leaf has sent an invalid message")]
@@ -95,6 +97,8 @@ pub(crate) struct Hub {
     /// The spread of each key's bundle, without the position of a leaf.
     halts: BTreeMap<Key, Option<SpreadAdvice>>,
     halts_expire_at: Instant,
+    /// The reports of members that have a rejection. `None` if any report of a member has changed since they were read.
+    member_rejections: Option<Vec<StoredReport>>,
     pub(crate) outputs: VecDeque<HubOutput>,
 }
 
@@ -238,10 +242,14 @@ impl Hub {
             self.refuse(id, LeafRefusal::NotSynced);
         }
         self.settled_since = None;
+        self.member_rejections = None;
     }
 
     pub(crate) fn on_key_changed(&mut self, key: &Key, engine: &mut Engine<Store>, now: Instant) {
         let Some((identity, kind)) = parse_record_key(key) else {
+            if key.as_str().starts_with(REPORT_PREFIX) {
+                self.member_rejections = None;
+            }
             self.halts.remove(key);
             return self.subscriptions.on_key_changed(key);
         };
@@ -250,7 +258,7 @@ impl Hub {
         }
         // A node that copies the store would confirm every removal that has ever been made.
         if kind == RecordKind::Removal && require_synced(engine).is_ok() {
-            identity.confirm_removal(engine, now);
+            LeafIdentity::confirm_removals(&identity.name, engine, now);
             self.throttle.forget(&identity.name);
         }
     }
@@ -376,7 +384,11 @@ impl Hub {
         }
         let derive = || {
             let bundle = limited_bundle(key, engine.state())?;
-            let is_halted = Inventory::read(engine, fleet).halt(key, &bundle).is_some();
+            let rejections = self.member_rejections.get_or_insert_with(|| read_rejections(engine.state()));
+            let of_version =
+                rejections.iter().filter(|stored| rejected_version(&stored.report) == Some(&bundle.version));
+            let inventory = Inventory::new(of_version.cloned().collect(), engine, fleet);
+            let is_halted = inventory.halt(key, &bundle).is_some();
             Some(SpreadAdvice { version: bundle.version, is_halted, position_ppm: None })
         };
         self.halts.entry(key.clone()).or_insert_with(derive).clone()
@@ -418,6 +430,12 @@ impl Hub {
         self.outputs.push_back(HubOutput::Send { session, frame });
         size
     }
+}
+
+fn read_rejections(store: &Store) -> Vec<StoredReport> {
+    let mut reports = read_reports(None, store);
+    reports.retain(|stored| rejected_version(&stored.report).is_some());
+    reports
 }
 
 fn grant_message(grant: &Grant, engine: &Engine<Store>) -> HubMessage {

@@ -7,7 +7,7 @@
 //! | `id:NAME:ID:removed` | A permanent mark. A delete of the grant would lose against a concurrent change. |
 //! | `state:NAME` | The leaf's hub and its reports |
 //! | `hub:NODE` | Present until the member starts without the fleet key, or is forgotten |
-//! | `confirmed:NAME:ID:NODE` | A hub's confirmation of a removal, with a TTL |
+//! | `confirmed:NAME:ID:NODE` | The mark that a hub has received, with a TTL. That hub admits no leaf of this name. |
 
 use super::protocol::LeafReport;
 use crate::deploy::fleet::Fleet;
@@ -191,12 +191,23 @@ impl LeafIdentity {
         }
     }
 
-    pub(crate) fn confirm_removal(&self, engine: &mut Engine<Store>, now: Instant) {
-        write(&self.confirmation_key(engine.id()), &(), Some(CONFIRMATION_TTL), engine, now);
+    /// Confirms the removals of `name`, unless they have missed one of its enrolments.
+    pub(crate) fn confirm_removals(name: &NodeId, engine: &mut Engine<Store>, now: Instant) {
+        if Self::admitted(name, engine.state()).is_some() {
+            return;
+        }
+        for identity in Self::all_named(name, engine.state()) {
+            if !identity.is_removal_confirmed_by(engine.id(), engine.state())
+                && let Some((mark, _)) = read::<u64>(&identity.key(RecordKind::Removal), engine.state())
+            {
+                write(&identity.confirmation_key(engine.id()), &mark, Some(CONFIRMATION_TTL), engine, now);
+            }
+        }
     }
 
     pub(crate) fn is_removal_confirmed_by(&self, hub: &NodeId, store: &Store) -> bool {
-        store.register(&self.confirmation_key(hub)).is_some()
+        let confirmed = store.register(&self.confirmation_key(hub));
+        confirmed.is_some() && confirmed == store.register(&self.key(RecordKind::Removal))
     }
 
     fn key(&self, kind: RecordKind) -> Key {
@@ -266,8 +277,9 @@ pub(crate) fn update_fleet(changed: &Key, fleet: &mut Fleet, store: &Store) {
         Some(name) => NodeId::new(name).ok(),
         None => parse_record_key(changed).map(|(identity, _)| identity.name),
     };
-    if let Some(name) = name {
-        fleet.set_reports(&name, admitted_reports(&name, store).unwrap_or_default());
+    match name {
+        Some(name) => fleet.set_reports(&name, admitted_reports(&name, store).unwrap_or_default(), store),
+        None => fleet.classify(changed.as_str(), store),
     }
 }
 

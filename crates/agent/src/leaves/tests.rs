@@ -283,3 +283,22 @@ fn large_fleet_is_summarised_and_only_concerned_leaves_are_notified() {
     assert_eq!(hub.responses(), [HubMessage::Changed { keys: Some(vec![key("till/conf")]) }]);
     assert_eq!(hub.hub.deadline(), None);
 }
+
+#[test]
+fn past_rejections_and_missing_values_do_not_hide_drift() {
+    let mut hub = TestHub::new();
+    for number in 100..400 {
+        let name = format!("shop/{number}");
+        let session = hub.connect(&format!("leaf-{number}"), &name);
+        let state = if number < 250 { MachineState::Current } else { MachineState::Modified };
+        let mut report = report("shop", &name, state);
+        report.0.report.0.rejected_version = Some("1".to_owned());
+        hub.receive(session, &status(vec![report]));
+        if number < 250 || number == 399 {
+            let value = Value::bytes(b"files").expect("a small value");
+            hub.engine.set(&key(&name), value, None, hub.now).expect("a register");
+            hub.handle_events();
+        }
+    }
+    assert!(Inventory::read(&hub.engine, &hub.fleet).keys().any(|listed| listed == key("shop/399")));
+}

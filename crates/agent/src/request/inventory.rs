@@ -5,7 +5,7 @@ use super::session::{Request, Session, call, require_ready};
 use crate::agent::Agent;
 use crate::deploy::registers::{InvalidReport, validate_report};
 use crate::deploy::slots::{Slot, find_slot};
-use crate::deploy::{Bundle, halt, registers};
+use crate::deploy::{halt, registers};
 use crate::error::Stopped;
 use crate::history::retention::HistoryLimits;
 use crate::leaves::LeafIdentity;
@@ -149,7 +149,7 @@ fn store_report(
     if let Some(uplink) = &agent.uplink {
         uplink
             .check_report(&report, &register, &agent.engine)
-            .map_err(|error| RolloutError::Invalid(error.to_string()))?;
+            .map_err(|error| RolloutError::Refused(error.to_string()))?;
     }
     agent.report_leases.renew(register.clone(), now);
     registers::write_report(&report, register.clone(), &mut agent.engine, now);
@@ -184,12 +184,17 @@ async fn confirm_report(session: &impl Session) -> Result<bool, Stopped> {
 /// Replaces the evidence that a leaf cannot derive from its own store.
 fn add_advice_of_hub(response: &mut ReportResponse, report: &MachineReport, uplink: &Uplink, store: &Store) {
     let key = report.keys.first().and_then(|installed| Key::new(&installed.key).ok());
-    let advice = key.and_then(|key| uplink.advice(&key));
+    let advice = key.as_ref().and_then(|key| uplink.advice(key));
     response.purged_until_us = advice.map_or(0, |advice| advice.purged_until_us);
-    let spread = advice.and_then(|advice| {
-        let spread = advice.spread.as_ref()?;
-        (Bundle::read(&advice.key, store)?.version == spread.version).then_some(spread)
-    });
+    let Some(bundle) = key.and_then(|key| halt::limited_bundle(&key, store)) else { return };
+    let spread = advice.and_then(|advice| advice.spread.as_ref());
+    let spread = spread.filter(|spread| spread.version == bundle.version);
+    // A hub with another version does not report whether this one is halted.
+    if spread.is_none()
+        && let Some(trial) = &mut response.evidence.trial
+    {
+        trial.caught_up_us = None;
+    }
     response.evidence.is_halted = spread.is_some_and(|spread| spread.is_halted);
     response.evidence.spread_position_ppm = spread.and_then(|spread| spread.position_ppm);
 }

@@ -10,6 +10,7 @@ use crate::leaves::{Grant, InvalidGrant, LeafIdentity};
 use crate::write::ChangeError;
 use rumormill_api::leaves::{LeafGrant, LeafRecord, LeafRemoval, RestoredLeaves};
 use rumormill_core::{Duration, Instant, NodeId, Status};
+use std::collections::BTreeSet;
 use std::time;
 use tracing::info;
 
@@ -177,15 +178,22 @@ impl RestoreLeaves {
             records.push((identity, record.grant.map(Grant::new).transpose()?));
         }
         agent.require_member()?;
+        // A removal frees its name for the next enrolment, also in a dry run.
+        records.sort_by_key(|(_, grant)| grant.is_some());
+        let mut removed = BTreeSet::new();
         let mut restored = RestoredLeaves::default();
         for (identity, grant) in records {
             let store = agent.engine.state();
-            if identity.is_removed(store)
-                || (grant.is_some() && LeafIdentity::admitted(&identity.name, store).is_some())
-            {
+            let holder = LeafIdentity::admitted(&identity.name, store);
+            let is_name_taken = holder.is_some_and(|(holder, _)| !removed.contains(&holder));
+            if identity.is_removed(store) || (grant.is_some() && is_name_taken) {
                 continue;
             }
-            restored.admitted.extend(grant.as_ref().map(|_| identity.name.to_string()));
+            if grant.is_some() {
+                restored.admitted.push(identity.name.to_string());
+            } else {
+                removed.insert(identity.clone());
+            }
             match grant {
                 _ if self.is_dry_run => {}
                 Some(grant) => identity.write_grant(&grant, &mut agent.engine, now),
@@ -212,8 +220,10 @@ fn unconfirmed_hubs(removed: &[LeafIdentity], agent: &Agent) -> Vec<NodeId> {
     let has_confirmed =
         |hub: &NodeId| removed.iter().all(|identity| identity.is_removal_confirmed_by(hub, store));
     let mut hubs: Vec<NodeId> = known_hubs(store).filter(|hub| hub != own && !has_confirmed(hub)).collect();
+    let has_later_enrolment =
+        removed.iter().any(|identity| LeafIdentity::admitted(&identity.name, store).is_some());
     // A partial store may lack hubs.
-    if require_current_data(agent).is_err() {
+    if has_later_enrolment || require_current_data(agent).is_err() {
         hubs.push(own.clone());
     }
     hubs

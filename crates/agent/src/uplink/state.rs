@@ -56,7 +56,9 @@ pub enum UplinkOutput {
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum RefusedReport {
-    #[error("this leaf may not report for the service '{0}'; add that with `rumormill leaf set --service`")]
+    #[error(
+        "this leaf may not report for the service '{0}'; run `rumormill leaf set` with all of its services, including that one"
+    )]
     Service(String),
     #[error(
         "a leaf can have {REPORTS_MAX} reports, with {REPORTS_BYTES_MAX} bytes in total; remove unused ones with `rumormill deploy forget` on the leaf"

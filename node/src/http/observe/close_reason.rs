@@ -11,6 +11,7 @@ pub(super) enum CloseReason {
     NodeStops,
     BadRequest,
     Invalidated,
+    Withdrawn,
 }
 
 impl From<ReadInterrupted> for CloseReason {
@@ -18,6 +19,7 @@ impl From<ReadInterrupted> for CloseReason {
         match error {
             ReadInterrupted::Stopped(_) => Self::NodeStops,
             ReadInterrupted::Invalidated(_) => Self::Invalidated,
+            ReadInterrupted::Withdrawn => Self::Withdrawn,
             ReadInterrupted::Overrun => Self::Slow,
         }
     }
@@ -29,6 +31,7 @@ impl CloseReason {
             Self::Gone => "the observer closed the connection",
             Self::Slow => "the observer stopped reading",
             Self::Silent => "the observer did not respond to pings",
+            Self::Withdrawn => "the leaf no longer mirrors the keys",
             Self::NodeStops => "the node is stopping",
             Self::BadRequest => "the observer sent an invalid request",
             Self::Invalidated => "the key or token is no longer valid",

@@ -1,5 +1,9 @@
 use super::fixture::{Fixture, Group};
 use super::{Process, free_ports, rumormill, until};
+use rumormill_agent::leaves::protocol::{HubMessage, LeafMessage};
+use rumormill_core::record;
+use rumormill_node::Connector;
+use rumormill_node::leaf::{LeafFile, dial_hub};
 
 /// A hub, in whose directory the leaves also run.
 struct Hub(Fixture);
@@ -77,7 +81,8 @@ fn leaf_serves_only_its_prefixes_also_without_a_hub() {
     hub.wait_for_output("get shop/a", &leaf, "does not exist");
     hub.wait_for_output("get shop/b", &leaf, "two");
     hub.wait_for_commit("shop/b", "shop-1");
-    hub.0.run("! grep -r s3cret shop-1; test $(ls -l shop-1.leaf | cut -c 1-10) = -rw-------");
+    hub.0.run("! grep -r s3cret shop-1");
+    hub.0.run("test $(ls -l shop-1.leaf | cut -c 1-10) = -rw-------");
 
     hub.0.node.running.kill();
     leaf.running.kill();
@@ -167,6 +172,56 @@ fn leaf_tests_bundles_and_reports_drift_and_halts() {
     drop(leaf);
     hub.wait_for_output("deploy status", &hub.0.node, "offline (modified)");
     hub.0.run("rumormill leaf remove shop-1; ! rumormill deploy status shop/conf | grep shop-1");
+}
+
+#[test]
+fn consumers_keep_their_files_while_a_prefix_or_a_service_is_withdrawn() {
+    let hub = Hub::start("withdrawn");
+    let leaf = hub.add_leaf("shop-1");
+    let grant_all = "rumormill leaf set shop-1 --prefix shop/ --prefix backends/ --service shop";
+    hub.0.run(&format!("{grant_all}; rumormill set backends/a one; mkdir .git src"));
+    hub.wait_for_output("get backends/a", &leaf, "one");
+    hub.0.write("src/conf.j2", "{% for _, value in keys('backends/') | items %}{{ value }}{% endfor %}");
+    let _sync = hub.start_sync(&leaf);
+    hub.0.run(
+        "rumormill deploy apply shop/conf src --service shop --create --soak 1s --no-canaries --wait 1 --yes",
+    );
+
+    hub.0.run("rumormill leaf set shop-1 --prefix shop/");
+    hub.0.wait_for_text("log", "mirrors only keys that start with 'shop/'");
+    hub.wait_for_output("deploy status", &hub.0.node, "failing");
+    assert_eq!(hub.0.read("live/conf"), "one");
+    hub.0.run("rumormill leaf set shop-1 --service till");
+    hub.0.wait_for_text("log", "may not report for the service 'shop'");
+    assert_eq!(hub.0.read("live/conf"), "one");
+
+    hub.0.run(&format!("{grant_all}; rumormill set backends/a two"));
+    hub.0.wait_for_text("live/conf", "two");
+}
+
+#[tokio::test]
+async fn full_hub_refuses_sessions_but_accepts_the_test_of_a_trial() {
+    let hub = Hub::start("full");
+    let listen = free_ports(1);
+    let _full = hub.0.spawn(&format!(
+        "ulimit -n 128; exec rumormill run --name full --listen {listen} --fleet-key-file fleet.key"
+    ));
+    hub.0.wait_for_text("log", "state=synced");
+    let mut sessions = Vec::new();
+    // The leaves get an eighth of the files.
+    for number in 0..=16 {
+        let add = format!(
+            "rumormill leaf add leaf-{number} --prefix shop/ --hub http://{listen} --url http://{listen}"
+        );
+        let file: LeafFile = hub.0.run(&add).parse().expect("a valid file");
+        let mut connection = dial_hub(&file, 0, &Connector::default()).await.expect("the hub accepts a test");
+        connection.send(record::encode(&LeafMessage::Hello).into()).await.expect("the connection is open");
+        let response = record::decode(&connection.receive().await.expect("a response"));
+        let is_refused =
+            matches!(response, Ok(HubMessage::Refused { reason }) if reason.contains("limit of leaves"));
+        assert_eq!(is_refused, number == 16);
+        sessions.push(connection);
+    }
 }
 
 #[test]

@@ -6,3 +6,4 @@ mod determinism;
 mod diagnosis;
 mod clocks;
 mod connections;
+mod leaves;

@@ -93,7 +93,7 @@ fn is_permanent(error: &ClientError) -> bool {
     if matches!(error, ClientError::Refused(problem) if problem.kind == "/problems/leaf") {
         return false;
     }
-    // 409 means that the node has too many consumers, some of which may be about to expire.
+    // 409 means that the node has too many consumers or reports, or that a leaf lacks the service. All of that can change.
     error
         .status()
         .is_some_and(|status| status.is_client_error() && !matches!(status.as_u16(), 408 | 409 | 429))

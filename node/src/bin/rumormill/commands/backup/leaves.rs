@@ -5,6 +5,7 @@ use crate::support::connect::{Method, explain_client_error};
 use crate::support::output::print_streaming;
 use hyper::StatusCode;
 use rumormill_agent::backup::BackupLine;
+use rumormill_agent::leaves::LeafIdentity;
 use rumormill_agent::request::LEAF_RECORDS_MAX;
 use rumormill_api::leaves::{LeafRecord, LeafRecords, RestoredLeaves};
 use rumormill_node::client::{Client, query_value};
@@ -35,6 +36,12 @@ pub(super) async fn restore(
     is_dry_run: bool,
     client: &Client,
 ) -> anyhow::Result<Vec<String>> {
+    // The removals of a name must not be in a later batch than its next grant.
+    let mut records = records.to_vec();
+    records.sort_by_cached_key(|record| {
+        let name = LeafIdentity::parse(&record.leaf).map(|identity| identity.name);
+        (name, record.grant.is_some())
+    });
     let mut admitted = Vec::new();
     for batch in records.chunks(BATCH_RECORDS) {
         let mut body = LeafRecords::default();
