@@ -59,7 +59,8 @@ pub(crate) fn run(project: &Project) -> Result<()> {
         "version {CURRENT} is already released; increase the workspace version in Cargo.toml"
     );
     let checks = Checks::default();
-    for release in &RELEASES {
+    // The latest release has the most interfaces, so it is the most likely to reveal a break.
+    for release in RELEASES.iter().rev() {
         let version = release.version;
         let source = release.extract(project)?;
         let copy = copy_project(project, release)?;
