@@ -7,7 +7,7 @@ use rumormill_api::inventory::MachineState;
 use rumormill_core::store::Key;
 use rumormill_core::{NodeId, Store, hash, record};
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 /// The number of a key's reports above which an inventory lists only some of each group.
 const LISTED_MAX: usize = 200;
@@ -31,6 +31,8 @@ struct KeyReports {
     drift_count: usize,
     /// The number of reports that remember a rejection, by the rejected version.
     rejections: BTreeMap<String, usize>,
+    /// The version of the key's value, if that is a bundle. It is cached because reading a bundle hashes it.
+    bundle_version: OnceLock<Option<String>>,
     spread: Option<Spread>,
 }
 
@@ -46,11 +48,12 @@ struct Spread {
 
 impl KeyReports {
     fn rejects_present_bundle(&self, key: &Key, store: &Store) -> bool {
-        // Most keys have no rejection, and reading a bundle hashes it.
         if self.rejections.is_empty() {
             return false;
         }
-        Bundle::read(key, store).is_some_and(|bundle| self.rejections.contains_key(&bundle.version))
+        let version =
+            self.bundle_version.get_or_init(|| Bundle::read(key, store).map(|bundle| bundle.version));
+        version.as_ref().is_some_and(|version| self.rejections.contains_key(version))
     }
 }
 
@@ -73,8 +76,14 @@ impl Fleet {
         }
     }
 
+    pub(crate) fn handle_changed_value(&mut self, key: &Key, store: &Store) {
+        let Some(reports) = self.keys.get_mut(key.as_str()) else { return };
+        reports.bundle_version.take();
+        self.classify(key.as_str(), store);
+    }
+
     /// Updates the indexes after a change of a key's value or reports.
-    pub(crate) fn classify(&mut self, name: &str, store: &Store) {
+    fn classify(&mut self, name: &str, store: &Store) {
         self.keys_with_values.remove(name);
         self.troubled_keys.remove(name);
         let Some(reports) = self.keys.get(name) else { return };

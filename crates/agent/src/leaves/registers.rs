@@ -279,7 +279,7 @@ pub(crate) fn update_fleet(changed: &Key, fleet: &mut Fleet, store: &Store) {
     };
     match name {
         Some(name) => fleet.set_reports(&name, admitted_reports(&name, store).unwrap_or_default(), store),
-        None => fleet.classify(changed.as_str(), store),
+        None => fleet.handle_changed_value(changed, store),
     }
 }
 

@@ -3,9 +3,11 @@
 use super::protocol::*;
 use super::registers::update_fleet;
 use super::{Grant, Hub, HubContext, HubOutput, LeafIdentity, LeafRefusal, SessionId};
+use crate::bundle::Bundle;
 use crate::chunks::{ChunkHash, chunk_key};
 use crate::deploy::fleet::Fleet;
 use crate::deploy::inventory::Inventory;
+use crate::tokens::Scope;
 use proptest::collection::vec;
 use proptest::prelude::*;
 use proptest::sample::select;
@@ -301,4 +303,28 @@ fn past_rejections_and_missing_values_do_not_hide_drift() {
         }
     }
     assert!(Inventory::read(&hub.engine, &hub.fleet).keys().any(|listed| listed == key("shop/399")));
+}
+
+#[test]
+fn rejection_counts_only_while_its_bundle_is_the_value() {
+    let [rejected, other] = ["rejected", "other"].map(|revision| {
+        let fields = serde_json::json!({
+            "bundle": 1, "revision": revision, "service": "shop", "created_us": 0, "soak_ms": 0, "warm_up_ms": 0,
+            "spread_ms": 0, "unchecked": false, "force": false, "digest": "", "archive": "",
+        });
+        Bundle::parse(&fields.to_string()).expect("a valid bundle")
+    });
+    let mut hub = TestHub::new();
+    let session = hub.connect("shop", "shop/");
+    let mut report = report("shop", "shop/conf", MachineState::Current);
+    report.0.report.0.rejected_version = Some(rejected.version.clone());
+    hub.receive(session, &status(vec![report]));
+    for (bundle, troubled_count) in [(&other, 0), (&rejected, 1), (&other, 0)] {
+        let json = serde_json::from_str(&bundle.to_json()).expect("valid JSON");
+        let value = Value::json(&json).expect("a small value");
+        hub.engine.set(&key("shop/conf"), value, None, hub.now).expect("a register");
+        hub.handle_events();
+        // This limit leaves no room for keys without incidents.
+        assert_eq!(hub.fleet.keys(&Scope::ALL, 1).len(), troubled_count);
+    }
 }
