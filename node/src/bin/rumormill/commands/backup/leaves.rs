@@ -9,6 +9,7 @@ use rumormill_agent::leaves::LeafIdentity;
 use rumormill_agent::request::LEAF_RECORDS_MAX;
 use rumormill_api::leaves::{LeafRecord, LeafRecords, RestoredLeaves};
 use rumormill_node::client::{Client, query_value};
+use std::collections::BTreeMap;
 
 /// The number of records in one request. The largest ones then stay below the limit on a request body.
 const BATCH_RECORDS: usize = LEAF_RECORDS_MAX / 2;
@@ -36,16 +37,10 @@ pub(super) async fn restore(
     is_dry_run: bool,
     client: &Client,
 ) -> anyhow::Result<Vec<String>> {
-    // The removals of a name must not be in a later batch than its next grant.
-    let mut records = records.to_vec();
-    records.sort_by_cached_key(|record| {
-        let name = LeafIdentity::parse(&record.leaf).map(|identity| identity.name);
-        (name, record.grant.is_some())
-    });
     let mut admitted = Vec::new();
-    for batch in records.chunks(BATCH_RECORDS) {
+    for batch in split_into_batches(records) {
         let mut body = LeafRecords::default();
-        body.records = batch.to_vec();
+        body.records = batch;
         body.dry_run = is_dry_run;
         let restored = client.send::<RestoredLeaves>(Method::POST, "leaf-records", Some(&body)).await;
         admitted.extend(
@@ -55,4 +50,54 @@ pub(super) async fn restore(
         );
     }
     Ok(admitted)
+}
+
+/// Keeps the records of a name in one batch if they fit, because a dry run does not remember earlier batches.
+fn split_into_batches(records: &[LeafRecord]) -> Vec<Vec<LeafRecord>> {
+    let mut records_by_name: BTreeMap<_, Vec<LeafRecord>> = BTreeMap::new();
+    for record in records {
+        let name = LeafIdentity::parse(&record.leaf).map(|identity| identity.name);
+        records_by_name.entry(name).or_default().push(record.clone());
+    }
+    let mut batches: Vec<Vec<LeafRecord>> = Vec::new();
+    for mut group in records_by_name.into_values() {
+        // A removal frees the name for the next grant.
+        group.sort_by_key(|record| record.grant.is_some());
+        match batches.last_mut() {
+            Some(batch) if batch.len() + group.len() <= BATCH_RECORDS => batch.extend(group),
+            _ => batches.extend(group.chunks(BATCH_RECORDS).map(<[_]>::to_vec)),
+        }
+    }
+    batches
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use rumormill_api::leaves::LeafGrant;
+    use rumormill_core::NodeId;
+
+    #[test]
+    fn removal_precedes_its_successor_in_the_same_batch() {
+        let mut records = Vec::new();
+        for (id, grant) in [(1, Some(LeafGrant::default())), (2, None)] {
+            for number in 0..BATCH_RECORDS {
+                let name = NodeId::new(&format!("shop-{number}")).expect("a valid name");
+                let mut record = LeafRecord::default();
+                record.leaf = LeafIdentity { name, id }.to_string();
+                record.grant.clone_from(&grant);
+                records.push(record);
+            }
+        }
+        let batches = split_into_batches(&records);
+        assert_eq!(batches.concat().len(), records.len());
+        for batch in batches {
+            assert!(batch.len() <= BATCH_RECORDS);
+            for pair in batch.chunks(2) {
+                let [removal, successor] = pair else { panic!("a name spans two batches") };
+                assert_eq!(removal.leaf.split(':').next(), successor.leaf.split(':').next());
+                assert!(removal.grant.is_none() && successor.grant.is_some());
+            }
+        }
+    }
 }
