@@ -77,9 +77,7 @@ impl WatchFeed {
         self.memory_reservation = None;
         self.snapshot.take_if(|snapshot| snapshot.scan.is_done());
         if let Some(snapshot) = &mut self.snapshot {
-            let events = snapshot.next_page(self.reader.node().id()).await?;
-            self.reader.check_mirrored(&self.selection)?;
-            return Ok(events);
+            return snapshot.next_page(self.reader.node().id()).await;
         }
         while self.subscription.is_up_to_date() {
             tokio::select! {

@@ -7,11 +7,14 @@ use crate::runtime::budget::Reservation;
 use rumormill_agent::convert::{Entry, to_entry_view};
 use rumormill_api::EntryView;
 
-/// A listing in key order. Gossip continues between its pages, so it is not a snapshot.
+/// A listing in key order. Gossip continues between its pages, so it is not a snapshot. It fails if a leaf loses
+/// the keys before the last page.
 #[derive(Debug)]
 pub(crate) struct KeyScan {
     reader: ScopedReader,
     selection: KeySelection,
+    /// `false` on a leaf that mirrored none of the keys when the scan started.
+    was_mirrored: bool,
     /// The key after which the next page starts. It is empty at the start, and `None` after the last key.
     cursor: Option<String>,
     /// The number of entries that the limit still allows.
@@ -24,6 +27,7 @@ impl KeyScan {
     pub(crate) fn new(reader: &ScopedReader, selection: KeySelection) -> Self {
         Self {
             reader: reader.clone(),
+            was_mirrored: reader.check_mirrored(&selection).is_ok(),
             selection,
             cursor: Some(String::new()),
             remaining_entries: usize::MAX,
@@ -85,6 +89,9 @@ impl KeyScan {
                 .reader
                 .read_page(move |driver| page::read(driver.engine(), &selection, &after, limit))
                 .await?;
+            if self.was_mirrored {
+                self.reader.check_mirrored(&self.selection)?;
+            }
             match &page.remainder {
                 Remainder::UnknownAfter(key) if page.items.is_empty() => after = key.as_str().to_owned(),
                 _ => return Ok(page),

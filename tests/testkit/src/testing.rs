@@ -81,8 +81,7 @@ pub fn shell_command() -> Command {
 /// Returns a command that runs the binary with this limit of open files.
 #[cfg(unix)]
 pub fn with_files(limit: u32) -> Command {
-    let mut command = Command::new("sh");
-    crate::binary::remove_inherited_settings(&mut command);
+    let mut command = BINARY.configure(Command::new("sh"));
     let script = format!("ulimit -n {limit} && exec \"$@\"");
     command.args(["-c", &script, "sh"]).arg(program());
     command

@@ -1,9 +1,11 @@
 use super::fixture::{Fixture, Group};
-use super::{Process, free_ports, rumormill, until};
+use super::{Process, begun, free_ports, rumormill, until, with_files};
 use rumormill_agent::leaves::protocol::{HubMessage, LeafMessage};
 use rumormill_core::record;
 use rumormill_node::Connector;
 use rumormill_node::leaf::{LeafFile, dial_hub};
+use std::io::{Write, read_to_string};
+use std::net::TcpStream;
 
 /// A hub, in whose directory the leaves also run.
 struct Hub(Fixture);
@@ -199,14 +201,57 @@ fn consumers_keep_their_files_while_a_prefix_or_a_service_is_withdrawn() {
     hub.0.wait_for_text("live/conf", "two");
 }
 
+#[test]
+fn reads_in_progress_do_not_report_withdrawn_keys_as_absent() {
+    let hub = Hub::start("reads");
+    // The listing must be larger than the buffers of its connection.
+    hub.0.run(&format!(
+        "for number in $(seq 10 69); do rumormill set shop/$number {}; done",
+        "x".repeat(60_000)
+    ));
+    hub.0.run("rumormill leaf add shop-1 --prefix shop/ --hub $RUMORMILL_URL > shop-1.leaf");
+    let consul = free_ports(1);
+    let flags = ["--leaf", "shop-1.leaf", "--data-dir", "shop-1", "--consul", &consul];
+    let leaf = hub.start_node("shop-1", &free_ports(1), &flags);
+    hub.wait_for_output("get shop/69", &leaf, "xxx");
+    let token = hub.0.run("rumormill token --role read");
+    let headers =
+        format!("host: localhost\r\nconnection: close\r\nauthorization: Bearer {}\r\n\r\n", token.trim());
+    let get = |address: &str, path: &str| {
+        let mut stream = TcpStream::connect(address).expect("the leaf listens");
+        write!(stream, "GET {path} HTTP/1.1\r\n{headers}").expect("the leaf reads");
+        read_to_string(stream).expect("a response")
+    };
+    let names = "/v1/kv/shop/?keys";
+    let first = get(&consul, names).to_lowercase();
+    let index = first.lines().find_map(|line| line.strip_prefix("x-consul-index: ")).expect("an index");
+    let (status, listing) = begun(&leaf, &format!("GET /api/v1/keys?prefix=shop/ HTTP/1.1\r\n{headers}"));
+    assert_eq!(status, "HTTP/1.1 200");
+
+    std::thread::scope(|scope| {
+        let blocked = scope.spawn(|| get(&consul, &format!("{names}&index={index}&wait=15s")));
+        until("the query to block", || {
+            get(leaf.listen(), "/metrics").contains("consul_blocked_queries 1").then_some(())
+        });
+        hub.0.run("rumormill leaf set shop-1 --prefix till/");
+        hub.wait_for_output("get shop/69", &leaf, "mirrors only keys");
+        let listing = read_to_string(listing).expect("a part of the listing");
+        assert!(!listing.contains("shop/69"), "the listing ended before the withdrawal");
+        assert!(!listing.ends_with("\r\n0\r\n\r\n"), "the incomplete listing has a last chunk");
+        let last_result = blocked.join().expect("the query returns");
+        assert!(last_result.contains("shop/69"), "{last_result}");
+    });
+    assert!(get(&consul, names).starts_with("HTTP/1.1 403"));
+}
+
 #[tokio::test]
 async fn full_hub_refuses_sessions_but_accepts_the_test_of_a_trial() {
     let hub = Hub::start("full");
     let listen = free_ports(1);
-    let _full = hub.0.spawn(&format!(
-        "ulimit -n 128; exec rumormill run --name full --listen {listen} --fleet-key-file fleet.key"
-    ));
-    hub.0.wait_for_text("log", "state=synced");
+    let mut command = with_files(128);
+    command.current_dir(&hub.0.folder);
+    let full = Process::start_by(command, "full", &listen, &["--fleet-key-file", "fleet.key"]);
+    until("the hub to be ready", || (full.request(&["status"])["sync"]["state"] == "synced").then_some(()));
     let mut sessions = Vec::new();
     // The leaves get an eighth of the files.
     for number in 0..=16 {
