@@ -1,9 +1,9 @@
 //! The test of a new connection, with which a trial ends.
 
+use super::start_deployment;
 use crate::product::cluster::{Cluster, Options, Release, Stop};
 use crate::product::site::{Files, Flaw};
-use crate::product::support::{BUNDLE, SITE, key};
-use rumormill_agent::request::Deploy;
+use crate::product::support::{BUNDLE, key};
 use rumormill_api::deployments::DeployRequest;
 use rumormill_api::inventory::{MachineCause, MachineState, MachineView};
 use rumormill_core::Duration;
@@ -22,15 +22,7 @@ fn fleet(hub_count: usize) -> Cluster {
 
 /// Deploys without canaries, and returns when the site has switched.
 fn deploy(cluster: &mut Cluster, revision: &str, files: &Files) {
-    let mut body = DeployRequest::default();
-    body.service = SITE.into();
-    body.create = true;
-    body.no_canaries = true;
-    body.soak_ms = Some(1_000);
-    body.archive = serde_json::to_string(files).expect("the files encode");
-    let request = Deploy { key: BUNDLE.into(), body, digest: revision.into(), chunked: None, token: None };
-    let start = cluster.request(0, request).expect("the hub runs").expect("the bundle is valid");
-    cluster.deploy_observer.observe_start(start);
+    start_deployment(cluster, revision, files, DeployRequest::default());
     wait_for_files(cluster, revision);
 }
 

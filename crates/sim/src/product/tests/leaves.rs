@@ -1,10 +1,11 @@
 //! Requests and leaves that meet a member which is behind.
 
+use super::start_deployment;
 use crate::product::cluster::{Cluster, Options, Release, Stop};
 use crate::product::site::{Files, Flaw};
 use crate::product::support::{BUNDLE, SITE, key, node_id};
 use rumormill_agent::leaves::LeafIdentity;
-use rumormill_agent::request::{Deploy, GrantLeaf, RemoveLeaf, RestoreLeaves};
+use rumormill_agent::request::{GrantLeaf, RemoveLeaf, RestoreLeaves};
 use rumormill_api::deployments::DeployRequest;
 use rumormill_api::leaves::{LeafGrant, LeafRecord};
 use rumormill_core::{Duration, NodeId};
@@ -50,16 +51,9 @@ fn remove_leaf(cluster: &mut Cluster, hub: usize) -> Vec<NodeId> {
 
 fn deploy(cluster: &mut Cluster, revision: &str, files: &Files) {
     let mut body = DeployRequest::default();
-    body.service = SITE.into();
-    body.create = true;
-    body.no_canaries = true;
-    body.soak_ms = Some(1_000);
     body.spread_ms = Some(120_000);
     body.max_failures = Some(1);
-    body.archive = serde_json::to_string(files).expect("the files encode");
-    let request = Deploy { key: BUNDLE.into(), body, digest: revision.into(), chunked: None, token: None };
-    let start = cluster.request(0, request).expect("the hub runs").expect("the bundle is valid");
-    cluster.deploy_observer.observe_start(start);
+    start_deployment(cluster, revision, files, body);
     cluster.run(Duration::from_secs(180));
 }
 
