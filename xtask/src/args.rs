@@ -113,6 +113,8 @@ pub(crate) enum Group {
     Browser,
     /// The large-cluster tests with 100 nodes, in a release build
     Hundred,
+    /// The simulations of the whole product with 5,000 seeds, or with `PRODUCT_SEEDS`, in an optimised build
+    Swarm,
 }
 
 impl Group {

@@ -16,6 +16,7 @@ use crate::{
 use anyhow::{Context, Result, bail, ensure};
 use serde_json::Value;
 use std::{
+    env,
     path::{Path, PathBuf},
     process::{Command, Stdio},
     sync::mpsc,
@@ -42,6 +43,9 @@ const WASM_TRACES: [&str; 5] = ["--package=rumormill-sim", "--lib", "--test", "s
 /// `usize` and less memory.
 const WASM_CORE: [&str; 5] =
     ["--package=rumormill-core", "--package=rumormill-sim", "--lib", "--test", "core"];
+
+/// The default seeds of [`Group::Swarm`].
+const SWARM_SEEDS: &str = "0..5000";
 
 /// Runs the groups and prints the totals last. Fails if a test failed or a group could not run.
 pub(crate) fn run(project: &Project, groups: &[Group]) -> Result<()> {
@@ -85,6 +89,10 @@ pub(crate) fn run_with(
             let _ = released.recv();
             process::lower_priority(19);
             background();
+            if has(Group::Swarm) {
+                checks
+                    .run("swarm tests", || run_tests(checks, swarm_command(project), NATIVE_THREADS, || ()));
+            }
             let Some(tools) = tools.wait() else { return };
             if has(Group::Wasm) {
                 checks.run("wasm traces", || {
@@ -213,6 +221,22 @@ fn test_command(project: &Project) -> Command {
 fn hundred_command(project: &Project) -> Command {
     let mut command = test_command(project);
     command.args(["--release", "--test", "hundred"]);
+    command
+}
+
+fn swarm_command(project: &Project) -> Command {
+    let mut command = project.cargo();
+    command.args([
+        "test",
+        "--locked",
+        "--profile=swarm",
+        "--package=rumormill-sim",
+        "--lib",
+        "product::tests::swarm",
+    ]);
+    if env::var_os("PRODUCT_SEEDS").is_none() {
+        command.env("PRODUCT_SEEDS", SWARM_SEEDS);
+    }
     command
 }
 

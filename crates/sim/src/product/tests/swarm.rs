@@ -1,4 +1,5 @@
 //! Random runs. `PRODUCT_SEEDS=0..20000` selects other seeds, and a run of one seed prints its events.
+//! `cargo xtask test swarm` runs many more seeds in an optimised build.
 
 use crate::product::operator::{self, Counts, Outcome};
 use crate::product::{chunks, leaves, recovery};
@@ -7,11 +8,10 @@ use std::ops::Range;
 use std::panic::catch_unwind;
 
 const SEEDS: u64 = 300;
-const NIGHTLY_SEEDS: u64 = 5_000;
 
 fn seeds() -> Range<u64> {
     let Ok(text) = std::env::var("PRODUCT_SEEDS") else {
-        return 0..if crate::nightly::is_nightly() { NIGHTLY_SEEDS } else { SEEDS };
+        return 0..SEEDS;
     };
     let (start, end) = text.split_once("..").expect("PRODUCT_SEEDS is a range such as 0..100");
     start.parse().expect("a number")..end.parse().expect("a number")
