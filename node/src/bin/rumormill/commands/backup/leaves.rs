@@ -96,7 +96,8 @@ mod tests {
             for pair in batch.chunks(2) {
                 let [removal, successor] = pair else { panic!("a name spans two batches") };
                 assert_eq!(removal.leaf.split(':').next(), successor.leaf.split(':').next());
-                assert!(removal.grant.is_none() && successor.grant.is_some());
+                assert!(removal.grant.is_none());
+                assert!(successor.grant.is_some());
             }
         }
     }
