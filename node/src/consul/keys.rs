@@ -51,11 +51,7 @@ impl KvRead {
     pub(super) async fn evaluate(&self, reader: &ScopedReader) -> Result<QueryResponse, ReadInterrupted> {
         let key = match self {
             Self::Entry(key) | Self::Raw(key) => key,
-            Self::Listing(listing) => {
-                let response = QueryResponse::of_listing(listing, reader).await?;
-                reader.check_mirrored(listing.selection())?;
-                return Ok(response);
-            }
+            Self::Listing(listing) => return QueryResponse::of_listing(listing, reader).await,
         };
         let item = reader.entry::<KvItem>(key).await?;
         reader.node().require_mirrored_key(key.as_str()).map_err(|_| ReadInterrupted::Withdrawn)?;

@@ -7,14 +7,13 @@ use crate::runtime::budget::Reservation;
 use rumormill_agent::convert::{Entry, to_entry_view};
 use rumormill_api::EntryView;
 
-/// A listing in key order. Gossip continues between its pages, so it is not a snapshot. It fails if a leaf loses
-/// the keys before the last page.
+/// A listing in key order. Gossip continues between its pages, so it is not a snapshot. On a leaf, a page fails
+/// unless the keys are still mirrored.
 #[derive(Debug)]
 pub(crate) struct KeyScan {
     reader: ScopedReader,
     selection: KeySelection,
-    /// `false` on a leaf that mirrored none of the keys when the scan started.
-    was_mirrored: bool,
+    allows_unmirrored: bool,
     /// The key after which the next page starts. It is empty at the start, and `None` after the last key.
     cursor: Option<String>,
     /// The number of entries that the limit still allows.
@@ -27,12 +26,17 @@ impl KeyScan {
     pub(crate) fn new(reader: &ScopedReader, selection: KeySelection) -> Self {
         Self {
             reader: reader.clone(),
-            was_mirrored: reader.check_mirrored(&selection).is_ok(),
+            allows_unmirrored: false,
             selection,
             cursor: Some(String::new()),
             remaining_entries: usize::MAX,
             memory_reservation: None,
         }
+    }
+
+    /// Lists the node's own store, even on a leaf that mirrors none of the keys.
+    pub(crate) fn allow_unmirrored(self) -> Self {
+        Self { allows_unmirrored: true, ..self }
     }
 
     /// Skips all keys up to and including `key`.
@@ -89,7 +93,7 @@ impl KeyScan {
                 .reader
                 .read_page(move |driver| page::read(driver.engine(), &selection, &after, limit))
                 .await?;
-            if self.was_mirrored {
+            if !self.allows_unmirrored {
                 self.reader.check_mirrored(&self.selection)?;
             }
             match &page.remainder {
@@ -107,7 +111,7 @@ impl NodeHandle {
     /// Fails if the node has stopped.
     pub async fn keys(&self, prefix: &str) -> Result<Vec<EntryView>, Stopped> {
         let reader = ScopedReader::unrestricted(self);
-        let mut scan = KeyScan::new(&reader, reader.select(prefix));
+        let mut scan = KeyScan::new(&reader, reader.select(prefix)).allow_unmirrored();
         let mut entries = Vec::new();
         while !scan.is_done() {
             let page = scan.next_page().await.map_err(|_| Stopped)?;

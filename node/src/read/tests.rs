@@ -7,6 +7,8 @@ use crate::trust::{Claims, Invalidated, Key};
 use crate::{Node, NodeHandle};
 use rumormill_agent::convert::Entry;
 use rumormill_api::Role;
+use serde_json::json;
+use std::net::TcpListener;
 use std::time::{Duration, SystemTime};
 
 /// Starts a node, and returns a reader whose token is limited to `a/` and `c/`.
@@ -53,6 +55,27 @@ async fn key_outside_the_scope_is_absent() {
         let key = rumormill_core::store::Key::new(name).expect("a key");
         assert_eq!(reader.entries::<Entry>(&key).await.expect("a read").len(), expected);
     }
+}
+
+/// The second pass of a Consul listing can start after the prefix has been withdrawn.
+#[tokio::test]
+async fn scan_fails_on_a_leaf_that_does_not_mirror_its_keys() {
+    let silent_hub = TcpListener::bind("127.0.0.1:0").expect("a free port");
+    let hub_address = silent_hub.local_addr().expect("a bound socket");
+    let file = json!({
+        "format": 1,
+        "name": "shop",
+        "id": "0123456789abcdef",
+        "key": Key::random().to_secret_text(),
+        "hubs": [format!("ws://{hub_address}")],
+    });
+    let file = file.to_string().parse().expect("a valid leaf file");
+    let leaf = Node::builder().listen("127.0.0.1:0").leaf(file).start().await.expect("the leaf starts");
+    let reader = ScopedReader::unrestricted(&leaf);
+
+    let mut scan = KeyScan::new(&reader, reader.select("a/"));
+    assert_eq!(scan.next_page::<Entry>().await.err(), Some(ReadInterrupted::Withdrawn));
+    assert_eq!(leaf.keys("a/").await.expect("the leaf has not stopped"), []);
 }
 
 #[tokio::test]
