@@ -24,7 +24,7 @@ pub(crate) enum Command {
     Verify,
     /// Run every check that a release must pass
     ///
-    /// Runs `verify` and the remaining test groups at their nightly size, and then `released`, `interop` and `platforms`.
+    /// Runs `verify` and the remaining test groups at their nightly size, as well as `released`, `interop` and `platforms`.
     VerifyRelease,
     /// Format the code and apply Clippy's suggestions
     Fix,

@@ -17,6 +17,7 @@ use std::{
     fs,
     path::{Path, PathBuf},
     process::{Command, Stdio},
+    thread,
 };
 
 /// A published version.
@@ -64,13 +65,19 @@ pub(crate) fn run(project: &Project) -> Result<()> {
         let version = release.version;
         let source = release.extract(project)?;
         let copy = copy_project(project, release)?;
-        checks.run(&format!("{version} binary"), || {
-            let released = release.build(project, &source)?;
-            check_mixed_versions(project, &released)?;
-            if version >= "0.4.0" { check_relay(project, &released) } else { Ok(()) }
-        });
         checks.run(&format!("{version} examples"), || check_examples(project, &source, &copy));
-        checks.run(&format!("{version} Rust API"), || check_rust_api(project, &source, &copy));
+        thread::scope(|scope| {
+            // cargo-semver-checks uses the time in which the clusters wait for timers.
+            scope.spawn(|| {
+                process::lower_priority(5);
+                checks.run(&format!("{version} Rust API"), || check_rust_api(project, &source, &copy));
+            });
+            checks.run(&format!("{version} binary"), || {
+                let released = release.build(project, &source)?;
+                check_mixed_versions(project, &released)?;
+                if version >= "0.4.0" { check_relay(project, &released) } else { Ok(()) }
+            });
+        });
     }
     checks.finish()
 }
