@@ -197,22 +197,27 @@ async fn frozen_tab_catches_up_after_ten_minutes() {
     let behaviour = Behaviour { every: SECOND, records: 20, step_us: 1_000_000, ..Behaviour::default() };
     let mock = MockNode::start(behaviour).await;
     let (_server, browser) = page_of(&mock).await;
+    // The table shows local times, which the test compares with the mock's clock.
+    browser.devtools("Emulation.setTimezoneOverride", json!({ "timezoneId": "UTC" })).await;
     show_events(&browser).await;
-    let before = mock.updates_sent();
     browser.devtools("Page.setWebLifecycleState", json!({ "state": "frozen" })).await;
-    until_updates_sent(&mock, before + 600, LIMIT).await;
+    until_updates_sent(&mock, mock.updates_sent() + 600, LIMIT).await;
     browser.devtools("Page.setWebLifecycleState", json!({ "state": "active" })).await;
-    wait_for_state(&browser, "live").await;
-    // Chromium may have closed the frozen tab's connection and logged that, in which case the page has
-    // reconnected. In both cases the newest event must be from after the ten minutes, by the node's clock.
-    let newest =
-        "return Math.max(0, ...[...document.querySelectorAll('[data-testid=live-event] time')].map(time => {
+    let resumed_second = FIRST_SECOND + mock.updates_sent();
+
+    // Chromium may have closed the frozen tab's connection, in which case the page reconnects. It shows its
+    // old state until it notices, and it renders the table separately from the state. One selector therefore
+    // requires new events, a live connection and a current view at the same time.
+    let current_times = format!(
+        "[data-testid=live][data-state=live] [data-testid=live-content-area]:not(.is-stale) {EVENTS} time"
+    );
+    let newest = "return Math.max(0, ...[...document.querySelectorAll(arguments[0])].map(time => {
         const [hours, minutes, seconds] = time.textContent.split(':').map(Number);
         return hours * 3600 + minutes * 60 + seconds || 0;
     }))";
-    until("the events of the ten minutes", LIMIT, async || {
-        let second = browser.script(newest, vec![]).await.as_f64()?;
-        (second >= (FIRST_SECOND + before + 600) as f64).then_some(())
+    until("a current view with events from after the ten minutes", LIMIT, async || {
+        let second = browser.script(newest, vec![json!(current_times)]).await.as_f64()?;
+        (second > resumed_second as f64).then_some(())
     })
     .await;
     assert_eq!(count(&browser, ".is-stale").await, 0);
