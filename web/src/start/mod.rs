@@ -14,7 +14,7 @@ pub fn start_screen(is_dark: bool) -> Html {
     };
     html! {
         <div class="start">
-            <h2>{ "Rumormill is a service registry and configuration store that replicates by gossip, and keeps working down to the last machine." }</h2>
+            <h2>{ "Rumormill is a gossip cluster that you can watch in a browser, for shared configuration and service discovery." }</h2>
             <Animation {is_dark} />
             <nav aria-label="Ways to begin">
                 { choice("start-demo", demo_address(), "Break and repair a cluster", "Five nodes run in this tab. There is nothing to install.") }

@@ -49,7 +49,7 @@ const DEMO_NODES_MAX: u16 = 1_000;
 #[command(
     name = "rumormill",
     version,
-    about = "Delivers configuration and service addresses to machines that are not always connected",
+    about = "A gossip cluster that you can watch in a browser, for shared configuration and service discovery",
     after_help = "To get started, run `rumormill demo --scenario shop`. It starts five nodes to break and repair.",
     max_term_width = help::WIDTH,
     grouped_help()
