@@ -28,7 +28,7 @@ struct Release {
     allowed_lints: &'static [&'static str],
 }
 
-const RELEASES: [Release; 5] = [
+const RELEASES: [Release; 6] = [
     // 0.1.1 added variants to enums of 0.1.0, as its changelog entry says.
     Release {
         version: "0.1.0",
@@ -39,6 +39,7 @@ const RELEASES: [Release; 5] = [
     Release { version: "0.2.0", commit: "125cc38712b27e97cd70f994da46bddb94657c37", allowed_lints: &[] },
     Release { version: "0.3.0", commit: "145eb03b89a815b89126e8cdc2d2dd552956e9b7", allowed_lints: &[] },
     Release { version: "0.4.0", commit: "1efb3b10af4a84e86e85964aff08b0a92afa0584", allowed_lints: &[] },
+    Release { version: "0.5.0", commit: "a8262dd874f787f514a67c5bae09498c329762fb", allowed_lints: &[] },
 ];
 
 /// The workspace version of the working tree.
@@ -253,7 +254,7 @@ fn check_rust_api(project: &Project, source: &Path, copy: &Path) -> Result<()> {
         tool.args(["--package", &format!("rumormill-{library}")]);
     }
     // Use the default features. With all features, the node would need a built dashboard.
-    tool.args(["--default-features", "--baseline-root"]).arg(source);
+    tool.args(["--default-features", "--baseline-root"]).arg(api_baseline(source)?);
     // By default, cargo-semver-checks compiles all dependencies again for each library and version, so give
     // it one shared target directory. All versions of a library then write their rustdoc JSON to the same
     // file, so the files of earlier runs must be removed.
@@ -264,6 +265,24 @@ fn check_rust_api(project: &Project, source: &Path, copy: &Path) -> Result<()> {
     // The tool ignores items that are hidden from the documentation, and this flag reveals them.
     tool.env("RUSTDOCFLAGS", "--cfg semver_checks");
     process::run(tool.env("CARGO_TARGET_DIR", target))
+}
+
+/// Returns the sources from which the API of the release in `source` is read. Since 0.5.0, they are a copy with an inlined agent.
+fn api_baseline(source: &Path) -> Result<PathBuf> {
+    if !source.join("crates/agent").is_dir() {
+        return Ok(source.to_owned());
+    }
+    let mut contents = BTreeMap::new();
+    for file in finish::all_files(source)? {
+        let name = file.strip_prefix(source)?.to_string_lossy().replace('\\', "/");
+        contents.insert(name, fs::read(&file)?);
+    }
+    inline::inline_agent(&mut contents)?;
+    let baseline = source.with_file_name("baseline");
+    for (file, bytes) in contents {
+        write_if_changed(&baseline.join(file), &bytes)?;
+    }
+    Ok(baseline)
 }
 
 #[cfg(test)]

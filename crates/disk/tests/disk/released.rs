@@ -4,8 +4,9 @@ use crate::support::{address, writer};
 use flate2::read::GzDecoder;
 use rumormill_core::Instant;
 use rumormill_core::store::{Entry, Limits, Reading};
-use rumormill_disk::{Disk, Folder};
+use rumormill_disk::{Disk, Folder, Opened};
 use std::fs::{self, File};
+use std::io::read_to_string;
 use std::path::Path;
 
 /// An entry's key, a description of its value, and its expiry time.
@@ -37,21 +38,44 @@ fn expiring(key: &str, value: &str, expires_us: u64) -> Row {
     (key.to_owned(), value.to_owned(), Some(Instant::from_micros(expires_us)))
 }
 
-/// Opens the data directory that release `version` wrote. Asserts that it contains the keys common to the
-/// test data of all releases, plus the keys in `expected`.
-fn assert_contains(version: &str, mut expected: Vec<Row>) {
-    let path = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("released-{version}"));
+/// Returns a reader for a compressed file in `tests/released/`.
+fn unpack(file: &str) -> GzDecoder<File> {
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/released").join(file);
+    GzDecoder::new(File::open(path).expect("the fixture exists"))
+}
+
+/// Opens a copy of the database in a directory of `tests/released/`.
+fn open_released(directory: &str, cluster: &str, node: &str) -> Opened<Folder> {
+    let name = format!("released-{}", directory.replace('/', "-"));
+    let path = Path::new(env!("CARGO_TARGET_TMPDIR")).join(name);
     let _ = fs::remove_dir_all(&path);
     fs::create_dir_all(&path).expect("failed to create the directory");
-    let released =
-        Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("../../tests/released/{version}/state.redb.gz"));
-    let mut packed = GzDecoder::new(File::open(released).expect("the fixture exists"));
+    let mut packed = unpack(&format!("{directory}/state.redb.gz"));
     let mut file = File::create(path.join("state.redb")).expect("failed to create the data file");
     std::io::copy(&mut packed, &mut file).expect("failed to unpack the data file");
 
     let folder = Folder::take(&path).expect("the directory is not locked");
-    let writer = writer("keeper", 4_000_000_000_000);
-    let opened = Disk::open(folder, "rumormill", writer, Limits::default()).expect("the database opens");
+    let writer = writer(node, 4_000_000_000_000);
+    Disk::open(folder, cluster, writer, Limits::default()).expect("the database opens")
+}
+
+/// Asserts that a database has exactly the contents that its release has listed.
+fn assert_has_listed_contents(directory: &str, cluster: &str, node: &str) {
+    let opened = open_released(directory, cluster, node);
+    assert_eq!(opened.set_aside, None);
+    let epoch = String::from_utf8_lossy(opened.store.annotation());
+    let mut lines = vec![format!("epoch\t{epoch}"), format!("tombstones\t{}", opened.store.deletes())];
+    for (key, value, expires) in opened.store.iter().map(words) {
+        lines.push(format!("{key}\t{value}\t{:?}", expires.map(|at| at.as_micros())));
+    }
+    let listed = read_to_string(unpack(&format!("{directory}/contents.txt.gz"))).expect("the list is text");
+    assert_eq!(lines, listed.lines().collect::<Vec<_>>());
+}
+
+/// Opens the data directory that release `version` wrote. Asserts that it contains the keys common to the
+/// test data of all releases, plus the keys in `expected`.
+fn assert_contains(version: &str, mut expected: Vec<Row>) {
+    let opened = open_released(version, "rumormill", "keeper");
     assert_eq!((opened.set_aside, opened.contacts), (None, vec![address("127.0.0.1:7791")]));
     expected.extend([
         permanent("big", "12345678901234567890"),
@@ -137,4 +161,24 @@ fn data_directory_of_0_4_0_contains_every_key() {
         expiring("rumormill:revoked:ZtvHbb230jQ", "true", 1_830_228_448_441_596),
     ];
     assert_contains("0.4.0", expected);
+}
+
+#[test]
+fn data_directory_of_0_5_0_contains_every_key() {
+    assert_has_listed_contents("0.5.0", "rumormill", "keeper");
+}
+
+#[test]
+fn hub_of_0_5_0_keeps_its_epoch_chunks_and_leaves() {
+    assert_has_listed_contents("0.5.0/fleet/hub", "rumormill", "keeper");
+}
+
+#[test]
+fn leaf_of_0_5_0_keeps_its_mirror() {
+    assert_has_listed_contents("0.5.0/fleet/leaf", "(leaf)", "till");
+}
+
+#[test]
+fn library_node_of_0_5_0_keeps_its_rate_counts_and_shared_value() {
+    assert_has_listed_contents("0.5.0/library", "rumormill", "keeper");
 }

@@ -12,18 +12,24 @@ use std::path::PathBuf;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 /// Each release, with the numbers of live and expired keys in its backup.
-const RELEASES: [(&str, u64, u64); 5] =
-    [("0.1.0", 8, 1), ("0.1.1", 11, 0), ("0.2.0", 15, 1), ("0.3.0", 15, 1), ("0.4.0", 15, 1)];
+const RELEASES: [(&str, u64, u64); 6] = [
+    ("0.1.0", 8, 1),
+    ("0.1.1", 11, 0),
+    ("0.2.0", 15, 1),
+    ("0.3.0", 15, 1),
+    ("0.4.0", 15, 1),
+    ("0.5.0", 15, 0),
+];
 
 /// The releases that have a configuration, a template and a state file of `watch`.
 #[cfg(unix)]
-const CONFIGURED: [&str; 4] = ["0.1.1", "0.2.0", "0.3.0", "0.4.0"];
+const CONFIGURED: [&str; 5] = ["0.1.1", "0.2.0", "0.3.0", "0.4.0", "0.5.0"];
 
 /// The releases that have a history and saved instances.
-const WITH_HISTORY: [&str; 3] = ["0.2.0", "0.3.0", "0.4.0"];
+const WITH_HISTORY: [&str; 4] = ["0.2.0", "0.3.0", "0.4.0", "0.5.0"];
 
 /// The data directories list a peer at this address. A node that advertises it does not dial it.
-const PEER: &str = "http://127.0.0.1:7791";
+pub(super) const PEER: &str = "http://127.0.0.1:7791";
 
 /// Returns the path of a file in `tests/released/`.
 pub(super) fn fixture(path: &str) -> String {
@@ -49,7 +55,7 @@ pub(super) fn assert_has_released_fields(current: &Value, released: &Value) {
 }
 
 /// Returns the lines of a release's backup.
-fn backup(version: &str) -> Vec<Value> {
+pub(super) fn backup(version: &str) -> Vec<Value> {
     let text = fs::read_to_string(fixture(&format!("{version}/backup.jsonl"))).expect("the backup exists");
     text.lines().map(|line| serde_json::from_str(line).expect("each line is JSON")).collect()
 }

@@ -9,6 +9,11 @@ mod data;
 /// The files of a machine that lost power during the trial of a bundle.
 #[cfg(unix)]
 mod deployments;
+/// The files of a restored hub and its leaf.
+#[cfg(unix)]
+mod fleet;
+/// Rate counts and shared values.
+mod library;
 /// The files of a machine that lost power during a rollout.
 mod rollouts;
 

@@ -1,6 +1,6 @@
 //! Compares the exit codes and JSON fields of client commands between versions.
 
-use super::nodes::{Node, is_before_0_2, is_before_0_3, is_before_0_4, is_first_release};
+use super::nodes::{Node, is_before_0_2, is_before_0_3, is_before_0_4, is_before_0_5, is_first_release};
 use anyhow::{Context, ensure};
 use rumormill_testkit::{Binary, Running, wait_for};
 use serde_json::Value;
@@ -77,6 +77,24 @@ const SINCE_0_4_0: [&str; 8] = [
     "del site",
 ];
 
+/// Commands that were added in 0.5.0. They need a fleet key, and run last because a leaf adds a random key to backups.
+const SINCE_0_5_0: [&str; 14] = [
+    "deploy apply marked DIRECTORY --service shop --create --private site.conf --yes",
+    "deploy apply marked DIRECTORY --service shop --no-canaries --max-failures 2 --yes",
+    "deploy history marked",
+    "deploy resume marked",
+    "deploy rollback marked --dry-run",
+    "deploy rollback marked --yes",
+    "del marked",
+    "leaf add till --prefix shop/ --service shop --hub OTHER",
+    "leaf set till --prefix till/",
+    "leaf list",
+    "leaf remove till",
+    "held",
+    "held hold",
+    "forget --down-for 1h",
+];
+
 /// Fields whose values are deterministic.
 const DETERMINISTIC_FIELDS: [&str; 9] =
     ["deleted", "found", "key", "kept", "kind", "name", "status", "value", "written"];
@@ -95,7 +113,7 @@ struct CommandResult {
 
 /// Starts two nodes with the binary `nodes`, and runs each command that exists in `released` with the binary `client`.
 pub(crate) fn run_all(released: &Binary, client: &Binary, nodes: &Binary) -> anyhow::Result<CommandResults> {
-    let node = Node::start(nodes, "asked", &[])?;
+    let node = if is_before_0_5(released)? { Node::start(nodes, "asked", &[])? } else { start_hub(nodes)? };
     let other = Node::start(nodes, "other", &[])?;
     let token = client.run("token --role write")?;
     let backup = client.home().join("asked.jsonl");
@@ -104,20 +122,24 @@ pub(crate) fn run_all(released: &Binary, client: &Binary, nodes: &Binary) -> any
     std::fs::create_dir_all(&directory)?;
     std::fs::write(directory.join("site.conf"), "one\n")?;
     let mut results = vec![watch(client, &node)?];
-    let mut added = Vec::new();
+    let mut commands = Vec::new();
     if !is_first_release(released)? {
-        added.extend(SINCE_0_1_1);
+        commands.extend(SINCE_0_1_1);
     }
     if !is_before_0_2(released)? {
-        added.extend(SINCE_0_2_0);
+        commands.extend(SINCE_0_2_0);
     }
     if !is_before_0_3(released)? {
-        added.extend(SINCE_0_3_0);
+        commands.extend(SINCE_0_3_0);
     }
     if !is_before_0_4(released)? {
-        added.extend(SINCE_0_4_0);
+        commands.extend(SINCE_0_4_0);
     }
-    for &command in added.iter().chain(&COMMANDS) {
+    commands.extend(COMMANDS);
+    if !is_before_0_5(released)? {
+        commands.extend(SINCE_0_5_0);
+    }
+    for command in commands {
         let words = command.replace("OTHER", other.url()).replace("TOKEN", token.trim());
         let words = words.replace("BACKUP", &backup.display().to_string());
         let words = words.replace("DIRECTORY", &directory.display().to_string());
@@ -143,6 +165,15 @@ pub(crate) fn run_all(released: &Binary, client: &Binary, nodes: &Binary) -> any
         wait_for(&format!("{members} members"), || Ok(node.alive_count()? == members))?;
     }
     Ok(CommandResults(results))
+}
+
+/// Starts a node with a fleet key.
+fn start_hub(binary: &Binary) -> anyhow::Result<Node> {
+    let key_file = binary.home().join("fleet.key");
+    if !key_file.exists() {
+        binary.run(&format!("keygen --fleet-key-file {}", key_file.display()))?;
+    }
+    Node::start(binary, "asked", &["--fleet-key-file", &key_file.display().to_string()])
 }
 
 /// Runs `watch` until it reports a change.

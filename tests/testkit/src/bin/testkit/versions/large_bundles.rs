@@ -1,4 +1,4 @@
-//! Deploys a bundle in chunks through a hub of 0.4.0, to a machine of each version.
+//! Deploys a bundle in chunks through a released hub, to a machine of each version.
 
 use super::nodes::Node;
 use anyhow::{Context, Result, ensure};
@@ -37,6 +37,7 @@ impl Machine {
     }
 }
 
+/// Checks a release that relays chunks, but cannot install them.
 pub(crate) fn released_hub_relays_chunks(released: &Binary, current: &Binary) -> Result<String> {
     let hub = Node::start(released, "large-hub", &[])?;
     let operator = Node::start(current, "large-operator", &["--outbound-only", "--join", hub.url()])?;
@@ -84,4 +85,28 @@ pub(crate) fn released_hub_relays_chunks(released: &Binary, current: &Binary) ->
     restored.run(&restore)?;
     ensure!(restored.run("deploy status large/conf --json")?.contains(r#""is_bundle":true"#), "no bundle");
     Ok("the upgraded machine has the files, and three others have kept theirs".to_owned())
+}
+
+/// Checks that each version installs the chunks that the other has uploaded.
+pub(crate) fn versions_share_chunks(released: &Binary, current: &Binary) -> Result<String> {
+    let hub = Node::start(released, "large-hub", &[])?;
+    let operator = Node::start(current, "large-operator", &["--outbound-only", "--join", hub.url()])?;
+    let machines = [
+        Machine::start("large-old-node", released, current, &hub)?,
+        Machine::start("large-old-sync", current, released, &hub)?,
+    ];
+    let directory = current.home().join("large");
+    fs::create_dir(&directory)?;
+    let apply = format!(
+        "deploy apply large/conf {} --service shop --soak 1s --create --wait 2 --yes",
+        directory.display()
+    );
+    for (uploader, bytes) in [(&hub, FILE_BYTES), (&operator, FILE_BYTES + 1)] {
+        fs::write(directory.join("file"), vec![b'x'; bytes])?;
+        uploader.run(&apply)?;
+        for machine in &machines {
+            ensure!(machine.file_bytes() == Some(bytes), "{} lacks the file", machine.node.name());
+        }
+    }
+    Ok("both machines have installed the bundle of each version".to_owned())
 }

@@ -17,7 +17,9 @@ mod tokens;
 mod updates;
 
 use anyhow::Context;
-use nodes::{Node, is_before_0_2, is_before_0_3, is_before_0_4, wait_for_cluster, wait_for_same_keys};
+use nodes::{
+    Node, is_before_0_2, is_before_0_3, is_before_0_4, is_before_0_5, wait_for_cluster, wait_for_same_keys,
+};
 use rumormill_testkit::Binary;
 use std::path::PathBuf;
 use std::time::Instant;
@@ -61,7 +63,11 @@ fn check_all(released: &Binary, current: &Binary) -> anyhow::Result<()> {
     }
     if !is_before_0_4(released)? {
         check("a large bundle in a mixed cluster", || {
-            large_bundles::released_hub_relays_chunks(released, current)
+            if is_before_0_5(released)? {
+                large_bundles::released_hub_relays_chunks(released, current)
+            } else {
+                large_bundles::versions_share_chunks(released, current)
+            }
         })?;
     }
     check("acknowledgements between versions", || acks::versions_acknowledge_each_other(released, current))?;

@@ -28,6 +28,11 @@ pub(crate) fn is_before_0_4(binary: &Binary) -> anyhow::Result<bool> {
     Ok(is_before_0_3(binary)? || binary.version()?.starts_with("0.3."))
 }
 
+/// Returns `true` for a version that has no chunks, leaves or epochs.
+pub(crate) fn is_before_0_5(binary: &Binary) -> anyhow::Result<bool> {
+    Ok(is_before_0_4(binary)? || binary.version()?.starts_with("0.4."))
+}
+
 /// A running node and its binary.
 #[derive(Debug)]
 pub(crate) struct Node {
