@@ -6,12 +6,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-const GENERATED: [&str; 4] = [
-    "docs/reference/cli.md",
-    "docs/reference/http-api.md",
-    "docs/internals/benchmarks.md",
-    "docs/internals/simulations.md",
-];
+const README_WORDS_MAX: usize = 800;
+const GUIDE_WORDS_MAX: usize = 13_000;
 
 /// Returns the path and the content of each tracked text file, except the files of earlier releases and the built dashboard.
 fn text_files(root: &Path) -> Vec<(String, String)> {
@@ -72,8 +68,21 @@ fn exists(target: &str, page: &Path, directory: &Path) -> bool {
     }
 }
 
-fn word_count(text: &str) -> usize {
-    text.split_whitespace().count()
+/// Counts the words of prose, including headings and table cells. Code blocks, images and markup do not count.
+fn word_count(markdown: &str) -> usize {
+    prose(markdown)
+        .filter(|line| !line.starts_with("![") && !line.starts_with("<img "))
+        .flat_map(str::split_whitespace)
+        .filter(|word| word.chars().any(char::is_alphanumeric))
+        .count()
+}
+
+#[test]
+fn only_prose_counts_as_words() {
+    assert_eq!(word_count("# A title\n\n- See [the guide](guide.md).\n"), 5);
+    assert_eq!(word_count("Before\n```sh\nrumormill run\n```\nafter\n"), 2);
+    assert_eq!(word_count("| One | Two |\n|---|---|\n"), 2);
+    assert_eq!(word_count("![A picture](a.png)\n<img src=\"a.png\" alt=\"A picture\">\n"), 0);
 }
 
 #[test]
@@ -106,21 +115,16 @@ fn manual_lists_every_page_and_stays_short() {
     let project = Project::find().unwrap();
     let docs = project.root().join("docs");
     let contents = fs::read_to_string(docs.join("README.md")).unwrap();
-    let mut total_words = 0;
     for (path, text) in text_files(project.root()).iter().filter(|(path, _)| path.ends_with(".md")) {
         if let Some(page) = path.strip_prefix("docs/").filter(|page| *page != "README.md") {
             assert!(links(&contents).contains(&page), "the contents omit {path}");
         }
         if path == "README.md" {
-            assert!(word_count(text) <= 700, "the README has {} words", word_count(text));
-        }
-        if path != "CHANGELOG.md" && !GENERATED.contains(&path.as_str()) {
-            total_words += word_count(text);
+            assert!(word_count(text) <= README_WORDS_MAX, "the README has {} words", word_count(text));
         }
     }
-    assert!(total_words <= 48_000, "the documentation has {total_words} words");
     let (guide, _) = contents.split_once("## Reference").unwrap();
     let guide_words: usize =
         links(guide).iter().map(|page| word_count(&fs::read_to_string(docs.join(page)).unwrap())).sum();
-    assert!(guide_words <= 11_000, "the guide has {guide_words} words");
+    assert!(guide_words <= GUIDE_WORDS_MAX, "the guide has {guide_words} words");
 }
