@@ -8,8 +8,10 @@ use anyhow::{Result, ensure};
 use std::{fs, path::Path, process::Command};
 
 /// The pages whose Rust blocks are whole files. A block that starts with `#[cfg(test)]` continues the previous one.
-const PAGES: [&str; 4] =
-    ["docs/embed/library.md", "docs/reference/library.md", "node/README.md", "README.md"];
+const PAGES: [&str; 2] = ["docs/embed/library.md", "docs/reference/library.md"];
+
+/// The pages whose Rust blocks are programs that check their own result and exit. They run as documentation tests.
+const READMES: [&str; 2] = ["README.md", "node/README.md"];
 
 /// The dependencies of the guide. They have fewer features here, so that the workspace's lock file covers them.
 const MANIFEST: &str = r#"[workspace]
@@ -64,6 +66,13 @@ fn write_dependent(root: &Path, directory: &Path) -> Result<()> {
             && !path.starts_with(library.join("bin"))
         {
             comments += &doc_examples(&fs::read_to_string(path)?);
+        }
+    }
+    for page in READMES {
+        let programs = rust_files(&fs::read_to_string(root.join(page))?);
+        ensure!(!programs.is_empty(), "{page} has no Rust");
+        for program in programs {
+            comments += &format!("```\n{program}```\n\n");
         }
     }
     fs::create_dir_all(directory.join("src"))?;

@@ -1,4 +1,4 @@
-//! Runs the commands of the README and of the guide pages that describe no scenario of their own.
+//! Runs the commands of the guide pages that describe no scenario of their own.
 //!
 //! Each test has a private network, so the commands keep their default ports and their addresses.
 
@@ -16,7 +16,7 @@ fn blocks<'a>(page: &'a str, language: &str) -> Vec<&'a str> {
 }
 
 /// Returns the scripts of a page. Panics unless it has `COUNT`, so that a new script needs a test.
-fn scripts<const COUNT: usize>(page: &str) -> [&str; COUNT] {
+pub(crate) fn scripts<const COUNT: usize>(page: &str) -> [&str; COUNT] {
     blocks(page, "sh").try_into().expect("the test knows every script of the page")
 }
 
@@ -24,11 +24,11 @@ fn write(file: &str, content: &str) {
     fs::write(directory().join(file), content).expect("write the file");
 }
 
-fn read(file: &str) -> String {
+pub(crate) fn read(file: &str) -> String {
     fs::read_to_string(directory().join(file)).unwrap_or_default()
 }
 
-fn spawn(script: &str) -> Group {
+pub(crate) fn spawn(script: &str) -> Group {
     Group::spawn(&mut shell(script)).expect("a shell")
 }
 
@@ -43,16 +43,6 @@ fn start_node(script: &str) -> Group {
 fn wait_for_output(script: &str, part: &str) {
     let script = format!("{} || true", script.trim());
     until(&format!("{part:?} from {script}"), || run(&script).contains(part).then_some(()));
-}
-
-pub(crate) fn readme_sets_and_gets_a_key() {
-    in_namespace("examples::readme_sets_and_gets_a_key", || {
-        let [_tasks, script] = scripts(include_str!("../../../../README.md"));
-        let (_installation, commands) = script.split_once('\n').expect("several lines");
-        let (start, requests) = commands.split_once("&\n").expect("the node runs in the background");
-        let _node = start_node(start);
-        assert!(run(requests).ends_with("\nblue\n"));
-    });
 }
 
 pub(crate) fn writes_are_listed_undone_and_purged() {

@@ -157,13 +157,12 @@ fn main() -> ExitCode {
         DEBIAN_PACKAGES: deployments::large::debian_directories_arrive_exactly,
         SHAPING: deployments::large::small_change_of_12_mb_sends_less_than_100_kb,
         SHAPING: deployments::large::two_mb_reach_slow_sites_despite_disconnections,
-        EXAMPLES: examples::readme_sets_and_gets_a_key,
         EXAMPLES: examples::writes_are_listed_undone_and_purged,
         EXAMPLES: examples::changes_render_a_file_and_run_a_command,
         EXAMPLES: examples::services_are_registered_checked_and_resolved,
         EXAMPLES: examples::key_tokens_and_certificate_protect_a_node,
         EXAMPLES: examples::backup_restores_the_keys,
-        PYTHON: tutorial::commands_print_the_documented_output,
+        EXAMPLES: tutorial::readme_and_tutorial_print_the_documented_output,
     ];
     // These measurements take up to ten minutes each.
     if is_nightly() {

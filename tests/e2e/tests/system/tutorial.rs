@@ -1,104 +1,75 @@
-//! Runs `docs/start/tutorial.md` in one shell, from the text of the page. Only the ports are replaced.
+//! Runs the README's shell example and then `docs/start/tutorial.md` in one shell, as if a reader had pasted them.
 //!
-//! Every command of an `sh` block must succeed. If a `text` block follows, the last command is repeated until it
-//! prints that text.
+//! The pages become a single script, so the test adds no pause and repeats no command. It has a private network, so the
+//! ports are unchanged too. Every command must succeed. If a `text` block follows an `sh` block of the tutorial, the
+//! last command must print that text.
 
+use crate::examples::{read, scripts, spawn};
 use crate::fixture::Group;
-use crate::{LIMIT, Running, data_directory, free_ports, shell_command, until};
-use std::fs;
-use std::io::Write;
-use std::net::SocketAddr;
-use std::os::unix::process::CommandExt;
-use std::path::PathBuf;
-use std::process::Stdio;
-use std::time::Instant;
+use crate::machines::{in_namespace, run};
+use crate::{Running, until_within};
+use std::time::Duration;
 
-const PAGE: &str = include_str!("../../../../docs/start/tutorial.md");
+const README: &str = include_str!("../../../../README.md");
+const TUTORIAL: &str = include_str!("../../../../docs/start/tutorial.md");
 
-pub(crate) fn commands_print_the_documented_output() {
-    let address: SocketAddr = free_ports(4).parse().expect("a socket address");
-    let page = replace_ports(PAGE, address.port());
-    let mut shell = Shell::start(address);
-    let mut blocks = page.split("```").skip(1).step_by(2).peekable();
-    assert!(blocks.peek().is_some(), "the tutorial has no code blocks");
+/// Time limit for both pages. It is well above that of the tutorial's `wait_for`, whose error is more specific.
+const SCRIPT_LIMIT: Duration = Duration::from_secs(300);
+
+/// A command whose output the tutorial shows.
+struct Query {
+    command: &'static str,
+    expected: &'static str,
+    /// The file that receives the command's stdout and stderr.
+    file: String,
+}
+
+pub(crate) fn readme_and_tutorial_print_the_documented_output() {
+    in_namespace("tutorial::readme_and_tutorial_print_the_documented_output", || {
+        run("ip link set lo up");
+        let [_tasks, _installation, example] = scripts(README);
+        let (tutorial, queries) = tutorial_script();
+        assert!(!queries.is_empty(), "the tutorial shows no output");
+
+        let mut group =
+            spawn(&format!("exec < /dev/null > shell.log 2>&1\n{{\n{example}}} > readme.out\n{tutorial}"));
+        let Group(Running(shell)) = &mut group;
+        let status = until_within(SCRIPT_LIMIT, "the end of the tutorial", || {
+            shell.try_wait().expect("poll the shell")
+        });
+
+        // The outputs are checked before the status, because they show where the script stopped.
+        let log = read("shell.log");
+        assert_eq!(read("readme.out"), "color = blue\nblue\n", "{log}");
+        for Query { command, expected, file } in queries {
+            let output = read(&file);
+            assert!(
+                output_matches(&output, expected),
+                "{command}\nprinted:\n{output}\nexpected:\n{expected}\nthe other commands printed:\n{log}"
+            );
+        }
+        assert!(status.success(), "the shell failed with {status}:\n{log}");
+    });
+}
+
+/// Returns the tutorial as one script, and the commands whose output that script saves.
+fn tutorial_script() -> (String, Vec<Query>) {
+    let mut script = String::new();
+    let mut queries = Vec::new();
+    let mut blocks = TUTORIAL.split("```").skip(1).step_by(2).peekable();
     while let Some(block) = blocks.next() {
-        let script = block.strip_prefix("sh\n").expect("a block of commands").trim_end();
+        let commands = block.strip_prefix("sh\n").expect("a block of commands").trim_end();
         let Some(output) = blocks.next_if(|next| next.starts_with("text\n")) else {
-            shell.run(script);
+            script += &format!("{commands}\n");
             continue;
         };
-        let (setup, query) = script.rsplit_once('\n').unwrap_or(("true", script));
-        shell.run(setup);
-        shell.wait_for_output(query, output.trim_start_matches("text\n"));
+        let (setup, command) = commands.rsplit_once('\n').unwrap_or(("", commands));
+        let file = format!("query-{}.out", queries.len());
+        // The subshell keeps the shell's own notices about killed jobs out of the file.
+        script += &format!("{setup}\n({command}) > {file} 2>&1\n");
+        queries.push(Query { command, expected: output.trim_start_matches("text\n"), file });
     }
-}
-
-/// Replaces the ports 7700 to 7703 with consecutive ports from `first`.
-fn replace_ports(page: &str, first: u16) -> String {
-    let mut replaced = String::new();
-    for piece in page.split_inclusive(|character: char| !character.is_ascii_digit()) {
-        let digits = piece.trim_end_matches(|character: char| !character.is_ascii_digit());
-        match digits.parse::<u16>() {
-            Ok(port @ 7700..=7703) => {
-                let free = first + (port - 7700);
-                replaced.push_str(&piece.replace(digits, &free.to_string()));
-            }
-            _ => replaced.push_str(piece),
-        }
-    }
-    replaced
-}
-
-/// A shell that keeps its variables and background jobs between scripts, and exits if a command fails.
-struct Shell {
-    group: Group,
-    directory: PathBuf,
-}
-
-impl Shell {
-    /// Starts a shell in an empty directory. Commands without `--url` connect to `default_node`.
-    fn start(default_node: SocketAddr) -> Self {
-        let directory = data_directory("tutorial");
-        fs::create_dir_all(&directory).expect("create the directory");
-        let child = shell_command()
-            .arg("-e")
-            .current_dir(&directory)
-            .env("RUMORMILL_URL", format!("http://{default_node}"))
-            .stdin(Stdio::piped())
-            .process_group(0)
-            .spawn()
-            .expect("start the shell");
-        Self { group: Group(Running(child)), directory }
-    }
-
-    /// Runs a script, and returns its stdout and stderr.
-    fn run(&mut self, script: &str) -> String {
-        let Group(Running(child)) = &mut self.group;
-        let input = child.stdin.as_mut().expect("stdin is piped");
-        writeln!(input, "{{ {script}\n}} < /dev/null > running 2>&1; mv running finished")
-            .expect("send the script");
-        let finished = self.directory.join("finished");
-        let output = until(script, || {
-            if let Some(status) = child.try_wait().expect("poll the shell") {
-                let output = fs::read_to_string(self.directory.join("running")).unwrap_or_default();
-                panic!("{script}\nfailed with {status}:\n{output}");
-            }
-            fs::read_to_string(&finished).ok()
-        });
-        fs::remove_file(finished).expect("remove the output");
-        output
-    }
-
-    fn wait_for_output(&mut self, query: &str, expected: &str) {
-        let deadline = Instant::now() + LIMIT;
-        loop {
-            let output = self.run(&format!("{query} || echo failed"));
-            if output_matches(&output, expected) {
-                return;
-            }
-            assert!(Instant::now() < deadline, "{query}\nprinted:\n{output}\nexpected:\n{expected}");
-        }
-    }
+    (script, queries)
 }
 
 /// Returns `true` if the outputs have matching lines. The widths of columns are ignored.
