@@ -79,7 +79,7 @@ impl Cluster {
     /// Advances the time, with all deliveries and timeouts on the way.
     pub(crate) fn run_until(&mut self, end: Instant) {
         while let Some((index, input)) = self.advance_to_next_input(end) {
-            self.step(index, |node, now| node.agent.handle_unguarded(input, now));
+            self.step(index, |node, now| node.agent.handle(input, now));
         }
         self.now = self.now.max(end);
     }
@@ -125,7 +125,7 @@ impl Cluster {
                 }
                 Output::Send { link, frame } => {
                     self.network.send(end(link), frame, now);
-                    node.agent.handle_unguarded(Input::Sent { link }, now);
+                    node.agent.handle(Input::Sent { link }, now);
                 }
                 Output::Close { link, refusal } => self.network.close(end(link), refusal, now),
                 Output::Event(_) => unreachable!("the node records its events"),

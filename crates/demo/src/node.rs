@@ -59,8 +59,8 @@ impl Node {
         };
         let new_engine = if index == OUTBOUND_ONLY { Engine::outbound_only } else { Engine::new };
         let create_engine = |store| new_engine(engine_config, store, now.as_micros(), now);
-        let mut agent = Agent::new_unguarded(recovered, agent_config, create_engine, now)
-            .expect("the configuration is valid");
+        let mut agent =
+            Agent::new(recovered, agent_config, create_engine, now).expect("the configuration is valid");
         let engine = agent.engine_mut(now);
         engine.record_facts(FACTS_MAX, now);
         engine.set_tags(Tags::from([(TAG.to_owned(), SERVICE.to_owned())]), now).expect("the tag is valid");
@@ -81,7 +81,7 @@ impl Node {
 
     /// Performs the agent's outputs, and returns the next one that needs the network.
     pub(crate) fn poll(&mut self, now: Instant) -> Option<EngineOutput> {
-        while let Some(output) = self.agent.poll_unguarded(now) {
+        while let Some(output) = self.agent.poll(now) {
             match output {
                 Output::Engine(EngineOutput::Event(event)) => self.record(TraceEvent::Node(event), now),
                 Output::Engine(output) => return Some(output),

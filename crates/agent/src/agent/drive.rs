@@ -37,25 +37,19 @@ pub struct UncommittedChanges {
 }
 
 impl Agent {
-    /// Like [`handle`](Self::handle), for a driver whose nodes can never meet old data. The browser's demo omits the guard
-    /// to stay small.
-    pub fn handle_unguarded(&mut self, input: Input, now: Instant) {
-        if self.dial_test.handle(&input, &self.engine, now) || self.dial_back.handle(&input, now) {
-            return;
+    /// Handles an event of a link, or the passing of the deadline.
+    pub fn handle(&mut self, input: Input, now: Instant) {
+        self.input_time.set(now);
+        let was_held = self.guard.held_by().is_some();
+        self.guard.handle(input, &mut self.engine, now);
+        // A discard can end a hold before the next round.
+        if self.guard.held_by().is_some() != was_held {
+            self.update_hold_incidents(now);
         }
-        let is_timeout = matches!(input, Input::Timeout);
-        self.engine_mut(now).handle(input, now);
-        if !is_timeout {
-            return;
+        if let Some(previous) = self.guard.replaced_store.take() {
+            self.on_store_replaced(previous, now);
         }
-        self.rollouts.on_timeout(now);
-        if self.report_leases.deadline().is_some_and(|at| at <= now) {
-            self.report_leases.expire(&mut self.engine, now);
-        }
-        if self.registry_deadline().is_some_and(|at| at <= now) {
-            self.registry_timers_ran_at = now;
-            self.change_registry(|registry| registry.table.handle_timeout(now), now);
-        }
+        self.handle_admitted_inputs(now);
     }
 
     /// Returns the time at which the agent needs [`Input::Timeout`].
@@ -73,26 +67,21 @@ impl Agent {
         .min()
     }
 
-    /// Like [`poll`](Self::poll), for a driver that calls [`handle_unguarded`](Self::handle_unguarded).
-    pub fn poll_unguarded(&mut self, now: Instant) -> Option<Output> {
-        self.input_time.set(now);
-        self.outputs.extend(self.dial_test.outputs.drain(..).map(Output::Engine));
-        self.outputs.extend(self.dial_back.outputs.drain(..).map(Output::Engine));
-        while self.outputs.is_empty() {
-            if let Some(output) = self.engine.poll() {
-                // A revocation must precede its event, which wakes watchers.
-                if let rumormill_core::Output::Event(event) = &output {
-                    self.on_event(event, now);
-                }
-                self.outputs.push_back(Output::Engine(output));
-            } else if let Some(notice) = self.engine.next_notice() {
-                self.on_notice(&notice, now);
-                self.outputs.push_back(Output::Notice(notice));
-            } else if !self.maintain(now) {
-                break;
+    /// Returns the next output.
+    pub fn poll(&mut self, now: Instant) -> Option<Output> {
+        self.handle_admitted_inputs(now);
+        loop {
+            if let Some(output) = self.guard.next_output() {
+                return Some(Output::Engine(output));
+            }
+            let output = match self.next_unfiltered_output(now)? {
+                Output::Engine(output) => output,
+                other => return Some(other),
+            };
+            if let Some(output) = self.guard.filter_output(output) {
+                return Some(Output::Engine(output));
             }
         }
-        self.outputs.pop_front()
     }
 
     /// Returns the engine, for the settings and commands that involve no other feature: tuning, tracing, seeds,
@@ -169,6 +158,62 @@ impl Agent {
         self.rollouts.remove_consumer(id);
     }
 
+    fn handle_admitted_inputs(&mut self, now: Instant) {
+        while let Some(input) = self.guard.next_input() {
+            self.on_input(input, now);
+        }
+    }
+
+    fn on_input(&mut self, input: Input, now: Instant) {
+        if self.dial_test.handle(&input, &self.engine, now) || self.dial_back.handle(&input, now) {
+            return;
+        }
+        let is_timeout = matches!(input, Input::Timeout);
+        self.engine_mut(now).handle(input, now);
+        if !is_timeout {
+            return;
+        }
+        self.rollouts.on_timeout(now);
+        if self.report_leases.deadline().is_some_and(|at| at <= now) {
+            self.report_leases.expire(&mut self.engine, now);
+        }
+        if self.registry_deadline().is_some_and(|at| at <= now) {
+            self.registry_timers_ran_at = now;
+            self.change_registry(|registry| registry.table.handle_timeout(now), now);
+        }
+    }
+
+    fn next_unfiltered_output(&mut self, now: Instant) -> Option<Output> {
+        // The engine's events come first, so that a hub has seen a removal before it notifies that leaf of other changes.
+        let output = self.next_queued_output(now);
+        if output.is_some() || (self.hub.is_none() && self.uplink.is_none()) {
+            return output;
+        }
+        self.poll_leaves(now).or_else(|| self.next_queued_output(now))
+    }
+
+    /// Returns the next output that is not for a connection between a hub and a leaf.
+    fn next_queued_output(&mut self, now: Instant) -> Option<Output> {
+        self.input_time.set(now);
+        self.outputs.extend(self.dial_test.outputs.drain(..).map(Output::Engine));
+        self.outputs.extend(self.dial_back.outputs.drain(..).map(Output::Engine));
+        while self.outputs.is_empty() {
+            if let Some(output) = self.engine.poll() {
+                // A revocation must precede its event, which wakes watchers.
+                if let rumormill_core::Output::Event(event) = &output {
+                    self.on_event(event, now);
+                }
+                self.outputs.push_back(Output::Engine(output));
+            } else if let Some(notice) = self.engine.next_notice() {
+                self.on_notice(&notice, now);
+                self.outputs.push_back(Output::Notice(notice));
+            } else if !self.maintain(now) {
+                break;
+            }
+        }
+        self.outputs.pop_front()
+    }
+
     fn registry_deadline(&self) -> Option<Instant> {
         let earliest = self.registry_timers_ran_at + REGISTRY_TIMER_GAP;
         Some(self.registry.table.deadline()?.max(earliest))
@@ -188,10 +233,13 @@ impl Agent {
         self.rollouts.on_event(event);
         self.incidents.on_event(event, self.engine.members(), self.engine.state().unix(now));
         self.deployment_incidents.on_event(event);
+        self.on_event_for_leaves(event, now);
         if matches!(event, Event::Round { .. }) {
             self.incidents.refresh(&self.engine);
             self.report_leases.expire(&mut self.engine, now);
             self.deployment_incidents.on_round(&self.engine, &self.fleet, now);
+            self.guard.on_round(&mut self.engine, now);
+            self.update_hold_incidents(now);
         }
     }
 

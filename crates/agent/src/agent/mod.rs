@@ -4,7 +4,7 @@ mod state;
 mod output;
 mod drive;
 mod leaves;
-mod guarded;
+mod holds;
 mod reads;
 mod changes;
 

@@ -83,25 +83,6 @@ impl Agent {
         create_engine: impl FnOnce(Store) -> Result<Engine<Store>, E>,
         now: Instant,
     ) -> Result<Self, E> {
-        let mut agent = Self::new_unguarded(recovered, config, create_engine, now)?;
-        agent.guard = EpochGuard::new(&mut agent.engine);
-        agent.deployment_incidents.enable();
-        agent.chunks = ChunkKeeper::new(agent.engine.state());
-        agent.fleet = read_fleet(agent.engine.state());
-        Ok(agent)
-    }
-
-    /// Like [`new`](Self::new), for a driver that calls [`handle_unguarded`](Self::handle_unguarded). The agent records no
-    /// incidents of deployments, retains no chunks, and has no leaves.
-    ///
-    /// # Errors
-    /// Returns the error of `create_engine`.
-    pub fn new_unguarded<E>(
-        recovered: Recovered,
-        config: AgentConfig,
-        create_engine: impl FnOnce(Store) -> Result<Engine<Store>, E>,
-        now: Instant,
-    ) -> Result<Self, E> {
         let Recovered { mut store, start_marks, mut registry, history, input_time } = recovered;
         input_time.set(now);
         protect_revocations(&mut store, now);
@@ -119,15 +100,15 @@ impl Agent {
         let mut rollouts = LocalRollouts::default();
         rollouts.set_start_marks(start_marks);
         Ok(Self {
-            guard: EpochGuard::default(),
+            guard: EpochGuard::new(&mut engine),
             discarded: DiscardedData::default(),
-            chunks: ChunkKeeper::default(),
+            chunks: ChunkKeeper::new(engine.state()),
+            fleet: read_fleet(engine.state()),
             engine,
             capacity,
             history,
             registry,
             rollouts,
-            fleet: Fleet::default(),
             hub: None,
             uplink: None,
             report_leases: ReportLeases::default(),

@@ -14,23 +14,18 @@ use std::collections::{BTreeMap, BTreeSet};
 /// The default time for which an upload is retained without a deployment. It allows for a slow link, and for repeating `apply`.
 const GRACE: Duration = Duration::from_secs(3_600);
 
-type ChangeHandler = fn(&mut ChunkKeeper, &Key, bool, &mut Engine<Store>, Instant);
-
-/// The default value ignores all changes.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(crate) struct ChunkKeeper {
     pub(crate) grace: Duration,
     /// All chunks as of their latest event, by register. The store shares their bytes.
     chunks: BTreeMap<Key, Value>,
     /// The registers that this process has restored.
     restored: BTreeSet<Key>,
-    /// The indirection lets the linker omit the handler from the browser's demo.
-    change_handler: Option<ChangeHandler>,
 }
 
 impl ChunkKeeper {
     pub(crate) fn new(store: &Store) -> Self {
-        let mut keeper = Self { grace: GRACE, change_handler: Some(Self::handle_change), ..Self::default() };
+        let mut keeper = Self { grace: GRACE, chunks: BTreeMap::new(), restored: BTreeSet::new() };
         keeper.on_store_replaced(store);
         keeper
     }
@@ -65,12 +60,6 @@ impl ChunkKeeper {
         engine: &mut Engine<Store>,
         now: Instant,
     ) {
-        if let Some(handler) = self.change_handler {
-            handler(self, key, is_local, engine, now);
-        }
-    }
-
-    fn handle_change(&mut self, key: &Key, is_local: bool, engine: &mut Engine<Store>, now: Instant) {
         if key.as_str().starts_with(CHUNK_PREFIX) {
             self.on_chunk_changed(key, engine, now);
         } else if key.as_str().starts_with(CLAIM_PREFIX) {

@@ -24,8 +24,6 @@ const REPORTS_PER_SKIPPED_ROUND: usize = 50;
 /// Maximum number of rounds without a periodic update. It bounds the error in the times of an incident.
 const SKIPPED_ROUNDS_MAX: usize = 5;
 
-type Updater = fn(&mut DeploymentIncidents, &Engine<Store>, &Fleet, Instant);
-
 #[derive(Debug, Default)]
 pub(crate) struct DeploymentIncidents {
     open: BTreeMap<Subject, OpenIncident>,
@@ -36,8 +34,6 @@ pub(crate) struct DeploymentIncidents {
     /// Whether no event since the last update can have changed an incident.
     is_up_to_date: bool,
     rounds_to_skip: usize,
-    /// `None` for an agent without deployments. The indirection lets the linker omit the update from the browser's demo.
-    updater: Option<Updater>,
 }
 
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -60,11 +56,6 @@ struct OpenIncident {
 }
 
 impl DeploymentIncidents {
-    /// Starts tracking. The default value never has an incident.
-    pub(crate) fn enable(&mut self) {
-        self.updater = Some(Self::update);
-    }
-
     pub(crate) fn on_event(&mut self, event: &Event) {
         let Some(keys) = &self.reported_keys else { return };
         let is_relevant = match event {
@@ -92,10 +83,9 @@ impl DeploymentIncidents {
 
     /// Updates the incidents if an event may have changed them. This runs in rounds and before a query, instead of once per event.
     pub(crate) fn refresh(&mut self, engine: &Engine<Store>, fleet: &Fleet, now: Instant) {
-        let Some(update) = self.updater else { return };
         // An incomplete store can have a report without its key.
         if !self.is_up_to_date && engine.sync_status().is_ready {
-            update(self, engine, fleet, now);
+            self.update(engine, fleet, now);
         }
     }
 

@@ -1,0 +1,55 @@
+//! The effects of holds and discards on the other features of the agent.
+
+use super::state::Agent;
+use crate::history::purge::carry_over_purge_marks;
+use crate::rebuild::DiscardedCopy;
+use crate::tokens::{carry_over_revocations, protect_revocations};
+use rumormill_api::held::HeldView;
+use rumormill_core::{Address, Instant, Store};
+use std::convert::Infallible;
+
+impl Agent {
+    /// Joins the cluster of these seeds at an operator's request.
+    pub fn join(&mut self, seeds: Vec<Address>, now: Instant) {
+        self.guard.on_deliberate_join(seeds.clone(), now);
+        for seed in seeds {
+            self.engine_mut(now).join(seed, now);
+        }
+    }
+
+    pub fn held_view(&self) -> HeldView {
+        let mut view = self.guard.view(self.engine.state());
+        view.has_copy_in_memory = self.discarded.latest().is_some();
+        view
+    }
+
+    /// Returns the data that this node has discarded, if it is not in a file.
+    pub fn discarded_copy(&self) -> Option<DiscardedCopy> {
+        self.discarded.latest().cloned()
+    }
+
+    pub(super) fn update_hold_incidents(&mut self, now: Instant) {
+        let view = self.guard.view(self.engine.state());
+        self.incidents.on_holds(
+            self.engine.id(),
+            &view,
+            self.engine.members(),
+            self.engine.state().unix(now),
+        );
+    }
+
+    pub(super) fn on_store_replaced(&mut self, previous: Store, now: Instant) {
+        let Ok(()) = self.engine.write(now, |store| {
+            protect_revocations(store, now);
+            Ok::<_, Infallible>(((), Default::default()))
+        });
+        if let Some(history) = &self.history {
+            history.on_store_replaced(self.engine.state());
+        }
+        self.chunks.on_store_replaced(self.engine.state());
+        carry_over_revocations(&previous, &mut self.engine, now);
+        self.on_store_replaced_for_leaves(&previous, now);
+        carry_over_purge_marks(&previous, &mut self.engine, now);
+        self.discarded.keep(previous, self.engine.state().unix(now));
+    }
+}
