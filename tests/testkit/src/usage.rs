@@ -1,7 +1,8 @@
-//! Reads the memory use and the CPU time of a process from Linux's `/proc`.
+//! Reads the memory use, the CPU time and the children of a process from Linux's `/proc`.
 
 use anyhow::{Context, Result};
 use rustix::io::Errno;
+use rustix::process::Pid;
 use std::fs;
 use std::time::Duration;
 
@@ -28,6 +29,21 @@ pub fn memory_bytes(pid: u32, field: &str) -> Result<u64> {
 /// to ticks, and the exact times of its threads omit those that have exited.
 pub fn cpu_time(pid: u32) -> Result<Duration> {
     Ok(rounded_process_time(pid)?.max(live_thread_time(pid)?))
+}
+
+/// Returns the processes whose parent is `pid`.
+pub fn children(pid: u32) -> Result<Vec<Pid>> {
+    let parent_line = format!("PPid:\t{pid}\n");
+    let mut children = Vec::new();
+    for entry in fs::read_dir("/proc")? {
+        let Ok(other) = entry?.file_name().to_string_lossy().parse::<i32>() else { continue };
+        // The process may have exited since it was listed.
+        let Ok(status) = fs::read_to_string(format!("/proc/{other}/status")) else { continue };
+        if status.contains(&parent_line) {
+            children.extend(Pid::from_raw(other));
+        }
+    }
+    Ok(children)
 }
 
 fn rounded_process_time(pid: u32) -> Result<Duration> {

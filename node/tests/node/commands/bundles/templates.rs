@@ -111,3 +111,39 @@ fn template_that_needs_too_much_memory_fails_and_sync_continues() {
     fixture.run("rumormill set count 19 --value-json");
     fixture.holds("live/site", "8388608");
 }
+
+#[test]
+#[cfg(target_os = "linux")]
+fn render_that_waits_for_the_cpu_succeeds() {
+    use rumormill_testkit::usage::children;
+    use rustix::process::{Signal, kill_process};
+    use std::time::Duration;
+
+    let fixture = machine("template-stalled");
+    fixture.run("rumormill set count 0 --value-json");
+    fixture.write("src/site.j2", "{% for i in range(key('count')) %}{% endfor %}{{ key('count') }}");
+    let sync = fixture.spawn(SYNC);
+    deploy(&fixture, "--force");
+
+    // Each change is rendered at least twice: for the comparison, and for the new files. A render can end unnoticed.
+    let mut stalled = Vec::new();
+    let mut count = 90_000;
+    super::until_within(Duration::from_secs(120), "two stalled renders", || {
+        count += 1;
+        fixture.run(&format!("rumormill set count {count} --value-json"));
+        super::until_within(Duration::from_secs(60), "the new output", || {
+            for child in children(sync.0.0.id()).expect("a list of processes") {
+                if !stalled.contains(&child) && kill_process(child, Signal::STOP).is_ok() {
+                    stalled.push(child);
+                    std::thread::sleep(Duration::from_secs(3));
+                    // The child no longer exists if it had already sent its output.
+                    let _ = kill_process(child, Signal::CONT);
+                }
+            }
+            let log = fixture.read("log");
+            assert!(!log.contains("did not finish"), "{log}");
+            (fixture.read("live/site") == count.to_string()).then_some(())
+        });
+        (stalled.len() >= 2).then_some(())
+    });
+}

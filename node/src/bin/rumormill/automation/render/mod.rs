@@ -11,6 +11,7 @@ mod missing;
 mod hints;
 mod number;
 mod output;
+mod pause;
 pub(crate) mod process;
 mod queries;
 mod renderer;

@@ -26,7 +26,7 @@ const READY: [u8; 9] = *b"templates";
 /// The limits for the template of `render`, which the machine's operator has chosen.
 const FILE_LIMITS: Limits = Limits { memory_bytes: 1 << 30, cpu_seconds: None };
 
-/// The limits for the templates of a bundle. The CPU time ends a render that `sync` has abandoned.
+/// The limits for the templates of a bundle. Unlike elapsed time, they do not depend on the load of the machine.
 const BUNDLE_LIMITS: Limits = Limits { memory_bytes: 256 << 20, cpu_seconds: Some(10) };
 
 /// A child that starts with its first job. It ends when this value is dropped, or when the thread that started it ends.

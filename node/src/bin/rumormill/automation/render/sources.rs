@@ -3,6 +3,7 @@
 //! Dependencies are discovered during rendering: each read is recorded, and a watch is started for data that
 //! is not loaded yet. The output is used only if all data that the template read was loaded.
 
+use super::pause::{PauseSwitch, Paused};
 use super::pins::Pins;
 use crate::args::TargetNode;
 use crate::automation::consumer::UsedKeys;
@@ -20,8 +21,8 @@ use tokio::task::{AbortHandle, JoinSet};
 /// shortening their prefixes.
 const WATCHES_MAX: usize = 16;
 
-/// State that the watch tasks write and the template reads. Everything runs on one thread, so the state
-/// cannot change during a render.
+/// State that the watch tasks write and the template reads. It cannot change during a render, which either
+/// blocks the thread of the watches or [pauses](TemplateSources::pause_watches) them.
 #[derive(Clone, Default)]
 pub(crate) struct SharedTemplateData {
     data: Arc<Mutex<TemplateData>>,
@@ -118,6 +119,7 @@ pub(crate) struct TemplateSources {
     target: TargetNode,
     data: SharedTemplateData,
     watch_tasks: JoinSet<anyhow::Error>,
+    pause_switch: PauseSwitch,
     watches_by_prefix: BTreeMap<String, AbortHandle>,
     watches_cluster: bool,
     /// The entry that the staged value replaces. It remains available if the key is deleted or overwritten.
@@ -130,6 +132,7 @@ impl TemplateSources {
             target: target.clone(),
             data: SharedTemplateData::default(),
             watch_tasks: JoinSet::new(),
+            pause_switch: PauseSwitch::default(),
             watches_by_prefix: BTreeMap::new(),
             watches_cluster: false,
             replaced_entry: None,
@@ -147,7 +150,7 @@ impl TemplateSources {
     ) -> anyhow::Result<Rendered<T>> {
         loop {
             if let Some(rendered) = self.render_if_loaded(&render) {
-                self.stop_unused_watches(&rendered.used_keys);
+                self.stop_unused_watches(&rendered);
                 return Ok(rendered);
             }
             self.changed().await?;
@@ -159,7 +162,21 @@ impl TemplateSources {
         &mut self,
         render: impl Fn() -> anyhow::Result<T>,
     ) -> Option<Rendered<T>> {
-        let output = render();
+        self.finish_render(render())
+    }
+
+    /// Keeps the data unchanged, for a render on another thread.
+    pub(crate) fn pause_watches(&self) -> Paused<'_> {
+        self.pause_switch.pause()
+    }
+
+    /// Forgets the reads of a render that was abandoned.
+    pub(crate) fn discard_reads(&self) {
+        self.data.lock().reads = TemplateReads::default();
+    }
+
+    /// Like [`render_if_loaded`](Self::render_if_loaded), for a render that has already run.
+    pub(crate) fn finish_render<T>(&mut self, output: anyhow::Result<T>) -> Option<Rendered<T>> {
         let TemplateReads { used_keys, has_read_cluster, has_read_unloaded_data } =
             std::mem::take(&mut self.data.lock().reads);
         if !has_read_unloaded_data {
@@ -172,7 +189,8 @@ impl TemplateSources {
             let target = self.target.clone();
             let data = self.data.clone();
             let store = move |cluster| data.modify_and_notify(|data| data.cluster = Some(cluster));
-            self.watch_tasks.spawn(async move { subscription::watch_cluster(&target, store).await });
+            let watch = async move { subscription::watch_cluster(&target, store).await };
+            self.watch_tasks.spawn(self.pause_switch.control(watch));
         }
         None
     }
@@ -263,12 +281,13 @@ impl TemplateSources {
         }
     }
 
-    fn stop_unused_watches(&mut self, used_keys: &UsedKeys) {
+    /// Stops the watches of the keys that a render has not read.
+    pub(crate) fn stop_unused_watches<T>(&mut self, rendered: &Rendered<T>) {
         // With the stable value, the template may read other keys.
         if self.data.lock().staged_entry.is_some() {
             return;
         }
-        let reads = &used_keys.keys | &used_keys.prefixes;
+        let reads = &rendered.used_keys.keys | &rendered.used_keys.prefixes;
         let watched = self.watches_by_prefix.keys().cloned();
         self.watch_prefixes(
             watched.filter(|prefix| reads.iter().any(|read| read.starts_with(prefix))).collect(),
@@ -285,14 +304,15 @@ impl TemplateSources {
             let target = self.target.clone();
             let data = self.data.clone();
             self.watches_by_prefix.entry(prefix.clone()).or_insert_with(|| {
-                self.watch_tasks.spawn(async move {
+                let watch = async move {
                     let store = |update| {
                         data.modify_and_notify(|data| {
                             data.mirrors_by_prefix.entry(prefix.clone()).or_default().apply(update)
                         })
                     };
                     subscription::watch_keys(&prefix, &target, store).await
-                })
+                };
+                self.watch_tasks.spawn(self.pause_switch.control(watch))
             });
         }
     }

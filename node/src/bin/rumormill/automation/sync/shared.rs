@@ -4,7 +4,7 @@ use crate::automation::consumer::inventory::send_report;
 use crate::automation::consumer::{Consumer, Shared};
 use crate::support::connect::explain_deploy_error;
 use crate::support::runner::Supervisor;
-use rumormill_agent::installer::Installer;
+use rumormill_agent::installer::{Installer, Step};
 use rumormill_api::rollouts::{ConsumerBody, ConsumerView};
 use rumormill_core::Instant;
 use rumormill_core::rollout::consumer::{GRACE, Reconnect};
@@ -22,6 +22,17 @@ impl SharedState {
     pub(super) async fn tick(&self) {
         let _ = timeout(TICK, self.changed()).await;
         self.modify(Installer::handle_time);
+    }
+
+    /// Waits for `delay`, and then for a step. The caller must perform that step.
+    pub(super) async fn next_step_after(&self, delay: Duration) -> Step {
+        sleep(delay).await;
+        loop {
+            if let Some(step) = self.modify(Installer::next_step) {
+                return step;
+            }
+            sleep(TICK).await;
+        }
     }
 
     pub(super) fn stop(&self) {

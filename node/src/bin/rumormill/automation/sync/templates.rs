@@ -6,27 +6,29 @@ use crate::automation::render::pins::Pins;
 use crate::automation::render::process::TemplateProcess;
 use crate::automation::render::sources::{Rendered, TemplateSources};
 use crate::automation::render::template::{BUNDLED_OUTPUT_BYTES_MAX, CHECKSUM_PLACEHOLDER, Template};
-use anyhow::{anyhow, ensure};
+use anyhow::{Context, anyhow, bail, ensure};
 use futures_util::FutureExt;
 use rumormill_agent::deploy::Bundle;
 use rumormill_node::archive::Contents;
 use std::collections::BTreeMap;
-use std::sync::{Arc, mpsc};
+use std::sync::Arc;
 use std::thread;
-use std::time::Duration;
+use std::time::{Duration, Instant};
+use tokio::sync::{Mutex, oneshot};
 use tokio::time::timeout;
 
-/// Time limit of one render. The poller waits meanwhile, so it is well below the time after which a rollout fails.
-const RENDER_TIME_MAX: Duration = Duration::from_secs(2);
+/// Time limit of one render. Fuel and CPU time limit the templates themselves, so this one allows for an overloaded machine.
+const RENDER_TIME_MAX: Duration = Duration::from_secs(60);
 
-/// Time limit for loading the data that the templates read.
+/// Time limit of one wait for the data that the templates read.
 const LOAD_TIME_MAX: Duration = Duration::from_secs(10);
 
 /// The usual stack of a main thread, so that a template can recurse as deeply as in `render`.
 const STACK_BYTES: usize = 8 << 20;
 
 pub(super) struct BundleRenderer {
-    compiled: Arc<CompiledBundle>,
+    /// Locked by the thread of a render, even after that has been abandoned.
+    compiled: Arc<Mutex<CompiledBundle>>,
     sources: TemplateSources,
     /// Whether the node has refused a watch, so that the data is no longer updated.
     pub(super) has_failed_watch: bool,
@@ -67,7 +69,7 @@ impl BundleRenderer {
             templates.insert(path.to_owned(), template);
         }
         Ok(Self {
-            compiled: Arc::new(CompiledBundle { contents, templates }),
+            compiled: Arc::new(Mutex::new(CompiledBundle { contents, templates })),
             sources,
             has_failed_watch: false,
             tries_keys: bundle.options.try_keys,
@@ -77,28 +79,65 @@ impl BundleRenderer {
     /// Returns the files to install, once their data has been loaded. `pins` replaces the latest register values.
     pub(super) async fn render(&mut self, pins: Pins) -> anyhow::Result<RenderedBundle> {
         self.sources.set_pins(pins);
-        let loaded =
-            timeout(LOAD_TIME_MAX, self.sources.load_and_render(|| self.compiled.render_in_time())).await;
-        let rendered =
-            loaded.map_err(|_| anyhow!("the node did not send the data that the templates read"))?;
-        self.has_failed_watch |= rendered.is_err();
-        let rendered = rendered?;
+        let rendered = self.load_and_render().await?;
+        self.sources.stop_unused_watches(&rendered);
         let pins = self.pin(&rendered);
         let Output { contents, checksum } = rendered.output?;
-        Ok(RenderedBundle { source: self.compiled.contents.clone(), contents, checksum, pins })
+        let source = self.compiled.lock().await.contents.clone();
+        Ok(RenderedBundle { source, contents, checksum, pins })
     }
 
-    /// Like [`render`](Self::render), but returns `None` instead of waiting.
-    pub(super) fn preview(&mut self, pins: Pins) -> Option<Preview> {
+    /// Like [`render`](Self::render), but returns `None` instead of waiting for data.
+    pub(super) async fn preview(&mut self, pins: Pins) -> Option<Preview> {
         if self.has_failed_watch {
             return Some(Preview { contents: None, pins });
         }
         self.sources.set_pins(pins);
-        let rendered = self.sources.render_if_loaded(|| self.compiled.render_in_time())?;
+        let rendered = self.render_if_loaded().await?;
         Some(Preview {
             pins: self.pin(&rendered),
             contents: rendered.output.ok().map(|output| output.contents),
         })
+    }
+
+    async fn load_and_render(&mut self) -> anyhow::Result<Rendered<Output>> {
+        // Data that changes constantly keeps each wait short, so the attempts as a whole have a limit too.
+        let deadline = Instant::now() + RENDER_TIME_MAX;
+        while Instant::now() < deadline {
+            if let Some(rendered) = self.render_if_loaded().await {
+                return Ok(rendered);
+            }
+            let Ok(changed) = timeout(LOAD_TIME_MAX, self.sources.changed()).await else { break };
+            self.has_failed_watch |= changed.is_err();
+            changed?;
+        }
+        bail!("the node did not send the data that the templates read")
+    }
+
+    async fn render_if_loaded(&mut self) -> Option<Rendered<Output>> {
+        let output = match timeout(RENDER_TIME_MAX, self.render_on_thread()).await {
+            Ok(output) => output,
+            Err(_) => Err(anyhow!("the templates did not finish within {RENDER_TIME_MAX:?}")),
+        };
+        self.sources.finish_render(output)
+    }
+
+    /// Renders on another thread, so that the poller continues. The engine cannot be interrupted: if this future is dropped,
+    /// the thread runs until it reaches a limit.
+    async fn render_on_thread(&self) -> anyhow::Result<Output> {
+        // No watch may change the data between two templates.
+        let _paused = self.sources.pause_watches();
+        let compiled = Arc::clone(&self.compiled).lock_owned().await;
+        if compiled.templates.is_empty() {
+            return compiled.assemble(BTreeMap::new());
+        }
+        self.sources.discard_reads();
+        let (sender, receiver) = oneshot::channel();
+        thread::Builder::new().stack_size(STACK_BYTES).spawn(move || {
+            // This fails if the render has been abandoned.
+            let _ = sender.send(compiled.render());
+        })?;
+        receiver.await.context("the template engine has panicked")?
     }
 
     fn pin(&self, rendered: &Rendered<Output>) -> Pins {
@@ -114,28 +153,6 @@ impl BundleRenderer {
 }
 
 impl CompiledBundle {
-    /// Renders on another thread, because the engine cannot be interrupted. An abandoned thread ends when its fuel does.
-    ///
-    /// This thread blocks, so that no watch changes the data between two templates.
-    fn render_in_time(self: &Arc<Self>) -> anyhow::Result<Output> {
-        if self.templates.is_empty() {
-            return self.assemble(BTreeMap::new());
-        }
-        let too_slow = || anyhow!("the templates did not finish within {RENDER_TIME_MAX:?}");
-        // An abandoned thread still has its reference.
-        if Arc::strong_count(self) > 1 {
-            return Err(too_slow());
-        }
-        let (sender, receiver) = mpsc::sync_channel(1);
-        let compiled = Arc::clone(self);
-        thread::Builder::new().stack_size(STACK_BYTES).spawn(move || {
-            let result = compiled.render();
-            drop(compiled);
-            let _ = sender.send(result);
-        })?;
-        receiver.recv_timeout(RENDER_TIME_MAX).map_err(|_| too_slow())?
-    }
-
     fn render(&self) -> anyhow::Result<Output> {
         let mut outputs = BTreeMap::new();
         let mut size = 0;

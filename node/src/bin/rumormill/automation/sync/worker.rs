@@ -17,7 +17,11 @@ use rumormill_agent::rollouts::OLD_FILES_ADVICE;
 use rumormill_api::inventory::MachineCause;
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 use tracing::{info, warn};
+
+/// Maximum time for which a comparison of the templates delays a step, such as a restore.
+const STEP_DELAY_MAX: Duration = Duration::from_secs(2);
 
 pub(super) struct Worker<'a> {
     args: &'a SyncArgs,
@@ -31,6 +35,8 @@ pub(super) struct Worker<'a> {
     renderers: BTreeMap<String, BundleRenderer>,
     /// The release that has been compared with the latest output of its templates.
     compared_release: Option<u64>,
+    /// The step that has interrupted a comparison.
+    due_step: Option<Step>,
     upkeep: Upkeep<'a>,
     /// Keeps SIGHUP from ending a trial without a restore.
     _hangups: Hangups,
@@ -54,6 +60,7 @@ impl<'a> Worker<'a> {
             releases,
             renderers: BTreeMap::new(),
             compared_release: None,
+            due_step: None,
             _hangups: Hangups::new()?,
         })
     }
@@ -64,7 +71,7 @@ impl<'a> Worker<'a> {
         loop {
             self.notice_stop_signal();
             let is_stopping = self.state.read().is_stopping();
-            let step = self.state.modify(Installer::next_step);
+            let step = self.due_step.take().or_else(|| self.state.modify(Installer::next_step));
             self.fetcher.retain(self.state.read().bundle_to_fetch());
             let Some(step) = step else {
                 if is_stopping {
@@ -127,28 +134,39 @@ impl<'a> Worker<'a> {
         let pins = if pins_registers { self.releases.read_pins(number) } else { Ok(Pins::default()) };
         let releases = Arc::clone(&self.releases);
         let state = self.state;
-        let renderer = match self.renderer(&bundle).await {
-            Ok(renderer) => renderer,
+        match self.renderer(&bundle).await {
+            Ok(_) => {}
             // The refresh then reports the missing chunks, and waits for them.
             Err(error) if error.cause == MachineCause::Chunks => {
                 return state.modify(|state, _| state.set_outdated(true));
             }
             Err(_) => return,
-        };
-        // Damaged pins count as an outdated release, whose refresh then reports them.
-        let is_damaged = pins.is_err();
-        let Some(pinned) = renderer.preview(pins.unwrap_or_default()) else { return };
-        let mut new_data = None;
-        if pins_registers {
-            let Some(latest) = renderer.preview(Pins::default()) else { return };
-            new_data = (latest.contents != pinned.contents).then(|| latest.pins.id());
         }
-        let is_current =
-            !is_damaged && pinned.contents.is_some_and(|contents| releases.has_contents(number, &contents));
-        state.modify(|state, now| {
-            state.set_new_data(new_data, now);
-            state.set_outdated(!is_current);
-        });
+        let renderer = self.renderers.get_mut(&bundle.version).expect("the renderer has been added");
+        let comparison = async {
+            // Damaged pins count as an outdated release, whose refresh then reports them.
+            let is_damaged = pins.is_err();
+            let Some(pinned) = renderer.preview(pins.unwrap_or_default()).await else { return };
+            let mut new_data = None;
+            if pins_registers {
+                let Some(latest) = renderer.preview(Pins::default()).await else { return };
+                new_data = (latest.contents != pinned.contents).then(|| latest.pins.id());
+            }
+            let is_current = !is_damaged
+                && pinned.contents.is_some_and(|contents| releases.has_contents(number, &contents));
+            state.modify(|state, now| {
+                state.set_new_data(new_data, now);
+                state.set_outdated(!is_current);
+            });
+        };
+        tokio::select! {
+            biased;
+            _ = self.runner.unless_stopped(comparison) => {}
+            step = state.next_step_after(STEP_DELAY_MAX) => {
+                self.due_step = Some(step);
+                self.compared_release = None;
+            }
+        }
     }
 
     async fn perform(&mut self, step: Step) -> Result<(), StepError> {
