@@ -16,6 +16,7 @@ use crate::clock;
 use crate::net::address::{GOSSIP_PATH, OBSERVE_PATH};
 use crate::read::ReadInterrupted;
 use crate::trust::tls::{ChannelBinding, FIRST_BYTE};
+use crate::trust::turns::HandshakeTurns;
 use crate::trust::{BadToken, Claims, Invalidated, KEY, KeyProofs, ROLE, Stream, TOKEN_PREFIX, badge, file};
 use axum::http::request::Parts;
 use axum::http::{Extensions, HeaderValue, header};
@@ -56,7 +57,7 @@ pub(super) async fn set_up_connection(
     stream: Stream,
     key_source: Option<&KeySource>,
     tunnelled: Option<Tunnelled>,
-    handshake_turns: &tokio::sync::Mutex<()>,
+    handshake_turns: &HandshakeTurns,
 ) -> io::Result<(Stream, Extensions)> {
     let opening = async {
         // The buffer only serves to look at the next byte. All other reads bypass it.
@@ -208,21 +209,20 @@ impl Authenticator {
         let (Some(presented), Some(node)) = (presented_token(request), &self.node) else {
             return Ok(Permissions::NOTHING);
         };
-        let now = SystemTime::now();
         let fresh = if presented.starts_with(CODE_PREFIX) {
             if request.uri.path() != OBSERVE_PATH {
                 let is_valid = self.login_codes.is_valid(presented, clock::since_boot());
                 return Err(if is_valid { Refusal::UnredeemedCode } else { Refusal::Code });
             }
             let claims = self.login_codes.redeem(presented, clock::since_boot()).ok_or(Refusal::Code)?;
-            Some(proofs.issue_token(&claims, PAGE_LIFETIME, now))
+            Some(proofs.issue_token(&claims, PAGE_LIFETIME, SystemTime::now()))
         } else {
             None
         };
         let is_new = fresh.is_some();
         let token = fresh.unwrap_or_else(|| presented.to_owned());
         let (Claims { role, name, scope, staged_service, can_roll_back }, credential) =
-            proofs.verify_token(&token, node, now).map_err(Refusal::Token)?;
+            proofs.verify_token(&token, node, SystemTime::now).map_err(Refusal::Token)?;
         Ok(Permissions {
             role: Some(role),
             token_name: name,

@@ -15,6 +15,7 @@ use crate::observability::log::warn_once;
 use crate::os::rlimit;
 use crate::os::sockets::limit_send_queue;
 use crate::trust::Stream;
+use crate::trust::turns::HandshakeTurns;
 use axum::Router;
 use hyper::body::Incoming;
 use hyper::service::service_fn;
@@ -25,7 +26,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::{Mutex, Notify, mpsc, watch};
+use tokio::sync::{Notify, mpsc, watch};
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 use tokio_io_timeout::TimeoutStream;
@@ -135,7 +136,7 @@ pub(super) async fn serve_with_limits(
     let unauthenticated_max = STRANGERS_MAX.min(open_files_max() / 8).max(1);
     let pools = ConnectionPools::new(limits, unauthenticated_max);
     let (draining, drain) = watch::channel(false);
-    let handshake_turns = Arc::new(Mutex::new(()));
+    let handshake_turns = Arc::new(HandshakeTurns::new());
     let mut connections = JoinSet::new();
     let (tunnel_queue, mut new_tunnels) = mpsc::channel(unauthenticated_max);
     tokio::pin!(stop);
@@ -181,7 +182,7 @@ async fn serve_connection(
     tunnels: TunnelQueue,
     app: App,
     key_source: Option<KeySource>,
-    handshake_turns: &Mutex<()>,
+    handshake_turns: &HandshakeTurns,
     admission: &Admission,
     drain: &mut watch::Receiver<bool>,
 ) {

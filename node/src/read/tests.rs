@@ -20,7 +20,7 @@ async fn start() -> ScopedReader {
     let claims = Claims::new(Role::Read).scoped(["a/", "c/"]).expect("a valid scope");
     let now = SystemTime::now();
     let token = proofs.issue_token(&claims, Duration::from_secs(3_600), now);
-    let (claims, credential) = proofs.verify_token(&token, node.id(), now).expect("a valid token");
+    let (claims, credential) = proofs.verify_token(&token, node.id(), || now).expect("a valid token");
     ScopedReader::new(node, claims.scope, Some(credential))
 }
 
@@ -97,6 +97,7 @@ async fn reads_fail_immediately_after_a_revocation() {
 }
 
 #[tokio::test]
+#[ignore = "second tier"]
 async fn runs_of_deleted_keys_take_several_calls_and_cause_no_empty_page() {
     let reader = start().await;
     let node = reader.node();

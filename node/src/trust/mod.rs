@@ -24,6 +24,7 @@ pub(crate) mod random;
 mod stream;
 mod token;
 pub(crate) mod tls;
+pub(crate) mod turns;
 
 pub(crate) use certificate::Certificate;
 pub use certificate::{CertificateError, CertificateFiles, RENEW_BEFORE};

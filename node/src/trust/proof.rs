@@ -283,7 +283,7 @@ impl KeyProofs {
     }
 
     pub(super) fn credential(self: &Arc<Self>, key: Id, token: Option<(TokenId, Duration)>) -> Credential {
-        let token = token.map(|(id, left)| TokenValidity { id, expires_since_boot: since_boot() + left });
+        let token = token.map(|(id, expires_since_boot)| TokenValidity { id, expires_since_boot });
         Credential { proofs: self.clone(), key_id: key, token }
     }
 

@@ -5,6 +5,7 @@
 //! resumption and early data are disabled, so no session state is stored.
 
 use super::stream::Stream;
+use super::turns::HandshakeTurns;
 use futures_util::FutureExt;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::{Resumption, verify_server_cert_signed_by_trust_anchor};
@@ -24,8 +25,6 @@ use std::io;
 use std::sync::{Arc, LazyLock};
 use std::time::{Duration, SystemTime};
 use tokio::io::{AsyncBufReadExt, BufReader};
-use tokio::sync::Mutex;
-use tokio::task::yield_now;
 use tokio_rustls::{LazyConfigAcceptor, TlsConnector, client, server};
 
 /// The first byte of every TLS connection, the type of a handshake record (RFC 8446, section 5.1). No HTTP
@@ -219,18 +218,13 @@ impl Tls {
     }
 
     /// Performs the server handshake on a connection that starts with [`FIRST_BYTE`].
-    ///
-    /// A handshake costs about 0.25 ms of CPU time, and unauthenticated clients can start thousands per second. The
-    /// connections that share `turns` therefore compute one at a time, and all other tasks run in between. A blocking
-    /// thread would make each handshake wait for the scheduler twice, which starves a seed on an overloaded machine.
     pub(crate) async fn accept(
         &self,
         stream: BufReader<Stream>,
-        turns: &Mutex<()>,
+        turns: &HandshakeTurns,
     ) -> io::Result<(server::TlsStream<BufReader<Stream>>, ChannelBinding)> {
         let mut hello = LazyConfigAcceptor::new(Acceptor::default(), stream).await?;
-        let turn = turns.lock().await;
-        yield_now().await;
+        let turn = turns.wait().await;
         // A seed that answered clients which have given up would never reach those that are still waiting.
         if matches!(hello.io.fill_buf().now_or_never(), Some(Ok([]))) {
             return Err(io::ErrorKind::UnexpectedEof.into());
@@ -371,7 +365,7 @@ mod tests {
         client.shutdown().await.unwrap();
 
         let (stream, _) = listener.accept().await.unwrap();
-        assert!(tls.accept(BufReader::new(Box::new(stream)), &Mutex::new(())).await.is_err());
+        assert!(tls.accept(BufReader::new(Box::new(stream)), &HandshakeTurns::new()).await.is_err());
         assert_eq!(client.read_to_end(&mut Vec::new()).await.unwrap(), 0);
     }
 }

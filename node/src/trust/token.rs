@@ -15,6 +15,7 @@ use super::claims::Claims;
 use super::key::Keys;
 use super::proof::{Credential, KeyProofs};
 use super::random;
+use crate::clock::since_boot;
 use data_encoding::BASE64URL_NOPAD;
 use rumormill_agent::tokens::{TOKEN_LIFETIME_MAX, TOKEN_PREFIX, signed_token_id};
 use rumormill_api::Role;
@@ -149,7 +150,7 @@ impl KeyProofs {
         self: &Arc<Self>,
         token: &str,
         node: &NodeId,
-        now: SystemTime,
+        wall_clock: impl FnOnce() -> SystemTime,
     ) -> Result<(Claims, Credential), BadToken> {
         if token.len() > TEXT_BYTES_MAX || !token.starts_with(TOKEN_PREFIX) {
             return Err(BadToken::Unknown);
@@ -159,7 +160,9 @@ impl KeyProofs {
         let TokenFields { claims, valid_from_s: from, valid_until_s: until, id, only_valid_at_node: only } =
             TokenFields::parse(token).ok_or(BadToken::Unknown)?;
         let id = signed_token_id(id);
-        let since_epoch = now.duration_since(UNIX_EPOCH).unwrap_or_default();
+        // The boot clock is read first, so that a delay between the two readings cannot extend the token's lifetime.
+        let verified_since_boot = since_boot();
+        let since_epoch = wall_clock().duration_since(UNIX_EPOCH).unwrap_or_default();
         let remaining = Duration::from_secs(until).saturating_sub(since_epoch);
         let now = since_epoch.as_secs();
         match () {
@@ -168,7 +171,7 @@ impl KeyProofs {
             () if until.saturating_sub(from) > TOKEN_LIFETIME_MAX.as_secs() => Err(BadToken::Unknown),
             () if until <= now => Err(BadToken::Late),
             () if self.is_revoked(&id) => Err(BadToken::Revoked),
-            () => Ok((claims, self.credential(key, Some((id, remaining))))),
+            () => Ok((claims, self.credential(key, Some((id, verified_since_boot + remaining))))),
         }
     }
 }
@@ -188,6 +191,20 @@ mod tests {
     }
 
     const HOUR: Duration = Duration::from_secs(3_600);
+
+    #[test]
+    fn delay_during_verification_does_not_extend_the_lifetime() {
+        let key = Key::random();
+        let token = Keys::from(key.clone()).token("shop", Role::Read, HOUR);
+        let expiry = UNIX_EPOCH + Duration::from_secs(TokenFields::parse(&token).unwrap().valid_until_s);
+        let preempted_reading = || {
+            std::thread::sleep(Duration::from_millis(100));
+            expiry - Duration::from_millis(50)
+        };
+        let (_, credential) =
+            proofs(&key, "shop").verify_token(&token, &node("a"), preempted_reading).unwrap();
+        assert_eq!(credential.check(), Err(crate::trust::Invalidated::Expired));
+    }
 
     /// The token has long expired, so it is verified at the time of its creation.
     #[test]
@@ -219,7 +236,7 @@ mod tests {
         let token = token.trim();
         let created = UNIX_EPOCH + Duration::from_secs(created_s);
         let proofs = Arc::new(KeyProofs::new(&keys, "rumormill"));
-        let verify = |at| proofs.verify_token(token, &node("a"), at).map(|(claims, _)| claims);
+        let verify = |at| proofs.verify_token(token, &node("a"), || at).map(|(claims, _)| claims);
         let named = Claims::new(Role::Write).named("deploy-bot").expect("a valid name");
         let expected = named.scoped(["app/", "web/"]).expect("a valid scope");
         assert_eq!(verify(created), Ok(expected));
@@ -232,8 +249,9 @@ mod tests {
         let now = SystemTime::now();
         let ours = proofs(&key, "ours");
         let token = ours.issue_token(&Claims::new(Role::Write), HOUR, now);
-        let verify =
-            |by: &Arc<KeyProofs>, at| by.verify_token(&token, &node("a"), at).map(|(claims, _)| claims.role);
+        let verify = |by: &Arc<KeyProofs>, at| {
+            by.verify_token(&token, &node("a"), || at).map(|(claims, _)| claims.role)
+        };
         assert_eq!(verify(&ours, now), Ok(Role::Write));
         assert_eq!(verify(&proofs(&key, "ours"), now + HOUR / 2), Ok(Role::Write), "any node accepts it");
         assert_eq!(verify(&ours, now + HOUR), Err(BadToken::Late));
@@ -260,15 +278,15 @@ mod tests {
             let mut changed = token.clone().into_bytes();
             changed[at] = if changed[at] == b'A' { b'B' } else { b'A' };
             let changed = String::from_utf8(changed).expect("ASCII");
-            assert!(ours.verify_token(&changed, &node("a"), now).is_err(), "{changed}");
-            assert!(ours.verify_token(&token[..at], &node("a"), now).is_err(), "{}", &token[..at]);
+            assert!(ours.verify_token(&changed, &node("a"), || now).is_err(), "{changed}");
+            assert!(ours.verify_token(&token[..at], &node("a"), || now).is_err(), "{}", &token[..at]);
         }
         for longer in
             [format!("{token}A"), format!("{token}."), format!("{token}AAAA"), token.replace('.', "..")]
         {
-            assert!(ours.verify_token(&longer, &node("a"), now).is_err(), "{longer}");
+            assert!(ours.verify_token(&longer, &node("a"), || now).is_err(), "{longer}");
         }
-        assert!(ours.verify_token(&token.replace(".read.", ".admin."), &node("a"), now).is_err());
+        assert!(ours.verify_token(&token.replace(".read.", ".admin."), &node("a"), || now).is_err());
     }
 
     #[test]
@@ -278,7 +296,8 @@ mod tests {
         let ours = proofs(&Key::random(), "ours");
         let token = ours.issue_token(&Claims::new(Role::Read), HOUR, now);
         let only_b = ours.derive_token_for_node(&token, &b).expect("it is a token");
-        let verify = |token: &str, at, now| ours.verify_token(token, at, now).map(|(claims, _)| claims.role);
+        let verify =
+            |token: &str, at, now| ours.verify_token(token, at, || now).map(|(claims, _)| claims.role);
         assert_eq!(
             [verify(&only_b, &b, now), verify(&only_b, &a, now)],
             [Ok(Role::Read), Err(BadToken::Unknown)]
@@ -291,7 +310,7 @@ mod tests {
         let token = ours
             .derive_token_for_node(&ours.issue_token(&Claims::new(Role::Metrics), HOUR, now), &longest)
             .expect("it is a token");
-        assert!(ours.verify_token(&token, &longest, now).is_ok(), "{}", token.len());
+        assert!(ours.verify_token(&token, &longest, || now).is_ok(), "{}", token.len());
     }
 
     #[test]
@@ -305,9 +324,9 @@ mod tests {
         let both = format!("{}\n{}", old.to_secret_text(), new.to_secret_text());
         ours.replace_keys(&both.parse().expect("keys"));
         let only_b = ours.derive_token_for_node(&token, &b).expect("its key is active");
-        assert!(ours.verify_token(&only_b, &b, now).is_ok());
+        assert!(ours.verify_token(&only_b, &b, || now).is_ok());
         ours.replace_keys(&Keys::from(new));
-        assert!(ours.verify_token(&only_b, &b, now).is_err());
+        assert!(ours.verify_token(&only_b, &b, || now).is_err());
         assert!(ours.derive_token_for_node(&token, &b).is_none());
     }
 
@@ -329,7 +348,7 @@ mod tests {
             let token = ours.issue_token(&claims, HOUR, now);
             let derived = ours.derive_token_for_node(&token, &longest).expect("it is a token");
             let verify =
-                |token: &str, at: &NodeId| ours.verify_token(token, at, now).map(|(claims, _)| claims);
+                |token: &str, at: &NodeId| ours.verify_token(token, at, || now).map(|(claims, _)| claims);
             assert_eq!(verify(&token, &node("a")).as_ref(), Ok(&claims));
             assert_eq!(verify(&derived, &longest).as_ref(), Ok(&claims));
             assert_eq!(verify(&derived, &node("a")), Err(BadToken::Unknown));
@@ -363,7 +382,7 @@ mod tests {
             let from = unix_seconds(now);
             let until = unix_seconds(now + HOUR);
             let token = ours.sign(|key| format!("rmt1.{key}.{role}.{from}.{until}.AAAAAAAAAAA.{rest}"));
-            ours.verify_token(&token, &node("a"), now).is_ok()
+            ours.verify_token(&token, &node("a"), || now).is_ok()
         };
         // `YQ` encodes `a`, `cg` encodes `r`, and `Cg` encodes a line feed.
         assert!(is_valid("write", "YQ.YQ"));
