@@ -7,6 +7,7 @@
 mod error;
 mod keys;
 mod pool;
+mod timeouts;
 mod requests;
 mod reconnect;
 mod rollouts;
@@ -17,6 +18,7 @@ pub use error::ClientError;
 #[doc(hidden)]
 pub use reconnect::{RECONNECT_PAUSE, retry_connecting};
 pub(crate) use requests::NODE;
-pub use requests::{ANSWER_BYTES_MAX, ANSWER_TIMEOUT, Client, key_path, query_value};
+pub use requests::{ANSWER_BYTES_MAX, Client, key_path, query_value};
+pub use timeouts::ANSWER_TIMEOUT;
 pub(crate) use watch::KEEP_ALIVE_INTERVAL;
 pub use watch::{WatchItem, WatchStream};

@@ -2,6 +2,7 @@
 
 use super::error::ClientError;
 use super::pool::{Connection, ConnectionPool};
+use super::timeouts::{ANSWER_TIMEOUT, response_timeout};
 use crate::net::address::is_loopback;
 use crate::net::connector::{ConnectError, Connector, Server};
 use crate::net::user_agent::USER_AGENT;
@@ -24,10 +25,6 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::timeout;
-
-/// Time limit for a response. Nodes normally respond within milliseconds.
-#[doc(alias = "response timeout")]
-pub const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Maximum size of a response in bytes. It is enough for about a million small entries.
 pub const ANSWER_BYTES_MAX: usize = 256 * 1024 * 1024;
@@ -330,7 +327,7 @@ impl Client {
         let request = request
             .body(Full::new(Bytes::from(body.unwrap_or_default())))
             .map_err(|_| self.unexpected_response_error("invalid request path".to_owned()))?;
-        self.with_timeout(self.send_request(request)).await
+        self.with_timeout(response_timeout(&request), self.send_request(request)).await
     }
 
     pub(super) async fn check_status(
@@ -358,7 +355,7 @@ impl Client {
         };
         let mut connection = match idle {
             Some(connection) => connection,
-            None => self.connect().await?,
+            None => self.with_timeout(ANSWER_TIMEOUT, self.connect()).await?,
         };
         if let Some(offer) = &connection.key_proof {
             request.headers_mut().insert(KEY, offer.clone());
@@ -461,7 +458,7 @@ impl Client {
         response: Response<Incoming>,
         bytes_max: usize,
     ) -> Result<Option<Bytes>, ClientError> {
-        self.with_timeout(async {
+        self.with_timeout(ANSWER_TIMEOUT, async {
             match Limited::new(response.into_body(), bytes_max).collect().await {
                 Ok(body) => Ok(Some(body.to_bytes())),
                 Err(error) if error.is::<LengthLimitError>() => Ok(None),
@@ -475,10 +472,11 @@ impl Client {
 
     async fn with_timeout<T>(
         &self,
+        limit: Duration,
         work: impl Future<Output = Result<T, ClientError>>,
     ) -> Result<T, ClientError> {
-        timeout(ANSWER_TIMEOUT, work).await.unwrap_or_else(|_| {
-            let why = format!("no response within {} s", ANSWER_TIMEOUT.as_secs());
+        timeout(limit, work).await.unwrap_or_else(|_| {
+            let why = format!("no response within {} s", limit.as_secs());
             Err(ClientError::Unreachable { url: self.url.clone(), why })
         })
     }
