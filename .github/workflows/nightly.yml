@@ -18,7 +18,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        group: [native, browser, hundred, swarm, wasm-core]
+        group: [native, heavy, optimized, browser, hundred, swarm, wasm-core]
     steps:
       - uses: actions/checkout@v7
         with:

@@ -99,8 +99,12 @@ pub(crate) enum Command {
 /// A group of tests that can be run separately.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Group {
-    /// Unit, integration and documentation tests on the host
+    /// The first tier: a plain `cargo test`
     Native,
+    /// The second tier of the node and the agent: endurance, long timers and the limits of size
+    Heavy,
+    /// Both tiers of all other packages, including the swarms, with an optimised engine and simulator
+    Optimized,
     /// Tests of the binary that need nginx, OpenSSL, namespaces or root
     System,
     /// Tests of the Consul-compatible API with client libraries from PyPI and npm
@@ -119,8 +123,8 @@ pub(crate) enum Group {
 
 impl Group {
     /// The groups that run by default.
-    pub(crate) const USUAL: [Self; 5] =
-        [Self::Native, Self::System, Self::Clients, Self::Wasm, Self::Browser];
+    pub(crate) const USUAL: [Self; 7] =
+        [Self::Native, Self::Heavy, Self::Optimized, Self::System, Self::Clients, Self::Wasm, Self::Browser];
 }
 
 #[cfg(test)]

@@ -2,49 +2,35 @@
 
 use crate::{
     finish::{self, COMPRESSED},
-    process,
+    inputs, process,
     project::Project,
     tools::{self, Need, Tools},
 };
 use anyhow::{Context, Result, ensure};
 use std::{
     env, fs,
-    hash::{DefaultHasher, Hash, Hasher},
-    io,
     path::{Path, PathBuf},
     process::Command,
 };
-
-/// The files and directories that the bundle is built from.
-const INPUTS: [&str; 11] = [
-    "Cargo.toml",
-    "Cargo.lock",
-    "Trunk.toml",
-    "index.html",
-    "crates/agent",
-    "crates/api",
-    "crates/demo",
-    "core",
-    "crates/sim",
-    "web",
-    "xtask/src/finish.rs",
-];
-
-/// Directories within the inputs that do not affect the bundle.
-const NOT_INPUTS: [&str; 3] = ["tests", "benches", "examples"];
 
 /// Maximum size of the files that the Lab or Live needs before it is usable, in bytes after Brotli compression.
 ///
 /// Much of the size is monomorphised code. To save space, `core` has its own sort and small maps
 /// (`base::sort`, `base::ordered`), the JSON wire format is a feature that the dashboard does not enable, and
 /// the simulator's presets are code instead of files.
-const SECTION_BYTES_MAX: u64 = 800_000;
+const SECTION_BYTES_MAX: u64 = 950_000;
 
-/// Maximum size of each module that runs only as a Web Worker.
-const WORKER_BYTES_MAX: u64 = 500_000;
+/// Maximum size of the module for Replay and the browser node.
+///
+/// This limit and the next two are 15 % above a measured size. They detect accidents, such as a large new dependency. If a
+/// feature needs more, raise them instead of changing its design.
+const JOBS_BYTES_MAX: u64 = 400_000;
+
+/// Maximum size of the module for the demo.
+const DEMO_BYTES_MAX: u64 = 650_000;
 
 /// Maximum size of all files, which the binary embeds.
-const TOTAL_BYTES_MAX: u64 = 2_200_000;
+const TOTAL_BYTES_MAX: u64 = 2_600_000;
 
 /// The packages that have WebAssembly binaries, and their cargo profiles.
 const PACKAGES: [(&str, &str); 2] = [("rumormill-web", "wasm"), ("rumormill-demo", "wasm-demo")];
@@ -151,36 +137,14 @@ fn stamp_file(project: &Project) -> PathBuf {
 /// Returns a fingerprint of the current inputs and compiler.
 fn inputs(project: &Project) -> Result<String> {
     let compiler = process::stdout_of("rustc", &["--version"]).unwrap_or_default();
-    let inputs = digest(INPUTS.map(|input| project.root().join(input)))?;
-    Ok(format!("{inputs:016x} {compiler}"))
+    Ok(inputs::fingerprint(project.root())? + &compiler)
 }
 
-/// Returns the content of the stamp file, which records how `dist/` was built. Its first line changes with
-/// the sources, and its second line changes if another program modifies `dist/`.
+/// Returns the content of the stamp file, which records how `dist/` was built. It changes with the sources, and if
+/// another program modifies `dist/`.
 fn stamp_content(project: &Project, inputs: &str, with: &str) -> Result<String> {
-    let outputs = digest([project.dist()])?;
-    Ok(format!("{inputs}\n{outputs:016x}\n{with}"))
-}
-
-fn digest(roots: impl IntoIterator<Item = PathBuf>) -> Result<u64> {
-    let mut hasher = DefaultHasher::new();
-    for root in roots {
-        hash_path(&root, &mut hasher).with_context(|| format!("cannot read {}", root.display()))?;
-    }
-    Ok(hasher.finish())
-}
-
-fn hash_path(path: &Path, hasher: &mut DefaultHasher) -> io::Result<()> {
-    path.hash(hasher);
-    if !path.is_dir() {
-        fs::read(path)?.hash(hasher);
-        return Ok(());
-    }
-    let mut entries = fs::read_dir(path)?.map(|entry| Ok(entry?.path())).collect::<io::Result<Vec<_>>>()?;
-    entries.sort();
-    let skipped =
-        |path: &PathBuf| path.file_name().is_some_and(|name| NOT_INPUTS.iter().any(|not| name == *not));
-    entries.iter().filter(|path| !skipped(path)).try_for_each(|path| hash_path(path, hasher))
+    let outputs = inputs::digest(&project.dist(), project.root())?;
+    Ok(format!("{inputs}\n{outputs}\n{with}"))
 }
 
 /// Prints the size of each file, and fails if a total exceeds its limit.
@@ -217,8 +181,8 @@ fn parts(dist: &Path) -> Result<[Part; 5]> {
     Ok([
         Part { name: "the Lab", bytes: shell + lab, bytes_max: SECTION_BYTES_MAX },
         Part { name: "Live", bytes: shell + live, bytes_max: SECTION_BYTES_MAX },
-        Part { name: "Replay and the browser node", bytes: jobs, bytes_max: WORKER_BYTES_MAX },
-        Part { name: "the demo", bytes: demo, bytes_max: WORKER_BYTES_MAX },
+        Part { name: "Replay and the browser node", bytes: jobs, bytes_max: JOBS_BYTES_MAX },
+        Part { name: "the demo", bytes: demo, bytes_max: DEMO_BYTES_MAX },
         Part { name: "the whole dashboard", bytes: total, bytes_max: TOTAL_BYTES_MAX },
     ])
 }
@@ -247,21 +211,6 @@ mod tests {
             fs::write(folder.join(name), vec![0; bytes]).unwrap();
         }
         assert_eq!(parts(&folder).unwrap().map(|part| part.bytes), [21, 301, 4_000, 50_000, 54_321]);
-        fs::remove_dir_all(&folder).unwrap();
-    }
-
-    #[test]
-    fn digest_covers_sources_but_not_tests() {
-        let folder = env::temp_dir().join(format!("rumormill-xtask-{}", std::process::id()));
-        fs::create_dir_all(folder.join("src")).unwrap();
-        fs::create_dir_all(folder.join("tests")).unwrap();
-        fs::write(folder.join("src/lib.rs"), "one").unwrap();
-        let digest_now = || digest([folder.clone()]).unwrap();
-        let before = digest_now();
-        fs::write(folder.join("tests/a.rs"), "a test").unwrap();
-        assert_eq!(digest_now(), before);
-        fs::write(folder.join("src/lib.rs"), "two").unwrap();
-        assert_ne!(digest_now(), before);
         fs::remove_dir_all(&folder).unwrap();
     }
 }

@@ -4,6 +4,7 @@ use crate::{process::lock, test_times::TestTime};
 use anyhow::{Context, Result, ensure};
 use std::{
     cmp::Reverse,
+    collections::BTreeSet,
     fs,
     path::Path,
     sync::Mutex,
@@ -13,6 +14,9 @@ use std::{
 /// Names of the checks whose failures `cargo xtask fix` can correct.
 pub(crate) const FORMAT: &str = "format";
 pub(crate) const LINTS: &str = "lints";
+
+/// The output for a test with `#[ignore = "second tier"]`.
+const DEFERRED: &str = "ignored, second tier";
 
 /// Number of tests that the summary lists.
 const SLOWEST_TESTS: usize = 10;
@@ -39,6 +43,10 @@ struct TestCounts {
     failed: u64,
     /// The output line of each skipped test, which includes the reason.
     skipped: Vec<String>,
+    /// The names of the tests that `cargo test` has left to the second tier.
+    deferred: BTreeSet<String>,
+    /// The names of the tests that have run.
+    finished: BTreeSet<String>,
 }
 
 impl Default for Checks {
@@ -69,8 +77,14 @@ impl Checks {
     /// Counts the tests that a line of a test program's output reports.
     pub(crate) fn count_tests(&self, line: &str) {
         let mut tests = lock(&self.tests);
-        if line.starts_with("test ") && line.contains("... ignored") {
-            tests.skipped.push(line.to_owned());
+        if let Some((name, outcome)) = line.strip_prefix("test ").and_then(|rest| rest.split_once(" ... ")) {
+            if outcome.starts_with(DEFERRED) {
+                tests.deferred.insert(name.to_owned());
+            } else if outcome.starts_with("ignored") {
+                tests.skipped.push(line.to_owned());
+            } else {
+                tests.finished.insert(name.to_owned());
+            }
         }
         let counts = line.split_once("test result: ").map_or("", |(_, counts)| counts);
         for (count, outcome) in counts.split([';', '.']).filter_map(|part| part.trim().split_once(' ')) {
@@ -80,6 +94,14 @@ impl Checks {
                 _ => {}
             }
         }
+    }
+
+    /// Fails if a test that `cargo test` has left to the second tier has not run.
+    pub(crate) fn require_second_tier(&self) -> Result<()> {
+        let tests = lock(&self.tests);
+        let omitted: Vec<&String> = tests.deferred.difference(&tests.finished).collect();
+        ensure!(omitted.is_empty(), "these tests ran in neither tier: {omitted:?}");
+        Ok(())
     }
 
     pub(crate) fn add_test_times(&self, times: Vec<TestTime>) {
@@ -174,6 +196,17 @@ mod tests {
     }
 
     #[test]
+    fn deferred_test_must_run_in_the_second_tier() {
+        let checks = Checks::default();
+        checks.count_tests("test a::b ... ignored, second tier");
+        checks.count_tests("test a::c ... ok");
+        assert!(checks.require_second_tier().unwrap_err().to_string().contains("a::b"));
+        checks.count_tests("test a::b ... ok");
+        checks.require_second_tier().unwrap();
+        assert!(lock(&checks.tests).skipped.is_empty());
+    }
+
+    #[test]
     fn only_result_lines_are_counted() {
         let checks = Checks::default();
         let skipped = "test a::b ... ignored, needs nginx";
@@ -185,7 +218,7 @@ mod tests {
         checks.count_tests("7 passed; 7 failed");
         assert_eq!(
             *lock(&checks.tests),
-            TestCounts { passed: 5, failed: 4, skipped: vec![skipped.to_owned()] }
+            TestCounts { passed: 5, failed: 4, skipped: vec![skipped.to_owned()], ..TestCounts::default() }
         );
     }
 }

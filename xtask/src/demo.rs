@@ -34,10 +34,9 @@ pub(crate) fn run(project: &Project, arguments: &[String]) -> Result<()> {
     process::exec(command.args(arguments))
 }
 
-/// Compiles the `rumormill` binary with the dev profile. Selecting the whole workspace lets the tests reuse
-/// most of the dependencies.
+/// Compiles the `rumormill` binary with the dev profile.
 pub(crate) fn compile_node(project: &Project) -> Result<()> {
-    process::run(project.cargo().args(["build", "--locked", "--workspace", "--bin", "rumormill"]))
+    process::run(project.cargo().args(["build", "--locked", "--bin", "rumormill"]))
 }
 
 /// Returns the path of the debug build of `rumormill`.

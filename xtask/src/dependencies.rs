@@ -36,11 +36,8 @@ const ALLOWED: [(&str, &[&str]); 12] = [
     // Must not depend on `node`, nor on `agent`, which would add a second copy of the engine to the page. `demo` is
     // used only by tests.
     ("rumormill-web", &["rumormill-core", "rumormill-api", "rumormill-sim", "rumormill-demo"]),
-    // Tests the binary and the dashboard as black boxes. It uses `node` only for its HTTP client.
-    (
-        "rumormill-e2e",
-        &["rumormill-core", "rumormill-api", "rumormill-sim", "rumormill-node", "rumormill-testkit"],
-    ),
+    // Tests the binary and the dashboard as black boxes. A dependency on `node` would compile it twice.
+    ("rumormill-e2e", &["rumormill-core", "rumormill-api", "rumormill-sim", "rumormill-testkit"]),
     // Runs any version of the binary, so it must not depend on `node`.
     ("rumormill-testkit", &["rumormill-core", "rumormill-api"]),
     ("xtask", &[]),

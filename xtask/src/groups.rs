@@ -8,29 +8,26 @@ use crate::{
     args::Group,
     bundle,
     checks::Checks,
-    demo, process,
+    demo, process, programs,
     project::Project,
     test_times::Stopwatch,
     tools::{self, Need, Tools, targets},
 };
-use anyhow::{Context, Result, bail, ensure};
-use serde_json::Value;
+use anyhow::{Result, bail};
 use std::{
     env,
-    path::{Path, PathBuf},
-    process::{Command, Stdio},
-    sync::mpsc,
+    path::Path,
+    process::Command,
+    sync::{OnceLock, mpsc},
     thread,
     time::Instant,
 };
 
-/// The arguments that select the test programs of `e2e`.
-pub(crate) const E2E_TARGETS: [&str; 5] =
-    ["--test=e2e", "--test=system", "--test=consul", "--test=smoke", "--test=screenshots"];
+/// Number of concurrent system and client tests. It can exceed the number of cores, because most of them wait for timers.
+const SYSTEM_THREADS: usize = 8;
 
-/// Number of concurrent tests on the host. It can exceed the number of cores, because most tests wait
-/// for timers.
-const NATIVE_THREADS: usize = 8;
+/// Number of concurrent tests of the second tier. Many of them keep a core busy.
+const SECOND_TIER_THREADS: usize = 4;
 
 /// Number of concurrent browser tests. Two browsers saturate a two-core machine, and more would make tests
 /// time out.
@@ -41,8 +38,8 @@ const WASM_TRACES: [&str; 5] = ["--package=rumormill-sim", "--lib", "--test", "s
 
 /// The arguments that select the tests of [`Group::WasmCore`]. They can fail on wasm32 alone, which has a 32-bit
 /// `usize` and less memory.
-const WASM_CORE: [&str; 5] =
-    ["--package=rumormill-core", "--package=rumormill-sim", "--lib", "--test", "core"];
+const WASM_CORE: [&str; 6] =
+    ["--profile=optimized", "--package=rumormill-core", "--package=rumormill-sim", "--lib", "--test", "core"];
 
 /// The default seeds of [`Group::Swarm`].
 const SWARM_SEEDS: &str = "0..5000";
@@ -71,7 +68,9 @@ pub(crate) fn run_with(
         (Group::Browser, Need::Browser),
     ];
     let needs: Vec<Need> = needs.into_iter().filter(|(group, _)| has(*group)).map(|(_, need)| need).collect();
-    let tools = std::sync::OnceLock::new();
+    let tools = OnceLock::new();
+    let e2e = OnceLock::new();
+    let needs_e2e = has(Group::System) || has(Group::Clients) || has(Group::Browser);
     let prepare = || match has(Group::Browser) {
         true => bundle::build(project, &needs),
         false => tools::ensure(project, &needs),
@@ -81,7 +80,19 @@ pub(crate) fn run_with(
             process::lower_priority(5);
             tools.get_or_init(|| checks.run("tools and dashboard", prepare));
         });
-        // Cargo runs one build at a time in a target directory. A background build must therefore wait until
+        scope.spawn(|| {
+            process::lower_priority(5);
+            if needs_e2e {
+                e2e.get_or_init(|| checks.run("end-to-end build", || programs::build_e2e(project)));
+            }
+            process::lower_priority(19);
+            if has(Group::Optimized) {
+                let mut command = programs::optimized_command(project);
+                command.args(["--", "--include-ignored"]);
+                checks.run("optimized tests", || run_tests(checks, command, SECOND_TIER_THREADS, || ()));
+            }
+        });
+        // Cargo runs one build at a time for each profile. A background build must therefore wait until
         // the native tests have started, or it would delay them.
         let (hold, released) = mpsc::channel::<()>();
         let tools = &tools;
@@ -90,8 +101,9 @@ pub(crate) fn run_with(
             process::lower_priority(19);
             background();
             if has(Group::Swarm) {
-                checks
-                    .run("swarm tests", || run_tests(checks, swarm_command(project), NATIVE_THREADS, || ()));
+                checks.run("swarm tests", || {
+                    run_tests(checks, swarm_command(project), SECOND_TIER_THREADS, || ())
+                });
             }
             let Some(tools) = tools.wait() else { return };
             if has(Group::Wasm) {
@@ -107,28 +119,42 @@ pub(crate) fn run_with(
         });
 
         let mut hold = Some(hold);
-        let e2e = (has(Group::System) || has(Group::Clients) || has(Group::Browser))
-            .then(|| checks.run("test build", || build(project, groups)))
-            .flatten();
+        let mut test_programs = Vec::new();
+        let mut has_binary = false;
+        if has(Group::Native) || has(Group::Heavy) {
+            if let Some(built) = checks.run("test build", || programs::build_unoptimized(project)) {
+                test_programs = built;
+                has_binary = true;
+            }
+        } else if needs_e2e {
+            has_binary = checks.run("binary", || programs::build_binary(project)).is_some();
+        }
         if has(Group::Native) {
-            checks.run("native tests", || {
-                run_tests(checks, test_command(project), NATIVE_THREADS, || hold = None)
+            checks.run("cargo test", || {
+                run_tests(checks, programs::plain_command(project), configured_threads(), || hold = None)
             });
         }
         if has(Group::Hundred) {
             checks.run("hundred tests", || run_tests(checks, hundred_command(project), 1, || ()));
         }
         drop(hold);
-        if let (Some(e2e), Some(tools)) = (e2e, tools.wait()) {
+        if has(Group::Heavy) {
+            checks.run("heavy tests", || run_ignored_tests(checks, &test_programs));
+        }
+        if needs_e2e
+            && has_binary
+            && let Some(e2e) = e2e.wait()
+            && let Some(tools) = tools.wait()
+        {
             if has(Group::System) {
                 checks.run("system tests", || {
-                    run_tests(checks, e2e_command(project, tools, &e2e.system), NATIVE_THREADS, || ())
+                    run_tests(checks, e2e_command(project, tools, &e2e.system), SYSTEM_THREADS, || ())
                 });
             }
             if has(Group::Clients) {
                 let mut command = e2e_command(project, tools, &e2e.consul);
                 command.arg("libraries::");
-                checks.run("client tests", || run_tests(checks, command, NATIVE_THREADS, || ()));
+                checks.run("client tests", || run_tests(checks, command, SYSTEM_THREADS, || ()));
             }
             if has(Group::Browser) {
                 checks.run("browser tests", || {
@@ -137,10 +163,35 @@ pub(crate) fn run_with(
             }
         }
     });
+    if has(Group::Native) && has(Group::Heavy) && has(Group::Optimized) {
+        checks.run("no test omitted", || checks.require_second_tier());
+    }
     checks.run("test times", || checks.save_test_times(&project.target().join("test-times.txt")));
 }
 
-/// Returns the command that runs one of the [`Programs`].
+/// Returns the number of threads of a plain `cargo test`. Cargo passes the setting of `.cargo/config.toml` to this program too.
+fn configured_threads() -> usize {
+    let configured = env::var("RUST_TEST_THREADS").ok().and_then(|text| text.parse().ok());
+    configured.unwrap_or_else(|| thread::available_parallelism().map_or(1, usize::from))
+}
+
+/// Runs the tests of `programs` that `cargo test` leaves to the second tier.
+fn run_ignored_tests(checks: &Checks, programs: &[programs::TestProgram]) -> Result<()> {
+    let mut errors = Vec::new();
+    for program in programs {
+        let mut command = Command::new(&program.path);
+        command.current_dir(&program.package_directory).arg("--ignored");
+        if let Err(error) = run_tests(checks, command, SECOND_TIER_THREADS, || ()) {
+            errors.push(format!("{error:#}"));
+        }
+    }
+    if !errors.is_empty() {
+        bail!("{}", errors.join("\n"));
+    }
+    Ok(())
+}
+
+/// Returns the command that runs one of the [`programs::E2ePrograms`].
 pub(crate) fn e2e_command(project: &Project, tools: &Tools, program: &Path) -> Command {
     let mut command = Command::new(program);
     command.current_dir(project.root().join("tests").join("e2e"));
@@ -171,56 +222,10 @@ pub(crate) fn run_tests(
     Ok(())
 }
 
-/// The test programs of the `e2e` package. They are started directly, because cargo would wait for the build
-/// lock.
-pub(crate) struct Programs {
-    pub(crate) consul: PathBuf,
-    pub(crate) smoke: PathBuf,
-    pub(crate) screenshots: PathBuf,
-    pub(crate) system: PathBuf,
-    browser: PathBuf,
-}
-
-/// Builds the binary and the tests of `groups`.
-pub(crate) fn build(project: &Project, groups: &[Group]) -> Result<Programs> {
-    if groups.contains(&Group::Native) {
-        process::run(test_command(project).arg("--no-run"))?;
-    }
-    let mut command = test_command(project);
-    // Selecting a small integration test of the node makes cargo build the `rumormill` binary.
-    command.args(["--no-run", "--test", "hundred"]).args(E2E_TARGETS);
-    let output = command.arg("--message-format=json-render-diagnostics").stderr(Stdio::inherit()).output()?;
-    ensure!(output.status.success(), "failed to build the end-to-end tests");
-    let messages = serde_json::Deserializer::from_slice(&output.stdout).into_iter::<Value>();
-    let messages = messages.collect::<Result<Vec<_>, _>>()?;
-    let program = |name: &str| {
-        let mut built = messages.iter().filter(|message| message["target"]["name"] == name);
-        let path = built.find_map(|message| message["executable"].as_str());
-        path.map(PathBuf::from).with_context(|| format!("cargo did not build the test program {name}"))
-    };
-    Ok(Programs {
-        consul: program("consul")?,
-        smoke: program("smoke")?,
-        screenshots: program("screenshots")?,
-        system: program("system")?,
-        browser: program("e2e")?,
-    })
-}
-
-/// Returns the command that runs the tests of all packages, except the integration tests of `e2e`.
-///
-/// The command always selects the whole workspace. The selected packages determine the features of shared
-/// dependencies, so a different selection would recompile those dependencies.
-fn test_command(project: &Project) -> Command {
-    let mut command = project.cargo();
-    command.args(["test", "--locked", "--no-fail-fast", "--workspace"]);
-    command
-}
-
 /// Returns the command for the hundred-node tests, which use the release profile like an installed binary.
 fn hundred_command(project: &Project) -> Command {
-    let mut command = test_command(project);
-    command.args(["--release", "--test", "hundred"]);
+    let mut command = project.cargo();
+    command.args(["test", "--locked", "--release", "--test", "hundred", "--", "--include-ignored"]);
     command
 }
 
@@ -233,6 +238,8 @@ fn swarm_command(project: &Project) -> Command {
         "--package=rumormill-sim",
         "--lib",
         "product::tests::swarm",
+        "--",
+        "--ignored",
     ]);
     if env::var_os("PRODUCT_SEEDS").is_none() {
         command.env("PRODUCT_SEEDS", SWARM_SEEDS);
@@ -245,7 +252,7 @@ fn wasm_command(project: &Project, tools: &Tools, tests: &[&str]) -> Command {
     let script = project.root().join("xtask").join("wasi.py");
     let mut command = project.cargo();
     command.args(["test", "--locked", "--no-fail-fast", "--target", targets::TESTS]);
-    command.args(tests);
+    command.args(tests).args(["--", "--include-ignored"]);
     command.env("CARGO_TARGET_WASM32_WASIP1_RUNNER", format!("python3 {}", script.display()));
     if let Some(wasmtime) = &tools.wasmtime {
         command.env("PYTHONPATH", wasmtime);

@@ -6,6 +6,7 @@ use crate::{
     checks::Checks,
     groups,
     isolation::{self, isolated},
+    programs,
     project::Project,
     tools::{self, Need},
 };
@@ -20,7 +21,8 @@ const THREADS: usize = 4;
 pub(crate) fn run(project: &Project) -> Result<()> {
     isolation::check()?;
     let tools = tools::ensure(project, &[Need::Clients, Need::Interop, Need::System])?;
-    let programs = groups::build(project, &[])?;
+    programs::build_binary(project)?;
+    let programs = programs::build_e2e(project)?;
     let checks = Checks::default();
     for (name, threads, filter) in [("clients", THREADS, &["--skip", TIMING][..]), ("timing", 1, &[TIMING])] {
         let mut command = groups::e2e_command(project, &tools, &programs.consul);

@@ -4,32 +4,16 @@
 use crate::{
     bundle,
     finish::{self, COMPRESSED},
-    process,
+    inputs,
     project::Project,
     standalone,
 };
 use anyhow::{Context, Result, ensure};
 use std::{fs, path::PathBuf};
 
-/// The sources of the dashboard, without tests.
-const SOURCES: [&str; 8] = [
-    "index.html",
-    "crates/agent/src",
-    "crates/demo/src",
-    "crates/api/src",
-    "core/src",
-    "crates/sim/src",
-    "web/src",
-    "web/style",
-];
-
 /// Builds the dashboard and replaces the prebuilt copy.
 pub(crate) fn renew(project: &Project) -> Result<()> {
-    let changed = git(project, &[&["status", "--porcelain", "--"][..], &SOURCES].concat())?;
-    ensure!(
-        changed.is_empty(),
-        "the prebuilt dashboard records the git IDs of its sources; commit these files first:\n{changed}"
-    );
+    let fingerprint = inputs::fingerprint(project.root())?;
     bundle::run(project)?;
     let from = project.dist();
     let to = folder(project).join("files");
@@ -46,14 +30,14 @@ pub(crate) fn renew(project: &Project) -> Result<()> {
         fs::create_dir_all(copy.parent().expect("the path has a parent"))?;
         fs::copy(path, copy)?;
     }
-    fs::write(source_ids_file(project), source_ids(project)?)?;
+    fs::write(fingerprint_file(project), fingerprint)?;
     Ok(())
 }
 
-/// Fails if the prebuilt copy was not built from the committed sources.
+/// Fails if the prebuilt copy was not built from the current sources.
 pub(crate) fn check(project: &Project) -> Result<()> {
-    let noted = fs::read_to_string(source_ids_file(project))?;
-    let now = source_ids(project)?;
+    let noted = fs::read_to_string(fingerprint_file(project))?;
+    let now = inputs::fingerprint(project.root())?;
     let changed: Vec<&str> = now
         .lines()
         .filter(|line| !noted.lines().any(|noted| noted == *line))
@@ -63,25 +47,10 @@ pub(crate) fn check(project: &Project) -> Result<()> {
     Ok(())
 }
 
-/// Returns the git object ID of each source, one per line.
-fn source_ids(project: &Project) -> Result<String> {
-    let id = |source: &str| {
-        let id = git(project, &["rev-parse", &format!("HEAD:{source}")])?;
-        Ok(format!("{source} {id}\n"))
-    };
-    SOURCES.into_iter().map(id).collect()
-}
-
-fn git(project: &Project, arguments: &[&str]) -> Result<String> {
-    let root = project.root().display().to_string();
-    process::stdout_of("git", &[&["-C", &root][..], arguments].concat())
-        .context("failed to query git for the dashboard's sources")
-}
-
 fn folder(project: &Project) -> PathBuf {
     project.root().join("crates").join("page")
 }
 
-fn source_ids_file(project: &Project) -> PathBuf {
+fn fingerprint_file(project: &Project) -> PathBuf {
     folder(project).join("made-from")
 }

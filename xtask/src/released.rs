@@ -105,17 +105,17 @@ impl Release {
     /// Builds the release's `rumormill` binary without optimisation and returns its path.
     fn build(&self, project: &Project, source: &Path) -> Result<PathBuf> {
         let target = directory(project).join(self.version).join("target");
-        let settings =
-            ["incremental=false", "package.rumormill-core.opt-level=0", "package.rumormill-sim.opt-level=0"];
         let mut cargo = cargo_with_shared_build(project, source, &target)?;
         build_binary_and_example(&mut cargo);
         // Dependencies are reused only if their profile is the same as in the project's own builds.
         let profile = source.with_file_name("profile.toml");
         fs::write(&profile, dev_profile(&fs::read_to_string(project.root().join("Cargo.toml"))?))?;
         cargo.arg("--config").arg(profile);
-        for setting in settings {
-            cargo.args(["--config", &format!("profile.dev.{setting}")]);
+        // The releases' own manifests optimise these packages.
+        for package in ["core", "agent", "sim"] {
+            cargo.args(["--config", &format!("profile.dev.package.rumormill-{package}.opt-level=0")]);
         }
+        cargo.args(["--config", "profile.dev.incremental=false"]);
         process::run_step(&format!("compiling rumormill {}", self.version), &mut cargo)?;
         let binary = target.join("debug").join(format!("rumormill{EXE_SUFFIX}"));
         let reported = process::stdout_of(&binary, &["--version"]).unwrap_or_default();
@@ -162,7 +162,7 @@ fn cargo_with_shared_build(project: &Project, root: &Path, target: &Path) -> Res
 }
 
 /// Adds the arguments that build the binary and one example. With `--workspace` and an example, dependencies get the same
-/// features as in `cargo test --workspace`, whose artifacts are then reused.
+/// features as in [`check_relay`] and the build of `testkit`, which then reuse them.
 fn build_binary_and_example(cargo: &mut Command) -> &mut Command {
     cargo.args(["build", "--locked", "--workspace", "--bin", "rumormill", "--example", "shared_config"])
 }

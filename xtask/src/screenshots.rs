@@ -1,11 +1,12 @@
 //! `cargo xtask screenshots`, which runs `tests/e2e/tests/screenshots`.
 
-use crate::{bundle, groups, process, project::Project, tools::Need};
+use crate::{bundle, groups, process, programs, project::Project, tools::Need};
 use anyhow::Result;
 
 pub(crate) fn run(project: &Project) -> Result<()> {
     let tools = bundle::build(project, &[Need::Bundle, Need::Browser])?;
-    let programs = groups::build(project, &[])?;
+    programs::build_binary(project)?;
+    let programs = programs::build_e2e(project)?;
     let mut command = groups::e2e_command(project, &tools, &programs.screenshots);
     // A second browser would lower the frame rate of the animation.
     process::run(command.env("RUST_TEST_THREADS", "1"))

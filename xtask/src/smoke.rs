@@ -5,6 +5,7 @@ use crate::{
     checks::Checks,
     groups,
     isolation::{self, isolated},
+    programs,
     project::Project,
     tools::Need,
 };
@@ -13,7 +14,8 @@ use anyhow::Result;
 pub(crate) fn run(project: &Project) -> Result<()> {
     isolation::check()?;
     let tools = bundle::build(project, &[Need::Bundle, Need::Smoke])?;
-    let programs = groups::build(project, &[])?;
+    programs::build_binary(project)?;
+    let programs = programs::build_e2e(project)?;
     let mut command = groups::e2e_command(project, &tools, &programs.smoke);
     if let Some(firefox) = &tools.firefox {
         command.env("E2E_FIREFOX", firefox);

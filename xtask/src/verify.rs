@@ -1,14 +1,13 @@
 //! `cargo xtask verify`, which runs every check that a change must pass, and `cargo xtask fix`.
 //!
-//! `verify` does not modify the working tree. It compiles all packages with one profile, and the browser
-//! tests and `demo` reuse the resulting binary. Checks that need another profile or run for a long time have
-//! their own commands.
+//! `verify` does not modify the working tree. It runs a plain `cargo test`, the second tier of tests, and the end-to-end
+//! tests, which reuse the binary of `cargo test`. Checks that need a release build or run for a long time have their own commands.
 
 use crate::{
     args::Group,
     bundle,
     checks::{Checks, FORMAT, LINTS},
-    dependencies, embedded, groups, process,
+    dependencies, embedded, groups, process, programs,
     project::Project,
     standalone,
     tools::{self, Need, targets},
@@ -75,7 +74,7 @@ fn check_lints(project: &Project) -> Result<()> {
 /// Runs Clippy on all code. That includes the dashboard, whose tests are compiled for the host.
 fn clippy(project: &Project, options: &[&str], lints: &[&str]) -> Result<()> {
     // `--all-targets` omits the tests of `e2e`, because their manifest sets `test = false`.
-    for targets in [&["--all-targets"][..], &groups::E2E_TARGETS[..]] {
+    for targets in [&["--all-targets"][..], &programs::E2E_TARGETS[..]] {
         let mut command = project.cargo();
         command.args(["clippy", "--workspace"]).args(options).args(targets).arg("--").args(lints);
         process::run(&mut command)?;

@@ -395,6 +395,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "second tier"]
     fn depth_is_bounded_for_every_link_budget() {
         for count in SIZES {
             for links_max in 4..=256 {
@@ -412,6 +413,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "second tier"]
     fn every_link_budget_reaches_each_member_once_from_its_predicted_parent() {
         for count in SIZES {
             let ring: Vec<NodeId> = (0..count).map(name).collect();

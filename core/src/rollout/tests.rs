@@ -199,6 +199,7 @@ fn purge_covers_a_plan_without_options_by_its_timestamp() {
 }
 
 #[test]
+#[ignore = "second tier"]
 fn purge_erases_every_copy_in_any_order_of_events() {
     for seed in 0..500 {
         let mut replicas = ["a", "b", "c"].map(Replica::with_key);

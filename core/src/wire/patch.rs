@@ -124,6 +124,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "second tier"]
     fn edited_frames_arrive_exactly() {
         for seed in 0..40 {
             let mut rng = Rng::new(seed);

@@ -153,6 +153,7 @@ fn write_that_was_lost_with_its_node_does_not_block_acknowledgements() {
 /// Every write has a number of its own. After a node has removed data, an acknowledging peer must not return any
 /// part of it that the node has ever returned.
 #[test]
+#[ignore = "second tier"]
 fn acknowledging_peers_never_return_removed_data_under_random_faults() {
     let mut acknowledged_without_change = 0;
     for seed in 0..400 {

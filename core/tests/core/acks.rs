@@ -103,6 +103,7 @@ fn wait_ends_early_if_there_are_too_few_members() {
 }
 
 #[test]
+#[ignore = "second tier"]
 fn wait_finds_the_only_responsive_member() {
     for survivor in 0..24 {
         let (mut net, mut names) = cluster(24, Tuning::default());
@@ -224,6 +225,7 @@ fn unanswered_request_ends_the_exemption_from_the_limiter() {
 }
 
 #[test]
+#[ignore = "second tier"]
 fn acknowledgements_never_exceed_the_copies_under_random_faults() {
     let mut acknowledged = 0;
     for seed in 0..40 {

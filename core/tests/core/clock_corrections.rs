@@ -72,6 +72,7 @@ fn assert_lease(net: &Net, expected: bool) {
 }
 
 #[test]
+#[ignore = "second tier"]
 fn value_returns_after_repeated_restarts_and_reaches_a_joined_node() {
     for codec in Codec::ALL {
         let mut net = cluster(DAY, HOUR);

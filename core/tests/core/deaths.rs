@@ -143,6 +143,7 @@ fn crash_detection_setting_overrides_the_timeouts() {
 }
 
 #[test]
+#[ignore = "second tier"]
 fn members_that_crash_together_are_marked_down_quickly() {
     for (count, survivors) in [(2, 1), (3, 1), (4, 2), (5, 2), (5, 1), (6, 3), (30, 1), (30, 2)] {
         let names: Vec<String> = (0..count).map(|at| format!("n{at:02}")).collect();

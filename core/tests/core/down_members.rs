@@ -34,6 +34,7 @@ fn restarted_node_learns_of_a_dead_member_from_a_node_that_was_alone() {
 
 /// A long list is compared in parts, and a part without active members has the hash of an empty one.
 #[test]
+#[ignore = "second tier"]
 fn new_node_learns_of_all_dead_members_in_a_long_list() {
     let names: Vec<String> = (0..24).map(|number| format!("n{number:02}")).collect();
     let names: Vec<&str> = names.iter().map(String::as_str).collect();

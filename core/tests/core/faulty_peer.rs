@@ -349,6 +349,7 @@ fn message_with_too_many_writes_is_rejected() {
 
 /// Many rumors each cover a few thousand alternate sequence numbers of one writer.
 #[test]
+#[ignore = "second tier"]
 fn context_gaps_from_rumors_are_bounded() {
     let mut net = two_nodes();
     let mut faulty = FaultyPeer::link(&mut net, "a");
@@ -367,6 +368,7 @@ fn context_gaps_from_rumors_are_bounded() {
 
 /// This test takes minutes if any step is quadratic in the size of a frame.
 #[test]
+#[ignore = "second tier"]
 fn frame_with_many_writes_to_one_entry_is_merged() {
     const MANY: u32 = 16_000;
     let mut net = two_nodes();
@@ -406,6 +408,7 @@ fn send_forged_writers(net: &mut Net, at: &str, name: &str) {
 }
 
 #[test]
+#[ignore = "second tier"]
 fn joining_node_syncs_despite_many_forged_writers() {
     let mut net = two_nodes();
     send_forged_writers(&mut net, "a", "x");
@@ -431,6 +434,7 @@ fn probe_response_does_not_claim_to_be_in_sync() {
 
 /// The combined causal context of the two nodes no longer fits in a frame.
 #[test]
+#[ignore = "second tier"]
 fn oversized_response_is_not_requested_again_immediately() {
     let mut net = two_nodes();
     send_forged_writers(&mut net, "a", &"x".repeat(NODE_ID_BYTES_MAX));

@@ -128,6 +128,7 @@ fn every_field_of_an_instance_replicates_in_both_codecs() {
 }
 
 #[test]
+#[ignore = "second tier"]
 fn hundred_nodes_with_fifty_instances_each_cause_little_traffic() {
     let names: Vec<String> = (0..100).map(|n| format!("node-{n:02}")).collect();
     let names: Vec<&str> = names.iter().map(String::as_str).collect();
@@ -241,6 +242,7 @@ fn maintenance_overrides_health_until_it_is_ended() {
 }
 
 #[test]
+#[ignore = "second tier"]
 fn lists_converge_after_random_changes_losses_and_restarts() {
     for seed in 0..12 {
         let mut net = Net::joined(&ABCDE, Tuning::default());
@@ -390,6 +392,7 @@ fn summary_stays_within_the_limits_of_a_record() {
 }
 
 #[test]
+#[ignore = "second tier"]
 fn instance_outside_the_limits_is_rejected_and_changes_nothing() {
     let mut net = Net::joined(&["a"], Tuning::default());
     let mut checked = instance("shop", 0);

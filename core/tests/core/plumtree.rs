@@ -59,6 +59,7 @@ fn links_are_pruned_to_a_tree_and_lazy_links_only_announce() {
 }
 
 #[test]
+#[ignore = "second tier"]
 fn graft_recovers_write_after_any_single_link_failure() {
     let mut grafts = 0;
     for a in NAMES {

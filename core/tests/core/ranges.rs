@@ -71,6 +71,7 @@ fn range_of_failed_forwarder_is_reassigned() {
 }
 
 #[test]
+#[ignore = "second tier"]
 fn tree_fallback_ends_a_minute_after_last_old_node_stops() {
     let mut net = joined(&[7, 20]);
     for at in [0, 7, 13] {
@@ -96,6 +97,7 @@ fn tree_fallback_ends_a_minute_after_last_old_node_stops() {
 }
 
 #[test]
+#[ignore = "second tier"]
 fn write_crosses_once_to_each_other_zone() {
     let mut net = joined(&[]);
     let zone = |at: u32| {
@@ -155,6 +157,7 @@ fn suspected_gateway_is_bypassed() {
 
 /// Nodes with different limits, or of different versions, have different fingers.
 #[test]
+#[ignore = "second tier"]
 fn write_is_sent_once_to_each_member_if_link_limits_differ() {
     let mut net = joined(&[]);
     for at in 0..COUNT {

@@ -74,6 +74,7 @@ fn member(accusers: &[u8], metadata: &[u8]) -> Vec<u8> {
 
 /// Decodes frames that are filled with minimal items, both at the maximum size and at a smaller size.
 #[test]
+#[ignore = "second tier"]
 fn decoding_memory_is_bounded_by_frame_size() {
     let mut violations = Vec::new();
     let mut measure_in = |codec, what: &str, bytes: Vec<u8>| {

@@ -53,6 +53,7 @@ fn replicate(source: &Store) -> Store {
 }
 
 #[test]
+#[ignore = "second tier"]
 fn store_allocates_few_bytes_per_key() {
     // A stride of 1 writes the keys in ascending order, and a prime scatters them.
     for (key_bytes, stride, bytes_per_key) in [(16, 1, 168), (16, 7_919, 168), (40, 7_919, 232)] {

@@ -276,6 +276,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "second tier"]
     fn shrinking_keeps_only_the_cause_of_the_violation() {
         let mut shrunk = 0;
         for seed in 0..200 {

@@ -77,6 +77,7 @@ mod tests {
     /// Checks the hop limit that `tree_hops` returns against a breadth-first search from every node, for a
     /// range of tree sizes and arities.
     #[test]
+    #[ignore = "second tier"]
     fn tree_depth_never_exceeds_the_formula() {
         for arity in 2..6 {
             let tree = Tree { arity, cycles: true };

@@ -156,6 +156,7 @@ mod tests {
 
     /// Regression test for the problem in prometheus/alertmanager #1449 and #1661.
     #[tokio::test]
+    #[ignore = "second tier"]
     async fn nodes_merge_after_seed_name_gains_addresses() {
         let b1 = start("b1").await;
         set_records(&[&b1]);

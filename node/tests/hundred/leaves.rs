@@ -254,6 +254,7 @@ fn deploy(fixture: &Fixture, hub: &Process) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "second tier"]
 async fn cost_of_a_leaf_is_independent_of_the_fleet_and_all_leaves_fail_over() {
     let _turn = ONE_AT_A_TIME.lock().await;
     rlimit::raise_limit();

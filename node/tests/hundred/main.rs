@@ -203,6 +203,7 @@ fn counts_by_node(nodes: &[NodeHandle], counts: Vec<u64>) -> Vec<(NodeId, u64)> 
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "second tier"]
 async fn writes_reach_every_node_during_churn() {
     let _alone = ONE_AT_A_TIME.lock().await;
     let mut cluster = Cluster::start().await;
@@ -235,6 +236,7 @@ async fn writes_reach_every_node_during_churn() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "second tier"]
 async fn simultaneous_failures_are_detected_without_losing_writes() {
     let _alone = ONE_AT_A_TIME.lock().await;
     let mut cluster = Cluster::start().await;
@@ -260,6 +262,7 @@ async fn simultaneous_failures_are_detected_without_losing_writes() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "second tier"]
 async fn partitioned_halves_converge_after_healing() {
     let _alone = ONE_AT_A_TIME.lock().await;
     let cluster = Cluster::start().await;

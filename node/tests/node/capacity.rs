@@ -155,6 +155,7 @@ mod memory {
     }
 
     #[test]
+    #[ignore = "second tier"]
     fn memory_limit_stops_a_client_that_writes_tiny_keys() {
         const LIMIT: u64 = 2 << 20;
         // The caches of recent rumors, changes and trace records, whose size does not depend on the limit.

@@ -85,6 +85,7 @@ async fn value_that_lost_a_conflict_is_listed_and_can_be_restored() {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "second tier"]
 async fn deleted_prefix_is_restored_from_another_node_after_all_nodes_restart() {
     let key_count = if is_nightly() { 10_000 } else { 1_500 };
     let cluster = Cluster::builder().persistent(true).start(3).await;

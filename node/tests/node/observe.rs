@@ -315,6 +315,7 @@ async fn idle_node_sends_heartbeats() {
 }
 
 #[tokio::test]
+#[ignore = "second tier"]
 async fn slow_observer_gets_count_of_dropped_trace_records() {
     let node = node("busy").start().await.expect("start");
     let mut observer = Observer::connect(&node).await;

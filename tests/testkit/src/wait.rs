@@ -7,7 +7,8 @@ use std::time::{Duration, Instant};
 /// Time limit for a condition. It allows for a busy machine.
 const TIMEOUT: Duration = Duration::from_secs(60);
 
-const POLL_INTERVAL: Duration = Duration::from_millis(20);
+const PAUSE_MIN: Duration = Duration::from_millis(20);
+const PAUSE_MAX: Duration = Duration::from_millis(400);
 
 /// Polls until `condition` returns `true`. Fails if it returns an error, or after a minute.
 pub fn wait_for(what: &str, condition: impl FnMut() -> Result<bool>) -> Result<()> {
@@ -20,9 +21,14 @@ pub(crate) fn wait_at_most(
     mut condition: impl FnMut() -> Result<bool>,
 ) -> Result<()> {
     let started = Instant::now();
-    while !condition()? {
+    loop {
+        let polled_at = Instant::now();
+        if condition()? {
+            return Ok(());
+        }
         ensure!(started.elapsed() < limit, "timed out waiting for {what}");
-        thread::sleep(POLL_INTERVAL);
+        // Many conditions start a process. If they ran back to back, they would starve the nodes that they wait for.
+        let pause = polled_at.elapsed() * 4;
+        thread::sleep(pause.clamp(PAUSE_MIN, PAUSE_MAX));
     }
-    Ok(())
 }

@@ -122,6 +122,7 @@ fn ordinary_restart_does_not_extend_a_protected_value() {
 /// Boards restart with random clocks, lose their disks, and sync with each other and rarely with a hub that never
 /// restarts. The hub must always have exactly the unexpired values, and so must the boards once they have reached it.
 #[test]
+#[ignore = "second tier"]
 fn random_clocks_neither_lose_nor_revive_values() {
     for seed in 0..500 {
         let mut rng = Rng::new(seed);

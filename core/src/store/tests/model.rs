@@ -479,9 +479,16 @@ fn attack(seed: u64) {
     attack.settle_after_batch();
 }
 
-/// Set `ATTACK=n` to run only seed `n`. To run more seeds, use `ATTACKS=200000 cargo test --release -p
-/// rumormill-core random_runs_match_the_model`.
+/// Each run asserts that the stores match the model.
 #[test]
+fn a_few_runs_match_the_model_and_converge() {
+    (0..5).for_each(attack);
+}
+
+/// Set `ATTACK=n` to run only seed `n`. To run more seeds, use `ATTACKS=200000 cargo test --release -p
+/// rumormill-core random_runs_match_the_model -- --ignored`.
+#[test]
+#[ignore = "second tier"]
 fn random_runs_match_the_model_and_converge() {
     let number = |name: &str| env::var(name).ok().and_then(|text| text.parse::<u64>().ok());
     let seeds = match number("ATTACK") {

@@ -118,6 +118,7 @@ fn store_restored_from_old_copy_converges_without_loss() {
 }
 
 #[test]
+#[ignore = "second tier"]
 fn rumor_stays_small_after_a_thousand_restarts() {
     let mut a = store("a");
     let mut other = store("other");
@@ -509,6 +510,7 @@ fn outstanding_requests_are_bounded_by_writer_count() {
 
 /// Models nodes that write once and never return, such as browser tabs and containers with generated names.
 #[test]
+#[ignore = "second tier"]
 fn idle_writers_add_little_to_brief_digest() {
     for (names, most) in [(300, 150), (10_000, 700)] {
         let mut a = store("a");

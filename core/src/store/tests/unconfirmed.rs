@@ -123,6 +123,7 @@ fn restart_with_earlier_clock_uses_later_generation() {
 /// Every second write has a TTL. Those writes are excluded from the causal context after a restart, which
 /// leaves it with thousands of gaps until a peer confirms their expiry times.
 #[test]
+#[ignore = "second tier"]
 fn many_unconfirmed_values_are_confirmed_in_batches() {
     let mut a = store("a");
     let mut b = store("b");

@@ -15,6 +15,7 @@ fn write(store: &mut Store, dice: &mut Rng) {
 }
 
 #[test]
+#[ignore = "second tier"]
 fn commits_survive_a_power_failure_at_any_point() {
     for seed in seeds(60) {
         let mut dice = Rng::new(seed);
@@ -90,6 +91,7 @@ fn flipped_bit_is_detected_or_harmless() {
 }
 
 #[test]
+#[ignore = "second tier"]
 fn running_node_recovers_from_a_flipped_bit() {
     let mut lost = 0;
     for seed in seeds(100) {

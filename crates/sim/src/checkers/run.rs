@@ -540,6 +540,7 @@ mod tests {
     /// checker must report violations. This also shows that the checker's preconditions hold in most
     /// generated scenarios.
     #[test]
+    #[ignore = "second tier"]
     fn broadcast_checker_reports_missing_rumors_and_long_paths() {
         let outcome = |expected: &Scenario, strategy| {
             let tuning = Tuning { strategy, arity: 1, ..expected.tuning };

@@ -79,6 +79,7 @@ fn batches_do_not_grow_for_a_peer_that_has_not_announced_support() {
 }
 
 #[test]
+#[ignore = "second tier"]
 fn first_sync_of_20_mb_takes_about_50_round_trips() {
     for start_node in [start_empty, start_site] {
         let mut sim = cluster_with_data(2, 20);
@@ -93,6 +94,7 @@ fn first_sync_of_20_mb_takes_about_50_round_trips() {
 
 /// With fixed batches, the handoff would move 2.6 MB before its time limit.
 #[test]
+#[ignore = "second tier"]
 fn leaving_node_hands_off_10_mb_within_its_time_limit() {
     let mut sim = cluster_with_data(2, 10);
     impose(&mut sim, Condition::GrowingBatches);
@@ -119,6 +121,7 @@ fn slow_links_keep_small_batches() {
 }
 
 #[test]
+#[ignore = "second tier"]
 fn concurrent_syncs_share_one_budget() {
     let sites = 24;
     let mut sim = cluster_with_data(1 + sites, 3);
@@ -133,6 +136,7 @@ fn concurrent_syncs_share_one_budget() {
 
 /// The link slows down to between 64 and 512 kbit/s, at a random time while the batches grow or are largest.
 #[test]
+#[ignore = "second tier"]
 fn link_that_slows_down_during_a_sync_wastes_few_bytes_and_marks_no_node_down() {
     for seed in swarm_seeds(12, 300) {
         let mut rng = Rng::new(seed);

@@ -80,6 +80,7 @@ impl BusyFleet {
 }
 
 #[test]
+#[ignore = "second tier"]
 fn busy_site_sends_at_most_one_digest_in_six_seconds() {
     let mut fleet = BusyFleet::start();
     let before = fleet.site_digest_count();
@@ -89,6 +90,7 @@ fn busy_site_sends_at_most_one_digest_in_six_seconds() {
 }
 
 #[test]
+#[ignore = "second tier"]
 fn busy_site_repairs_a_lost_write_within_ten_seconds() {
     for heartbeat in [Duration::ZERO, ms(30_000)] {
         let mut fleet = BusyFleet::start();
@@ -108,6 +110,7 @@ fn busy_site_repairs_a_lost_write_within_ten_seconds() {
 }
 
 #[test]
+#[ignore = "second tier"]
 fn digests_of_a_site_do_not_repeat_unchanged_writers() {
     let mut fleet = BusyFleet::start();
     let hub_bytes = fleet.measure_digest_bytes(0..HUBS);
@@ -117,6 +120,7 @@ fn digests_of_a_site_do_not_repeat_unchanged_writers() {
 }
 
 #[test]
+#[ignore = "second tier"]
 fn busy_site_repairs_lost_writes_after_its_digests_were_lost() {
     let mut fleet = BusyFleet::start();
     fleet.set_loss(100_000);

@@ -26,6 +26,7 @@ fn clock_an_hour_ahead_does_not_block_later_writes() {
 }
 
 #[test]
+#[ignore = "second tier"]
 fn cluster_converges_despite_clock_offset_and_drift() {
     let second = 1_000_000;
     for seed in 1..=3 {

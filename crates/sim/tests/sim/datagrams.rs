@@ -5,6 +5,7 @@ use rumormill_core::{Duration, Instant, Strategy, Tuning};
 use rumormill_sim::{Act, Latency, Network, Scenario, Sim, Timed};
 
 #[test]
+#[ignore = "second tier"]
 fn increments_count_once_despite_duplication_reordering_and_loss() {
     let network =
         Network { duplicate_ppm: 300_000, reorder_ppm: 300_000, loss_ppm: 100_000, ..Network::default() };

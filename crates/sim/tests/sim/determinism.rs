@@ -11,6 +11,7 @@ fn hash(scenario: Scenario) -> u64 {
 }
 
 #[test]
+#[ignore = "second tier"]
 fn seed_determines_the_trace_hash() {
     for scenario in named() {
         let once = hash(scenario.clone());
@@ -22,8 +23,9 @@ fn seed_determines_the_trace_hash() {
 }
 
 /// The expected hashes are stored in a file, so that all targets are compared with the same values. After an
-/// intended change to the engine's behaviour, run the tests once with `RUMORMILL_BLESS=1`.
+/// intended change to the engine's behaviour, run `RUMORMILL_BLESS=1 cargo xtask test optimized`.
 #[test]
+#[ignore = "second tier"]
 fn trace_hashes_are_the_same_on_every_target() {
     let mut found = String::new();
     for scenario in named() {
@@ -62,6 +64,7 @@ fn trace_hashes_are_the_same_on_every_target() {
 }
 
 #[test]
+#[ignore = "second tier"]
 fn reading_the_trace_does_not_affect_the_run() {
     let scenario = find("crash-and-restart").expect("a built-in scenario");
     let expected = hash(scenario.clone());
@@ -75,6 +78,7 @@ fn reading_the_trace_does_not_affect_the_run() {
 }
 
 #[test]
+#[ignore = "second tier"]
 fn interactive_run_replays_from_its_recording() {
     let tuning = Tuning { strategy: Strategy::Tree, ..Tuning::default() };
     for seed in 1..6 {
@@ -123,6 +127,7 @@ fn latencies_do_not_depend_on_the_loss_rate() {
 
 /// Clones a simulation halfway through its scenario, with messages in flight and faults active.
 #[test]
+#[ignore = "second tier"]
 fn clone_continues_independently_with_the_same_trace() {
     for mut scenario in named().into_iter().chain((0..4).map(rumormill_sim::swarm::scenario)) {
         scenario.until_us = scenario.until_us.min(ms(20_000));

@@ -5,6 +5,7 @@ use rumormill_sim::{Act, Latency, Network, Scenario};
 
 /// Applies every kind of fault interactively, and then replays the recorded scenario.
 #[test]
+#[ignore = "second tier"]
 fn run_with_every_fault_replays_exactly() {
     let seconds = Duration::from_secs;
     let mut sim = start(Scenario { nodes: 9, seed: 5, ..Scenario::default() });

@@ -14,6 +14,7 @@ fn rolling_scenarios() -> impl Iterator<Item = Scenario> {
 }
 
 #[test]
+#[ignore = "second tier"]
 fn rolling_restarts_over_slow_links_restart_every_node_and_keep_every_key() {
     let mut longest_sync_s = 0;
     for scenario in rolling_scenarios().take(20) {

@@ -17,6 +17,7 @@ fn deletes(sim: &Sim) -> usize {
 /// Keys are deleted on both sides of a partition. Crashed and partitioned members then return with values
 /// whose tombstones the other nodes have already purged.
 #[test]
+#[ignore = "second tier"]
 fn deleted_keys_do_not_reappear_after_tombstones_are_purged() {
     let limits = Limits { deletes_us: Duration::from_secs(10), ..Limits::default() };
     for seed in 1..=6 {

@@ -11,6 +11,7 @@ fn tuned(strategy: Strategy, nodes: u32) -> Sim {
 }
 
 #[test]
+#[ignore = "second tier"]
 fn delivery_path_lists_every_hop_from_the_writer() {
     for strategy in [Strategy::Tree, Strategy::Random, Strategy::Plumtree] {
         let mut sim = tuned(strategy, 30);

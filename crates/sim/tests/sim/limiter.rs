@@ -34,6 +34,7 @@ fn write_a_lot(sim: &mut Sim) {
 }
 
 #[test]
+#[ignore = "second tier"]
 fn bucket_limit_is_enforced_and_deferred_writes_arrive() {
     for strategy in [Strategy::Random, Strategy::Tree, Strategy::Hybrid, Strategy::Plumtree] {
         let limiter = LimiterConfig::Bucket { capacity: 12, refill_per_s: 6, reserve: 3 };

@@ -67,6 +67,7 @@ fn dial_is_refused_by_a_crashed_host_and_times_out_in_a_partition() {
 }
 
 #[test]
+#[ignore = "second tier"]
 fn link_count_stays_within_the_limit() {
     let tuning = Tuning { links_max: 6, fanout: 2, ..Tuning::default() };
     let mut sim = start(Scenario { nodes: 60, tuning, ..Scenario::default() });
@@ -86,6 +87,7 @@ fn link_count_stays_within_the_limit() {
 /// Idle links to earlier random partners are closed without being treated as failures. The links of the
 /// dissemination strategy stay open.
 #[test]
+#[ignore = "second tier"]
 fn idle_cluster_keeps_only_the_links_of_its_strategy() {
     // `made` is the number of links that the strategy needs. The broadcast tree has 28 edges for 15 nodes.
     // With `hybrid`, each of the 200 nodes keeps links to 19 peers at fixed offsets on the member ring.
@@ -104,6 +106,7 @@ fn idle_cluster_keeps_only_the_links_of_its_strategy() {
 /// Each join shifts the positions of the members in the broadcast tree. A node must not dial every member
 /// that is briefly its child.
 #[test]
+#[ignore = "second tier"]
 fn simultaneous_joins_do_not_create_a_full_mesh() {
     for nodes in cases(1, [100, 300]) {
         for strategy in [Strategy::Tree, Strategy::Hybrid, Strategy::Plumtree] {
@@ -125,6 +128,7 @@ fn simultaneous_joins_do_not_create_a_full_mesh() {
 }
 
 #[test]
+#[ignore = "second tier"]
 fn write_crosses_between_zones_once() {
     let mut sim = start(Scenario { nodes: 60, ..Scenario::default() });
     apply(&mut sim, Act::Zones { sizes: vec![12], latency: Latency::Fixed(ms(80)) });

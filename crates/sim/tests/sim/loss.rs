@@ -10,6 +10,7 @@ fn lossy(nodes: u32, seed: u64, percent: u32) -> Scenario {
 }
 
 #[test]
+#[ignore = "second tier"]
 fn hybrid_converges_with_30_percent_loss() {
     for seed in 1..=5 {
         let mut sim = start(lossy(30, seed, 30));
@@ -61,6 +62,7 @@ fn cluster_recovers_from_total_loss() {
 }
 
 #[test]
+#[ignore = "second tier"]
 fn writes_are_announced_only_while_rumors_are_lost() {
     let announced = |sim: &Sim| sim.sent_of_kind(MessageKind::Announce).messages;
     let mut sim = start(lossy(50, 1, 10));

@@ -4,6 +4,7 @@ use rumormill_sim::checkers::agreement::members_agree;
 use rumormill_sim::{Act, Scenario, Sim, Start};
 
 #[test]
+#[ignore = "second tier"]
 fn member_lists_converge_after_a_join_storm() {
     for (nodes, seeds) in [(2, 3), (3, 3), (50, 2), (100, 1)] {
         for seed in 1..=seeds {
@@ -23,6 +24,7 @@ fn member_lists_converge_after_a_join_storm() {
 /// Nodes join in groups of 50. The time limit is short enough that the test fails if a node misses a join and
 /// has to learn of it through anti-entropy, which takes several rounds.
 #[test]
+#[ignore = "second tier"]
 fn member_lists_converge_quickly_after_joins_in_waves() {
     let nodes = 300;
     let wave = 50;
@@ -42,6 +44,7 @@ fn member_lists_converge_quickly_after_joins_in_waves() {
 }
 
 #[test]
+#[ignore = "second tier"]
 fn burst_of_member_updates_is_batched_in_a_large_cluster() {
     let nodes = 600;
     let changes = 200;
@@ -63,6 +66,7 @@ fn burst_of_member_updates_is_batched_in_a_large_cluster() {
 }
 
 #[test]
+#[ignore = "second tier"]
 fn crashed_node_is_marked_down_and_alive_again_after_restart() {
     for seed in 1..=5 {
         let mut sim = start(Scenario { nodes: 20, seed, ..Scenario::default() });
@@ -132,6 +136,7 @@ fn graceful_leave_is_marked_left_not_down() {
 /// All peers that a node is connected to crash, and the node writes and leaves before it can detect the
 /// crashes. It must still hand off its write to another member, and be marked as left instead of down.
 #[test]
+#[ignore = "second tier"]
 fn leaving_node_hands_off_to_other_members_when_its_peers_crash() {
     for seed in 1..=5 {
         let mut sim = start(Scenario { nodes: 60, seed, ..Scenario::default() });

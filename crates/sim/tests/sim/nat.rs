@@ -31,6 +31,7 @@ fn hubs_of(sim: &Sim, node: u32) -> Vec<u32> {
 }
 
 #[test]
+#[ignore = "second tier"]
 fn each_write_reaches_300_outbound_only_nodes_once_and_within_three_hops() {
     let mut sim = hubs_and_spokes(2, 300);
     for (number, writer) in [0, 1, 2, 301].into_iter().cycle().take(20).enumerate() {
@@ -44,6 +45,7 @@ fn each_write_reaches_300_outbound_only_nodes_once_and_within_three_hops() {
 }
 
 #[test]
+#[ignore = "second tier"]
 fn loss_of_a_hub_causes_no_suspicion_and_loses_no_write() {
     for fault in [Act::Crash { node: 0 }, Act::Pause { node: 0 }, Act::Leave { node: 0 }] {
         let mut sim = hubs_and_spokes(3, 20);
@@ -166,6 +168,7 @@ fn private_sites() -> Sim {
 }
 
 #[test]
+#[ignore = "second tier"]
 fn undiallable_members_are_noticed_and_bypassed() {
     let mut sim = private_sites();
     let undiallable: Vec<&str> = engine(&sim, 2).undiallable_members().map(|id| id.as_str()).collect();
@@ -184,6 +187,7 @@ fn undiallable_members_are_noticed_and_bypassed() {
 }
 
 #[test]
+#[ignore = "second tier"]
 fn site_stays_connected_without_its_uplink() {
     let mut sim = private_sites();
     apply(&mut sim, Act::Partition { groups: vec![vec![5, 6, 7]] });

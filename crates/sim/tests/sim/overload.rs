@@ -20,6 +20,7 @@ fn start_overloaded(seed: u64) -> Sim {
 
 /// Without the load estimate, this cluster never forms, and marks members as down thousands of times.
 #[test]
+#[ignore = "second tier"]
 fn overloaded_cluster_forms_and_marks_no_member_down() {
     for seed in 1..=3 {
         let mut sim = start_overloaded(seed);
@@ -35,6 +36,7 @@ fn overloaded_cluster_forms_and_marks_no_member_down() {
 
 /// The limit is the measured rate. Only the nightly run has enough seeds to exceed it.
 #[test]
+#[ignore = "second tier"]
 fn severe_overload_detects_a_frozen_member_and_spares_the_others_in_most_runs() {
     let seeds: Vec<u64> =
         cases(4, 1..=30).filter(|seed| severe_overload_marks_a_running_node_down(*seed)).collect();
@@ -60,6 +62,7 @@ fn severe_overload_marks_a_running_node_down(seed: u64) -> bool {
 }
 
 #[test]
+#[ignore = "second tier"]
 fn timeouts_return_to_normal_after_an_overload() {
     let mut sim = start_overloaded(1);
     run_for(&mut sim, 10_000);

@@ -35,6 +35,7 @@ fn cut_and_heal(scenario: Scenario, inside: Vec<u32>, cut_ms: u64) -> (Sim, u64)
 }
 
 #[test]
+#[ignore = "second tier"]
 fn nodes_converge_within_two_intervals_after_a_partition_heals() {
     for (nodes, seeds) in cases(3, [(2, 20), (3, 20), (10, 10), (100, 1)]) {
         for seed in 1..=seeds {
@@ -54,6 +55,7 @@ fn nodes_converge_within_two_intervals_after_a_partition_heals() {
 /// After a partition, a node marks a member as alive again when it receives that member's handshake. A
 /// handshake lists no services, and the node must not conclude that the member has withdrawn them.
 #[test]
+#[ignore = "second tier"]
 fn healing_a_partition_withdraws_no_service() {
     for seed in 1..=20 {
         let mut sim = start(Scenario { nodes: 5, seed, ..Scenario::default() });
@@ -80,6 +82,7 @@ fn healing_a_partition_withdraws_no_service() {
 /// With these random seeds, one node misses the message in which a member refutes its suspicion after the
 /// partition. All other nodes either receive that message or do not need it.
 #[test]
+#[ignore = "second tier"]
 fn node_that_misses_a_refutation_still_converges() {
     for seed in cases(1, [1, 2]) {
         let mut sim = start(Scenario { nodes: 100, seed, ..Scenario::default() });
@@ -167,6 +170,7 @@ fn single_cut_link_does_not_block_delivery() {
 
 /// The dial rate to unreachable members must not grow during a long partition.
 #[test]
+#[ignore = "second tier"]
 fn dial_rate_stays_bounded_during_a_long_partition() {
     let mut sim = start(Scenario { nodes: 40, ..Scenario::default() });
     run_for(&mut sim, 1_000);

@@ -24,6 +24,7 @@ fn all_know(sim: &Sim, count: u32) -> bool {
 
 /// A node that has marked all members as down rejoins its cluster (foca #15).
 #[test]
+#[ignore = "second tier"]
 fn isolated_node_rejoins_after_marking_all_members_down() {
     for strategy in [Strategy::Random, Strategy::Tree, Strategy::Hybrid, Strategy::Plumtree] {
         let tuning = Tuning { strategy, ..Tuning::default() };
@@ -42,6 +43,7 @@ fn isolated_node_rejoins_after_marking_all_members_down() {
 
 /// All member lists become complete although join messages are lost (foca #15).
 #[test]
+#[ignore = "second tier"]
 fn member_lists_are_complete_despite_lost_join_messages() {
     for seed in 1..=5 {
         let network = Network { loss_ppm: 300_000, ..Network::default() };
@@ -53,6 +55,7 @@ fn member_lists_are_complete_despite_lost_join_messages() {
 
 /// Incarnation numbers stop growing after a mass restart (hashicorp/memberlist #311).
 #[test]
+#[ignore = "second tier"]
 fn incarnations_stabilise_after_a_mass_restart() {
     const NODES: u32 = 100;
     for data in [false, true] {
@@ -80,6 +83,7 @@ fn incarnations_stabilise_after_a_mass_restart() {
 
 /// Members that have left are eventually removed from all lists (hashicorp/memberlist #253).
 #[test]
+#[ignore = "second tier"]
 fn left_members_are_removed_and_can_rejoin() {
     let tuning = Tuning { forget_us: Duration::from_secs(30), ..Tuning::default() };
     let mut sim = start(Scenario { tuning, ..named("left-and-reaped", 40) });
@@ -121,6 +125,7 @@ fn same_name_at_a_new_address_is_the_same_member() {
 
 /// chitchat #119: a small write must not be delayed by the transfer of a large state.
 #[test]
+#[ignore = "second tier"]
 fn node_stays_alive_and_receives_new_writes_during_a_large_repair() {
     let network = Network { bandwidth_bytes_per_s: 2_000_000, ..Network::default() };
     let mut sim = start(Scenario { network, ..named("ten-megabytes-behind", 4) });
@@ -147,6 +152,7 @@ fn node_stays_alive_and_receives_new_writes_during_a_large_repair() {
 /// The anti-entropy digest stays small with more than 500 nodes. Its size was a problem for chitchat
 /// (quickwit #6653).
 #[test]
+#[ignore = "second tier"]
 fn digest_stays_small_with_over_500_writers() {
     const NODES: u32 = 520;
     let mut sim = start(named("five-hundred-writers", NODES));
@@ -167,6 +173,7 @@ fn digest_stays_small_with_over_500_writers() {
 
 /// Repeated restarts of a node leave no state behind that increases idle traffic (chitchat #161 and #23).
 #[test]
+#[ignore = "second tier"]
 fn old_incarnations_do_not_increase_idle_traffic() {
     let tuning = Tuning { forget_us: Duration::from_secs(20), ..Tuning::default() };
     let mut sim = start(Scenario { tuning, ..named("dead-incarnations", 6) });
@@ -211,6 +218,7 @@ fn oversized_value_is_rejected_and_large_value_is_delivered() {
 
 /// Nodes write faster than their links can carry the updates (iroh-gossip #47).
 #[test]
+#[ignore = "second tier"]
 fn write_flood_on_slow_links_leaves_all_nodes_responsive() {
     let network = Network { bandwidth_bytes_per_s: 50_000, ..Network::default() };
     let mut sim = start(Scenario { network, ..named("backpressure", 8) });
@@ -245,6 +253,7 @@ fn replication_resumes_after_a_reconnect() {
 
 /// Some members fail and recover repeatedly (hashicorp/consul #5567, hashicorp/serf #269).
 #[test]
+#[ignore = "second tier"]
 fn flapping_members_cause_no_message_storm() {
     let quiet = {
         let mut sim = start(named("flapping-quiet", 50));
@@ -289,6 +298,7 @@ fn joining_node_receives_a_large_state_completely() {
 
 /// A broadcast terminates instead of circulating forever (scalecube #263).
 #[test]
+#[ignore = "second tier"]
 fn dissemination_terminates_on_high_latency_links() {
     for strategy in [Strategy::Random, Strategy::Tree, Strategy::Hybrid, Strategy::Plumtree] {
         let network = Network { latency: Latency::Fixed(ms(3_000)), ..Network::default() };
@@ -307,6 +317,7 @@ fn dissemination_terminates_on_high_latency_links() {
 /// A node is reachable through only one peer. Each member finds that peer and keeps using it as the relay for
 /// indirect probes, so the node is no longer suspected (hashicorp/consul #5928).
 #[test]
+#[ignore = "second tier"]
 fn suspicions_stop_for_a_node_reachable_through_one_peer() {
     for seed in cases(1, 1..=3) {
         let mut sim = start(Scenario { seed, ..named("one-way-in", 12) });
@@ -325,6 +336,7 @@ fn suspicions_stop_for_a_node_reachable_through_one_peer() {
 
 /// Writes reach and leave a node that can send to only one member (hashicorp/consul #5928).
 #[test]
+#[ignore = "second tier"]
 fn writes_flow_both_ways_for_a_node_that_can_send_to_only_one_peer() {
     for seed in cases(3, 1..=12) {
         let mut sim = start(Scenario { seed, ..named("half-cut", 12) });

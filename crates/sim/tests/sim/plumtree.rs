@@ -26,6 +26,7 @@ fn payload(sim: &Sim) -> u64 {
 }
 
 #[test]
+#[ignore = "second tier"]
 fn steady_state_delivers_each_write_about_once_per_node() {
     for seed in [1, 2] {
         let config = SteadyConfig { seed, nodes: 60, broadcasts: 10, ..SteadyConfig::default() };
@@ -50,6 +51,7 @@ fn steady_state_delivers_each_write_about_once_per_node() {
 }
 
 #[test]
+#[ignore = "second tier"]
 fn tree_recovers_from_crashes_during_a_broadcast() {
     for seed in 1..=6 {
         let mut sim =
@@ -78,6 +80,7 @@ fn tree_recovers_from_crashes_during_a_broadcast() {
 }
 
 #[test]
+#[ignore = "second tier"]
 fn concurrent_writes_are_delivered_despite_loss() {
     for seed in [1, 2] {
         let network = Network { loss_ppm: 150_000, ..Network::default() };
@@ -97,6 +100,7 @@ fn concurrent_writes_are_delivered_despite_loss() {
 }
 
 #[test]
+#[ignore = "second tier"]
 fn broadcasts_bypass_cut_links_and_recover_from_partitions() {
     for seed in [1, 2] {
         let mut sim =
@@ -145,6 +149,7 @@ fn joining_nodes_enter_the_tree_immediately() {
 }
 
 #[test]
+#[ignore = "second tier"]
 fn broadcasts_survive_the_failure_of_half_the_nodes() {
     let result = failures::run(&FailuresConfig::default()).expect("valid");
     assert_eq!((result.failed, result.right_after.len(), result.healed.len()), (50, 5, 5));
@@ -156,6 +161,7 @@ fn broadcasts_survive_the_failure_of_half_the_nodes() {
 }
 
 #[test]
+#[ignore = "second tier"]
 fn seed_determines_the_trace_hash() {
     let run = |seed| {
         let network = Network { loss_ppm: 50_000, ..Network::default() };
@@ -189,6 +195,7 @@ fn strategy_can_be_changed_at_run_time() {
 /// Runs the full protocol, including repair, with 10% loss and crashes during the writes. Every surviving
 /// node must get every write that reached any survivor.
 #[test]
+#[ignore = "second tier"]
 fn fifty_nodes_converge_despite_loss_and_crashes() {
     for seed in [1, 2] {
         let network = Network { loss_ppm: 100_000, ..Network::default() };

@@ -101,6 +101,7 @@ fn paused_node_applies_backpressure() {
 }
 
 #[test]
+#[ignore = "second tier"]
 fn churn_with_persistent_data_loses_no_writes() {
     for seed in 1..=3 {
         let churn = Act::Churn {

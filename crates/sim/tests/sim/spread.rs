@@ -12,6 +12,7 @@ fn random(nodes: u32, mode: Mode, runs: u32) -> SpreadConfig {
 }
 
 #[test]
+#[ignore = "second tier"]
 fn hybrid_reaches_a_hundred_nodes_in_two_hops_with_one_message_each() {
     for result in runs(SpreadConfig { runs: 20, ..SpreadConfig::default() }) {
         assert_eq!(
@@ -23,6 +24,7 @@ fn hybrid_reaches_a_hundred_nodes_in_two_hops_with_one_message_each() {
 }
 
 #[test]
+#[ignore = "second tier"]
 fn tree_reaches_a_hundred_nodes_in_seven_hops_with_198_messages() {
     for strategy in [Strategy::Tree, Strategy::Hybrid] {
         for result in runs(SpreadConfig { strategy, runs: 20, ..SpreadConfig::default() }) {
@@ -39,6 +41,7 @@ fn tree_reaches_a_hundred_nodes_in_seven_hops_with_198_messages() {
 }
 
 #[test]
+#[ignore = "second tier"]
 fn tree_hops_and_messages_stay_within_theoretical_bounds() {
     for arity in [2, 3, 4, 8] {
         for nodes in [1, 2, 3, 10, 64, 65] {
@@ -56,6 +59,7 @@ fn tree_hops_and_messages_stay_within_theoretical_bounds() {
 /// The mean number of rounds that push gossip needs to reach n nodes is close to log2 n + ln n. This formula
 /// (Pittel 1987) holds only up to an additive constant, so the tolerance of two rounds is empirical.
 #[test]
+#[ignore = "second tier"]
 fn random_push_rounds_match_theory() {
     for (nodes, seeds) in cases(2, [(10, 40), (100, 20), (1_000, 2)]) {
         let expected = theory::push_rounds(nodes);
@@ -68,6 +72,7 @@ fn random_push_rounds_match_theory() {
 }
 
 #[test]
+#[ignore = "second tier"]
 fn push_pull_beats_push_and_pull_and_matches_theory() {
     let mean = |mode| {
         let results = runs(random(100, mode, 10));
@@ -83,6 +88,7 @@ fn push_pull_beats_push_and_pull_and_matches_theory() {
 }
 
 #[test]
+#[ignore = "second tier"]
 fn under_loss_tree_misses_nodes_and_hybrid_reaches_all() {
     let config = SpreadConfig { loss_ppm: 200_000, runs: 5, ..SpreadConfig::default() };
     let tree = runs(SpreadConfig { strategy: Strategy::Tree, ..config.clone() });

@@ -118,6 +118,7 @@ const REGRESSIONS: [&str; 48] = [
 ];
 
 #[test]
+#[ignore = "second tier"]
 fn regression_scenarios_violate_no_property() {
     for text in REGRESSIONS {
         let scenario: ExtendedScenario = serde_json::from_str(text).expect("a scenario");
@@ -138,16 +139,19 @@ fn check_swarm(seeds: std::ops::Range<u64>, generate: fn(u64) -> ExtendedScenari
 }
 
 #[test]
+#[ignore = "second tier"]
 fn every_property_holds_in_the_swarm() {
     check_swarm(swarm_seeds(60, 300), swarm::extended_scenario);
 }
 
 #[test]
+#[ignore = "second tier"]
 fn every_guarantee_holds_in_the_rollout_swarm() {
     check_swarm(swarm_seeds(100, 2_000), swarm::rollout_scenario);
 }
 
 #[test]
+#[ignore = "second tier"]
 fn no_committed_write_is_lost_when_the_power_fails_everywhere() {
     for seed in swarm_seeds(30, 300) {
         let scenario = swarm::power_scenario(seed);
@@ -157,6 +161,7 @@ fn no_committed_write_is_lost_when_the_power_fails_everywhere() {
 }
 
 #[test]
+#[ignore = "second tier"]
 fn healing_partition_marks_no_reachable_member_down() {
     for seed in swarm_seeds(2, 8) {
         let checked = check_until_settled(&swarm::cut_scenario(seed)).expect("generated scenarios are valid");
@@ -165,6 +170,7 @@ fn healing_partition_marks_no_reachable_member_down() {
 }
 
 #[test]
+#[ignore = "second tier"]
 fn every_property_holds_with_thousands_of_keys() {
     // These are the lowest seeds whose scenarios each take well under a second in an optimised build.
     for seed in cases(2, [3, 6, 7, 16, 18, 19]) {
@@ -177,6 +183,7 @@ fn every_property_holds_with_thousands_of_keys() {
 }
 
 #[test]
+#[ignore = "second tier"]
 fn every_property_holds_with_growing_batches() {
     for seed in cases(1, [7, 3, 6, 16, 18, 19]) {
         let mut scenario = ExtendedScenario::from(swarm::large_scenario(seed));
@@ -190,6 +197,7 @@ fn every_property_holds_with_growing_batches() {
 }
 
 #[test]
+#[ignore = "second tier"]
 fn generated_scenarios_are_valid_deterministic_and_serializable() {
     for seed in 0..300 {
         let scenario = swarm::scenario(seed);
@@ -202,6 +210,7 @@ fn generated_scenarios_are_valid_deterministic_and_serializable() {
 }
 
 #[test]
+#[ignore = "second tier"]
 fn checkers_do_not_affect_the_run() {
     for seed in cases(1, [3, 7, 8, 20, 33]) {
         let scenario = swarm::scenario(seed);
@@ -220,6 +229,7 @@ fn checkers_do_not_affect_the_run() {
 }
 
 #[test]
+#[ignore = "second tier"]
 fn checked_run_has_the_trace_of_a_plain_run() {
     for seed in swarm_seeds(8, 200) {
         let mut scenario =

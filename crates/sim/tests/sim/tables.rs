@@ -5,6 +5,7 @@ use rumormill_sim::tables::{self, arrival, edits, formation, idle, split};
 const REPAIRED: [Strategy; 2] = [Strategy::Hybrid, Strategy::Plumtree];
 
 #[test]
+#[ignore = "second tier"]
 fn concurrent_edits_settle_with_messages_linear_in_nodes_and_edits() {
     for seed in [1, 2] {
         for strategy in REPAIRED {
@@ -26,6 +27,7 @@ fn concurrent_edits_settle_with_messages_linear_in_nodes_and_edits() {
 }
 
 #[test]
+#[ignore = "second tier"]
 fn healed_partition_converges_within_two_intervals_with_little_traffic() {
     for strategy in REPAIRED {
         for writes in [200, 2_000] {
@@ -40,6 +42,7 @@ fn healed_partition_converges_within_two_intervals_with_little_traffic() {
 }
 
 #[test]
+#[ignore = "second tier"]
 fn idle_traffic_per_node_is_low_and_independent_of_cluster_size() {
     for strategy in REPAIRED {
         let [small, large] = [20, 100].map(|nodes| idle::run(nodes, strategy, Duration::from_secs(10), 1));
@@ -50,6 +53,7 @@ fn idle_traffic_per_node_is_low_and_independent_of_cluster_size() {
 }
 
 #[test]
+#[ignore = "second tier"]
 fn impaired_members_cause_little_traffic_and_no_false_deaths() {
     let watched = |processes| detection::run(Tuning::default(), 0, processes, 1);
     let calm = watched(Processes::Steady);
@@ -74,6 +78,7 @@ fn impaired_members_cause_little_traffic_and_no_false_deaths() {
 }
 
 #[test]
+#[ignore = "second tier"]
 fn every_write_reaches_every_node() {
     for strategy in REPAIRED {
         for loss_ppm in [0, 50_000] {
@@ -87,6 +92,7 @@ fn every_write_reaches_every_node() {
 /// A node forwards each write to 13 peers, and its rate limiter allows 128 messages per second. Throttling
 /// therefore adds at most about 100 ms to each of the two hops that a write takes.
 #[test]
+#[ignore = "second tier"]
 fn throttled_writes_do_not_wait_for_repair() {
     let arrival = arrival::run(50, 3_000, Strategy::Hybrid, 0, 1);
     assert!(arrival.took.is_some_and(|took| took < Duration::from_millis(300)), "{arrival:?}");
@@ -101,6 +107,7 @@ fn ten_simultaneous_joiners_learn_all_members_from_the_seed() {
 /// Forming a cluster must be cheap. When 1,000 nodes share two CPUs, unnecessary links and member lists leave
 /// them no time to respond to probes.
 #[test]
+#[ignore = "second tier"]
 fn three_hundred_simultaneous_joiners_need_few_dials_and_little_traffic() {
     let formed = formation::run(300, 1, |_, _| {});
     assert!(formed.took.is_some_and(|took| took < Duration::from_secs(3)), "{formed:?}");

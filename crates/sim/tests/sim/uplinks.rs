@@ -90,6 +90,7 @@ impl Transfer {
 }
 
 #[test]
+#[ignore = "second tier"]
 fn random_transfers_make_progress_and_waste_few_bytes() {
     let mut failures = Vec::new();
     for seed in swarm_seeds(60, 2_000) {

@@ -70,6 +70,7 @@ impl Network {
 
 /// The limits are those of challenge 3e. A write's stable latency ends with the last read that misses it.
 #[test]
+#[ignore = "second tier"]
 fn broadcast_stays_within_gossip_glomers_limits() {
     let mut network = Network::start();
     network.run(1_000);

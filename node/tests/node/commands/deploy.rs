@@ -239,24 +239,25 @@ fn systemd_unit_does_not_start_without_its_key() {
 #[cfg(unix)]
 #[test]
 fn systemd_reload_signals_the_node_only_if_the_configuration_is_valid() {
-    use std::os::unix::process::ExitStatusExt;
-    const SIGHUP: i32 = 1;
-    const SIGKILL: i32 = 9;
-
     let script = text_after("ExecReload=/bin/sh -c ", UNIT).trim_matches('\'');
     let script = script.replace("/usr/local/bin/rumormill", env!("CARGO_BIN_EXE_rumormill"));
-    for (file, signal) in [(NODE_PATH, SIGHUP), ("/missing/node.yaml", SIGKILL)] {
-        let mut main = Running(Command::new("sleep").arg("60").spawn().expect("run sleep"));
+    for (file, is_valid) in [(NODE_PATH, true), ("/missing/node.yaml", false)] {
+        // A program without its own handler would ignore SIGHUP if the tests run under `nohup`.
+        let node = Process::start("systemd-reload", "127.0.0.1:0", &["--drain-ms", "0"]);
         let mut reload = Command::new("/bin/sh");
         reload.args(["-c", &script.replace("/etc/rumormill/node.yaml", file)]);
         // An empty PATH shows that the command needs no other program.
-        reload.env_clear().env("PATH", "").env("MAINPID", main.0.id().to_string());
+        reload.env_clear().env("PATH", "").env("MAINPID", node.running.0.id().to_string());
         let reloaded = reload.output().expect("run the shell");
-        assert_eq!(reloaded.status.success(), signal == SIGHUP, "{}", text(&reloaded.stderr));
-        if signal == SIGKILL {
-            main.0.kill().expect("kill sleep");
+        assert_eq!(reloaded.status.success(), is_valid, "{}", text(&reloaded.stderr));
+        if is_valid {
+            until("the reload", || node.logged("reloaded the configuration"));
         }
-        assert_eq!(main.0.wait().expect("wait").signal(), Some(signal), "{file}");
+        // The node handles a pending signal while it serves this request.
+        node.request(&["status"]);
+        super::terminate(&node.running.0);
+        until("the end of the log", || node.logged("stopped"));
+        assert_eq!(node.times_logged("reloaded the configuration"), usize::from(is_valid), "{file}");
     }
 }
 

@@ -236,6 +236,7 @@ fn revocations_are_exported_on_request_and_restored_by_an_admin() {
 /// each sync; the first stall outlasts the ten seconds for which a starting node waits for a peer.
 #[test]
 #[cfg(unix)]
+#[ignore = "second tier"]
 fn rolling_update_with_stalled_syncs_loses_nothing() {
     let limiter = r#"{"bucket":{"capacity":8,"refill_per_s":30,"reserve":2}}"#;
     let start = |name: &str, peers: &[Process]| {

@@ -98,6 +98,7 @@ fn leaf_serves_only_its_prefixes_also_without_a_hub() {
 }
 
 #[test]
+#[ignore = "second tier"]
 fn removal_reaches_every_hub_and_survives_a_rebuild() {
     let mut hub = Hub::start("removal");
     hub.0.run("rumormill set shop/a one");
@@ -202,6 +203,7 @@ fn consumers_keep_their_files_while_a_prefix_or_a_service_is_withdrawn() {
 }
 
 #[test]
+#[ignore = "second tier"]
 fn reads_in_progress_do_not_report_withdrawn_keys_as_absent() {
     let hub = Hub::start("reads");
     // The listing must be larger than the buffers of its connection.

@@ -64,6 +64,7 @@ fn upgrade_request(path: &str, protocol: &str) -> String {
 /// See moby/moby #31540 and containerd/containerd #12462.
 #[test]
 #[cfg(unix)]
+#[ignore = "second tier"]
 fn blocked_log_pipe_does_not_block_node() {
     let mut command = rumormill(&["run", "--insecure", "--name", "unread", "--listen", "127.0.0.1:0"]);
     let mut running = Running(command.stderr(Stdio::piped()).spawn().expect("run rumormill"));
@@ -306,6 +307,7 @@ fn watch_resumes_after_node_restart() {
 /// that the test waits for the keep-alive timeout only once.
 #[test]
 #[cfg(unix)]
+#[ignore = "second tier"]
 fn unresponsive_observers_and_watched_nodes_time_out() {
     let node = Process::start("awake", "127.0.0.1:0", &["--insecure"]);
     let observe = || begun(&node, &upgrade_request("/observe", "rumormill.observe.v1"));
@@ -564,12 +566,14 @@ fn commands_succeed_on_broken_pipe() {
 /// for the deleted values that the history keeps.
 #[test]
 #[cfg(target_os = "linux")]
+#[ignore = "second tier"]
 fn deleting_keys_releases_memory() {
     check_released_memory(&["--insecure"], 16 * 1_024);
 }
 
 #[test]
 #[cfg(target_os = "linux")]
+#[ignore = "second tier"]
 fn deleting_keys_releases_memory_without_a_history() {
     check_released_memory(&["--insecure", "--history-bytes-max", "0"], 0);
 }

@@ -38,6 +38,7 @@ async fn rollback_is_exact_after_kills_of_a_single_node() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "second tier"]
 async fn rollback_is_exact_after_kills_in_a_cluster() {
     let writer = Process::start("kills-writer", &free_ports(1), &[]);
     let _other = Process::start("kills-other", &free_ports(1), &["--join", &writer.url]);

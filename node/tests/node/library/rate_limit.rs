@@ -163,6 +163,7 @@ async fn segment_has_its_released_format() {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "second tier"]
 async fn million_users_and_a_restart_in_every_window_leave_the_store_usable() {
     let builder = Cluster::builder().persistent(true);
     let cluster = builder

@@ -56,6 +56,7 @@ fn merge_error<T: std::fmt::Debug>(result: Result<T, ValueError>) -> MergeError 
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "second tier"]
 async fn set_converges_under_random_partitions_and_restarts() {
     for seed in 0..10 {
         let cluster = Cluster::builder().seed(seed).persistent(true).start(4).await;

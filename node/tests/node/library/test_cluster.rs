@@ -53,6 +53,7 @@ fn record_run(cluster_seed: u64) -> String {
 }
 
 #[test]
+#[ignore = "second tier"]
 fn same_seed_repeats_every_event() {
     let first = record_run(1);
     for _ in 0..3 {

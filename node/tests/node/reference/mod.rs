@@ -1,7 +1,7 @@
 //! Checks that the generated pages of the manual match the code. To regenerate them, run:
 //!
 //! ```text
-//! UPDATE_DOCS=1 cargo test --workspace --test node reference::
+//! UPDATE_DOCS=1 cargo test --test node reference::
 //! ```
 
 mod cli;
@@ -13,7 +13,7 @@ use std::path::Path;
 use std::{env, fs};
 
 /// The command that regenerates the pages.
-const UPDATE: &str = "UPDATE_DOCS=1 cargo test --workspace --test node reference::";
+const UPDATE: &str = "UPDATE_DOCS=1 cargo test --test node reference::";
 
 #[test]
 fn cli_reference_matches_help_output() {

@@ -25,6 +25,7 @@ mod servers;
 
 use libtest_mimic::{Completion, Trial};
 use rumormill_testkit::testing::until_within;
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use std::process::{Command, ExitCode};
 use std::time::Duration;
 
@@ -41,7 +42,9 @@ macro_rules! trials {
 }
 
 fn main() -> ExitCode {
-    rumormill_node::rlimit::raise_limit();
+    // Some tests open thousands of connections, and fail with a clear error if the limit stays too low.
+    let limit = getrlimit(Resource::Nofile);
+    let _ = setrlimit(Resource::Nofile, Rlimit { current: limit.maximum, ..limit });
     let mut trials = trials![
         prometheus::consul_sd_sees_every_change,
         prometheus::http_sd_sees_every_change,

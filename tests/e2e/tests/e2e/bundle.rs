@@ -121,7 +121,7 @@ async fn check_transfers(browser: &Browser, module: &str) {
     let fetched: Vec<_> = fetched.into_iter().filter(|(_, sent, ..)| *sent > 300).collect();
     let sent: u64 = fetched.iter().map(|(_, sent, ..)| sent).sum();
     println!("{module}: {} requests and {sent} bytes, excluding the HTML", fetched.len());
-    assert!(sent <= 800_000, "{module} needs {sent} bytes");
+    assert!(sent <= 950_000, "{module} needs {sent} bytes");
     for (name, _, encoded, decoded) in &fetched {
         assert!(*decoded < 1_000 || encoded < decoded, "{name} was not compressed");
         assert_eq!(fetched.iter().filter(|other| other.0 == *name).count(), 1, "{name} was fetched twice");

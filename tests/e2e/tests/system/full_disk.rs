@@ -1,7 +1,6 @@
 //! Nodes whose disk is full. Each test mounts a small file system in a private mount namespace.
 
-use crate::{Process, client, data_directory, output, text, until};
-use reqwest::Method;
+use crate::{Process, data_directory, durable, output, text, until};
 use serde_json::{Value, json};
 use std::io::Read;
 use std::path::PathBuf;
@@ -12,11 +11,9 @@ pub(crate) fn node_with_a_full_disk_keeps_serving_and_reports_it() {
     let filler = disk.path.join("filler");
     std::fs::write(&filler, vec![0; 1_900_000]).expect("almost fill the disk");
     let node = Process::start_with_data("full", "127.0.0.1:0", &disk.path, &[]);
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
     let write = |number: u32| {
         let value = json!({ "value": "x".repeat(50_000) });
-        let path = format!("keys/large/{number}?durable=true");
-        runtime.block_on(client(&node.url).send::<Value>(Method::PUT, &path, Some(&value)))
+        durable::change(&node, "PUT", &format!("large/{number}"), Some(&value))
     };
     let mut writes = 0;
     let refused = loop {
@@ -25,8 +22,8 @@ pub(crate) fn node_with_a_full_disk_keeps_serving_and_reports_it() {
             break error;
         }
     };
-    assert_eq!(refused.status().map(|status| status.as_u16()), Some(507), "{refused}");
-    assert!(refused.to_string().contains("the write was applied and will be replicated"), "{refused}");
+    assert_eq!(refused.status, 507, "{refused:?}");
+    assert!(refused.body.contains("the write was applied and will be replicated"), "{refused:?}");
     let why = |node: &Process| node.request(&["status"])["disk"]["refused"].as_str().map(str::to_owned);
     assert!(why(&node).is_some_and(|why| why.contains("No space left")), "{:?}", why(&node));
     assert_eq!(
@@ -65,14 +62,12 @@ impl SmallDisk {
 
 /// Writes a value of this size and waits until it is on disk. Returns `false` if the node responds with 507.
 fn write_durably(node: &Process, key: &str, bytes: usize) -> bool {
-    change_durably(node, Method::PUT, key, Some(&json!({ "value": "x".repeat(bytes) })))
+    change_durably(node, "PUT", key, Some(&json!({ "value": "x".repeat(bytes) })))
 }
 
-fn change_durably(node: &Process, method: Method, key: &str, body: Option<&Value>) -> bool {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
-    let path = format!("keys/{key}?durable=true");
-    let result = runtime.block_on(client(&node.url).send::<Value>(method, &path, body));
-    result.inspect_err(|error| assert_eq!(error.status().map(u16::from), Some(507), "{error}")).is_ok()
+fn change_durably(node: &Process, method: &str, key: &str, body: Option<&Value>) -> bool {
+    let result = durable::change(node, method, key, body);
+    result.inspect_err(|response| assert_eq!(response.status, 507, "{response:?}")).is_ok()
 }
 
 /// Writes the keys `0`, `1`, ... until the disk is full. Returns the number of keys.
@@ -110,7 +105,7 @@ pub(crate) fn deletes_in_several_commits_free_a_full_disk() {
         let disk = SmallDisk::mount("several", 4_096);
         let node = Process::start_with_data("a", "127.0.0.1:0", &disk.path, &[]);
         let keys = fill(&node, 50_000);
-        let delete = |key: usize| change_durably(&node, Method::DELETE, &key.to_string(), None);
+        let delete = |key: usize| change_durably(&node, "DELETE", &key.to_string(), None);
         // The disk is still full, so these deletes take effect without being saved.
         (0..first_count).for_each(|key| _ = delete(key));
         until("a durable write", || write_durably(&node, "after", 10).then_some(()));

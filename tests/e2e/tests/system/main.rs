@@ -6,6 +6,7 @@
 mod consumers;
 mod deployments;
 mod examples;
+mod durable;
 mod full_disk;
 mod leaves;
 mod machines;
@@ -23,9 +24,6 @@ mod stalled_disk;
 mod tutorial;
 
 use libtest_mimic::{Completion, Trial};
-use rumormill_node::builder::DEFAULT_CLUSTER;
-use rumormill_node::client::Client;
-use rumormill_node::trust::file;
 use rumormill_testkit::fixture;
 use rumormill_testkit::testing::*;
 use std::process::{Command, ExitCode};
@@ -193,10 +191,4 @@ fn trial(name: &str, requirement: Requirement, test: fn()) -> Trial {
         test();
         Ok(Completion::Completed)
     })
-}
-
-/// Returns a client that has the cluster key of the nodes.
-fn client(url: &str) -> Client {
-    let keys = file::read(&home().join("rumormill").join("key")).expect("the key file exists");
-    Client::new(url).expect("a node's URL").with_keys(&keys, DEFAULT_CLUSTER)
 }

@@ -1,8 +1,7 @@
 //! A node whose file system is frozen, like a network volume that has stalled.
 
-use crate::{Process, Running, client, data_directory, free_ports, succeeds, text, until};
-use reqwest::Method;
-use serde_json::{Value, json};
+use crate::{Process, Running, data_directory, durable, free_ports, succeeds, text, until};
+use serde_json::json;
 use std::io::{BufRead, BufReader, Write};
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
@@ -66,17 +65,15 @@ pub(crate) fn stalled_disk_is_reported_and_no_request_waits_forever() {
         Process::start_with_data("a", "127.0.0.1:0", &volume.path.join("data"), &["--consul", &consul]);
     // After a failure, the volume must be dropped before the node.
     let mut volume = volume;
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
     let body = json!({ "value": 1 });
-    let write_durably =
-        || runtime.block_on(client(&node.url).send::<Value>(Method::PUT, "keys/k?durable=true", Some(&body)));
+    let write_durably = || durable::change(&node, "PUT", "k", Some(&body));
     let authorization = format!("Authorization: Bearer {}", succeeds(&["token", "--role", "admin"]).trim());
     let get = |path: &str| curl(&["--header", &authorization, &format!("{}{path}", node.url)]);
     let status = || succeeds(&["status", "--url", &node.url]);
     until("readiness", || get("/readyz").ends_with("HTTP 200").then_some(()));
 
     volume.fsfreeze("--freeze");
-    let error = write_durably().expect_err("the disk has stalled").to_string();
+    let error = write_durably().expect_err("the disk has stalled").body;
     assert!(error.contains("the write was applied"), "{error}");
     assert!(error.contains("the disk of the data directory has not responded"), "{error}");
     let register = format!("http://{consul}/v1/agent/service/register");

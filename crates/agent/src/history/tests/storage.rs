@@ -6,6 +6,7 @@ use crate::history::state::HistorySettings;
 use crate::history::{FILE, HistoryError, imitation, load};
 
 #[test]
+#[ignore = "second tier"]
 fn busy_key_stays_within_the_limit_and_does_not_evict_quiet_keys() {
     let directory = Directory::default();
     let mut a = Replica::open(store("a"), Some(&directory), SMALL);
@@ -31,6 +32,7 @@ fn busy_key_stays_within_the_limit_and_does_not_evict_quiet_keys() {
 }
 
 #[test]
+#[ignore = "second tier"]
 fn short_lived_keys_do_not_evict_the_versions_of_lasting_keys() {
     let mut a = Replica::open(store("a"), None, SMALL);
     a.set("app/retired", "lasting");
@@ -139,6 +141,7 @@ fn damaged_or_outdated_file_keeps_intact_versions_but_is_not_trusted() {
 }
 
 #[test]
+#[ignore = "second tier"]
 fn overwrites_stay_within_the_default_limit() {
     let is_nightly = std::env::var_os("RUMORMILL_NIGHTLY").is_some_and(|value| value == "1");
     // The smaller number still fills the history twice.

@@ -134,6 +134,7 @@ fn network_checks_are_limited_but_can_be_replaced_at_the_limit() {
 }
 
 #[test]
+#[ignore = "second tier"]
 fn engine_accepts_a_full_registry() {
     for (checks, id_bytes) in [(2, 250), (32, 480)] {
         let mut registry = ServiceRegistry::default();

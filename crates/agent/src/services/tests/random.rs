@@ -239,6 +239,7 @@ impl Run {
 }
 
 #[test]
+#[ignore = "second tier"]
 fn random_operations_and_restarts_match_the_model() {
     for seed in 0..200 {
         let mut run = Run {

@@ -7,6 +7,7 @@ use rumormill_agent::write::ValidatedChange;
 use rumormill_core::{Duration, Status};
 
 #[test]
+#[ignore = "second tier"]
 fn value_that_a_fast_clock_expired_returns_although_all_nodes_have_restarted() {
     let lease = key("lease");
     let mut cluster = Cluster::new(2, &[], Options::default());

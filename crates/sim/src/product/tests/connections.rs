@@ -45,6 +45,7 @@ fn site_report(cluster: &Cluster) -> MachineView {
 }
 
 #[test]
+#[ignore = "second tier"]
 fn five_outages_of_the_only_hub_reject_no_good_bundle() {
     let mut cluster = fleet(1);
     deploy(&mut cluster, "two", &Files::default());

@@ -3,8 +3,9 @@
 use crate::product::operator::run_seed;
 use crate::product::{chunks, leaves, recovery};
 
-/// After an intended change of behaviour, run this test once with `RUMORMILL_BLESS=1`.
+/// After an intended change of behaviour, run `RUMORMILL_BLESS=1 cargo xtask test optimized`.
 #[test]
+#[ignore = "second tier"]
 fn trace_hashes_are_the_same_on_every_target() {
     let mut found = String::new();
     for seed in 2..8 {

@@ -123,6 +123,7 @@ fn failure_of_a_staged_machine_belongs_to_its_rollout() {
 }
 
 #[test]
+#[ignore = "second tier"]
 fn other_writes_do_not_displace_a_candidate() {
     let mut cluster = shop();
     set(&mut cluster, "db/max_connections", "100");
@@ -138,6 +139,7 @@ fn other_writes_do_not_displace_a_candidate() {
 }
 
 #[test]
+#[ignore = "second tier"]
 fn partial_name_old_change_and_later_change_are_no_evidence() {
     let mut cluster = shop();
     set(&mut cluster, "db/old", "first");

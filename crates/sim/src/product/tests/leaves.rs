@@ -58,6 +58,7 @@ fn deploy(cluster: &mut Cluster, revision: &str, files: &Files) {
 }
 
 #[test]
+#[ignore = "second tier"]
 fn halt_holds_on_a_hub_that_lacks_the_bundle() {
     let mut cluster = fleet();
     deploy(&mut cluster, "one", &Files::default());

@@ -138,6 +138,7 @@ fn key_that_was_deleted_before_a_join_is_deleted_again() {
 }
 
 #[test]
+#[ignore = "second tier"]
 fn every_node_accepts_a_time_during_a_burst() {
     let mut cluster = cluster(3);
     cluster.wait(10);

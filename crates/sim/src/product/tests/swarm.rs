@@ -17,22 +17,34 @@ fn seeds() -> Range<u64> {
     start.parse().expect("a number")..end.parse().expect("a number")
 }
 
+/// The checkers panic if a guarantee is broken.
 #[test]
+fn one_run_of_each_swarm_keeps_the_guarantees() {
+    for run_seed in [operator::run_seed, recovery::run_seed, chunks::run_seed, leaves::run_seed] {
+        assert!(!run_seed(0, false).counts.is_empty(), "the run did nothing");
+    }
+}
+
+#[test]
+#[ignore = "second tier"]
 fn all_features_keep_their_guarantees_together() {
     run_swarm(operator::run_seed, check_coverage);
 }
 
 #[test]
+#[ignore = "second tier"]
 fn updates_disks_and_rebuilds_keep_the_data() {
     run_swarm(recovery::run_seed, check_recovery_coverage);
 }
 
 #[test]
+#[ignore = "second tier"]
 fn retained_bundles_keep_their_chunks() {
     run_swarm(chunks::run_seed, check_chunk_coverage);
 }
 
 #[test]
+#[ignore = "second tier"]
 fn leaves_keep_their_guarantees() {
     run_swarm(leaves::run_seed, check_leaf_coverage);
 }

@@ -114,6 +114,7 @@ fn check_rule(sim: &Sim, rule: RolloutRule, guarantee: u8) -> ExtendedScenario {
 }
 
 #[test]
+#[ignore = "second tier"]
 fn hundred_participants_add_less_than_a_second_per_wave() {
     let mut sim = cluster(100);
     step(&mut sim, rollout("new"));
@@ -196,6 +197,7 @@ fn commit_that_is_lost_with_its_writer_is_repeated() {
 }
 
 #[test]
+#[ignore = "second tier"]
 fn only_the_closed_plan_remains_after_the_reports_have_expired() {
     let mut sim = cluster(3);
     step(&mut sim, rollout("new"));
@@ -291,6 +293,7 @@ fn without_the_plan_timestamp_a_commit_overwrites_an_emergency_write() {
 }
 
 #[test]
+#[ignore = "second tier"]
 fn without_the_commit_the_outcome_is_false() {
     let mut sim = cluster(3);
     step(&mut sim, rollout("new"));
@@ -298,6 +301,7 @@ fn without_the_commit_the_outcome_is_false() {
 }
 
 #[test]
+#[ignore = "second tier"]
 fn without_the_commit_a_good_rollout_with_an_ample_deadline_stalls() {
     let mut sim = cluster(3);
     step(&mut sim, timed_rollout("new", SOAK_MS, 3_000_000));

@@ -18,6 +18,7 @@ fn without_live_participants_a_late_death_spreads() {
 }
 
 #[test]
+#[ignore = "second tier"]
 fn swarm_detects_the_omission_of_live_participants() {
     let violates_guarantee = |seed| {
         let mut scenario = swarm::rollout_scenario(seed);
@@ -47,6 +48,7 @@ fn isolated_last_participant_does_not_commit_alone() {
 }
 
 #[test]
+#[ignore = "second tier"]
 fn participant_that_reconnects_before_the_deadline_does_not_commit_an_aborted_value() {
     for delay_ms in (0..2_000).step_by(100) {
         let mut sim = isolate_last_participant();

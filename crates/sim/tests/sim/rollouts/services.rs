@@ -15,6 +15,7 @@ fn restarting_service(startup_ms: u64, failures: u32) -> RolloutStep {
 }
 
 #[test]
+#[ignore = "second tier"]
 fn without_the_warm_up_a_restart_reverts_a_good_value() {
     let mut sim = cluster_with(3, [deploy(2_000, CHECK_MS), restarting_service(0, 1)]);
     step(&mut sim, timed_rollout("new", SOAK_MS, 3_000_000));

@@ -88,6 +88,7 @@ fn largest_bundle_fits_in_a_rollout() {
 }
 
 #[test]
+#[ignore = "second tier"]
 fn machine_waits_for_its_turn_but_returns_to_a_passed_bundle_immediately() {
     let canary = machine("spread-a");
     let other = canary.peer("bundle-spread-b", SERVICE);

@@ -109,6 +109,7 @@ fn status_shows_each_fault_of_sync() {
 }
 
 #[test]
+#[ignore = "second tier"]
 fn status_shows_each_fault_of_render() {
     let consumer = "exec rumormill render template file --staged shop";
     check_drift("render", consumer, "rumormill set shop/conf $(cat src/conf)", "file");
@@ -129,6 +130,7 @@ fn offline_machine_stays_listed_until_it_is_forgotten() {
 }
 
 #[test]
+#[ignore = "second tier"]
 fn halt_outlasts_the_rejecting_consumer_and_ends_with_the_next_bundle() {
     let fixture = machine("halt");
     let admin = client(&fixture.node.url);

@@ -69,6 +69,7 @@ fn deploy_with_kills(name: &str, keeps_directory: bool) -> u64 {
 }
 
 #[test]
+#[ignore = "second tier"]
 fn two_hundred_deployments_with_kills_never_mix_versions() {
     let machines: Vec<_> = (0..MACHINES)
         .map(|number| thread::spawn(move || deploy_with_kills(&format!("kills-{number}"), number % 2 == 1)))

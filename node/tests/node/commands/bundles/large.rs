@@ -74,6 +74,7 @@ fn upload_of(manifest: ChunkHash, chunks: &[&[u8]]) -> Option<Value> {
 
 #[cfg(target_os = "linux")]
 #[test]
+#[ignore = "second tier"]
 fn directory_at_both_limits_arrives_exactly_in_bounded_memory() {
     use rumormill_testkit::usage::memory_bytes;
     use std::thread::sleep;
@@ -166,6 +167,7 @@ fn diff_and_preview_show_only_the_change() {
 }
 
 #[test]
+#[ignore = "second tier"]
 fn only_three_revisions_keep_their_chunks() {
     let fixture = machine("large-retention");
     let _sync = start_sync(&fixture, "");

@@ -304,6 +304,7 @@ fn running_deployment_is_aborted_and_a_stopped_one_needs_a_revision() {
 }
 
 #[test]
+#[ignore = "second tier"]
 fn preview_names_hand_edits_and_rejections() {
     let fixture = machine("edits-a");
     let _sync = fixture.spawn(SYNC);

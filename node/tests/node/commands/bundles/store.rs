@@ -24,6 +24,7 @@ fn each_switch_is_logged_by_default_and_passes_the_revision() {
 }
 
 #[test]
+#[ignore = "second tier"]
 fn removed_parts_are_recreated() {
     for layout in LAYOUTS {
         let fixture = machine(&format!("removed{layout}"));

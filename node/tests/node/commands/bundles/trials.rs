@@ -66,6 +66,7 @@ fn kept_directory_gives_the_new_files_to_a_service_that_holds_it() {
 }
 
 #[test]
+#[ignore = "second tier"]
 fn bad_bundle_does_not_fail_another_bundle_of_its_service() {
     let fixture = machine("turns");
     let pages_sync = "exec rumormill sync shop/pages pages --service shop";
