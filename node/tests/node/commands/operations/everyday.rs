@@ -71,6 +71,17 @@ fn restore_and_prefix_delete_reuse_connections() {
         let count = connections.swap(0, Ordering::Relaxed);
         assert!((1..=40).contains(&count), "{command} opened {count} connections");
     }
+
+    // Only four large values are in progress at a time. With 100 keys, one listing replaces the concurrent reads.
+    let value = "x".repeat(60_000);
+    let line =
+        |number| serde_json::json!({ "key": format!("large/{number}"), "kind": "register", "value": value });
+    let lines: String = (0..100).map(|number| format!("{}\n", line(number))).collect();
+    fixture.write("large", &lines);
+    let summary = fixture.run(&format!("rumormill restore large --url {url}"));
+    assert!(summary.starts_with("100 keys written"), "{summary}");
+    let count = connections.load(Ordering::Relaxed);
+    assert!(count <= 12, "large values used {count} connections");
 }
 
 #[test]

@@ -26,10 +26,15 @@ use std::cell::{OnceCell, RefCell};
 use std::collections::{BTreeSet, HashMap};
 use std::pin::pin;
 use std::time::{SystemTime, UNIX_EPOCH};
+use tokio::sync::Semaphore;
 use tracing::warn;
 
 /// Backups with at least this many keys are compared with one full listing instead of one read per key.
 const LISTED_MIN: usize = 100;
+
+/// Maximum size of the request bodies in progress, which is about four of the largest values. A node serves concurrent requests
+/// in turns, so with many large ones, a busy node or a slow link would finish none of them in time.
+const SENDING_BYTES_MAX: usize = 256 << 10;
 
 #[derive(Default)]
 pub(super) struct Report {
@@ -46,6 +51,8 @@ pub(super) struct Report {
 
 pub(super) struct Restorer {
     client: Client,
+    /// One permit for each byte of [`SENDING_BYTES_MAX`].
+    send_budget: Semaphore,
     /// The chunks in the file.
     chunks: Chunks,
     options: RestoreOptions,
@@ -59,6 +66,7 @@ impl Restorer {
     pub(super) fn new(client: &Client, chunks: Chunks, args: &RestoreArgs) -> Self {
         Self {
             client: client.clone().reusing_connections(),
+            send_budget: Semaphore::new(SENDING_BYTES_MAX),
             chunks,
             options: RestoreOptions { overwrites: args.overwrite, is_dry_run: args.dry_run },
             prints_json: args.target.json,
@@ -164,7 +172,10 @@ impl Restorer {
         };
         let headers: Vec<_> =
             precondition.iter().map(|(name, value)| (name.clone(), value.as_str())).collect();
-        self.client.send_with::<Value>(method, path, &headers, body).await?;
+        let body = body.map(serde_json::value::to_raw_value).transpose()?;
+        let body_bytes = body.as_ref().map_or(0, |json| json.get().len());
+        let _permits = self.send_budget.acquire_many(body_bytes.min(SENDING_BYTES_MAX) as u32).await?;
+        self.client.send_with::<Value>(method, path, &headers, body.as_ref()).await?;
         Ok(())
     }
 }
