@@ -27,10 +27,10 @@ const SECTION_BYTES_MAX: u64 = 950_000;
 const JOBS_BYTES_MAX: u64 = 400_000;
 
 /// Maximum size of the module for the demo.
-const DEMO_BYTES_MAX: u64 = 650_000;
+const DEMO_BYTES_MAX: u64 = 645_000;
 
 /// Maximum size of all files, which the binary embeds.
-const TOTAL_BYTES_MAX: u64 = 2_600_000;
+const TOTAL_BYTES_MAX: u64 = 2_560_000;
 
 /// The packages that have WebAssembly binaries, and their cargo profiles.
 const PACKAGES: [(&str, &str); 2] = [("rumormill-web", "wasm"), ("rumormill-demo", "wasm-demo")];
