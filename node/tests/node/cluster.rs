@@ -117,6 +117,7 @@ async fn node_that_left_rejects_writes() {
 }
 
 #[tokio::test]
+#[ignore = "second tier"]
 async fn thirty_nodes_do_not_form_a_full_mesh() {
     // No node fails in this test, but thirty nodes on a busy machine can be slow to respond.
     let tuning = Tuning {

@@ -33,7 +33,7 @@ struct Acknowledged {
 /// Makes durable writes until the node stops responding.
 fn write_until_node_exits(url: &str, round: u32, acknowledged: &Mutex<Acknowledged>) {
     let runtime = super::runtime();
-    let client = client(url);
+    let client = client(url).reusing_connections();
     let send = |method, path: &str, body: Value| {
         runtime.block_on(client.send::<Value>(method, &format!("{path}?durable=true"), Some(&body))).is_ok()
     };

@@ -33,6 +33,7 @@ struct Run {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "second tier"]
 async fn rollback_is_exact_after_kills_of_a_single_node() {
     check_kills("kills-single", None).await;
 }

@@ -251,6 +251,7 @@ fn maps_and_strings_have_the_common_methods() {
 
 #[test]
 #[cfg(target_os = "linux")]
+#[ignore = "second tier"]
 fn template_that_needs_too_much_memory_fails_and_render_continues() {
     let fixture = Fixture::new("template-memory", "");
     fixture.run("rumormill set count 2 --value-json");

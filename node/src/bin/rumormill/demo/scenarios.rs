@@ -91,6 +91,7 @@ async fn play_counter_scenario(cluster: &DemoCluster) -> anyhow::Result<()> {
     let begun = Instant::now();
     let mut adding = JoinSet::new();
     for client in clients.clone() {
+        let client = client.reusing_connections();
         adding.spawn(async move {
             for _ in 0..INCREMENTS {
                 let body = CounterBody { by: 1 };
@@ -105,12 +106,13 @@ async fn play_counter_scenario(cluster: &DemoCluster) -> anyhow::Result<()> {
     }
     let added_ms = begun.elapsed().as_millis();
     let mut sums = vec![0; count];
+    let deadline = Instant::now() + LIMIT;
     while sums.iter().any(|sum| *sum != expected) {
+        if Instant::now() > deadline {
+            bail!("the counter did not converge: expected {expected}, but the nodes read {sums:?}");
+        }
         for (client, sum) in clients.iter().zip(&mut sums) {
             *sum = client.get::<CounterView>(&counter_path()).await?.value;
-        }
-        if begun.elapsed() > LIMIT {
-            bail!("the counter did not converge: expected {expected}, but the nodes read {sums:?}");
         }
         sleep(POLL_INTERVAL).await;
     }

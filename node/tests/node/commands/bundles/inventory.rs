@@ -195,8 +195,14 @@ fn diagnosis_blames_a_bundle_only_on_machines_that_run_it_unedited() {
     wait_for(&running, "is_confirmed", true);
     wait_for(&rejecting, "cause", "check");
     let diagnose = || get(&admin, "history/diagnosis?service=shop");
-    let wait_for_status =
-        |part: &str| until(part, || rejecting.run("rumormill status").contains(part).then_some(()));
+    let wait_for_status = |part: &str| {
+        until(part, || {
+            let status = rejecting.run("rumormill status");
+            // The harness shows this output if the wait fails.
+            println!("{status}");
+            status.contains(part).then_some(())
+        })
+    };
 
     rejecting.write("down", "");
     wait_for_status("shop is failing: 1 of 2 instances");
