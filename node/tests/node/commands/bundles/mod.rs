@@ -43,6 +43,12 @@ fn machine(name: &str) -> Fixture {
     fixture
 }
 
+/// Makes `src` the ignored build output of a real repository, about which `apply` does not warn. Otherwise, git would search the
+/// parent directories, and the warnings would depend on the location and the owner of this project.
+fn ignore_sources_in_git(fixture: &Fixture) {
+    fixture.run("git init --quiet; echo /src > .gitignore");
+}
+
 /// Starts `sync`, and waits until it has passed the first bundle.
 #[track_caller]
 fn start_sync(fixture: &Fixture, flags: &str) -> Group {

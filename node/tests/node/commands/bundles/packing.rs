@@ -52,6 +52,7 @@ fn stored_bundle(fixture: &Fixture) -> Value {
 #[test]
 fn private_files_and_the_output_of_private_templates_are_for_their_owner() {
     let fixture = machine("private");
+    super::ignore_sources_in_git(&fixture);
     fixture.run("cd src; mkdir bin; echo s3cret > tls.key; echo '{{ 1 + 1 }}' > db.key.j2; touch bin/run");
     fixture.run("chmod 600 src/tls.key; chmod 755 src/bin/run; chmod 644 src/conf src/db.key.j2");
     assert_contains(&preview(&fixture, "").1, r#"644 by default: "tls.key"; pass --private"#);
@@ -240,6 +241,7 @@ fn link_that_git_has_written_as_text_stays_a_link() {
 #[test]
 fn renamed_private_file_is_neither_printed_nor_exposed_silently() {
     let fixture = machine("renamed-private");
+    super::ignore_sources_in_git(&fixture);
     let private = "--private '*.key' --force";
     run(&fixture, &format!("echo other > src/a.key; echo s3cret > src/b.key; {APPLY} {private}"));
     assert_eq!(preview(&fixture, private).1, "");

@@ -116,6 +116,7 @@ fn value_that_is_no_bundle_can_be_replaced_without_force() {
 #[test]
 fn options_are_stored_and_named_if_they_differ() {
     let fixture = machine("options");
+    super::ignore_sources_in_git(&fixture);
     check_failure(&fixture, "--max-failures 0", 2, &["--max-failures"]);
     let apply = |flags: &str| fixture.run(&format!("{APPLY} {flags} 2>&1"));
     apply("");
@@ -149,6 +150,7 @@ fn options_are_stored_and_named_if_they_differ() {
 #[tokio::test]
 async fn preview_names_the_machines_that_lack_an_option() {
     let old = machine("outdated");
+    super::ignore_sources_in_git(&old);
     let new = old.peer("bundle-upgraded", SERVICE);
     for (fixture, knows_options) in [(&old, false), (&new, true)] {
         let report = json!({
