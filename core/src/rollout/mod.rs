@@ -50,7 +50,9 @@ pub use plan::{
     ValueVersion,
 };
 pub use purge::{covering_purge_us, purge};
-pub use registers::{PREFIX, REPORT_RETENTION, Write, failed_value, planned_keys};
+pub use registers::{
+    PLAN_PREFIX, PREFIX, REPORT_PREFIX, REPORT_RETENTION, TIMER_PREFIX, Write, failed_value, planned_keys,
+};
 pub use status::{Stage, Status};
 pub use undo::{INCIDENT_SPAN, LatestChange, running};
 pub use waves::{InvalidWaves, Waves};

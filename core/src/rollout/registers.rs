@@ -19,9 +19,17 @@ use serde::{Deserialize, Serialize};
 /// The prefix of all reserved keys that belong to rollouts.
 pub const PREFIX: &str = "rumormill:rollout:";
 
-const PLAN_PREFIX: &str = "rumormill:rollout:plan:";
+/// The prefix of plans. It is internal, and is not covered by the compatibility promise.
+#[doc(hidden)]
+pub const PLAN_PREFIX: &str = "rumormill:rollout:plan:";
 
-pub(super) const REPORT_PREFIX: &str = "rumormill:rollout:report:";
+/// The prefix of reports. It is internal too.
+#[doc(hidden)]
+pub const REPORT_PREFIX: &str = "rumormill:rollout:report:";
+
+/// The prefix of timers. It is internal too.
+#[doc(hidden)]
+pub const TIMER_PREFIX: &str = "rumormill:rollout:timer:";
 
 /// Maximum length of a key that can be rolled out, in bytes.
 pub(super) const PLANNED_KEY_BYTES_MAX: usize = KEY_BYTES_MAX - PLAN_PREFIX.len();

@@ -5,7 +5,7 @@
 //! passed from a register that has not arrived.
 
 use super::plan::{Plan, Starter};
-use super::registers::{PREFIX, REPORT_RETENTION, Write};
+use super::registers::{REPORT_RETENTION, TIMER_PREFIX, Write};
 use crate::store::{Key, Reading, Store, Value};
 use crate::time::{Duration, Instant};
 use alloc::format;
@@ -29,5 +29,5 @@ pub(super) fn is_timer_missing(store: &Store, plan: &Plan) -> bool {
 }
 
 fn timer_key(plan: &Plan) -> Key {
-    Key::new(&format!("{PREFIX}timer:{}", plan.id)).expect("an ID is valid in a key")
+    Key::new(&format!("{TIMER_PREFIX}{}", plan.id)).expect("an ID is valid in a key")
 }

@@ -15,6 +15,7 @@
 mod error;
 pub mod files;
 pub mod prefix;
+pub mod reserved;
 pub mod tokens;
 pub mod convert;
 pub mod capacity;

@@ -3,13 +3,11 @@
 use crate::capacity::{ExceededLimit, Growth};
 use crate::convert::Entry;
 use crate::error::{NotReady, Stopped};
+use crate::reserved::is_reserved;
 use rumormill_api::{EntryView, exact};
-use rumormill_core::store::{InvalidKey, InvalidValue, Key, Store, Value, WriteError};
+use rumormill_core::store::{InvalidKey, InvalidValue, Key, RESERVED_PREFIX, Store, Value, WriteError};
 use rumormill_core::{Engine, Instant, Kind, Status};
 use std::time::Duration;
-
-/// The prefix of keys that only nodes may write. Clients can read them.
-pub use rumormill_core::store::RESERVED_PREFIX as OWN_PREFIX;
 
 /// Number of random bits in the number of a writer. The remaining bits are the generation of its node.
 pub const WRITER_RANDOM_BITS: u32 = 15;
@@ -80,8 +78,8 @@ pub enum ChangeError {
     /// The key is invalid.
     #[error(transparent)]
     Key(#[from] InvalidKey),
-    /// The key starts with [`OWN_PREFIX`].
-    #[error("keys that start with '{OWN_PREFIX}' are reserved; choose another key")]
+    /// The key starts with [`RESERVED_PREFIX`].
+    #[error("keys that start with '{RESERVED_PREFIX}' are reserved; choose another key")]
     Own,
     /// The value is too large or too deeply nested.
     #[error(transparent)]
@@ -283,7 +281,7 @@ pub(crate) fn depends_on_stored_data(change: &ValidatedChange, condition: &Condi
 
 /// Parses a key that a client may write.
 pub fn parse_client_key(key: &str) -> Result<Key, ChangeError> {
-    if key.starts_with(OWN_PREFIX) { Err(ChangeError::Own) } else { Ok(Key::new(key)?) }
+    if is_reserved(key) { Err(ChangeError::Own) } else { Ok(Key::new(key)?) }
 }
 
 pub fn to_store_value(value: &exact::Json) -> Result<Value, ChangeError> {

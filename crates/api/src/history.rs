@@ -147,6 +147,8 @@ pub struct PurgeView {
     pub key: String,
     /// Number of versions that the responding node has removed.
     pub purged: u64,
+    /// Number of chunks of large bundles that it has deleted. Null before version 0.6.0.
+    pub chunks: Option<u64>,
     /// Whether the key has a current value, which a purge does not remove.
     pub has_value: bool,
     /// Whether the key has a running rollout, whose value a purge does not remove. Null before version 0.4.0.
@@ -162,6 +164,8 @@ pub struct PrefixPurgeView {
     pub prefix: String,
     /// Number of versions that the responding node has removed.
     pub purged: u64,
+    /// Number of chunks of large bundles that it has deleted. Null before version 0.6.0.
+    pub chunks: Option<u64>,
     /// Number of keys under the prefix that have a current value, which a purge does not remove.
     pub values: u64,
     /// The keys under the prefix that have a running rollout, whose value a purge does not remove. Null before version

@@ -6,7 +6,6 @@
 use super::index::{BlockingIndex, Fingerprinter, StaleIndexes};
 use super::item::{self, KvItem};
 use crate::read::{KeyScan, KeySelection, ReadInterrupted, ScopedReader};
-use crate::write::OWN_PREFIX;
 use futures_util::{Stream, stream};
 use std::sync::Arc;
 
@@ -39,7 +38,8 @@ pub(super) struct ListingSummary {
 
 impl KeyListing {
     pub(super) fn new(reader: &ScopedReader, prefix: String, form: ListingFormat) -> Self {
-        Self { selection: reader.select(&prefix), prefix, format: form }
+        // Without the reserved keys, clients can export, import and delete the whole store.
+        Self { selection: reader.select(&prefix).watched(), prefix, format: form }
     }
 
     pub(super) fn selection(&self) -> &KeySelection {
@@ -49,7 +49,6 @@ impl KeyListing {
     pub(super) fn start_pass(&self, reader: &ScopedReader) -> ListingPass {
         ListingPass {
             scan: KeyScan::new(reader, self.selection.clone()),
-            includes_reserved_keys: self.prefix.starts_with(OWN_PREFIX),
             fingerprinter: Fingerprinter::new(&item::fingerprint_path(&self.prefix)),
         }
     }
@@ -96,9 +95,6 @@ impl KeyListing {
 /// One pass over the items of a listing.
 pub(super) struct ListingPass {
     scan: KeyScan,
-    /// Reserved keys are included only if the prefix names them, so that clients can export, import and delete the
-    /// whole store.
-    includes_reserved_keys: bool,
     fingerprinter: Fingerprinter,
 }
 
@@ -111,9 +107,6 @@ impl ListingPass {
         let mut page: Vec<KvItem> = self.scan.next_page().await?;
         // If a key has several kinds, the register takes precedence, as in the native API.
         page.dedup_by(|later, earlier| later.key == earlier.key);
-        if !self.includes_reserved_keys {
-            page.retain(|item| !item.key.as_str().starts_with(OWN_PREFIX));
-        }
         for item in &page {
             self.fingerprinter.update(item.key.as_str().as_bytes());
             self.fingerprinter.update(&[0]);

@@ -9,6 +9,7 @@ use crate::trust::{Credential, Scope, TokenId};
 use axum::extract::FromRequestParts;
 use axum::http::StatusCode;
 use axum::http::request::Parts;
+use rumormill_agent::chunks::ChunkAccess;
 use rumormill_api::exact::Command;
 use rumormill_api::{PeerQuery, Role};
 use rumormill_core::service_name;
@@ -132,7 +133,14 @@ impl Permissions {
 
     /// Returns a reader with the client's scope and credential.
     pub(crate) fn reader(&self, node: &NodeHandle) -> ScopedReader {
+        let can_read_revisions = self.role >= Some(self.role_needed_for_revisions());
+        let chunk_access = if can_read_revisions { ChunkAccess::Retained } else { ChunkAccess::InUse };
         ScopedReader::new(node.clone(), self.scope.clone(), self.credential.clone())
+            .with_chunk_access(chunk_access)
+    }
+
+    fn role_needed_for_revisions(&self) -> Role {
+        if self.can_roll_back { Role::Write } else { Role::Admin }
     }
 
     /// Checks the client's role and scope. Every request on every port passes through this method.
@@ -145,8 +153,7 @@ impl Permissions {
                 return Err(problem(StatusCode::FORBIDDEN, "no-key", "Cluster key required", detail));
             }
             AllowedClients::Members => Role::Write,
-            AllowedClients::RollbackClaim if self.can_roll_back => Role::Write,
-            AllowedClients::RollbackClaim => Role::Admin,
+            AllowedClients::RollbackClaim => self.role_needed_for_revisions(),
             AllowedClients::Role(needed) => needed,
         };
         let Some(role) = self.role else {

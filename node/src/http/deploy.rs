@@ -3,7 +3,7 @@
 #![allow(unused_qualifications, reason = "the utoipa macro generates qualified paths")]
 
 use super::authorization::{AttributedHandle, Permissions};
-use super::chunks::parse_hash;
+use super::chunks::{RESTRICTED_CHUNKS, parse_hash};
 use super::policy::{RoutePolicy, ScopeRule};
 use super::problem::{
     Body, Failure, PathParams, missing_chunks_error, over_budget_error, problem, unmapped_error,
@@ -17,7 +17,7 @@ use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use axum::{Extension, Json};
 use data_encoding::BASE64;
-use rumormill_agent::chunks::{Chunk, ChunkHash, parse_manifest, read_chunk};
+use rumormill_agent::chunks::{Chunk, ChunkAccess, ChunkHash, parse_manifest};
 use rumormill_agent::deploy::Bundle;
 use rumormill_agent::request::{ChunkedArchive, Deploy, UploadChunks};
 use rumormill_agent::write::parse_client_key;
@@ -108,7 +108,10 @@ async fn deploy(
     let request = match (manifest, request.body.upload.take()) {
         (None, None) => process_archives(move || with_inline_archive(request)).await?,
         (Some(manifest), None) => {
-            let chunks = stored_chunks(parse_client_key(&request.key)?, manifest, &reader).await?;
+            // The response contains no files, and an upload reuses the chunks of earlier revisions.
+            let chunks =
+                stored_chunks(parse_client_key(&request.key)?, manifest, ChunkAccess::Retained, &reader)
+                    .await?;
             process_archives(move || with_stored_archive(request, manifest, &chunks)).await?
         }
         (Some(manifest), Some(upload)) if request.body.dry_run => {
@@ -164,7 +167,8 @@ fn with_planned_upload(
 
 /// Compares a directory with the bundle of a key, or with another directory.
 ///
-/// A key that does not exist has no files. The request changes nothing.
+/// A key that does not exist has no files. The request changes nothing. The chunks of an earlier revision need the admin
+/// role, or a write token with the rollback claim.
 #[utoipa::path(post, path = "/diffs/{*key}", tag = "store", request_body = DiffRequest, params(
     ("key" = String, Path, description = "The key, percent-encoded"),
 ), responses(
@@ -182,8 +186,8 @@ async fn diff_bundle(
         Some(base) => base,
         None => stored_archive(key.clone(), &reader).await?,
     };
-    let old = Operand::resolve(base, &key, &reader).await?;
-    let new = Operand::resolve(body.archive, &key, &reader).await?;
+    let old = Operand::resolve(base, &key, &permissions, &reader).await?;
+    let new = Operand::resolve(body.archive, &key, &permissions, &reader).await?;
     let diff = process_archives(move || {
         let old = old.into_files(&[], &[])?;
         let new = new.into_files(&body.private, &body.literal)?;
@@ -202,9 +206,27 @@ enum Operand {
 }
 
 impl Operand {
-    async fn resolve(archive: String, key: &Key, reader: &ScopedReader) -> Result<Self, Failure> {
+    async fn resolve(
+        archive: String,
+        key: &Key,
+        permissions: &Permissions,
+        reader: &ScopedReader,
+    ) -> Result<Self, Failure> {
         let Some(manifest) = ChunkHash::parse(&archive) else { return Ok(Self::Inline(archive)) };
-        let chunks = stored_chunks(key.clone(), manifest, reader).await?;
+        let mut access = reader.chunk_access();
+        // A writer can compare an upload before it deploys that.
+        if permissions.role >= Some(Role::Write) {
+            let key = key.clone();
+            if reader.node().call_agent(move |agent, _| agent.is_undeployed_upload(&key, manifest)).await? {
+                access = ChunkAccess::Retained;
+            }
+        }
+        let chunks = stored_chunks(key.clone(), manifest, access, reader).await?;
+        if access == ChunkAccess::InUse && chunks.get(manifest).is_none() {
+            return Err(missing_chunks_error(format!(
+                "the node lacks chunks of that bundle, or {RESTRICTED_CHUNKS}"
+            )));
+        }
         Ok(Self::Chunked(Files::Packed(chunks.archive(manifest)?)))
     }
 
@@ -236,13 +258,18 @@ async fn stored_archive(key: Key, reader: &ScopedReader) -> Result<String, Failu
 }
 
 /// Returns a manifest and those of its chunks that the node has. They share their bytes with the store.
-async fn stored_chunks(key: Key, manifest: ChunkHash, reader: &ScopedReader) -> Result<Chunks, Failure> {
+async fn stored_chunks(
+    key: Key,
+    manifest: ChunkHash,
+    access: ChunkAccess,
+    reader: &ScopedReader,
+) -> Result<Chunks, Failure> {
     let chunks = reader.node().call_agent(move |agent, _| {
-        let store = agent.engine().state();
-        let listed = read_chunk(&key, manifest, store).and_then(|bytes| parse_manifest(bytes));
+        let readable = access.chunks_of(&key, agent.engine().state());
+        let listed = readable.get(manifest).and_then(|bytes| parse_manifest(bytes));
         let mut chunks = Chunks::default();
         for hash in listed.into_iter().flatten().chain([manifest]) {
-            if let Some(bytes) = read_chunk(&key, hash, store) {
+            if let Some(bytes) = readable.get(hash) {
                 chunks.insert(Chunk { hash, bytes: bytes.clone() });
             }
         }

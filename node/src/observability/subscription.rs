@@ -1,5 +1,6 @@
 //! The changes that each subscriber has yet to receive, and the limit on their total size.
 
+use rumormill_agent::reserved::is_watched;
 use rumormill_api::MemberEvent;
 use rumormill_core::store::Key;
 use rumormill_core::{Event, Instant, Kind, NodeId};
@@ -29,8 +30,10 @@ pub(crate) struct KeyChange {
 /// The subject of a subscription.
 #[derive(Debug)]
 pub(crate) enum Topic {
-    /// The keys that start with one of these prefixes.
+    /// The keys that a watch of one of these prefixes reports.
     Keys(Arc<[String]>),
+    /// The segments of the rate limit with this prefix, which no watch reports.
+    RateSegments(String),
     Members,
 }
 
@@ -127,7 +130,10 @@ impl Subscription {
         changes.has_events = true;
         match (&self.topic, event, change) {
             _ if changes.is_overrun => return,
-            (Topic::Keys(prefixes), _, Some(change)) if has_any_prefix(&change.key, prefixes) => {
+            (Topic::Keys(prefixes), _, Some(change)) if is_watched_under_any(&change.key, prefixes) => {
+                changes.insert(change)
+            }
+            (Topic::RateSegments(prefix), _, Some(change)) if change.key.as_str().starts_with(prefix) => {
                 changes.insert(change)
             }
             (Topic::Members, Event::Member { id, status, was, incarnation }, _) => {
@@ -199,6 +205,6 @@ impl Subscriptions {
     }
 }
 
-pub(crate) fn has_any_prefix(key: &Key, prefixes: &[String]) -> bool {
-    prefixes.iter().any(|prefix| key.as_str().starts_with(prefix))
+pub(crate) fn is_watched_under_any(key: &Key, prefixes: &[String]) -> bool {
+    prefixes.iter().any(|prefix| is_watched(key.as_str(), prefix))
 }

@@ -57,7 +57,7 @@ impl WatchFeed {
             WatchFrom::Now => Preamble::Place(latest_event_id),
             WatchFrom::After(_) if is_resumed => Preamble::Nothing,
             WatchFrom::After(_) | WatchFrom::Current => {
-                let scan = KeyScan::new(&reader, selection.clone());
+                let scan = KeyScan::new(&reader, selection.clone().watched());
                 let is_empty = !scan.has_entry_after("").await?;
                 snapshot = Some(InitialScan { scan, resume_event_id: latest_event_id.clone() });
                 Preamble::Everything { latest_event_id, is_empty }

@@ -4,9 +4,9 @@ use crate::handle::ENTRIES_PER_CALL;
 use crate::runtime::budget::Reservation;
 use rumormill_agent::convert;
 use rumormill_agent::convert::{Entry, ExtendedEntry};
-use rumormill_core::store::RATE_PREFIX;
+use rumormill_agent::reserved::{is_listed, is_watched};
 use rumormill_core::store::{Key, Reading};
-use rumormill_core::{Engine, Store, rollout};
+use rumormill_core::{Engine, Store};
 use std::sync::Arc;
 
 /// Size of keys and values at which a page ends. The key that reaches this size is still included.
@@ -19,9 +19,16 @@ pub(super) const SKIPPED_MAX: usize = 2_000;
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) struct KeySelection {
     pub(super) prefixes: Arc<[String]>,
+    /// Whether the selection omits the reserved keys that a listing contains, but a watch does not report.
+    pub(super) is_for_watch: bool,
 }
 
 impl KeySelection {
+    /// Returns the selected keys that a watch reports.
+    pub(crate) fn watched(self) -> Self {
+        Self { is_for_watch: true, ..self }
+    }
+
     /// Returns `true` if no key can be in the selection.
     pub(crate) fn is_empty(&self) -> bool {
         self.prefixes.is_empty()
@@ -123,7 +130,12 @@ pub(super) fn read<T: PageItem>(
                 page.remainder = Remainder::UnknownAfter(previous);
                 return page;
             }
-            if [rollout::PREFIX, RATE_PREFIX].iter().any(|hidden| key.as_str().starts_with(hidden)) {
+            let is_visible = if selection.is_for_watch {
+                is_watched(key.as_str(), prefix)
+            } else {
+                is_listed(key.as_str())
+            };
+            if !is_visible {
                 skipped += 1;
                 continue;
             }

@@ -9,6 +9,7 @@ use crate::runtime::events::{WatchFrom, WatchStart};
 use crate::runtime::logic::StoreDriver;
 use crate::runtime::status::extended_status;
 use crate::trust::{Credential, Invalidated, Scope};
+use rumormill_agent::chunks::ChunkAccess;
 use rumormill_agent::convert::KeyEvent;
 use rumormill_api::{ExtendedStatus, MinuteList};
 use rumormill_core::TraceRecord;
@@ -22,6 +23,7 @@ pub(crate) struct ScopedReader {
     scope: Scope,
     credential: Option<Credential>,
     subscriber: SubscriberKind,
+    chunk_access: ChunkAccess,
 }
 
 /// The reason that a read failed.
@@ -39,12 +41,26 @@ pub(crate) enum ReadInterrupted {
 
 impl ScopedReader {
     pub(crate) fn new(node: NodeHandle, scope: Scope, credential: Option<Credential>) -> Self {
-        Self { node, scope, credential, subscriber: SubscriberKind::Client }
+        Self { node, scope, credential, subscriber: SubscriberKind::Client, chunk_access: ChunkAccess::InUse }
+    }
+
+    pub(crate) fn with_chunk_access(self, chunk_access: ChunkAccess) -> Self {
+        Self { chunk_access, ..self }
+    }
+
+    pub(crate) fn chunk_access(&self) -> ChunkAccess {
+        self.chunk_access
     }
 
     /// Returns a reader for the node itself or a library caller. It fails only if the node has stopped.
     pub(crate) fn unrestricted(node: &NodeHandle) -> Self {
-        Self { node: node.clone(), scope: Scope::ALL, credential: None, subscriber: SubscriberKind::Library }
+        Self {
+            node: node.clone(),
+            scope: Scope::ALL,
+            credential: None,
+            subscriber: SubscriberKind::Library,
+            chunk_access: ChunkAccess::Retained,
+        }
     }
 
     /// Returns the node, for data to which scopes do not apply, such as members and services.
@@ -62,7 +78,7 @@ impl ScopedReader {
 
     /// Returns the keys in the scope that start with `prefix`.
     pub(crate) fn select(&self, prefix: &str) -> KeySelection {
-        KeySelection { prefixes: self.scope.intersect_prefix(prefix).into() }
+        KeySelection { prefixes: self.scope.intersect_prefix(prefix).into(), is_for_watch: false }
     }
 
     /// Returns the entries of a key. Concurrent writes can give a key several kinds, and a register then comes first.
@@ -71,8 +87,12 @@ impl ScopedReader {
             return Ok(Vec::new());
         }
         let key = key.clone();
+        let chunk_access = self.chunk_access;
         let read = self.read_page(move |driver| {
             let mut page = Page::new();
+            if !chunk_access.allows_key(&key, driver.engine().state()) {
+                return page;
+            }
             for reading in driver.engine().state().get(&key) {
                 let item = T::read(driver.engine(), &key, reading);
                 page.push(item.bytes(), item);

@@ -6,16 +6,17 @@
 
 use super::catalog_watchers::CatalogWatchers;
 use crate::observability::subscription::{
-    KeyChange, PendingChanges, SubscriberKind, Subscription, Subscriptions, Topic, has_any_prefix,
+    KeyChange, PendingChanges, SubscriberKind, Subscription, Subscriptions, Topic, is_watched_under_any,
 };
 use crate::observability::timings::LatencyHistograms;
 use rumormill_agent::convert;
 use rumormill_agent::convert::KeyEvent;
 use rumormill_agent::observe::{FACTS_MAX, MinuteStats, SURVEY_INTERVAL, SURVEYED, TraceBuffer};
+use rumormill_agent::reserved::is_listed;
 use rumormill_api::Catalog;
 use rumormill_core::engine::{Notice, SyncState};
 use rumormill_core::store::RATE_PREFIX;
-use rumormill_core::{Duration, Engine, Event, Instant, NodeId, Store, TraceEvent, TraceRecord, rollout};
+use rumormill_core::{Duration, Engine, Event, Instant, NodeId, Store, TraceEvent, TraceRecord};
 use std::collections::VecDeque;
 use std::hash::{BuildHasher, RandomState};
 use std::mem;
@@ -178,7 +179,7 @@ impl EventHub {
         }
         let missed = self.recent_key_changes.iter().filter(|change| change.sequence > number);
         let mut changes = PendingChanges::default();
-        for change in missed.filter(|change| has_any_prefix(&change.key, prefixes)) {
+        for change in missed.filter(|change| is_watched_under_any(&change.key, prefixes)) {
             changes.insert(change);
         }
         changes.begin_batch();
@@ -191,7 +192,7 @@ impl EventHub {
 
     /// Subscribes to the segments of one rate limit.
     pub(super) fn watch_rate_segments(&mut self, prefix: &str) -> Arc<Subscription> {
-        self.rate_subscriptions.add(Topic::Keys([prefix.to_owned()].into()), SubscriberKind::Library)
+        self.rate_subscriptions.add(Topic::RateSegments(prefix.to_owned()), SubscriberKind::Library)
     }
 
     /// Subscribes to the members' statuses.
@@ -215,10 +216,10 @@ impl EventHub {
         self.catalog_watchers.mark_outdated();
     }
 
-    /// Numbers a key change and keeps it for watchers that resume. Watchers do not see the keys of rollouts.
+    /// Numbers a key change and keeps it for watchers that resume. Returns `None` if no watch can report the key.
     fn record_change(&mut self, event: &Event, now: Instant) -> Option<KeyChange> {
         let Event::Changed { key, kind, from } = event else { return None };
-        if key.as_str().starts_with(rollout::PREFIX) {
+        if !is_listed(key.as_str()) {
             return None;
         }
         self.last_change_number += 1;

@@ -4,8 +4,9 @@ use super::output::Output;
 use super::state::Agent;
 use crate::capacity::ExceededLimit;
 use crate::chunks::require_chunks;
+use crate::reserved::is_reserved;
 use crate::services::ServiceRegistry;
-use crate::write::{ChangeError, OWN_PREFIX, ValidatedChange, is_active_member};
+use crate::write::{ChangeError, ValidatedChange, is_active_member};
 use rumormill_core::store::Key;
 use rumormill_core::{Instant, TraceEvent};
 use std::sync::Arc;
@@ -35,7 +36,7 @@ impl Agent {
             require_chunks(key, value, self.engine.state())?;
         }
         // Reserved keys hold revocations, which an operator needs most when a client has filled the store.
-        if !key.as_str().starts_with(OWN_PREFIX) {
+        if !is_reserved(key.as_str()) {
             let store = self.engine.state();
             self.capacity
                 .admit_write(store, || change.growth(store, key))

@@ -2,7 +2,9 @@
 
 use super::state::Agent;
 use crate::history::purge::carry_over_purge_marks;
+use crate::leaves::registers::carry_over_removals;
 use crate::rebuild::DiscardedCopy;
+use crate::reserved::{OnDiscard, distinct_rules};
 use crate::tokens::{carry_over_revocations, protect_revocations};
 use rumormill_api::held::HeldView;
 use rumormill_core::{Address, Instant, Store};
@@ -47,9 +49,15 @@ impl Agent {
             history.on_store_replaced(self.engine.state());
         }
         self.chunks.on_store_replaced(self.engine.state());
-        carry_over_revocations(&previous, &mut self.engine, now);
-        self.on_store_replaced_for_leaves(&previous, now);
-        carry_over_purge_marks(&previous, &mut self.engine, now);
+        for rule in distinct_rules(|rules| rules.discard) {
+            match rule {
+                OnDiscard::Drop => {}
+                OnDiscard::RepeatRevocations => carry_over_revocations(&previous, &mut self.engine, now),
+                OnDiscard::RepeatLeafRemovals => carry_over_removals(&previous, &mut self.engine, now),
+                OnDiscard::RepeatPurges => carry_over_purge_marks(&previous, &mut self.engine, now),
+            }
+        }
+        self.on_store_replaced_for_leaves();
         self.discarded.keep(previous, self.engine.state().unix(now));
     }
 }

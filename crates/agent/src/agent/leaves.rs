@@ -2,7 +2,7 @@
 
 use super::output::Output;
 use super::state::Agent;
-use crate::leaves::registers::{announce_hub, carry_over_removals, known_hubs, read_fleet, update_fleet};
+use crate::leaves::registers::{announce_hub, known_hubs, read_fleet, update_fleet};
 use crate::leaves::{Hub, HubContext, LeafIdentity, LeafRefusal, SessionId, views};
 use crate::tokens::Scope;
 use crate::uplink::{ConnectionId, Uplink, UplinkInput};
@@ -10,7 +10,7 @@ use crate::write::is_active_member;
 use rumormill_api::leaves::{LeafList, LeafRecords, UplinkView};
 use rumormill_core::engine::SyncState;
 use rumormill_core::rollout::Connectivity;
-use rumormill_core::{Duration, Event, Instant, Status, Store};
+use rumormill_core::{Duration, Event, Instant, Status};
 
 impl Agent {
     /// Lets the node serve leaves. Call this before the first input.
@@ -123,8 +123,7 @@ impl Agent {
         uplink.outputs.pop_front().map(Output::Uplink)
     }
 
-    pub(super) fn on_store_replaced_for_leaves(&mut self, previous: &Store, now: Instant) {
-        carry_over_removals(previous, &mut self.engine, now);
+    pub(super) fn on_store_replaced_for_leaves(&mut self) {
         self.fleet = read_fleet(self.engine.state());
         if let Some(hub) = &mut self.hub {
             hub.close_all();

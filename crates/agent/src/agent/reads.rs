@@ -2,6 +2,7 @@
 
 use super::state::Agent;
 use crate::capacity::StoreCapacity;
+use crate::chunks::ChunkHash;
 use crate::deploy::inventory::Inventory;
 use crate::diagnosis::diagnose;
 use crate::history::retention::HistoryLimits;
@@ -162,6 +163,11 @@ impl Agent {
     /// Returns the inventory of each key in `scope` that a machine has reported.
     pub fn deployments(&self, scope: &Scope) -> DeploymentList {
         self.inventory().list(scope)
+    }
+
+    /// Returns `true` if a client has uploaded this manifest through this node, and has not deployed it yet.
+    pub fn is_undeployed_upload(&self, key: &Key, manifest: ChunkHash) -> bool {
+        self.chunks.is_undeployed_upload(key, manifest)
     }
 
     /// Returns the inventory of a key.

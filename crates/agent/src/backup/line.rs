@@ -1,9 +1,9 @@
 //! One line of a backup.
 
-use crate::chunks::{CHUNK_PREFIX, ChunkHash, manifest_in_json, needed_chunks, read_chunk};
+use crate::chunks::{ChunkHash, manifest_in_json, needed_chunks, read_chunk};
 use crate::convert::entry_from_reading;
+use crate::reserved::{Family, is_reserved};
 use crate::tokens::{REVOKED_PREFIX, TokenId};
-use crate::write::OWN_PREFIX;
 use data_encoding::BASE64;
 use rumormill_api::exact::Json;
 use rumormill_api::leaves::LeafRecord;
@@ -34,7 +34,7 @@ impl BackupLine {
     pub fn of_chunk(key: &Key, hash: ChunkHash, bytes: &[u8]) -> Self {
         let text = to_raw_value(&BASE64.encode(bytes)).expect("a string always encodes");
         Self {
-            key: format!("{CHUNK_PREFIX}{key}:{hash}"),
+            key: format!("{}{key}:{hash}", Family::Chunk.prefix()),
             kind: Kind::Register,
             value: Json(text),
             expires_us: None,
@@ -44,7 +44,7 @@ impl BackupLine {
 
     /// Returns the hash in the name of a chunk's line.
     pub fn chunk_hash(&self) -> Option<ChunkHash> {
-        let (_, hash) = self.key.strip_prefix(CHUNK_PREFIX)?.rsplit_once(':')?;
+        let (_, hash) = Family::Chunk.suffix_of(&self.key)?.rsplit_once(':')?;
         ChunkHash::parse(hash)
     }
 
@@ -124,7 +124,7 @@ pub(crate) fn encode_store(store: &Store) -> String {
         text += &serde_json::to_string(line).expect("a line always encodes");
         text.push('\n');
     };
-    for entry in store.iter().filter(|entry| !entry.key.as_str().starts_with(OWN_PREFIX)) {
+    for entry in store.iter().filter(|entry| !is_reserved(entry.key.as_str())) {
         let line = BackupLine::from(StoredEntry::from_reading(&entry.key, &entry.reading));
         append(&line);
         let needed = line.manifest().and_then(|manifest| needed_chunks(&entry.key, manifest, store));

@@ -3,13 +3,12 @@
 //! Each node has its own register for each claim, so a collector's delete cannot remove a claim that it has not received. Their
 //! prefix sorts before that of chunks, so a repair delivers the end of a claim before the deletes of its chunks.
 
-use super::registers::{ChunkHash, registers_under};
+use super::registers::ChunkHash;
+use crate::reserved::Family;
 use rumormill_core::store::{Key, Value};
 use rumormill_core::{Engine, Instant, NodeId, Store, Writer, hash, record};
 use serde::{Deserialize, Serialize};
 use std::cmp::Reverse;
-
-pub(super) const CLAIM_PREFIX: &str = "rumormill:rollout:bundle:";
 
 /// Number of revisions whose chunks are retained: the current one, and the targets of two rollbacks.
 const REVISIONS_MAX: usize = 3;
@@ -55,8 +54,8 @@ impl Claim {
             None => self.manifest.map(|manifest| manifest.to_string()).unwrap_or_default(),
         };
         let subject = hash::part(&subject, &[]);
-        let name = format!("{CLAIM_PREFIX}{key}:{subject:016x}{}", owner_suffix(engine.id()));
-        let Ok(register) = Key::new(&name) else { return };
+        let suffix = format!("{key}:{subject:016x}{}", owner_suffix(engine.id()));
+        let Some(register) = Family::ChunkClaim.try_key(suffix) else { return };
         let value = Value::bytes(&record::encode(self)).expect("a claim is small");
         // The key is reserved, so it cannot contain another kind of value.
         let _ = engine.set(&register, value, None, now);
@@ -83,7 +82,7 @@ impl Claims {
     pub(super) fn read(key: &Key, store: &Store) -> Self {
         let own_suffix = owner_suffix(&store.writer().node);
         let mut claims = Self::default();
-        for register in registers_under(format!("{CLAIM_PREFIX}{key}:"), store) {
+        for register in Family::ChunkClaim.scan(&format!("{key}:"), store) {
             if parse_claim_key(&register.key).as_ref() != Some(key) {
                 continue;
             }
@@ -132,7 +131,7 @@ pub fn retained_manifests(key: &Key, store: &Store) -> Vec<ChunkHash> {
 
 /// Returns the key of the bundle to which a register belongs.
 pub(super) fn parse_claim_key(register: &Key) -> Option<Key> {
-    let (key, _) = register.as_str().strip_prefix(CLAIM_PREFIX)?.rsplit_once(':')?;
+    let (key, _) = Family::ChunkClaim.suffix_of(register.as_str())?.rsplit_once(':')?;
     Key::new(key).ok()
 }
 

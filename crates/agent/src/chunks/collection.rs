@@ -1,9 +1,8 @@
 //! Deletes the claims that are no longer retained, and then the chunks that no claim needs.
 
-use super::claims::{CLAIM_PREFIX, Claim, Claims, StoredClaim, parse_claim_key};
-use super::registers::{
-    CHUNK_PREFIX, ChunkHash, chunk_registers, manifest_in, needed_chunks, parse_chunk_key, registers_under,
-};
+use super::claims::{Claim, Claims, StoredClaim, parse_claim_key};
+use super::registers::{ChunkHash, chunk_registers, manifest_in, needed_chunks, parse_chunk_key};
+use crate::reserved::Family;
 use rumormill_core::rollout::Status;
 use rumormill_core::store::Key;
 use rumormill_core::{Duration, Engine, Instant, Store};
@@ -48,17 +47,18 @@ pub(crate) fn collect(key: &Key, grace: Duration, engine: &mut Engine<Store>, no
 }
 
 /// Deletes all claims and chunks of the purged keys under `prefix`, except those of their values and their running rollouts.
+/// Returns the number of deleted chunks.
 pub(crate) fn purge(
     prefix: &str,
     is_purged: impl Fn(&Key) -> bool,
     engine: &mut Engine<Store>,
     now: Instant,
-) {
+) -> u64 {
     let store = engine.state();
-    let with_claims = registers_under(format!("{CLAIM_PREFIX}{prefix}"), store)
-        .filter_map(|register| parse_claim_key(&register.key));
-    let with_chunks = registers_under(format!("{CHUNK_PREFIX}{prefix}"), store)
-        .filter_map(|register| Some(parse_chunk_key(&register.key)?.0));
+    let with_claims =
+        Family::ChunkClaim.scan(prefix, store).filter_map(|register| parse_claim_key(&register.key));
+    let with_chunks =
+        Family::Chunk.scan(prefix, store).filter_map(|register| Some(parse_chunk_key(&register.key)?.0));
     let keys: BTreeSet<Key> = with_claims.chain(with_chunks).filter(is_purged).collect();
     let mut garbage = Vec::new();
     for key in keys {
@@ -74,10 +74,11 @@ pub(crate) fn purge(
         garbage.extend(select_chunks(&key, |hash, _| !needed.contains(&hash), store));
     }
     delete_all(&garbage, engine, now);
+    garbage.iter().filter(|register| Family::Chunk.contains(register)).count() as u64
 }
 
 /// Returns the manifests of the key's concurrent values, any of which a delete can reveal, and of its running rollout.
-fn manifests_in_use(key: &Key, store: &Store) -> BTreeSet<ChunkHash> {
+pub(super) fn manifests_in_use(key: &Key, store: &Store) -> BTreeSet<ChunkHash> {
     let staged = Status::read(store, key).filter(Status::is_running).and_then(|status| status.value);
     let (writes, _) = store.register_writes(key);
     let values = writes.iter().filter_map(|write| write.value).chain(&staged);
@@ -96,7 +97,11 @@ fn manifests(claims: &[&StoredClaim]) -> impl Iterator<Item = ChunkHash> {
     claims.iter().filter_map(|stored| stored.claim.manifest)
 }
 
-fn chunks_of(key: &Key, manifests: impl Iterator<Item = ChunkHash>, store: &Store) -> BTreeSet<ChunkHash> {
+pub(super) fn chunks_of(
+    key: &Key,
+    manifests: impl Iterator<Item = ChunkHash>,
+    store: &Store,
+) -> BTreeSet<ChunkHash> {
     manifests.filter_map(|manifest| needed_chunks(key, manifest, store)).flatten().collect()
 }
 

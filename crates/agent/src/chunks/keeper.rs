@@ -1,13 +1,13 @@
 //! Writes this node's claims, and restores the chunks that they need.
 
-use super::claims::{CLAIM_PREFIX, Claim, Claims, Revision, parse_claim_key};
-use super::collection::collect;
+use super::claims::{Claim, Claims, Revision, parse_claim_key};
+use super::collection::{collect, manifests_in_use};
 use super::registers::{
-    CHUNK_PREFIX, ChunkHash, bytes_of, chunk_key, manifest_of, missing_chunks, parse_chunk_key,
-    parse_manifest, registers_under,
+    ChunkHash, bytes_of, chunk_key, manifest_in, manifest_of, missing_chunks, parse_chunk_key, parse_manifest,
 };
 use crate::bundle::Bundle;
-use rumormill_core::store::{Key, RESERVED_PREFIX, Value};
+use crate::reserved::{Family, is_reserved};
+use rumormill_core::store::{Key, Value};
 use rumormill_core::{Duration, Engine, Instant, Store};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -21,19 +21,38 @@ pub(crate) struct ChunkKeeper {
     chunks: BTreeMap<Key, Value>,
     /// The registers that this process has restored.
     restored: BTreeSet<Key>,
+    /// The registers of the manifests that clients have sent to this process, and that have not become a key's value since.
+    undeployed: BTreeSet<Key>,
 }
 
 impl ChunkKeeper {
     pub(crate) fn new(store: &Store) -> Self {
-        let mut keeper = Self { grace: GRACE, chunks: BTreeMap::new(), restored: BTreeSet::new() };
+        let mut keeper = Self {
+            grace: GRACE,
+            chunks: BTreeMap::new(),
+            restored: BTreeSet::new(),
+            undeployed: BTreeSet::new(),
+        };
         keeper.on_store_replaced(store);
         keeper
     }
 
     pub(crate) fn on_store_replaced(&mut self, store: &Store) {
-        let registers = registers_under(CHUNK_PREFIX.to_owned(), store);
+        let registers = Family::Chunk.scan("", store);
         self.chunks = registers.map(|register| (register.key, register.value.clone())).collect();
         self.restored.clear();
+        self.undeployed.clear();
+    }
+
+    /// Records that a client has sent the bytes of a manifest, and so has its files.
+    pub(crate) fn on_manifest_received(&mut self, key: &Key, manifest: ChunkHash, store: &Store) {
+        if !manifests_in_use(key, store).contains(&manifest) {
+            self.undeployed.extend(chunk_key(key, manifest));
+        }
+    }
+
+    pub(crate) fn is_undeployed_upload(&self, key: &Key, manifest: ChunkHash) -> bool {
+        chunk_key(key, manifest).is_some_and(|register| self.undeployed.contains(&register))
     }
 
     /// Claims the chunks of an upload, unless this node has done so recently.
@@ -60,11 +79,16 @@ impl ChunkKeeper {
         engine: &mut Engine<Store>,
         now: Instant,
     ) {
-        if key.as_str().starts_with(CHUNK_PREFIX) {
+        if Family::Chunk.contains(key) {
             self.on_chunk_changed(key, engine, now);
-        } else if key.as_str().starts_with(CLAIM_PREFIX) {
+        } else if Family::ChunkClaim.contains(key) {
             self.delete_needless_restores(key, engine, now);
-        } else if !self.chunks.is_empty() && !key.as_str().starts_with(RESERVED_PREFIX) {
+        } else if !self.chunks.is_empty() && !is_reserved(key.as_str()) {
+            if let Some(manifest) = engine.state().register(key).and_then(manifest_in)
+                && let Some(register) = chunk_key(key, manifest)
+            {
+                self.undeployed.remove(&register);
+            }
             let ends_upload = claim_revision(key, is_local, engine, now);
             // The commit of a rollout displaces a revision after the deployment's own collection.
             if ends_upload {
@@ -87,6 +111,7 @@ impl ChunkKeeper {
         }
         self.chunks.remove(register);
         self.restored.remove(register);
+        self.undeployed.remove(register);
     }
 
     /// Undoes the restores for a claim that has ended. Its end can arrive after the deletes of its chunks, which may be a purge.

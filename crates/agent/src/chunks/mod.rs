@@ -21,7 +21,9 @@ mod registers;
 mod claims;
 mod collection;
 mod keeper;
+mod access;
 
+pub use access::{ChunkAccess, ReadableChunks};
 pub use claims::retained_manifests;
 pub use registers::{
     Chunk, ChunkHash, manifest_of, missing_chunks, parse_manifest, read_chunk, stored_chunks,
@@ -30,5 +32,5 @@ pub use registers::{
 pub(crate) use collection::{collect, purge};
 pub(crate) use keeper::{ChunkKeeper, claim_revision};
 pub(crate) use registers::{
-    CHUNK_PREFIX, check_key_length, chunk_key, has_files, manifest_in_json, needed_chunks, require_chunks,
+    check_key_length, chunk_key, has_files, manifest_in_json, needed_chunks, require_chunks,
 };

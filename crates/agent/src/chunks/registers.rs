@@ -1,18 +1,15 @@
 //! The names of chunks, and the manifests that list them.
-//!
-//! Their prefix belongs to rollouts, which makes 0.3.0 and 0.4.0 relay them and omit them from listings.
 
 use crate::bundle::{Bundle, FORMAT_WITH_CHUNKS};
+use crate::reserved::{Family, Register};
 use crate::write::ChangeError;
 use data_encoding::BASE64URL_NOPAD;
 use rumormill_core::Store;
-use rumormill_core::store::{Key, Reading, Value};
+use rumormill_core::store::{Key, Value};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::Arc;
-
-pub(crate) const CHUNK_PREFIX: &str = "rumormill:rollout:chunk:";
 
 /// Maximum length of the key of a bundle with chunks. The names of its chunks and claims contain it.
 const CHUNKED_KEY_BYTES_MAX: usize = 180;
@@ -80,12 +77,12 @@ pub(crate) fn check_key_length(key: &Key) -> Result<(), KeyTooLong> {
 
 /// Returns the register of a chunk, or `None` if `key` is too long to have chunks.
 pub(crate) fn chunk_key(key: &Key, hash: ChunkHash) -> Option<Key> {
-    Key::new(&format!("{CHUNK_PREFIX}{key}:{hash}")).ok()
+    Family::Chunk.try_key(format!("{key}:{hash}"))
 }
 
 /// Returns the key of the bundle to which a register belongs, and the chunk's hash.
 pub(super) fn parse_chunk_key(register: &Key) -> Option<(Key, ChunkHash)> {
-    let (key, hash) = register.as_str().strip_prefix(CHUNK_PREFIX)?.rsplit_once(':')?;
+    let (key, hash) = Family::Chunk.suffix_of(register.as_str())?.rsplit_once(':')?;
     Some((Key::new(key).ok()?, ChunkHash::parse(hash)?))
 }
 
@@ -137,23 +134,8 @@ pub(super) fn chunk_registers<'a>(
     key: &'a Key,
     store: &'a Store,
 ) -> impl Iterator<Item = (ChunkHash, Register<'a>)> {
-    registers_under(format!("{CHUNK_PREFIX}{key}:"), store).filter_map(move |register| {
+    Family::Chunk.scan(&format!("{key}:"), store).filter_map(move |register| {
         let (owner, hash) = parse_chunk_key(&register.key)?;
         (owner == *key).then_some((hash, register))
-    })
-}
-
-pub(super) struct Register<'a> {
-    pub(super) key: Key,
-    pub(super) value: &'a Value,
-    pub(super) written_us: u64,
-}
-
-pub(super) fn registers_under(prefix: String, store: &Store) -> impl Iterator<Item = Register<'_>> {
-    let scan: Vec<_> =
-        store.scan_from(&prefix).take_while(|(key, _)| key.as_str().starts_with(&prefix)).collect();
-    scan.into_iter().filter_map(|(key, reading)| match reading? {
-        Reading::Register { value, stamp, .. } => Some(Register { key, value, written_us: stamp.0 }),
-        _ => None,
     })
 }

@@ -3,15 +3,12 @@
 //! The node names a few of its peers in a reserved register. Each of them dials it, and closes the link as soon as it is up.
 
 use super::dial_test::{self, dialled_link_number};
-use crate::rollouts::local::apply_write;
+use crate::reserved::{Family, apply_write};
 use rumormill_core::engine::Output;
 use rumormill_core::rollout::Write;
 use rumormill_core::store::{Key, Value};
 use rumormill_core::wire::Refusal;
 use rumormill_core::{Address, CloseCode, Duration, Engine, Input, Instant, LinkId, Member, NodeId, Store};
-
-/// The requesting node's name follows. The value has the time of the request, and then the names of the peers.
-const PREFIX: &str = "rumormill:rollout:dial:";
 
 /// Distinguishes the requested links from those of other nodes. It is part of the wire protocol.
 const CLOSE_REASON: &str = "dial-back";
@@ -70,7 +67,7 @@ impl DialBack {
         for peer in peers.into_iter().take(PEERS_MAX) {
             text = format!("{text} {peer}");
         }
-        let key = Key::new(&format!("{PREFIX}{}", engine.id())).expect("a node name is valid in a key");
+        let key = Family::DialRequest.key(engine.id());
         let value = Value::bytes(text.as_bytes()).expect("a few names fit in a value");
         apply_write(Write { key, value, ttl: Some(TTL), stamp: None }, engine, now);
         true
@@ -113,7 +110,7 @@ pub(crate) fn is_test_link(link: LinkId) -> bool {
 }
 
 fn requested_addresses(key: &Key, engine: &Engine<Store>) -> Option<Vec<Address>> {
-    let requester = NodeId::new(key.as_str().strip_prefix(PREFIX)?).ok()?;
+    let requester = NodeId::new(Family::DialRequest.suffix_of(key.as_str())?).ok()?;
     let Value::Bytes(bytes) = engine.state().register(key)? else { return None };
     str::from_utf8(bytes).ok()?.split(' ').skip(1).find(|name| *name == engine.id().as_str())?;
     let mut addresses = vec![engine.members().member(&requester)?.address.clone()?];

@@ -7,7 +7,7 @@ use super::fleet::Fleet;
 use super::inventory::Inventory;
 use super::registers::StoredReport;
 use crate::bundle::Bundle;
-use crate::rollouts::local::apply_write;
+use crate::reserved::{Family, apply_write};
 use rumormill_api::inventory::{HaltView, MachineState};
 use rumormill_api::reports::{Evidence, MachineReport};
 use rumormill_core::rollout::Write;
@@ -16,9 +16,6 @@ use rumormill_core::store::{Key, Value};
 use rumormill_core::{Engine, Instant, NodeId, Store, hash};
 use serde_json::json;
 use std::collections::BTreeSet;
-
-/// The registers that lift halts, one for each key and version. They have no TTL, because a rollback can restore any version.
-pub(crate) const LIFTED_PREFIX: &str = "rumormill:rollout:resumed:";
 
 const MILLION: u64 = 1_000_000;
 
@@ -170,5 +167,5 @@ fn is_lifted(key: &Key, version: &str, store: &Store) -> bool {
 
 fn lifted_register(key: &Key, version: &str) -> Key {
     let key_hash = hash::part(key.as_str(), &[]);
-    Key::new(&format!("{LIFTED_PREFIX}{key_hash:x}:{version}")).expect("hashes are valid in a key")
+    Family::LiftedHalt.key(format!("{key_hash:x}:{version}"))
 }

@@ -5,7 +5,7 @@ use super::halt::{LiftHaltError, add_spread_evidence, lift_halt, remember_reject
 use super::registers::{read_reports, write_report};
 use super::slots::{Slot, TooManyReports, find_slot};
 use super::{Bundle, BundleFields, BundleOptions, FORMAT};
-use crate::rollouts::local::apply_write;
+use crate::reserved::apply_write;
 use crate::tokens::Scope;
 use rumormill_api::inventory::MachineState;
 use rumormill_api::reports::{Evidence, InstalledKey, MachineReport};

@@ -4,16 +4,14 @@
 //! belongs to rollouts, which makes 0.3.0 relay them and omit them from listings.
 
 use crate::bundle::REVISION_BYTES_MAX;
-use crate::rollouts::local::apply_write;
+use crate::reserved::{Family, Register, apply_write};
 use crate::write::{ChangeError, parse_client_key};
 use rumormill_api::reports::MachineReport;
 use rumormill_core::rollout::{ValueVersion, Write, running_generation};
-use rumormill_core::store::{Key, Reading, Value};
+use rumormill_core::store::{Key, Value};
 use rumormill_core::{Engine, Generation, Instant, NodeId, Service, Store, hash, record, service_name};
 use serde::{Deserialize, Serialize};
 use std::convert::Infallible;
-
-pub(crate) const REPORT_PREFIX: &str = "rumormill:rollout:applied:";
 
 /// Maximum number of keys in one report.
 pub const KEYS_MAX: usize = 32;
@@ -88,22 +86,21 @@ pub(super) fn register_of(report: &MachineReport, node: &NodeId, number: u64) ->
     let service = hash::part(&service_name::normalize(&report.service), &[]);
     // A node that returns to 0.4.0 looks for the report only in the first register.
     let consumer = hash::part(&report.path, &[service]).wrapping_add(number);
-    Key::new(&format!("{REPORT_PREFIX}{node}:{consumer:x}")).expect("a node name is valid in a key")
+    Family::MachineReport.key(format!("{node}:{consumer:x}"))
 }
 
 /// Returns the reports of one node, or of all nodes.
 pub(crate) fn read_reports(node: Option<&NodeId>, store: &Store) -> Vec<StoredReport> {
-    let prefix = node.map_or(REPORT_PREFIX.to_owned(), |node| format!("{REPORT_PREFIX}{node}:"));
+    let start = node.map(|node| format!("{node}:")).unwrap_or_default();
     let mut reports = Vec::new();
-    for (register, reading) in
-        store.scan_from(&prefix).take_while(|(key, _)| key.as_str().starts_with(&prefix))
-    {
-        if let Some(Reading::Register { value: Value::Bytes(bytes), stamp, .. }) = reading
-            && let Some((name, _)) = register.as_str()[REPORT_PREFIX.len()..].split_once(':')
+    for Register { key: register, value, written_us, .. } in Family::MachineReport.scan(&start, store) {
+        if let Value::Bytes(bytes) = value
+            && let Some(suffix) = Family::MachineReport.suffix_of(register.as_str())
+            && let Some((name, _)) = suffix.split_once(':')
             && let Ok(node) = NodeId::new(name)
             && let Ok(report) = record::decode(bytes)
         {
-            reports.push(StoredReport { register, node, written_us: stamp.0, report, leaf: None });
+            reports.push(StoredReport { register, node, written_us, report, leaf: None });
         }
     }
     reports

@@ -8,15 +8,16 @@ use super::state::HistoryState;
 use super::version::{
     Author, PreviousVersion, PriorRead, Version, VersionArrival, VersionKind, is_value_without_ttl,
 };
+use crate::reserved::is_reserved;
 use rumormill_core::Instant;
-use rumormill_core::store::{ChangeSource, Key, KeyRange, RESERVED_PREFIX, RegisterChange, RegisterWrite};
+use rumormill_core::store::{ChangeSource, Key, KeyRange, RegisterChange, RegisterWrite};
 
 /// Records a change of a register.
 pub(super) fn on_change(state: &mut HistoryState, change: &RegisterChange<'_>) {
     for write in change.added().chain(change.removed()).filter(is_value_without_ttl) {
         state.store_hash ^= write.id;
     }
-    if change.key.starts_with(RESERVED_PREFIX) {
+    if is_reserved(change.key) {
         for write in change.removed() {
             state.purge_marks.remove(change.key, &write);
         }

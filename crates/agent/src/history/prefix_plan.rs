@@ -9,8 +9,9 @@ use super::obstacles::{RefusalCause, RollbackObstacles};
 use super::plan::RollbackPlan;
 use super::state::HistoryState;
 use super::version::{PriorRead, VersionKind};
+use crate::reserved::is_reserved;
 use rumormill_api::history::PrefixRollback;
-use rumormill_core::store::{Key, Kind, RESERVED_PREFIX, Reading};
+use rumormill_core::store::{Key, Kind, Reading};
 use rumormill_core::{Instant, Store};
 use std::collections::BTreeSet;
 
@@ -56,7 +57,7 @@ impl PrefixRollbackPlanner {
         let last = slices.iter().filter_map(|keys| keys.get(ENTRIES_PER_CALL - 1)).min().cloned();
         let keys: BTreeSet<Key> = slices.into_iter().flatten().collect();
         for key in keys.iter().take_while(|key| last.as_ref().is_none_or(|last| *key <= last)) {
-            if !key.as_str().starts_with(RESERVED_PREFIX) {
+            if !is_reserved(key.as_str()) {
                 self.plan_key(state, store, key);
             }
         }

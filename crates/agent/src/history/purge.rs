@@ -8,17 +8,12 @@
 //! keeps them within the key length limit.
 
 use super::table::KeyHash;
+use crate::reserved::Family;
 use rumormill_core::store::{Key, RegisterWrite, Value};
 use rumormill_core::{Engine, Instant, Store};
 use serde::Deserialize;
 use serde_json::json;
 use std::collections::{BTreeSet, HashMap};
-
-/// Prefix of the marks of keys. Their value is the time.
-const KEY_MARKS: &str = "rumormill:purged:";
-
-/// Prefix of the marks of prefixes. Their value is a [`PrefixPurgeMark`].
-const PREFIX_MARKS: &str = "rumormill:purged-prefix:";
 
 /// Maximum number of keys for the marks of one subject. Further purges replace a mark.
 const MARKS_PER_SUBJECT_MAX: usize = 32;
@@ -46,10 +41,12 @@ impl PurgeSubject {
     /// above a concurrent mark. Its key has more leading zeros in the hash, which all releases ignore.
     pub(super) fn encode_mark(&self, until_us: u64, store: &Store) -> (Key, Value) {
         let (start, hash, value) = match self {
-            Self::Key(hash) => (KEY_MARKS, *hash, json!(until_us)),
-            Self::Prefix(prefix) => {
-                (PREFIX_MARKS, KeyHash::of(prefix), json!({ "prefix": prefix, "until_us": until_us }))
-            }
+            Self::Key(hash) => (Family::KeyPurgeMark.prefix(), *hash, json!(until_us)),
+            Self::Prefix(prefix) => (
+                Family::PrefixPurgeMark.prefix(),
+                KeyHash::of(prefix),
+                json!({ "prefix": prefix, "until_us": until_us }),
+            ),
         };
         let key_with_zeros = |count| {
             Key::new(&format!("{start}{}{:032x}", "0".repeat(count), hash.0)).expect("the key is short")
@@ -157,17 +154,17 @@ pub(crate) fn carry_over_purge_marks(discarded: &Store, engine: &mut Engine<Stor
 
 fn mark_writes(store: &Store) -> impl Iterator<Item = (&str, RegisterWrite<'_>)> {
     let under = |start| store.register_writes_from(start).take_while(move |(key, _)| key.starts_with(start));
-    under(KEY_MARKS).chain(under(PREFIX_MARKS))
+    under(Family::KeyPurgeMark.prefix()).chain(under(Family::PrefixPurgeMark.prefix()))
 }
 
 /// Returns the subject and the time of a write to `key`, if it is a mark.
 fn parse_purge_mark(key: &str, write: &RegisterWrite<'_>) -> Option<(PurgeSubject, u64)> {
     let Some(Value::Json(text)) = write.value else { return None };
-    if let Some(hash) = key.strip_prefix(KEY_MARKS) {
+    if let Some(hash) = Family::KeyPurgeMark.suffix_of(key) {
         let hash = KeyHash(u128::from_str_radix(hash, 16).ok()?);
         return Some((PurgeSubject::Key(hash), text.parse().ok()?));
     }
-    if !key.starts_with(PREFIX_MARKS) {
+    if !key.starts_with(Family::PrefixPurgeMark.prefix()) {
         return None;
     }
     let PrefixPurgeMark { prefix, until_us } = serde_json::from_str(text).ok()?;

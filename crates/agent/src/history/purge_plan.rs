@@ -5,7 +5,8 @@ use super::purge::{PurgeMarks, PurgeSubject};
 use super::recorder::{History, delete_conflict_losers};
 use super::state::HistoryState;
 use super::table::KeyHash;
-use rumormill_core::store::{Key, RESERVED_PREFIX, Value, WriteError};
+use crate::reserved::is_reserved;
+use rumormill_core::store::{Key, Value, WriteError};
 use rumormill_core::{Engine, Instant, Store, rollout};
 
 /// Maximum number of keys that one call to the agent examines.
@@ -77,7 +78,7 @@ impl PurgePlanner {
             keys.filter(|key| Some(key) != self.last_examined_key.as_ref()).take(ENTRIES_PER_CALL).collect();
         self.last_examined_key = keys.get(ENTRIES_PER_CALL - 1).cloned();
         keys.dedup();
-        for key in keys.into_iter().filter(|key| !key.as_str().starts_with(RESERVED_PREFIX)) {
+        for key in keys.into_iter().filter(|key| !is_reserved(key.as_str())) {
             self.keys_with_value += 1;
             let (writes, winner) = store.register_writes(&key);
             self.latest_write_us =

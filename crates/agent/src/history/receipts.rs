@@ -6,8 +6,9 @@ use super::lag::{IN_TRANSIT_MAX, LagPeriod};
 use super::notes::DeltaNotes;
 use super::record::HistoryRecord;
 use super::state::HistoryState;
+use crate::reserved::is_reserved;
 use rumormill_core::hash::chain;
-use rumormill_core::store::{ChangeSource, RESERVED_PREFIX, Receipt};
+use rumormill_core::store::{ChangeSource, Receipt};
 use rumormill_core::{Duration, Instant};
 
 /// Records the notes on a delta that the store is about to merge.
@@ -54,7 +55,7 @@ pub(super) fn on_receipt(state: &mut HistoryState, receipt: &Receipt<'_>) {
         state.table.write_times.earliest_write_time(writer_hash, sequence, stamp) + IN_TRANSIT_MAX,
     );
     let key = receipt.key.unwrap_or_default();
-    if since >= now || key.starts_with(RESERVED_PREFIX) || state.is_in_initial_sync() {
+    if since >= now || is_reserved(key) || state.is_in_initial_sync() {
         return;
     }
     let lag = LagPeriod {

@@ -9,8 +9,9 @@ use super::presence::PresenceEvent;
 use super::purge::{PurgeMarks, PurgeSubject, known_purge_us_of_unrecorded_write};
 use super::record::HistoryRecord;
 use super::table::HistoryTable;
+use crate::reserved::is_reserved;
 use rumormill_core::hash::part;
-use rumormill_core::store::{Key, Kind, RESERVED_PREFIX, RegisterWrite};
+use rumormill_core::store::{Key, Kind, RegisterWrite};
 use rumormill_core::{Duration, Instant};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -127,7 +128,7 @@ impl HistoryState {
     pub(super) fn record_unversioned_change(&mut self, key: &str, kind: Kind, is_start: bool, wall_us: u64) {
         self.store_hash ^= unversioned_value_hash(key, kind);
         let at = self.advance_to_wall_clock(wall_us);
-        if !self.is_in_initial_sync() && !key.starts_with(RESERVED_PREFIX) {
+        if !self.is_in_initial_sync() && !is_reserved(key) {
             self.apply_and_journal(
                 key,
                 HistoryRecord::Presence(PresenceEvent { at, kind, is_creation: is_start }),

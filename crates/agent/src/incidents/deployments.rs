@@ -1,10 +1,8 @@
 //! The incidents of deployments: the periods in which a key had drift, or in which its bundle was halted.
 
 use crate::deploy::fleet::Fleet;
-use crate::deploy::halt::LIFTED_PREFIX;
 use crate::deploy::inventory::{Inventory, PresentValue};
-use crate::deploy::registers::REPORT_PREFIX;
-use crate::leaves::registers::LEAF_PREFIX;
+use crate::reserved::Family;
 use rumormill_api::incidents::DeploymentIncident;
 use rumormill_api::shell::operand;
 use rumormill_core::store::Key;
@@ -61,8 +59,10 @@ impl DeploymentIncidents {
         let is_relevant = match event {
             Event::Changed { key, .. } => {
                 let name = key.as_str();
-                [REPORT_PREFIX, LIFTED_PREFIX, LEAF_PREFIX].iter().any(|prefix| name.starts_with(prefix))
-                    || keys.contains(key)
+                matches!(
+                    Family::of(name),
+                    Some(Family::MachineReport | Family::LiftedHalt | Family::LeafRecord | Family::LeafState)
+                ) || keys.contains(key)
             }
             // A stopped consumer is drift only while its node is online, and the instances count as machines.
             Event::Member { .. } | Event::LinkUp { .. } | Event::LinkDown { .. } | Event::Service { .. } => {

@@ -11,9 +11,10 @@ use super::throttle::{Throttle, WRITE_COST, read_cost};
 use crate::deploy::fleet::Fleet;
 use crate::deploy::halt::{limited_bundle, rejected_version};
 use crate::deploy::inventory::Inventory;
-use crate::deploy::registers::{REPORT_PREFIX, RunningHub, StoredReport, read_reports, validate_report};
+use crate::deploy::registers::{RunningHub, StoredReport, read_reports, validate_report};
 use crate::history::recorder::History;
 use crate::history::retention::HistoryLimits;
+use crate::reserved::Family;
 use crate::write::is_active_member;
 use bytes::Bytes;
 use rumormill_core::engine::SyncState;
@@ -247,7 +248,7 @@ impl Hub {
 
     pub(crate) fn on_key_changed(&mut self, key: &Key, engine: &mut Engine<Store>, now: Instant) {
         let Some((identity, kind)) = parse_record_key(key) else {
-            if key.as_str().starts_with(REPORT_PREFIX) {
+            if Family::MachineReport.contains(key) {
                 self.member_rejections = None;
             }
             self.halts.remove(key);

@@ -1,18 +1,9 @@
-//! The reserved registers that describe leaves. Their prefix belongs to rollouts, so 0.4.0 relays them and omits them from
-//! listings. None of them contains a secret.
-//!
-//! | Register | Content |
-//! |---|---|
-//! | `id:NAME:ID:grant` | The grant |
-//! | `id:NAME:ID:removed` | A permanent mark. A delete of the grant would lose against a concurrent change. |
-//! | `state:NAME` | The leaf's hub and its reports |
-//! | `hub:NODE` | Present until the member starts without the fleet key, or is forgotten |
-//! | `confirmed:NAME:ID:NODE` | The mark that a hub has received, with a TTL. That hub admits no leaf of this name. |
+//! The reserved registers that describe leaves and hubs. None of them contains a secret.
 
 use super::protocol::LeafReport;
 use crate::deploy::fleet::Fleet;
 use crate::deploy::registers::{LeafFacts, RunningHub, StoredReport};
-use crate::rollouts::local::apply_write;
+use crate::reserved::{Family, apply_write};
 use crate::tokens::{InvalidScope, Scope};
 use rumormill_api::leaves::LeafGrant;
 use rumormill_core::record::Record;
@@ -22,14 +13,6 @@ use rumormill_core::{Duration, Engine, Hlc, Instant, NodeId, Service, Store, rec
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::fmt;
-
-pub(crate) const LEAF_PREFIX: &str = "rumormill:rollout:leaf:";
-
-pub(crate) const IDENTITY_PREFIX: &str = "rumormill:rollout:leaf:id:";
-
-const STATE_PREFIX: &str = "rumormill:rollout:leaf:state:";
-
-const HUB_PREFIX: &str = "rumormill:rollout:leaf:hub:";
 
 const SERVICES_MAX: usize = 8;
 
@@ -75,7 +58,7 @@ pub(crate) struct LeafState {
     pub(crate) amended_us: Option<u64>,
 }
 
-/// The kind of a register under [`IDENTITY_PREFIX`].
+/// The kind of a register of [`Family::LeafRecord`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum RecordKind {
     Grant,
@@ -112,10 +95,9 @@ impl LeafIdentity {
 
     /// Returns all enrolments of `name`, including the removed ones, in the order of their IDs.
     pub(crate) fn all_named(name: &NodeId, store: &Store) -> Vec<Self> {
-        let prefix = format!("{IDENTITY_PREFIX}{name}:");
-        let entries = store.scan_from(&prefix).take_while(|(key, _)| key.as_str().starts_with(&prefix));
-        let present = entries.filter(|(_, reading)| reading.is_some());
-        let mut all: Vec<Self> = present.filter_map(|(key, _)| Some(parse_record_key(&key)?.0)).collect();
+        let records = Family::LeafRecord.scan(&format!("{name}:"), store);
+        let mut all: Vec<Self> =
+            records.filter_map(|record| Some(parse_record_key(&record.key)?.0)).collect();
         all.dedup();
         all
     }
@@ -212,15 +194,15 @@ impl LeafIdentity {
 
     fn key(&self, kind: RecordKind) -> Key {
         let suffix = if kind == RecordKind::Grant { "grant" } else { "removed" };
-        reserved_key(&format!("{IDENTITY_PREFIX}{self}:{suffix}"))
+        Family::LeafRecord.key(format!("{self}:{suffix}"))
     }
 
     fn state_key(&self) -> Key {
-        reserved_key(&format!("{STATE_PREFIX}{}", self.name))
+        Family::LeafState.key(&self.name)
     }
 
     fn confirmation_key(&self, hub: &NodeId) -> Key {
-        reserved_key(&format!("{LEAF_PREFIX}confirmed:{self}:{hub}"))
+        Family::RemovalConfirmation.key(format!("{self}:{hub}"))
     }
 }
 
@@ -262,7 +244,7 @@ impl Grant {
 }
 
 pub(crate) fn parse_record_key(key: &Key) -> Option<(LeafIdentity, RecordKind)> {
-    let (identity, suffix) = key.as_str().strip_prefix(IDENTITY_PREFIX)?.rsplit_once(':')?;
+    let (identity, suffix) = Family::LeafRecord.suffix_of(key.as_str())?.rsplit_once(':')?;
     let kind = match suffix {
         "grant" => RecordKind::Grant,
         "removed" => RecordKind::Removal,
@@ -273,7 +255,7 @@ pub(crate) fn parse_record_key(key: &Key) -> Option<(LeafIdentity, RecordKind)> 
 
 /// Updates the index after a change of any key.
 pub(crate) fn update_fleet(changed: &Key, fleet: &mut Fleet, store: &Store) {
-    let name = match changed.as_str().strip_prefix(STATE_PREFIX) {
+    let name = match Family::LeafState.suffix_of(changed.as_str()) {
         Some(name) => NodeId::new(name).ok(),
         None => parse_record_key(changed).map(|(identity, _)| identity.name),
     };
@@ -285,10 +267,8 @@ pub(crate) fn update_fleet(changed: &Key, fleet: &mut Fleet, store: &Store) {
 
 pub(crate) fn read_fleet(store: &Store) -> Fleet {
     let mut fleet = Fleet::default();
-    for (key, _) in
-        store.scan_from(STATE_PREFIX).take_while(|(key, _)| key.as_str().starts_with(STATE_PREFIX))
-    {
-        update_fleet(&key, &mut fleet, store);
+    for state in Family::LeafState.scan("", store) {
+        update_fleet(&state.key, &mut fleet, store);
     }
     fleet
 }
@@ -309,7 +289,7 @@ fn admitted_reports(name: &NodeId, store: &Store) -> Option<Vec<StoredReport>> {
 
 /// Records whether this node is a hub.
 pub(crate) fn announce_hub(is_hub: bool, engine: &mut Engine<Store>, now: Instant) {
-    let key = hub_key(engine.id());
+    let key = Family::Hub.key(engine.id());
     match (is_hub, engine.state().register(&key).is_some()) {
         (true, false) => write(&key, &(), None, engine, now),
         (false, true) => drop(engine.delete(&key, now)),
@@ -319,15 +299,12 @@ pub(crate) fn announce_hub(is_hub: bool, engine: &mut Engine<Store>, now: Instan
 
 /// Returns all hubs, including those that the member list lacks after a restart or a leave.
 pub(crate) fn known_hubs(store: &Store) -> impl Iterator<Item = NodeId> {
-    let entries = store.scan_from(HUB_PREFIX).take_while(|(key, _)| key.as_str().starts_with(HUB_PREFIX));
-    entries
-        .filter(|(_, reading)| reading.is_some())
-        .filter_map(|(key, _)| NodeId::new(&key.as_str()[HUB_PREFIX.len()..]).ok())
+    Family::Hub.scan("", store).filter_map(|hub| NodeId::new(Family::Hub.suffix_of(hub.key.as_str())?).ok())
 }
 
 /// Returns `true` if the node was a hub.
 pub(crate) fn forget_hub(node: &NodeId, engine: &mut Engine<Store>, now: Instant) -> bool {
-    let key = hub_key(node);
+    let key = Family::Hub.key(node);
     let was_hub = engine.state().register(&key).is_some();
     if was_hub {
         engine.delete(&key, now);
@@ -337,25 +314,14 @@ pub(crate) fn forget_hub(node: &NodeId, engine: &mut Engine<Store>, now: Instant
 
 /// Repeats the removals of a discarded store that the engine's store lacks.
 pub(crate) fn carry_over_removals(discarded: &Store, engine: &mut Engine<Store>, now: Instant) {
-    let entries = discarded
-        .iter_from(IDENTITY_PREFIX)
-        .take_while(|entry| entry.key.as_str().starts_with(IDENTITY_PREFIX));
-    for (identity, kind) in entries.filter_map(|entry| parse_record_key(&entry.key)) {
+    let records = Family::LeafRecord.scan("", discarded);
+    for (identity, kind) in records.filter_map(|record| parse_record_key(&record.key)) {
         if kind == RecordKind::Removal && !identity.is_removed(engine.state()) {
             identity.remove(engine, now);
         }
     }
 }
 
-fn hub_key(node: &NodeId) -> Key {
-    reserved_key(&format!("{HUB_PREFIX}{node}"))
-}
-
-pub(crate) fn reserved_key(text: &str) -> Key {
-    Key::new(text).expect("names and hashes are short, and valid in a key")
-}
-
-/// The store's limits do not apply, because a removal must work on a full store.
 pub(crate) fn write(
     key: &Key,
     content: &impl Serialize,
@@ -363,8 +329,7 @@ pub(crate) fn write(
     engine: &mut Engine<Store>,
     now: Instant,
 ) {
-    // The key is reserved, so it cannot contain another kind of value.
-    let _ = engine.set(key, encode(content), ttl, now);
+    apply_write(Write { key: key.clone(), value: encode(content), ttl, stamp: None }, engine, now);
 }
 
 /// Returns the content of a register, and its timestamp.

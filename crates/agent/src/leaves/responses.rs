@@ -1,7 +1,7 @@
 //! Reads the store for a leaf. This is the only code that selects its data, and each function takes its scope.
 
 use super::protocol::{CachedKey, Entry, HubWrite, KeyRange, WriteId};
-use crate::chunks::{ChunkHash, read_chunk};
+use crate::chunks::{ChunkAccess, ChunkHash};
 use crate::tokens::Scope;
 use rumormill_core::record::Record;
 use rumormill_core::store::{Key, Reading, Value};
@@ -57,10 +57,11 @@ pub(super) fn compare(
 }
 
 pub(super) fn chunks(key: &Key, hashes: &[[u8; 32]], scope: &Scope, store: &Store) -> Vec<Option<Value>> {
+    let readable = ChunkAccess::InUse.chunks_of(key, store);
     let mut chunks = Vec::new();
     let mut bytes = 0;
     for hash in hashes {
-        let chunk = read_chunk(key, ChunkHash(*hash), store).filter(|_| scope.contains(key.as_str()));
+        let chunk = readable.get(ChunkHash(*hash)).filter(|_| scope.contains(key.as_str()));
         bytes += chunk.map_or(0, |chunk| chunk.len());
         chunks.push(chunk.cloned().map(Value::Bytes));
         if bytes >= RESPONSE_BYTES {

@@ -1,8 +1,9 @@
 //! Lists the leaves and their records, one page at a time.
 
-use super::registers::{IDENTITY_PREFIX, LeafIdentity, RecordKind, parse_record_key};
+use super::registers::{LeafIdentity, RecordKind, parse_record_key};
 use crate::deploy::fleet::Fleet;
 use crate::deploy::inventory::{Inventory, PresentValue};
+use crate::reserved::Family;
 use rumormill_api::leaves::{LeafList, LeafRecord, LeafRecords, LeafView};
 use rumormill_core::store::Key;
 use rumormill_core::{Engine, Store};
@@ -63,11 +64,11 @@ pub(crate) fn list_records(after: &str, store: &Store) -> LeafRecords {
 }
 
 fn read_page(after: &str, store: &Store) -> Page {
-    let start = format!("{IDENTITY_PREFIX}{after}");
-    let entries = store.scan_from(&start).take_while(|(key, _)| key.as_str().starts_with(IDENTITY_PREFIX));
+    let start = format!("{}{after}", Family::LeafRecord.prefix());
+    let entries = store.scan_from(&start).take_while(|(key, _)| Family::LeafRecord.contains(key));
     let visited: Vec<_> = entries.filter(|(key, _)| key.as_str() != start).take(PAGE_KEYS_MAX).collect();
     let last = visited.last().filter(|_| visited.len() == PAGE_KEYS_MAX);
-    let next = last.map(|(key, _)| key.as_str()[IDENTITY_PREFIX.len()..].to_owned());
+    let next = last.map(|(key, _)| key.as_str()[Family::LeafRecord.prefix().len()..].to_owned());
     let present = visited.iter().filter(|(_, reading)| reading.is_some());
     Page { records: present.filter_map(|(key, _)| parse_record_key(key)).collect(), next }
 }

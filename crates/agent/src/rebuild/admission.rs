@@ -2,10 +2,10 @@
 
 use super::epoch::Epoch;
 use super::message::Offer;
+use crate::reserved::is_reserved;
 use rumormill_api::held::Decision;
 use rumormill_core::Store;
 use rumormill_core::hash::part;
-use rumormill_core::store::RESERVED_PREFIX;
 use std::collections::BTreeSet;
 
 /// Number of keys in a sample. If two larger stores have a twentieth of their keys in common, it contains one of them
@@ -63,6 +63,6 @@ pub(super) fn sample_keys(store: &Store) -> BTreeSet<u64> {
 }
 
 fn key_hashes(store: &Store) -> impl Iterator<Item = u64> {
-    let entries = store.iter().filter(|entry| !entry.key.as_str().starts_with(RESERVED_PREFIX));
+    let entries = store.iter().filter(|entry| !is_reserved(entry.key.as_str()));
     entries.map(|entry| part(entry.key.as_str(), &[]))
 }

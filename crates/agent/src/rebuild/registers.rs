@@ -3,19 +3,13 @@
 //! They have the prefix of rollouts, which listings and watches omit in all releases since 0.3.0.
 
 use super::message::HeldRecord;
-use crate::rollouts::local::apply_write;
+use crate::reserved::{Family, apply_write};
 use rumormill_api::held::{Decision, HeldNode};
 use rumormill_core::rollout::Write;
 use rumormill_core::store::{Key, Reading, Value};
 use rumormill_core::{Duration, Engine, Instant, NodeId, Store};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-
-/// The ID of an epoch follows. The value is a [`Decision`].
-const DECISION_PREFIX: &str = "rumormill:rollout:held-decision:";
-
-/// The name of a held node follows. The value is a [`HeldRecord`].
-const NODE_PREFIX: &str = "rumormill:rollout:held:";
 
 /// Time without contact after which neither side reports a hold.
 pub(super) const HOLD_TTL: Duration = Duration::from_secs(3_600);
@@ -72,8 +66,8 @@ pub(super) fn remove_own_record(engine: &mut Engine<Store>, now: Instant) {
 
 pub(super) fn held_nodes(store: &Store) -> Vec<HeldNode> {
     let mut nodes = Vec::new();
-    for entry in store.iter_from(NODE_PREFIX) {
-        let Some(name) = entry.key.as_str().strip_prefix(NODE_PREFIX) else { break };
+    for entry in store.iter_from(Family::HeldNode.prefix()) {
+        let Some(name) = Family::HeldNode.suffix_of(entry.key.as_str()) else { break };
         if let Reading::Register { value, .. } = entry.reading
             && let Some(record) = parse::<HeldRecord>(value)
             && let Ok(node) = NodeId::new(name)
@@ -87,11 +81,11 @@ pub(super) fn held_nodes(store: &Store) -> Vec<HeldNode> {
 }
 
 fn decision_key(epoch_id: u32) -> Key {
-    Key::new(&format!("{DECISION_PREFIX}{epoch_id:08x}")).expect("the key is short")
+    Family::HeldDecision.key(format!("{epoch_id:08x}"))
 }
 
 fn node_key(node: &NodeId) -> Key {
-    Key::new(&format!("{NODE_PREFIX}{node}")).expect("a node name is valid in a key")
+    Family::HeldNode.key(node)
 }
 
 fn encode(value: &impl Serialize) -> Value {

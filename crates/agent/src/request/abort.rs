@@ -3,7 +3,8 @@
 use super::session::{Request, Session, call, require_ready};
 use crate::agent::Agent;
 use crate::error::Stopped;
-use crate::rollouts::{RolloutError, local, view};
+use crate::reserved::apply_write;
+use crate::rollouts::{RolloutError, view};
 use crate::write::ChangeError;
 use rumormill_api::rollouts::{AbortedRollouts, RolloutView};
 use rumormill_core::rollout::{self, Connectivity, Plan, Status, Write};
@@ -33,7 +34,7 @@ impl Request for AbortRollout {
                 return Err(RolloutError::NotFound);
             }
             let write = rollout::abort(&key, &token, agent.engine.state(), now);
-            local::apply_write(write.ok_or(RolloutError::Ended(current.state))?, &mut agent.engine, now);
+            apply_write(write.ok_or(RolloutError::Ended(current.state))?, &mut agent.engine, now);
             info!(target: "rumormill_node::rollouts::calls", node = %agent.engine.id(), %key, rollout = %current.id, "aborted a rollout");
             agent.rollout(&key, now)
         });
@@ -83,7 +84,7 @@ fn abort_with(
     for Status { plan, .. } in running {
         agent.require_member()?;
         let Some(write) = abort(plan, agent.engine.state(), now) else { continue };
-        local::apply_write(write, &mut agent.engine, now);
+        apply_write(write, &mut agent.engine, now);
         info!(target: "rumormill_node::rollouts::aborts", node = %agent.engine.id(), key = %plan.key, rollout = %plan.id, "aborted a rollout");
         aborted.extend(Status::read(agent.engine.state(), &plan.key));
     }

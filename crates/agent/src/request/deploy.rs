@@ -17,7 +17,8 @@ use crate::deploy::{
     Bundle, BundleFields, BundleOptions, FORMAT, FORMAT_WITH_CHUNKS, FORMAT_WITH_MARKS, transfer_limit,
 };
 use crate::error::FlushError;
-use crate::rollouts::{RolloutError, local, view};
+use crate::reserved::apply_write;
+use crate::rollouts::{RolloutError, view};
 use crate::tokens::TokenId;
 use crate::write::{ChangeError, ValidatedChange, parse_client_key};
 use rumormill_api::deployments::{DeployAction, DeployRequest, DeployStart};
@@ -323,7 +324,7 @@ impl Deployment {
         }
         self.claim_chunks(agent, now)?;
         for write in writes {
-            local::apply_write(write, &mut agent.engine, now);
+            apply_write(write, &mut agent.engine, now);
         }
         info!(target: "rumormill_node::deploy", node = %agent.engine.id(), key = %self.key, rollout = %rollout.id, "started a deployment");
         Ok(start)

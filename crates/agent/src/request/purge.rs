@@ -7,14 +7,13 @@ use crate::error::FlushError;
 use crate::history::HistoryError;
 use crate::history::purge_plan::{PurgeCounts, PurgePlanner};
 use crate::prefix::Prefix;
-use crate::rollouts::local::apply_write;
+use crate::reserved::{OnPurge, apply_write, distinct_rules, is_reserved};
 use crate::rollouts::survey::responses_about;
-use crate::write::{self, ChangeError, OWN_PREFIX};
+use crate::write::{self, ChangeError};
 use rumormill_api::history::{PrefixPurgeView, PurgeView};
 use rumormill_core::Instant;
 use rumormill_core::rollout::{self, Status, planned_keys};
 use rumormill_core::store::Key;
-use std::convert::Infallible;
 
 /// Purges one key.
 #[derive(Debug, Clone)]
@@ -27,11 +26,12 @@ impl Request for PurgeKey {
     type Error = HistoryError;
 
     async fn run<S: Session>(self, session: S) -> Result<PurgeView, HistoryError> {
-        let Purged { counts, staged_keys } =
+        let Purged { counts, staged_keys, chunk_count } =
             purge(&session, PurgePlanner::for_key(&write::parse_client_key(&self.key)?)).await?;
         let mut view = PurgeView::default();
         view.key = self.key;
         view.purged = counts.removed_versions;
+        view.chunks = Some(chunk_count);
         view.has_value = counts.keys_with_value > 0;
         view.has_staged_value = Some(!staged_keys.is_empty());
         Ok(view)
@@ -50,10 +50,12 @@ impl Request for PurgePrefix {
 
     async fn run<S: Session>(self, session: S) -> Result<PrefixPurgeView, HistoryError> {
         check_purged_prefix(&self.prefix)?;
-        let Purged { counts, staged_keys } = purge(&session, PurgePlanner::for_prefix(&self.prefix)).await?;
+        let Purged { counts, staged_keys, chunk_count } =
+            purge(&session, PurgePlanner::for_prefix(&self.prefix)).await?;
         let mut view = PrefixPurgeView::default();
         view.prefix = self.prefix;
         view.purged = counts.removed_versions;
+        view.chunks = Some(chunk_count);
         view.values = counts.keys_with_value;
         view.staged_keys = Some(staged_keys);
         Ok(view)
@@ -64,6 +66,7 @@ struct Purged {
     counts: PurgeCounts,
     /// The keys whose running rollouts keep their values.
     staged_keys: Vec<String>,
+    chunk_count: u64,
 }
 
 async fn purge(session: &impl Session, mut planner: PurgePlanner) -> Result<Purged, HistoryError> {
@@ -76,13 +79,33 @@ async fn purge(session: &impl Session, mut planner: PurgePlanner) -> Result<Purg
     let purged = call(session, move |agent, now| {
         agent.require_member()?;
         let counts = planner.apply(&mut agent.engine, agent.history.as_deref(), now)?;
-        let staged_keys = erase_rollouts(&planner.key_or_prefix, |key| planner.includes(key), agent, now);
-        chunks::purge(&planner.key_or_prefix, |key| planner.includes(key), &mut agent.engine, now);
-        Ok::<_, ChangeError>(Purged { counts, staged_keys })
+        let mut purged = Purged { counts, staged_keys: Vec::new(), chunk_count: 0 };
+        purge_reserved_keys(&planner, &mut purged, agent, now);
+        Ok::<_, ChangeError>(purged)
     });
     let purged = purged.await??;
     wait_for_purge_on_disk(session, purged.counts.removal_count_to_save).await?;
     Ok(purged)
+}
+
+/// Removes the copies of the purged values from the reserved keys.
+fn purge_reserved_keys(planner: &PurgePlanner, purged: &mut Purged, agent: &mut Agent, now: Instant) {
+    let prefix = &planner.key_or_prefix;
+    let is_purged = |key: &Key| planner.includes(key);
+    for rule in distinct_rules(|rules| rules.purge) {
+        match rule {
+            OnPurge::Keep => {}
+            OnPurge::EraseRollouts => purged.staged_keys = erase_rollouts(prefix, is_purged, agent, now),
+            OnPurge::DeleteResponses => {
+                for response in responses_about(is_purged, agent.engine.state()) {
+                    agent.engine.delete(&response, now);
+                }
+            }
+            OnPurge::DeleteUnusedChunks => {
+                purged.chunk_count = chunks::purge(prefix, is_purged, &mut agent.engine, now)
+            }
+        }
+    }
 }
 
 /// Waits until the store's changes are on disk, and the history file includes this number of removals.
@@ -116,15 +139,12 @@ fn erase_rollouts(
             staged.push(key.to_string());
         }
     }
-    for response in responses_about(is_purged, engine.state()) {
-        let Ok(_) = engine.write(now, |store| Ok::<_, Infallible>(store.delete(&response, now)));
-    }
     agent.rollouts.erase_output_now(engine, agent.history.as_deref(), now);
     staged
 }
 
 fn check_purged_prefix(prefix: &str) -> Result<(), HistoryError> {
-    if prefix.starts_with(OWN_PREFIX) {
+    if is_reserved(prefix) {
         return Err(ChangeError::Own.into());
     }
     let reason = match Prefix::new(prefix) {

@@ -2,11 +2,11 @@
 
 use super::abort;
 use super::session::{Request, Session, call, require_seed_contact};
-use crate::tokens::{REVOKED_PREFIX, TOKEN_LIFETIME_MAX, TokenId};
+use crate::reserved::Family;
+use crate::tokens::{TOKEN_LIFETIME_MAX, TokenId};
 use crate::write::{Change, ChangeError};
 use rumormill_api::rollouts::RevokedRollouts;
 use rumormill_core::rollout::{self, Starter};
-use rumormill_core::store::Key;
 
 /// Revokes a token, and aborts the rollouts that it has started.
 #[derive(Debug, Clone)]
@@ -22,7 +22,7 @@ impl Request for Revoke {
 
     async fn run<S: Session>(self, session: S) -> Result<RevokedRollouts, ChangeError> {
         let Self { token, confirms_aborts } = self;
-        let key = Key::new(&format!("{REVOKED_PREFIX}{token}"))?;
+        let key = Family::Revocation.key(&token);
         let change = Change::Set { value: true.into(), ttl: Some(TOKEN_LIFETIME_MAX) }.try_into()?;
         let starter = Starter::Token(token.to_string());
         let author = session.token_name();

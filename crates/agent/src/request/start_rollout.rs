@@ -7,9 +7,10 @@ use crate::chunks::require_chunks;
 use crate::convert;
 use crate::history::format_time;
 use crate::history::retention::HistoryLimits;
+use crate::reserved::apply_write;
 use crate::rollouts::survey::ReadinessSurvey;
 use crate::rollouts::warnings::warnings;
-use crate::rollouts::{RolloutError, local, view};
+use crate::rollouts::{RolloutError, view};
 use crate::tokens::TokenId;
 use crate::write::{ChangeError, parse_byte_list, parse_client_key, to_store_value};
 use rumormill_api::exact::Json;
@@ -100,7 +101,7 @@ impl Request for StartRollout {
                 return Ok(response);
             }
             for write in writes {
-                local::apply_write(write, &mut agent.engine, now);
+                apply_write(write, &mut agent.engine, now);
             }
             let key = &request.proposal.key;
             info!(target: "rumormill_node::rollouts::start", node = %agent.engine.id(), %key, rollout = %response.rollout.id, "started a rollout");
@@ -157,7 +158,7 @@ pub(super) fn begin_survey(mut survey: ReadinessSurvey, agent: &mut Agent, now: 
     agent.survey_count += 1;
     let writer = agent.engine.state().writer();
     survey.id = hash::part(writer.node.as_str(), &[writer.generation.0, agent.survey_count]);
-    local::apply_write(survey.request_write(), &mut agent.engine, now);
+    apply_write(survey.request_write(), &mut agent.engine, now);
     survey
 }
 

@@ -36,6 +36,7 @@ impl UploadChunks {
         check_key_length(&key).map_err(invalid_request)?;
         let manifest = self.manifest;
         let sent_manifest = self.chunks.iter().find(|chunk| chunk.hash == manifest).map(|chunk| &chunk.bytes);
+        let has_sent_manifest = sent_manifest.is_some();
         let Some(manifest_bytes) = sent_manifest.or(read_chunk(&key, manifest, agent.engine.state())) else {
             return Ok(vec![manifest]);
         };
@@ -58,6 +59,9 @@ impl UploadChunks {
             admit_plan(agent)?;
         }
         agent.chunks.claim_upload(&key, manifest, &mut agent.engine, now);
+        if has_sent_manifest {
+            agent.chunks.on_manifest_received(&key, manifest, agent.engine.state());
+        }
         for (hash, value) in values {
             let register = chunk_key(&key, hash).expect("the key is short enough");
             agent.engine.set(&register, value, None, now).map_err(ChangeError::from)?;

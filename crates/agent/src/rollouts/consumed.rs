@@ -3,13 +3,12 @@
 //! Only its own node knows a consumer. While the service fails there, the node lists the consumer's keys in a reserved key, so
 //! that any node can diagnose the failure. A healthy service causes no writes.
 
+use crate::reserved::Family;
 use rumormill_core::rollout::Write;
 use rumormill_core::store::{Key, Reading, Value};
 use rumormill_core::{Duration, NodeId, Store, service_name};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
-
-const PREFIX: &str = "rumormill:rollout:consumed:";
 
 /// A node writes a new list only after the previous one has expired.
 const TTL: Duration = Duration::from_secs(15 * 60);
@@ -65,5 +64,5 @@ impl ConsumedKeys {
 }
 
 fn service_prefix(service: &str) -> String {
-    format!("{PREFIX}{}:", service_name::normalize(service))
+    format!("{}{}:", Family::ConsumedKeys.prefix(), service_name::normalize(service))
 }

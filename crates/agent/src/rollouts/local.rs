@@ -6,26 +6,27 @@ use super::consumed::ConsumedKeys;
 use super::consumers::{ConsumerDeclaration, ConsumerId, Consumers, TooManyConsumers};
 use super::counts::RolloutCounter;
 use super::marks::{MarkUpdate, RolloutStartMarks};
-use super::survey::{self, ReadinessSurvey};
+use super::survey::ReadinessSurvey;
 use super::turns::Turns;
 use super::view;
 use crate::chunks;
 use crate::history::recorder::History;
 use crate::history::retention::HistoryLimits;
+use crate::reserved::{Family, apply_write};
 use crate::services::{ServiceRegistry, evidence};
-use crate::tokens::{REVOKED_PREFIX, TokenId};
+use crate::tokens::TokenId;
 use crate::write::is_active_member;
 use rumormill_api::NOT_CHECKED;
 use rumormill_api::rollouts::ConsumerView;
 use rumormill_core::rollout::{
     Action, Connectivity, Eraser, Mark, PREFIX, Retention, RolloutContext, RolloutId, Rollouts, ServiceState,
-    Status, Write, lists_peers, running_generation,
+    Status, lists_peers, running_generation,
 };
 use rumormill_core::store::{Key, Value};
 use rumormill_core::{Engine, Event, Generation, Health, Instant, NodeId, Store};
 use std::collections::BTreeSet;
 use std::mem;
-use tracing::{error, info, warn};
+use tracing::{info, warn};
 
 #[derive(Debug, Default)]
 pub(crate) struct LocalRollouts {
@@ -126,11 +127,11 @@ impl LocalRollouts {
 
     pub(crate) fn on_event(&mut self, event: &Event) {
         self.needs_decision |= match event {
-            Event::Changed { key, .. } if key.as_str().starts_with(survey::REQUEST_PREFIX) => {
+            Event::Changed { key, .. } if Family::SurveyRequest.contains(key) => {
                 self.unanswered_survey_keys.push(key.clone());
                 true
             }
-            Event::Changed { key, .. } if key.as_str().starts_with(REVOKED_PREFIX) => true,
+            Event::Changed { key, .. } if Family::Revocation.contains(key) => true,
             Event::Changed { key, .. } => {
                 key.as_str().starts_with(PREFIX) || self.protocol.active_plans().any(|plan| plan.key == *key)
             }
@@ -285,13 +286,6 @@ impl LocalRollouts {
         for StagedRollout { id, key } in current.iter().filter(|rollout| !previous.contains(rollout)) {
             info!(target: "rumormill_node::rollouts::local", %node, %key, rollout = %id, "staged the value of a rollout");
         }
-    }
-}
-
-/// Makes a write of the protocol. The store's limits do not apply, because a rollout must be able to end.
-pub(crate) fn apply_write(write: Write, engine: &mut Engine<Store>, now: Instant) {
-    if let Err(error) = engine.write(now, |store| write.apply(store, now)) {
-        error!(target: "rumormill_node::rollouts::local", node = %engine.id(), %error, "failed to write a key of a rollout, which is a bug");
     }
 }
 

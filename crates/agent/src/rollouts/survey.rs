@@ -3,16 +3,13 @@
 //! The request and the responses are reserved keys with a short TTL. They reach nodes behind NAT, and nodes need not
 //! advertise their consumers while there is no rollout.
 
+use crate::reserved::Family;
 use rumormill_api::rollouts::Obstacle;
 use rumormill_core::rollout::{Plan, RolloutContext, Write};
 use rumormill_core::store::{Key, Value};
 use rumormill_core::{Duration, Engine, NodeId, Status, Store, service_name};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-
-pub(crate) const REQUEST_PREFIX: &str = "rumormill:rollout:survey:";
-
-const RESPONSE_PREFIX: &str = "rumormill:rollout:response:";
 
 /// The cause of the obstacle of a node that is up, but has not responded.
 pub(crate) const UNRESPONSIVE: &str = "unresponsive";
@@ -57,7 +54,7 @@ impl ReadinessSurvey {
     }
 
     pub(crate) fn request_write(&self) -> Write {
-        let key = Key::new(&format!("{REQUEST_PREFIX}{:x}", self.id)).expect("the key is short");
+        let key = Family::SurveyRequest.key(format!("{:x}", self.id));
         json_write_with_ttl(key, self)
     }
 
@@ -159,7 +156,7 @@ impl ReadinessSurvey {
     }
 
     fn response_key(&self, node: &NodeId) -> Key {
-        Key::new(&format!("{RESPONSE_PREFIX}{:x}:{node}", self.id)).expect("a node name is valid in a key")
+        Family::SurveyResponse.key(format!("{:x}:{node}", self.id))
     }
 }
 
@@ -172,10 +169,10 @@ pub(crate) fn members_with_agents(engine: &Engine<Store>) -> Vec<NodeId> {
 /// Returns the keys of the responses that may concern a selected key. They contain the output of health checks.
 pub(crate) fn responses_about(is_selected: impl Fn(&Key) -> bool, store: &Store) -> Vec<Key> {
     let mut responses = Vec::new();
-    for entry in store.iter_from(RESPONSE_PREFIX) {
-        let Some(suffix) = entry.key.as_str().strip_prefix(RESPONSE_PREFIX) else { break };
+    for entry in store.iter_from(Family::SurveyResponse.prefix()) {
+        let Some(suffix) = Family::SurveyResponse.suffix_of(entry.key.as_str()) else { break };
         let id = suffix.split(':').next().unwrap_or_default();
-        let Ok(request) = Key::new(&format!("{REQUEST_PREFIX}{id}")) else { continue };
+        let Some(request) = Family::SurveyRequest.try_key(id) else { continue };
         // A request expires before its responses.
         if read_json::<ReadinessSurvey>(store, &request).is_none_or(|survey| is_selected(&survey.key)) {
             responses.push(entry.key);

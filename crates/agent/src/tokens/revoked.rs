@@ -1,14 +1,15 @@
 //! The keys in the store that record revoked tokens.
 
 use super::id::{InvalidTokenId, TokenId};
-use rumormill_core::store::Reading;
+use crate::reserved::{Family, apply_write};
+use rumormill_core::rollout::Write;
 use rumormill_core::{Duration, Engine, Instant, Store};
 
 /// Maximum lifetime of an access token, and therefore the time for which a revocation is stored.
 pub const TOKEN_LIFETIME_MAX: std::time::Duration = std::time::Duration::from_secs(365 * 24 * 3_600);
 
 /// Prefix of the keys that record revoked tokens. Such a key expires after the maximum lifetime of a token.
-pub const REVOKED_PREFIX: &str = "rumormill:revoked:";
+pub const REVOKED_PREFIX: &str = Family::Revocation.prefix();
 
 /// Returns the ID of the token that `key` revokes, or `None` if the key is not a revocation.
 pub(crate) fn revoked_token_id(key: &str) -> Option<Result<TokenId, InvalidTokenId>> {
@@ -28,14 +29,11 @@ pub(crate) fn stored_revocations(store: &Store) -> impl Iterator<Item = TokenId>
 /// Repeats the revocations of a discarded store that the engine's store lacks.
 pub(crate) fn carry_over_revocations(discarded: &Store, engine: &mut Engine<Store>, now: Instant) {
     let ttl = Duration::from_secs(TOKEN_LIFETIME_MAX.as_secs());
-    for entry in
-        discarded.iter_from(REVOKED_PREFIX).take_while(|entry| entry.key.as_str().starts_with(REVOKED_PREFIX))
-    {
-        if let Reading::Register { value, .. } = entry.reading
-            && engine.state().register(&entry.key).is_none()
-        {
-            // Only a key of another kind fails, and no node writes one.
-            let _ = engine.set(&entry.key, value.clone(), Some(ttl), now);
+    for register in Family::Revocation.scan("", discarded) {
+        if engine.state().register(&register.key).is_none() {
+            let write =
+                Write { key: register.key, value: register.value.clone(), ttl: Some(ttl), stamp: None };
+            apply_write(write, engine, now);
         }
     }
 }

@@ -4,22 +4,17 @@
 
 use crate::leaves::Grant;
 use crate::leaves::protocol::{CachedKey, Entry, HubWrite, WriteId};
-use crate::leaves::registers::{reserved_key, write};
-use crate::rollouts::local::apply_write;
+use crate::leaves::registers::write;
+use crate::reserved::{Family, apply_write};
 use crate::tokens::Scope;
 use rumormill_core::record::Record;
 use rumormill_core::rollout::Write;
-use rumormill_core::store::{Key, Reading, Value};
+use rumormill_core::store::{Key, Value};
 use rumormill_core::{Engine, Hlc, Instant, Store, record};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::ops::Bound;
 use xxhash_rust::xxh3::xxh3_128;
-
-const SOURCE_PREFIX: &str = "rumormill:rollout:mirror:source:";
-
-/// The grant with which the leaf has last compared all of its keys.
-const GRANT_KEY: &str = "rumormill:rollout:mirror:grant";
 
 /// Number of deleted keys whose last write is remembered at least.
 const DELETED_KEPT: usize = 256;
@@ -43,16 +38,14 @@ struct Source {
 impl Mirror {
     pub(super) fn load(store: &Store) -> Self {
         let mut mirror = Self::default();
-        for entry in
-            store.iter_from(SOURCE_PREFIX).take_while(|entry| entry.key.as_str().starts_with(SOURCE_PREFIX))
-        {
-            if let Reading::Register { value: Value::Bytes(bytes), .. } = entry.reading
+        for register in Family::MirrorSource.scan("", store) {
+            if let Value::Bytes(bytes) = register.value
                 && let Ok(source) = record::decode::<Source>(bytes)
             {
                 mirror.sources.insert(source.key.clone(), source);
             }
         }
-        if let Some(Value::Bytes(bytes)) = store.register(&reserved_key(GRANT_KEY)) {
+        if let Some(Value::Bytes(bytes)) = store.register(&Family::MirrorGrant.key("")) {
             let stored = record::decode(bytes).ok();
             mirror.grant =
                 stored.and_then(|(Record(view), stamp_us)| Some(Grant::new(view).ok()?.written_at(stamp_us)));
@@ -110,10 +103,14 @@ impl Mirror {
     pub(super) fn set_grant(&mut self, grant: Option<Grant>, engine: &mut Engine<Store>, now: Instant) {
         match &grant {
             _ if grant == self.grant => {}
-            Some(grant) => {
-                write(&reserved_key(GRANT_KEY), &(Record(grant.to_view()), grant.stamp_us), None, engine, now)
-            }
-            None => drop(engine.delete(&reserved_key(GRANT_KEY), now)),
+            Some(grant) => write(
+                &Family::MirrorGrant.key(""),
+                &(Record(grant.to_view()), grant.stamp_us),
+                None,
+                engine,
+                now,
+            ),
+            None => drop(engine.delete(&Family::MirrorGrant.key(""), now)),
         }
         self.grant = grant;
     }
@@ -142,5 +139,5 @@ impl Mirror {
 
 /// The key itself may be too long to follow a prefix.
 fn source_key(key: &Key) -> Key {
-    reserved_key(&format!("{SOURCE_PREFIX}{:032x}", xxh3_128(key.as_str().as_bytes())))
+    Family::MirrorSource.key(format!("{:032x}", xxh3_128(key.as_str().as_bytes())))
 }

@@ -5,11 +5,12 @@ use super::connection::{LocalData, Transfers};
 use super::mirror::Mirror;
 use super::redial::Redial;
 use super::reports::Reports;
-use crate::deploy::registers::{REPORT_PREFIX, read_reports};
+use crate::deploy::registers::read_reports;
 use crate::leaves::protocol::{
     HubMessage, KeyAdvice, LeafMessage, LeafReport, REPORTS_BYTES_MAX, REPORTS_MAX,
 };
 use crate::leaves::{Grant, InvalidGrant};
+use crate::reserved::Family;
 use bytes::Bytes;
 use rumormill_api::leaves::UplinkView;
 use rumormill_api::reports::{MachineReport, TrialEvidence, TrialProgress};
@@ -227,9 +228,7 @@ impl Uplink {
 
     pub(crate) fn on_event(&mut self, event: &Event, engine: &mut Engine<Store>, now: Instant) {
         match event {
-            Event::Changed { key, .. } if key.as_str().starts_with(REPORT_PREFIX) => {
-                self.reports.refresh(engine)
-            }
+            Event::Changed { key, .. } if Family::MachineReport.contains(key) => self.reports.refresh(engine),
             Event::Changed { key, .. }
                 if self.grant().is_some_and(|grant| grant.scope.contains(key.as_str()))
                     && engine.state().register(key).is_none() =>

@@ -222,7 +222,7 @@ impl Observer {
     /// Sends the first page of entries as a snapshot, and each further page as an update.
     async fn send_snapshot(&mut self, badge: Option<String>) -> Result<(), CloseReason> {
         // The dashboard must open on a leaf that has yet to reach a hub.
-        let mut scan = KeyScan::new(&self.reader, self.reader.select("")).allow_unmirrored();
+        let mut scan = KeyScan::new(&self.reader, self.reader.select("").watched()).allow_unmirrored();
         let entries = scan.next_page().await?;
         let ClusterOverview { at_us, status, members } = self.read_overview().await?;
         self.send_message(&ServerMessage::Snapshot { at_us, status, members, entries, badge }).await?;

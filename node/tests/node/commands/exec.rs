@@ -109,3 +109,24 @@ fn restart_with_empty_store_is_not_reported_as_deletion() {
     other.run("rumormill set b 1");
     fixture.holds("out", "a=1\nb=1\n");
 }
+
+#[test]
+fn revocations_and_purges_reach_no_command_or_template() {
+    let fixture = Fixture::new("exec-reserved", "");
+    let write_reserved_keys =
+        r#"rumormill revoke "$(rumormill token)"; rumormill history color --purge --yes"#;
+    fixture.run(&format!("rumormill set color blue; {write_reserved_keys}"));
+    // The state file of an earlier release can contain such keys.
+    let header = r#"{"rumormill_watch":1,"prefix":""}"#;
+    let record = r#"["rumormill:revoked:AAAAAAAAAAA",{"kind":"register","done":"0"}]"#;
+    fixture.write("state", &format!("{header}\n{record}\n"));
+    let _watcher =
+        fixture.spawn(r#"exec rumormill watch --state state --exec sh -c 'echo "$RUMORMILL_KEY" >> runs'"#);
+    fixture.holds("runs", "color\n");
+    fixture.run(&format!("{write_reserved_keys}; rumormill set z 1"));
+    fixture.holds("runs", "color\nz\n");
+
+    fixture.write("all.j2", "{{ keys('') | length }} {{ keys('rumormill:revoked:') | length }}");
+    fixture.run("rumormill render all.j2 all --once");
+    assert_eq!(fixture.read("all"), "2 2");
+}

@@ -4,10 +4,11 @@ use crate::product::cluster::Cluster;
 use crate::product::support::{CONFIG, SHOP, key, node_id};
 use rumormill_agent::convert;
 use rumormill_agent::request::DecideHeld;
+use rumormill_agent::reserved::is_listed;
 use rumormill_agent::tokens::REVOKED_PREFIX;
 use rumormill_api::held::Decision;
 use rumormill_api::rollouts::RolloutState;
-use rumormill_core::rollout::{self, RolloutId};
+use rumormill_core::rollout::RolloutId;
 use rumormill_core::{Duration, Health, NodeId, Status};
 use std::collections::BTreeSet;
 
@@ -100,7 +101,7 @@ impl Cluster {
 
     /// Returns what a listing shows, without the expiry times.
     fn entries(&self, node: usize) -> BTreeSet<String> {
-        let listed = self.store(node).iter().filter(|entry| !entry.key.as_str().starts_with(rollout::PREFIX));
+        let listed = self.store(node).iter().filter(|entry| is_listed(entry.key.as_str()));
         let entries = listed.map(|entry| convert::entry_from_reading(&entry.key, &entry.reading));
         entries.map(|entry| format!("{} = {} ({})", entry.key, entry.value.0.get(), entry.version)).collect()
     }

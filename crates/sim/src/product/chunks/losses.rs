@@ -4,10 +4,11 @@ use crate::product::cluster::{Cluster, Stop};
 use crate::product::support::{BUNDLE, key, node_id};
 use rumormill_agent::chunks::{ChunkHash, manifest_of, missing_chunks};
 use rumormill_agent::deploy::Bundle;
+use rumormill_agent::reserved::Family;
 use rumormill_core::store::{RegisterWrite, Store};
 use rumormill_core::{State, Value};
 
-const CLAIM_PREFIX: &str = "rumormill:rollout:bundle:";
+const CLAIM_PREFIX: &str = Family::ChunkClaim.prefix();
 
 /// Stops a node, and returns those of `manifests` whose chunks, claim, end of claim or replacement it has lost.
 pub(super) fn stop_and_find_losses(

@@ -7,9 +7,8 @@ use rumormill_agent::backup::{
     restore, restore_key,
 };
 use rumormill_agent::request::{BeginRestore, WriteKey};
-use rumormill_agent::write::{
-    ChangeError, Condition, OWN_PREFIX, ValidatedChange, parse_byte_list, to_store_value,
-};
+use rumormill_agent::reserved::is_reserved;
+use rumormill_agent::write::{ChangeError, Condition, ValidatedChange, parse_byte_list, to_store_value};
 use rumormill_core::store::Value;
 use rumormill_core::{Duration, Kind};
 use std::cell::{Cell, RefCell};
@@ -62,7 +61,7 @@ struct SimTarget<'a> {
 
 impl Cluster {
     pub(crate) fn back_up(&self, node: usize) -> Vec<BackupLine> {
-        let entries = self.store(node).iter().filter(|entry| !entry.key.as_str().starts_with(OWN_PREFIX));
+        let entries = self.store(node).iter().filter(|entry| !is_reserved(entry.key.as_str()));
         entries.map(|entry| StoredEntry::from_reading(&entry.key, &entry.reading).into()).collect()
     }
 

@@ -96,12 +96,14 @@ async fn purge_key(client: &Client, key: &str, args: &HistoryArgs) -> anyhow::Re
         Some(false) => {}
         None => eprintln!("{UNREPORTED_ROLLOUTS}"),
     }
+    let chunk_count = purge.chunks.unwrap_or(0);
+    report_deleted_chunks(chunk_count);
     if purge.has_value {
         eprintln!(
             "note: a purge keeps the current value of '{key}'; if it is the secret, delete or replace it"
         );
         eprintln!("{NO_ROLLBACK}");
-    } else if purge.purged == 0 {
+    } else if purge.purged == 0 && chunk_count == 0 {
         eprintln!("note: this node has neither a value nor versions of '{key}'; check the key's name");
     }
     if args.target.json {
@@ -132,11 +134,13 @@ async fn purge_prefix(client: &Client, args: &HistoryArgs) -> anyhow::Result<()>
         Some(keys) => keys.iter().for_each(|key| warn_of_staged_value(key)),
         None => eprintln!("{UNREPORTED_ROLLOUTS}"),
     }
+    let chunk_count = purge.chunks.unwrap_or(0);
+    report_deleted_chunks(chunk_count);
     if purge.values > 0 {
         let values = count_with_noun(purge.values, "current value");
         eprintln!("note: the purge keeps {values} under '{prefix}'; delete or replace any that is a secret");
         eprintln!("{NO_ROLLBACK}");
-    } else if purge.purged == 0 {
+    } else if purge.purged == 0 && chunk_count == 0 {
         eprintln!("note: this node has neither values nor versions under '{prefix}'; check the prefix");
     }
     if args.target.json {
@@ -147,6 +151,12 @@ async fn purge_prefix(client: &Client, args: &HistoryArgs) -> anyhow::Result<()>
         "purged {versions} under '{prefix}'; the other nodes purge theirs when they receive this request, except \
          while they run 0.2.0\n"
     ))
+}
+
+fn report_deleted_chunks(count: u64) {
+    if count > 0 {
+        eprintln!("removed {} of earlier bundles", count_with_noun(count, "chunk"));
+    }
 }
 
 fn warn_of_staged_value(key: &str) {

@@ -98,7 +98,8 @@ fn directory_at_both_limits_arrives_exactly_in_bounded_memory() {
     assert!(peak < 80_000_000, "{peak} bytes");
 
     let body = json!({ "archive": manifest_of(&fixture), "base": first });
-    let (status, diff) = request(&fixture, &token(&fixture, "--role read"), "diffs/shop/conf", Some(body));
+    let (status, diff) =
+        request(&fixture, &token(&fixture, "--role write --rollback"), "diffs/shop/conf", Some(body));
     assert_eq!(status, 200);
     let diff: Value = serde_json::from_slice(&diff).expect("JSON");
     assert_eq!(diff["files"].as_array().expect("a list").len(), 3_999);
@@ -266,6 +267,50 @@ fn scopes_and_revocation_cover_chunks() {
     assert_eq!(request(&fixture, &outsider, "chunks/shop/conf", upload_of(empty, &[b""])).0, 403);
     fixture.run(&format!("rumormill revoke -- {reader}"));
     assert_eq!(read(&reader, "shop/conf"), 401);
+}
+
+#[test]
+fn chunks_that_are_not_in_use_need_the_permission_of_the_history() {
+    let fixture = machine("large-earlier");
+    write_random_files(&fixture, 2, 50_000, 1);
+    fixture.run(APPLY);
+    let earlier = manifest_of(&fixture);
+    fixture.run(&format!("echo two > src/conf; {APPLY} --force"));
+    let current = manifest_of(&fixture);
+    let statuses = |flags: &str, manifest: &str| {
+        let token = token(&fixture, flags);
+        let requests = [
+            (format!("chunks/shop/conf?hash={manifest}"), None),
+            (format!("keys/rumormill:rollout:chunk:shop/conf:{manifest}"), None),
+            ("diffs/shop/conf".to_owned(), Some(json!({ "archive": manifest, "base": "" }))),
+            ("diffs/shop/conf".to_owned(), Some(json!({ "archive": "", "base": manifest }))),
+        ];
+        requests.map(|(path, body)| request(&fixture, &token, &path, body).0)
+    };
+    let refused = [404, 404, 409, 409];
+    for flags in ["--role read", "--role write"] {
+        assert_eq!(statuses(flags, &current), [200; 4], "{flags}");
+        assert_eq!(statuses(flags, &earlier), refused, "{flags}");
+    }
+    for flags in ["--role admin", "--role write --rollback"] {
+        assert_eq!(statuses(flags, &earlier), [200; 4], "{flags}");
+    }
+
+    // A writer that has the files can compare its upload.
+    let admin = token(&fixture, "--role admin");
+    let (_, listing) = request(&fixture, &admin, &format!("chunks/shop/conf?hash={earlier}"), None);
+    let hash = ChunkHash::parse(&earlier).expect("a hash");
+    assert_eq!(request(&fixture, &admin, "chunks/shop/conf", upload_of(hash, &[])).0, 200);
+    assert_eq!(statuses("--role write", &earlier), refused);
+    assert_eq!(request(&fixture, &admin, "chunks/shop/conf", upload_of(hash, &[&listing])).0, 200);
+    assert_eq!(statuses("--role write", &earlier), [404, 404, 200, 200]);
+    assert_eq!(statuses("--role read", &earlier), refused);
+
+    fixture.run("rumormill del shop/conf");
+    assert_eq!(statuses("--role read", &current), refused);
+    let notes = fixture.run("rumormill history shop/conf --purge --yes 2>&1");
+    assert!(notes.contains("chunks of earlier bundles"), "{notes}");
+    assert_eq!(statuses("--role admin", &current), refused);
 }
 
 #[test]

@@ -7,6 +7,7 @@
 use crate::support::exit::ExitError;
 use crate::support::locked_file::LockedFile;
 use anyhow::{Context, ensure};
+use rumormill_agent::reserved::{is_reserved, is_watched};
 use rumormill_api::exact::EntryView;
 use rumormill_core::Kind;
 use rumormill_node::draft::PRIVATE;
@@ -72,13 +73,10 @@ impl RunJournal {
             records = parse_state_file(prefix, &bytes).map_err(refuse)?;
         }
         let is_new = records.is_none();
-        Ok(Self {
-            watched_prefix: prefix.to_owned(),
-            records: records.unwrap_or_default(),
-            file,
-            is_new,
-            appends_until_rewrite: 0,
-        })
+        let mut records = records.unwrap_or_default();
+        // Releases before 0.6.0 recorded reserved keys, which would now appear to have been deleted.
+        records.retain(|key, _| !is_reserved(key) || is_watched(key, prefix));
+        Ok(Self { watched_prefix: prefix.to_owned(), records, file, is_new, appends_until_rewrite: 0 })
     }
 
     /// Returns `true` if there was no saved state to resume from.

@@ -8,6 +8,7 @@ use super::pins::Pins;
 use crate::args::TargetNode;
 use crate::automation::consumer::UsedKeys;
 use crate::automation::subscription::{self, KeyMirror};
+use rumormill_agent::reserved::{is_reserved, is_within_watch};
 use rumormill_api::Catalog;
 use rumormill_api::exact::EntryView;
 use rumormill_core::Kind;
@@ -96,7 +97,8 @@ impl TemplateData {
     }
 
     fn mirror_covering(&self, prefix: &str) -> Option<&KeyMirror> {
-        let (_, mirror) = self.mirrors_by_prefix.iter().find(|(watched, _)| prefix.starts_with(*watched))?;
+        let (_, mirror) =
+            self.mirrors_by_prefix.iter().find(|(watched, _)| is_within_watch(prefix, watched))?;
         Some(mirror)
     }
 
@@ -256,9 +258,7 @@ impl TemplateSources {
             .iter()
             .filter_map(|prefix| Some(data.mirror_covering(prefix)?.entries(prefix)));
         let registers = named.chain(listed.flatten()).filter(|entry| {
-            entry.kind == Kind::Register
-                && entry.expires_us.is_none()
-                && !entry.key.starts_with(RESERVED_PREFIX)
+            entry.kind == Kind::Register && entry.expires_us.is_none() && !is_reserved(&entry.key)
         });
         registers.filter_map(|entry| Some((entry.key.clone(), entry.stamp_us?))).take(count_max).collect()
     }
@@ -290,7 +290,7 @@ impl TemplateSources {
         let reads = &rendered.used_keys.keys | &rendered.used_keys.prefixes;
         let watched = self.watches_by_prefix.keys().cloned();
         self.watch_prefixes(
-            watched.filter(|prefix| reads.iter().any(|read| read.starts_with(prefix))).collect(),
+            watched.filter(|prefix| reads.iter().any(|read| is_within_watch(read, prefix))).collect(),
         );
     }
 
@@ -319,9 +319,11 @@ impl TemplateSources {
 }
 
 /// Returns at most `count_max` prefixes such that every string in `wanted` starts with one of them. The strings
-/// are truncated to the greatest common length limit that achieves this.
+/// are truncated to the greatest common length limit that achieves this. Reserved keys need one more, because no
+/// other watch reports them.
 fn covering_prefixes(wanted: &BTreeSet<String>, count_max: usize) -> Vec<String> {
-    let longest = wanted.iter().map(String::len).max().unwrap_or(0);
+    let (reserved, wanted): (Vec<&String>, Vec<&String>) = wanted.iter().partition(|text| is_reserved(text));
+    let longest = wanted.iter().map(|text| text.len()).max().unwrap_or(0);
     let mut covers = (0..=longest).rev().map(|length| {
         let mut cover: Vec<&str> =
             wanted.iter().map(|prefix| &prefix[..prefix.floor_char_boundary(length)]).collect();
@@ -329,7 +331,10 @@ fn covering_prefixes(wanted: &BTreeSet<String>, count_max: usize) -> Vec<String>
         cover.dedup_by(|later, kept| later.starts_with(*kept));
         cover
     });
-    let cover = covers.find(|cover| cover.len() <= count_max).expect("the empty prefix covers every key");
+    let mut cover = covers.find(|cover| cover.len() <= count_max).expect("the empty prefix covers every key");
+    if !reserved.is_empty() {
+        cover.push(RESERVED_PREFIX);
+    }
     cover.into_iter().map(str::to_owned).collect()
 }
 
