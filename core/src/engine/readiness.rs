@@ -62,7 +62,7 @@ impl<S: State> Engine<S> {
     #[doc(hidden)]
     pub fn may_lack_data_of_seeds(&self) -> bool {
         let has_data = self.state.version().writes > self.first_sync.own_write_count;
-        !has_data && self.has_reached_no_seed() && !self.seeds.contains_self()
+        !has_data && self.has_unanswered_seed() && self.has_reached_no_seed() && !self.seeds.contains_self()
     }
 
     /// Gives up on the missing data of an [incomplete](SyncState::Incomplete) node, which becomes synced. The

@@ -24,15 +24,28 @@ impl<S: State> Engine<S> {
         }
     }
 
+    /// Like [`join`](Self::join), for an operator's request. The node has not belonged to that seed's cluster, so it lacks no data
+    /// if the seed does not respond.
+    ///
+    /// This method is internal, and is not covered by the compatibility promise.
+    #[doc(hidden)]
+    pub fn join_on_request(&mut self, address: Address, now: Instant) {
+        let is_new = !self.seeds.contains(&address);
+        self.join(address.clone(), now);
+        if is_new {
+            self.seeds.mark_as_requested(&address);
+        }
+    }
+
     /// Returns the node that last responded at a seed address, which may be this node. Returns `None` if no
     /// node has responded yet.
     pub fn found_at(&self, address: &Address) -> Option<&NodeId> {
         self.seeds.last_responder_at(address, &self.config.id)
     }
 
-    /// Returns `true` if no node has responded yet at one of the seeds.
+    /// Returns `true` if no node has responded yet at one of the seeds with which this node started.
     pub(crate) fn has_unanswered_seed(&self) -> bool {
-        self.seeds.unanswered().next().is_some()
+        self.seeds.has_unanswered_from_startup()
     }
 
     /// Returns `true` if the address is one of the seeds.

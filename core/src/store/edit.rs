@@ -40,6 +40,23 @@ pub enum WriteError {
     SetFull(Key, u32),
 }
 
+/// The data that [`Store::append`] adds to a key. This type is internal, and is not covered by the compatibility promise.
+#[doc(hidden)]
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Addition {
+    /// Elements of a set.
+    Elements(Vec<Value>),
+    /// Values of a multi-value register, which are added only if it has exactly `offset` values.
+    Siblings {
+        /// The new values.
+        values: Vec<Value>,
+        /// The number of earlier values.
+        offset: usize,
+    },
+    /// A counter, which is added only if the key has none.
+    Counter(i64),
+}
+
 /// Maximum amount by which the generation increases when a store switches to a new writer ID. The increase is
 /// pseudorandom, so two clones of a machine are unlikely to choose the same generation.
 const LEAP: u64 = 1 << 20;
@@ -176,6 +193,52 @@ impl Store {
         now: Instant,
     ) -> Result<(i64, Merged), WriteError> {
         self.check_kind(key, Kind::Counter)?;
+        self.increment_own_share(key, by, ttl, now)
+    }
+
+    /// Adds data as a concurrent write of another node could: beside the key's other kinds, and beyond the limit of a set. Repeating
+    /// the call changes nothing, and the returned flag is then `false`.
+    ///
+    /// This method is internal, and is not covered by the compatibility promise.
+    #[doc(hidden)]
+    pub fn append(
+        &mut self,
+        key: &Key,
+        addition: Addition,
+        now: Instant,
+    ) -> Result<(bool, Merged), WriteError> {
+        let mut edit = self.begin_edit(now);
+        match addition {
+            Addition::Counter(sum) if self.counter(key).is_none() => {
+                let (_, merged) = self.increment_own_share(key, sum, None, now)?;
+                return Ok((true, merged));
+            }
+            Addition::Siblings { values, offset } if self.values(key).len() == offset => {
+                let place = Place::new(key, Kind::MultiValue, "");
+                for value in values {
+                    self.write(&mut edit, &place, Content::Value(value), NEVER, Vec::new());
+                }
+            }
+            Addition::Elements(elements) => {
+                for element in &elements {
+                    let place = Place::of_element(key, element);
+                    if !self.is_live_set_element(&place) {
+                        self.write(&mut edit, &place, Content::Element, NEVER, self.dots_of_entry(&place));
+                    }
+                }
+            }
+            Addition::Counter(_) | Addition::Siblings { .. } => {}
+        }
+        Ok((!edit.rumors.is_empty(), self.finish_edit(edit)))
+    }
+
+    fn increment_own_share(
+        &mut self,
+        key: &Key,
+        by: i64,
+        ttl: Option<Duration>,
+        now: Instant,
+    ) -> Result<(i64, Merged), WriteError> {
         let mut edit = self.begin_edit(now);
         self.renew_writer_if_exhausted();
         let place = Place::new(key, Kind::Counter, &self.writer().to_string());

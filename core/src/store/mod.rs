@@ -30,7 +30,7 @@
 
 mod runs;
 mod context;
-mod digits;
+mod json_form;
 pub(crate) mod value;
 mod small_str;
 mod entry_key;
@@ -65,10 +65,12 @@ pub use crate::state::key::{InvalidKey, KEY_BYTES_MAX, Key, Kind};
 #[doc(hidden)]
 pub use delta::RATE_PREFIX;
 pub use delta::{Delta, Question, RESERVED_PREFIX};
-pub use edit::WriteError;
+pub use edit::{Addition, WriteError};
 #[cfg_attr(not(semver_checks), doc(hidden))]
 pub use entry_key::Place;
 pub use facts::{ChangeCause, Fact, FactRecord};
+#[doc(hidden)]
+pub use json_form::{JsonForm, to_compact_json};
 pub use limits::Limits;
 pub use read::{Entry, Reading};
 #[cfg_attr(not(semver_checks), doc(hidden))]

@@ -1,6 +1,6 @@
 //! The values of registers and sets. Their size and depth are validated on construction.
 
-use super::digits;
+use super::json_form::{JsonForm, is_canonical, may_be_equivalent, may_lose_precision, to_compact_json};
 use alloc::borrow::ToOwned;
 use alloc::boxed::Box;
 use alloc::string::ToString;
@@ -44,8 +44,17 @@ pub enum InvalidValue {
 }
 
 impl Value {
-    /// Creates a JSON value. Fails if it is too large or too deeply nested.
+    /// Creates a JSON value, whose fields are sorted. Fails if it is too large or too deeply nested.
     pub fn json(value: &serde_json::Value) -> Result<Self, InvalidValue> {
+        let written = Self::json_as_written(value)?;
+        if is_canonical(value) { Ok(written) } else { Self::in_form(&written.to_raw(), JsonForm::Canonical) }
+    }
+
+    /// Like [`json`](Self::json), but keeps the order of fields.
+    ///
+    /// This method is internal, and is not covered by the compatibility promise.
+    #[doc(hidden)]
+    pub fn json_as_written(value: &serde_json::Value) -> Result<Self, InvalidValue> {
         if !is_within_depth(value, VALUE_DEPTH_MAX) {
             return Err(InvalidValue::TooDeep);
         }
@@ -66,10 +75,40 @@ impl Value {
             Err(_) => return Err(InvalidValue::TooLarge),
         };
         let plain = Self::json(&parsed)?;
-        if !digits::may_lose_precision(value.get()) {
+        if !may_lose_precision(value.get()) {
             return Ok(plain);
         }
-        let text = digits::to_compact_json(value);
+        Self::in_form(value, JsonForm::Canonical)
+    }
+
+    /// Like [`raw`](Self::raw), but keeps the order of fields and the digits of integers.
+    ///
+    /// This method is internal, and is not covered by the compatibility promise.
+    #[doc(hidden)]
+    pub fn raw_as_written(value: &RawValue) -> Result<Self, InvalidValue> {
+        let canonical = Self::raw(value)?;
+        if matches!(&canonical, Self::Json(text) if **text == *value.get()) {
+            return Ok(canonical);
+        }
+        // A value with many round integers may fit only in the canonical form.
+        Ok(Self::in_form(value, JsonForm::AsWritten).unwrap_or(canonical))
+    }
+
+    /// Returns `true` if the values differ at most in the order of fields and in the spelling of integers.
+    ///
+    /// This method is internal, and is not covered by the compatibility promise.
+    #[doc(hidden)]
+    pub fn is_equivalent(&self, other: &Self) -> bool {
+        let canonical = |value: &Self| to_compact_json(&value.to_raw(), JsonForm::Canonical);
+        match (self, other) {
+            _ if self == other => true,
+            (Self::Json(a), Self::Json(b)) => may_be_equivalent(a, b) && canonical(self) == canonical(other),
+            _ => false,
+        }
+    }
+
+    fn in_form(value: &RawValue, form: JsonForm) -> Result<Self, InvalidValue> {
+        let text = to_compact_json(value, form);
         if text.len() > VALUE_BYTES_MAX { Err(InvalidValue::TooLong) } else { Ok(Self::Json(text.into())) }
     }
 
@@ -176,7 +215,7 @@ impl<'de> Deserialize<'de> for Value {
                 Readable::Json(text) if text.get().len() > VALUE_BYTES_MAX => {
                     Err(de::Error::custom(InvalidValue::TooLong))
                 }
-                Readable::Json(text) => Self::raw(&text).map_err(de::Error::custom),
+                Readable::Json(text) => Self::raw_as_written(&text).map_err(de::Error::custom),
                 Readable::Bytes(bytes) => Self::bytes(&bytes).map_err(de::Error::custom),
             }
         } else {

@@ -29,6 +29,8 @@ pub(crate) struct Seed {
     retry_at: Instant,
     /// Whether the address leads to this node itself.
     is_self: bool,
+    /// Whether an operator has added the address to a running node.
+    is_requested: bool,
     /// The number of dials that led to a node that was already connected.
     duplicate_links: u32,
     /// When the address may be dialled again although its last responder is connected.
@@ -44,6 +46,7 @@ impl Seeds {
                 failures: 0,
                 retry_at: Instant::ZERO,
                 is_self: false,
+                is_requested: false,
                 duplicate_links: 0,
                 next_duplicate_dial_at: Instant::ZERO,
             });
@@ -105,6 +108,17 @@ impl Seeds {
             seed.duplicate_links = 0;
             seed.next_duplicate_dial_at = Instant::ZERO;
         }
+    }
+
+    pub(crate) fn mark_as_requested(&mut self, address: &Address) {
+        if let Some(seed) = self.find_mut(address) {
+            seed.is_requested = true;
+        }
+    }
+
+    /// Returns `true` if no node has responded yet at one of the addresses with which this node started.
+    pub(crate) fn has_unanswered_from_startup(&self) -> bool {
+        self.list.iter().any(|seed| !seed.is_requested && !seed.is_self && seed.last_responder.is_none())
     }
 
     /// Records that the address leads to this node itself.

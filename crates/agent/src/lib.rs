@@ -46,6 +46,6 @@ pub mod observe;
 #[cfg(any(test, feature = "imitation"))]
 mod imitation;
 
-pub use agent::{Agent, AgentConfig, CheckReport, Output, UncommittedChanges};
+pub use agent::{Agent, AgentConfig, CheckReport, NotComplete, Output, UncommittedChanges};
 pub use error::{FlushError, ForgetNodeError, NotReady, Stopped, WriteFileError};
 pub use recovery::{Recovered, Savers};

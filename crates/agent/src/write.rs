@@ -5,7 +5,9 @@ use crate::convert::Entry;
 use crate::error::{NotReady, Stopped};
 use crate::reserved::is_reserved;
 use rumormill_api::{EntryView, exact};
-use rumormill_core::store::{InvalidKey, InvalidValue, Key, RESERVED_PREFIX, Store, Value, WriteError};
+use rumormill_core::store::{
+    Addition, InvalidKey, InvalidValue, Key, RESERVED_PREFIX, Store, Value, WriteError,
+};
 use rumormill_core::{Engine, Instant, Kind, Status};
 use std::time::Duration;
 
@@ -17,6 +19,9 @@ pub const TTL_MAX: Duration = Duration::from_secs(365 * 24 * 3_600);
 
 /// Minimum TTL. A value with a shorter TTL could expire before it is sent.
 pub const TTL_MIN: Duration = Duration::from_millis(1);
+
+/// Maximum number of values that one request appends, which keeps its call to roughly a millisecond.
+pub(crate) const APPENDED_VALUES_MAX: usize = 250;
 
 /// An operation on a key.
 #[derive(Debug, Clone, PartialEq)]
@@ -186,6 +191,17 @@ pub enum ValidatedChange {
     Add(Value),
     Remove(Value),
     Delete,
+    Append(Addition),
+}
+
+#[derive(Debug, thiserror::Error)]
+pub enum InvalidAppend {
+    #[error(
+        "a set or a multi-value register takes at most {APPENDED_VALUES_MAX} values, and a counter one whole number"
+    )]
+    Shape,
+    #[error(transparent)]
+    Value(#[from] InvalidValue),
 }
 
 impl TryFrom<Change> for ValidatedChange {
@@ -193,9 +209,11 @@ impl TryFrom<Change> for ValidatedChange {
 
     fn try_from(change: Change) -> Result<Self, ChangeError> {
         Ok(match change {
-            Change::Set { value, ttl } => Self::set(Value::json(&value)?, ttl)?,
-            Change::Put(value) => Self::Put(Value::json(&value)?),
-            Change::PutAll(values) => Self::PutAll(values.iter().map(Value::json).collect::<Result<_, _>>()?),
+            Change::Set { value, ttl } => Self::set(Value::json_as_written(&value)?, ttl)?,
+            Change::Put(value) => Self::Put(Value::json_as_written(&value)?),
+            Change::PutAll(values) => {
+                Self::PutAll(values.iter().map(Value::json_as_written).collect::<Result<_, _>>()?)
+            }
             Change::Increment(by) => Self::Increment(by),
             Change::Add(element) => Self::Add(Value::json(&element)?),
             Change::Remove(element) => Self::Remove(Value::json(&element)?),
@@ -212,6 +230,23 @@ impl ValidatedChange {
         }
     }
 
+    /// Returns the change with which a restore adds what only concurrent writes can produce. `offset` is the number of values
+    /// that a multi-value register must have.
+    pub fn append(kind: Kind, values: &[exact::Json], offset: usize) -> Result<Self, InvalidAppend> {
+        if values.len() > APPENDED_VALUES_MAX {
+            return Err(InvalidAppend::Shape);
+        }
+        let parse = if kind == Kind::Set { Value::raw } else { Value::raw_as_written };
+        let values: Vec<Value> = values.iter().map(|value| parse(&value.0)).collect::<Result<_, _>>()?;
+        let addition = match (kind, values.as_slice()) {
+            (Kind::Set, _) => Addition::Elements(values),
+            (Kind::MultiValue, _) => Addition::Siblings { values, offset },
+            (Kind::Counter, [sum]) => Addition::Counter(sum.to_json().as_i64().ok_or(InvalidAppend::Shape)?),
+            _ => return Err(InvalidAppend::Shape),
+        };
+        Ok(Self::Append(addition))
+    }
+
     /// Returns how this change to `key` would affect the size of the store.
     pub(crate) fn growth(&self, store: &Store, key: &Key) -> Growth {
         let fits_multi_value = |new: &[Value]| {
@@ -225,7 +260,7 @@ impl ValidatedChange {
             Self::PutAll(values) => fits_multi_value(values),
             Self::Increment(_) if store.has_counter_share(key) => true,
             Self::Increment(_) if store.counter(key).is_some() => return Growth::CounterShare,
-            Self::Increment(_) => false,
+            Self::Increment(_) | Self::Append(_) => false,
             Self::Add(element) => store.contains(key, element),
             Self::Remove(_) | Self::Delete => true,
         };
@@ -238,7 +273,7 @@ impl ValidatedChange {
             Self::Set(..) => Some(Kind::Register),
             Self::Put(_) | Self::PutAll(_) => Some(Kind::MultiValue),
             Self::Increment(_) => Some(Kind::Counter),
-            Self::Add(_) | Self::Remove(_) | Self::Delete => None,
+            Self::Add(_) | Self::Remove(_) | Self::Delete | Self::Append(_) => None,
         }
     }
 
@@ -252,6 +287,7 @@ impl ValidatedChange {
             Self::Add(_) => "add an element".to_owned(),
             Self::Remove(_) => "remove an element".to_owned(),
             Self::Delete => "delete".to_owned(),
+            Self::Append(_) => "restore concurrent writes".to_owned(),
         }
     }
 
@@ -269,6 +305,7 @@ impl ValidatedChange {
             Self::Add(element) => engine.add(key, &element, None, now),
             Self::Remove(element) => engine.remove(key, &element, now),
             Self::Delete => Ok(engine.delete(key, now)),
+            Self::Append(addition) => engine.write(now, |store| store.append(key, addition, now)),
         }
     }
 }
@@ -276,7 +313,8 @@ impl ValidatedChange {
 /// Returns `true` if the outcome of a write depends on the stored data. A condition would be tested against a
 /// missing value, and a removal affects only the writes that the node has already received.
 pub(crate) fn depends_on_stored_data(change: &ValidatedChange, condition: &Condition) -> bool {
-    *condition != Condition::Always || matches!(change, ValidatedChange::Delete | ValidatedChange::Remove(_))
+    *condition != Condition::Always
+        || matches!(change, ValidatedChange::Delete | ValidatedChange::Remove(_) | ValidatedChange::Append(_))
 }
 
 /// Parses a key that a client may write.
@@ -286,6 +324,10 @@ pub fn parse_client_key(key: &str) -> Result<Key, ChangeError> {
 
 pub fn to_store_value(value: &exact::Json) -> Result<Value, ChangeError> {
     Ok(Value::raw(&value.0)?)
+}
+
+pub fn to_store_value_as_written(value: &exact::Json) -> Result<Value, ChangeError> {
+    Ok(Value::raw_as_written(&value.0)?)
 }
 
 /// Parses the API's form of a binary value.

@@ -12,7 +12,7 @@ pub enum Decision {
     /// They exchange no data with the cluster.
     #[default]
     Hold,
-    /// They join with their data. Their counters are added to the restored ones, and deleted keys return.
+    /// They join with their data, and keep a copy. Their counters are added to the restored ones, and deleted keys return.
     Merge,
     /// They replace their data with the cluster's, and keep a copy.
     Discard,
@@ -44,7 +44,10 @@ pub struct HeldView {
     /// If the responding node is itself held back, the node of the rebuilt cluster that it has reached.
     #[cfg_attr(feature = "openapi", schema(value_type = Option<String>))]
     pub held_by: Option<NodeId>,
-    /// Whether `GET held/copy` returns data that the responding node has discarded.
+    /// A node that would hold the responding one back, if an operator had not dismissed its restore.
+    #[cfg_attr(feature = "openapi", schema(value_type = Option<String>))]
+    pub dismissed_peer: Option<NodeId>,
+    /// Whether `GET held/copy` returns the responding node's data from before a discard or a merge.
     pub has_copy_in_memory: bool,
 }
 
@@ -62,12 +65,18 @@ pub struct HeldNode {
     pub entries: u64,
     /// The number of active members on its side at that time, including itself.
     pub members: u64,
+    /// Whether it has a data directory. False if it runs 0.5.0, which does not report that.
+    #[serde(default)]
+    pub has_disk: bool,
+    /// Whether an operator on its side has declared the restore a mistake.
+    #[serde(default)]
+    pub has_dismissed: bool,
 }
 
 impl HeldNode {
     /// Creates an entry.
     pub fn new(node: NodeId, entries: u64, members: u64) -> Self {
-        Self { node, address: None, entries, members }
+        Self { node, address: None, entries, members, has_disk: false, has_dismissed: false }
     }
 }
 
@@ -85,5 +94,37 @@ impl DecisionBody {
     /// Creates a body.
     pub fn new(decision: Decision) -> Self {
         Self { decision }
+    }
+}
+
+/// The response of `GET held/replaced`.
+#[non_exhaustive]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct ReplacedValues {
+    /// Sorted by key. A page can be empty although more follow.
+    pub values: Vec<ReplacedValue>,
+    /// The `after` parameter for the next page, or null after the last.
+    pub next: Option<String>,
+}
+
+/// A merged node's value that has lost against a different one of the rebuilt cluster.
+#[non_exhaustive]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct ReplacedValue {
+    /// The key of the register.
+    pub key: String,
+    /// The node that wrote the replaced value.
+    #[cfg_attr(feature = "openapi", schema(value_type = String))]
+    pub author: NodeId,
+    /// The time of that write, in microseconds since the Unix epoch.
+    pub stamp_us: u64,
+}
+
+impl ReplacedValue {
+    /// Creates an entry.
+    pub fn new(key: String, author: NodeId, stamp_us: u64) -> Self {
+        Self { key, author, stamp_us }
     }
 }

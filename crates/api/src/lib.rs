@@ -19,6 +19,7 @@ pub mod diff;
 mod extension;
 mod facts;
 pub mod held;
+pub mod restores;
 pub mod history;
 pub mod incidents;
 mod instances;

@@ -48,6 +48,7 @@ impl Node {
             store_memory_max: None,
             network_checks_max: 0,
             expects_peers: !seeds.is_empty(),
+            has_disk: false,
             check_clock_behind_us: 0,
         };
         let engine_config = EngineConfig {

@@ -79,6 +79,7 @@ impl NodeBuilder {
                 .or_else(|| cgroup::memory_limit().map(default_memory_max)),
             network_checks_max: network_checks_max(rlimit::open_file_limit()),
             expects_peers,
+            has_disk: files.is_some(),
             check_clock_behind_us: clock.ahead_of_boot_us(),
         };
         let start_marks = recovered.start_marks.clone();

@@ -33,6 +33,16 @@ impl NodeHandle {
         Ok(())
     }
 
+    /// Waits until the checks of this node's instances have their first results, or until the node has stopped.
+    ///
+    /// This method is internal, and is not covered by the compatibility promise.
+    #[doc(hidden)]
+    pub async fn wait_for_first_checks(&self) {
+        while self.call_agent(|agent, _| agent.has_unchecked_instance()).await == Ok(true) {
+            sleep(POLL_INTERVAL).await;
+        }
+    }
+
     /// Waits until the node is [synced](SyncState::Synced). Unlike [`NodeHandle::ready`], this does not return
     /// while data is missing, so use it between the steps of a rolling update.
     ///

@@ -15,11 +15,12 @@ use crate::runtime::gate::SyncRequirement;
 use crate::write::{ChangeError, Condition};
 use axum::Json;
 use axum::extract::State;
-use axum::http::StatusCode;
+use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response};
 use rumormill_agent::convert::{Entry, ExtendedEntry};
 use rumormill_agent::request::{AckCounts, ConfirmError, Confirmed, ConfirmedWrite, WriteKey};
-use rumormill_agent::write::{ValidatedChange, parse_byte_list, to_store_value};
+use rumormill_agent::write::{ValidatedChange, parse_byte_list, to_store_value, to_store_value_as_written};
+use rumormill_api::restores::AS_WRITTEN_HEADER;
 use rumormill_api::{
     CounterBody, CounterView, DeleteView, EntryExtension, EntryView, KeyList, Role, SeenView, SetBody,
     SetChange, SetChanged, SetKind, SetView, exact,
@@ -188,7 +189,8 @@ async fn key(
 /// Sets a key, optionally with a TTL.
 ///
 /// The value supersedes the writes to the key that this node has received. It is a register unless `kind`
-/// specifies otherwise. A key of another kind is not changed.
+/// specifies otherwise. A key of another kind is not changed. The fields of objects are sorted, unless the request has the
+/// header `rumormill-as-written: true`.
 #[utoipa::path(put, path = "/keys/{*key}", tag = "store", request_body = SetBody, params(
     ("key" = String, Path, description = "The key, percent-encoded: 1 to 256 bytes without control characters"),
     WritePrecondition, WriteQuery,
@@ -202,10 +204,13 @@ async fn set_key(
     PathParams(key): PathParams,
     wanted: WritePrecondition,
     QueryString(query): QueryString<WriteQuery>,
+    headers: HeaderMap,
     problem::Body(ExtendedSetBody { value, ttl_ms, kind, binary }): problem::Body<ExtendedSetBody>,
 ) -> Result<Response, Failure> {
     let invalid =
         |detail| problem(StatusCode::UNPROCESSABLE_ENTITY, "invalid-body", "Invalid request body", detail);
+    let is_as_written = headers.get(AS_WRITTEN_HEADER).is_some_and(|value| value == "true");
+    let parse_value = if is_as_written { to_store_value_as_written } else { to_store_value };
     let change = match (kind, ttl_ms) {
         (SetKind::Register, ttl) if binary => {
             let bytes = parse_byte_list(&value).map_err(invalid)?;
@@ -216,11 +221,11 @@ async fn set_key(
         }
         _ if binary => return Err(invalid("only registers support binary values; omit binary or kind")),
         (SetKind::Register, ttl) => {
-            ValidatedChange::set(to_store_value(&value)?, ttl.map(Duration::from_millis))?
+            ValidatedChange::set(parse_value(&value)?, ttl.map(Duration::from_millis))?
         }
-        (SetKind::MultiValue, None) => ValidatedChange::Put(to_store_value(&value)?),
+        (SetKind::MultiValue, None) => ValidatedChange::Put(parse_value(&value)?),
         (SetKind::Conflict, None) if let Ok(values @ [_, ..]) = parse_array(&value).as_deref() => {
-            ValidatedChange::PutAll(values.iter().map(to_store_value).collect::<Result<_, _>>()?)
+            ValidatedChange::PutAll(values.iter().map(parse_value).collect::<Result<_, _>>()?)
         }
         (SetKind::Conflict, None) => {
             return Err(invalid("the kind 'conflict' requires a list of at least one value"));

@@ -105,7 +105,9 @@ async fn accept(node: NodeHandle, limits: Limits, request: Request) -> Response 
     let decision = node.call_agent(move |agent, now| agent.admit_leaf(&candidate, now)).await;
     match decision.unwrap_or(Err(LeafRefusal::NotSynced)) {
         Ok(()) => {}
-        Err(refusal @ LeafRefusal::NotSynced) => return refuse(StatusCode::SERVICE_UNAVAILABLE, refusal),
+        Err(refusal @ (LeafRefusal::NotSynced | LeafRefusal::Superseded)) => {
+            return refuse(StatusCode::SERVICE_UNAVAILABLE, refusal);
+        }
         Err(refusal @ LeafRefusal::TooFast) => return refuse(StatusCode::TOO_MANY_REQUESTS, refusal),
         Err(refusal) => return refuse(StatusCode::FORBIDDEN, refusal),
     }

@@ -12,6 +12,7 @@ use crate::runtime::gate::SyncRequirement;
 use axum::extract::State;
 use axum::http::{StatusCode, Uri};
 use axum::{Extension, Json};
+use rumormill_agent::NotComplete;
 use rumormill_api::{Role, SyncView};
 use rumormill_core::engine::SyncState;
 
@@ -20,8 +21,7 @@ pub(super) fn routes() -> Routes {
     Routes::new().api_route(endpoint!(accept_loss), policy)
 }
 
-/// Responds with 200 if the node should receive traffic. With `?complete`, the node must also be synced, and not merely
-/// have found no peer.
+/// Responds with 200 if the node should receive traffic. With `?complete`, it must also be safe to stop the next node.
 pub(super) async fn readyz(
     State(node): State<NodeHandle>,
     Extension(permissions): Extension<Permissions>,
@@ -30,16 +30,20 @@ pub(super) async fn readyz(
     // Load balancers may append other parameters. A value does not disable the check, so a typo is harmless.
     let mut parameters = uri.query().unwrap_or_default().split('&');
     let wants_complete = parameters.any(|parameter| parameter.split('=').next() == Some("complete"));
-    let (ready, mut sync) = node.call_agent(|agent, now| (agent.check_ready(), agent.sync_view(now))).await?;
+    let (ready, complete, mut sync) = node
+        .call_agent(|agent, now| (agent.check_ready(), agent.check_complete(now), agent.sync_view(now)))
+        .await?;
     if !permissions.can_see_store_size() {
         hide_entry_counts(&mut sync);
     }
-    let is_lacking = sync.state != SyncState::Synced || sync.may_lack_data;
     let detail = match ready {
         Err(_) if !sync.ready && sync.state == SyncState::Syncing => format!("the node is {sync}"),
         Err(reason) => reason.to_owned(),
-        Ok(()) if wants_complete && is_lacking => format!("the node is {sync}"),
-        Ok(()) => return Ok("ready\n"),
+        Ok(()) => match complete {
+            Err(NotComplete::LacksData) if wants_complete => format!("the node is {sync}"),
+            Err(reason) if wants_complete => reason.to_string(),
+            _ => return Ok("ready\n"),
+        },
     };
     Err(not_ready(detail, Box::new(sync)))
 }

@@ -28,11 +28,8 @@ impl Draft {
                 Err(error) if error.kind() == io::ErrorKind::NotFound => None,
                 original => original?,
             };
-        // A killed process may have left a stale file.
-        let _ = fs::remove_file(&path);
         let mode = if original.is_some() { PRIVATE } else { mode };
-        let mut file = options_with_mode(mode).write(true).create_new(true).open(&path)?;
-        let draft = Self { path };
+        let (draft, mut file) = Self::create(path, mode)?;
         file.write_all(text.as_bytes())?;
         if let Some((path, original)) = original {
             #[cfg(unix)]
@@ -42,6 +39,17 @@ impl Draft {
         }
         file.sync_all()?;
         Ok(draft)
+    }
+
+    /// Creates an empty file at `path`, which no other process may be using. The caller writes it, and syncs it to disk.
+    ///
+    /// This method is internal, and is not covered by the compatibility promise.
+    #[doc(hidden)]
+    pub fn create(path: PathBuf, mode: u32) -> io::Result<(Self, File)> {
+        // A killed process may have left a stale file.
+        let _ = fs::remove_file(&path);
+        let file = options_with_mode(mode).write(true).create_new(true).open(&path)?;
+        Ok((Self { path }, file))
     }
 
     /// Returns the path of the temporary file.

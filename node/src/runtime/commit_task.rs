@@ -154,7 +154,7 @@ impl CommitTask {
             let mut committed = scheduling.spawn_blocking(move || {
                 let rewrite = saver.zip(changes.history).and_then(|(saver, batch)| saver.append(batch));
                 let refused = |error: WriteFileError| CommitError::Refused(error.to_string());
-                let records = copies.save(changes.discarded_copies, changes.store).map_err(refused);
+                let records = copies.save(changes.old_data_copies, changes.store).map_err(refused);
                 let outcome = records.and_then(|records| disk.commit(records, &contacts));
                 let outcome = outcome.and_then(|()| saved.save(instances).map_err(refused));
                 ((disk, saved, copies), rewrite, outcome)

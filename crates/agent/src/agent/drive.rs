@@ -4,10 +4,11 @@ use super::output::Output;
 use super::state::Agent;
 use crate::checks::{RecentRuns, Report};
 use crate::history::HistoryBatch;
-use crate::rebuild::DiscardedCopy;
+use crate::rebuild::OldDataCopy;
 use crate::rollouts::{ConsumerDeclaration, ConsumerId, RolloutStartMarks, TooManyConsumers};
 use crate::services::MonitorOwner;
 use crate::tokens::revoked_token_id;
+use rumormill_api::held::Decision;
 use rumormill_api::rollouts::ConsumerView;
 use rumormill_core::engine::Notice;
 use rumormill_core::rollout::RolloutId;
@@ -33,7 +34,7 @@ pub struct CheckReport {
 pub struct UncommittedChanges {
     pub store: Vec<Saved>,
     pub history: Option<HistoryBatch>,
-    pub discarded_copies: Vec<DiscardedCopy>,
+    pub old_data_copies: Vec<OldDataCopy>,
 }
 
 impl Agent {
@@ -45,6 +46,9 @@ impl Agent {
         // A discard can end a hold before the next round.
         if self.guard.held_by().is_some() != was_held {
             self.update_hold_incidents(now);
+        }
+        if let Some(store) = self.guard.store_before_merge.take() {
+            self.old_data.keep(store, Decision::Merge, self.engine.state().unix(now));
         }
         if let Some(previous) = self.guard.replaced_store.take() {
             self.on_store_replaced(previous, now);
@@ -95,7 +99,7 @@ impl Agent {
     pub(crate) fn take_uncommitted_changes(&mut self, is_last: bool, now: Instant) -> UncommittedChanges {
         self.input_time.set(now);
         let history = self.history.as_ref().map(|history| history.take_unsaved_batch(is_last));
-        UncommittedChanges { store: self.engine.save(), history, discarded_copies: self.discarded.take() }
+        UncommittedChanges { store: self.engine.save(), history, old_data_copies: self.old_data.take() }
     }
 
     /// Records why commits fail or stall, or with `None` that they succeed.
@@ -240,6 +244,7 @@ impl Agent {
             self.deployment_incidents.on_round(&self.engine, &self.fleet, now);
             self.guard.on_round(&mut self.engine, now);
             self.update_hold_incidents(now);
+            self.advance_startup(now);
         }
     }
 

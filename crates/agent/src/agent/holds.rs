@@ -3,10 +3,10 @@
 use super::state::Agent;
 use crate::history::purge::carry_over_purge_marks;
 use crate::leaves::registers::carry_over_removals;
-use crate::rebuild::DiscardedCopy;
+use crate::rebuild::OldDataCopy;
 use crate::reserved::{OnDiscard, distinct_rules};
 use crate::tokens::{carry_over_revocations, protect_revocations};
-use rumormill_api::held::HeldView;
+use rumormill_api::held::{Decision, HeldView, ReplacedValues};
 use rumormill_core::{Address, Instant, Store};
 use std::convert::Infallible;
 
@@ -15,22 +15,27 @@ impl Agent {
     pub fn join(&mut self, seeds: Vec<Address>, now: Instant) {
         self.guard.on_deliberate_join(seeds.clone(), now);
         for seed in seeds {
-            self.engine_mut(now).join(seed, now);
+            self.engine_mut(now).join_on_request(seed, now);
         }
     }
 
     pub fn held_view(&self) -> HeldView {
         let mut view = self.guard.view(self.engine.state());
-        view.has_copy_in_memory = self.discarded.latest().is_some();
+        view.has_copy_in_memory = self.old_data.latest().is_some();
         view
     }
 
-    /// Returns the data that this node has discarded, if it is not in a file.
-    pub fn discarded_copy(&self) -> Option<DiscardedCopy> {
-        self.discarded.latest().cloned()
+    /// Returns one page of the registers whose values a merge has replaced.
+    pub fn replaced_values(&self, after: &str) -> ReplacedValues {
+        self.guard.replaced_values(after, self.engine.state())
     }
 
-    pub(super) fn update_hold_incidents(&mut self, now: Instant) {
+    /// Returns this node's data from before its latest discard or merge, if it is not in a file.
+    pub fn old_data_copy(&self) -> Option<OldDataCopy> {
+        self.old_data.latest().cloned()
+    }
+
+    pub(crate) fn update_hold_incidents(&mut self, now: Instant) {
         let view = self.guard.view(self.engine.state());
         self.incidents.on_holds(
             self.engine.id(),
@@ -58,6 +63,6 @@ impl Agent {
             }
         }
         self.on_store_replaced_for_leaves();
-        self.discarded.keep(previous, self.engine.state().unix(now));
+        self.old_data.keep(previous, Decision::Discard, self.engine.state().unix(now));
     }
 }

@@ -4,6 +4,7 @@ use super::output::Output;
 use super::state::Agent;
 use crate::leaves::registers::{announce_hub, known_hubs, read_fleet, update_fleet};
 use crate::leaves::{Hub, HubContext, LeafIdentity, LeafRefusal, SessionId, views};
+use crate::rebuild::NewerHub;
 use crate::tokens::Scope;
 use crate::uplink::{ConnectionId, Uplink, UplinkInput};
 use crate::write::is_active_member;
@@ -16,6 +17,7 @@ impl Agent {
     /// Lets the node serve leaves. Call this before the first input.
     pub fn become_hub(&mut self) {
         self.hub = Some(Box::default());
+        self.guard.is_hub = true;
     }
 
     /// Makes the node a leaf with this number of hubs. Call this before the first input. The engine must never have a peer.
@@ -28,7 +30,7 @@ impl Agent {
     /// # Errors
     /// Returns the reason for rejecting the connection.
     pub fn admit_leaf(&mut self, identity: &LeafIdentity, now: Instant) -> Result<(), LeafRefusal> {
-        self.require_not_held()?;
+        self.require_no_newer_hub(now)?;
         self.hub.as_mut().ok_or(LeafRefusal::NotAHub)?.admit(identity, &self.engine, now)
     }
 
@@ -41,7 +43,7 @@ impl Agent {
         identity: LeafIdentity,
         frame: &[u8],
     ) -> Result<SessionId, LeafRefusal> {
-        self.require_not_held()?;
+        self.require_no_newer_hub(self.input_time.get())?;
         self.hub.as_mut().ok_or(LeafRefusal::NotAHub)?.open(identity, frame, &self.engine)
     }
 
@@ -138,8 +140,11 @@ impl Agent {
             announce_hub(self.hub.is_some(), &mut self.engine, now);
         }
         let Some(hub) = &mut self.hub else { return };
-        if self.guard.held_by().is_some() {
-            return hub.close_all();
+        match self.guard.newer_hub(now) {
+            NewerHub::Absent => {}
+            NewerHub::Reached => return hub.disconnect_all(LeafRefusal::Superseded, &mut self.engine, now),
+            // A settled hub would turn back the leaves that have the newer side's values.
+            NewerHub::Lost => return hub.set_settled(false, now),
         }
         let mut diallable = self.engine.members().iter().filter(|member| member.address.is_some());
         let lacks_member = diallable.any(|member| matches!(member.status, Status::Suspect | Status::Down));
@@ -149,8 +154,8 @@ impl Agent {
         hub.set_settled(is_synced && !lacks_member && !lacks_hub && !is_cut_off, now);
     }
 
-    /// A node that is held back has data from before a restore, and lacks later removals.
-    fn require_not_held(&self) -> Result<(), LeafRefusal> {
-        if self.guard.held_by().is_some() { Err(LeafRefusal::NotSynced) } else { Ok(()) }
+    /// Leaves must move to the hubs of a rebuilt cluster. Without such a hub, old data is better for them than none.
+    fn require_no_newer_hub(&self, now: Instant) -> Result<(), LeafRefusal> {
+        if self.guard.newer_hub(now) == NewerHub::Reached { Err(LeafRefusal::Superseded) } else { Ok(()) }
     }
 }

@@ -6,8 +6,10 @@ mod drive;
 mod leaves;
 mod holds;
 mod reads;
+mod readiness;
 mod changes;
 
 pub use drive::{CheckReport, UncommittedChanges};
 pub use output::Output;
+pub use readiness::NotComplete;
 pub use state::{Agent, AgentConfig};

@@ -11,16 +11,15 @@ use crate::history::{HistoryStats, timeline};
 use crate::rollouts::{RolloutCounts, RolloutError, view};
 use crate::services::ServiceRegistry;
 use crate::tokens::{Scope, TokenId};
+use rumormill_api::ExtendedIncidentList;
 use rumormill_api::history::{ChangeCounts, ChangeList, Diagnosis, KeyHistory};
 use rumormill_api::incidents::DeploymentIncident;
 use rumormill_api::inventory::{DeploymentList, DeploymentView};
 use rumormill_api::rollouts::{RolloutList, RolloutView};
-use rumormill_api::{ExtendedIncidentList, SyncView};
-use rumormill_core::engine::{Readiness, SyncState};
 use rumormill_core::rollout::{Status, planned_keys};
 use rumormill_core::sort::sort_by;
 use rumormill_core::store::Key;
-use rumormill_core::{Duration, Engine, Instant, Store};
+use rumormill_core::{Engine, Instant, Store};
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::sync::MutexGuard;
@@ -44,39 +43,6 @@ impl Agent {
     /// Returns the tokens that the driver must reject.
     pub fn revoked_tokens(&self) -> &BTreeSet<TokenId> {
         &self.revoked_tokens
-    }
-
-    /// Returns `true` if the node has ended its first sync, so that a missing key does not exist.
-    pub fn has_data(&self) -> bool {
-        self.engine.sync_status().is_ready && !self.awaits_first_copy()
-    }
-
-    /// Returns `Ok` if the node is ready for requests, or else the reason that it is not.
-    pub fn check_ready(&self) -> Result<(), &'static str> {
-        if self.is_draining {
-            return Err("the node is about to leave");
-        }
-        if self.awaits_first_copy() {
-            return Err("the leaf has not received its keys from a hub yet");
-        }
-        // The engine's own timers decide, so that readiness and the gate always agree.
-        Readiness::default().check(&self.engine, Duration::ZERO)
-    }
-
-    pub fn sync_view(&self, now: Instant) -> SyncView {
-        let mut view = SyncView::new(self.engine.sync_status(), now);
-        view.held_by = self.guard.held_by().cloned();
-        // A node that is held back has reached a node.
-        view.no_seed_reached = view.held_by.is_none() && self.engine.has_reached_no_seed();
-        view.may_lack_data =
-            view.no_seed_reached && view.state == SyncState::Synced && self.engine.may_lack_data_of_seeds();
-        if self.awaits_first_copy() {
-            view.state = SyncState::Starting;
-            view.ready = false;
-            view.awaits_hub = true;
-            view.no_seed_reached = self.uplink.as_ref().is_some_and(|uplink| !uplink.is_connected());
-        }
-        view
     }
 
     /// Returns all incidents that are kept, and the nodes that are in maintenance.
@@ -201,11 +167,6 @@ impl Agent {
 
     pub(crate) fn inventory(&self) -> Inventory<'_> {
         Inventory::read(&self.engine, &self.fleet)
-    }
-
-    /// Returns `true` for a leaf that has not copied its keys yet.
-    fn awaits_first_copy(&self) -> bool {
-        self.uplink.as_ref().is_some_and(|uplink| uplink.grant().is_none())
     }
 
     fn deployment_incidents(&mut self) -> Vec<DeploymentIncident> {

@@ -12,7 +12,7 @@ use crate::incidents::Incidents;
 use crate::incidents::deployments::DeploymentIncidents;
 use crate::leaves::Hub;
 use crate::leaves::registers::read_fleet;
-use crate::rebuild::{DiscardedData, EpochGuard};
+use crate::rebuild::{EpochGuard, OldDataCopies};
 use crate::recovery::{InputTime, Recovered};
 use crate::rollouts::local::LocalRollouts;
 use crate::services::ServiceRegistry;
@@ -31,8 +31,16 @@ pub struct AgentConfig {
     pub network_checks_max: usize,
     /// Whether the node has seeds or saved contacts, which can confirm the expiry times on its disk.
     pub expects_peers: bool,
+    /// Whether the store survives a restart.
+    pub has_disk: bool,
     /// The engine's time minus the time on the monotonic clock with which the driver records the runs of checks.
     pub check_clock_behind_us: i64,
+}
+
+#[derive(Debug)]
+pub(super) struct Startup {
+    pub(super) began_at: Instant,
+    pub(super) was_empty: bool,
 }
 
 /// A node without I/O.
@@ -57,9 +65,11 @@ pub struct Agent {
     pub(crate) dial_test: DialTest,
     pub(crate) dial_back: DialBack,
     pub(crate) guard: EpochGuard,
-    pub(super) discarded: DiscardedData,
+    pub(super) old_data: OldDataCopies,
     /// Whether the node reports itself as not ready because it is about to leave. It still serves requests.
     pub(crate) is_draining: bool,
+    /// `None` once the node has been complete.
+    pub(super) startup: Option<Startup>,
     pub(crate) survey_count: u64,
     pub(crate) input_time: Arc<InputTime>,
     pub(super) incidents: Incidents,
@@ -100,9 +110,10 @@ impl Agent {
         let mut rollouts = LocalRollouts::default();
         rollouts.set_start_marks(start_marks);
         Ok(Self {
-            guard: EpochGuard::new(&mut engine),
-            discarded: DiscardedData::default(),
+            guard: EpochGuard::new(config.has_disk, &mut engine),
+            old_data: OldDataCopies::default(),
             chunks: ChunkKeeper::new(engine.state()),
+            startup: Some(Startup { began_at: now, was_empty: engine.state().is_empty() }),
             fleet: read_fleet(engine.state()),
             engine,
             capacity,

@@ -1,17 +1,18 @@
 //! One line of a backup.
 
-use crate::chunks::{ChunkHash, manifest_in_json, needed_chunks, read_chunk};
+use crate::chunks::{ChunkHash, manifest_in_json};
 use crate::convert::entry_from_reading;
-use crate::reserved::{Family, is_reserved};
-use crate::tokens::{REVOKED_PREFIX, TokenId};
+use crate::reserved::Family;
+use crate::tokens::TokenId;
 use data_encoding::BASE64;
 use rumormill_api::exact::Json;
 use rumormill_api::leaves::LeafRecord;
 use rumormill_core::store::{Key, Reading};
-use rumormill_core::{Kind, Store, Value};
+use rumormill_core::{Kind, Value};
 use serde::{Deserialize, Serialize};
 use serde_json::value::to_raw_value;
 
+/// The name of a leaf's line starts with this. No stored key does.
 const LEAF_PREFIX: &str = "rumormill:leaf:";
 
 /// One entry of a backup.
@@ -31,7 +32,7 @@ pub struct BackupLine {
 
 impl BackupLine {
     /// Returns the line of a chunk of the bundle at `key`. Its value is a string in Base64.
-    pub fn of_chunk(key: &Key, hash: ChunkHash, bytes: &[u8]) -> Self {
+    pub(super) fn of_chunk(key: &str, hash: ChunkHash, bytes: &[u8]) -> Self {
         let text = to_raw_value(&BASE64.encode(bytes)).expect("a string always encodes");
         Self {
             key: format!("{}{key}:{hash}", Family::Chunk.prefix()),
@@ -43,19 +44,19 @@ impl BackupLine {
     }
 
     /// Returns the hash in the name of a chunk's line.
-    pub fn chunk_hash(&self) -> Option<ChunkHash> {
+    pub(super) fn chunk_hash(&self) -> Option<ChunkHash> {
         let (_, hash) = Family::Chunk.suffix_of(&self.key)?.rsplit_once(':')?;
         ChunkHash::parse(hash)
     }
 
     /// Returns the bytes in the value of a chunk's line.
-    pub fn chunk_bytes(&self) -> Option<Vec<u8>> {
+    pub(super) fn chunk_bytes(&self) -> Option<Vec<u8>> {
         let text: String = serde_json::from_str(self.value.0.get()).ok()?;
         BASE64.decode(text.as_bytes()).ok()
     }
 
     /// Returns the line of a leaf. Its value is the grant, or null for a removal.
-    pub fn of_leaf(record: &LeafRecord) -> Self {
+    pub(super) fn of_leaf(record: &LeafRecord) -> Self {
         let value = Json(to_raw_value(&record.grant).expect("a grant always encodes"));
         Self {
             key: format!("{LEAF_PREFIX}{}", record.leaf),
@@ -66,7 +67,7 @@ impl BackupLine {
         }
     }
 
-    pub fn leaf_record(&self) -> Option<LeafRecord> {
+    pub(super) fn leaf_record(&self) -> Option<LeafRecord> {
         let mut record = LeafRecord::default();
         self.key.strip_prefix(LEAF_PREFIX)?.clone_into(&mut record.leaf);
         record.grant = serde_json::from_str(self.value.0.get()).ok()?;
@@ -74,13 +75,13 @@ impl BackupLine {
     }
 
     /// Returns the manifest of the line's value, if that is a large bundle.
-    pub fn manifest(&self) -> Option<ChunkHash> {
+    pub(super) fn manifest(&self) -> Option<ChunkHash> {
         manifest_in_json(self.value.0.get()).filter(|_| self.kind == Kind::Register)
     }
 
     /// Returns the token that this line revokes, if it is a revocation.
-    pub fn revoked_token(&self) -> Option<TokenId> {
-        self.key.strip_prefix(REVOKED_PREFIX)?.parse().ok()
+    pub(super) fn revoked_token(&self) -> Option<TokenId> {
+        Family::Revocation.suffix_of(&self.key)?.parse().ok()
     }
 }
 
@@ -117,31 +118,11 @@ impl From<StoredEntry> for BackupLine {
     }
 }
 
-/// Returns a backup of the store's keys, without the reserved ones, and of the chunks of their bundles.
-pub(crate) fn encode_store(store: &Store) -> String {
-    let mut text = String::new();
-    let mut append = |line: &BackupLine| {
-        text += &serde_json::to_string(line).expect("a line always encodes");
-        text.push('\n');
-    };
-    for entry in store.iter().filter(|entry| !is_reserved(entry.key.as_str())) {
-        let line = BackupLine::from(StoredEntry::from_reading(&entry.key, &entry.reading));
-        append(&line);
-        let needed = line.manifest().and_then(|manifest| needed_chunks(&entry.key, manifest, store));
-        for hash in needed.unwrap_or_default() {
-            if let Some(bytes) = read_chunk(&entry.key, hash, store) {
-                append(&BackupLine::of_chunk(&entry.key, hash, bytes));
-            }
-        }
-    }
-    text
-}
-
 /// Returns the elements of a JSON array, or `None` for any other value.
 pub fn array_elements(value: &Json) -> Option<Vec<Json>> {
     serde_json::from_str(value.0.get()).ok()
 }
 
-pub fn counter_value(value: &Json) -> Option<i64> {
+pub(super) fn counter_value(value: &Json) -> Option<i64> {
     serde_json::from_str(value.0.get()).ok()
 }

@@ -1,13 +1,20 @@
-//! The lines of a backup, and the decisions of a restore.
+//! The format of a backup, and the decisions of a restore.
 //!
-//! A restore runs in the client, so that it also works with nodes of earlier releases. The command and the simulator
-//! each implement [`RestoreTarget`].
+//! A backup is JSON Lines. It contains no members, tombstones or writer identities, so it can be restored into any cluster, and
+//! more than once.
+//!
+//! Both operations run in the client, so that they also work with nodes of earlier releases. A backup reads a [`BackupSource`],
+//! which is the HTTP API or a store. A restore writes to a [`RestoreTarget`], which is the HTTP API or a simulated node.
 
 mod line;
+mod writer;
+mod parser;
 mod plan;
+mod leaves;
 mod restore;
 
-pub(crate) use line::encode_store;
-pub use line::{BackupLine, StoredEntry, array_elements, counter_value};
-pub use plan::{KindConflict, RestoreOutcome, RestoreStep};
-pub use restore::{RestoreOptions, RestoreTarget, restore, restore_key};
+pub use line::{BackupLine, StoredEntry, array_elements};
+pub use parser::{Backup, BackupKey, MalformedBackup, describe_json_error};
+pub use plan::{KeyRefusal, RestoreOutcome, RestoreStep};
+pub use restore::{ErrorEffect, Interrupted, RestoreOptions, RestoreReport, RestoreTarget, restore};
+pub use writer::{BackupOptions, BackupSource, BackupSummary, encode_store, write_backup};

@@ -1,7 +1,12 @@
-//! The order of a restore: announce it, abort rollouts, write the keys, and delete the surplus ones.
+//! The order of a restore: first whatever withdraws access, then the keys, and last whatever needs all keys to be there.
 
-use super::line::{BackupLine, StoredEntry};
-use super::plan::{KindConflict, RestoreOutcome, RestoreStep, plan_key};
+use super::leaves::split_into_batches;
+use super::line::StoredEntry;
+use super::parser::{Backup, BackupKey};
+use super::plan::{KeyRefusal, RestoreOutcome, RestoreStep, has_expired, plan_key};
+use crate::chunks::ChunkHash;
+use futures_util::{StreamExt, stream};
+use rumormill_api::leaves::LeafRecord;
 use std::collections::BTreeSet;
 
 /// Number of attempts to restore a key that another client keeps changing.
@@ -11,15 +16,29 @@ const ATTEMPTS_MAX: usize = 5;
 pub struct RestoreOptions {
     pub overwrites: bool,
     pub is_dry_run: bool,
+    /// Whether the file only adds data to a cluster, so that no epoch begins.
+    pub is_import: bool,
+}
+
+/// The effect of an error on a restore.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ErrorEffect {
+    /// A condition was not met, because another client has changed the key.
+    RetriesKey,
+    RefusesKey,
+    /// All remaining keys would fail too.
+    EndsRestore,
 }
 
 /// The node into which a client restores.
 #[allow(async_fn_in_trait, reason = "a restore runs on one task, so its futures need not be `Send`")]
 pub trait RestoreTarget {
-    type Error: From<KindConflict>;
+    type Error: From<KeyRefusal>;
 
-    /// Returns `true` if a step has failed because its condition was not met.
-    fn is_concurrent_change(error: &Self::Error) -> bool;
+    /// The number of keys that are restored concurrently.
+    const CONCURRENCY: usize;
+
+    fn effect_of(error: &Self::Error) -> ErrorEffect;
 
     /// Returns the client's time, in microseconds since the Unix epoch.
     fn now_us(&self) -> u64;
@@ -30,65 +49,178 @@ pub trait RestoreTarget {
     /// Aborts the running rollouts of these keys. A dry run only lists them.
     async fn abort_rollouts(&self, keys: &BTreeSet<String>) -> Result<(), Self::Error>;
 
-    /// Calls [`restore_key`] for each line, and for all revocations before any other. Returns the number of refused keys.
-    async fn restore_lines(
-        &self,
-        revocations: Vec<BackupLine>,
-        data: Vec<BackupLine>,
-    ) -> Result<usize, Self::Error>;
+    /// Precedes the first [`read`](Self::read), so that the target can list all keys instead of reading each.
+    async fn prepare_reads(&self, key_count: usize) -> Result<(), Self::Error>;
 
-    /// Reads a key. Unless `is_retry` is set, the entry may be from an earlier listing.
-    async fn read(&self, key: &str, is_retry: bool) -> Result<Option<StoredEntry>, Self::Error>;
+    /// Returns the entries of a key. Unless `is_retry` is set, they may be from that listing.
+    async fn read(&self, key: &BackupKey, is_retry: bool) -> Result<Vec<StoredEntry>, Self::Error>;
 
-    async fn apply(&self, line: &BackupLine, step: RestoreStep) -> Result<(), Self::Error>;
+    /// Uploads the chunks of a bundle that the node lacks. A dry run only checks that the node or the file has each one.
+    async fn provide_chunks(&self, key: &str, manifest: ChunkHash) -> Result<(), Self::Error>;
+
+    async fn apply(&self, key: &str, step: RestoreStep) -> Result<(), Self::Error>;
+
+    /// Reports that a key has been restored, or why it was refused.
+    fn on_key_finished(&self, key: &str, refusal: Option<Self::Error>);
 
     async fn delete_keys(&self, keys: &[String]) -> Result<(), Self::Error>;
+
+    /// Sends [`RestoreLeaves`](crate::request::RestoreLeaves), and returns the names of the leaves that it admits.
+    async fn restore_leaves(
+        &self,
+        records: Vec<LeafRecord>,
+        is_dry_run: bool,
+    ) -> Result<Vec<String>, Self::Error>;
 }
 
-/// Restores the lines, and then deletes the keys in `surplus` unless a line was refused. Returns the keys that it has
-/// deleted, or that a dry run would delete.
+/// What a restore has done, or what a dry run would do.
+#[derive(Debug, Default)]
+pub struct RestoreReport {
+    pub written: BTreeSet<String>,
+    pub replaced: BTreeSet<String>,
+    /// The keys that have kept another value than the file's.
+    pub differing: BTreeSet<String>,
+    pub unchanged_count: usize,
+    pub expired_count: usize,
+    pub refused: BTreeSet<String>,
+    pub deleted: BTreeSet<String>,
+    pub admitted_leaves: Vec<String>,
+}
+
+/// The error that has ended a restore. Running the restore again continues it.
+#[derive(Debug)]
+pub enum Interrupted<E> {
+    AtKey { key: String, changed_count: usize, cause: E },
+    Other(E),
+}
+
+impl<E> From<E> for Interrupted<E> {
+    fn from(cause: E) -> Self {
+        Self::Other(cause)
+    }
+}
+
+/// Restores a backup. Unless a key is refused, it then deletes the keys in `surplus`, and admits the leaves.
 ///
 /// # Errors
-/// Returns the first error of the target that ends the restore. Running it again continues it.
+/// Returns the first error that concerns more than one key.
 pub async fn restore<T: RestoreTarget>(
     target: &T,
-    lines: Vec<BackupLine>,
+    backup: &Backup,
     surplus: Vec<String>,
     options: RestoreOptions,
-) -> Result<Vec<String>, T::Error> {
-    if !options.is_dry_run && !lines.is_empty() {
+) -> Result<RestoreReport, Interrupted<T::Error>> {
+    // An invalid leaf, or a client that may not restore leaves, then fails before the first write.
+    let admissible_leaves = restore_leaves(target, &backup.leaves, true).await?;
+    if !options.is_dry_run && !options.is_import && backup.key_count() > 0 {
         target.begin().await?;
     }
     // A write would cancel a rollout too, but a key that already has its value is not written.
     if options.overwrites {
-        target.abort_rollouts(&lines.iter().map(|line| line.key.clone()).collect()).await?;
+        target.abort_rollouts(&backup.keys.iter().map(|key| key.name().to_owned()).collect()).await?;
     }
-    // A client without the admin role then fails before it has restored any data.
-    let (revocations, data) = lines.into_iter().partition(|line| line.revoked_token().is_some());
-    let refused_count = target.restore_lines(revocations, data).await?;
-    if refused_count > 0 || surplus.is_empty() {
-        return Ok(Vec::new());
-    }
-    target.abort_rollouts(&surplus.iter().cloned().collect()).await?;
+    target.prepare_reads(backup.key_count()).await?;
+
+    let mut report = RestoreReport::default();
+    let (grants, removals): (Vec<_>, Vec<_>) =
+        backup.leaves.iter().cloned().partition(|record| record.grant.is_some());
+    restore_keys(target, &backup.revocations, options, &mut report).await?;
     if !options.is_dry_run {
-        target.delete_keys(&surplus).await?;
+        restore_leaves(target, &removals, false).await?;
     }
-    Ok(surplus)
+    restore_keys(target, &backup.keys, options, &mut report).await?;
+    if !report.refused.is_empty() {
+        return Ok(report);
+    }
+
+    if !surplus.is_empty() {
+        target.abort_rollouts(&surplus.iter().cloned().collect()).await?;
+        if !options.is_dry_run {
+            target.delete_keys(&surplus).await?;
+        }
+    }
+    report.deleted.extend(surplus);
+    // A leaf deletes the keys that its hub lacks, so it is admitted only once the data is complete.
+    report.admitted_leaves =
+        if options.is_dry_run { admissible_leaves } else { restore_leaves(target, &grants, false).await? };
+    Ok(report)
 }
 
-/// Restores one key, with conditional writes.
-///
-/// # Errors
-/// Fails if the key has another kind, or with the error of the target.
-pub async fn restore_key<T: RestoreTarget>(
+impl RestoreReport {
+    /// Returns the number of existing keys that were not written.
+    pub fn kept_count(&self) -> usize {
+        self.unchanged_count + self.differing.len()
+    }
+
+    fn record(&mut self, key: String, outcome: RestoreOutcome) {
+        let keys = match outcome {
+            RestoreOutcome::Written => &mut self.written,
+            RestoreOutcome::Replaced => &mut self.replaced,
+            RestoreOutcome::Differs => &mut self.differing,
+            RestoreOutcome::Unchanged => {
+                self.unchanged_count += 1;
+                return;
+            }
+            RestoreOutcome::Expired => {
+                self.expired_count += 1;
+                return;
+            }
+        };
+        keys.insert(key);
+    }
+}
+
+async fn restore_leaves<T: RestoreTarget>(
     target: &T,
-    line: &BackupLine,
+    records: &[LeafRecord],
+    is_dry_run: bool,
+) -> Result<Vec<String>, T::Error> {
+    let mut admitted = Vec::new();
+    for batch in split_into_batches(records) {
+        admitted.extend(target.restore_leaves(batch, is_dry_run).await?);
+    }
+    Ok(admitted)
+}
+
+async fn restore_keys<T: RestoreTarget>(
+    target: &T,
+    keys: &[BackupKey],
+    options: RestoreOptions,
+    report: &mut RestoreReport,
+) -> Result<(), Interrupted<T::Error>> {
+    let restores =
+        stream::iter(keys).map(|key| async move { (key.name(), restore_key(target, key, options).await) });
+    let mut results = restores.buffer_unordered(T::CONCURRENCY);
+    while let Some((key, result)) = results.next().await {
+        match result {
+            Ok(outcome) => {
+                report.record(key.to_owned(), outcome);
+                target.on_key_finished(key, None);
+            }
+            Err(cause) if T::effect_of(&cause) == ErrorEffect::EndsRestore => {
+                let changed_count = report.written.len() + report.replaced.len();
+                return Err(Interrupted::AtKey { key: key.to_owned(), changed_count, cause });
+            }
+            Err(refusal) => {
+                report.refused.insert(key.to_owned());
+                target.on_key_finished(key, Some(refusal));
+            }
+        }
+    }
+    Ok(())
+}
+
+async fn restore_key<T: RestoreTarget>(
+    target: &T,
+    key: &BackupKey,
     options: RestoreOptions,
 ) -> Result<RestoreOutcome, T::Error> {
     let mut attempt = 1;
     loop {
-        match try_restore_key(target, line, options, attempt > 1).await {
-            Err(error) if T::is_concurrent_change(&error) && attempt < ATTEMPTS_MAX => attempt += 1,
+        match try_restore_key(target, key, options, attempt > 1).await {
+            Err(error) if T::effect_of(&error) == ErrorEffect::RetriesKey && attempt < ATTEMPTS_MAX => {
+                attempt += 1
+            }
             result => return result,
         }
     }
@@ -96,19 +228,22 @@ pub async fn restore_key<T: RestoreTarget>(
 
 async fn try_restore_key<T: RestoreTarget>(
     target: &T,
-    line: &BackupLine,
+    key: &BackupKey,
     options: RestoreOptions,
     is_retry: bool,
 ) -> Result<RestoreOutcome, T::Error> {
-    let ttl_ms = line.expires_us.map(|expires_us| expires_us.saturating_sub(target.now_us()) / 1_000);
-    if ttl_ms == Some(0) {
+    // An expired key needs no request, and so no permission.
+    if has_expired(key, target.now_us()) {
         return Ok(RestoreOutcome::Expired);
     }
-    let current = target.read(&line.key, is_retry).await?;
-    let plan = plan_key(line, current.as_ref(), ttl_ms, options.overwrites)?;
+    let stored = target.read(key, is_retry).await?;
+    let plan = plan_key(key, &stored, options.overwrites, target.now_us())?;
+    if let Some(manifest) = plan.manifest {
+        target.provide_chunks(key.name(), manifest).await?;
+    }
     if !options.is_dry_run {
         for step in plan.steps {
-            target.apply(line, step).await?;
+            target.apply(key.name(), step).await?;
         }
     }
     Ok(plan.outcome)

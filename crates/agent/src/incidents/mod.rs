@@ -277,7 +277,8 @@ impl Incidents {
         }
         if let Some(peer) = &view.held_by {
             let reason = format!(
-                "old data, from before the restore of the cluster of {peer}; run `rumormill held` there"
+                "old data, from before the restore of the cluster of {peer}; if this data is the current one, run \
+                 `rumormill held dismiss` here, and otherwise decide there"
             );
             reasons.insert(own, reason);
         }

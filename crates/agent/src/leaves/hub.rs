@@ -61,6 +61,10 @@ pub enum LeafRefusal {
     #[error("the hub is not synced with its cluster, or is leaving it")]
     NotSynced,
     #[error(
+        "the hub is held back by a restored cluster that has its own hub; run `rumormill held` on the hub"
+    )]
+    Superseded,
+    #[error(
         "the cluster has no such leaf; restore its backup, or create a new file with `rumormill leaf add`"
     )]
     Unknown,
@@ -235,6 +239,14 @@ impl Hub {
         {
             identity.write_offline_state(state, engine, now);
         }
+    }
+
+    /// Ends all sessions, and lists their leaves as offline.
+    pub(crate) fn disconnect_all(&mut self, refusal: LeafRefusal, engine: &mut Engine<Store>, now: Instant) {
+        while let Some(id) = self.sessions.keys().next().copied() {
+            self.close(id, Some(refusal), engine, now);
+        }
+        self.settled_since = None;
     }
 
     /// Ends all sessions without a write, because the store has been replaced.

@@ -25,3 +25,6 @@ pub use registers::{InvalidGrant, LeafIdentity};
 
 #[cfg(test)]
 mod tests;
+
+/// Maximum number of records in one request of a restore.
+pub(crate) const LEAF_RECORDS_MAX: usize = 250;

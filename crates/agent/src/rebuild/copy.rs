@@ -1,8 +1,9 @@
-//! The copy of a node's discarded data, in the format of a backup.
+//! The copy of a held node's data before a discard or a merge, in the format of a backup.
 
 use crate::backup::encode_store;
 use crate::error::WriteFileError;
 use crate::files::Files;
+use rumormill_api::held::Decision;
 use rumormill_core::store::Saved;
 use rumormill_core::{Instant, Store};
 use std::mem;
@@ -10,37 +11,39 @@ use std::sync::Arc;
 use tracing::warn;
 
 #[derive(Debug, Clone)]
-pub struct DiscardedCopy {
+pub struct OldDataCopy {
     store: Store,
-    /// The wall-clock time of the discard.
-    discarded_at: Instant,
+    decision: Decision,
+    /// The wall-clock time at which the node acted on the decision.
+    taken_at: Instant,
 }
 
-impl DiscardedCopy {
+impl OldDataCopy {
     /// Returns the data as a backup. This visits every entry.
     pub fn to_backup(&self) -> String {
         encode_store(&self.store)
     }
 
     fn file_name(&self) -> String {
-        format!("discarded-{}.jsonl", self.discarded_at.as_micros() / 1_000)
+        let label = if self.decision == Decision::Merge { "merged" } else { "discarded" };
+        format!("{label}-{}.jsonl", self.taken_at.as_micros() / 1_000)
     }
 }
 
 /// The copies that are not in a file. A node without a data directory keeps them until it stops.
 #[derive(Debug, Default)]
-pub(crate) struct DiscardedData(Vec<DiscardedCopy>);
+pub(crate) struct OldDataCopies(Vec<OldDataCopy>);
 
-impl DiscardedData {
-    pub(crate) fn keep(&mut self, store: Store, discarded_at: Instant) {
-        self.0.push(DiscardedCopy { store, discarded_at });
+impl OldDataCopies {
+    pub(crate) fn keep(&mut self, store: Store, decision: Decision, taken_at: Instant) {
+        self.0.push(OldDataCopy { store, decision, taken_at });
     }
 
-    pub(crate) fn latest(&self) -> Option<&DiscardedCopy> {
+    pub(crate) fn latest(&self) -> Option<&OldDataCopy> {
         self.0.last()
     }
 
-    pub(crate) fn take(&mut self) -> Vec<DiscardedCopy> {
+    pub(crate) fn take(&mut self) -> Vec<OldDataCopy> {
         mem::take(&mut self.0)
     }
 }
@@ -49,7 +52,7 @@ impl DiscardedData {
 #[derive(Debug)]
 pub struct CopySaver {
     files: Arc<dyn Files>,
-    unsaved: Vec<DiscardedCopy>,
+    unsaved: Vec<OldDataCopy>,
     withheld_changes: Vec<Saved>,
 }
 
@@ -64,7 +67,7 @@ impl CopySaver {
     /// Fails if a copy cannot be written. The next call tries again, and also returns these changes.
     pub fn save(
         &mut self,
-        copies: Vec<DiscardedCopy>,
+        copies: Vec<OldDataCopy>,
         mut changes: Vec<Saved>,
     ) -> Result<Vec<Saved>, WriteFileError> {
         self.unsaved.extend(copies);
@@ -77,7 +80,7 @@ impl CopySaver {
             self.files
                 .replace(&name, &copy.to_backup())
                 .map_err(|cause| WriteFileError { name: name.clone(), cause })?;
-            warn!(target: "rumormill_node::rebuild", file = %self.files.path().join(name).display(), "saved the discarded data as a backup");
+            warn!(target: "rumormill_node::rebuild", file = %self.files.path().join(name).display(), "saved this node's old data as a backup");
             self.unsaved.pop();
         }
         Ok(mem::take(&mut self.withheld_changes))

@@ -107,9 +107,7 @@ impl Epoch {
             return false;
         }
         let mut earlier_writers: Vec<&Writer> = store.seen_writers().collect();
-        earlier_writers.retain(|writer| {
-            started_ms(writer) < self.born_ms && !self.early_members.contains(&writer_hash(writer))
-        });
+        earlier_writers.retain(|writer| self.is_preceded_by(writer));
         if earlier_writers.is_empty() {
             return false;
         }
@@ -117,6 +115,11 @@ impl Epoch {
         // excuses only the processes that merely started early, and first wrote during a partition.
         !(self.is_anchored_in(store)
             && earlier_writers.into_iter().all(|writer| self.has_written_only_since_birth(writer, store)))
+    }
+
+    /// Returns `true` if `writer` started before the cluster's birth, and was not one of its members.
+    pub(super) fn is_preceded_by(&self, writer: &Writer) -> bool {
+        started_ms(writer) < self.born_ms && !self.early_members.contains(&writer_hash(writer))
     }
 
     /// Returns `true` if `writer` has live writes to registers, and none from before the cluster's birth. Other writes have no

@@ -6,17 +6,20 @@
 
 use super::admission::{Admission, admit, sample_keys};
 use super::epoch::Epoch;
+use super::hold::{Hold, NewerHub};
 use super::link::{GuardedLink, GuardedLinks, Stage, held_refusal};
 use super::message::{GuardFrame, HeldRecord, Offer, TransferMessage};
-use super::registers::{self, HOLD_TTL};
+use super::registers;
+use super::replaced::list_replaced;
 use super::transfer::{self, Download};
 use crate::deploy::dial_back;
+use crate::leaves::registers::known_hubs;
 use crate::write::is_active_member;
 use bytes::Bytes;
-use rumormill_api::held::{Decision, HeldView};
+use rumormill_api::held::{Decision, HeldView, ReplacedValues};
 use rumormill_core::wire::{self, Message, Refusal};
 use rumormill_core::{
-    Address, CloseCode, Codec, Duration, Engine, Generation, Input, Instant, LinkId, NodeId, Output, Store,
+    Address, CloseCode, Codec, Duration, Engine, Input, Instant, LinkId, NodeId, Output, Store,
 };
 use tracing::{info, warn};
 
@@ -27,22 +30,6 @@ const STALL_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Time for which the links of an operator's `join` count as deliberate. The command waits for less.
 const JOIN_DURATION: Duration = Duration::from_secs(15);
-
-/// The latest refusal of this node's data.
-#[derive(Debug)]
-struct Hold {
-    peer: NodeId,
-    peer_generation: Generation,
-    at: Instant,
-}
-
-impl Hold {
-    /// Returns `true` if the peer has not been reached for long, or has restarted and joined this node's cluster.
-    fn has_ended(&self, engine: &Engine<Store>, now: Instant) -> bool {
-        let peer = engine.members().member(&self.peer).filter(|peer| peer.id != *engine.id());
-        now >= self.at + HOLD_TTL || peer.is_some_and(|peer| peer.generation > self.peer_generation)
-    }
-}
 
 #[derive(Debug)]
 struct DeliberateJoin {
@@ -58,30 +45,46 @@ pub(crate) struct EpochGuard {
     download: Option<Download>,
     /// The data that a finished download has replaced, until the agent takes it.
     pub(crate) replaced_store: Option<Store>,
+    /// The data before a merge, until the agent takes it.
+    pub(crate) store_before_merge: Option<Store>,
+    pub(crate) is_hub: bool,
+    has_disk: bool,
     hold: Option<Hold>,
+    /// The latest refusal by a side whose restore an operator has dismissed.
+    dismissed_hold: Option<Hold>,
     deliberate_join: Option<DeliberateJoin>,
 }
 
 impl EpochGuard {
-    pub(crate) fn new(engine: &mut Engine<Store>) -> Self {
-        let guard = Self { epoch: Epoch::load(engine.state()), ..Self::default() };
+    pub(crate) fn new(has_disk: bool, engine: &mut Engine<Store>) -> Self {
+        let guard = Self { epoch: Epoch::load(engine.state()), has_disk, ..Self::default() };
         engine.set_epoch_id(guard.epoch_id());
         guard
     }
 
-    /// Begins an epoch for a restore, unless the store's data already belongs to one.
-    pub(crate) fn begin_restore(&mut self, engine: &mut Engine<Store>, now: Instant) {
+    /// Begins an epoch for a restore. Returns `false` if the store's data already belongs to one.
+    pub(crate) fn begin_restore(&mut self, engine: &mut Engine<Store>, now: Instant) -> bool {
         if self.epoch.as_ref().is_some_and(|epoch| epoch.is_anchored_in(engine.state())) {
-            return;
+            return false;
         }
         let epoch = Epoch::begin(self.epoch.as_ref(), engine, now);
         self.enter(epoch, engine, now);
+        true
     }
 
     /// Records the operator's decision. Returns `false` if there is no epoch.
     pub(crate) fn decide(&self, decision: Decision, engine: &mut Engine<Store>, now: Instant) -> bool {
         let Some(epoch) = &self.epoch else { return false };
         registers::set_decision(epoch.id, decision, engine, now);
+        true
+    }
+
+    /// Ends this node's hold, and that of its cluster's other members. The two sides still exchange no data. Returns `false` if the
+    /// node is not held.
+    pub(crate) fn dismiss(&mut self, engine: &mut Engine<Store>, now: Instant) -> bool {
+        let Some(hold) = self.hold.take() else { return false };
+        registers::dismiss(hold.epoch_id, engine, now);
+        self.dismissed_hold = Some(hold);
         true
     }
 
@@ -95,12 +98,21 @@ impl EpochGuard {
         self.hold.as_ref().map(|hold| &hold.peer)
     }
 
+    pub(crate) fn newer_hub(&self, now: Instant) -> NewerHub {
+        self.hold.as_ref().map_or(NewerHub::Absent, |hold| hold.newer_hub(now))
+    }
+
+    pub(crate) fn replaced_values(&self, after: &str, store: &Store) -> ReplacedValues {
+        self.epoch.as_ref().map(|epoch| list_replaced(after, epoch, store)).unwrap_or_default()
+    }
+
     pub(crate) fn view(&self, store: &Store) -> HeldView {
         let mut view = HeldView::default();
         view.restored_us = self.epoch.as_ref().map(|epoch| epoch.restored_ms.saturating_mul(1_000));
         view.decision = self.decision(store);
         view.nodes = registers::held_nodes(store);
         view.held_by = self.held_by().cloned();
+        view.dismissed_peer = self.dismissed_hold.as_ref().map(|hold| hold.peer.clone());
         view
     }
 
@@ -177,6 +189,10 @@ impl EpochGuard {
     /// Repeats unanswered offers, and expires whatever has a time limit.
     pub(crate) fn on_round(&mut self, engine: &mut Engine<Store>, now: Instant) {
         self.hold.take_if(|hold| hold.has_ended(engine, now));
+        self.dismissed_hold.take_if(|hold| hold.has_ended(engine, now));
+        if self.download.is_none() {
+            self.hold.take_if(|hold| registers::is_dismissed(hold.epoch_id, engine.state()));
+        }
         self.deliberate_join.take_if(|join| now >= join.until);
         if self.hold.is_none() {
             self.download = None;
@@ -290,14 +306,21 @@ impl EpochGuard {
             Admission::Enter => self.enter(epoch, engine, now),
             Admission::Merge => {
                 warn!(target: LOG_TARGET, %node, %peer, "merging this node's old data into the rebuilt cluster, as an operator has decided");
+                self.store_before_merge = Some(engine.state().clone());
                 self.enter(epoch, engine, now);
             }
             Admission::Join => self.enter(epoch.extended_to(engine.state()), engine, now),
             Admission::AwaitSample => {}
+            Admission::Hold if registers::is_dismissed(epoch.id, engine.state()) => {
+                self.dismissed_hold = Some(Hold::new(offer, epoch.id, None, now));
+                self.report_hold(id, false, engine);
+                return Err(held_refusal());
+            }
             Admission::Hold | Admission::Discard => {
-                let hold = Hold { peer: peer.clone(), peer_generation: offer.generation, at: now };
-                if self.hold.replace(hold).is_none() {
-                    warn!(target: LOG_TARGET, %node, %peer, "this node is held back, because its data is older than the peer's cluster, which was restored from a backup; it serves its own data meanwhile; run `rumormill held` on the peer");
+                let was_held = self.hold.is_some();
+                self.hold = Some(Hold::new(offer, epoch.id, self.hold.take(), now));
+                if !was_held {
+                    warn!(target: LOG_TARGET, %node, %peer, "this node is held back, because its data is older than the peer's cluster, which was restored from a backup; it serves its own data meanwhile; see `rumormill held`");
                 }
                 let is_discarding = admission == Admission::Discard && self.can_start_download(engine);
                 self.report_hold(id, is_discarding, engine);
@@ -319,11 +342,15 @@ impl EpochGuard {
     }
 
     fn report_hold(&mut self, id: LinkId, is_discarding: bool, engine: &Engine<Store>) {
+        let peer_epoch_id = self.links.table.get(&id).and_then(|link| link.peer_epoch_id);
         let record = HeldRecord {
             generation: engine.config().generation,
             address: engine.config().address.clone(),
             entries: engine.state().len() as u64,
             members: engine.members().active_count() as u64,
+            has_disk: self.has_disk,
+            has_dismissed: peer_epoch_id
+                .is_some_and(|epoch_id| registers::is_dismissed(epoch_id, engine.state())),
         };
         let offer = Offer { held: Some(record), is_discarding, ..self.offer(id, false, engine) };
         self.links.send(id, GuardFrame::Offer(Box::new(offer)));
@@ -384,6 +411,7 @@ impl EpochGuard {
         epoch.save(engine);
         let epoch_id = epoch.id;
         self.epoch = Some(epoch);
+        self.dismissed_hold = None;
         self.download = None;
         if self.hold.take().is_some() {
             info!(target: LOG_TARGET, node = %engine.id(), "this node is no longer held back");
@@ -404,6 +432,7 @@ impl EpochGuard {
     }
 
     fn offer(&self, id: LinkId, requests_offer: bool, engine: &Engine<Store>) -> Offer {
+        let has_hub = self.is_hub || known_hubs(engine.state()).any(|hub| engine.members().is_active(&hub));
         Offer {
             cluster: engine.config().cluster.clone(),
             node: engine.id().clone(),
@@ -415,6 +444,7 @@ impl EpochGuard {
             key_sample: self.is_deliberate_join(id).then(|| sample_keys(engine.state())),
             held: None,
             is_discarding: false,
+            has_hub: Some(has_hub),
         }
     }
 

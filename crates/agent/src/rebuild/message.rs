@@ -36,6 +36,8 @@ pub(super) struct Offer {
     pub(super) held: Option<HeldRecord>,
     /// Whether a held sender is about to download the receiver's data. Otherwise it closes the link.
     pub(super) is_discarding: bool,
+    /// Whether a hub is running on the sender's side. Version 0.5.0 omits it.
+    pub(super) has_hub: Option<bool>,
 }
 
 /// A cluster's record of a node that it holds back.
@@ -46,6 +48,19 @@ pub(super) struct HeldRecord {
     pub(super) entries: u64,
     /// The number of active members on the node's side, including itself.
     pub(super) members: u64,
+    /// Whether the node's data is known to survive its restart. Version 0.5.0 omits it.
+    #[serde(default)]
+    pub(super) has_disk: bool,
+    /// Whether an operator on the node's side has declared the restore a mistake.
+    #[serde(default)]
+    pub(super) has_dismissed: bool,
+}
+
+impl HeldRecord {
+    /// Returns `true` if a rolling update would erase the node's data, or would move further nodes to a side that is known to be wrong.
+    pub(super) fn stops_updates(&self) -> bool {
+        !self.has_disk || self.has_dismissed
+    }
 }
 
 pub(super) type TransferMessage = Message<Question, Delta>;

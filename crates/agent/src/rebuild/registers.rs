@@ -1,9 +1,7 @@
 //! The reserved registers through which a cluster shares its decision, and the nodes that it holds back.
-//!
-//! They have the prefix of rollouts, which listings and watches omit in all releases since 0.3.0.
 
 use super::message::HeldRecord;
-use crate::reserved::{Family, apply_write};
+use crate::reserved::{Family, Register, apply_write};
 use rumormill_api::held::{Decision, HeldNode};
 use rumormill_core::rollout::Write;
 use rumormill_core::store::{Key, Reading, Value};
@@ -13,6 +11,12 @@ use serde::de::DeserializeOwned;
 
 /// Time without contact after which neither side reports a hold.
 pub(super) const HOLD_TTL: Duration = Duration::from_secs(3_600);
+
+/// Time without contact after which the other side counts as unreachable. A held node dials every four seconds.
+pub(super) const CONTACT_TIMEOUT: Duration = Duration::from_secs(20);
+
+/// Interval at which the record of a held node that stops updates is renewed, so that all members know that it is connected.
+const FREQUENT_RENEWAL: Duration = Duration::from_secs(10);
 
 /// Returns the decision in an epoch. An unknown one holds nodes back.
 pub(super) fn decision(epoch_id: u32, store: &Store) -> Decision {
@@ -27,15 +31,29 @@ pub(super) fn set_decision(epoch_id: u32, decision: Decision, engine: &mut Engin
     );
 }
 
-/// Lists a held node. It dials every few seconds, so a record is renewed only when half of its TTL has passed.
+pub(super) fn dismiss(epoch_id: u32, engine: &mut Engine<Store>, now: Instant) {
+    apply_write(
+        Write { key: dismissal_key(epoch_id), value: encode(&true), ttl: None, stamp: None },
+        engine,
+        now,
+    );
+}
+
+pub(super) fn is_dismissed(epoch_id: u32, store: &Store) -> bool {
+    store.register(&dismissal_key(epoch_id)).is_some()
+}
+
+/// Lists a held node. It dials every few seconds, so most calls leave its record unchanged.
 pub(super) fn record_held(node: &NodeId, record: &HeldRecord, engine: &mut Engine<Store>, now: Instant) {
-    let key = node_key(node);
-    let renewal_due = engine.state().unix(now) + HOLD_TTL / 2;
+    let key = Family::HeldNode.key(node);
+    let renewal = if record.stops_updates() { FREQUENT_RENEWAL } else { HOLD_TTL / 2 };
+    let wall_time = engine.state().unix(now);
     let is_current = engine.state().get(&key).any(|reading| match reading {
         Reading::Register { value, expires, .. } => {
-            let is_same_process =
-                parse::<HeldRecord>(value).is_some_and(|old| old.generation >= record.generation);
-            is_same_process && expires > Some(renewal_due)
+            let is_same_record = parse::<HeldRecord>(value).is_some_and(|old| {
+                old.generation >= record.generation && old.has_dismissed >= record.has_dismissed
+            });
+            is_same_record && is_younger_than(renewal, expires, wall_time)
         }
         _ => false,
     });
@@ -45,12 +63,12 @@ pub(super) fn record_held(node: &NodeId, record: &HeldRecord, engine: &mut Engin
 }
 
 pub(super) fn is_held(node: &NodeId, store: &Store) -> bool {
-    store.get(&node_key(node)).next().is_some()
+    store.get(&Family::HeldNode.key(node)).next().is_some()
 }
 
 /// Removes this node from the list, unless the record is that of another running process with the same name.
 pub(super) fn remove_own_record(engine: &mut Engine<Store>, now: Instant) {
-    let key = node_key(engine.id());
+    let key = Family::HeldNode.key(engine.id());
     let own = engine.config().generation;
     let is_own = engine.state().get(&key).any(|reading| match reading {
         Reading::Register { value, stamp, .. } => {
@@ -66,26 +84,42 @@ pub(super) fn remove_own_record(engine: &mut Engine<Store>, now: Instant) {
 
 pub(super) fn held_nodes(store: &Store) -> Vec<HeldNode> {
     let mut nodes = Vec::new();
-    for entry in store.iter_from(Family::HeldNode.prefix()) {
-        let Some(name) = Family::HeldNode.suffix_of(entry.key.as_str()) else { break };
-        if let Reading::Register { value, .. } = entry.reading
-            && let Some(record) = parse::<HeldRecord>(value)
-            && let Ok(node) = NodeId::new(name)
-        {
-            let mut held = HeldNode::new(node, record.entries, record.members);
-            held.address = record.address.map(|address| address.to_string());
-            nodes.push(held);
-        }
+    for (node, record) in Family::HeldNode.scan("", store).filter_map(|register| parse_held(&register)) {
+        let mut held = HeldNode::new(node, record.entries, record.members);
+        held.address = record.address.map(|address| address.to_string());
+        held.has_disk = record.has_disk;
+        held.has_dismissed = record.has_dismissed;
+        nodes.push(held);
     }
     nodes
 }
 
-fn decision_key(epoch_id: u32) -> Key {
-    Family::HeldDecision.key(format!("{epoch_id:08x}"))
+/// Returns a held node that is connected, and that [stops updates](HeldRecord::stops_updates).
+pub(crate) fn node_that_stops_updates(store: &Store, now: Instant) -> Option<NodeId> {
+    Family::HeldNode.scan("", store).find_map(|register| {
+        let (node, record) = parse_held(&register)?;
+        let is_connected =
+            is_younger_than(FREQUENT_RENEWAL + CONTACT_TIMEOUT, register.expires, store.unix(now));
+        (is_connected && record.stops_updates()).then_some(node)
+    })
 }
 
-fn node_key(node: &NodeId) -> Key {
-    Family::HeldNode.key(node)
+/// Derives the age of a held node's record from its remaining TTL, which does not depend on the writer's clock.
+fn is_younger_than(age: Duration, expires: Option<Instant>, wall_time: Instant) -> bool {
+    expires.is_some_and(|expires| expires + age > wall_time + HOLD_TTL)
+}
+
+fn parse_held(register: &Register<'_>) -> Option<(NodeId, HeldRecord)> {
+    let name = Family::HeldNode.suffix_of(register.key.as_str())?;
+    Some((NodeId::new(name).ok()?, parse(register.value)?))
+}
+
+fn dismissal_key(epoch_id: u32) -> Key {
+    Family::DismissedEpoch.key(format!("{epoch_id:08x}"))
+}
+
+fn decision_key(epoch_id: u32) -> Key {
+    Family::HeldDecision.key(format!("{epoch_id:08x}"))
 }
 
 fn encode(value: &impl Serialize) -> Value {

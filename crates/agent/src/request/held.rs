@@ -8,19 +8,27 @@ use rumormill_core::NodeId;
 
 /// Precedes the writes of a restore. From then on, the cluster holds back nodes whose data is older than the cluster itself.
 #[derive(Debug, Clone)]
-pub struct BeginRestore;
+pub struct BeginRestore {
+    /// Whether the client's token has a scope. Such a client may restore its keys, but must not affect other nodes.
+    pub is_scoped: bool,
+}
 
 impl Request for BeginRestore {
-    type Response = ();
+    /// Whether an epoch has begun.
+    type Response = bool;
     type Error = ChangeError;
 
-    async fn run<S: Session>(self, session: S) -> Result<(), ChangeError> {
+    async fn run<S: Session>(self, session: S) -> Result<bool, ChangeError> {
         // A node that has not received its cluster's data would find all of it old.
         require_ready(&session).await?;
-        call(&session, |agent, now| {
+        call(&session, move |agent, now| {
             agent.require_member()?;
-            agent.guard.begin_restore(&mut agent.engine, now);
-            Ok(())
+            if self.is_scoped {
+                return Ok(false);
+            }
+            // This node is not part of a rolling update.
+            agent.advance_startup(now);
+            Ok(agent.guard.begin_restore(&mut agent.engine, now))
         })
         .await?
     }
@@ -35,10 +43,16 @@ pub struct DecideHeld {
 /// The reason that a decision was not recorded.
 #[derive(Debug, Clone, PartialEq, thiserror::Error)]
 pub enum DecideError {
-    #[error("this node is itself held back; decide on a node of the rebuilt cluster, such as {0}")]
+    #[error(
+        "this node is itself held back; decide on a node of the rebuilt cluster, such as {0}, or run `rumormill held dismiss` if that restore was a mistake"
+    )]
     Held(NodeId),
     #[error("this cluster has not been restored from a backup, so it holds back no node")]
     NotRestored,
+    #[error(
+        "this node is not held back; run the command on a member that the restored node has reached, such as its seed"
+    )]
+    NotHeld,
     #[error(transparent)]
     Change(#[from] ChangeError),
 }
@@ -63,6 +77,27 @@ impl Request for DecideHeld {
             if !agent.guard.decide(self.decision, &mut agent.engine, now) {
                 return Err(DecideError::NotRestored);
             }
+            Ok(agent.held_view())
+        })
+        .await?
+    }
+}
+
+/// Declares, on a held node, that the other side's restore was a mistake.
+#[derive(Debug, Clone)]
+pub struct DismissHold;
+
+impl Request for DismissHold {
+    type Response = HeldView;
+    type Error = DecideError;
+
+    async fn run<S: Session>(self, session: S) -> Result<HeldView, DecideError> {
+        call(&session, |agent, now| {
+            agent.require_member()?;
+            if !agent.guard.dismiss(&mut agent.engine, now) {
+                return Err(DecideError::NotHeld);
+            }
+            agent.update_hold_incidents(now);
             Ok(agent.held_view())
         })
         .await?

@@ -6,7 +6,8 @@ use crate::agent::Agent;
 use crate::deploy::registers::remove_machine;
 use crate::error::{FlushError, Stopped};
 use crate::leaves::registers::known_hubs;
-use crate::leaves::{Grant, InvalidGrant, LeafIdentity};
+use crate::leaves::{Grant, InvalidGrant, LEAF_RECORDS_MAX, LeafIdentity};
+use crate::rebuild::NewerHub;
 use crate::write::ChangeError;
 use rumormill_api::leaves::{LeafGrant, LeafRecord, LeafRemoval, RestoredLeaves};
 use rumormill_core::{Duration, Instant, NodeId, Status};
@@ -18,9 +19,6 @@ use tracing::info;
 const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(5);
 
 const POLL_INTERVAL: time::Duration = time::Duration::from_millis(25);
-
-/// Maximum number of records in one request.
-pub const LEAF_RECORDS_MAX: usize = 250;
 
 #[derive(Debug, thiserror::Error)]
 pub enum LeafError {
@@ -36,7 +34,9 @@ pub enum LeafError {
     Exists(NodeId),
     #[error("'{0}' is a running member; choose another name, or stop that node first")]
     IsMember(NodeId),
-    #[error("this node is missing data, or is held back; use a node that is synced")]
+    #[error(
+        "this node is missing data, or is held back by a cluster that has a hub; use a node that is synced"
+    )]
     NotSynced,
     #[error(transparent)]
     Change(#[from] ChangeError),
@@ -75,7 +75,7 @@ impl GrantLeaf {
     fn write(self, agent: &mut Agent, now: Instant) -> Result<(), LeafError> {
         let Self { name, new_id, grant } = self;
         let grant = Grant::new(grant)?;
-        require_current_data(agent)?;
+        require_current_data(agent, now)?;
         let identity = match (LeafIdentity::admitted(&name, agent.engine.state()), new_id) {
             (Some((identity, _)), None) => identity,
             (Some(_), Some(_)) => return Err(LeafError::Exists(name)),
@@ -114,7 +114,7 @@ impl Request for RemoveLeaf {
             let removed = removed.clone();
             let poll = call(&session, move |agent, now| {
                 let mut removal = LeafRemoval::default();
-                removal.unconfirmed_hubs = unconfirmed_hubs(&removed, agent);
+                removal.unconfirmed_hubs = unconfirmed_hubs(&removed, agent, now);
                 let has_ended =
                     removal.unconfirmed_hubs.is_empty() || now >= started_at + CONFIRMATION_TIMEOUT;
                 has_ended.then_some(removal)
@@ -186,7 +186,8 @@ impl RestoreLeaves {
             let store = agent.engine.state();
             let holder = LeafIdentity::admitted(&identity.name, store);
             let is_name_taken = holder.is_some_and(|(holder, _)| !removed.contains(&holder));
-            if identity.is_removed(store) || (grant.is_some() && is_name_taken) {
+            if identity.is_removed(store) || removed.contains(&identity) || (grant.is_some() && is_name_taken)
+            {
                 continue;
             }
             if grant.is_some() {
@@ -204,9 +205,9 @@ impl RestoreLeaves {
     }
 }
 
-fn require_current_data(agent: &Agent) -> Result<(), LeafError> {
+fn require_current_data(agent: &Agent, now: Instant) -> Result<(), LeafError> {
     agent.require_member()?;
-    if require_synced(agent).is_err() || agent.guard.held_by().is_some() {
+    if require_synced(agent).is_err() || agent.guard.newer_hub(now) == NewerHub::Reached {
         Err(LeafError::NotSynced)
     } else {
         Ok(())
@@ -214,7 +215,7 @@ fn require_current_data(agent: &Agent) -> Result<(), LeafError> {
 }
 
 /// A hub that has left counts too, because it can restart with its data and without reaching a peer.
-fn unconfirmed_hubs(removed: &[LeafIdentity], agent: &Agent) -> Vec<NodeId> {
+fn unconfirmed_hubs(removed: &[LeafIdentity], agent: &Agent, now: Instant) -> Vec<NodeId> {
     let own = agent.engine.id();
     let store = agent.engine.state();
     let has_confirmed =
@@ -223,7 +224,7 @@ fn unconfirmed_hubs(removed: &[LeafIdentity], agent: &Agent) -> Vec<NodeId> {
     let has_later_enrolment =
         removed.iter().any(|identity| LeafIdentity::admitted(&identity.name, store).is_some());
     // A partial store may lack hubs.
-    if has_later_enrolment || require_current_data(agent).is_err() {
+    if has_later_enrolment || require_current_data(agent, now).is_err() {
         hubs.push(own.clone());
     }
     hubs

@@ -24,13 +24,13 @@ mod leaves;
 pub use abort::AbortRollout;
 pub use confirmed_write::{ACKS_MAX, AckCounts, ConfirmError, Confirmed, ConfirmedWrite};
 pub use deploy::{ChunkedArchive, Deploy};
-pub use held::{BeginRestore, DecideError, DecideHeld};
+pub use held::{BeginRestore, DecideError, DecideHeld, DismissHold};
 pub use instances::{
     Deregister, DeregisterCheck, Heartbeat, Publish, Register, RegisterCheck, SetHealth, SetMaintenance,
     SetNodeMaintenance, Withdraw,
 };
 pub use inventory::{ForgetMachine, ReportMachine, ResumeDeployment};
-pub use leaves::{GrantLeaf, LEAF_RECORDS_MAX, LeafError, RemoveLeaf, RestoreLeaves};
+pub use leaves::{GrantLeaf, LeafError, RemoveLeaf, RestoreLeaves};
 pub use membership::{AcceptDataLoss, Drain, Forget, Leave, SetTags};
 pub use purge::{PurgeKey, PurgePrefix};
 pub use revisions::RollBackBundle;
@@ -91,6 +91,7 @@ list_requests! {
     AcceptDataLoss,
     BeginRestore,
     DecideHeld,
+    DismissHold,
     GrantLeaf,
     RemoveLeaf,
     RestoreLeaves,

@@ -24,7 +24,9 @@ impl fmt::Display for TokenId {
 
 /// The string is neither an access token nor a token ID.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("is neither a token ({TOKEN_PREFIX}…) nor a token ID (11 letters, digits, - or _)")]
+#[error(
+    "is neither a token ({TOKEN_PREFIX}…) nor a token ID (11 letters, digits, - or _); a token cannot be revoked by its name"
+)]
 pub struct InvalidTokenId;
 
 impl FromStr for TokenId {
@@ -36,4 +38,12 @@ impl FromStr for TokenId {
         let id = id.filter(|id| BASE64URL_NOPAD.decode(id.as_bytes()).is_ok_and(|id| id.len() == 8));
         id.map(|id| Self(id.to_owned())).ok_or(InvalidTokenId)
     }
+}
+
+/// Returns the start and the end of a token's validity, in seconds since the Unix epoch. Only the node can verify them.
+pub fn validity_s(token: &str) -> Option<(u64, u64)> {
+    let mut fields = token.split('.').skip(3);
+    let from_s = fields.next()?.parse().ok()?;
+    let until_s = fields.next()?.parse().ok()?;
+    Some((from_s, until_s))
 }

@@ -7,6 +7,7 @@
 //! same time.
 
 mod support;
+mod directory;
 mod truth;
 mod rollout_observer;
 mod site;
@@ -19,4 +20,5 @@ mod operator;
 mod recovery;
 mod chunks;
 mod leaves;
+mod round_trip;
 mod tests;

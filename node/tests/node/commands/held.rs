@@ -1,4 +1,6 @@
-use super::{Process, client, data_directory, fails, output, rumormill, runtime, succeeds, text, until};
+use super::{
+    Process, client, data_directory, fails, output, probe, rumormill, runtime, succeeds, text, until,
+};
 use hyper::Method;
 use rumormill_testkit::Running;
 use serde_json::{Value, json};
@@ -250,4 +252,55 @@ fn old_node_with_the_name_of_a_member_is_reported_on_both_sides() {
     wait_for_status(&old, "synced (held back by a)");
     wait_for_status(&old, "a is held back");
     wait_for_status(&rebuild.rebuilt, old.url.trim_start_matches("http://"));
+}
+
+#[test]
+fn merge_saves_a_copy_and_names_the_replaced_values() {
+    let directory = data_directory("held-replaced");
+    let old = Process::start_with_data("old", "127.0.0.1:0", &directory, &[]);
+    run(&old, "set password first");
+    run(&old, "set color blue");
+    fs::write(directory.join("backup"), run(&old, "backup")).expect("write the backup");
+    run(&old, "set password second");
+    let before = run(&old, "backup --revocations");
+    let rebuilt = Process::start("new", "127.0.0.1:0", &[]);
+    restore(&rebuilt, &directory.join("backup"));
+    fails(&["join", &rebuilt.url, "--url", &old.url], 1, &["held back"]);
+
+    let messages = text(&output(&["held", "merge", "--yes", "--url", &rebuilt.url]).stderr);
+    assert!(messages.starts_with("The restored side: new"), "{messages}");
+    assert!(messages.contains("\nold "), "{messages}");
+    let replaced = || text(&output(&["held", "--url", &rebuilt.url]).stderr);
+    until("the replaced value", || replaced().contains("  password (written ").then_some(()));
+    assert!(!replaced().contains("color"));
+    flush(&old);
+    let mut files = fs::read_dir(&directory).expect("list").map(|file| file.expect("a file"));
+    let copy =
+        files.find(|file| file.file_name().to_string_lossy().starts_with("merged-")).expect("a copy").path();
+    assert_eq!(fs::read_to_string(&copy).expect("read"), before);
+
+    succeeds(&["restore", &copy.display().to_string(), "--import", "--overwrite", "--url", &rebuilt.url]);
+    wait_for_value(&old, "password", "second");
+    assert_eq!(replaced(), "");
+}
+
+#[test]
+fn empty_node_is_not_complete_while_a_held_node_has_no_disk() {
+    let directory = data_directory("held-diskless");
+    fs::create_dir_all(&directory).expect("create the directory");
+    let old = Process::start("old", "127.0.0.1:0", &[]);
+    run(&old, "set color blue");
+    fs::write(directory.join("backup"), run(&old, "backup")).expect("write the backup");
+    let rebuilt = Process::start("new", "127.0.0.1:0", &[]);
+    restore(&rebuilt, &directory.join("backup"));
+    fails(&["join", &rebuilt.url, "--url", &old.url], 1, &["held back"]);
+
+    let empty = Process::start("empty", "127.0.0.1:0", &["--join", &rebuilt.url]);
+    until("the reason", || probe(&empty, "/readyz?complete").contains("which holds back old").then_some(()));
+    assert!(probe(&empty, "/readyz").ends_with("ready\n"));
+    for running in [&old, &rebuilt] {
+        assert!(probe(running, "/readyz?complete").ends_with("ready\n"));
+    }
+    run(&rebuilt, "held discard --yes");
+    until("the decision", || probe(&empty, "/readyz?complete").ends_with("ready\n").then_some(()));
 }

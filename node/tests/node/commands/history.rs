@@ -136,9 +136,10 @@ fn surprising_results_have_a_note_on_stderr() {
     ] {
         assert!(stderr(command).contains(part), "{command}");
     }
-    for command in ["history --prefix app/", "history gone --purge --yes", "token --prefix app/"] {
+    for command in ["history --prefix app/", "history gone --purge --yes"] {
         assert_eq!(stderr(command), "", "{command}");
     }
+    assert_eq!(stderr("token --prefix app/").lines().count(), 1, "only the ID and the expiry");
 }
 
 #[test]

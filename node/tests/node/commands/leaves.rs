@@ -324,3 +324,33 @@ fn wrong_settings_and_files_are_refused_with_the_reason() {
         hub.0.fails(&format!("timeout 60 rumormill run --listen 127.0.0.1:0 {flags}"), 2, reason);
     }
 }
+
+#[test]
+fn held_hub_serves_its_leaves_and_keeps_them_in_its_copy() {
+    let hub = Hub::start("held");
+    hub.0.run(
+        r#"rumormill set shop/a one; rumormill backup --output seed; rumormill revoke "$(rumormill token)""#,
+    );
+    let seeded = hub.start_node("seeded", &free_ports(1), &[]);
+    hub.0.run(&format!("rumormill restore seed --url {}", seeded.url));
+    hub.0.fails(&format!("rumormill join $RUMORMILL_URL --url {}", seeded.url), 1, "held back");
+    hub.wait_for_output("status", &hub.0.node, "rumormill held dismiss");
+    let leaf = hub.add_leaf("till");
+    hub.0.run("rumormill set shop/a two");
+    hub.wait_for_output("get shop/a", &leaf, "two");
+
+    hub.0.run("rumormill held dismiss");
+    assert!(!hub.0.run("rumormill status").contains("held back"));
+    hub.wait_for_output("held", &hub.0.node, "the cluster of seeded has been dismissed");
+    hub.wait_for_output("held", &seeded, "DISMISSED");
+    hub.wait_for_output("backup", &seeded, "the backup lacks their data");
+    hub.0.fails("rumormill held dismiss", 1, "not held back");
+
+    let without_expiry = r#"sed 's/,"expires_us":[0-9]*//'"#;
+    let backup = hub.0.run(&format!("rumormill backup --revocations | {without_expiry}"));
+    assert_eq!(backup.lines().count(), 3, "{backup}");
+    hub.0.run(&format!("rumormill held discard --yes --url {}", seeded.url));
+    until("the copy", || (!hub.0.run("ls data/discarded-*.jsonl || true").is_empty()).then_some(()));
+    assert_eq!(hub.0.run(&format!("{without_expiry} data/discarded-*.jsonl")), backup);
+    hub.0.run("rumormill restore --import data/discarded-*.jsonl; rumormill leaf list | grep till");
+}

@@ -15,6 +15,9 @@ mod deploy;
 mod disk;
 /// Backups of large values.
 mod backup;
+/// The files and the reports of `backup` and `restore`.
+#[cfg(unix)]
+mod round_trip;
 /// Restoring the output of `consul kv export`.
 #[cfg(unix)]
 mod consul_export;
@@ -93,11 +96,21 @@ use rumormill_node::builder::DEFAULT_CLUSTER;
 use rumormill_node::client::Client;
 use rumormill_node::trust::file;
 use rumormill_testkit::fixture;
+use std::io::{Write, read_to_string};
+use std::net::TcpStream;
 
 /// Returns a client that has the cluster key of the nodes.
 pub(super) fn client(url: &str) -> Client {
     let keys = file::read(&home().join("rumormill").join("key")).expect("the key file exists");
     Client::new(url).expect("a node's URL").with_keys(&keys, DEFAULT_CLUSTER)
+}
+
+/// Returns the whole HTTP response to a request without credentials.
+fn probe(node: &Process, path: &str) -> String {
+    let mut socket = TcpStream::connect(node.url.trim_start_matches("http://")).expect("the node runs");
+    let request = format!("GET {path} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n");
+    socket.write_all(request.as_bytes()).expect("the node reads");
+    read_to_string(socket).expect("a response")
 }
 
 /// Returns a runtime on which a synchronous test can use a [`client`].

@@ -1,4 +1,5 @@
 use super::fixture::Fixture;
+use super::probe;
 use super::services::becomes;
 use super::{signal, until};
 use crate::checks::Site;
@@ -183,4 +184,17 @@ fn command_check_does_not_inherit_the_notification_socket() {
     let _node = fixture
         .spawn("NOTIFY_SOCKET=$PWD/socket exec rumormill run --listen 127.0.0.1:0 --config notify.yaml");
     fixture.holds("seen", "unset\n");
+}
+
+#[test]
+fn node_waits_for_its_first_checks_for_a_bounded_time() {
+    let service = "services: [{name: shop, check: {command: [sh, -c, 'until test -e go; do sleep 0.2; done'], interval_ms: 600000, timeout_ms: 300000}}]";
+    let is_complete =
+        |fixture: &Fixture| probe(&fixture.node, "/readyz?complete").ends_with("ready\n").then_some(());
+    let uptime_ms =
+        |fixture: &Fixture| fixture.node.request(&["status"])["uptime_ms"].as_u64().expect("a number");
+    let hanging = Fixture::new("complete-hanging", service);
+    until("the end of the wait", || is_complete(&hanging));
+    assert!(uptime_ms(&hanging) >= 14_000, "the node has not waited for its check");
+    hanging.write("go", "");
 }

@@ -155,6 +155,7 @@ fn expected_access(method: &str, route: &str) -> Expected {
         ("POST", "counters/{name}") => Expected::Keyed("app/counter", r#"{"by": 1}"#),
         ("GET", "sets/{name}") => Expected::Keyed("app/set", ""),
         ("POST", "sets/{name}") => Expected::Keyed("app/set", r#"{"add": 2}"#),
+        ("POST", "restores/{key}") => Expected::Keyed("app/set", r#"{"kind": "set", "values": [3]}"#),
         ("GET", "keys" | "status" | "trace" | "trace/facts" | "minutes" | "incidents" | "config")
         | (
             "GET",

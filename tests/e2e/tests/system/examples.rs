@@ -145,13 +145,16 @@ pub(crate) fn key_tokens_and_certificate_protect_a_node() {
 pub(crate) fn backup_restores_the_keys() {
     in_namespace("examples::backup_restores_the_keys", || {
         // The tests in `recovery` run the other scripts of this page.
-        let script = blocks(include_str!("../../../../docs/operate/backups.md"), "sh")[0];
-        let (backup, restore) = script.split_once('\n').expect("two commands");
+        let scripts = blocks(include_str!("../../../../docs/operate/backups.md"), "sh");
+        let (backup, restore) = scripts[0].split_once('\n').expect("two commands");
         let node = start_node("rumormill run");
         run(&format!("rumormill set color blue; {backup}"));
         drop(node);
         let _empty_node = start_node("rumormill run");
         run(restore);
+        assert_eq!(run("rumormill get color"), "blue\n");
+        run("rumormill set color red");
+        run(scripts[1]);
         assert_eq!(run("rumormill get color"), "blue\n");
     });
 }

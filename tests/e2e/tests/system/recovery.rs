@@ -129,7 +129,7 @@ pub(crate) fn old_machine_does_not_change_a_rebuilt_cluster() {
             assert_eq!(node.run(&format!("get orders {}", at(number))), "100\n");
             assert!(!node.run(&format!("keys {}", at(number))).contains("production"));
         }
-        old.wait_for_log("saved the discarded data");
+        old.wait_for_log("saved this node's old data");
         assert!(run("cat n3/data/discarded-*.jsonl").contains("production"));
     });
 }

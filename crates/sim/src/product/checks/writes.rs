@@ -40,6 +40,7 @@ impl Cluster {
                 ValidatedChange::Increment(by) => store.counter(&key) == Some(count_before + by),
                 ValidatedChange::Add(element) => store.contains(&key, element),
                 ValidatedChange::Remove(element) => !store.contains(&key, element),
+                ValidatedChange::Append(_) => unreachable!("only a restore appends"),
                 ValidatedChange::Delete => store.get(&key).next().is_none(),
             };
             assert!(has_effect, "n{node} reported {change:?} of {key} without its effect");

@@ -3,7 +3,6 @@
 //! It has its own operator, which deploys far more often than the other one, from several nodes at once, and with a grace period
 //! that is shorter than its partitions.
 
-mod files;
 mod losses;
 mod run;
 mod operations;

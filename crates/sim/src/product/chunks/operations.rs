@@ -1,8 +1,8 @@
 //! The requests of the operator, and its record of the bundles that may have lost a write.
 
-use super::files::Directory;
 use super::losses::stop_and_find_losses;
 use crate::product::cluster::{Cluster, Release, Stop};
+use crate::product::directory::Directory;
 use crate::product::operator::Counts;
 use crate::product::site::Files;
 use crate::product::support::{BUNDLE, SITE, key};

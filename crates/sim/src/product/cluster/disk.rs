@@ -73,7 +73,7 @@ impl Process {
         let engine_time = self.engine_time(now);
         let changes = self.tasks.selector.take(&mut self.agent, is_failing, is_last, engine_time);
         self.tasks.batch_count += u64::from(changes.is_some());
-        let UncommittedChanges { store, history, discarded_copies } = changes.unwrap_or_default();
+        let UncommittedChanges { store, history, old_data_copies } = changes.unwrap_or_default();
         if let Some(saver) = &self.savers.history
             && let Some(batch) = history
             && let Some(rewrite) = mem::replace(&mut self.tasks.pending_rewrite, saver.append(batch))
@@ -83,7 +83,7 @@ impl Process {
         if disk.files.size(history::FILE) > history_size && !is_rewriting && disk.fault.is_none() {
             self.tasks.history_appended_at = Some(now);
         }
-        let records = self.savers.copies.save(discarded_copies, store).expect("a file in memory is writable");
+        let records = self.savers.copies.save(old_data_copies, store).expect("a file in memory is writable");
         self.tasks.uncommitted_records.extend(records);
     }
 

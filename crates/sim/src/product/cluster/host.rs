@@ -162,11 +162,13 @@ impl Host {
         let start_marks = recovered.start_marks.clone();
 
         let contacts = self.disk.contacts.clone();
+        let has_disk = !self.is_diskless && !self.is_pod;
         let agent_config = AgentConfig {
             store_bytes_max: u64::MAX,
             store_memory_max: None,
             network_checks_max: network_checks_max(None),
             expects_peers: !seeds.is_empty() || contacts.iter().any(|contact| *contact != own_address),
+            has_disk,
             check_clock_behind_us: self.wall_offset_us,
         };
         let engine_config = EngineConfig {
@@ -186,7 +188,6 @@ impl Host {
         agent.engine_mut(wall).rejoin(contacts, wall);
 
         let offset_us = self.wall_offset_us;
-        let has_disk = !self.is_diskless && !self.is_pod;
         self.process = Some(Process {
             agent,
             release,

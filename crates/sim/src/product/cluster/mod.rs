@@ -15,5 +15,5 @@ mod requests;
 
 pub(crate) use disk::{Disk, DiskFault};
 pub(super) use host::{Options, Release, Stop};
-pub(crate) use restore::RestoreRun;
+pub(crate) use restore::{RestoreRun, parse_backup};
 pub(super) use state::{Cluster, TICK};

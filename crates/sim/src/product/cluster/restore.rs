@@ -1,21 +1,28 @@
 //! Runs `rumormill backup` and `rumormill restore` against a simulated node.
 
 use super::state::Cluster;
+use crate::product::directory::chunk;
 use crate::product::support::{CONFIG, key};
 use rumormill_agent::backup::{
-    BackupLine, KindConflict, RestoreOptions, RestoreStep, RestoreTarget, StoredEntry, array_elements,
-    restore, restore_key,
+    Backup, BackupKey, ErrorEffect, Interrupted, KeyRefusal, RestoreOptions, RestoreReport, RestoreStep,
+    RestoreTarget, StoredEntry, encode_store, restore,
 };
-use rumormill_agent::request::{BeginRestore, WriteKey};
-use rumormill_agent::reserved::is_reserved;
-use rumormill_agent::write::{ChangeError, Condition, ValidatedChange, parse_byte_list, to_store_value};
+use rumormill_agent::chunks::ChunkHash;
+use rumormill_agent::request::{BeginRestore, RestoreLeaves, UploadChunks, WriteKey};
+use rumormill_agent::write::{
+    ChangeError, Condition, ValidatedChange, parse_byte_list, to_store_value, to_store_value_as_written,
+};
+use rumormill_api::leaves::LeafRecord;
+use rumormill_core::Duration;
 use rumormill_core::store::Value;
-use rumormill_core::{Duration, Kind};
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
 use std::pin::pin;
 use std::task::{Context, Poll, Waker};
 use std::time;
+
+/// The HTTP server's limit on a request body.
+const BODY_BYTES_MAX: usize = 512 << 10;
 
 #[derive(Debug)]
 pub(crate) enum RestoreError {
@@ -26,8 +33,8 @@ pub(crate) enum RestoreError {
     Refused,
 }
 
-impl From<KindConflict> for RestoreError {
-    fn from(_: KindConflict) -> Self {
+impl From<KeyRefusal> for RestoreError {
+    fn from(_: KeyRefusal) -> Self {
         Self::Refused
     }
 }
@@ -36,7 +43,7 @@ impl From<ChangeError> for RestoreError {
     fn from(error: ChangeError) -> Self {
         match error {
             ChangeError::PreconditionFailed { .. } => Self::ConcurrentChange,
-            ChangeError::Write(_) => Self::Refused,
+            ChangeError::Write(_) | ChangeError::Ttl => Self::Refused,
             _ => Self::Ended,
         }
     }
@@ -46,46 +53,56 @@ impl From<ChangeError> for RestoreError {
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct RestoreRun {
     pub(crate) overwrites: bool,
+    pub(crate) is_import: bool,
     /// The time between a read and the write that depends on it.
     pub(crate) round_trip: Duration,
     /// The number of writes after which the client is interrupted.
     pub(crate) writes_max: usize,
 }
 
+impl Default for RestoreRun {
+    fn default() -> Self {
+        Self { overwrites: false, is_import: false, round_trip: Duration::ZERO, writes_max: usize::MAX }
+    }
+}
+
 struct SimTarget<'a> {
     cluster: RefCell<&'a mut Cluster>,
     node: usize,
+    backup: &'a Backup,
     run: RestoreRun,
     write_count: Cell<usize>,
 }
 
 impl Cluster {
-    pub(crate) fn back_up(&self, node: usize) -> Vec<BackupLine> {
-        let entries = self.store(node).iter().filter(|entry| !is_reserved(entry.key.as_str()));
-        entries.map(|entry| StoredEntry::from_reading(&entry.key, &entry.reading).into()).collect()
+    /// Writes the text of a backup, and parses it.
+    pub(crate) fn back_up(&self, node: usize) -> Backup {
+        parse_backup(&encode_store(self.store(node)))
     }
 
     pub(crate) fn restore(
         &mut self,
         node: usize,
-        lines: Vec<BackupLine>,
+        backup: &Backup,
         run: RestoreRun,
-    ) -> Result<(), RestoreError> {
-        self.log(node, format_args!("restores {lines:?} with {run:?}"));
-        let target = SimTarget { cluster: RefCell::new(self), node, run, write_count: Cell::new(0) };
-        let restored = pin!(restore(&target, lines, Vec::new(), target.options()));
+    ) -> Result<RestoreReport, Interrupted<RestoreError>> {
+        self.log(node, format_args!("restores {backup:?} with {run:?}"));
+        let target = SimTarget { cluster: RefCell::new(self), node, backup, run, write_count: Cell::new(0) };
+        let options =
+            RestoreOptions { overwrites: run.overwrites, is_dry_run: false, is_import: run.is_import };
+        let restored = pin!(restore(&target, backup, Vec::new(), options));
         let Poll::Ready(result) = restored.poll(&mut Context::from_waker(Waker::noop())) else {
             unreachable!("each step runs the cluster until it has ended")
         };
-        result.map(drop)
+        result
     }
 }
 
-impl SimTarget<'_> {
-    fn options(&self) -> RestoreOptions {
-        RestoreOptions { overwrites: self.run.overwrites, is_dry_run: false }
-    }
+pub(crate) fn parse_backup(text: &str) -> Backup {
+    Backup::parse(text, chunk).expect("every backup is well-formed")
+}
 
+impl SimTarget<'_> {
     fn write(&self, key: &str, change: ValidatedChange, condition: Condition) -> Result<(), RestoreError> {
         let mut cluster = self.cluster.borrow_mut();
         cluster.run(self.run.round_trip);
@@ -107,8 +124,14 @@ impl SimTarget<'_> {
 impl RestoreTarget for SimTarget<'_> {
     type Error = RestoreError;
 
-    fn is_concurrent_change(error: &RestoreError) -> bool {
-        matches!(error, RestoreError::ConcurrentChange)
+    const CONCURRENCY: usize = 1;
+
+    fn effect_of(error: &RestoreError) -> ErrorEffect {
+        match error {
+            RestoreError::Ended => ErrorEffect::EndsRestore,
+            RestoreError::ConcurrentChange => ErrorEffect::RetriesKey,
+            RestoreError::Refused => ErrorEffect::RefusesKey,
+        }
     }
 
     fn now_us(&self) -> u64 {
@@ -116,8 +139,9 @@ impl RestoreTarget for SimTarget<'_> {
     }
 
     async fn begin(&self) -> Result<(), RestoreError> {
-        let response = self.cluster.borrow_mut().request(self.node, BeginRestore);
-        Ok(response.ok_or(RestoreError::Ended)??)
+        let response = self.cluster.borrow_mut().request(self.node, BeginRestore { is_scoped: false });
+        response.ok_or(RestoreError::Ended)??;
+        Ok(())
     }
 
     async fn abort_rollouts(&self, keys: &BTreeSet<String>) -> Result<(), RestoreError> {
@@ -129,62 +153,94 @@ impl RestoreTarget for SimTarget<'_> {
         Ok(())
     }
 
-    async fn restore_lines(
-        &self,
-        revocations: Vec<BackupLine>,
-        data: Vec<BackupLine>,
-    ) -> Result<usize, RestoreError> {
-        let mut refused_count = 0;
-        for line in revocations.iter().chain(&data) {
-            match restore_key(self, line, self.options()).await {
-                Ok(_) => {}
-                Err(RestoreError::Ended) => return Err(RestoreError::Ended),
-                Err(_) => refused_count += 1,
-            }
-        }
-        Ok(refused_count)
+    async fn prepare_reads(&self, _key_count: usize) -> Result<(), RestoreError> {
+        Ok(())
     }
 
-    async fn read(&self, name: &str, _is_retry: bool) -> Result<Option<StoredEntry>, RestoreError> {
+    async fn read(&self, wanted: &BackupKey, _is_retry: bool) -> Result<Vec<StoredEntry>, RestoreError> {
         let cluster = self.cluster.borrow();
         if !cluster.is_running(self.node) {
             return Err(RestoreError::Ended);
         }
-        let key = key(name);
-        Ok(cluster.store(self.node).get(&key).next().map(|reading| StoredEntry::from_reading(&key, &reading)))
+        let key = key(wanted.name());
+        Ok(cluster
+            .store(self.node)
+            .get(&key)
+            .map(|reading| StoredEntry::from_reading(&key, &reading))
+            .collect())
     }
 
-    async fn apply(&self, line: &BackupLine, step: RestoreStep) -> Result<(), RestoreError> {
+    async fn provide_chunks(&self, key: &str, manifest: ChunkHash) -> Result<(), RestoreError> {
+        let mut missing = vec![manifest];
+        while !missing.is_empty() {
+            let chunks: Vec<_> =
+                self.backup.chunks.iter().filter(|chunk| missing.contains(&chunk.hash)).cloned().collect();
+            if chunks.is_empty() {
+                return Err(RestoreError::Refused);
+            }
+            let response = self
+                .cluster
+                .borrow_mut()
+                .request(self.node, UploadChunks { key: key.to_owned(), manifest, chunks });
+            missing = response.and_then(Result::ok).ok_or(RestoreError::Ended)?;
+        }
+        Ok(())
+    }
+
+    async fn apply(&self, key: &str, step: RestoreStep) -> Result<(), RestoreError> {
+        if let RestoreStep::PutAll { values, .. } | RestoreStep::Append { values, .. } = &step {
+            let body = serde_json::to_string(values).expect("JSON");
+            assert!(body.len() < BODY_BYTES_MAX, "a request for {key} has {} bytes", body.len());
+        }
         let (change, condition) = match step {
             RestoreStep::Revoke(token) => {
                 self.cluster.borrow_mut().revoke(self.node, &token);
                 return Ok(());
             }
             RestoreStep::Delete(condition) => (ValidatedChange::Delete, condition),
-            RestoreStep::Set { ttl_ms, condition } => (change_to_value_of(line, ttl_ms)?, condition),
+            RestoreStep::Set { value, is_binary, ttl_ms, condition } => {
+                let value = if is_binary {
+                    Value::bytes(&parse_byte_list(&value).expect("a list of bytes"))
+                        .map_err(ChangeError::from)?
+                } else {
+                    to_store_value_as_written(&value)?
+                };
+                (ValidatedChange::set(value, ttl_ms.map(time::Duration::from_millis))?, condition)
+            }
+            RestoreStep::PutAll { values, condition } => (
+                ValidatedChange::PutAll(
+                    values.iter().map(to_store_value_as_written).collect::<Result<_, _>>()?,
+                ),
+                condition,
+            ),
+            RestoreStep::Append { kind, values, offset } => {
+                (ValidatedChange::append(kind, &values, offset).expect("a valid request"), Condition::Always)
+            }
             RestoreStep::Increment { by, condition } => (ValidatedChange::Increment(by), condition),
             RestoreStep::Add(element) => (ValidatedChange::Add(to_store_value(&element)?), Condition::Always),
             RestoreStep::Remove(element) => {
                 (ValidatedChange::Remove(to_store_value(&element)?), Condition::Always)
             }
         };
-        self.write(&line.key, change, condition)
+        self.write(key, change, condition)
+    }
+
+    fn on_key_finished(&self, key: &str, refusal: Option<RestoreError>) {
+        self.cluster
+            .borrow()
+            .log(self.node, format_args!("has restored {key}, with the refusal {refusal:?}"));
+    }
+
+    async fn restore_leaves(
+        &self,
+        records: Vec<LeafRecord>,
+        is_dry_run: bool,
+    ) -> Result<Vec<String>, RestoreError> {
+        let response = self.cluster.borrow_mut().request(self.node, RestoreLeaves { records, is_dry_run });
+        Ok(response.and_then(Result::ok).ok_or(RestoreError::Ended)?.admitted)
     }
 
     async fn delete_keys(&self, keys: &[String]) -> Result<(), RestoreError> {
         keys.iter().try_for_each(|key| self.write(key, ValidatedChange::Delete, Condition::Always))
     }
-}
-
-fn change_to_value_of(line: &BackupLine, ttl_ms: Option<u64>) -> Result<ValidatedChange, ChangeError> {
-    if line.kind == Kind::MultiValue {
-        let values = array_elements(&line.value).expect("a list");
-        return Ok(ValidatedChange::PutAll(values.iter().map(to_store_value).collect::<Result<_, _>>()?));
-    }
-    let value = if line.binary {
-        Value::bytes(&parse_byte_list(&line.value).expect("a list of bytes"))?
-    } else {
-        to_store_value(&line.value)?
-    };
-    ValidatedChange::set(value, ttl_ms.map(time::Duration::from_millis))
 }

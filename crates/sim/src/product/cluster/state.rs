@@ -165,12 +165,12 @@ impl Cluster {
         self.hosts[node].disk.fault = fault;
     }
 
-    /// Returns the backups of the data that a running node has discarded.
-    pub(crate) fn discarded_copies(&self, node: usize) -> Vec<String> {
+    /// Returns the backups that a running node has made before a discard or a merge.
+    pub(crate) fn old_data_copies(&self, node: usize) -> Vec<String> {
         let files = &self.hosts[node].disk.files;
-        let names = files.names().into_iter().filter(|name| name.starts_with("discarded-"));
+        let names = files.names().into_iter().filter(|name| name.ends_with(".jsonl"));
         let saved = names.map(|name| String::from_utf8(files.get(&name).expect("a file")).expect("JSON"));
-        saved.chain(self.agent(node).discarded_copy().map(|copy| copy.to_backup())).collect()
+        saved.chain(self.agent(node).old_data_copy().map(|copy| copy.to_backup())).collect()
     }
 
     /// Sets the offset of a machine's wall clock from true time.
@@ -190,6 +190,13 @@ impl Cluster {
         let partition = Act::Partition { groups: vec![nodes.to_vec()] };
         self.connections.cut_paths(&partition, self.hosts.len() as u32, self.now, &mut self.queue);
         self.cut_broken_uplinks();
+    }
+
+    /// Separates every machine from all others.
+    pub(crate) fn isolate_each(&mut self) {
+        let size = self.hosts.len() as u32;
+        let partition = Act::Partition { groups: (0..size).map(|node| vec![node]).collect() };
+        self.connections.cut_paths(&partition, size, self.now, &mut self.queue);
     }
 
     /// Replaces a partition with one that separates only members.

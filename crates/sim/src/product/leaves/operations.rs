@@ -1,13 +1,14 @@
 //! The requests of the operator, and its record of removals.
 
-use crate::product::cluster::{Cluster, Disk, Release, Stop};
+use crate::product::cluster::{Cluster, Disk, Release, RestoreRun, Stop};
 use crate::product::leaf_observer::live_values;
 use crate::product::operator::Counts;
 use crate::product::site::{Files, Flaw};
 use crate::product::support::{BUNDLE, SECRET, SITE, key, node_id, text};
 use crate::swarm::picker::Picker;
+use rumormill_agent::backup::Backup;
 use rumormill_agent::leaves::LeafIdentity;
-use rumormill_agent::request::{Deploy, GrantLeaf, RemoveLeaf, RestoreLeaves};
+use rumormill_agent::request::{Deploy, GrantLeaf, RemoveLeaf};
 use rumormill_agent::write::ValidatedChange;
 use rumormill_api::deployments::DeployRequest;
 use rumormill_api::leaves::{LeafGrant, LeafRecord};
@@ -142,14 +143,15 @@ impl Operator {
 
     pub(super) fn back_up_or_restore(&mut self, node: usize) {
         if self.backup.is_empty() {
-            self.backup = self.cluster.agent(node).leaf_records("").records;
+            self.backup = self.cluster.back_up(node).leaves;
             return;
         }
         for grant in self.backup.iter().filter_map(|record| record.grant.as_ref()) {
             self.cluster.leaf_observer.observe_restore(grant);
         }
-        let request = RestoreLeaves { records: std::mem::take(&mut self.backup), is_dry_run: false };
-        if let Some(Ok(_)) = self.cluster.request(node, request) {
+        // The observer could not identify the write of a restored value.
+        let backup = Backup { leaves: std::mem::take(&mut self.backup), ..Backup::default() };
+        if self.cluster.restore(node, &backup, RestoreRun::default()).is_ok() {
             self.count("RestoreLeaves");
         }
     }

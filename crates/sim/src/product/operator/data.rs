@@ -96,20 +96,22 @@ impl Operator {
 
     fn back_up(&mut self, node: usize) {
         self.backup = self.cluster.back_up(node);
-        self.backup.retain(|line| KEYS.contains(&line.key.as_str()));
+        self.backup.keys.retain(|key| KEYS.contains(&key.name()));
+        // The swarm for round trips restores revocations.
+        self.backup.revocations.clear();
     }
 
     /// Runs `rumormill restore`. Returns `false` if it has failed.
     pub(super) fn restore(&mut self, node: usize) -> bool {
-        if self.backup.is_empty() {
+        if self.backup.keys.is_empty() {
             self.back_up(node);
         }
         // A node without the cluster's first write has lost its data, or has a wrong idea of the cluster's age.
         let has_first_write = self.cluster.truth.nodes[node].arrivals[0].is_some();
         self.may_hold_nodes |= !has_first_write || self.has(Fault::WrongClock);
         let round_trip = Duration::from_millis(self.picker.pick(&[0, 5]));
-        let run = RestoreRun { overwrites: self.picker.chance(70), round_trip, writes_max: usize::MAX };
-        let is_restored = self.cluster.restore(node, self.backup.clone(), run).is_ok();
+        let run = RestoreRun { overwrites: self.picker.chance(70), round_trip, ..RestoreRun::default() };
+        let is_restored = self.cluster.restore(node, &self.backup, run).is_ok();
         if is_restored {
             self.count("restore");
         }

@@ -7,8 +7,13 @@ use rumormill_core::engine::SyncState;
 use rumormill_core::{Duration, Status, Tags};
 
 /// The requests that the swarms of chunks and of leaves send.
-pub(crate) const OF_OTHER_SWARMS: [RequestKind; 4] =
-    [RequestKind::UploadChunks, RequestKind::GrantLeaf, RequestKind::RemoveLeaf, RequestKind::RestoreLeaves];
+pub(crate) const OF_OTHER_SWARMS: [RequestKind; 5] = [
+    RequestKind::UploadChunks,
+    RequestKind::GrantLeaf,
+    RequestKind::RemoveLeaf,
+    RequestKind::RestoreLeaves,
+    RequestKind::DismissHold,
+];
 
 impl Operator {
     pub(super) fn send_request(&mut self, node: usize) {
@@ -60,6 +65,7 @@ impl Operator {
             RequestKind::StartRollout => self.start_rollout(node),
             RequestKind::AbortRollout => return self.cluster.abort_rollout(node),
             RequestKind::UploadChunks
+            | RequestKind::DismissHold
             | RequestKind::GrantLeaf
             | RequestKind::RemoveLeaf
             | RequestKind::RestoreLeaves => unreachable!("another swarm sends this request"),

@@ -5,7 +5,7 @@ use crate::product::cluster::{Cluster, Options};
 use crate::product::support::CONFIG;
 use crate::scenario::{Defect, Symptom};
 use crate::swarm::picker::Picker;
-use rumormill_agent::backup::BackupLine;
+use rumormill_agent::backup::Backup;
 use rumormill_agent::tokens::TokenId;
 use rumormill_core::{Duration, Instant};
 use std::collections::BTreeMap;
@@ -75,7 +75,7 @@ pub(super) struct Operator {
     pub(super) symptoms: Vec<Symptom>,
     pub(super) revocations: Vec<Revocation>,
     pub(super) withdrawals: Vec<Withdrawal>,
-    pub(super) backup: Vec<BackupLine>,
+    pub(super) backup: Backup,
     /// Whether a restore may have been taken for a rebuild.
     pub(super) may_hold_nodes: bool,
     pub(super) counts: Counts,
@@ -121,7 +121,7 @@ impl Operator {
             symptoms,
             revocations: Vec::new(),
             withdrawals: Vec::new(),
-            backup: Vec::new(),
+            backup: Backup::default(),
             may_hold_nodes: false,
             counts: Counts::new(),
         }

@@ -4,7 +4,7 @@
 use super::run::Run;
 use crate::product::cluster::{Disk, DiskFault, Release, Stop};
 use crate::product::support::{key, text};
-use rumormill_agent::backup::BackupLine;
+use rumormill_agent::backup::Backup;
 use rumormill_agent::write::ValidatedChange;
 use rumormill_core::Duration;
 use std::sync::mpsc::Receiver;
@@ -27,7 +27,7 @@ struct Records {
     durable_writes: Vec<DurableWrite>,
     /// An earlier state of a node's disk.
     snapshot: Option<(usize, Disk)>,
-    backup: Vec<BackupLine>,
+    backup: Backup,
 }
 
 impl Run {
@@ -95,9 +95,9 @@ impl Run {
             80..88 => self.disturb_network(),
             88..93 => records.backup = self.cluster.back_up(node),
             // A restore on a node that has lost all data is a rebuild.
-            _ if self.contents(node).contains_key(first_key) && !records.backup.is_empty() => {
+            _ if self.contents(node).contains_key(first_key) && !records.backup.keys.is_empty() => {
                 let run = self.draw_restore(usize::MAX);
-                self.cluster.restore(node, records.backup.clone(), run).expect("the node is ready");
+                self.cluster.restore(node, &records.backup, run).expect("the node is ready");
                 self.count("restore into a running cluster");
             }
             _ => {}

@@ -8,5 +8,6 @@ mod rolling_update;
 mod faulty_disks;
 mod rebuild;
 mod old_data;
+mod undecided;
 
-pub(super) use run::run_seed;
+pub(super) use run::{run_seed, run_undecided_seed};

@@ -1,10 +1,9 @@
 //! The checks of a rebuilt cluster and of the nodes that have old data, before and after the operator's decision.
 
 use super::rebuild::{OLD, Rebuilt};
-use super::run::{COUNTER, Contents, Run};
-use crate::product::cluster::{Cluster, Release};
+use super::run::{COUNTER, Contents, Run, contents_of};
+use crate::product::cluster::{Cluster, Release, parse_backup};
 use crate::product::support::{key, node_id};
-use rumormill_agent::backup::BackupLine;
 use rumormill_agent::request::{DecideError, DecideHeld};
 use rumormill_agent::tokens::TokenId;
 use rumormill_agent::write::WRITER_RANDOM_BITS;
@@ -18,7 +17,7 @@ const SECRET: &str = "secret";
 /// Returns `true` if the node has a write of a process that ran before the cluster was lost.
 fn has_old_data(cluster: &Cluster, node: usize, rebuilt: &Rebuilt) -> bool {
     let lost_ms = rebuilt.lost_at.as_micros() / 1_000;
-    let has_discarded = !cluster.discarded_copies(node).is_empty();
+    let has_discarded = !cluster.old_data_copies(node).is_empty();
     let is_old = |generation: u64| generation >> WRITER_RANDOM_BITS < lost_ms;
     !has_discarded && cluster.store(node).seen_writers().any(|writer| is_old(writer.generation.0))
 }
@@ -62,10 +61,11 @@ impl Run {
         self.decide_under_faults(decision, &held, &cluster_before);
         let contents = self.converge();
         if decision == Decision::Discard {
-            self.check_discard(&before, &contents, &cluster_before);
+            assert_eq!(contents, cluster_before, "a discard has changed the cluster");
         } else {
             check_merge(&before, &contents, &cluster_before);
         }
+        self.check_copies(&before);
         self.cluster.run_until_all_pass(|cluster, node| {
             let view = cluster.agent(node).held_view();
             let is_reported =
@@ -126,17 +126,11 @@ impl Run {
         self.heal(&self.nodes());
     }
 
-    fn check_discard(
-        &mut self,
-        before: &BTreeMap<usize, Contents>,
-        contents: &Contents,
-        cluster_before: &Contents,
-    ) {
-        assert_eq!(contents, cluster_before, "a discard has changed the cluster");
+    fn check_copies(&mut self, before: &BTreeMap<usize, Contents>) {
         self.cluster.run(Duration::from_millis(200));
         for (node, old) in before {
-            let copies = self.cluster.discarded_copies(*node);
-            let is_kept = copies.iter().any(|copy| parse_copy(copy) == *old);
+            let copies = self.cluster.old_data_copies(*node);
+            let is_kept = copies.iter().any(|copy| contents_of(&parse_backup(copy)) == *old);
             assert!(is_kept, "n{node} has no copy of {old:?}, but {copies:?}");
         }
     }
@@ -180,10 +174,4 @@ fn check_merge(before: &BTreeMap<usize, Contents>, contents: &Contents, cluster_
         let is_everywhere = before.values().all(|old| old.contains_key(name));
         assert!(!is_everywhere || contents.contains_key(name), "a merge has lost {name}");
     }
-}
-
-fn parse_copy(text: &str) -> Contents {
-    let lines =
-        text.lines().map(|line| serde_json::from_str::<BackupLine>(line).expect("a line of a backup"));
-    lines.map(|line| (line.key, line.value.0.get().to_owned())).collect()
 }

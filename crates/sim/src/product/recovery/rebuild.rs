@@ -1,10 +1,10 @@
 //! A cluster that is rebuilt from a backup has exactly the backup and its later writes, until an operator decides
 //! about the machines that return with old data.
 
-use super::run::{COUNTER, Contents, Run};
+use super::run::{COUNTER, Contents, Run, contents_of};
 use crate::product::cluster::{Disk, Release, Stop};
 use crate::product::support::{key, text};
-use rumormill_agent::backup::BackupLine;
+use rumormill_agent::backup::Backup;
 use rumormill_agent::write::ValidatedChange;
 use rumormill_core::{Duration, Instant};
 use std::collections::BTreeSet;
@@ -42,7 +42,7 @@ impl Run {
         if self.picker.chance(30) {
             // The lost cluster then has an epoch of its own.
             let run = self.draw_restore(usize::MAX);
-            self.cluster.restore(0, self.cluster.back_up(0), run).expect("the node is ready");
+            self.cluster.restore(0, &self.cluster.back_up(0), run).expect("the node is ready");
             self.converge();
         }
         let copied = self.picker.pick(&nodes[1..]);
@@ -65,7 +65,7 @@ impl Run {
             lost_at,
             copy,
         };
-        self.restore_cluster(backup, &mut rebuilt);
+        self.restore_cluster(&backup, &mut rebuilt);
         self.cluster.isolate(&[]);
         for _ in 0..ACTIONS {
             let node = self.picker.pick(&nodes);
@@ -109,7 +109,7 @@ impl Run {
     }
 
     /// Follows the manual. Applications may write before the restore, and a founder may miss it.
-    fn restore_cluster(&mut self, backup: Vec<BackupLine>, rebuilt: &mut Rebuilt) {
+    fn restore_cluster(&mut self, backup: &Backup, rebuilt: &mut Rebuilt) {
         for node in &rebuilt.founders {
             self.cluster.start(*node, Release::Current);
         }
@@ -128,14 +128,14 @@ impl Run {
         if self.picker.chance(20) {
             let writes_max = self.picker.between(0, 3) as usize;
             let run = self.draw_restore(writes_max);
-            if self.cluster.restore(0, backup.clone(), run).is_err() {
+            if self.cluster.restore(0, backup, run).is_err() {
                 self.count("interrupted restore");
             }
         }
         let run = self.draw_restore(usize::MAX);
-        self.cluster.restore(0, backup.clone(), run).expect("the node is ready");
+        self.cluster.restore(0, backup, run).expect("the node is ready");
         self.cluster.commit(0);
-        rebuilt.expected.extend(backup.into_iter().map(|line| (line.key, line.value.0.get().to_owned())));
+        rebuilt.expected.extend(contents_of(backup));
     }
 
     fn write_later_key(&mut self, node: usize, rebuilt: &mut Rebuilt) {

@@ -4,6 +4,7 @@ use crate::product::cluster::{Cluster, Options, Release, RestoreRun, Stop};
 use crate::product::operator::{Counts, Outcome};
 use crate::product::support::{key, text};
 use crate::swarm::picker::Picker;
+use rumormill_agent::backup::Backup;
 use rumormill_agent::write::ValidatedChange;
 use rumormill_core::Duration;
 use std::collections::BTreeMap;
@@ -22,13 +23,7 @@ pub(super) struct Run {
 
 /// Runs one seed, and panics if a guarantee is broken.
 pub(crate) fn run_seed(seed: u64, is_verbose: bool) -> Outcome {
-    let mut picker = Picker::new("recovery", seed);
-    let mut options = Options { seed, ..Options::default() };
-    // Small batches make every transfer take several.
-    options.limits.page_bytes = picker.pick(&[100, 400, 65_536]);
-    let mut cluster = Cluster::new(picker.between(3, 5) as usize, &[], options);
-    cluster.is_verbose = is_verbose;
-    let mut run = Run { picker, cluster, counts: Counts::new(), key_count: 0 };
+    let mut run = Run::new(seed, 3, is_verbose);
     match seed % 4 {
         0 => run.update_pods(),
         1 => run.use_faulty_disks(),
@@ -37,7 +32,33 @@ pub(crate) fn run_seed(seed: u64, is_verbose: bool) -> Outcome {
     Outcome { counts: run.counts, trace_hash: run.cluster.trace_hash }
 }
 
+/// Like [`run_seed`], for the holds that no operator decides.
+pub(crate) fn run_undecided_seed(seed: u64, is_verbose: bool) -> Outcome {
+    let mut run = Run::new(seed, 4, is_verbose);
+    match seed % 4 {
+        0 => run.update_during_hold(),
+        1 => run.rebuild_with_leaves(),
+        _ => run.restore_by_mistake(),
+    }
+    Outcome { counts: run.counts, trace_hash: run.cluster.trace_hash }
+}
+
+pub(super) fn contents_of(backup: &Backup) -> Contents {
+    backup.keys.iter().map(|key| (key.name().to_owned(), key.first_line().value.0.get().to_owned())).collect()
+}
+
 impl Run {
+    /// Creates `size_min` machines, or up to two more.
+    fn new(seed: u64, size_min: u64, is_verbose: bool) -> Self {
+        let mut picker = Picker::new("recovery", seed);
+        let mut options = Options { seed, ..Options::default() };
+        // Small batches make every transfer take several.
+        options.limits.page_bytes = picker.pick(&[100, 400, 65_536]);
+        let mut cluster = Cluster::new(picker.between(size_min, size_min + 2) as usize, &[], options);
+        cluster.is_verbose = is_verbose;
+        Self { picker, cluster, counts: Counts::new(), key_count: 0 }
+    }
+
     pub(super) fn count(&mut self, name: &str) {
         *self.counts.entry(name.to_owned()).or_default() += 1;
     }
@@ -69,12 +90,12 @@ impl Run {
     }
 
     pub(super) fn contents(&self, node: usize) -> Contents {
-        self.cluster.back_up(node).into_iter().map(|line| (line.key, line.value.0.get().to_owned())).collect()
+        contents_of(&self.cluster.back_up(node))
     }
 
     pub(super) fn draw_restore(&mut self, writes_max: usize) -> RestoreRun {
         let round_trip = Duration::from_millis(self.picker.pick(&[0, 1, 50]));
-        RestoreRun { overwrites: false, round_trip, writes_max }
+        RestoreRun { round_trip, writes_max, ..RestoreRun::default() }
     }
 
     /// Changes the partition or the loss of frames.

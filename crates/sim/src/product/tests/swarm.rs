@@ -2,7 +2,7 @@
 //! `cargo xtask test swarm` runs many more seeds in an optimised build.
 
 use crate::product::operator::{self, Counts, Outcome};
-use crate::product::{chunks, leaves, recovery};
+use crate::product::{chunks, leaves, recovery, round_trip};
 use rumormill_agent::request::RequestKind;
 use std::ops::Range;
 use std::panic::catch_unwind;
@@ -20,7 +20,14 @@ fn seeds() -> Range<u64> {
 /// The checkers panic if a guarantee is broken.
 #[test]
 fn one_run_of_each_swarm_keeps_the_guarantees() {
-    for run_seed in [operator::run_seed, recovery::run_seed, chunks::run_seed, leaves::run_seed] {
+    for run_seed in [
+        operator::run_seed,
+        recovery::run_seed,
+        chunks::run_seed,
+        leaves::run_seed,
+        recovery::run_undecided_seed,
+        round_trip::run_seed,
+    ] {
         assert!(!run_seed(0, false).counts.is_empty(), "the run did nothing");
     }
 }
@@ -47,6 +54,33 @@ fn retained_bundles_keep_their_chunks() {
 #[ignore = "second tier"]
 fn leaves_keep_their_guarantees() {
     run_swarm(leaves::run_seed, check_leaf_coverage);
+}
+
+#[test]
+#[ignore = "second tier"]
+fn undecided_hold_causes_no_outage() {
+    run_swarm(recovery::run_undecided_seed, |totals, seed_count| {
+        for name in [
+            "mistaken restore",
+            "import",
+            "dismissal",
+            "restored node switched off",
+            "leaves moved",
+            "update stopped",
+        ] {
+            assert!(totals[name] > seed_count / 50, "too few of {name}");
+        }
+    });
+}
+
+#[test]
+#[ignore = "second tier"]
+fn every_store_restores_with_equal_reads() {
+    run_swarm(round_trip::run_seed, |totals, seed_count| {
+        for (name, count) in totals {
+            assert!(*count >= seed_count / 100, "too few of {name}");
+        }
+    });
 }
 
 fn run_swarm(run_seed: fn(u64, bool) -> Outcome, check_coverage: fn(&Counts, u64)) {

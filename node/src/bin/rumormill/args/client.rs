@@ -119,7 +119,7 @@ pub(crate) enum ClientCommand {
     Keyring(TargetNode),
     /// Permanently revoke a token on all nodes, and abort its rollouts
     Revoke {
-        /// Token to revoke, or its ID (the sixth dot-separated field)
+        /// Token to revoke, or the ID that `rumormill token` has printed. A token's name does not work
         #[arg(value_name = "TOKEN", allow_hyphen_values = true)]
         revoked: String,
         #[command(flatten)]
@@ -175,11 +175,13 @@ pub(crate) struct HeldArgs {
 pub(crate) enum HeldAction {
     /// Replace their data with the cluster's. Each node keeps a copy
     Discard,
-    /// Merge their data. Counters are added up, and deleted keys return
+    /// Merge their data. Counters are added up, deleted keys return, and the backup's values win. Each node keeps a copy
     Merge,
     /// Withdraw the decision, so that further nodes are held back
     Hold,
-    /// Print, as a backup, the data that a node without a data directory has discarded
+    /// On a held node: keep its cluster's data and end the hold, because the other side was restored by mistake
+    Dismiss,
+    /// Print, as a backup, the old data of a node without a data directory, from before its discard or merge
     Copy,
 }
 
@@ -201,12 +203,16 @@ pub(crate) struct ForgetArgs {
 
 #[derive(Debug, Clone, ClapArgs)]
 #[command(
-    after_help = "Examples:\n  rumormill backup --revocations > all.jsonl\n  rumormill backup app/ > app.jsonl"
+    after_help = "Examples:\n  rumormill backup --revocations --output all.jsonl\n  rumormill backup app/ --output app.jsonl"
 )]
 pub(crate) struct BackupArgs {
     /// Include only keys with this prefix
     #[arg(default_value = "")]
     pub(crate) prefix: Prefix,
+    /// Write to this file, which only its owner can read. An existing file is replaced only after success, and never by a
+    /// backup without keys [default: stdout]
+    #[arg(short, long, value_name = "FILE", value_parser = parse::path_value_parser())]
+    pub(crate) output: Option<PathBuf>,
     /// Also export the token revocations. Restoring them requires the admin role
     #[arg(id = "revocations", long = "revocations")]
     pub(crate) include_revocations: bool,
@@ -220,12 +226,16 @@ pub(crate) struct BackupArgs {
 #[derive(Debug, Clone, ClapArgs)]
 #[command(
     after_help = "Examples:\n  rumormill restore all.jsonl\n  rumormill restore all.jsonl --overwrite --dry-run\n  \
-                        grep '\"app/' all.jsonl | rumormill restore"
+                        rumormill restore defaults.jsonl --import"
 )]
 pub(crate) struct RestoreArgs {
     /// Backup file, or the output of `consul kv export` [default: stdin]
     #[arg(value_parser = parse::path_value_parser())]
     pub(crate) file: Option<PathBuf>,
+    /// Only add the file's data, and hold back no node. Use this for initial data and for single keys, but not to rebuild a
+    /// lost cluster. A Consul export is always imported
+    #[arg(long)]
+    pub(crate) import: bool,
     /// Also overwrite existing keys with the values in the backup, and abort their running rollouts
     #[arg(long)]
     pub(crate) overwrite: bool,

@@ -1,10 +1,7 @@
-//! `rumormill backup` and `rumormill restore`. A backup is JSON Lines with one key per line. It contains no
-//! members, tombstones or writer identities, so it can be restored into any cluster, and more than once.
+//! `rumormill backup` and `rumormill restore`. The format and the decisions are in [`rumormill_agent::backup`].
 
-mod bundles;
 mod consul;
-mod file;
-mod leaves;
+mod output;
 mod restore;
 mod restorer;
 mod rollouts;
@@ -12,103 +9,180 @@ mod rollouts;
 pub(crate) use restore::restore;
 
 use crate::args::BackupArgs;
-use crate::support::chunks::ChunkError;
+use crate::os::signals::Terminations;
+use crate::support::chunks::{ChunkError, RemoteChunks};
 use crate::support::connect::{
-    client, explain_client_error, for_each_entry_page, scope_hiding_part_of_prefix, wait_for_sync,
+    client, count_with_noun, explain_client_error, for_each_entry_page, scope_hiding_part_of_prefix,
+    wait_for_sync,
 };
 use crate::support::output::print_streaming;
 use crate::support::terminal::Progress;
-use anyhow::ensure;
-use rumormill_agent::backup::{BackupLine, StoredEntry};
-use rumormill_api::StatusView;
-use rumormill_node::trust::REVOKED_PREFIX;
-use rumormill_node::write::OWN_PREFIX;
+use anyhow::{Context, bail, ensure};
+use hyper::StatusCode;
+use output::BackupFile;
+use rumormill_agent::backup::{BackupOptions, BackupSource, BackupSummary, StoredEntry, write_backup};
+use rumormill_agent::chunks::ChunkHash;
+use rumormill_api::leaves::LeafRecords;
+use rumormill_api::{ExtendedStatus, StatusView};
+use rumormill_node::client::{Client, query_value};
 use std::io::{IsTerminal, stdout};
+use std::path::Path;
+use std::sync::Arc;
 use tracing::warn;
 
 pub(crate) async fn backup(args: &BackupArgs) -> anyhow::Result<()> {
     let client = client(&args.target)?;
+    let summary = match args.output.as_deref() {
+        Some(path) if path != Path::new("-") => {
+            let written = back_up_to_file(path, &client, args).await;
+            written.with_context(|| format!("failed to back up to {}", path.display()))?
+        }
+        _ => export(&client, args, print_streaming).await?,
+    };
+    report(&summary, args);
+    Ok(())
+}
+
+async fn back_up_to_file(path: &Path, client: &Client, args: &BackupArgs) -> anyhow::Result<BackupSummary> {
+    // Without a handler, a signal would leave the temporary file behind.
+    let mut terminations = Terminations::new()?;
+    let mut file = BackupFile::create(path)?;
+    let summary = tokio::select! {
+        summary = export(client, args, |lines| file.write(lines)) => summary?,
+        _ = terminations.next() => bail!("the command was interrupted"),
+    };
+    file.finish(summary.key_count > 0)?;
+    Ok(summary)
+}
+
+async fn export(
+    client: &Client,
+    args: &BackupArgs,
+    output: impl FnMut(&str) -> anyhow::Result<()>,
+) -> anyhow::Result<BackupSummary> {
     // On a terminal, the output itself shows the progress.
-    let progress = (!stdout().is_terminal()).then(|| Progress::start_counter("backing up", None));
-    let before = wait_for_sync(&client, "back up", args.allow_incomplete_store).await?;
+    let shows_progress = args.output.is_some() || !stdout().is_terminal();
+    let progress = shows_progress.then(|| Progress::start_counter("backing up", None));
+    let before = require_all_data(client, args).await?;
+    let source = RemoteNode { client, pooled: client.clone().reusing_connections(), progress };
+    let options = BackupOptions {
+        prefix: args.prefix.as_str(),
+        includes_revocations: args.include_revocations,
+        is_scoped: before.extension.scope.is_some(),
+    };
+    let summary = write_backup(&source, options, output).await?;
+
+    let after: StatusView = client.get("status").await.map_err(explain_client_error)?;
     ensure!(
-        args.allow_incomplete_store || before.extension.sync.as_ref().is_none_or(|sync| !sync.may_lack_data),
+        after.generation == before.base.generation,
+        "the node restarted during the backup; discard the output and retry"
+    );
+    if !summary.incomplete_bundles.is_empty() {
+        let problem = format!(
+            "the backup cannot restore the bundles of {:?}, because it lacks their chunks",
+            summary.incomplete_bundles
+        );
+        ensure!(
+            args.allow_incomplete_store,
+            "{problem}; retry once their deployment has ended, use another node, or accept that with --force"
+        );
+        warn!(target: "rumormill::backup", "{problem}");
+    }
+    Ok(summary)
+}
+
+/// Returns the node's status, unless the node may lack data. Warns if the backup will be partial or outdated.
+async fn require_all_data(client: &Client, args: &BackupArgs) -> anyhow::Result<ExtendedStatus> {
+    let status = wait_for_sync(client, "back up", args.allow_incomplete_store).await?;
+    ensure!(
+        args.allow_incomplete_store || status.extension.sync.as_ref().is_none_or(|sync| !sync.may_lack_data),
         "cannot back up: the node has reached none of its seeds, so it may lack the cluster's data; use another node \
          with --url, or --force to continue anyway"
     );
     ensure!(
-        before.extension.uplink.is_none(),
+        status.extension.uplink.is_none(),
         "cannot back up: the node is a leaf, which has only some keys; use a member with --url"
     );
-    if let Some(peer) = before.extension.sync.as_ref().and_then(|sync| sync.held_by.as_ref()) {
+    if let Some(peer) = status.extension.sync.as_ref().and_then(|sync| sync.held_by.as_ref()) {
         warn!(target: "rumormill::backup", %peer, "the node is held back, so this backup has data from before the restore of the peer's cluster");
+    } else if super::held::concerns_node(client).await {
+        warn!(target: "rumormill::backup", "a restore separates this node from others, so the backup lacks their data; see `rumormill held`");
     }
-    if let Some(scope) = scope_hiding_part_of_prefix(&before, args.prefix.as_str()) {
+    if let Some(scope) = scope_hiding_part_of_prefix(&status, args.prefix.as_str()) {
         warn!(target: "rumormill::backup", ?scope, "the backup contains only the keys in the token's scope");
     }
-    let mut large_bundles = Vec::new();
-    let mut export = |keys: Vec<StoredEntry>| {
-        if let Some(progress) = &progress {
-            progress.advance(keys.len());
-        }
-        let mut lines = String::new();
-        for entry in keys {
-            let line = BackupLine::from(entry);
-            lines += &(serde_json::to_string(&line)? + "\n");
-            large_bundles.extend(line.manifest().map(|manifest| (line.key, manifest)));
-        }
-        print_streaming(&lines)
-    };
-    let mut revocations = Vec::new();
-    // A scoped token cannot read revocations.
-    if args.include_revocations || before.extension.scope.is_none() {
-        for_each_entry_page(&client, REVOKED_PREFIX, |keys: Vec<StoredEntry>| {
-            revocations.extend(keys);
-            Ok(())
-        })
-        .await?;
+    Ok(status)
+}
+
+fn report(summary: &BackupSummary, args: &BackupArgs) {
+    let mut counts = vec![count_with_noun(summary.key_count, "key")];
+    match summary.leaf_count {
+        0 => {}
+        1 => counts.push("1 leaf".to_owned()),
+        count => counts.push(format!("{count} leaves")),
     }
     if args.include_revocations {
-        export(revocations)?;
-    } else if !revocations.is_empty() {
+        counts.push(count_with_noun(summary.revocation_count, "revocation"));
+    } else if summary.revocation_count > 0 {
         warn!(
             target: "rumormill::backup",
-            revocations = revocations.len(),
+            revocations = summary.revocation_count,
             "the backup omits token revocations, so a cluster restored from it would accept the revoked tokens; \
              use --revocations to include them"
         );
     }
-    for_each_entry_page(&client, args.prefix.as_str(), |mut keys: Vec<StoredEntry>| {
-        keys.retain(|entry| !entry.key.starts_with(OWN_PREFIX));
-        export(keys)
-    })
-    .await?;
-    let mut incomplete = Vec::new();
-    let pooled = client.clone().reusing_connections();
-    for (key, manifest) in large_bundles {
-        match bundles::export(&key, manifest, &pooled).await {
-            Err(error)
-                if matches!(error.downcast_ref(), Some(ChunkError::Missing | ChunkError::Unsupported)) =>
-            {
-                warn!(target: "rumormill::backup", key, "{error}");
-                incomplete.push(key);
+    eprintln!("backed up {}", counts.join(", "));
+    let prefix = args.prefix.as_str();
+    if summary.key_count == 0 && !prefix.is_empty() {
+        eprintln!(
+            "warning: no key starts with '{prefix}'; the argument is a prefix without wildcards, and --output names the file"
+        );
+    }
+}
+
+/// Reads a backup through the HTTP API.
+struct RemoteNode<'a> {
+    /// Opens a connection for each page, because the output can block for longer than a connection may be idle.
+    client: &'a Client,
+    pooled: Client,
+    progress: Option<Progress>,
+}
+
+impl BackupSource for RemoteNode<'_> {
+    type Error = anyhow::Error;
+
+    async fn list(
+        &self,
+        prefix: &str,
+        mut take: impl FnMut(Vec<StoredEntry>) -> anyhow::Result<()>,
+    ) -> anyhow::Result<()> {
+        let listing = for_each_entry_page(self.client, prefix, |entries| {
+            if let Some(progress) = &self.progress {
+                progress.advance(entries.len());
             }
-            result => result?,
+            take(entries)
+        });
+        listing.await
+    }
+
+    async fn chunk(&self, key: &str, hash: ChunkHash) -> anyhow::Result<Option<Arc<[u8]>>> {
+        let remote = RemoteChunks { key, client: &self.pooled };
+        match remote.fetch(hash).await {
+            Ok(chunk) => Ok(Some(chunk.bytes)),
+            Err(ChunkError::Missing) => Ok(None),
+            Err(error @ ChunkError::Unsupported) => {
+                warn!(target: "rumormill::backup", key, "{error}");
+                Ok(None)
+            }
+            Err(error) => Err(error.into()),
         }
     }
-    // Restored leaves would delete the keys that a partial backup lacks.
-    if args.prefix.as_str().is_empty() && before.extension.scope.is_none() {
-        leaves::export(&pooled).await?;
+
+    async fn leaf_records(&self, after: &str) -> anyhow::Result<LeafRecords> {
+        match self.pooled.get(&format!("leaf-records?after={}", query_value(after))).await {
+            // A node before 0.5.0 has no such route.
+            Err(error) if error.status() == Some(StatusCode::NOT_FOUND) => Ok(LeafRecords::default()),
+            page => page.map_err(explain_client_error),
+        }
     }
-    let status: StatusView = client.get("status").await.map_err(explain_client_error)?;
-    ensure!(
-        status.generation == before.base.generation,
-        "the node restarted during the backup; discard the output and retry"
-    );
-    ensure!(
-        incomplete.is_empty() || args.allow_incomplete_store,
-        "the backup cannot restore the bundles of {incomplete:?}, because it lacks their chunks; retry once they have \
-         arrived, use another node, or accept that with --force"
-    );
-    Ok(())
 }

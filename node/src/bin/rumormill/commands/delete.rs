@@ -9,9 +9,9 @@ use crate::support::output::print;
 use crate::support::terminal::{Progress, confirm};
 use anyhow::bail;
 use futures_util::{StreamExt, stream};
+use rumormill_agent::reserved::is_reserved;
 use rumormill_api::DeleteView;
 use rumormill_node::client::{Client, ClientError, key_path};
-use rumormill_node::write::OWN_PREFIX;
 use serde::Deserialize;
 use serde_json::json;
 use tracing::warn;
@@ -99,7 +99,7 @@ pub(super) async fn list_keys(client: &Client, prefix: &str, force: bool) -> any
     let mut keys = Vec::new();
     for_each_entry_page(client, prefix, |entries: Vec<ListedKey>| {
         progress.advance(entries.len());
-        keys.extend(entries.into_iter().map(|entry| entry.key).filter(|key| !key.starts_with(OWN_PREFIX)));
+        keys.extend(entries.into_iter().map(|entry| entry.key).filter(|key| !is_reserved(key)));
         Ok(())
     })
     .await?;

@@ -4,6 +4,7 @@ use super::aborts::{self, if_found, is_running};
 use crate::args::TargetNode;
 use crate::support::connect::{Method, client, explain_client_error, print_json};
 use crate::support::output::print;
+use rumormill_agent::tokens::TOKEN_PREFIX;
 use rumormill_api::RevokeBody;
 use rumormill_api::rollouts::{RevokedRollouts, RolloutView};
 use rumormill_node::client::Client;
@@ -23,6 +24,7 @@ fn names_no_rollout(rollouts: &Option<RevokedRollouts>) -> bool {
 
 pub(super) async fn run(token: String, target: &TargetNode) -> anyhow::Result<()> {
     let client = client(target)?;
+    let is_whole_token = token.starts_with(TOKEN_PREFIX);
     let body = RevokeBody { token };
     let revocation: Revocation = client
         .send(Method::POST, "revocations?rollouts=true", Some(&body))
@@ -30,8 +32,23 @@ pub(super) async fn run(token: String, target: &TargetNode) -> anyhow::Result<()
         .map_err(explain_client_error)?;
     if target.json {
         print_json(&revocation)?;
-    } else {
+    } else if is_whole_token {
         print(&format!("the token {} is revoked\n", revocation.token))?;
+    } else {
+        print(&format!("any token with the ID {} is revoked\n", revocation.token))?;
+    }
+    // Nodes keep no list of tokens, and a name of eleven characters can have the form of an ID.
+    if !is_whole_token {
+        eprintln!(
+            "warning: the node cannot check that this ID exists; if '{}' is a token's name, that token still works, so pass \
+             the token itself, or the ID that `rumormill token` printed",
+            revocation.token
+        );
+    }
+    if super::held::concerns_node(&client).await {
+        eprintln!(
+            "warning: a restore separates this node from others, which still accept the token; see `rumormill held`, and revoke it there too"
+        );
     }
     match revocation.rollouts {
         Some(rollouts) => {

@@ -7,6 +7,8 @@ use crate::support::exit::ExitError;
 use crate::support::key_file;
 use crate::support::output::print;
 use anyhow::Context;
+use rumormill_agent::history::format_time;
+use rumormill_agent::tokens::{TokenId, validity_s};
 use rumormill_api::Role;
 use rumormill_node::trust::Claims;
 
@@ -45,5 +47,10 @@ pub(crate) fn run(args: TokenArgs) -> anyhow::Result<()> {
     let (_, keys) = found.context(
         "failed to sign the token: no cluster key found; pass --key-file or run `rumormill keygen`",
     )?;
-    print(&format!("{}\n", keys.token_with(&args.cluster, &claims, args.lifetime)))
+    let token = keys.token_with(&args.cluster, &claims, args.lifetime);
+    let id: TokenId = token.parse().expect("a new token has an ID");
+    let (_, until_s) = validity_s(&token).expect("a new token has an expiry");
+    let expiry = format_time(until_s * 1_000_000).replace(".000000", "");
+    eprintln!("token ID {id}, expires {expiry}; keep the ID for `rumormill revoke`");
+    print(&format!("{token}\n"))
 }

@@ -16,7 +16,6 @@ use crate::support::key_file;
 use crate::support::key_file::KeyFileWatcher;
 use crate::support::logs::LogHandle;
 use anyhow::{Context, anyhow};
-use rumormill_api::{InstanceView, NOT_CHECKED};
 use rumormill_core::Address;
 use rumormill_node::checks::reload_system_roots;
 use rumormill_node::consul::{ConsulServer, Pause};
@@ -208,17 +207,8 @@ async fn bind_consul(settings: &Settings) -> anyhow::Result<Option<ConsulServer>
 /// Ends the pause of the Consul API once all services have been checked. Until then they are reported as
 /// down, so a proxy would stop using them after every restart of the node.
 async fn resume_consul_after_first_checks(_pause: Pause, node: NodeHandle) {
-    let is_unchecked =
-        |instance: &InstanceView| instance.node == *node.id() && instance.reason == NOT_CHECKED;
-    let checked = async {
-        let mut changes = node.catalog_changes().await.ok()?;
-        while node.catalog().await.ok()?.instances.iter().any(is_unchecked) {
-            changes.next().await?;
-        }
-        Some(())
-    };
     // A slow check must not keep clients from the rest of the API.
-    let _ = timeout(FIRST_CHECKS_WAIT, checked).await;
+    let _ = timeout(FIRST_CHECKS_WAIT, node.wait_for_first_checks()).await;
 }
 
 /// Starts the node and binds its DNS server. The DNS port is bound first, so that the node does not join its

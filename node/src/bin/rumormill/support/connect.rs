@@ -9,7 +9,7 @@ use rumormill_agent::deploy::Bundle;
 use rumormill_api::exact::{EntryView, Json};
 use rumormill_api::http::KeyPage;
 use rumormill_api::{EntryExtension, ExtendedStatus};
-use rumormill_node::client::{ANSWER_BYTES_MAX, Client, ClientError, query_value};
+use rumormill_node::client::{Client, ClientError, query_value};
 use rumormill_node::{Connector, Proxy, SyncState};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -26,6 +26,9 @@ const PAGE_KEYS_MAX: u32 = 5_000;
 
 /// Maximum size of a result page that has several keys. Commands often share the memory limit of the node's container.
 const PAGE_BYTES_MAX: usize = 2 * 1_024 * 1_024;
+
+/// Maximum size of a result page that has one key. A set can fill the store, whose default limit is half of this.
+const ENTRY_BYTES_MAX: usize = 2 << 30;
 
 /// Number of concurrent requests of a command that writes many keys.
 pub(crate) const CONCURRENCY: usize = 32;
@@ -168,7 +171,7 @@ pub(crate) async fn for_each_entry_page<E: DeserializeOwned>(
     let mut limit = PAGE_KEYS_MAX;
     loop {
         let path = format!("keys?prefix={}&limit={limit}{from}", query_value(prefix));
-        let bytes_max = if limit == 1 { ANSWER_BYTES_MAX } else { PAGE_BYTES_MAX };
+        let bytes_max = if limit == 1 { ENTRY_BYTES_MAX } else { PAGE_BYTES_MAX };
         let Some(body) = client.get_up_to(&path, bytes_max).await.map_err(explain_client_error)? else {
             ensure!(limit > 1, "failed to list the keys: an entry exceeds {bytes_max} bytes");
             limit = limit.div_ceil(16);

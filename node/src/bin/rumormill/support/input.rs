@@ -69,16 +69,6 @@ pub(crate) fn decode_base64(text: &str) -> Option<Vec<u8>> {
     BASE64_MIME_PERMISSIVE.decode(text.as_bytes()).ok()
 }
 
-/// Describes an error in the structure of a JSON value, without its position or its content, which may be secret.
-pub(crate) fn describe_json_error(error: &serde_json::Error) -> String {
-    let text = error.to_string();
-    let text = text.rsplit_once(" at line ").map_or(&*text, |(text, _)| text);
-    match text.rsplit_once(", expected ") {
-        Some((found, expected)) if !found.starts_with("unknown field") => format!("expected {expected}"),
-        _ => text.to_owned(),
-    }
-}
-
 fn read_up_to(path: &Path, bytes_max: u64) -> io::Result<Vec<u8>> {
     let mut bytes = Vec::new();
     if path == Path::new("-") {

@@ -219,3 +219,18 @@ fn token_command_rejects_invalid_names_and_scopes() {
     fails(&["token", "--prefix", ""], 2, &["--prefix", "must not be empty"]);
     fails(&["token", "--prefix", "rumormill:"], 2, &["--prefix", "reserved"]);
 }
+
+#[test]
+fn token_is_revoked_by_the_printed_id_and_not_by_its_name() {
+    let fixture = Fixture::new("revoke-name", "");
+    fixture.run("rumormill token --name github-sync --for 90d > token 2> messages");
+    let messages = fixture.read("messages");
+    let (id, _) =
+        messages.trim_start_matches("token ID ").split_once(", expires 20").expect("an ID and a date");
+    let report = fixture.run("rumormill revoke github-sync 2>&1");
+    assert!(!report.contains("the token github-sync is revoked"), "{report}");
+    assert!(report.contains("that token still works"), "{report}");
+    fixture.fails("rumormill revoke deploy-bot", 1, "cannot be revoked by its name");
+    fixture.run(&format!("rumormill keys --token $(cat token) && rumormill revoke -- {id}"));
+    fixture.fails("rumormill keys --token $(cat token)", 1, "revoked");
+}

@@ -1,5 +1,6 @@
 //! Warns before the access token of `sync` expires. The process then exits, and no deployment reaches the machine.
 
+use rumormill_agent::tokens::validity_s;
 use std::convert::Infallible;
 use std::future::pending;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
@@ -28,14 +29,6 @@ pub(super) async fn warn_before_expiry(token: Option<&str>) -> Infallible {
         let pause_s = if now_s < warn_at_s { (warn_at_s - now_s).min(PAUSE_S_MAX) } else { PAUSE_S_MAX };
         sleep(Duration::from_secs(pause_s)).await;
     }
-}
-
-/// Returns the start and the end of a token's validity, in seconds since the Unix epoch. Only the node can verify them.
-fn validity_s(token: &str) -> Option<(u64, u64)> {
-    let mut fields = token.split('.').skip(3);
-    let from_s = fields.next()?.parse().ok()?;
-    let until_s = fields.next()?.parse().ok()?;
-    Some((from_s, until_s))
 }
 
 fn format_time_left(seconds: u64) -> String {

@@ -3,12 +3,12 @@
 //! An export is one JSON array of keys, each with its flags and its value in Base64.
 
 use crate::support::connect::count_with_noun;
-use crate::support::input::{decode_base64, describe_json_error};
-use rumormill_agent::backup::BackupLine;
+use crate::support::input::decode_base64;
+use rumormill_agent::backup::{BackupLine, describe_json_error};
+use rumormill_agent::write::parse_client_key;
 use rumormill_api::exact::Json;
 use rumormill_core::Kind;
-use rumormill_core::store::{Key, Value};
-use rumormill_node::write::OWN_PREFIX;
+use rumormill_core::store::Value;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use std::collections::BTreeMap;
@@ -149,10 +149,7 @@ fn to_backup_line(entry: &ConsulEntry, bytes: &[u8]) -> Result<BackupLine, Strin
             return Err(format!("it is in the {field} {name:?}, and only the default one is supported"));
         }
     }
-    Key::new(&entry.key).map_err(|error| error.to_string())?;
-    if entry.key.starts_with(OWN_PREFIX) {
-        return Err(format!("keys that start with '{OWN_PREFIX}' are reserved"));
-    }
+    parse_client_key(&entry.key).map_err(|error| error.to_string())?;
     let value = match str::from_utf8(bytes).map(Value::text) {
         Ok(Ok(text)) => text,
         // Text that is too long with JSON's escapes may still fit as bytes.

@@ -1,8 +1,7 @@
 //! `rumormill restore`: reads the file, runs the restore, and reports.
 
-use super::file::parse_backup;
-use super::restorer::{Report, Restorer};
-use super::{bundles, consul, leaves};
+use super::consul;
+use super::restorer::Restorer;
 use crate::args::RestoreArgs;
 use crate::commands::delete;
 use crate::support::connect::{client, count_with_noun, print_json, wait_for_sync};
@@ -11,9 +10,10 @@ use crate::support::input;
 use crate::support::output::print;
 use crate::support::terminal::Progress;
 use anyhow::bail;
-use rumormill_agent::backup::BackupLine;
-use rumormill_api::leaves::LeafRecord;
-use rumormill_node::archive::Chunks;
+use rumormill_agent::backup::{Backup, BackupKey, RestoreOptions, RestoreReport};
+use rumormill_api::ExtendedStatus;
+use rumormill_api::rollouts::AbortedRollouts;
+use rumormill_node::archive::hash_chunk;
 use rumormill_node::client::Client;
 use serde_json::json;
 use std::collections::BTreeSet;
@@ -21,51 +21,59 @@ use std::path::Path;
 
 /// The content of a backup or of a Consul export.
 struct Source {
-    /// The lines other than chunks and leaves.
-    lines: Vec<BackupLine>,
-    leaves: Vec<LeafRecord>,
-    chunks: Chunks,
+    backup: Backup,
+    is_consul_export: bool,
     skipped_keys: Vec<String>,
 }
 
-/// Restores the missing keys of a backup, or all keys with `--overwrite`. Writes nothing if the file is invalid.
+/// Restores the missing keys of a backup, or all keys with `--overwrite`. Writes nothing if the file is malformed.
 pub(crate) async fn restore(args: &RestoreArgs) -> anyhow::Result<()> {
     let source = read_source(args)?;
-    if source.lines.is_empty() && source.leaves.is_empty() && source.skipped_keys.is_empty() {
+    let backup = &source.backup;
+    if backup.key_count() == 0 && backup.leaves.is_empty() && source.skipped_keys.is_empty() {
         eprintln!("warning: the file contains no keys; check that the backup has succeeded");
     }
+    for key in backup.keys.iter().filter(|key| key.has_several_kinds()) {
+        eprintln!(
+            "warning: '{}' has several kinds, and `get` returns only the {}; to keep one, delete the key and write it again",
+            key.name(),
+            key.first_line().kind
+        );
+    }
     let client = client(&args.target)?;
-    let progress = Progress::start_counter("restoring", Some(source.lines.len()));
+    let progress = Progress::start_counter("restoring", Some(backup.key_count()));
     let status = wait_for_sync(&client, "restore", args.allow_incomplete_store).await?;
     // Prompts and reports would otherwise share a line with the progress.
     drop(progress);
-    if status.extension.sync.is_some_and(|sync| sync.may_lack_data) {
+    let is_import = args.import || source.is_consul_export;
+    let is_scoped = status.extension.scope.is_some();
+    if is_scoped && !is_import {
         eprintln!(
-            "warning: the node has reached none of its seeds, so this restore begins a new cluster; if they still have their data, \
-             they will be held back; see `rumormill held`"
+            "note: a scoped token restores as --import does, and holds back no node; rebuild a cluster with another token"
         );
     }
+    let options = RestoreOptions {
+        overwrites: args.overwrite,
+        is_dry_run: args.dry_run,
+        is_import: is_import || is_scoped,
+    };
+    warn_of_unreached_seeds(&status, options);
     let surplus = confirm_surplus_keys(&client, &source, args).await?;
-    // A client that cannot restore the leaves then fails before it has written anything.
-    leaves::restore(&source.leaves, true, &client).await?;
-    let mut report = Restorer::new(&client, source.chunks, args).run(source.lines, surplus).await?;
-    report.skipped = source.skipped_keys.len();
-    // A leaf deletes the keys that its hub lacks, so it is admitted only once the data is complete.
-    let has_grants = source.leaves.iter().any(|record| record.grant.is_some());
-    let mut records = source.leaves;
-    records.retain(|record| report.refused == 0 || record.grant.is_none());
-    report.admitted_leaves = leaves::restore(&records, args.dry_run, &client).await?;
+    let (report, aborted) = Restorer::new(&client, backup, options, args.target.json).run(surplus).await?;
+
+    warn_of_differing_keys(&report);
     if args.target.json {
-        report.print_json(args)?;
+        print_json_report(&report, &aborted, source.skipped_keys.len(), args)?;
     } else {
-        report.print_text(args)?;
+        print_text_report(&report, source.skipped_keys.len(), args)?;
     }
-    if report.refused > 0 {
+    if !report.refused.is_empty() {
         let consequence = if args.prune.is_some() { ", so no key was deleted" } else { "" };
+        let has_grants = backup.leaves.iter().any(|record| record.grant.is_some());
         let leaves = if has_grants { ", and no leaf was admitted" } else { "" };
         bail!(
             "{} could not be written{consequence}{leaves}; see the warnings above",
-            count_with_noun(report.refused as u64, "key")
+            count_with_noun(report.refused.len() as u64, "key")
         );
     }
     Ok(())
@@ -77,20 +85,34 @@ fn read_source(args: &RestoreArgs) -> anyhow::Result<Source> {
         |why| ExitError::usage(format!("{}: {why}; nothing was written", input::display_name(path)));
     let text = input::read_large_text_file(path).map_err(invalid)?;
     if !consul::is_export(&text) {
-        let mut lines = parse_backup(&text).map_err(invalid)?;
-        let mut chunks = Chunks::default();
-        for line in lines.extract_if(.., |line| line.chunk_hash().is_some()) {
-            let damaged =
-                || invalid(format!("'{}' is damaged, because it does not match its hash", line.key));
-            chunks.insert(bundles::verify(&line).ok_or_else(damaged)?);
-        }
-        let leaves = lines.iter().filter_map(BackupLine::leaf_record).collect();
-        lines.retain(|line| line.leaf_record().is_none());
-        return Ok(Source { lines, leaves, chunks, skipped_keys: Vec::new() });
+        let backup =
+            Backup::parse(&text, |bytes| hash_chunk(bytes)).map_err(|error| invalid(error.to_string()))?;
+        return Ok(Source { backup, is_consul_export: false, skipped_keys: Vec::new() });
     }
     let export = consul::read_export(&text, args.skip_unsupported).map_err(invalid)?;
     let skipped_keys = export.unsupported_keys.into_iter().map(|unsupported| unsupported.key).collect();
-    Ok(Source { lines: export.lines, leaves: Vec::new(), chunks: Chunks::default(), skipped_keys })
+    Ok(Source { backup: Backup::from_lines(export.lines), is_consul_export: true, skipped_keys })
+}
+
+fn warn_of_unreached_seeds(status: &ExtendedStatus, options: RestoreOptions) {
+    if status.extension.sync.as_ref().is_some_and(|sync| sync.may_lack_data) {
+        let effect = if options.is_import {
+            "the file's values will replace theirs, and its counters will be added to theirs"
+        } else {
+            "this restore begins a new cluster; if they still have their data, they will be held back; see `rumormill held`"
+        };
+        eprintln!("warning: the node has reached none of its seeds, so {effect}");
+    }
+}
+
+fn warn_of_differing_keys(report: &RestoreReport) {
+    if report.differing.is_empty() {
+        return;
+    }
+    eprintln!("warning: these keys differ from the file, and are kept; --overwrite replaces them:");
+    for key in &report.differing {
+        eprintln!("  {key}");
+    }
 }
 
 /// Returns the keys that `--prune` deletes, once the user has agreed.
@@ -101,77 +123,85 @@ async fn confirm_surplus_keys(
 ) -> anyhow::Result<Vec<String>> {
     let Some(prefix) = &args.prune else { return Ok(Vec::new()) };
     let prefix = prefix.as_str();
-    if !source.lines.iter().any(|line| line.key.starts_with(prefix) && line.revoked_token().is_none()) {
+    if !source.backup.keys.iter().any(|key| key.name().starts_with(prefix)) {
         return Err(ExitError::usage(format!(
             "the file has no key with the prefix '{prefix}', so --prune would delete all such keys; check the file, or use `rumormill del --prefix`"
         )));
     }
-    let in_file: BTreeSet<&String> =
-        source.lines.iter().map(|line| &line.key).chain(&source.skipped_keys).collect();
+    let mut in_file: BTreeSet<&str> = source.backup.keys.iter().map(BackupKey::name).collect();
+    in_file.extend(source.skipped_keys.iter().map(String::as_str));
     let mut keys = delete::list_keys(client, prefix, false).await?;
-    keys.retain(|key| !in_file.contains(key));
+    keys.retain(|key| !in_file.contains(key.as_str()));
     if !args.yes && !args.dry_run {
         delete::confirm_deletion(&keys, prefix)?;
     }
     Ok(keys)
 }
 
-impl Report {
-    fn print_json(&self, args: &RestoreArgs) -> anyhow::Result<()> {
-        let mut counts = json!({ "written": self.written.len(), "kept": self.kept, "ended": self.expired, "refused": self.refused });
-        if args.overwrite {
-            counts["replaced"] = self.replaced.len().into();
-        }
-        if args.skip_unsupported {
-            counts["skipped"] = self.skipped.into();
-        }
-        if args.prune.is_some() {
-            counts["deleted"] = self.deleted.len().into();
-        }
-        if args.dry_run {
-            counts["keys"] =
-                json!({ "written": self.written, "replaced": self.replaced, "deleted": self.deleted });
-        }
-        if !self.aborted.rollouts.is_empty() {
-            counts["aborted"] = json!(self.aborted);
-        }
-        if !self.admitted_leaves.is_empty() {
-            counts["admitted_leaves"] = json!(self.admitted_leaves);
-        }
-        print_json(&counts)
+fn print_json_report(
+    report: &RestoreReport,
+    aborted: &AbortedRollouts,
+    skipped_count: usize,
+    args: &RestoreArgs,
+) -> anyhow::Result<()> {
+    let mut counts = json!({
+        "written": report.written.len(),
+        "kept": report.kept_count(),
+        "ended": report.expired_count,
+        "refused": report.refused.len(),
+    });
+    if args.overwrite {
+        counts["replaced"] = report.replaced.len().into();
     }
+    if args.skip_unsupported {
+        counts["skipped"] = skipped_count.into();
+    }
+    if args.prune.is_some() {
+        counts["deleted"] = report.deleted.len().into();
+    }
+    if args.dry_run {
+        counts["keys"] =
+            json!({ "written": report.written, "replaced": report.replaced, "deleted": report.deleted });
+    }
+    if !aborted.rollouts.is_empty() {
+        counts["aborted"] = json!(aborted);
+    }
+    if !report.admitted_leaves.is_empty() {
+        counts["admitted_leaves"] = json!(report.admitted_leaves);
+    }
+    print_json(&counts)
+}
 
-    fn print_text(&self, args: &RestoreArgs) -> anyhow::Result<()> {
-        if args.dry_run {
-            // Scripts read the summary from stdout.
-            for (verb, keys) in
-                [("write", &self.written), ("replace", &self.replaced), ("delete", &self.deleted)]
-            {
-                keys.iter().for_each(|key| eprintln!("would {verb} {key}"));
-            }
+fn print_text_report(report: &RestoreReport, skipped_count: usize, args: &RestoreArgs) -> anyhow::Result<()> {
+    if args.dry_run {
+        // Scripts read the summary from stdout.
+        for (verb, keys) in
+            [("write", &report.written), ("replace", &report.replaced), ("delete", &report.deleted)]
+        {
+            keys.iter().for_each(|key| eprintln!("would {verb} {key}"));
         }
-        if !self.admitted_leaves.is_empty() {
-            let verb = if args.dry_run { "would admit" } else { "admitted" };
-            eprintln!(
-                "{verb} these leaves: {}\nwarning: they follow the restored data, even if they have newer values or bundles; if one was removed after the \
-                 backup, run `rumormill leaf remove` again",
-                self.admitted_leaves.join(" ")
-            );
-        }
-        let verb = if args.dry_run { "would be written" } else { "written" };
-        let mut parts = vec![format!("{} {verb}", count_with_noun(self.written.len() as u64, "key"))];
-        if args.overwrite {
-            parts.push(format!("{} replaced; {} unchanged", self.replaced.len(), self.kept));
-        } else {
-            parts.push(format!("{} kept", count_with_noun(self.kept as u64, "existing key")));
-        }
-        parts.push(format!("{} expired", self.expired));
-        if args.skip_unsupported {
-            parts.push(format!("{} skipped", self.skipped));
-        }
-        if args.prune.is_some() {
-            parts.push(format!("{} deleted", self.deleted.len()));
-        }
-        print(&format!("{}\n", parts.join("; ")))
     }
+    if !report.admitted_leaves.is_empty() {
+        let verb = if args.dry_run { "would admit" } else { "admitted" };
+        eprintln!(
+            "{verb} these leaves: {}\nwarning: they follow the restored data, even if they have newer values or bundles; if one was removed after the \
+                 backup, run `rumormill leaf remove` again",
+            report.admitted_leaves.join(" ")
+        );
+    }
+    let verb = if args.dry_run { "would be written" } else { "written" };
+    let mut parts = vec![format!("{} {verb}", count_with_noun(report.written.len() as u64, "key"))];
+    if args.overwrite {
+        parts.push(format!("{} replaced; {} unchanged", report.replaced.len(), report.kept_count()));
+    } else {
+        parts.push(format!("{} kept", count_with_noun(report.kept_count() as u64, "existing key")));
+    }
+    parts.push(format!("{} expired", report.expired_count));
+    if args.skip_unsupported {
+        parts.push(format!("{} skipped", skipped_count));
+    }
+    if args.prune.is_some() {
+        parts.push(format!("{} deleted", report.deleted.len()));
+    }
+    print(&format!("{}\n", parts.join("; ")))
 }

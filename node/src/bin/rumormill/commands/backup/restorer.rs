@@ -1,30 +1,33 @@
 //! Performs the steps of a restore through the HTTP API.
 
-use super::{bundles, rollouts};
-use crate::args::RestoreArgs;
+use super::rollouts;
+use crate::commands::leaf::explain_leaf_error;
 use crate::commands::{aborts, delete};
-use crate::support::chunks::RemoteChunks;
+use crate::support::chunks::{ChunkError, RemoteChunks};
 use crate::support::connect::{CONCURRENCY, Method, explain_client_error, for_each_entry_page};
 use crate::support::terminal::Progress;
-use anyhow::anyhow;
-use futures_util::{StreamExt, stream};
+use anyhow::{anyhow, bail};
 use hyper::{StatusCode, header};
 use rumormill_agent::backup::{
-    BackupLine, RestoreOptions, RestoreOutcome, RestoreStep, RestoreTarget, StoredEntry, restore, restore_key,
+    Backup, BackupKey, ErrorEffect, Interrupted, RestoreOptions, RestoreReport, RestoreStep, RestoreTarget,
+    StoredEntry, restore,
 };
+use rumormill_agent::chunks::ChunkHash;
+use rumormill_agent::reserved::is_reserved;
 use rumormill_agent::write::Condition;
-use rumormill_api::exact::{SetBody, SetChange};
+use rumormill_api::exact::{Json, SetBody, SetChange};
+use rumormill_api::http::KeyPage;
+use rumormill_api::leaves::{LeafRecord, LeafRecords, RestoredLeaves};
+use rumormill_api::restores::{AS_WRITTEN_HEADER, AppendBody, RestoreStart};
 use rumormill_api::rollouts::AbortedRollouts;
 use rumormill_api::{CounterBody, EntryExtension, Extended, RevokeBody, SetKind};
-use rumormill_core::Kind;
 use rumormill_node::archive::Chunks;
-use rumormill_node::client::{Client, ClientError, key_path};
-use rumormill_node::trust::REVOKED_PREFIX;
+use rumormill_node::client::{Client, ClientError, key_path, query_value};
 use serde::Serialize;
-use serde_json::Value;
+use serde::de::IgnoredAny;
+use serde_json::value::to_raw_value;
 use std::cell::{OnceCell, RefCell};
 use std::collections::{BTreeSet, HashMap};
-use std::pin::pin;
 use std::time::{SystemTime, UNIX_EPOCH};
 use tokio::sync::Semaphore;
 use tracing::warn;
@@ -36,123 +39,60 @@ const LISTED_MIN: usize = 100;
 /// in turns, so with many large ones, a busy node or a slow link would finish none of them in time.
 const SENDING_BYTES_MAX: usize = 256 << 10;
 
-#[derive(Default)]
-pub(super) struct Report {
-    pub(super) written: Vec<String>,
-    pub(super) replaced: Vec<String>,
-    pub(super) deleted: Vec<String>,
-    pub(super) admitted_leaves: Vec<String>,
-    pub(super) kept: usize,
-    pub(super) expired: usize,
-    pub(super) refused: usize,
-    pub(super) skipped: usize,
-    pub(super) aborted: AbortedRollouts,
-}
-
-pub(super) struct Restorer {
+pub(super) struct Restorer<'a> {
     client: Client,
-    /// One permit for each byte of [`SENDING_BYTES_MAX`].
-    send_budget: Semaphore,
+    backup: &'a Backup,
     /// The chunks in the file.
     chunks: Chunks,
     options: RestoreOptions,
     prints_json: bool,
+    /// One permit for each byte of [`SENDING_BYTES_MAX`].
+    send_budget: Semaphore,
     /// The node's entries before the first write, if they were listed.
-    listed_entries: OnceCell<HashMap<String, StoredEntry>>,
-    report: RefCell<Report>,
+    listed_entries: OnceCell<HashMap<String, Vec<StoredEntry>>>,
+    progress: RefCell<Option<Progress>>,
+    aborted: RefCell<AbortedRollouts>,
 }
 
-impl Restorer {
-    pub(super) fn new(client: &Client, chunks: Chunks, args: &RestoreArgs) -> Self {
+impl<'a> Restorer<'a> {
+    pub(super) fn new(
+        client: &Client,
+        backup: &'a Backup,
+        options: RestoreOptions,
+        prints_json: bool,
+    ) -> Self {
+        let mut chunks = Chunks::default();
+        for chunk in &backup.chunks {
+            chunks.insert(chunk.clone());
+        }
         Self {
             client: client.clone().reusing_connections(),
-            send_budget: Semaphore::new(SENDING_BYTES_MAX),
+            backup,
             chunks,
-            options: RestoreOptions { overwrites: args.overwrite, is_dry_run: args.dry_run },
-            prints_json: args.target.json,
+            options,
+            prints_json,
+            send_budget: Semaphore::new(SENDING_BYTES_MAX),
             listed_entries: OnceCell::new(),
-            report: RefCell::default(),
+            progress: RefCell::default(),
+            aborted: RefCell::default(),
         }
     }
 
-    pub(super) async fn run(self, lines: Vec<BackupLine>, surplus: Vec<String>) -> anyhow::Result<Report> {
-        let deleted = restore(&self, lines, surplus, self.options).await?;
-        let mut report = Report { deleted, ..self.report.into_inner() };
-        report.written.sort_unstable();
-        report.replaced.sort_unstable();
-        Ok(report)
-    }
-
-    async fn restore_line(&self, line: &BackupLine) -> anyhow::Result<RestoreOutcome> {
-        if let Some(manifest) = line.manifest()
-            && self.will_have_files(line).await?
-        {
-            let remote = RemoteChunks { key: &line.key, client: &self.client };
-            bundles::provide(remote, manifest, &self.chunks, self.options.is_dry_run).await?;
-        }
-        restore_key(self, line, self.options).await
-    }
-
-    /// Returns `true` if the restore writes the line, or if the key already has its files. It may have lost their chunks.
-    async fn will_have_files(&self, line: &BackupLine) -> anyhow::Result<bool> {
-        let preview = RestoreOptions { is_dry_run: true, ..self.options };
-        Ok(match restore_key(self, line, preview).await? {
-            RestoreOutcome::Written | RestoreOutcome::Replaced => true,
-            RestoreOutcome::Kept => {
-                let stored = self.read(&line.key, false).await?.map(BackupLine::from);
-                stored.is_some_and(|stored| stored.manifest() == line.manifest())
-            }
-            RestoreOutcome::Expired => false,
-        })
-    }
-
-    async fn list_entries(&self) -> anyhow::Result<()> {
-        let mut all = HashMap::new();
-        for_each_entry_page(&self.client, "", |entries: Vec<StoredEntry>| {
-            // If concurrent writes gave a key two kinds, reads return the first.
-            for entry in entries {
-                all.entry(entry.key.clone()).or_insert(entry);
-            }
-            Ok(())
-        })
-        .await?;
-        self.listed_entries.get_or_init(|| all);
-        Ok(())
-    }
-
-    /// Adds the result for one key to the report. Fails if its error would affect every remaining key.
-    fn record(
-        &self,
-        key: String,
-        result: anyhow::Result<RestoreOutcome>,
-        line_count: usize,
-    ) -> anyhow::Result<()> {
-        let mut report = self.report.borrow_mut();
-        match result {
-            Ok(RestoreOutcome::Written) => report.written.push(key),
-            Ok(RestoreOutcome::Replaced) => report.replaced.push(key),
-            Ok(RestoreOutcome::Kept) => report.kept += 1,
-            Ok(RestoreOutcome::Expired) => report.expired += 1,
-            Err(error) if ends_restore(&error) => {
-                let subject = if key.starts_with(REVOKED_PREFIX) {
-                    "a revocation".to_owned()
-                } else {
-                    format!("'{key}'")
-                };
-                let is_forbidden = status_of(&error) == Some(StatusCode::FORBIDDEN);
+    pub(super) async fn run(self, surplus: Vec<String>) -> anyhow::Result<(RestoreReport, AbortedRollouts)> {
+        match restore(&self, self.backup, surplus, self.options).await {
+            Ok(report) => Ok((report, self.aborted.into_inner())),
+            Err(Interrupted::Other(cause)) => Err(cause),
+            Err(Interrupted::AtKey { key, changed_count, cause }) => {
+                let subject = if is_reserved(&key) { "a revocation".to_owned() } else { format!("'{key}'") };
+                let is_forbidden = status_of(&cause) == Some(StatusCode::FORBIDDEN);
                 let how = if is_forbidden { "with another token" } else { "again" };
-                let changed = report.written.len() + report.replaced.len();
-                return Err(anyhow!(
-                    "failed to restore {subject}: {}; {changed} of {line_count} keys were written; run the command {how} to resume",
-                    explain(error)
-                ));
-            }
-            Err(error) => {
-                report.refused += 1;
-                warn!(target: "rumormill::backup", "'{key}': {}", explain(error));
+                bail!(
+                    "failed to restore {subject}: {}; {changed_count} of {} keys were written; run the command {how} to resume",
+                    explain(cause),
+                    self.backup.key_count()
+                )
             }
         }
-        Ok(())
     }
 
     async fn send(
@@ -170,21 +110,32 @@ impl Restorer {
             Condition::Always => None,
             other => unreachable!("a restore does not plan {other:?}"),
         };
-        let headers: Vec<_> =
+        let mut headers: Vec<_> =
             precondition.iter().map(|(name, value)| (name.clone(), value.as_str())).collect();
-        let body = body.map(serde_json::value::to_raw_value).transpose()?;
+        headers.push((header::HeaderName::from_static(AS_WRITTEN_HEADER), "true"));
+        let body = body.map(to_raw_value).transpose()?;
         let body_bytes = body.as_ref().map_or(0, |json| json.get().len());
         let _permits = self.send_budget.acquire_many(body_bytes.min(SENDING_BYTES_MAX) as u32).await?;
-        self.client.send_with::<Value>(method, path, &headers, body.as_ref()).await?;
+        self.client.send_with::<IgnoredAny>(method, path, &headers, body.as_ref()).await?;
         Ok(())
     }
 }
 
-impl RestoreTarget for Restorer {
+impl RestoreTarget for Restorer<'_> {
     type Error = anyhow::Error;
 
-    fn is_concurrent_change(error: &anyhow::Error) -> bool {
-        status_of(error) == Some(StatusCode::PRECONDITION_FAILED)
+    const CONCURRENCY: usize = CONCURRENCY;
+
+    fn effect_of(error: &anyhow::Error) -> ErrorEffect {
+        match error.downcast_ref() {
+            Some(ClientError::Refused(problem)) => match problem.status {
+                412 => ErrorEffect::RetriesKey,
+                401 | 403 | 503 => ErrorEffect::EndsRestore,
+                _ => ErrorEffect::RefusesKey,
+            },
+            Some(_) => ErrorEffect::EndsRestore,
+            None => ErrorEffect::RefusesKey,
+        }
     }
 
     fn now_us(&self) -> u64 {
@@ -193,8 +144,17 @@ impl RestoreTarget for Restorer {
     }
 
     async fn begin(&self) -> anyhow::Result<()> {
-        let Err(error) = self.client.send::<Value>(Method::POST, "restores", None::<&()>).await else {
-            return Ok(());
+        let error = match self.client.send::<RestoreStart>(Method::POST, "restores", None::<&()>).await {
+            Ok(start) => {
+                if start.began_epoch == Some(true) {
+                    eprintln!(
+                        "note: this restore begins an epoch: the cluster now holds back nodes whose data is older than its own (see \
+                         `rumormill held`); to fill a node that will join another cluster, start it empty again and use --import"
+                    );
+                }
+                return Ok(());
+            }
+            Err(error) => error,
         };
         match error.status() {
             // A token that may not write fails at the first missing key, with a more specific message.
@@ -208,50 +168,64 @@ impl RestoreTarget for Restorer {
     }
 
     async fn abort_rollouts(&self, keys: &BTreeSet<String>) -> anyhow::Result<()> {
+        // The report, and the deletes that can follow, would otherwise share a line with the progress.
+        self.progress.take();
         let aborted = rollouts::abort(&self.client, keys, self.options.is_dry_run).await?;
         aborts::report(&aborted, self.prints_json)?;
-        let all = &mut self.report.borrow_mut().aborted;
+        let mut all = self.aborted.borrow_mut();
         all.unconfirmed |= aborted.unconfirmed;
         all.rollouts.extend(aborted.rollouts);
         Ok(())
     }
 
-    async fn restore_lines(
-        &self,
-        revocations: Vec<BackupLine>,
-        data: Vec<BackupLine>,
-    ) -> anyhow::Result<usize> {
-        let line_count = revocations.len() + data.len();
-        let progress = Progress::start_counter("restoring", Some(line_count));
-        if line_count >= LISTED_MIN {
-            self.list_entries().await?;
+    async fn prepare_reads(&self, key_count: usize) -> anyhow::Result<()> {
+        self.progress.replace(Some(Progress::start_counter("restoring", Some(key_count))));
+        if key_count < LISTED_MIN {
+            return Ok(());
         }
-        let restore_all = |lines: Vec<BackupLine>| {
-            let results =
-                stream::iter(lines).map(|line| async move { (self.restore_line(&line).await, line.key) });
-            results.buffer_unordered(CONCURRENCY)
-        };
-        let mut results = pin!(restore_all(revocations).chain(restore_all(data)));
-        while let Some((result, key)) = results.next().await {
-            progress.advance(1);
-            self.record(key, result, line_count)?;
-        }
-        Ok(self.report.borrow().refused)
+        let mut all = HashMap::new();
+        for_each_entry_page(&self.client, "", |entries: Vec<StoredEntry>| {
+            for entries_of_key in entries.chunk_by(|a, b| a.key == b.key) {
+                all.insert(entries_of_key[0].key.clone(), entries_of_key.to_vec());
+            }
+            Ok(())
+        })
+        .await?;
+        self.listed_entries.get_or_init(|| all);
+        Ok(())
     }
 
-    async fn read(&self, key: &str, is_retry: bool) -> anyhow::Result<Option<StoredEntry>> {
+    async fn read(&self, key: &BackupKey, is_retry: bool) -> anyhow::Result<Vec<StoredEntry>> {
+        let name = key.name();
         if !is_retry && let Some(listed) = self.listed_entries.get() {
-            return Ok(listed.get(key).cloned());
+            return Ok(listed.get(name).cloned().unwrap_or_default());
         }
-        match self.client.get(&format!("keys/{}", key_path(key))).await {
-            Ok(entry) => Ok(Some(entry)),
-            Err(error) if error.status() == Some(StatusCode::NOT_FOUND) => Ok(None),
+        // Only a listing returns all kinds of a key.
+        if key.has_several_kinds() {
+            let mut page: KeyPage<StoredEntry> =
+                self.client.get(&format!("keys?prefix={}&limit=1", query_value(name))).await?;
+            page.keys.retain(|entry| entry.key == name);
+            return Ok(page.keys);
+        }
+        match self.client.get(&format!("keys/{}", key_path(name))).await {
+            Ok(entry) => Ok(vec![entry]),
+            Err(error) if error.status() == Some(StatusCode::NOT_FOUND) => Ok(Vec::new()),
             Err(error) => Err(error.into()),
         }
     }
 
-    async fn apply(&self, line: &BackupLine, step: RestoreStep) -> anyhow::Result<()> {
-        let path = |collection: &str| format!("{collection}/{}", key_path(&line.key));
+    async fn provide_chunks(&self, key: &str, manifest: ChunkHash) -> anyhow::Result<()> {
+        let remote = RemoteChunks { key, client: &self.client };
+        let mut chunks = self.chunks.clone();
+        remote.download(manifest, &mut chunks).await.map_err(explain_chunk_error)?;
+        if !self.options.is_dry_run {
+            remote.upload(manifest, &chunks, false).await.map_err(explain_chunk_error)?;
+        }
+        Ok(())
+    }
+
+    async fn apply(&self, key: &str, step: RestoreStep) -> anyhow::Result<()> {
+        let path = |collection: &str| format!("{collection}/{}", key_path(key));
         match step {
             RestoreStep::Revoke(token) => {
                 let body = RevokeBody { token: token.to_string() };
@@ -260,14 +234,27 @@ impl RestoreTarget for Restorer {
             RestoreStep::Delete(condition) => {
                 self.send(Method::DELETE, &path("keys"), condition, None::<&()>).await
             }
-            RestoreStep::Set { ttl_ms, condition } => {
-                let kind = if line.kind == Kind::Register { SetKind::Register } else { SetKind::Conflict };
+            RestoreStep::Set { value, is_binary, ttl_ms, condition } => {
                 let mut body = Extended::new(
-                    SetBody { value: line.value.clone(), ttl_ms, kind },
+                    SetBody { value, ttl_ms, kind: SetKind::Register },
                     EntryExtension::default(),
                 );
-                body.extension.binary = line.binary;
+                body.extension.binary = is_binary;
                 self.send(Method::PUT, &path("keys"), condition, Some(&body)).await
+            }
+            RestoreStep::PutAll { values, condition } => {
+                let body =
+                    SetBody { value: Json(to_raw_value(&values)?), ttl_ms: None, kind: SetKind::Conflict };
+                self.send(Method::PUT, &path("keys"), condition, Some(&body)).await
+            }
+            RestoreStep::Append { kind, values, offset } => {
+                let body = AppendBody::new(kind, values, offset);
+                match self.send(Method::POST, &path("restores"), Condition::Always, Some(&body)).await {
+                    Err(error) if status_of(&error) == Some(StatusCode::NOT_FOUND) => bail!(
+                        "this node cannot restore all concurrent writes to this {kind}; upgrade it to 0.6.0 or later"
+                    ),
+                    result => result,
+                }
             }
             RestoreStep::Increment { by, condition } => {
                 self.send(Method::POST, &path("counters"), condition, Some(&CounterBody { by })).await
@@ -283,18 +270,43 @@ impl RestoreTarget for Restorer {
         }
     }
 
+    fn on_key_finished(&self, key: &str, refusal: Option<anyhow::Error>) {
+        if let Some(progress) = &*self.progress.borrow() {
+            progress.advance(1);
+        }
+        if let Some(refusal) = refusal {
+            warn!(target: "rumormill::backup", "'{key}': {}", explain(refusal));
+        }
+    }
+
+    async fn restore_leaves(
+        &self,
+        records: Vec<LeafRecord>,
+        is_dry_run: bool,
+    ) -> anyhow::Result<Vec<String>> {
+        let mut body = LeafRecords::default();
+        body.records = records;
+        body.dry_run = is_dry_run;
+        match self.client.send::<RestoredLeaves>(Method::POST, "leaf-records", Some(&body)).await {
+            Ok(restored) => Ok(restored.admitted),
+            Err(error) => Err(explain_leaf_error(error).context("failed to restore the leaves")),
+        }
+    }
+
     async fn delete_keys(&self, keys: &[String]) -> anyhow::Result<()> {
         delete::delete_keys(&self.client, keys).await?;
         Ok(())
     }
 }
 
-/// Returns `true` for errors of authorisation, readiness and the connection.
-fn ends_restore(error: &anyhow::Error) -> bool {
-    match error.downcast_ref() {
-        Some(ClientError::Refused(problem)) => [401, 403, 503].contains(&problem.status),
-        Some(_) => true,
-        None => false,
+fn explain_chunk_error(error: ChunkError) -> anyhow::Error {
+    match error {
+        ChunkError::Client(error) => error.into(),
+        ChunkError::Missing => anyhow!(
+            "neither the file nor the node has all chunks of this bundle; include its lines named rumormill:rollout:chunk:KEY:HASH, \
+             which backups have since 0.5.0, or deploy the files again"
+        ),
+        error => error.into(),
     }
 }
 

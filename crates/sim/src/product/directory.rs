@@ -36,7 +36,7 @@ impl Directory {
 }
 
 /// The agent does not compute hashes, so a weak one is enough here.
-fn chunk(bytes: &[u8]) -> Chunk {
+pub(super) fn chunk(bytes: &[u8]) -> Chunk {
     let digest = bytes.iter().fold(0, |digest, byte| hash::chain(digest, u64::from(*byte)));
     let hash = ChunkHash(digest.to_le_bytes().repeat(4).try_into().expect("32 bytes"));
     Chunk { hash, bytes: bytes.into() }

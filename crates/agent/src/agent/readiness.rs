@@ -1,0 +1,97 @@
+//! Decides whether a node is *ready*, so that it can receive requests, and whether it is also *complete*, so that a rolling update
+//! can stop the next one.
+
+use super::state::Agent;
+use crate::rebuild::node_that_stops_updates;
+use rumormill_api::{NOT_CHECKED, SyncView};
+use rumormill_core::engine::{Readiness, SyncState};
+use rumormill_core::{Duration, Instant, NodeId};
+
+/// How long after its start a node waits for the first results of its checks. It is three times a check's default timeout.
+const FIRST_CHECKS_WAIT: Duration = Duration::from_secs(15);
+
+/// The reason that a node is not complete.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum NotComplete {
+    #[error("the node has not received all data of its cluster")]
+    LacksData,
+    #[error("the node is waiting for the first results of its health checks")]
+    Unchecked,
+    #[error(
+        "the node started empty and has joined a restored cluster, which holds back {0}; that node has no data directory \
+         or has dismissed the restore, so see `rumormill held` before you restart another"
+    )]
+    HeldDataAtRisk(NodeId),
+}
+
+impl Agent {
+    /// Returns `true` if the node has ended its first sync, so that a missing key does not exist.
+    pub fn has_data(&self) -> bool {
+        self.engine.sync_status().is_ready && !self.awaits_first_copy()
+    }
+
+    /// Returns `Ok` if the node is ready for requests, or else the reason that it is not.
+    pub fn check_ready(&self) -> Result<(), &'static str> {
+        if self.is_draining {
+            return Err("the node is about to leave");
+        }
+        if self.awaits_first_copy() {
+            return Err("the leaf has not received its keys from a hub yet");
+        }
+        // The engine's own timers decide, so that readiness and the gate always agree.
+        Readiness::default().check(&self.engine, Duration::ZERO)
+    }
+
+    pub fn sync_view(&self, now: Instant) -> SyncView {
+        let mut view = SyncView::new(self.engine.sync_status(), now);
+        view.held_by = self.guard.held_by().cloned();
+        // A node that is held back has reached a node.
+        view.no_seed_reached = view.held_by.is_none() && self.engine.has_reached_no_seed();
+        view.may_lack_data =
+            view.no_seed_reached && view.state == SyncState::Synced && self.engine.may_lack_data_of_seeds();
+        if self.awaits_first_copy() {
+            view.state = SyncState::Starting;
+            view.ready = false;
+            view.awaits_hub = true;
+            view.no_seed_reached = self.uplink.as_ref().is_some_and(|uplink| !uplink.is_connected());
+        }
+        view
+    }
+
+    /// Returns `Ok` if a node that is ready is also complete.
+    pub fn check_complete(&mut self, now: Instant) -> Result<(), NotComplete> {
+        let sync = self.sync_view(now);
+        if sync.state != SyncState::Synced || sync.may_lack_data {
+            return Err(NotComplete::LacksData);
+        }
+        // The probe also routes traffic, so the remaining conditions never remove a node that has been complete.
+        let Some(startup) = &self.startup else { return Ok(()) };
+        if startup.was_empty
+            && let Some(held) = node_that_stops_updates(self.engine.state(), now)
+        {
+            return Err(NotComplete::HeldDataAtRisk(held));
+        }
+        if now < startup.began_at + FIRST_CHECKS_WAIT && self.has_unchecked_instance() {
+            return Err(NotComplete::Unchecked);
+        }
+        self.startup = None;
+        Ok(())
+    }
+
+    /// Returns `true` if one of the node's instances is down only because its check has no result yet.
+    pub fn has_unchecked_instance(&self) -> bool {
+        self.registry.instances().any(|instance| instance.service.reason == NOT_CHECKED)
+    }
+
+    /// Ends the startup of a complete node, even if no client probes it.
+    pub(crate) fn advance_startup(&mut self, now: Instant) {
+        if self.startup.is_some() {
+            let _ = self.check_complete(now);
+        }
+    }
+
+    /// Returns `true` for a leaf that has not copied its keys yet.
+    fn awaits_first_copy(&self) -> bool {
+        self.uplink.as_ref().is_some_and(|uplink| uplink.grant().is_none())
+    }
+}
