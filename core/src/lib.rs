@@ -6,6 +6,34 @@
 //!
 //! On tokio, `rumormill-node` is such a driver, with encryption and a disk.
 //!
+//! # The design
+//!
+//! The engine follows Riak Core's gossip, and has four parts that you can replace or tune. The example `strategies` uses all
+//! four, and prints a comparison: `cargo run -p rumormill-core --example strategies`.
+//!
+//! **The state** is any type that implements [`State`]. Two nodes compare their states, and each merges what it lacks. The merge
+//! must give the same result in any order. You write through [`Engine::write`]. [`Store`] is a ready-made state with keys.
+//!
+//! **The transport** is your own loop, and not a trait. For each [`Output`], it opens a link, sends a frame or closes a link. It
+//! passes whatever arrives to the engine as an [`Input`]. [The example below](#example) is a whole transport.
+//!
+//! **The strategy** selects the peers. With [`Strategy::Random`], a node compares its state with a few random members in each
+//! round. That survives any loss, but takes several rounds. With [`Strategy::Tree`], it forwards each write to its children in a
+//! tree immediately. That takes a few hops, but does not repair a lost write. The default, [`Strategy::Hybrid`], both forwards
+//! and compares.
+//!
+//! **The token bucket** limits the rate of gossip. A node without tokens defers its updates and combines them, so the limit delays
+//! writes without losing them.
+//!
+//! ```
+//! use rumormill_core::{EngineConfig, LimiterConfig, NodeId, Strategy};
+//!
+//! let mut config = EngineConfig::new("demo", NodeId::new("alpha").unwrap());
+//! config.tuning.strategy = Strategy::Tree;
+//! config.tuning.limiter = LimiterConfig::Bucket { capacity: 2, refill_per_s: 5, reserve: 0 };
+//! assert!(config.tuning.check().is_ok());
+//! ```
+//!
 //! # By task
 //!
 //! | To | Use |

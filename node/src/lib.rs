@@ -107,7 +107,9 @@ pub use tools::{maelstrom, manual};
 pub use builder::{LogControl, Node, NodeBuilder, StartError};
 pub use checks::policy::{CheckNetwork, InvalidCheckNetwork};
 pub use cluster::Updates;
-pub use handle::{ForgetNodeError, JoinError, LogError, NodeHandle, ReadError, Stopped, TuneError};
+pub use handle::{
+    ClusterKeyError, ForgetNodeError, JoinError, LogError, NodeHandle, ReadError, Stopped, TuneError,
+};
 pub use http::{HostName, InvalidOrigin, Origin};
 pub use net::address::{InvalidAddress, OutOfReach, join_address};
 pub use net::connector::{Connector, InvalidCaFile};

@@ -26,6 +26,18 @@ axum = { version = "0.8", default-features = false, features = ["http1", "tokio"
 serde = { version = "1", features = ["derive"] }
 tokio = { version = "1", features = ["macros", "rt-multi-thread", "signal"] }
 
+# Only the nightly test of serde's data model uses these.
+rumormill-core = { path = 'NODE/../core', optional = true }
+serde_json = { version = "1", features = ["preserve_order"], optional = true }
+
+[features]
+preserve_order = ["dep:rumormill-core", "dep:serde_json"]
+
+[[test]]
+name = "data_model"
+path = 'NODE/tests/node/library/data_model.rs'
+required-features = ["preserve_order"]
+
 # Equal settings let cargo reuse the workspace's build of most dependencies.
 [profile.dev]
 debug = false
@@ -40,7 +52,13 @@ pub(crate) fn check(project: &Project) -> Result<()> {
     let directory = project.target().join("dependent");
     write_dependent(project.root(), &directory)?;
     process::run(test_command(project, &directory).arg("--lib"))?;
-    process::run(test_command(project, &directory).arg("--doc"))
+    process::run(test_command(project, &directory).arg("--doc"))?;
+    if std::env::var_os("RUMORMILL_NIGHTLY").is_some() {
+        process::run(
+            test_command(project, &directory).args(["--features=preserve_order", "--test=data_model"]),
+        )?;
+    }
+    Ok(())
 }
 
 fn test_command(project: &Project, directory: &Path) -> Command {

@@ -10,6 +10,7 @@
 mod function;
 mod error;
 mod fields;
+mod unchanged;
 mod siblings;
 mod register;
 mod laws;
@@ -19,4 +20,4 @@ pub use function::Merge;
 pub use laws::assert_merge_laws;
 pub use register::MergeRegister;
 #[doc(hidden)]
-pub use siblings::{UnknownFields, encode, merge_into};
+pub use siblings::{UnknownFields, apply_update, encode, merge_all, merge_for_update};

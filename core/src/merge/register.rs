@@ -2,11 +2,14 @@
 
 use super::error::MergeError;
 use super::function::Merge;
-use super::siblings::{UnknownFields, encode, merge_into};
+use super::siblings::{UnknownFields, apply_update, encode, merge_all};
 use crate::engine::Engine;
 use crate::store::{Key, Kind, Store, WriteError};
 use crate::time::Instant;
+use alloc::boxed::Box;
+use alloc::vec::Vec;
 use core::marker::PhantomData;
+use serde_json::value::RawValue;
 
 /// A key whose value is a `T`.
 ///
@@ -52,10 +55,12 @@ impl<T: Merge> MergeRegister<T> {
     /// # Errors
     /// Fails if a value cannot be decoded, or if the key contains another kind of value.
     pub fn get(&self, store: &Store) -> Result<T, MergeError> {
-        self.merge_values(store, UnknownFields::Discard)
+        merge_all(&self.stored_values(store)?)
     }
 
     /// Applies `change` to the merged value, and replaces the stored values with the outcome. Returns the result of `change`.
+    ///
+    /// If `change` leaves the value as it was, nothing is written, unless the key is absent or a stored field is discarded.
     ///
     /// # Errors
     /// Fails like [`get`](Self::get), if a stored value has a field that `T` lacks, or if the outcome exceeds 64 KiB.
@@ -65,24 +70,19 @@ impl<T: Merge> MergeRegister<T> {
         change: impl FnOnce(&mut T) -> R,
         now: Instant,
     ) -> Result<R, MergeError> {
-        let mut value = self.merge_values(engine.state(), self.unknown_fields)?;
-        let result = change(&mut value);
-        let encoded = encode(&value)?;
-        if engine.state().values(&self.key) != [&encoded] {
-            engine.put(&self.key, encoded, None, now)?;
+        let stored = self.stored_values(engine.state())?;
+        let (result, changed) = apply_update(&stored, self.unknown_fields, change)?;
+        if let Some(value) = changed {
+            engine.put(&self.key, encode(&value)?, None, now)?;
         }
         Ok(result)
     }
 
-    fn merge_values(&self, store: &Store, unknown_fields: UnknownFields) -> Result<T, MergeError> {
+    fn stored_values(&self, store: &Store) -> Result<Vec<Box<RawValue>>, MergeError> {
         let mut kinds = store.get(&self.key).map(|reading| reading.kind());
         if let Some(existing) = kinds.find(|kind| *kind != Kind::MultiValue) {
             return Err(WriteError::WrongKind { key: self.key.clone(), existing }.into());
         }
-        let mut merged = T::default();
-        for value in store.values(&self.key) {
-            merge_into(&mut merged, &value.to_raw(), unknown_fields)?;
-        }
-        Ok(merged)
+        Ok(store.values(&self.key).iter().map(|value| value.to_raw()).collect())
     }
 }

@@ -146,6 +146,9 @@ pub struct DecodeError;
 /// seen exactly the writes that the two inputs had seen. (Shapiro et al., "Conflict-Free Replicated Data
 /// Types", 2011, §3; for deltas, Almeida et al., "Delta State Replicated Data Types", 2018.)
 ///
+/// The first eight methods are required, and the others have defaults. `examples/strategies.rs` implements a counter, and
+/// [`Text`](crate::Text) a register. Write to a state with [`Engine::write`](crate::Engine::write).
+///
 /// For a value of at most 64 KiB, [`Merge`](crate::Merge) needs only one method, and also works on a native node.
 ///
 /// Digests and deltas are encoded with [postcard], which stores no field names. Their types must be the same on all nodes, and
@@ -162,27 +165,12 @@ pub trait State: Sized {
     /// Returns the state's hash and write count, which replicas compare to detect differences.
     fn version(&self) -> Version;
 
-    /// Returns the writer IDs from which this state has seen writes, or an empty list if the state contains
-    /// no data.
-    ///
-    /// Nodes of unrelated clusters have no writer IDs in common, so the engine uses this list to detect that
-    /// two clusters have merged. The default implementation disables that check.
-    fn writers(&self) -> Vec<&Writer> {
-        Vec::new()
-    }
-
     /// Returns a digest: a description of the writes that this state has seen. A peer responds to it with the
     /// missing writes.
     ///
     /// `theirs` is the peer's digest, if it is known. The state can use it to add detail where the two states
     /// may differ.
     fn digest(&mut self, theirs: Option<&Self::Digest>) -> Self::Digest;
-
-    /// Like [`digest`](Self::digest), but may omit writer IDs that have no recent writes. The engine calls it
-    /// only for peers that support such digests.
-    fn brief_digest(&mut self, theirs: Option<&Self::Digest>) -> Self::Digest {
-        self.digest(theirs)
-    }
 
     /// Returns the causal order of this state relative to the state that produced `theirs`.
     fn compare(&self, theirs: &Self::Digest) -> Comparison;
@@ -192,6 +180,47 @@ pub trait State: Sized {
     /// Returns `None` if the digest has too little detail. The engine then responds with this state's own
     /// digest.
     fn delta(&self, theirs: &Self::Digest, now: Instant) -> Option<Part<Self::Delta>>;
+
+    /// Merges a delta from another node. Deltas may be delayed, reordered or duplicated.
+    ///
+    /// If the delta contained anything new, return that in [`Merged::news`], with the IDs of its writes. The engine forwards
+    /// nothing else, so without it a write stops after one hop and waits for anti-entropy. For a delta that changes nothing, return
+    /// [`Merged::default`], or it could circulate forever. Each entry of [`Merged::changes`] becomes an event.
+    ///
+    /// If `only` is set, the sender is a client that may submit only its own writes. Only writes with that
+    /// writer ID may then be accepted.
+    fn merge(
+        &mut self,
+        delta: Self::Delta,
+        only: Option<&Writer>,
+        now: Instant,
+    ) -> Result<Merged<Self::Delta>, InvalidDelta>;
+
+    /// Updates a delta in a send queue. Subtracts the time that it has `waited` from any TTLs in it, and then
+    /// coalesces `more` into it.
+    fn join(waiting: &mut Self::Delta, waited: Duration, more: Option<Self::Delta>);
+
+    /// Serializes the whole state, for a driver that saves it. The engine does not call this.
+    fn marshal(&self) -> Vec<u8>;
+
+    /// Restores a state from the output of [`marshal`](Self::marshal). The state makes its new writes under
+    /// the writer ID `writer`, which must not have been used before.
+    fn unmarshal(bytes: &[u8], writer: Writer) -> Result<Self, DecodeError>;
+
+    /// Returns the writer IDs from which this state has seen writes, or an empty list if the state contains
+    /// no data.
+    ///
+    /// Nodes of unrelated clusters have no writer IDs in common, so the engine uses this list to detect that
+    /// two clusters have merged. The default implementation disables that check.
+    fn writers(&self) -> Vec<&Writer> {
+        Vec::new()
+    }
+
+    /// Like [`digest`](Self::digest), but may omit writer IDs that have no recent writes. The engine calls it
+    /// only for peers that support such digests.
+    fn brief_digest(&mut self, theirs: Option<&Self::Digest>) -> Self::Digest {
+        self.digest(theirs)
+    }
 
     /// Like [`delta`](Self::delta), but aims at no more than `bytes_max` bytes, so that a slow link delivers the result soon.
     /// The default implementation ignores that limit.
@@ -230,17 +259,6 @@ pub trait State: Sized {
         let _ = (theirs, with_deletes);
         0
     }
-
-    /// Merges a delta from another node. Deltas may be delayed, reordered or duplicated.
-    ///
-    /// If `only` is set, the sender is a client that may submit only its own writes. Only writes with that
-    /// writer ID may then be accepted.
-    fn merge(
-        &mut self,
-        delta: Self::Delta,
-        only: Option<&Writer>,
-        now: Instant,
-    ) -> Result<Merged<Self::Delta>, InvalidDelta>;
 
     /// Merges a repair delta during the node's first sync.
     ///
@@ -298,17 +316,6 @@ pub trait State: Sized {
         let _ = delta;
         false
     }
-
-    /// Updates a delta in a send queue. Subtracts the time that it has `waited` from any TTLs in it, and then
-    /// coalesces `more` into it.
-    fn join(waiting: &mut Self::Delta, waited: Duration, more: Option<Self::Delta>);
-
-    /// Serializes the whole state.
-    fn marshal(&self) -> Vec<u8>;
-
-    /// Restores a state from the output of [`marshal`](Self::marshal). The state makes its new writes under
-    /// the writer ID `writer`, which must not have been used before.
-    fn unmarshal(bytes: &[u8], writer: Writer) -> Result<Self, DecodeError>;
 
     /// Called when a message arrives from a peer.
     ///

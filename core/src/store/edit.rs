@@ -170,10 +170,14 @@ impl Store {
     pub fn remove(&mut self, key: &Key, element: &Value, now: Instant) -> Result<(bool, Merged), WriteError> {
         self.check_kind(key, Kind::Set)?;
         let place = Place::of_element(key, element);
-        let was_in = self.is_live_set_element(&place);
+        let mut live_places = self.reordered_elements(key, element);
+        if self.is_live_set_element(&place) {
+            live_places.push(place.clone());
+        }
+        let was_in = !live_places.is_empty();
         let mut edit = self.begin_edit(now);
-        if was_in {
-            self.write_tombstone(&mut edit, &place);
+        for live in &live_places {
+            self.write_tombstone(&mut edit, live);
         }
         self.supersede_estimated_tombstones(&mut edit, self.dots_of_entry(&place));
         let tombstones = self.dots_of_entry(&place);

@@ -312,7 +312,7 @@ impl ValidatedChange {
 
 /// Returns `true` if the outcome of a write depends on the stored data. A condition would be tested against a
 /// missing value, and a removal affects only the writes that the node has already received.
-pub(crate) fn depends_on_stored_data(change: &ValidatedChange, condition: &Condition) -> bool {
+pub fn depends_on_stored_data(change: &ValidatedChange, condition: &Condition) -> bool {
     *condition != Condition::Always
         || matches!(change, ValidatedChange::Delete | ValidatedChange::Remove(_) | ValidatedChange::Append(_))
 }

@@ -11,7 +11,6 @@ pub const AS_WRITTEN_HEADER: &str = "rumormill-as-written";
 /// The response of `POST restores`.
 #[non_exhaustive]
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct RestoreStart {
     /// Whether this request has begun an epoch, so that the cluster now holds back older nodes. Null before version 0.6.0.
     pub began_epoch: Option<bool>,

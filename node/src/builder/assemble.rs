@@ -183,6 +183,7 @@ impl NodeBuilder {
             local_addr: location.local_addr,
             zone_tag: self.zone_tag_name().to_owned(),
             requires_seed: self.is_seed_required() || self.leaf.is_some(),
+            started_at: tokio::time::Instant::now(),
             fleet_keys: self.fleet_keys.clone().map(|keys| FleetKeys::new(keys, self.cluster_name())),
             mirrored_scope: self.leaf.is_some().then(|| driver.logic.mirrored_scope.subscribe()),
             caller: caller.clone(),

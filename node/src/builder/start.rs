@@ -28,6 +28,11 @@ impl NodeBuilder {
     /// Binds the port and starts the node on the current tokio runtime. The node runs until
     /// [`NodeHandle::shutdown`] is called or the runtime shuts down.
     ///
+    /// This does not wait for the cluster's data, but [reads do](NodeHandle#a-starting-node).
+    ///
+    /// # Cancel safety
+    /// If the future is dropped, a background task can keep the data directory locked for a moment. An immediate retry then fails.
+    ///
     /// # Errors
     /// Fails if a setting is invalid, the address cannot be bound, or the data directory cannot be opened.
     pub async fn start(self) -> Result<NodeHandle, StartError> {

@@ -3,6 +3,7 @@
 mod key_locks;
 mod node_handle;
 mod session;
+mod startup;
 mod reads;
 mod writes;
 pub(crate) mod acks;
@@ -23,6 +24,7 @@ pub use node_handle::NodeHandle;
 pub use reads::ReadError;
 pub use rumormill_agent::{ForgetNodeError, Stopped};
 pub use settings::{LogError, TuneError};
+pub use startup::ClusterKeyError;
 
 pub(crate) use membership::MemberRequestError;
 pub(crate) use node_handle::NodeShared;

@@ -22,8 +22,30 @@ pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// A handle to a running node.
 ///
+/// Most programs need only these ten methods:
+///
+/// | Method | Purpose |
+/// |---|---|
+/// | [`set_as`](Self::set_as) | Writes a value |
+/// | [`get_as`](Self::get_as) | Reads it |
+/// | [`watch_value_or`](Self::watch_value_or) | Keeps a value up to date, with a default |
+/// | [`shared`](Self::shared) | Updates a value whose concurrent versions are merged |
+/// | [`register_service`](Self::register_service) | Publishes this instance |
+/// | [`watch_shards`](Self::watch_shards) | Divides work among the instances |
+/// | [`rate_limit`](Self::rate_limit) | Limits requests across the cluster |
+/// | [`check_cluster_key`](Self::check_cluster_key) | Detects a wrong cluster key at startup |
+/// | [`leave`](Self::leave) | Hands off unreplicated writes, and leaves the cluster |
+/// | [`shutdown`](Self::shutdown) | Stops the node |
+///
 /// Cloning is cheap, and all clones refer to the same node. Dropping the handles does not stop the node; call
 /// [`NodeHandle::shutdown`] for that.
+///
+/// # A starting node
+///
+/// A node does not report a key as absent while its first sync can still deliver that key. It returns a key that it has
+/// immediately. A read of a missing key, and a listing, wait until the node is [ready](Self::ready), for at most 15 s after its start,
+/// and then respond from the data that has arrived. Conditional writes and deletes wait for as long, but at least 5 s, and then fail.
+/// If a first sync can take longer, call [`ready`](Self::ready) first.
 #[derive(Debug, Clone)]
 pub struct NodeHandle(pub(crate) Arc<NodeShared>, Option<Arc<str>>);
 
@@ -34,6 +56,7 @@ pub(crate) struct NodeShared {
     pub(crate) local_addr: SocketAddr,
     pub(crate) zone_tag: String,
     pub(crate) requires_seed: bool,
+    pub(crate) started_at: tokio::time::Instant,
     /// `None` unless the node is a hub.
     pub(crate) fleet_keys: Option<FleetKeys>,
     /// The keys that the node has copied. `None` unless it is a leaf.

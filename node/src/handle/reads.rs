@@ -39,7 +39,7 @@ impl NodeHandle {
     }
 
     /// Returns the value of a key: for example a register's value or a counter's sum. Returns `None` if the
-    /// key does not exist or is invalid.
+    /// key does not exist or is invalid. [A starting node](Self#a-starting-node) first waits for a missing key.
     ///
     /// # Errors
     /// Fails if the node has stopped.
@@ -47,7 +47,7 @@ impl NodeHandle {
         Ok(self.entry(key).await?.map(|entry| entry.value))
     }
 
-    /// Returns the value of a key, deserialised as `T`.
+    /// Returns the value of a key, deserialised as `T`. [A starting node](Self#a-starting-node) first waits for a missing key.
     ///
     /// ```
     /// # use rumormill_node::Node;
@@ -64,7 +64,7 @@ impl NodeHandle {
     /// # Errors
     /// Fails if the value cannot be deserialised as `T`, or if the node has stopped.
     pub async fn get_as<T: DeserializeOwned>(&self, key: &str) -> Result<Option<T>, ReadError> {
-        let entry = self.entry_view(key).await?;
+        let entry = self.entry_after_first_sync(key).await?;
         Ok(entry.map(|entry| serde_json::from_str(entry.value.0.get())).transpose()?)
     }
 
@@ -73,7 +73,19 @@ impl NodeHandle {
     /// # Errors
     /// Fails if the node has stopped.
     pub async fn entry(&self, key: &str) -> Result<Option<EntryView>, Stopped> {
-        Ok(self.entry_view(key).await?.map(to_entry_view))
+        Ok(self.entry_after_first_sync(key).await?.map(to_entry_view))
+    }
+
+    /// Returns the entry for a key. If the first sync may still deliver a missing one, waits for that.
+    async fn entry_after_first_sync(&self, key: &str) -> Result<Option<Entry>, Stopped> {
+        // The sync can end between the read and its response.
+        let was_ready = self.has_been_ready();
+        let entry = self.entry_view(key).await?;
+        if entry.is_some() || was_ready || Key::new(key).is_err() {
+            return Ok(entry);
+        }
+        self.wait_before_read().await;
+        self.entry_view(key).await
     }
 
     /// Returns the entry for a key in the form that the HTTP API sends.

@@ -3,7 +3,9 @@
 use super::node_handle::NodeHandle;
 use rumormill_agent::convert::{Entry, to_entry_view};
 use rumormill_agent::request::WriteKey;
-use rumormill_agent::write::{Change, ChangeError, Condition, ValidatedChange, Written};
+use rumormill_agent::write::{
+    Change, ChangeError, Condition, ValidatedChange, Written, depends_on_stored_data, parse_client_key,
+};
 #[cfg(doc)]
 use rumormill_agent::write::{TTL_MAX, TTL_MIN};
 use rumormill_api::EntryView;
@@ -180,7 +182,12 @@ impl NodeHandle {
         change: Change,
         condition: Condition,
     ) -> Result<Written, ChangeError> {
-        let (changed, entry) = self.change_client_key(key, change.try_into()?, condition).await?;
+        let change = ValidatedChange::try_from(change)?;
+        if depends_on_stored_data(&change, &condition) {
+            parse_client_key(key)?;
+            self.wait_before_request().await;
+        }
+        let (changed, entry) = self.change_client_key(key, change, condition).await?;
         Ok(Written { changed, entry: entry.map(to_entry_view) })
     }
 

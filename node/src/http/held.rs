@@ -52,7 +52,7 @@ pub(super) fn routes() -> Routes {
 /// Send it before the first write. The cluster then holds back nodes whose data is older than the cluster itself.
 /// With a scoped token, the request succeeds without that effect.
 #[utoipa::path(post, path = "/restores", tag = "store", responses(
-    (status = 200, description = "The restore can begin", body = inline(RestoreStart)),
+    (status = 200, description = "The restore can begin. The field `began_epoch` is true if this request has begun an epoch", body = Object),
 ))]
 async fn begin_restore(reader: ScopedReader) -> Result<Json<RestoreStart>, Failure> {
     let request = BeginRestore { is_scoped: reader.scope().is_limited() };

@@ -105,11 +105,13 @@ impl KeyScan {
 }
 
 impl NodeHandle {
-    /// Returns the entries whose key starts with `prefix`, ordered by key.
+    /// Returns the entries whose key starts with `prefix`, ordered by key. [A starting node](Self#a-starting-node) first waits for
+    /// its keys.
     ///
     /// # Errors
     /// Fails if the node has stopped.
     pub async fn keys(&self, prefix: &str) -> Result<Vec<EntryView>, Stopped> {
+        self.wait_before_read().await;
         let reader = ScopedReader::unrestricted(self);
         let mut scan = KeyScan::new(&reader, reader.select(prefix)).allow_unmirrored();
         let mut entries = Vec::new();

@@ -11,9 +11,14 @@ const ADDRESSES_MAX: usize = 16;
 /// Age from which an error is omitted. A seed that is still needed is dialled several times in that period.
 const AGE_MAX: Duration = Duration::from_secs(120);
 
-/// The errors, most recent first.
 #[derive(Debug, Default)]
-pub(crate) struct DialErrors(VecDeque<FailedDial>);
+pub(crate) struct DialErrors {
+    /// Most recent first.
+    recent: VecDeque<FailedDial>,
+    /// The latest address that has rejected this node's credentials, and the reason.
+    rejection: Option<(Address, String)>,
+    has_been_accepted: bool,
+}
 
 #[derive(Debug)]
 struct FailedDial {
@@ -35,22 +40,35 @@ impl DialErrors {
             return;
         }
         self.remove(address);
-        if self.0.len() == ADDRESSES_MAX {
-            let oldest_member = self.0.iter().rposition(|failed| !engine.is_seed(&failed.address));
-            self.0.remove(oldest_member.unwrap_or(ADDRESSES_MAX - 1));
+        if self.recent.len() == ADDRESSES_MAX {
+            let oldest_member = self.recent.iter().rposition(|failed| !engine.is_seed(&failed.address));
+            self.recent.remove(oldest_member.unwrap_or(ADDRESSES_MAX - 1));
         }
         let reason = reason.replace(char::is_control, " ");
-        self.0.push_front(FailedDial { address: address.clone(), reason, failed_at: now });
+        self.recent.push_front(FailedDial { address: address.clone(), reason, failed_at: now });
+    }
+
+    pub(super) fn record_rejection(&mut self, address: &Address, reason: &str) {
+        self.rejection = Some((address.clone(), reason.to_owned()));
+    }
+
+    pub(super) fn on_accepted_by_peer(&mut self) {
+        self.has_been_accepted = true;
+    }
+
+    /// Returns the latest rejection of this node's credentials, unless any peer has accepted them.
+    pub(crate) fn rejection(&self) -> Option<&(Address, String)> {
+        if self.has_been_accepted { None } else { self.rejection.as_ref() }
     }
 
     pub(super) fn remove(&mut self, address: &Address) {
-        self.0.retain(|failed| failed.address != *address);
+        self.recent.retain(|failed| failed.address != *address);
     }
 
     /// Returns the recent errors, except those of the members that have connected to this node since.
     pub(super) fn views<S: State>(&self, engine: &Engine<S>, now: Instant) -> Vec<DialErrorView> {
         let mut views = Vec::new();
-        for failed in &self.0 {
+        for failed in &self.recent {
             let (url, _) = split_pinned_ip(failed.address.as_str());
             let peers = engine.linked_peers();
             let mut addresses =

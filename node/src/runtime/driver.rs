@@ -10,7 +10,7 @@ use crate::net::connector::Connector;
 use crate::net::faults::Faults;
 use crate::net::link::{
     self, CloseConditions, DialError, Dialler, LinkCommands, LinkEnd, LinkEvent, LinkOpener,
-    OutboundConnection,
+    OutboundConnection, Rejection,
 };
 use crate::net::progress::ReadProgress;
 use crate::observability::floods::LogThrottle;
@@ -197,7 +197,7 @@ pub(crate) struct Driver<L> {
     /// `None` if links use the network.
     pub(crate) link_opener: Option<LinkOpener>,
     pub(crate) scheduling: Scheduling,
-    pub(super) dial_errors: DialErrors,
+    pub(crate) dial_errors: DialErrors,
     stuck_timer_watchdog: Watchdog,
     log_throttle: LogThrottle,
     faults: Option<Faults>,
@@ -403,10 +403,15 @@ impl<L: Logic> Driver<L> {
                     self.logic.handle(Input::LinkClosed { link, refusal }, now);
                 }
             }
-            LinkEvent::Down { link, failure, reason, is_refused } => {
+            LinkEvent::Down { link, failure, reason, rejection } => {
                 // The engine no longer knows a link that it has closed in the meantime.
                 if let Some(line) = self.links.remove(&link) {
-                    log::link_lost(self.engine(), &line.remote_addr, &reason, is_refused);
+                    log::link_lost(self.engine(), &line.remote_addr, &reason, rejection.is_some());
+                    if rejection == Some(Rejection::Credentials)
+                        && let Some(address) = &line.dialled_address
+                    {
+                        self.dial_errors.record_rejection(address, &reason);
+                    }
                     self.record_dial_error(&line, &reason);
                     let down = match failure {
                         Some(failure) => Input::LinkFailed { link, failure, reason },
@@ -508,9 +513,9 @@ impl<L: Logic> Driver<L> {
                         .await;
                     }
                 }
-                Err(DialError { failure, reason, is_rejected_by_peer: is_refused }) => {
+                Err(DialError { failure, reason, rejection }) => {
                     let _ = reports
-                        .send(LinkEvent::Down { link, failure, reason: reason.into(), is_refused })
+                        .send(LinkEvent::Down { link, failure, reason: reason.into(), rejection })
                         .await;
                 }
             }
@@ -532,6 +537,9 @@ impl<L: Logic> Driver<L> {
                         debug!(target: log::TARGET, %node, ?event, "a member or a service changed");
                     } else {
                         log::engine_event(node, &event);
+                    }
+                    if matches!(&event, Event::Member { id, .. } if id != node) {
+                        self.dial_errors.on_accepted_by_peer();
                     }
                     self.record_exit_reason(&event);
                     self.logic.on_event(event, now);

@@ -52,6 +52,17 @@ impl ClusterBuilder {
     /// # Panics
     /// Panics if a node's settings are invalid, or if `count` exceeds 254.
     pub async fn start(self, count: usize) -> Cluster {
+        let cluster = self.start_without_waiting(count);
+        cluster.converged().await;
+        cluster
+    }
+
+    /// Starts `count` nodes, and returns while they are still starting, as [`NodeBuilder::start`](crate::NodeBuilder::start) does.
+    /// To test a start beside nodes that already have data, use [`Cluster::add_node`].
+    ///
+    /// # Panics
+    /// Panics like [`start`](Self::start), and outside a tokio runtime.
+    pub fn start_without_waiting(self, count: usize) -> Cluster {
         let network = Network::new(self.seed);
         let cluster = Cluster {
             settings: self,
@@ -62,7 +73,6 @@ impl ClusterBuilder {
         for _ in 0..count {
             cluster.add_node_to(count);
         }
-        cluster.converged().await;
         cluster
     }
 }
@@ -229,12 +239,15 @@ impl Cluster {
         node
     }
 
-    /// Returns some other nodes that accept links, and prefers those that have not crashed.
+    /// Returns some other nodes that accept links, and prefers those that are running.
     fn seeds_of(&self, index: usize, node_count: usize) -> Vec<usize> {
         let mut seeds: Vec<usize> = (0..node_count.min(NODES_MAX)).filter(|other| *other != index).collect();
+        let nodes = self.nodes();
+        let has_left =
+            |seed: usize| nodes.get(seed).is_some_and(|node| node.0.exit_reason.borrow().is_some());
         let network = self.network.state();
         seeds.retain(|seed| network.hosts.get(seed).is_none_or(|host| host.listener.is_some()));
-        seeds.sort_by_key(|seed| !network.hosts.contains_key(seed));
+        seeds.sort_by_key(|seed| !network.hosts.contains_key(seed) || has_left(*seed));
         seeds.truncate(SEEDS_MAX);
         seeds
     }

@@ -132,7 +132,7 @@ impl Endpoint {
 
     async fn report_down(&self, failure: LinkFailure, reason: &'static str) {
         let failure = Some(failure);
-        self.report(LinkEvent::Down { link: self.link, failure, reason: reason.into(), is_refused: false })
+        self.report(LinkEvent::Down { link: self.link, failure, reason: reason.into(), rejection: None })
             .await;
     }
 }

@@ -15,6 +15,8 @@ use std::time::Duration;
 impl NodeHandle {
     /// Sets a register to the JSON form of `value`. Read it with [`get_as`](Self::get_as) or [`watch_value`](Self::watch_value).
     ///
+    /// A value that survives `serde_json` survives the register. JSON itself turns infinity, NaN and `Some(None)` into `null`.
+    ///
     /// # Errors
     /// Fails if `value` cannot be serialised, and otherwise like [`set`](Self::set).
     pub async fn set_as<T: Serialize + ?Sized>(&self, key: &str, value: &T) -> Result<(), ValueError> {
@@ -36,6 +38,8 @@ impl NodeHandle {
 
     /// Waits until the node is [ready](Self::ready), loads the value of a key, and keeps it up to date. The value is `None` while
     /// the key does not exist.
+    ///
+    /// A separate task updates the watch, so it can lag briefly behind a write, even on this node.
     ///
     /// If a later value is not a `T`, the watch keeps the last good one, logs a warning and reports an [error](Watched::error).
     ///
@@ -92,7 +96,7 @@ impl NodeHandle {
         let key = Key::new(key)?;
         let json = to_raw_value(value)
             .map_err(|error| ValueError::Serialize { key: key.clone(), reason: error.to_string() })?;
-        let value = Value::raw(&json).map_err(ChangeError::from)?;
+        let value = Value::raw_as_written(&json).map_err(ChangeError::from)?;
         self.change_client_key(key.as_str(), ValidatedChange::set(value, ttl)?, Condition::Always).await?;
         Ok(())
     }

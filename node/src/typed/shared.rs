@@ -6,7 +6,9 @@ use super::watched::Watched;
 use crate::handle::NodeHandle;
 use rumormill_agent::convert::Entry;
 use rumormill_agent::write::{ChangeError, Condition, ValidatedChange};
-use rumormill_core::merge::{Merge, MergeError, UnknownFields, encode, merge_into};
+use rumormill_core::merge::{
+    Merge, MergeError, UnknownFields, apply_update, encode, merge_all, merge_for_update,
+};
 use rumormill_core::store::{Key, Kind, WriteError};
 use serde_json::value::RawValue;
 use std::fmt;
@@ -66,6 +68,8 @@ impl<T: Merge> Shared<T> {
 
     /// Applies `change` to the merged value, stores the outcome, and returns the result of `change`.
     ///
+    /// If `change` leaves the value as it was, nothing is written, unless the key is absent or a stored field is discarded.
+    ///
     /// The updates of a key on one node run one at a time, and `change` runs once. A value that arrives from another node in
     /// the meantime is merged into the outcome. If `change` or the merge function panics, nothing is written.
     ///
@@ -82,18 +86,12 @@ impl<T: Merge> Shared<T> {
         // Two local updates must not start from the same value: a merge could not tell two increments from one.
         let _turn = self.node.0.update_locks.lock(&key).await;
 
-        let mut value = T::default();
         let mut entry = self.node.entry_view(&self.key).await?;
         let mut siblings = parse_siblings(&key, entry.as_ref()).map_err(merge_error)?;
-        for sibling in &siblings {
-            merge_into(&mut value, sibling, self.unknown_fields).map_err(merge_error)?;
-        }
-        let result = change(&mut value);
+        let (result, changed) = apply_update(&siblings, self.unknown_fields, change).map_err(merge_error)?;
+        let Some(mut value) = changed else { return Ok(result) };
         loop {
             let encoded = encode(&value).map_err(merge_error)?;
-            if matches!(&siblings[..], [only] if only.get() == encoded.to_raw().get()) {
-                return Ok(result);
-            }
             let condition = entry.map_or(Condition::Absent, |entry| Condition::OneOf(vec![entry.version]));
             match self.node.change_client_key(&self.key, ValidatedChange::Put(encoded), condition).await {
                 Ok(_) => return Ok(result),
@@ -105,7 +103,7 @@ impl<T: Merge> Shared<T> {
             // Merging a known value again would undo what `change` has removed.
             let is_new = |sibling: &RawValue| siblings.iter().all(|known| known.get() != sibling.get());
             for sibling in latest.iter().filter(|sibling| is_new(sibling)) {
-                merge_into(&mut value, sibling, self.unknown_fields).map_err(merge_error)?;
+                merge_for_update(&mut value, sibling, self.unknown_fields).map_err(merge_error)?;
             }
             siblings = latest;
         }
@@ -147,11 +145,8 @@ impl<T> fmt::Debug for Shared<T> {
 
 fn merge_entry<T: Merge>(key: &Key, entry: Option<&Entry>) -> Result<T, ValueError> {
     let merge_error = |cause| ValueError::Merge { key: key.clone(), cause };
-    let mut merged = T::default();
-    for sibling in parse_siblings(key, entry).map_err(merge_error)? {
-        merge_into(&mut merged, &sibling, UnknownFields::Discard).map_err(merge_error)?;
-    }
-    Ok(merged)
+    let siblings = parse_siblings(key, entry).map_err(merge_error)?;
+    merge_all(&siblings).map_err(merge_error)
 }
 
 /// Returns the concurrent values of a multi-value register.

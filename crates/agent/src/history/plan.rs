@@ -93,6 +93,7 @@ impl RollbackPlan {
     ) {
         let (live, replaces) = store.register_writes(key);
         let current = live.iter().find(|write| Some(write.id) == replaces);
+        // The texts are compared, so that a rollback to a version also repairs the order of its fields.
         let has_value = current.and_then(|write| write.value) == value;
         if !has_value || current.is_some_and(|write| write.expires) {
             self.steps.push(RollbackStep {
@@ -175,7 +176,7 @@ fn previous_different_version<'a>(
     let earlier_read = list.and_then(|list| earlier_different_read(list, value));
     let mut has_gap = current.is_some_and(|current| current.has_gap_before);
     for version in versions {
-        if current.is_some_and(|current| current.kind == version.kind && current.value == version.value) {
+        if current.is_some_and(|current| current.kind == version.kind && version.has_value(value)) {
             has_gap |= version.has_gap_before;
             continue;
         }
@@ -200,7 +201,7 @@ fn previous_different_version<'a>(
 
 /// Returns the latest result of reads that differs from `value`, if the list has recorded one.
 fn earlier_different_read(list: &VersionList, value: Option<&Value>) -> Option<PriorRead> {
-    let equal = list.versions().iter().filter(|version| value.is_some() && version.value.as_ref() == value);
+    let equal = list.versions().iter().filter(|version| value.is_some() && version.has_value(value));
     let equal_ids: HashSet<u64> = equal.map(|version| version.id).collect();
     let mut undos = list.versions().iter().filter_map(|version| Some(version.arrival?.prior_read));
     undos.rfind(|undo| match undo {

@@ -228,7 +228,7 @@ pub(crate) fn latest_changes<'a>(
         let mut version = versions.next()?;
         let mut repeat_count = 0;
         for earlier in versions {
-            if version.has_gap_before || earlier.value.as_ref() != store.register(&list.key) {
+            if version.has_gap_before || !earlier.has_value(store.register(&list.key)) {
                 break;
             }
             version = earlier;

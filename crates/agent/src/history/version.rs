@@ -90,6 +90,14 @@ pub(super) struct Version {
 }
 
 impl Version {
+    /// Returns `true` if the version has this value, in any order of its fields. A hash map has another order in each write.
+    pub(super) fn has_value(&self, value: Option<&Value>) -> bool {
+        match (&self.value, value) {
+            (Some(own), Some(other)) => own.is_equivalent(other),
+            (own, other) => own.is_none() && other.is_none(),
+        }
+    }
+
     /// Describes a write whose predecessor is unknown. The result does not contain the value.
     pub(super) fn new(write: &RegisterWrite<'_>, author: Arc<Author>) -> Self {
         let content = match write.value {

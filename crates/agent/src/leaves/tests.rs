@@ -30,6 +30,11 @@ const OTHER_KEYS: [&str; 5] = ["a", "shop", "shop0", "till/conf", "rumormill:rev
 
 const CHUNK: [u8; 32] = [1; 32];
 
+const MANIFEST: [u8; 32] = [2; 32];
+
+/// A chunk that no manifest lists.
+const EARLIER_CHUNK: [u8; 32] = [3; 32];
+
 struct TestHub {
     engine: Engine<Store>,
     fleet: Fleet,
@@ -51,10 +56,14 @@ impl TestHub {
         engine.handle(Input::Timeout, now);
         for (names, content) in [(&OWN_KEYS[..], "visible"), (&OTHER_KEYS[..], SECRET)] {
             for name in names {
-                let value = Value::bytes(content.as_bytes()).expect("a small value");
-                let chunk = chunk_key(&key(name), ChunkHash(CHUNK)).expect("a short key");
-                for register in [key(name), chunk] {
-                    engine.set(&register, value.clone(), None, now).expect("a register");
+                engine.set(&key(name), large_bundle(content), None, now).expect("a register");
+                for (hash, bytes) in
+                    [(MANIFEST, &CHUNK[..]), (CHUNK, content.as_bytes()), (EARLIER_CHUNK, SECRET.as_bytes())]
+                {
+                    let register = chunk_key(&key(name), ChunkHash(hash)).expect("a short key");
+                    engine
+                        .set(&register, Value::bytes(bytes).expect("a small value"), None, now)
+                        .expect("a register");
                 }
             }
         }
@@ -132,6 +141,14 @@ impl TestHub {
             }
         }
     }
+}
+
+fn large_bundle(revision: &str) -> Value {
+    let bundle = serde_json::json!({
+        "bundle": 3, "revision": revision, "service": "shop", "created_us": 0, "soak_ms": 0, "warm_up_ms": 0, "spread_ms": 0,
+        "unchecked": false, "force": false, "digest": "", "archive": ChunkHash(MANIFEST).to_string(),
+    });
+    Value::json(&bundle).expect("a small value")
 }
 
 fn key(text: &str) -> Key {
@@ -217,13 +234,13 @@ fn leaf_receives_its_own_values_and_chunks() {
     hub.receive(session, &record::encode(&LeafMessage::Compare { cached: Vec::new(), range }));
     hub.receive(
         session,
-        &record::encode(&LeafMessage::Chunks { key: key("shop/conf"), hashes: vec![CHUNK] }),
+        &record::encode(&LeafMessage::Chunks { key: key("shop/conf"), hashes: vec![CHUNK, EARLIER_CHUNK] }),
     );
     let [HubMessage::Entries { entries, .. }, HubMessage::Chunks { chunks }] = &hub.responses()[..] else {
         panic!("the hub has sent other responses");
     };
     assert_eq!(entries.iter().map(|entry| entry.0.key.as_str()).collect::<Vec<_>>(), OWN_KEYS);
-    assert_eq!(chunks, &[Value::bytes(b"visible").ok()]);
+    assert_eq!(chunks, &[Value::bytes(b"visible").ok(), None]);
 }
 
 #[test]

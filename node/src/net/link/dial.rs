@@ -46,13 +46,20 @@ pub(crate) struct OutboundConnection {
 pub(crate) struct DialError {
     pub(crate) failure: Option<LinkFailure>,
     pub(crate) reason: String,
-    /// Whether the peer responded and rejected the link. Retrying does not fix such a failure.
-    pub(crate) is_rejected_by_peer: bool,
+    /// Set if the peer responded and rejected the link. Retrying does not fix such a failure.
+    pub(crate) rejection: Option<Rejection>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Rejection {
+    /// The nodes have different cluster keys, cluster names or certificate authorities.
+    Credentials,
+    Other,
 }
 
 impl From<String> for DialError {
     fn from(reason: String) -> Self {
-        Self { failure: None, reason, is_rejected_by_peer: false }
+        Self { failure: None, reason, rejection: None }
     }
 }
 
@@ -124,11 +131,14 @@ async fn connect(
         ConnectError::Network(error) if route.is_direct() => {
             DialError { failure: to_link_failure(&error), ..describe_error(&error).into() }
         }
-        error => DialError { is_rejected_by_peer: error.is_persistent(), ..error.to_string().into() },
+        error => DialError {
+            rejection: error.is_persistent().then_some(Rejection::Other),
+            ..error.to_string().into()
+        },
     })?;
     check_reachable_from_peer(own_address.as_ref(), address, remote.ip())?;
     let (stream, introduction) = trust::begin(stream, proofs.as_ref()).await.map_err(|error| DialError {
-        is_rejected_by_peer: trust::as_tls_error(&error).is_some(),
+        rejection: trust::as_tls_error(&error).map(|_| Rejection::Credentials),
         ..describe_error(&error).into()
     })?;
     let mut request = handshake_request(uri)?;
@@ -138,17 +148,14 @@ async fn connect(
     let requested_at = clock.now();
     let opened = client_async_with_config(request, stream, Some(socket_config(false))).await;
     let (socket, response) = opened.map_err(|error| DialError {
-        is_rejected_by_peer: !matches!(
-            error,
-            Error::Io(_) | Error::Protocol(ProtocolError::HandshakeIncomplete)
-        ),
+        rejection: classify_rejection(&error),
         ..describe_rejection(error, has_key).into()
     })?;
     let clock_offset = clock
         .estimate_peer_ahead_us(response.headers(), requested_at)
         .map(|ahead_us| ClockOffset { remote, peer_ahead_us: ahead_us });
     let no_key = |NoKey| DialError {
-        is_rejected_by_peer: true,
+        rejection: Some(Rejection::Credentials),
         ..DialError::from("the peer has none of this cluster's keys".to_owned())
     };
     let credential = introduction.verify_server_proof(response.headers()).map_err(no_key)?;
@@ -187,6 +194,20 @@ fn negotiated_codec(response: &Response) -> Result<Codec, HandshakeError> {
         .into_iter()
         .find(|codec| Some(codec.subprotocol()) == chosen)
         .ok_or(HandshakeError::NoSubprotocol)
+}
+
+fn classify_rejection(error: &Error) -> Option<Rejection> {
+    match error {
+        // In TLS 1.3, the rejection of a client's certificate arrives after the handshake.
+        Error::Io(error) => trust::as_tls_error(error).map(|_| Rejection::Credentials),
+        Error::Protocol(ProtocolError::HandshakeIncomplete) => None,
+        Error::Http(response)
+            if matches!(response.status(), StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN) =>
+        {
+            Some(Rejection::Credentials)
+        }
+        _ => Some(Rejection::Other),
+    }
 }
 
 fn describe_rejection(error: Error, has_key: bool) -> String {

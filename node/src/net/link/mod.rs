@@ -10,7 +10,7 @@ mod socket;
 
 #[cfg(feature = "testing")]
 pub(crate) use dial::CONNECT_TIMEOUT;
-pub(crate) use dial::{DialError, Dialler, OutboundConnection, dial};
+pub(crate) use dial::{DialError, Dialler, OutboundConnection, Rejection, dial};
 pub(crate) use socket::socket_config;
 
 use super::faults::NetworkPath;
@@ -63,7 +63,12 @@ pub(crate) enum LinkEvent {
     /// The peer closed the link with a Rumormill close code.
     Closed { link: LinkId, refusal: Refusal },
     /// The link failed or was closed without a request from this node.
-    Down { link: LinkId, failure: Option<LinkFailure>, reason: Cow<'static, str>, is_refused: bool },
+    Down {
+        link: LinkId,
+        failure: Option<LinkFailure>,
+        reason: Cow<'static, str>,
+        rejection: Option<Rejection>,
+    },
 }
 
 /// The driver's handle to a link task.
@@ -184,7 +189,7 @@ pub(crate) async fn run_link<T: AsyncRead + AsyncWrite + Unpin>(
         }
     };
     // Sending fails only if the driver has stopped.
-    let _ = reports.send(LinkEvent::Down { link, failure, reason, is_refused: false }).await;
+    let _ = reports.send(LinkEvent::Down { link, failure, reason, rejection: None }).await;
 }
 
 /// The result of polling a link.
@@ -343,14 +348,14 @@ fn malformed_frame(what: &str) -> Refusal {
 fn closed_by_peer(link: LinkId, frame: Option<CloseFrame>) -> LinkEvent {
     let Some(CloseFrame { code, reason }) = frame else {
         let reason = "closed by the peer without a reason".into();
-        return LinkEvent::Down { link, failure: Some(LinkFailure::Closed), reason, is_refused: false };
+        return LinkEvent::Down { link, failure: Some(LinkFailure::Closed), reason, rejection: None };
     };
     let number = u16::from(code);
     match CloseCode::from_number(number) {
         Some(code) => LinkEvent::Closed { link, refusal: Refusal::new(code, reason.as_str().to_owned()) },
         None => {
             let reason = format!("closed by the peer: {reason} ({number})").into();
-            LinkEvent::Down { link, failure: None, reason, is_refused: false }
+            LinkEvent::Down { link, failure: None, reason, rejection: None }
         }
     }
 }

@@ -1,4 +1,5 @@
-use super::{Process, Running, rumormill, text};
+use super::{Process, Running, data_directory, rumormill, succeeds, text};
+use crate::library::data_model::samples;
 use crate::support::node;
 use serde_json::Value;
 use std::io::{BufRead, BufReader};
@@ -35,4 +36,20 @@ fn restore_warns_about_an_empty_file() {
         rumormill(&["restore", "--url", &node.url]).stdin(Stdio::null()).output().expect("run the binary");
     assert!(restored.status.success(), "{restored:?}");
     assert!(text(&restored.stderr).contains("contains no keys"), "{restored:?}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn typed_value_survives_a_backup() {
+    let source = node("source").start().await.expect("the node starts");
+    let target = node("target").start().await.expect("the node starts");
+    let written = samples(0, 200);
+    source.set_as("value", &written).await.expect("set");
+    let directory = data_directory("backup-typed");
+    std::fs::create_dir_all(&directory).expect("create the directory");
+    let file = directory.join("all.jsonl").display().to_string();
+    block_in_place(|| {
+        succeeds(&["backup", "--output", &file, "--insecure", "--url", &source.url()]);
+        succeeds(&["restore", &file, "--insecure", "--url", &target.url()]);
+    });
+    assert_eq!(target.get_as("value").await.expect("the same type"), Some(written));
 }

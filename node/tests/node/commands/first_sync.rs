@@ -76,7 +76,9 @@ impl StalledSync {
         source.revoke(&revoked.parse().expect("a token")).await.expect("the write succeeds");
         source.ready().await.expect("the node runs");
         let node = builder("node").join(source.url()).start().await.expect("the node starts");
-        support::until("the first batch", async || node.get("k00").await.expect("the node runs")).await;
+        // A read of a missing key would wait for the whole sync.
+        let has_keys = async || (node.status().await.expect("the node runs").store.keys > 0).then_some(());
+        support::until("the first batch", has_keys).await;
         faults.cut(&[source.id().clone()], &[node.id().clone()]);
         Self { source, node, faults, revoked }
     }

@@ -12,3 +12,9 @@ mod shards;
 mod rate_limit;
 /// The examples, each in two processes.
 mod examples;
+/// The handle's behaviour, in the test cluster and on sockets.
+mod both_networks;
+/// Nodes that are starting.
+mod startup;
+/// Random values of serde's data model.
+pub(crate) mod data_model;

@@ -261,7 +261,10 @@ async fn values_that_together_exceed_the_limit_can_be_read_and_shrunk() {
     cluster.heal();
     cluster.converged().await;
     assert_eq!(sets[0].watch().await.expect("watch").with(BTreeSet::len), 14_000);
-    assert_eq!(merge_error(sets[0].update(|_| {}).await), MergeError::Value(InvalidValue::TooLong));
+    assert_eq!(
+        merge_error(sets[0].update(|set| set.insert(1)).await),
+        MergeError::Value(InvalidValue::TooLong)
+    );
 
     sets[0].update(|set| set.retain(|element| element % 2 == 0)).await.expect("update");
     cluster.converged().await;
@@ -281,4 +284,23 @@ async fn unchanged_value_is_not_written_and_another_kind_is_refused() {
 
     node.set("plain", vec![1]).await.expect("set");
     assert!(matches!(merge_error(node.shared::<BTreeSet<u8>>("plain").get().await), MergeError::Write(_)));
+}
+
+#[tokio::test(start_paused = true)]
+async fn update_without_a_change_keeps_concurrent_values_but_discards_unknown_fields() {
+    let cluster = Cluster::start(2).await;
+    cluster.partition(&[0], &[1]);
+    for (user, node) in (0..).zip(cluster.nodes()) {
+        node.shared::<TwoPhaseSet>("users").update(|set| set.added.insert(user)).await.expect("update");
+    }
+    cluster.heal();
+    cluster.converged().await;
+    let node = cluster.node(0);
+    let users = node.shared::<TwoPhaseSet>("users").discard_unknown_fields();
+    users.update(|set| set.added.insert(0)).await.expect("update");
+    assert_eq!(node.get("users").await, Ok(Some(json!([{ "added": [0] }, { "added": [1] }]))));
+
+    node.put("users", json!({ "added": [0], "retired": 1 })).await.expect("put");
+    users.update(|_| ()).await.expect("update");
+    assert_eq!(node.get("users").await, Ok(Some(json!([{ "added": [0] }]))));
 }

@@ -107,9 +107,12 @@ impl Cluster {
                         Some(FrameMetadata { message_number: number, kind, cause, write_count: writes });
                 }
                 Output::Engine(EngineOutput::Event(Event::Changed { key, from, .. })) => {
-                    let state =
-                        if self.store(node).get(&key).next().is_some() { "written" } else { "deleted" };
-                    self.log(node, format_args!("has {key} {state}, from {from:?}"));
+                    // Reading a large set after each of its changes would take quadratic time.
+                    if self.is_verbose {
+                        let state =
+                            if self.store(node).get(&key).next().is_some() { "written" } else { "deleted" };
+                        self.log(node, format_args!("has {key} {state}, from {from:?}"));
+                    }
                     has_changed = true;
                     self.on_key_changed(node, &key);
                     self.observe_key_of_leaf(node, &key);
@@ -145,7 +148,9 @@ impl Cluster {
         let process = self.hosts[node].process.as_mut().expect("the node is running");
         let engine = process.agent.engine();
         process.tasks.has_been_ready |= process.agent.has_data();
-        self.truth.observe_writes(node, engine.state(), self.now);
+        if self.options.tracks_writes {
+            self.truth.observe_writes(node, engine.state(), self.now);
+        }
         self.truth.observe_progress(node, engine.state(), process.is_synced(), self.now);
         self.schedule_timer(node);
     }

@@ -25,6 +25,8 @@ pub(crate) struct Options {
     pub(crate) limits: Limits,
     /// The time that a consumer needs to load a value.
     pub(crate) command_duration: Duration,
+    /// Whether the truth records the arrival of each write on each node. That is too slow for thousands of writes.
+    pub(crate) tracks_writes: bool,
 }
 
 impl Default for Options {
@@ -34,6 +36,7 @@ impl Default for Options {
             history: HistorySettings { bytes_max: 16 << 20, retention: Duration::from_secs(1_000_000) },
             limits: Limits::default(),
             command_duration: Duration::from_millis(50),
+            tracks_writes: true,
         }
     }
 }

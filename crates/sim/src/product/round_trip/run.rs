@@ -67,7 +67,7 @@ pub(crate) fn run_seed(seed: u64, is_verbose: bool) -> Outcome {
 }
 
 fn start_cluster(size: usize, seed: u64, is_verbose: bool) -> Cluster {
-    let mut cluster = Cluster::new(size, &[], Options { seed, ..Options::default() });
+    let mut cluster = Cluster::new(size, &[], Options { seed, tracks_writes: false, ..Options::default() });
     cluster.is_verbose = is_verbose;
     cluster.start_first(size);
     cluster

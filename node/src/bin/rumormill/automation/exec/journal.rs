@@ -7,9 +7,11 @@
 use crate::support::exit::ExitError;
 use crate::support::locked_file::LockedFile;
 use anyhow::{Context, ensure};
+use rumormill_agent::deploy::Bundle;
 use rumormill_agent::reserved::{is_reserved, is_watched};
 use rumormill_api::exact::EntryView;
 use rumormill_core::Kind;
+use rumormill_core::store::{JsonForm, to_compact_json};
 use rumormill_node::draft::PRIVATE;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -45,10 +47,12 @@ impl RunRecord {
     }
 
     pub(super) fn completed(entry: &EntryView) -> Self {
-        Self {
-            kind: entry.kind,
-            processed_value_hash: Some(format!("{:032x}", xxh3_128(entry.value.0.get().as_bytes()))),
-        }
+        // A hash map has another order in each write. A bundle has a fixed one, which existing state files have recorded.
+        let text = match Bundle::parse(entry.value.0.get()) {
+            Some(_) => entry.value.0.get().to_owned(),
+            None => to_compact_json(&entry.value.0, JsonForm::Canonical),
+        };
+        Self { kind: entry.kind, processed_value_hash: Some(format!("{:032x}", xxh3_128(text.as_bytes()))) }
     }
 }
 

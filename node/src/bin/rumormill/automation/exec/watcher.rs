@@ -74,7 +74,9 @@ impl<'a> ExecWatcher<'a> {
     /// Notifies the consumer if the key of a rollout no longer has its saved value.
     fn report_stable_change(&self) {
         if let Some(saved) = &self.saved_stable_entry
-            && self.stable_entry(&saved.key).is_some_and(|entry| entry.value != saved.value)
+            && self
+                .stable_entry(&saved.key)
+                .is_some_and(|entry| RunRecord::completed(entry) != RunRecord::completed(saved))
         {
             self.rollout_consumer.report_stable_change();
         }

@@ -1,0 +1,105 @@
+use crate::support::node;
+use rumormill_node::testing::Cluster;
+use rumormill_node::trust::{Key, Keys};
+use rumormill_node::{ChangeError, ClusterKeyError, Condition, Node};
+use rumormill_testkit::testing::free_ports;
+use serde_json::json;
+use tokio::net::TcpSocket;
+use tokio::time::Instant;
+
+#[tokio::test(start_paused = true)]
+async fn first_instance_returns_its_keys_immediately_and_waits_for_a_condition() {
+    let started = Instant::now();
+    let cluster = Cluster::builder().start_without_waiting(2);
+    cluster.partition(&[0], &[1]);
+    let node = cluster.node(0);
+    node.set("own", 1).await.expect("set");
+    assert_eq!(node.get("own").await, Ok(Some(json!(1))));
+    assert_eq!(node.get("/invalid").await, Ok(None));
+    assert!(node.delete("/invalid").await.is_err());
+    assert_eq!(started.elapsed().as_secs(), 0);
+    node.set_if("pool", 10, Condition::Absent).await.expect("the node becomes the first of its cluster");
+    assert_eq!(started.elapsed().as_secs(), 10);
+}
+
+#[tokio::test(start_paused = true)]
+async fn waits_end_fifteen_seconds_after_the_start() {
+    let started = Instant::now();
+    let cluster = Cluster::builder().configure(|_, node| node.require_seed(true)).start_without_waiting(1);
+    let node = cluster.node(0);
+    let (read, delete) = tokio::join!(node.get("pool"), node.delete("pool"));
+    assert_eq!(read, Ok(None));
+    assert!(matches!(delete, Err(ChangeError::NotReady(_))), "{delete:?}");
+    assert_eq!(node.keys("").await, Ok(Vec::new()));
+    assert_eq!(started.elapsed().as_secs(), 15);
+    assert!(node.delete("pool").await.is_err());
+    assert_eq!(started.elapsed().as_secs(), 20);
+}
+
+#[tokio::test]
+async fn rejected_key_is_an_error_unless_a_peer_has_accepted_it() {
+    let [right, wrong] = [Key::random(), Key::random()].map(Keys::from);
+    let seed = node("seed").keys(right.clone()).start().await.expect("the node starts");
+    let foreign = node("foreign").keys(wrong.clone()).start().await.expect("the node starts");
+    // The port refuses connections, like a seed that has not started yet.
+    let absent = TcpSocket::new_v4().expect("a socket");
+    absent.bind(([127, 0, 0, 1], 0).into()).expect("a port");
+    let own_address = free_ports(1);
+    let cases = [
+        (node("wrong").keys(wrong.clone()).join(seed.url()), true),
+        (node("own-seed").keys(wrong).listen(&own_address).join(&own_address).join(seed.url()), true),
+        (node("keyless").join(seed.url()), true),
+        (node("accepted").keys(right.clone()).join(foreign.url()).join(seed.url()), false),
+        (node("first").keys(right).join(absent.local_addr().expect("an address").to_string()), false),
+    ];
+    let checks = cases.map(async |(builder, is_rejected)| {
+        let node = builder.start().await.expect("the node starts");
+        let result = node.check_cluster_key().await;
+        assert_eq!(
+            matches!(result, Err(ClusterKeyError::Rejected { .. })),
+            is_rejected,
+            "{}: {result:?}",
+            node.id()
+        );
+        node.ready().await.expect("every node becomes ready");
+    });
+    futures_util::future::join_all(checks).await;
+}
+
+/// Restarts two instances without disks. The first has no seeds, so only its former peer can find it.
+async fn restart_200_times_and_write_the_default() {
+    let addresses = [free_ports(1), free_ports(1)];
+    let start = async |index: usize| {
+        let mut builder = Node::builder().name(format!("n{index}")).listen(&addresses[index]);
+        if index > 0 {
+            builder = builder.join(&addresses[0]);
+        }
+        builder.start().await.expect("the node starts")
+    };
+    let mut nodes = [start(0).await, start(1).await];
+    nodes[0].set_as("pool", &50).await.expect("set");
+    for number in 1..=200 {
+        let index = usize::from(number % 4 != 0);
+        if number % 3 == 0 {
+            nodes[index].leave().await.expect("leave");
+        }
+        nodes[index].shutdown().await;
+        nodes[index] = start(index).await;
+        if nodes[index].get_as::<u32>("pool").await.expect("a number").is_none() {
+            nodes[index].set_as("pool", &10).await.expect("set");
+        }
+        assert_eq!(nodes[index].get("pool").await, Ok(Some(json!(50))), "start {number}");
+    }
+}
+
+#[tokio::test]
+#[ignore = "second tier"]
+async fn default_never_replaces_the_value_on_one_thread() {
+    restart_200_times_and_write_the_default().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "second tier"]
+async fn default_never_replaces_the_value_on_several_threads() {
+    restart_200_times_and_write_the_default().await;
+}
