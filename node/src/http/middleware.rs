@@ -11,6 +11,7 @@ use super::page;
 use super::policy::{AllowedClients, RoutePolicy, ScopeRule};
 use super::problem::{BODY_BYTES_MAX, Failure, connection_limit_response, over_budget_error, problem};
 use super::refusal::Refusal;
+use super::refusal_page::refusal_page;
 use super::requests::{RemoteAddr, RequestMetrics, Tunnelled};
 use super::routes::{API_BASE, RouteTable};
 use crate::client;
@@ -143,6 +144,8 @@ impl Middleware {
         }
         let mut response = if policy.clients == AllowedClients::Any {
             self.serve(Permissions::NOTHING, None, request, next).await
+        } else if let Some(page) = refusal_page(&refusal, &request) {
+            page
         } else {
             self.reject(refusal.clone().into())
         };

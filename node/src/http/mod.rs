@@ -48,6 +48,7 @@ mod openapi;
 mod origin;
 mod access;
 mod refusal;
+mod refusal_page;
 mod page;
 mod problem;
 mod prometheus;
@@ -74,6 +75,8 @@ pub use observe::{OBSERVERS_MAX, REQUEST_BYTES_MAX};
 pub use origin::{HostName, InvalidOrigin, Origin};
 #[doc(hidden)]
 pub use page::export_dashboard;
+#[doc(hidden)]
+pub use refusal_page::{TUNNEL_URL, tunnel_command};
 pub use room::Room;
 
 pub(crate) use access::AccessRules;

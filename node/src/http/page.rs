@@ -181,7 +181,7 @@ fn with_node_meta_tag(page: &[u8], node: &NodeId) -> Bytes {
     [before, mark.as_bytes(), after].concat().into()
 }
 
-fn escape_html(text: &str) -> String {
+pub(super) fn escape_html(text: &str) -> String {
     text.replace('&', "&amp;").replace('"', "&quot;").replace('<', "&lt;")
 }
 

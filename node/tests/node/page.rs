@@ -190,3 +190,20 @@ async fn missing_dashboard_is_reported_with_instructions() {
     assert!(page.body.contains("<meta name=\"rumormill-node\" content=\"web\">"), "{}", page.body);
     assert_eq!(page.body.contains("cargo xtask demo"), !cfg!(feature = "dashboard"), "{}", page.body);
 }
+
+#[tokio::test]
+async fn refused_browser_gets_a_page_and_other_clients_get_json() {
+    let node = node("web").start().await.expect("start");
+    let send = async |path, accept| {
+        request(&node, "GET", path, &[("host", "node.example:7700"), ("accept", accept)], "").await
+    };
+    let page = send("/", "text/html,*/*").await;
+    assert_eq!(page.status, 403);
+    assert_eq!(page.headers["content-type"], "text/html; charset=utf-8");
+    assert!(page.body.contains("127.0.0.1:17700:node.example:7700"), "{}", page.body);
+    for (path, accept) in [("/", "*/*"), ("/api/v1/status", "text/html")] {
+        let response = send(path, accept).await;
+        assert_eq!(response.status, 403);
+        assert_eq!(response.headers["content-type"], "application/problem+json");
+    }
+}
