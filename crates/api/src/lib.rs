@@ -34,6 +34,8 @@ pub mod rollouts;
 #[cfg_attr(not(semver_checks), doc(hidden))]
 pub mod room;
 #[doc(hidden)]
+pub mod sample;
+#[doc(hidden)]
 pub mod shell;
 mod sync;
 #[cfg_attr(not(semver_checks), doc(hidden))]

@@ -9,12 +9,14 @@ mod settings;
 mod commands;
 mod source;
 mod queries;
+mod sample;
 
 pub use catalog::{CatalogPart, CatalogSnapshot};
 pub use commands::validate_write;
 pub use facts::{FACTS_MAX, FactFilter, FactMessage, facts_after, seen_sequence};
 pub use minutes::MinuteStats;
 pub use queries::{evaluate, find_write_arrival, to_json, to_reply};
+pub use sample::take_sample;
 pub use settings::{patch_tuning, tuning_to_json};
 pub use source::{ClockOffsetEstimate, QueryError, QuerySource, member_address};
 pub use status::{SURVEY_INTERVAL, SURVEYED, extend_status, status};

@@ -3,12 +3,15 @@
 use super::close_reason::CloseReason;
 use super::observer::Observer;
 use crate::handle::NodeHandle;
+use crate::http::authorization::AffectedKeys;
 use crate::http::keys::entry_of_kind;
 use crate::http::peers;
+use crate::http::policy::AllowedClients;
 use crate::read::ScopedReader;
 use crate::write::Condition;
 use rumormill_agent::observe::validate_write;
 use rumormill_api::exact::{Command, Reply, ServerMessage, TimedRequest};
+use rumormill_api::sample::SampleRequest;
 use rumormill_api::{ArrivalRequest, Role};
 use std::time::Duration;
 use tokio_tungstenite::tungstenite::Message;
@@ -69,10 +72,11 @@ impl Observer {
                     self.send_facts().await?;
                     self.send_message(&ServerMessage::Answer { id, reply }).await
                 }
-                Err(error) => match serde_json::from_str(&text) {
-                    Ok(request) => self.query_write_arrival(request).await,
-                    Err(_) => self.reject_malformed_request(&text, &error).await,
-                },
+                Err(_) if let Ok(request) = serde_json::from_str(&text) => {
+                    self.query_write_arrival(request).await
+                }
+                Err(_) if let Ok(request) = serde_json::from_str(&text) => self.sample_member(request).await,
+                Err(error) => self.reject_malformed_request(&text, &error).await,
             },
             Some(Ok(Message::Binary(_)) | Err(tokio_tungstenite::tungstenite::Error::Capacity(_))) => {
                 Err(CloseReason::BadRequest)
@@ -90,6 +94,23 @@ impl Observer {
         let at = request.at.clone();
         let reader = self.reader.clone();
         self.queries.spawn(id, &at, |_| peers::query_write_arrival(reader, request));
+        Ok(())
+    }
+
+    async fn sample_member(&mut self, request: SampleRequest) -> Result<(), CloseReason> {
+        let id = request.id;
+        let reach = request.key.as_deref().map_or(AffectedKeys::Filtered, AffectedKeys::Key);
+        if let Err(refusal) = self.permissions.check(AllowedClients::Role(Role::Read), reach) {
+            return self
+                .send_message(&ServerMessage::Answer { id, reply: Reply::Refused(refusal.detail()) })
+                .await;
+        }
+        if self.queries.len() >= QUERIES_MAX {
+            return self.send_message(&ServerMessage::Answer { id, reply: too_many_queries() }).await;
+        }
+        let member = request.member.clone();
+        let reader = self.reader.clone();
+        self.queries.spawn(id, &member, |_| peers::sample_member(reader, request));
         Ok(())
     }
 

@@ -13,8 +13,9 @@ use super::pending_queries::ReplySlot;
 use crate::handle::{MemberRequestError, NodeHandle};
 use crate::read::ScopedReader;
 use hyper::Method;
-use rumormill_agent::observe::{evaluate, find_write_arrival, to_json, to_reply};
+use rumormill_agent::observe::{evaluate, find_write_arrival, take_sample, to_json, to_reply};
 use rumormill_api::exact::Reply;
+use rumormill_api::sample::SampleRequest;
 use rumormill_api::{ArrivalRequest, ExtendedStatus, PeerQuery, Role};
 use rumormill_core::NodeId;
 use serde_json::{Map, Value};
@@ -54,6 +55,15 @@ pub(super) async fn query_write_arrival(reader: ScopedReader, request: ArrivalRe
     let result = async {
         let source = QueriedMember::new(&reader, &request.at, Role::Read).await?;
         find_write_arrival(&source, &request).await
+    };
+    to_reply(result.await)
+}
+
+/// Reads a member's value of a key, and the state of its rate limiter.
+pub(super) async fn sample_member(reader: ScopedReader, request: SampleRequest) -> Reply {
+    let result = async {
+        let source = QueriedMember::new(&reader, &request.member, Role::Read).await?;
+        take_sample(&source, &request).await
     };
     to_reply(result.await)
 }

@@ -60,6 +60,8 @@ impl<'a> QueriedMember<'a> {
         }
         let client =
             reader.node().member_client(id, role).await.map_err(|error| QueryError(error.to_string()))?;
+        // A query makes several requests. A handshake for each would also widen the error of a clock comparison.
+        let client = client.reusing_connections();
         Ok(Self { reader, peer: Some(Peer { id, client }) })
     }
 

@@ -351,8 +351,13 @@ impl Observer {
     }
 
     async fn execute(&mut self, command: Value) -> Value {
+        self.request(json!({ "command": command })).await
+    }
+
+    async fn request(&mut self, mut request: Value) -> Value {
         let id = self.received.len();
-        self.socket.text(&json!({ "id": id, "command": command }).to_string()).await;
+        request["id"] = id.into();
+        self.socket.text(&request.to_string()).await;
         self.find(|message| message["answer"]["id"] == id).await["answer"]["reply"].clone()
     }
 }
@@ -428,6 +433,10 @@ async fn observer_reads_and_writes_only_the_scope() {
                 );
             }
         }
+        let inside = observer.request(json!({ "sample": at, "key": "app/a" })).await;
+        assert!(inside["shown"]["entry"].is_object(), "{at}: {inside}");
+        let outside = observer.request(json!({ "sample": at, "key": "apple/s3cret" })).await;
+        assert!(is_refused(&outside), "{at}: {outside}");
         let reply = observer.execute(json!({ "configure": { "at": at, "changes": { "fanout": 2 } } })).await;
         assert!(reply["refused"].is_string(), "{reply}");
     }
