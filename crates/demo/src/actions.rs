@@ -6,12 +6,13 @@ use rumormill_agent::convert;
 use rumormill_agent::request::{Session, StartRollout};
 use rumormill_agent::write::{ChangeError, ValidatedChange, to_store_value};
 use rumormill_api::demo::Action;
+use rumormill_api::demo::gossip::Effect;
 use rumormill_api::demo::shop::{
     CHECK_INTERVAL_MS, CONFIG_KEY, MACHINE_COUNT, RECOVERY_TIMEOUT, SplitWrite, bad_config, bad_rollout,
     good_config, split_writes,
 };
 use rumormill_api::exact::Json;
-use rumormill_core::Health;
+use rumormill_core::{Health, Tuning};
 use serde_json::Value;
 use std::time::Duration;
 
@@ -30,7 +31,24 @@ pub(crate) async fn perform(action: Action, node: &NodeHandle) -> Result<(), Fai
                 node.cluster.lock().stop(index);
             }
         }
+        Action::Count | Action::Compete | Action::CrashOne => perform_topic_action(action, node).await?,
         Action::Reset => reset(node).await?,
+    }
+    Ok(())
+}
+
+async fn perform_topic_action(action: Action, own: &NodeHandle) -> Result<(), Failure> {
+    let cluster = &own.cluster;
+    let others = cluster.lock().nodes.keys().copied().filter(|index| *index != own.index).collect();
+    let effects = cluster.lock().planner.plan(action, own.index, others)?;
+    for effect in effects {
+        match effect {
+            Effect::Increment { node, key } => {
+                cluster.node(node)?.write(key, ValidatedChange::Increment(1)).await?;
+            }
+            Effect::Set { node, key, value } => set(&cluster.node(node)?, key, value.into()).await?,
+            Effect::Crash { node } => cluster.lock().stop(node),
+        }
     }
     Ok(())
 }
@@ -52,6 +70,9 @@ async fn split(node: &NodeHandle) -> Result<(), Failure> {
 }
 
 async fn reset(node: &NodeHandle) -> Result<(), Failure> {
+    for running in (0..MACHINE_COUNT).filter_map(|index| node.cluster.node(index).ok()) {
+        running.call_agent(|agent, now| agent.engine_mut(now).tune(Tuning::default(), now))??;
+    }
     // The write also ends a running rollout, and the incident of a failed one.
     set(node, CONFIG_KEY, good_config()).await?;
     let hubs = {

@@ -4,6 +4,7 @@ use crate::network::{End, Network};
 use crate::node::{Node, address};
 use rumormill_agent::Stopped;
 use rumormill_api::demo::ServerEvent;
+use rumormill_api::demo::gossip::Planner;
 use rumormill_api::demo::shop::{MACHINE_COUNT, OUTBOUND_ONLY};
 use rumormill_api::demo::stage::StageView;
 use rumormill_core::ordered::Map;
@@ -19,6 +20,7 @@ pub(crate) struct Cluster {
     pub(crate) nodes: Map<usize, Node>,
     pub(crate) network: Network,
     pub(crate) split_count: u32,
+    pub(crate) planner: Planner,
     pub(crate) stage: StageView,
     /// The events for the page, with the IDs of their sockets and requests.
     pub(crate) events: Vec<(u64, ServerEvent)>,

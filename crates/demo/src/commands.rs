@@ -4,12 +4,13 @@ use crate::handle::{Failure, NodeHandle};
 use rumormill_agent::convert::{self, Entry};
 use rumormill_agent::observe::{self, ClockOffsetEstimate, FactFilter, QueryError, QuerySource};
 use rumormill_api::exact::{Command, Reply, ServerMessage, TimedRequest};
+use rumormill_api::sample::SampleRequest;
 use rumormill_api::{
     ArrivalRequest, ExtendedIncidentList, ExtendedStatus, FactList, InstanceList, MemberView, MinuteList,
     SeenView,
 };
 use rumormill_core::store::Key;
-use rumormill_core::{NodeId, TraceRecord, Writer};
+use rumormill_core::{TraceRecord, Writer};
 use serde_json::{Map, Value};
 use std::future::ready;
 use std::time::Duration;
@@ -22,18 +23,25 @@ pub(crate) async fn respond(node: &NodeHandle, frame: &str) -> serde_json::Resul
         let reply = result.unwrap_or_else(|error| Reply::Refused(error.to_string()));
         return Ok(ServerMessage::Answer { id, reply });
     }
+    if let Ok(request) = serde_json::from_str::<SampleRequest>(frame) {
+        let result = async {
+            observe::take_sample(&QueriedMember::new(node, node.machine(&request.member)?), &request).await
+        };
+        return Ok(ServerMessage::Answer { id: request.id, reply: observe::to_reply(result.await) });
+    }
     let request: ArrivalRequest = serde_json::from_str(frame)?;
-    let result =
-        async { observe::find_write_arrival(&QueriedMember::new(node, &request.at)?, &request).await };
+    let result = async {
+        observe::find_write_arrival(&QueriedMember::new(node, node.machine(&request.at)?), &request).await
+    };
     Ok(ServerMessage::Answer { id: request.id, reply: observe::to_reply(result.await) })
 }
 
 async fn execute(node: &NodeHandle, command: Command, ttl: Option<Duration>) -> Result<Reply, Failure> {
     match command {
-        Command::Query { at, query } => {
-            Ok(Reply::Shown(observe::evaluate(&QueriedMember::new(node, &at)?, query, ready(())).await?))
-        }
-        Command::Configure { at, changes } => node.member(&at)?.call_agent(|agent, now| {
+        Command::Query { at, query } => Ok(Reply::Shown(
+            observe::evaluate(&QueriedMember::new(node, node.member(&at)?), query, ready(())).await?,
+        )),
+        Command::Configure { at, changes } => node.machine(&at)?.call_agent(|agent, now| {
             let tuning = observe::patch_tuning(agent.engine().config().tuning, changes)?;
             agent.engine_mut(now).tune(tuning, now)?;
             Ok(Reply::Shown(observe::to_json(&tuning)))
@@ -51,9 +59,8 @@ struct QueriedMember {
 }
 
 impl QueriedMember {
-    fn new(observed: &NodeHandle, id: &NodeId) -> Result<Self, QueryError> {
-        let node = observed.member(id)?;
-        Ok(Self { is_local: node.index == observed.index, node })
+    fn new(observed: &NodeHandle, node: NodeHandle) -> Self {
+        Self { is_local: node.index == observed.index, node }
     }
 }
 

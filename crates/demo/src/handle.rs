@@ -8,7 +8,7 @@ use rumormill_agent::request::{Request, Session, WriteKey};
 use rumormill_agent::services::InstanceError;
 use rumormill_agent::write::{ChangeError, Condition, ValidatedChange, to_engine_duration};
 use rumormill_agent::{Agent, FlushError, Stopped};
-use rumormill_api::demo::shop::MACHINE_COUNT;
+use rumormill_api::demo::shop::{MACHINE_COUNT, machine_index};
 use rumormill_core::engine::AckId;
 use rumormill_core::{Engine, Instant, NodeId, Store};
 use std::future::poll_fn;
@@ -77,6 +77,13 @@ impl NodeHandle {
             }
             _ => Err(QueryError(format!("{id} is unreachable"))),
         }
+    }
+
+    /// Returns the node of any running machine, even if it is outbound-only or beyond a split.
+    pub(crate) fn machine(&self, id: &NodeId) -> Result<Self, QueryError> {
+        let index =
+            machine_index(id).ok_or_else(|| QueryError(format!("{id} is not a machine of the demo")))?;
+        Ok(self.cluster.node(index)?)
     }
 
     /// Waits until `is_done`. Returns `false` after `limit`.

@@ -6,8 +6,8 @@ use rumormill_agent::history::HistorySettings;
 use rumormill_agent::observe::{self, FACTS_MAX, MinuteStats, TraceBuffer};
 use rumormill_agent::rollouts::RolloutStartMarks;
 use rumormill_agent::{Agent, AgentConfig, Output, Recovered};
-use rumormill_api::demo::TAG;
-use rumormill_api::demo::shop::{OUTBOUND_ONLY, SERVICE};
+use rumormill_api::demo::shop::OUTBOUND_ONLY;
+use rumormill_api::demo::{DemoKind, TAG};
 use rumormill_api::exact::Json;
 use rumormill_api::{Protection, StatusView};
 use rumormill_core::engine::{AckEvent, AckId, Notice};
@@ -63,7 +63,9 @@ impl Node {
             Agent::new(recovered, agent_config, create_engine, now).expect("the configuration is valid");
         let engine = agent.engine_mut(now);
         engine.record_facts(FACTS_MAX, now);
-        engine.set_tags(Tags::from([(TAG.to_owned(), SERVICE.to_owned())]), now).expect("the tag is valid");
+        engine
+            .set_tags(Tags::from([(TAG.to_owned(), DemoKind::Shop.as_str().to_owned())]), now)
+            .expect("the tag is valid");
         let mut node = Self {
             minutes: MinuteStats::new(agent.engine(), now),
             agent,

@@ -9,7 +9,7 @@ use rumormill_agent::request::{
 };
 use rumormill_agent::tokens::Scope;
 use rumormill_agent::write::ValidatedChange;
-use rumormill_api::demo::{Action, DemoView};
+use rumormill_api::demo::{Action, DemoKind, DemoView};
 use rumormill_core::store::Key;
 use rumormill_core::{Duration, NodeId};
 use serde_json::from_str;
@@ -59,7 +59,7 @@ fn read(node: &NodeHandle, segments: &[&str], query: &str) -> Result<String, Fai
     let limit = parameter(query, "limit").map_or(Ok(LIMIT_DEFAULT), |text| text.parse())?;
     node.call_agent(|agent, now| {
         Ok(match segments {
-            ["demo"] => encode(&DemoView::new(None, None)),
+            ["demo"] => encode(&DemoView::new(DemoKind::Shop, None, None)),
             ["rollouts"] => encode(&agent.rollouts(&Scope::ALL, now)),
             ["rollouts", key] => encode(&agent.rollout(&Key::new(key)?, now)?),
             ["history", "keys", key] => encode(&agent.key_history(&Key::new(key)?, limit, now)),

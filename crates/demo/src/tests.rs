@@ -2,6 +2,7 @@
 
 use crate::Server;
 use crate::text::host;
+use rumormill_api::demo::gossip::TooFewNodes;
 use rumormill_api::demo::stage::{Fault, MachineView, StageView};
 use rumormill_api::demo::{Action, PageMessage, ServerEvent};
 use rumormill_core::{Duration, Instant};
@@ -48,7 +49,10 @@ fn every_pair_of_actions_can_be_reset() {
             seed += 1;
             let mut server = start(seed);
             for line in [first, second] {
-                send(&mut server, line);
+                if let Err(error) = request(&mut server, 0, line, &json!({})) {
+                    assert_eq!(first, "POST demo/crash", "{line}: {error}");
+                    assert_eq!(error, TooFewNodes.to_string());
+                }
                 server.advance(Duration::from_secs(pause_s));
             }
             send(&mut server, "POST demo/reset");

@@ -181,6 +181,7 @@ impl NodeBuilder {
             advertised_address: location.advertised_address.clone(),
             local_addr: location.local_addr,
             zone_tag: self.zone_tag_name().to_owned(),
+            unlisted_urls: self.demo_controls.iter().flat_map(|demo| demo.unlisted_urls.clone()).collect(),
             requires_seed: self.is_seed_required() || self.leaf.is_some(),
             fleet_keys: self.fleet_keys.clone().map(|keys| FleetKeys::new(keys, self.cluster_name())),
             mirrored_scope: self.leaf.is_some().then(|| driver.logic.mirrored_scope.subscribe()),

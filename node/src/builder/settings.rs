@@ -459,8 +459,9 @@ impl NodeBuilder {
     #[must_use]
     #[doc(hidden)]
     pub fn demo_controls(mut self, controls: DemoControls) -> Self {
+        let kind = controls.kind;
         self.demo_controls = Some(controls);
-        self.tag(rumormill_api::demo::TAG, "shop")
+        self.tag(rumormill_api::demo::TAG, kind.as_str())
     }
 
     /// Routes the node's connections through a fault injector, so that tests can partition the network.

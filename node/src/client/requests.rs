@@ -186,6 +186,13 @@ impl Client {
         Self { idle_connections: Some(ConnectionPool::default()), ..self }
     }
 
+    /// Returns a client that presents neither a key nor a token. This method is internal, and can change in any version.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn without_credentials(self) -> Self {
+        Self { authorization: None, proofs: None, key_file: None, idle_connections: None, ..self }
+    }
+
     /// Sends a token with every request, as `Authorization: Bearer` (RFC 6750, section 2.1). A node on another
     /// machine needs an `https://` URL.
     ///

@@ -113,8 +113,10 @@ impl NodeHandle {
         let known =
             self.call_driver(move |driver| (member_address(driver.engine(), &id), driver.proofs.clone()));
         let (address, proofs) = known.await?;
-        let address = address.map_err(MemberRequestError::NoAddress)?;
-        let client = Client::of_member(address.as_str())?;
+        let client = match self.0.unlisted_urls.get(at) {
+            Some(url) => Client::new(url)?,
+            None => Client::of_member(address.map_err(MemberRequestError::NoAddress)?.as_str())?,
+        };
         Ok(client.meant_for(at).with_proofs(proofs, role))
     }
 

@@ -12,6 +12,7 @@ use crate::trust::Scope;
 use crate::trust::leaf::FleetKeys;
 use rumormill_agent::{Agent, Stopped};
 use rumormill_core::{Address, Instant, NodeId};
+use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -33,6 +34,8 @@ pub(crate) struct NodeShared {
     pub(crate) advertised_address: Address,
     pub(crate) local_addr: SocketAddr,
     pub(crate) zone_tag: String,
+    /// The URLs of members that have no address. Only a demo knows any.
+    pub(crate) unlisted_urls: BTreeMap<NodeId, String>,
     pub(crate) requires_seed: bool,
     /// `None` unless the node is a hub.
     pub(crate) fleet_keys: Option<FleetKeys>,

@@ -9,9 +9,11 @@ use axum::Json;
 use axum::extract::State;
 use axum::http::{Method, StatusCode};
 use rumormill_api::Role;
-use rumormill_api::demo::DemoView;
 use rumormill_api::demo::stage::StageView;
+use rumormill_api::demo::{Action, DemoKind, DemoView};
 use rumormill_api::exact::Json as JsonText;
+use rumormill_core::NodeId;
+use std::collections::BTreeMap;
 use std::error::Error;
 use std::iter;
 use tokio::sync::{mpsc, oneshot, watch};
@@ -20,9 +22,12 @@ use tokio::sync::{mpsc, oneshot, watch};
 #[doc(hidden)]
 #[derive(Debug, Clone)]
 pub struct DemoControls {
+    pub kind: DemoKind,
     pub view: DemoView,
+    /// The URLs of the demo's outbound-only nodes, which the member list lacks.
+    pub unlisted_urls: BTreeMap<NodeId, String>,
     pub requests: mpsc::Sender<DemoRequest>,
-    /// The state of all machines, which they share.
+    /// The state of the shop's machines, which they share.
     pub stage: watch::Sender<StageView>,
 }
 
@@ -49,8 +54,7 @@ impl DemoControls {
 #[doc(hidden)]
 #[derive(Debug)]
 pub struct DemoRequest {
-    /// The position of the action in the view.
-    pub action_index: usize,
+    pub action: Action,
     /// The node that has received the request.
     pub node: NodeHandle,
     /// Receives the outcome, whose error is shown to the user with its causes.
@@ -72,12 +76,12 @@ pub(super) fn routes(controls: Option<DemoControls>) -> Routes {
 }
 
 async fn perform(controls: &DemoControls, id: &str, node: NodeHandle) -> Result<StatusCode, Failure> {
-    let Some(action_index) = controls.view.actions.iter().position(|action| action.id == id) else {
+    let Some(&action) = controls.kind.actions().iter().find(|action| action.id() == id) else {
         let detail = format!("the demo has no action '{id}'; see GET /api/v1/demo");
         return Err(problem(StatusCode::NOT_FOUND, "no-such-route", "No such route", detail));
     };
     let (response, outcome) = oneshot::channel();
-    controls.requests.send(DemoRequest { action_index, node, response }).await.map_err(|_| Stopped)?;
+    controls.requests.send(DemoRequest { action, node, response }).await.map_err(|_| Stopped)?;
     match outcome.await.map_err(|_| Stopped)? {
         Ok(()) => Ok(StatusCode::NO_CONTENT),
         Err(error) => {

@@ -1,7 +1,7 @@
 //! The actions that the dashboard offers, and the commands that have the same effect.
 
 use super::shop::{CONFIG_KEY, SERVICE, WARM_UP_S, bad_config};
-use super::views::{ActionView, DemoView, Endpoints};
+use super::views::{ActionView, DemoKind, DemoView, Endpoints};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Action {
@@ -9,11 +9,26 @@ pub enum Action {
     RollOut,
     Split,
     Crash,
+    /// Every running node increments the counter.
+    Count,
+    /// Two nodes write different values to one key.
+    Compete,
+    CrashOne,
+    /// Ends all faults, and restores the gossip settings.
     Reset,
 }
 
 impl Action {
-    pub const ALL: [Self; 5] = [Self::Push, Self::RollOut, Self::Split, Self::Crash, Self::Reset];
+    pub const ALL: [Self; 8] = [
+        Self::Push,
+        Self::RollOut,
+        Self::Split,
+        Self::Crash,
+        Self::Count,
+        Self::Compete,
+        Self::CrashOne,
+        Self::Reset,
+    ];
 
     /// Returns the last segment of the action's route.
     pub fn id(self) -> &'static str {
@@ -22,6 +37,9 @@ impl Action {
             Self::RollOut => "roll-out",
             Self::Split => "split",
             Self::Crash => "crash",
+            Self::Count => "count",
+            Self::Compete => "compete",
+            Self::CrashOne => "crash-one",
             Self::Reset => "reset",
         }
     }
@@ -34,17 +52,28 @@ impl Action {
             Self::RollOut => Some(format!(
                 "rollout start {CONFIG_KEY} '{value}' --service {SERVICE} --warm-up {WARM_UP_S}s"
             )),
-            Self::Split | Self::Crash | Self::Reset => None,
+            Self::Split | Self::Crash | Self::Count | Self::Compete | Self::CrashOne | Self::Reset => None,
         };
         ActionView { id: self.id().to_owned(), command: arguments.map(|arguments| command(&arguments, url)) }
     }
 }
 
+impl DemoKind {
+    /// Returns the actions that such a demo can perform.
+    pub fn actions(self) -> &'static [Action] {
+        match self {
+            Self::Shop => &Action::ALL,
+            Self::InProcess => &[Action::Count, Action::Compete, Action::CrashOne, Action::Reset],
+            Self::Processes => &[],
+        }
+    }
+}
+
 impl DemoView {
     /// Describes the demo for the dashboard of a node. `url` is as for [`Action::view`].
-    pub fn new(url: Option<&str>, endpoints: Option<Endpoints>) -> Self {
+    pub fn new(kind: DemoKind, url: Option<&str>, endpoints: Option<Endpoints>) -> Self {
         Self {
-            actions: Action::ALL.iter().map(|action| action.view(url)).collect(),
+            actions: kind.actions().iter().map(|action| action.view(url)).collect(),
             undo_command: command(&format!("rollback {CONFIG_KEY}"), url),
             endpoints,
         }

@@ -2,8 +2,32 @@
 
 use serde::{Deserialize, Serialize};
 
-/// The tag of a member that has the routes `GET demo`, `GET demo/stage` and `POST demo/{action}`.
+/// The tag of a member that belongs to a demo. Its value names a [`DemoKind`].
 pub const TAG: &str = "rumormill-demo";
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum DemoKind {
+    /// The shop, on native or simulated nodes.
+    Shop,
+    /// Nodes without a shop, in one process.
+    InProcess,
+    /// Ordinary nodes in processes of their own. They lack the routes `GET demo` and `POST demo/{action}`.
+    Processes,
+}
+
+impl DemoKind {
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Shop => "shop",
+            Self::InProcess => "in-process",
+            Self::Processes => "processes",
+        }
+    }
+
+    pub fn parse(name: &str) -> Option<Self> {
+        [Self::Shop, Self::InProcess, Self::Processes].into_iter().find(|kind| kind.as_str() == name)
+    }
+}
 
 /// Response to `GET demo`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -91,6 +91,8 @@ fn health_scenario_shows_failure_and_recovery() {
     for part in ["n1 sees n3 degraded (the database is slow)", "n2 sees n3 down", "n1 sees n3 up"] {
         assert!(text.contains(part), "no {part} in {text}");
     }
+    let (_, suggestion) = text.split_once("Try it yourself: rumormill ").expect("a suggested command");
+    succeeds(&suggestion.split_whitespace().collect::<Vec<_>>());
 }
 
 #[test]

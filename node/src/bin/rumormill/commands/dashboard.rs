@@ -7,10 +7,13 @@ use crate::support::connect;
 use crate::support::exit::ExitError;
 use crate::support::output::print;
 use anyhow::{Context, ensure};
+use hyper::StatusCode;
+use rumormill_api::demo::gossip::Topic;
 use rumormill_api::{CodeView, NamedCodeBody, Role};
 use rumormill_node::client::{Client, ClientError};
-use rumormill_node::http::export_dashboard;
+use rumormill_node::http::{TUNNEL_URL, export_dashboard, tunnel_command};
 use rumormill_node::trust::Claims;
+use serde::de::IgnoredAny;
 use std::io::{IsTerminal, stdout};
 use std::path::Path;
 use std::process::{Command, Stdio};
@@ -26,13 +29,18 @@ pub(crate) async fn run(args: DashboardArgs) -> anyhow::Result<()> {
             .map_err(|error| ExitError::usage(format!("invalid --name: {error}")))?;
     }
     let client = connect::client(&args.target)?;
-    let link = create_login_link(&client, args.role, args.session_name.clone(), None)
+    let code = create_login_code(&client, args.role, args.session_name.clone(), None)
         .await
         .map_err(connect::explain_client_error)?;
     ensure!(
-        args.session_name.is_none() || link.contains("#code="),
+        args.session_name.is_none() || code.is_some(),
         "cannot record a name, because the node has no cluster key; omit --name"
     );
+    if refuses_browsers(&client).await {
+        eprintln!("{}", tunnel_advice(client.url()));
+        return print(&format!("{}\n", format_link(TUNNEL_URL, code.as_deref(), None)));
+    }
+    let link = format_link(client.url(), code.as_deref(), None);
     print(&format!("{link}\n"))?;
     if !args.no_open && stdout().is_terminal() && !open_in_browser(&link) {
         println!("Failed to start a browser. Open the link manually.");
@@ -40,19 +48,48 @@ pub(crate) async fn run(args: DashboardArgs) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Returns a link to the node's dashboard. Its login code can be used once and expires after `lifetime`, or
+/// Returns a login code, or `None` if the cluster has no key. It can be used once and expires after `lifetime`, or
 /// after one minute by default.
-pub(crate) async fn create_login_link(
+pub(crate) async fn create_login_code(
     client: &Client,
     role: Role,
     name: Option<String>,
     lifetime: Option<Duration>,
-) -> Result<String, ClientError> {
+) -> Result<Option<String>, ClientError> {
     let ttl_ms = lifetime.map(|lifetime| u64::try_from(lifetime.as_millis()).unwrap_or(u64::MAX));
     let body = NamedCodeBody { role, ttl_ms, name };
     let made: CodeView = client.send(hyper::Method::POST, "codes", Some(&body)).await?;
-    let code = made.code.map_or_else(String::new, |code| format!("#code={code}"));
-    Ok(format!("{}/{code}", client.url()))
+    Ok(made.code)
+}
+
+/// Returns a link to the dashboard at `url`, which signs in with `code` and opens `topic`.
+pub(crate) fn format_link(url: &str, code: Option<&str>, topic: Option<Topic>) -> String {
+    let route = topic.map(Topic::route).unwrap_or_default();
+    match code {
+        Some(code) => format!("{url}/#code={code}{route}"),
+        None if route.is_empty() => format!("{url}/"),
+        None => format!("{url}/#{route}"),
+    }
+}
+
+/// Returns `true` if a browser, which cannot use the cluster key, would not even be asked for a token. Only the node knows which
+/// host names it allows. A proxy that forwards only the nodes' own connections has no such route.
+async fn refuses_browsers(client: &Client) -> bool {
+    let response = client.clone().without_credentials().get::<IgnoredAny>("status").await;
+    match response {
+        Ok(_) => false,
+        Err(error) => {
+            !matches!(error.status(), Some(StatusCode::UNAUTHORIZED | StatusCode::SERVICE_UNAVAILABLE))
+        }
+    }
+}
+
+fn tunnel_advice(url: &str) -> String {
+    let command = tunnel_command(url.strip_prefix("http://"));
+    format!(
+        "The node refuses browsers at {url}. The link below works through this tunnel:\n\n  {command}\n\n\
+         If the link expires first, repeat this command. For access without a tunnel, see docs/operate/security.md.\n"
+    )
 }
 
 /// Opens `url` in the default browser. Returns `false` if the system's launcher cannot be started.

@@ -184,7 +184,8 @@ impl BenchCluster {
             .transpose()?
             .flatten();
         let (key_file, keys) = found.unzip();
-        let mut stage = DemoCluster { specs: Vec::new(), tuning, pages, keys, nodes: Vec::new() };
+        let mut stage =
+            DemoCluster { specs: Vec::new(), tuning, pages, keys, nodes: Vec::new(), controls: None };
         for at in 0..count {
             let port = if args.process_per_node { node_port(args, at)? } else { 0 };
             let spec = NodeSpec { name: name(at), listen: SocketAddr::new(args.listen.ip(), port) };

@@ -6,6 +6,7 @@ use crate::server::start_error;
 use rumormill_core::Tuning;
 use rumormill_node::builder::DEFAULT_CLUSTER;
 use rumormill_node::client::{Client, ClientError};
+use rumormill_node::http::DemoControls;
 use rumormill_node::trust::Keys;
 use rumormill_node::{Node, NodeBuilder, NodeHandle};
 use std::net::SocketAddr;
@@ -33,6 +34,8 @@ pub(crate) struct DemoCluster {
     pub(crate) keys: Option<Keys>,
     /// The in-process nodes, in the same order as `specs`. Empty if the nodes are child processes.
     pub(crate) nodes: Vec<NodeHandle>,
+    /// The controls that [`DemoCluster::start_node`] gives to each node.
+    pub(crate) controls: Option<DemoControls>,
 }
 
 impl DemoCluster {
@@ -46,6 +49,9 @@ impl DemoCluster {
         let mut builder = self.builder(at);
         if at != through {
             builder = builder.join(self.specs[through].url());
+        }
+        if let Some(controls) = &self.controls {
+            builder = builder.demo_controls(controls.clone());
         }
         let node = builder.start().await.map_err(start_error::explain)?;
         tokio::spawn(stop_after_leave(node.clone()));

@@ -1,7 +1,7 @@
 //! `rumormill demo`: runs a cluster of real nodes in this process, on consecutive ports.
 
 use super::cluster::{DemoCluster, NodeSpec, client};
-use super::{audience, scenarios};
+use super::{actions, audience, scenarios};
 use crate::args::{DemoArgs, Scenario};
 use crate::commands::dashboard;
 use crate::config;
@@ -10,17 +10,29 @@ use crate::support::connect;
 use crate::support::exit::ExitError;
 use crate::support::{key_file, output};
 use rumormill_api::Role;
+use rumormill_api::demo::{DemoKind, DemoView};
 use rumormill_node::NodeHandle;
+use rumormill_node::http::{DemoControls, DemoRequest};
 use rumormill_node::trust::Keys;
+use std::collections::BTreeMap;
 use std::io::{IsTerminal, Write, stdout};
 use std::net::SocketAddr;
 use std::time::Duration;
+use tokio::sync::{mpsc, watch};
 
 /// Lifetime of the login code in the printed dashboard link.
 const LINK_LIFETIME: Duration = Duration::from_secs(3_600);
 
 pub(crate) async fn run(args: DemoArgs) -> anyhow::Result<()> {
     let mut cluster = configure(&args)?;
+    let (sender, requests) = mpsc::channel(1);
+    cluster.controls = Some(DemoControls {
+        kind: DemoKind::InProcess,
+        view: DemoView::new(DemoKind::InProcess, None, None),
+        unlisted_urls: BTreeMap::new(),
+        requests: sender,
+        stage: watch::Sender::default(),
+    });
     for at in 0..cluster.specs.len() {
         match cluster.start_node(at, 0).await {
             Ok(node) => cluster.nodes.push(node),
@@ -39,7 +51,7 @@ pub(crate) async fn run(args: DemoArgs) -> anyhow::Result<()> {
     announce_dashboard(&args, &cluster.specs, cluster.keys.as_ref()).await?;
     let outcome = tokio::select! {
         () = signals::wait_for_termination() => Ok(()),
-        outcome = play_and_keep_running(args.scenario, &mut cluster) => outcome,
+        outcome = play_and_keep_running(args.scenario, &mut cluster, Some(requests)) => outcome,
     };
     println!("stopping");
     stop_nodes(&cluster.nodes).await;
@@ -53,17 +65,33 @@ pub(super) fn configure(args: &DemoArgs) -> anyhow::Result<DemoCluster> {
     let specs = node_specs(args)?;
     let tuning = args.tuning.to_tuning()?;
     let keys = key_file::keys_for_demo(&args.key, args.insecure)?.map(|(_, keys)| keys);
-    Ok(DemoCluster { specs, tuning, pages, keys, nodes: Vec::new() })
+    Ok(DemoCluster { specs, tuning, pages, keys, nodes: Vec::new(), controls: None })
 }
 
-/// Runs the scenario, if any, and then keeps the cluster running. Returns only if the scenario fails.
+/// Runs the scenario, if any, and then serves the dashboard's actions. They wait for the scenario, which a crash could fail.
+/// Returns only if the scenario fails.
 pub(crate) async fn play_and_keep_running(
     scenario: Option<Scenario>,
     cluster: &mut DemoCluster,
+    requests: Option<mpsc::Receiver<DemoRequest>>,
 ) -> anyhow::Result<()> {
-    if let Some(scenario) = scenario {
-        scenarios::play(scenario, cluster).await?;
-    }
+    let watchers = match scenario {
+        Some(scenario) => scenarios::play(scenario, cluster).await?,
+        None => None,
+    };
+    let print_changes = async {
+        match watchers {
+            Some(watchers) => watchers.print_changes().await,
+            None => Ok(()),
+        }
+    };
+    let serve_actions = async {
+        if let Some(requests) = requests {
+            actions::serve(cluster, requests).await;
+        }
+        Ok(())
+    };
+    tokio::try_join!(print_changes, serve_actions)?;
     std::future::pending().await
 }
 
@@ -118,9 +146,13 @@ pub(crate) async fn announce_dashboard(
     let client = client(&specs[0], keys)?;
     // Login codes are single-use, so the printed link and the browser each get their own.
     let link = async || {
-        dashboard::create_login_link(&client, Role::Admin, None, Some(LINK_LIFETIME))
-            .await
-            .map_err(connect::explain_client_error)
+        let code = dashboard::create_login_code(&client, Role::Admin, None, Some(LINK_LIFETIME)).await;
+        let code = code.map_err(connect::explain_client_error)?;
+        anyhow::Ok(dashboard::format_link(
+            client.url(),
+            code.as_deref(),
+            args.scenario.and_then(scenarios::topic),
+        ))
     };
     println!("\nDashboard: {}", link().await?);
     if keys.is_some() {

@@ -5,6 +5,7 @@ pub(crate) mod processes;
 pub(crate) mod shop;
 pub(crate) mod manual;
 pub(crate) mod bench;
+mod actions;
 mod audience;
 mod cluster;
 mod scenarios;

@@ -11,6 +11,7 @@ use crate::os::signals;
 use crate::support::key_file;
 use anyhow::{Context, bail};
 use rumormill_api::StatusView;
+use rumormill_api::demo::{DemoKind, TAG};
 use rumormill_node::trust::Keys;
 use std::path::Path;
 use std::process::{ExitStatus, Stdio};
@@ -41,6 +42,7 @@ pub(crate) async fn run(args: DemoArgs, log: LogArgs) -> anyhow::Result<()> {
     for spec in &specs {
         let mut command = node_command(spec, &specs[0], &args.tuning, key_file.as_deref())?;
         add_options(&mut command, &args.dashboard, &log);
+        command.args(["--tag", &format!("{TAG}={}", DemoKind::Processes.as_str())]);
         children.push(spawn_node(spec, command)?);
         if let Err(error) = wait_for_response(spec, keys.as_ref(), &mut children).await {
             stop_nodes(children).await;
@@ -59,9 +61,9 @@ pub(crate) async fn run(args: DemoArgs, log: LogArgs) -> anyhow::Result<()> {
     }
     let tuning = args.tuning.to_tuning()?;
     let pages = DashboardSettings::default();
-    let mut stage = DemoCluster { specs, tuning, pages, keys, nodes: Vec::new() };
+    let mut stage = DemoCluster { specs, tuning, pages, keys, nodes: Vec::new(), controls: None };
     let signal = signals::wait_for_termination();
-    let play = play_and_keep_running(args.scenario, &mut stage);
+    let play = play_and_keep_running(args.scenario, &mut stage, None);
     tokio::pin!(signal, play);
     loop {
         tokio::select! {

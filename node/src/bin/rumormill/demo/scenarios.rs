@@ -8,7 +8,10 @@ use super::cluster::DemoCluster;
 use crate::args::Scenario;
 use crate::support::output;
 use anyhow::{Context, bail};
-use rumormill_api::{CounterBody, CounterView, EntryView, InstanceBody, InstanceList, SetBody, SetKind};
+use rumormill_api::demo::gossip::{COUNTER_KEY, Topic};
+use rumormill_api::{
+    CounterBody, CounterView, EntryView, InstanceBody, InstanceList, SetBody, SetKind, WatchEvent,
+};
 use rumormill_core::Health;
 use rumormill_node::Service;
 use rumormill_node::client::{Client, ClientError, WatchItem};
@@ -21,9 +24,6 @@ use tokio::time::{Instant, sleep};
 
 /// Number of increments per node.
 const INCREMENTS: i64 = 100;
-
-/// Key of the counter that all nodes increment.
-const COUNTER: &str = "demo/hits";
 
 /// Key prefix of the settings.
 const SETTINGS: &str = "demo/";
@@ -40,16 +40,45 @@ const POLL_INTERVAL: Duration = Duration::from_millis(5);
 /// Maximum time for the nodes to converge: twice the longest suspicion timeout with the default tuning.
 const LIMIT: Duration = Duration::from_secs(60);
 
-/// Runs a scenario and leaves the cluster in its final state.
-pub(crate) async fn play(scenario: Scenario, cluster: &mut DemoCluster) -> anyhow::Result<()> {
+/// A watcher of the settings on each node.
+pub(super) struct Watchers {
+    /// Each change, with the name of its node and the time of its arrival.
+    changes: mpsc::Receiver<(String, Instant, Box<WatchEvent>)>,
+    _tasks: JoinSet<()>,
+}
+
+impl Watchers {
+    /// Prints each change, and fails when the last watcher has ended.
+    pub(super) async fn print_changes(mut self) -> anyhow::Result<()> {
+        while let Some((name, _, event)) = self.changes.recv().await {
+            let value = event.entry.map_or_else(|| "(removed)".to_owned(), |entry| entry.value.to_string());
+            println!("  {name}: {} = {value}", event.key);
+        }
+        bail!("all nodes have stopped")
+    }
+}
+
+/// Returns the topic of the Gossip tab that shows a scenario.
+pub(super) fn topic(scenario: Scenario) -> Option<Topic> {
+    match scenario {
+        Scenario::Counter => Some(Topic::Counter),
+        Scenario::Config => Some(Topic::Config),
+        Scenario::Health => Some(Topic::Health),
+        Scenario::Sample | Scenario::Shop => None,
+    }
+}
+
+/// Runs a scenario and leaves the cluster in its final state. Returns the watchers that outlast it, if any.
+pub(super) async fn play(scenario: Scenario, cluster: &mut DemoCluster) -> anyhow::Result<Option<Watchers>> {
     println!();
     match scenario {
-        Scenario::Counter => play_counter_scenario(cluster).await,
-        Scenario::Config => play_config_scenario(cluster).await,
-        Scenario::Health => play_health_scenario(cluster).await,
-        Scenario::Sample => write_sample_data(cluster).await,
+        Scenario::Counter => play_counter_scenario(cluster).await?,
+        Scenario::Config => return play_config_scenario(cluster).await.map(Some),
+        Scenario::Health => play_health_scenario(cluster).await?,
+        Scenario::Sample => write_sample_data(cluster).await?,
         Scenario::Shop => unreachable!("the shop starts its own cluster"),
     }
+    Ok(None)
 }
 
 /// Writes a few keys and registers three services, each on a different set of nodes.
@@ -85,7 +114,7 @@ async fn play_counter_scenario(cluster: &DemoCluster) -> anyhow::Result<()> {
     let count = cluster.specs.len();
     let expected = INCREMENTS * i64::try_from(count)?;
     println!(
-        "{count} nodes increment '{COUNTER}' concurrently, {INCREMENTS} times each, without coordination."
+        "{count} nodes increment '{COUNTER_KEY}' concurrently, {INCREMENTS} times each, without coordination."
     );
     println!("The dashboard shows each node's current value of the counter.");
     let begun = Instant::now();
@@ -123,15 +152,15 @@ async fn play_counter_scenario(cluster: &DemoCluster) -> anyhow::Result<()> {
         "All nodes agree: {count} × {INCREMENTS} = {expected}. Written in {added_ms} ms, converged after {} ms.",
         begun.elapsed().as_millis()
     );
-    println!("Try it yourself: rumormill incr {COUNTER} 5 --url {}", cluster.specs[count - 1].url());
+    println!("Try it yourself: rumormill incr {COUNTER_KEY} 5 --url {}", cluster.specs[count - 1].url());
     Ok(())
 }
 
 fn counter_path() -> String {
-    format!("counters/{}", rumormill_node::client::key_path(COUNTER))
+    format!("counters/{}", rumormill_node::client::key_path(COUNTER_KEY))
 }
 
-async fn play_config_scenario(cluster: &DemoCluster) -> anyhow::Result<()> {
+async fn play_config_scenario(cluster: &DemoCluster) -> anyhow::Result<Watchers> {
     let clients = cluster.clients()?;
     println!("The nodes take turns writing settings. A watcher on each node reports when they arrive.");
     let (sender, mut receiver) = mpsc::channel(1_024);
@@ -185,11 +214,7 @@ async fn play_config_scenario(cluster: &DemoCluster) -> anyhow::Result<()> {
         sleep(PAUSE).await;
     }
     println!("\nTry it yourself: rumormill set {SETTINGS}mode blue --url {}", cluster.specs[0].url());
-    while let Some((name, _, event)) = receiver.recv().await {
-        let value = event.entry.map_or_else(|| "(removed)".to_owned(), |entry| entry.value.to_string());
-        println!("  {name}: {} = {value}", event.key);
-    }
-    bail!("all nodes have stopped")
+    Ok(Watchers { changes: receiver, _tasks: watchers })
 }
 
 async fn play_health_scenario(cluster: &mut DemoCluster) -> anyhow::Result<()> {
@@ -227,10 +252,9 @@ async fn play_health_scenario(cluster: &mut DemoCluster) -> anyhow::Result<()> {
     publish_service(&clients[last], Health::Up, "").await?;
     wait_for_health(cluster, &clients, &everyone, last, Health::Up).await?;
     println!(
-        "\nTry it yourself: curl -X POST {}/api/v1/services -H 'content-type: application/json' \\",
+        "\nTry it yourself: rumormill service add {SERVICE} --health degraded --reason lunch --url {}",
         cluster.specs[0].url()
     );
-    println!("  -d '{{\"name\": \"{SERVICE}\", \"health\": \"degraded\", \"reason\": \"lunch\"}}'");
     Ok(())
 }
 

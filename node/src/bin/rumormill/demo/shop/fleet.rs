@@ -1,10 +1,12 @@
 //! The machines of the demo, and the effects of the actions on them.
 
 use super::machine::{Machine, POLL_INTERVAL};
+use crate::demo::actions;
 use crate::demo::cluster::{DemoCluster, client};
 use anyhow::Context;
 use futures_util::future::join_all;
 use rumormill_api::demo::Action;
+use rumormill_api::demo::gossip::Planner;
 use rumormill_api::demo::shop::{
     CONFIG_KEY, LARGER_SIDE, MACHINE_COUNT, OUTBOUND_ONLY, RECOVERY_TIMEOUT, SplitWrite, bad_config,
     bad_rollout, good_config, split_writes,
@@ -24,6 +26,7 @@ pub(super) struct Fleet {
     requests: mpsc::Sender<DemoRequest>,
     stage: watch::Sender<StageView>,
     split_count: u32,
+    planner: Planner,
 }
 
 impl Fleet {
@@ -35,6 +38,7 @@ impl Fleet {
             requests,
             stage: watch::Sender::default(),
             split_count: 0,
+            planner: Planner::default(),
         }
     }
 
@@ -54,7 +58,7 @@ impl Fleet {
 
     /// Performs an action that `node` has received.
     pub(super) async fn perform(&mut self, action: Action, node: &NodeHandle) -> anyhow::Result<()> {
-        self.machines.retain(|_, machine| machine.is_running());
+        self.remove_stopped_machines().await;
         match action {
             Action::Push => {
                 node.set(CONFIG_KEY, bad_config()).await?;
@@ -66,6 +70,11 @@ impl Fleet {
                 self.crash_all_except(Some(node.id())).await;
                 Ok(())
             }
+            Action::Count | Action::Compete | Action::CrashOne => {
+                let nodes: Vec<NodeHandle> =
+                    self.machines.values().map(|machine| machine.node.clone()).collect();
+                actions::perform(action, node, &nodes, &mut self.planner).await
+            }
             Action::Reset => self.reset(node).await,
         }
     }
@@ -73,6 +82,18 @@ impl Fleet {
     pub(super) async fn crash_all_except(&mut self, survivor: Option<&NodeId>) {
         let victims = self.machines.extract_if(.., |_, machine| Some(machine.node.id()) != survivor);
         join_all(victims.map(|(_, machine)| machine.crash())).await;
+    }
+
+    /// Removes the machines whose nodes have left or crashed, once their shops have stopped too.
+    async fn remove_stopped_machines(&mut self) {
+        for index in 0..MACHINE_COUNT {
+            if let Some(machine) = self.machines.get(&index)
+                && !actions::is_running(&machine.node).await
+                && let Some(stopped) = self.machines.remove(&index)
+            {
+                stopped.crash().await;
+            }
+        }
     }
 
     async fn roll_out_bad_value(&mut self, node: &NodeHandle) -> anyhow::Result<()> {
@@ -100,6 +121,9 @@ impl Fleet {
     }
 
     async fn reset(&mut self, node: &NodeHandle) -> anyhow::Result<()> {
+        for machine in self.machines.values() {
+            machine.node.tune(self.cluster.tuning).await?;
+        }
         self.network.heal();
         self.stage.send_modify(|stage| stage.set_split(false));
         // The write also ends a running rollout, and the incident of a failed one.
@@ -145,8 +169,15 @@ impl Fleet {
                 builder = builder.join(hub.node.url());
             }
             let client = client(spec, self.cluster.keys.as_ref())?;
-            let machine =
-                Machine::start(index, builder, client, self.requests.clone(), self.stage.clone()).await?;
+            let machine = Machine::start(
+                index,
+                builder,
+                client,
+                self.requests.clone(),
+                self.stage.clone(),
+                &self.cluster.specs[OUTBOUND_ONLY],
+            )
+            .await?;
             self.machines.insert(index, machine);
         }
         Ok(())

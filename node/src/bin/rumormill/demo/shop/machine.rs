@@ -2,19 +2,19 @@
 
 use super::website::Website;
 use crate::config::services::{ConfiguredCheck, ConfiguredInstance, Probe};
-use crate::demo::cluster::stop_after_leave;
+use crate::demo::cluster::{NodeSpec, stop_after_leave};
 use crate::server::checks::DeclaredInstances;
 use crate::server::start_error;
 use rumormill_api::demo::shop::{CHECK_INTERVAL_MS, CONFIG_KEY, SERVICE};
 use rumormill_api::demo::stage::{SAMPLE_INTERVAL_MS, StageView};
-use rumormill_api::demo::{DemoView, Endpoints};
+use rumormill_api::demo::{DemoKind, DemoView, Endpoints};
 use rumormill_node::builder::DEFAULT_LISTEN;
 use rumormill_node::checks::{HttpTarget, Schedule, Target};
 use rumormill_node::client::Client;
 use rumormill_node::consul::ConsulServer;
 use rumormill_node::dns::DnsServer;
 use rumormill_node::http::{DemoControls, DemoRequest};
-use rumormill_node::{Instance, NodeBuilder, NodeHandle, Service};
+use rumormill_node::{Instance, NodeBuilder, NodeHandle, NodeId, Service};
 use std::net::SocketAddr;
 use std::time::Duration;
 use tokio::net::TcpListener;
@@ -42,6 +42,7 @@ impl Machine {
         client: Client,
         requests: mpsc::Sender<DemoRequest>,
         stage: watch::Sender<StageView>,
+        outbound_only: &NodeSpec,
     ) -> anyhow::Result<Self> {
         let listener = TcpListener::bind(FREE_PORT).await?;
         let shop_address = listener.local_addr()?;
@@ -52,7 +53,13 @@ impl Machine {
             dns_port: dns.local_addr().port(),
         };
         let url = if client.url().ends_with(DEFAULT_LISTEN) { None } else { Some(client.url()) };
-        let controls = DemoControls { view: DemoView::new(url, Some(endpoints.clone())), requests, stage };
+        let controls = DemoControls {
+            kind: DemoKind::Shop,
+            view: DemoView::new(DemoKind::Shop, url, Some(endpoints.clone())),
+            unlisted_urls: [(NodeId::new(&outbound_only.name)?, outbound_only.url())].into(),
+            requests,
+            stage,
+        };
         let builder = builder.demo_controls(controls.clone());
         let node = builder.start_with_consul(consul).await.map_err(start_error::explain)?;
         dns.start(&node, 0).await?;
@@ -65,10 +72,6 @@ impl Machine {
             controls,
         ));
         Ok(Self { node, shop_address, endpoints, task })
-    }
-
-    pub(super) fn is_running(&self) -> bool {
-        !self.task.is_finished()
     }
 
     /// Stops the node without a leave.

@@ -10,7 +10,6 @@ use crate::args::DemoArgs;
 use crate::os::signals;
 use crate::support::exit::ExitError;
 use fleet::Fleet;
-use rumormill_api::demo::Action;
 use rumormill_api::demo::shop::MACHINE_COUNT;
 use rumormill_node::http::DemoRequest;
 use tokio::sync::mpsc;
@@ -42,8 +41,8 @@ async fn start_and_serve(
     print_nodes(&fleet.cluster.specs, |_| std::process::id());
     fleet.print_endpoints();
     announce_dashboard(args, &fleet.cluster.specs, fleet.cluster.keys.as_ref()).await?;
-    while let Some(DemoRequest { action_index, node, response }) = requests.recv().await {
-        let outcome = fleet.perform(Action::ALL[action_index], &node).await;
+    while let Some(DemoRequest { action, node, response }) = requests.recv().await {
+        let outcome = fleet.perform(action, &node).await;
         // The client may have disconnected.
         let _ = response.send(outcome.map_err(Into::into));
     }
