@@ -1,4 +1,4 @@
-// <rumormill-lab run="…">: embeds a Lab run in any page. `run` is a link from the Lab's Share dialog, or `story=1`. The Lab is
+// <rumormill-lab run="…">: embeds a run or a card in any page. `run` is the link of either, or `story=1`, or `card=tree`. The Lab is
 // loaded from this script's directory on the first click. This is a classic script, because a cross-origin module requires CORS.
 
 {
@@ -31,9 +31,11 @@
     }
 
     #load() {
-      const query = (this.getAttribute("run") || "story=1").trim().replace(/^.*#\/lab\??/, "");
+      const run = (this.getAttribute("run") || "story=1").trim();
+      const section = /#\/cards|^card=/.test(run) ? "cards" : "lab";
+      const query = run.replace(/^.*#\/(lab|cards)\??/, "");
       const frame = document.createElement("iframe");
-      frame.src = new URL(`index.html?embed#/lab?${query}`, HERE);
+      frame.src = new URL(`index.html?embed#/${section}?${query}`, HERE);
       frame.title = this.textContent.trim() || "Gossip simulation";
       this.shadowRoot.replaceChildren(frame);
       frame.focus();

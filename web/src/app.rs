@@ -10,7 +10,7 @@ use crate::{
     },
     lab::model::story,
     live::{Link, demo_address, dial::credentials},
-    route::{Route, Section},
+    route::{self, Route, Section},
     theme::Theme,
     ui::{Button, ButtonKind, IconName, Menu, Notice, Tone},
 };
@@ -27,8 +27,6 @@ pub struct App {
     /// The most recent URL query of each dashboard section, in the order of [`Section::ALL`]; `None` until
     /// the section is visited.
     visited: [Option<String>; Section::ALL.len()],
-    /// The section to which the Lab's tab leads: the cards, or the simulator if the user was there last.
-    lab_section: Section,
     /// The state of each module, indexed by [`Module`].
     modules: [Load; Module::COUNT],
     /// Whether a file is being dragged over the page.
@@ -88,7 +86,6 @@ impl Component for App {
         let mut app = Self {
             route: Route::to(Section::Lab, ""),
             visited: Default::default(),
-            lab_section: Section::Cards,
             modules: [Load::Unused; Module::COUNT],
             is_dragging: false,
             own_node: page::own_node(),
@@ -150,14 +147,12 @@ impl Component for App {
             <>
                 <a class="button skip" href="#place" onclick={Callback::from(skip_to_content)}>{ "Skip to content" }</a>
                 <header class="topbar">
-                    <h1 class="brand">{ logo() }<span>{ "Rumormill" }</span></h1>
-                    <nav class="places" aria-label="Sections">
-                        { for Section::ALL.into_iter().filter(|section| section.is_main() || self.route.section.tab() == *section).map(|section| self.tab(section)) }
-                    </nav>
+                    <h1 class="brand">
+                        <a href={Route::to(Section::Start, "").to_string()} data-testid="place-start">{ logo() }<span>{ "Rumormill" }</span></a>
+                    </h1>
+                    { self.tabs() }
                     // Changing `key` makes Yew recreate the menu, so the menu closes on every navigation.
                     <Menu key={self.route.to_string()} label="More" id="more">
-                        <a class="way" href={demo_address()} onclick={&to_section} data-testid="to-demo">{ "Demo in this tab" }</a>
-                        <a class="way" href={Route::to(Section::Cards, "").to_string()} onclick={&to_section} data-testid="to-cards">{ "Gossip in six pictures" }</a>
                         <a class="way" href={story::address()} onclick={&to_section} data-testid="to-story">{ "How gossip works" }</a>
                         <a class="way" href={self.last(Section::Compare).to_string()} onclick={&to_section} data-testid="more-compare">{ "Compare strategies" }</a>
                         <a class="way" href={replay} onclick={&to_section} data-testid="to-replay">{ "Open a recording" }</a>
@@ -271,9 +266,6 @@ impl App {
             page::to_top();
         }
         self.visited[route.section as usize] = Some(route.query.clone());
-        if route.section.tab() == Section::Lab {
-            self.lab_section = route.section;
-        }
         let module = interface_module(route.section);
         if self.modules[module as usize] == Load::Unused {
             self.modules[module as usize] = Load::Pending;
@@ -283,17 +275,29 @@ impl App {
         self.route = route;
     }
 
-    /// Renders the top bar's tab for a dashboard section. The tab links to the route at which the user last
-    /// left that section. The current section's tab leads nowhere, so it is not a tab stop.
-    fn tab(&self, section: Section) -> Html {
-        let is_current = self.route.section.tab() == section;
-        let target = if section == Section::Lab { self.lab_section } else { section };
+    /// Renders the top bar's tabs, which are the same everywhere.
+    fn tabs(&self) -> Html {
+        let tab = |name: &'static str, title: &'static str, href: String, is_current: bool| {
+            html! { <a class="place" {href} aria-current={is_current.then_some("page")} data-testid={format!("place-{name}")}>{ title }</a> }
+        };
+        let section_tab = |route: Route, is_current| {
+            tab(route.section.as_str(), route.section.name(), route.to_string(), is_current)
+        };
+        let is_demo = self.is_visible(Section::Live) && Link::parse(&self.route.query).is_simulated();
+        // The lesson runs in the simulator's section. Any other run is resumed.
+        let last_run = self.last(Section::Lab);
+        let has_lesson = route::value(&last_run.query, "story").is_some();
+        let simulator = if has_lesson { Route::to(Section::Lab, "") } else { last_run };
+        let is_learning = self.is_visible(Section::Cards) || (self.is_visible(Section::Lab) && has_lesson);
+        let is_simulating =
+            self.is_visible(Section::Compare) || (self.is_visible(Section::Lab) && !has_lesson);
         html! {
-            <a class="place" href={self.last(target).to_string()} aria-current={is_current.then_some("page")}
-                tabindex={is_current.then_some("-1")}
-                data-testid={format!("place-{}", section.as_str())}>
-                { section.name() }
-            </a>
+            <nav class="places" aria-label="Sections">
+                { tab("demo", "Demo", demo_address(), is_demo) }
+                { section_tab(Route::to(Section::Cards, ""), is_learning) }
+                { section_tab(simulator, is_simulating) }
+                { section_tab(Route::to(Section::Live, ""), self.is_visible(Section::Live) && !is_demo) }
+            </nav>
         }
     }
 
@@ -367,7 +371,7 @@ fn logo() -> Html {
             </g>
             <circle cx="16" cy="7" r="4.5" fill="var(--accent)" />
             <circle cx="7" cy="24.5" r="4.5" fill="var(--accent)" />
-            <circle cx="25" cy="24.5" r="4.5" fill="var(--fresh)" />
+            <circle cx="25" cy="24.5" r="4.5" fill="var(--healthy)" />
         </svg>
     }
 }

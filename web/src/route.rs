@@ -23,17 +23,6 @@ impl Section {
     /// All sections, in display order.
     pub const ALL: [Self; 6] = [Self::Start, Self::Live, Self::Cards, Self::Lab, Self::Compare, Self::Replay];
 
-    /// Returns `true` if this dashboard section always has a tab in the top bar. The other sections are
-    /// reached through links.
-    pub fn is_main(self) -> bool {
-        matches!(self, Self::Live | Self::Lab)
-    }
-
-    /// Returns the section whose tab in the top bar represents this one.
-    pub fn tab(self) -> Self {
-        if self == Self::Cards { Self::Lab } else { self }
-    }
-
     /// Returns the name that identifies this dashboard section in URLs.
     pub fn as_str(self) -> &'static str {
         match self {
@@ -48,7 +37,8 @@ impl Section {
 
     pub fn name(self) -> &'static str {
         match self {
-            Self::Cards | Self::Lab => "Lab",
+            Self::Cards => "Learn",
+            Self::Lab => "Simulator",
             Self::Compare => "Compare",
             Self::Live => "Live",
             Self::Replay => "Replay",

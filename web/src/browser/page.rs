@@ -285,6 +285,13 @@ pub fn to_top() {
     window().scroll_to_with_x_and_y(0.0, 0.0);
 }
 
+/// Scrolls the content of the element with this `id` to its top.
+pub fn scroll_to_start(id: &str) {
+    if let Some(element) = element::<Element>(id) {
+        element.set_scroll_top(0);
+    }
+}
+
 /// Scrolls the page so that the top of the element matching the selector `css` is in the upper half of the
 /// viewport. Does nothing if the element is hidden.
 pub fn scroll_into_view(css: &str) {

@@ -1,12 +1,13 @@
 //! Renders the list of cards, or one card with its controls.
 
-use super::model::{CARDS, Card, Control, Model, Picture};
+use super::model::{CARDS, Card, Control, Model};
 use crate::browser::page;
 use crate::browser::time::{Frames, now_ms};
 use crate::draw::painter::Painter;
+use crate::draw::picture::Picture;
 use crate::draw::symbols::legend;
 use crate::lab::model::story;
-use crate::route::{Route, Section};
+use crate::route::{Route, Section, encode};
 use crate::ui::{Button, ButtonKind};
 use yew::prelude::*;
 
@@ -32,17 +33,36 @@ pub fn Cards(&CardsProps { ref query, is_dark }: &CardsProps) -> Html {
     });
     let Some(index) = selected else { return list(is_dark) };
     let card = &CARDS[index];
-    let next = &CARDS[(index + 1) % CARDS.len()];
     html! {
         <div class="cards" data-testid="card">
             <nav class="cards-ways" aria-label="Cards">
                 <a href={Route::to(Section::Cards, "").to_string()} data-testid="all-cards">{ "All cards" }</a>
-                <a href={next.address()} data-testid="next-card">{ "Next: " }{ next.title }</a>
+                if let Some(next) = CARDS.get(index + 1) {
+                    <a href={next.address()} data-testid="next-card">{ "Next: " }{ next.title }</a>
+                } else {
+                    <a href={story::address()} data-testid="next-card">{ "Next: all of it on 50 nodes" }</a>
+                }
             </nav>
-            <h2>{ card.title }</h2>
+            <div class="card-heading"><h2>{ card.title }</h2><p>{ card.question }</p></div>
             <Stage {index} {is_dark} is_preview=false />
             <p class="card-explanation">{ card.explanation }</p>
+            { way_to_real_nodes(card) }
         </div>
+    }
+}
+
+/// Renders the command that starts nodes for a card's idea, and a link to the node that served the dashboard, if any.
+fn way_to_real_nodes(card: &Card) -> Html {
+    let own_node = if page::is_embedded() { None } else { page::own_node() };
+    html! {
+        <p class="card-explanation" data-testid="card-real">
+            if let Some(node) = own_node {
+                <a href={format!("#{}&node={}", card.topic.route(), encode(&node))}>{ "See it on your real nodes" }</a>{ ", or run " }
+            } else {
+                { "To see it on real nodes, run " }
+            }
+            <code>{ card.command }</code>{ " and open the Gossip tab." }
+        </p>
     }
 }
 
@@ -62,7 +82,7 @@ fn list(is_dark: bool) -> Html {
             <nav class="card-list" aria-label="Cards">{ for CARDS.iter().enumerate().map(tile) }</nav>
             <nav class="cards-ways" aria-label="More of the Lab">
                 <a href={Route::to(Section::Lab, "").to_string()} data-testid="cards-simulator">{ "Simulator, with all presets and views" }</a>
-                <a href={story::address()}>{ "Lesson in eight steps" }</a>
+                <a href={story::address()} data-testid="cards-story">{ "Lesson in eight steps" }</a>
                 <a href={Route::to(Section::Compare, "").to_string()}>{ "Compare strategies" }</a>
             </nav>
         </div>
@@ -80,6 +100,7 @@ struct StageProps {
 
 enum Msg {
     Press(&'static str),
+    TogglePause,
     Frame,
     Resized,
 }
@@ -91,7 +112,7 @@ struct Stage {
     painter: Painter,
     /// The time of the previous frame, in milliseconds.
     frame_ms: f64,
-    /// `None` while the card is at rest.
+    /// `None` while the card is at rest or paused.
     frames: Option<Frames>,
     /// The result as last rendered.
     result: String,
@@ -127,10 +148,10 @@ impl Component for Stage {
         match message {
             Msg::Press(id) => {
                 self.model.press(id);
-                self.frame_ms = now_ms();
-                let link = ctx.link().clone();
-                self.frames = Some(Frames::new(move |_| link.send_message(Msg::Frame)));
+                self.play(ctx);
             }
+            Msg::TogglePause if self.frames.is_some() => self.frames = None,
+            Msg::TogglePause => self.play(ctx),
             Msg::Frame if self.model.is_playing() => {
                 let previous_ms = std::mem::replace(&mut self.frame_ms, now_ms());
                 self.model.advance((self.frame_ms - previous_ms).min(FRAME_MAX_MS) as f32);
@@ -157,11 +178,16 @@ impl Component for Stage {
             let onclick = ctx.link().callback(move |()| Msg::Press(id));
             html! { <Button {label} {kind} {pressed} {onclick} testid={format!("control-{id}")} /> }
         };
+        let is_playing = self.model.is_playing();
+        let label = if is_playing && self.frames.is_none() { "Resume" } else { "Pause" };
         html! {
             <div class="card-stage">
                 { canvas }
                 { legend("lab-legend", CARDS[ctx.props().index].legend) }
-                <div class="card-controls">{ for self.model.controls().into_iter().map(button) }</div>
+                <div class="card-controls">
+                    { for self.model.controls().into_iter().map(button) }
+                    <Button {label} idle={!is_playing} testid="card-pause" onclick={ctx.link().callback(|()| Msg::TogglePause)} />
+                </div>
                 <p role="status" aria-busy={self.frames.is_some().to_string()} data-testid="card-result">{ &self.result }</p>
             </div>
         }
@@ -174,6 +200,12 @@ impl Component for Stage {
 }
 
 impl Stage {
+    fn play(&mut self, ctx: &Context<Self>) {
+        self.frame_ms = now_ms();
+        let link = ctx.link().clone();
+        self.frames = Some(Frames::new(move |_| link.send_message(Msg::Frame)));
+    }
+
     fn paint(&mut self, ctx: &Context<Self>) {
         self.painter.fit();
         let mut picture = Picture::new(self.painter.size(), !page::matches(page::REDUCED_MOTION));

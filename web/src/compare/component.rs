@@ -145,7 +145,7 @@ impl Component for Compare {
                                 {varies} latency. Below it are the time and the traffic until all nodes have the \
                                 write. The dashed line marks the end of the worst run. Medians of {SEEDS} runs") }
                             if done < all { { format!(", {done} of {all} done") } }
-                            { ". Select a result to play it in the Lab." }
+                            { ". Select a result to play it in the simulator." }
                         </p>
                     </div>
                 </header>
@@ -157,7 +157,7 @@ impl Component for Compare {
                 if !self.errors.is_empty() {
                     <Notice tone={Tone::Bad} title="Invalid settings" testid="compare-refused">
                         { for self.errors.values().map(|why| html! { <p>{ why }</p> }) }
-                        <p>{ "Correct them here or in the Lab's settings." }</p>
+                        <p>{ "Correct them here or in the simulator's settings." }</p>
                     </Notice>
                 }
                 if let Some(why) = &self.failed {

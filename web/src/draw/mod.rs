@@ -14,6 +14,7 @@ pub mod labels;
 pub mod nodes;
 pub mod painter;
 pub mod palette;
+pub mod picture;
 pub mod shapes;
 pub mod symbols;
 pub mod sequence_diagram;

@@ -1,4 +1,4 @@
-//! The appearance of nodes and messages in all views. A node's shape indicates its state, and green indicates
+//! The appearance of nodes and messages in all views. A node's shape indicates its state, and blue indicates
 //! that it has the write whose propagation is being shown.
 
 use super::layout::{Point, Segment};
@@ -107,7 +107,7 @@ pub fn nodes(nodes: &[Node], radius: f32) -> Vec<Layer> {
     let bars = is(State::Paused).into_iter().flat_map(|at| bars(at, radius)).collect();
     let silent = is(State::Silent).into_iter().flat_map(|at| diamond(at, radius)).collect();
     // Joining, unresponsive and suspected nodes are drawn with special shapes. To keep those shapes
-    // recognisable, such a node gets a green dot instead of a green fill when it has the displayed write.
+    // recognisable, such a node gets a blue dot instead of a blue fill when it has the displayed write.
     let doubted = |state, write| {
         write == WriteState::Has && matches!(state, State::Joining | State::Silent | State::Suspect)
     };
@@ -238,11 +238,11 @@ mod tests {
     }
 
     #[test]
-    fn only_nodes_with_write_are_green() {
+    fn only_nodes_with_write_are_blue() {
         for state in [State::Alive, State::Joining, State::Paused, State::Silent, State::Suspect] {
-            let is_green = |write| look(state, write).iter().any(|layer| layer.color == Color::Fresh);
-            let green = [WriteState::Has, WriteState::Lacks, WriteState::Unknown].map(is_green);
-            assert_eq!(green, [true, false, false], "{state:?}");
+            let is_blue = |write| look(state, write).iter().any(|layer| layer.color == Color::Fresh);
+            let blue = [WriteState::Has, WriteState::Lacks, WriteState::Unknown].map(is_blue);
+            assert_eq!(blue, [true, false, false], "{state:?}");
         }
         assert_ne!(look(State::Alive, WriteState::Lacks), look(State::Alive, WriteState::Unknown));
     }

@@ -146,10 +146,11 @@ fn color(palette: &Palette, color: Color) -> &'static str {
         Color::Suspect => palette.suspect,
         Color::Down => palette.down,
         Color::Left => palette.left,
+        Color::Healthy => palette.healthy,
         Color::Fresh => palette.has_write,
         Color::FreshSoft => palette.fresh_soft,
         Color::ControlMessage => palette.control_message,
         Color::Focus => palette.focus,
-        Color::Band => palette.band,
+        Color::Band | Color::Token => palette.band,
     }
 }

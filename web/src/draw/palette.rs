@@ -11,6 +11,7 @@ pub struct Palette {
     pub suspect: &'static str,
     pub down: &'static str,
     pub left: &'static str,
+    pub healthy: &'static str,
     pub has_write: &'static str,
     pub fresh_soft: &'static str,
     pub control_message: &'static str,
@@ -26,11 +27,12 @@ pub const LIGHT: Palette = Palette {
     suspect: "#b25e00",
     down: "#b42318",
     left: "#8a8f98",
-    has_write: "#007a5a",
-    fresh_soft: "#007a5a1f",
+    healthy: "#007a5a",
+    has_write: "#0072b2",
+    fresh_soft: "#0072b21f",
     control_message: "#8c97a6",
     focus: "#15191f",
-    band: "#0072b2",
+    band: "#7b4bb7",
 };
 
 pub const DARK: Palette = Palette {
@@ -41,11 +43,12 @@ pub const DARK: Palette = Palette {
     suspect: "#f0e442",
     down: "#f97066",
     left: "#8b949e",
-    has_write: "#34d399",
-    fresh_soft: "#34d39926",
+    healthy: "#34d399",
+    has_write: "#56b4e9",
+    fresh_soft: "#56b4e926",
     control_message: "#66727f",
     focus: "#e6edf3",
-    band: "#56b4e9",
+    band: "#cba6f7",
 };
 
 impl Palette {

@@ -15,6 +15,8 @@ pub enum Color {
     /// The colour for nodes that are down, lost messages and network partitions.
     Down,
     Left,
+    /// The colour for nodes that are known to be healthy.
+    Healthy,
     /// The colour for nodes and messages that have the latest write.
     Fresh,
     /// The fill colour under the curve that shows how many nodes have a write.
@@ -25,6 +27,8 @@ pub enum Color {
     Focus,
     /// The colour of the chart area that shows the range of results over many random seeds.
     Band,
+    /// The colour of the tokens of a rate limiter.
+    Token,
 }
 
 /// Shapes that share a style and are painted together.

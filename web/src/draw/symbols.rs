@@ -89,8 +89,9 @@ pub fn to_svg(layers: &[Layer]) -> Html {
 
 fn path(layer: &Layer) -> Html {
     let color = match layer.color {
-        Color::Fresh => "var(--fresh)",
-        Color::Band => "var(--write)",
+        Color::Healthy => "var(--healthy)",
+        Color::Fresh => "var(--write)",
+        Color::Token => "var(--token)",
         Color::Ground => "var(--surface)",
         Color::ControlMessage => "var(--talk)",
         Color::Suspect => "var(--suspect)",

@@ -75,7 +75,7 @@ impl ViewKind {
         VIEWS[self as usize].form
     }
 
-    /// Returns `true` if Live's Topology tab offers this view.
+    /// Returns `true` if Live's Gossip tab offers this view.
     pub fn is_live(&self) -> bool {
         self.has_positions() || *self == Self::Matrix
     }

@@ -5,7 +5,6 @@ use super::model::action::Action;
 use super::model::keys::{self, OTHER_ID};
 use super::model::setup_history::RuntimeSettings;
 use super::model::state::{LinkNote, Simulation};
-use super::model::story::Move;
 use super::pointer::Drag;
 use super::share_state::{ShareMsg, Sharing};
 use crate::browser::hook::Hook;
@@ -24,10 +23,6 @@ use crate::viewer::url::Url;
 use crate::worker::batch::Band;
 use std::rc::Rc;
 use yew::prelude::*;
-
-/// The browser storage key that records that the user has seen the tutorial, so that it does not open
-/// automatically again.
-const STORY_KEY: &str = "rumormill.story";
 
 /// The CSS selector for the time bar button that marks which of the simulation's alternative histories is
 /// being played.
@@ -56,8 +51,6 @@ pub struct LabProps {
 pub enum Msg {
     Viewer(ViewerMsg),
     Action(Action),
-    /// Opens the story on the first visit.
-    FirstVisit,
     /// The Lab has been hidden long enough that its worker should release memory.
     Rest,
     /// JavaScript on the page, such as a browser test, requested the trace hash of a named scenario.
@@ -109,15 +102,10 @@ impl Component for Lab {
         };
         lab.send(commands);
         lab.apply_props(ctx);
-        // Open the tutorial or start playing automatically only if neither the URL nor another dashboard
-        // section specifies what to simulate.
+        // Play automatically only if neither the URL nor another dashboard section specifies what to simulate.
         let props = ctx.props();
-        if props.active && props.query.is_empty() && props.input.is_none() {
-            if page::stored(STORY_KEY).is_none() {
-                ctx.link().send_message(Msg::FirstVisit);
-            } else if !lab.driver.reduced_motion {
-                lab.sim.begin_autoplay();
-            }
+        if props.active && props.query.is_empty() && props.input.is_none() && !lab.driver.reduced_motion {
+            lab.sim.begin_autoplay();
         }
         lab.apply_input(ctx);
         lab
@@ -137,12 +125,6 @@ impl Component for Lab {
         match message {
             Msg::Viewer(message) => needs_render = self.on_viewer(ctx, message),
             Msg::Action(action) => self.on_action(ctx, action),
-            Msg::FirstVisit => {
-                self.dispatch(Action::Story(Move::To(1)));
-                // The user did not select this view, so it must not add an entry to the browser's history.
-                self.url.view_kind = self.sim.viewer.display.view_kind;
-                self.update_url(ctx);
-            }
             Msg::Rest => self.send(vec![SimCommand::Rest.into()]),
             Msg::TraceHash(id, name) => self.send(vec![SimCommand::TraceHash { id, name }.into()]),
             Msg::Band(band) => self.band = band,
@@ -183,7 +165,6 @@ impl Lab {
 
     pub(super) fn dispatch(&mut self, action: Action) {
         match &action {
-            Action::Story(Move::Next | Move::Close) => drop(page::store(STORY_KEY, "begun")),
             Action::NewRun
             | Action::StartOver
             | Action::NewSeed(_)

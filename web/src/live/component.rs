@@ -5,10 +5,12 @@ use super::dial::connection::Input;
 use super::dial::failover::Failover;
 use super::dial::{credentials, parse_address, recents};
 use super::member::BrowserNode;
+use super::model::gossip_focus;
 use super::model::link::{Link, Tab};
 use super::model::members;
 use super::model::queries::Demand;
 use super::model::shortcuts;
+use super::model::state::View;
 use super::model::summary::partition_warning;
 use super::model::{fleet, lab_copy};
 use super::msg::{Dismissal, Modal, Msg};
@@ -82,6 +84,8 @@ pub struct Live {
     pub(super) session: Session,
     /// The current tab and selection.
     pub(super) link: Link,
+    /// The link at which the user left their own nodes for the demo in this tab.
+    link_before_demo: Link,
     /// The URL queries that Live has emitted and that have not come back as properties yet, oldest first.
     emitted_queries: VecDeque<AttrValue>,
     pub(super) modal: Option<Modal>,
@@ -170,6 +174,7 @@ impl Component for Live {
         let mut live = Self {
             session: Session::new(ctx.link().callback(|(attempt, event)| Msg::Session(attempt, event))),
             link: Link::default(),
+            link_before_demo: Link::default(),
             emitted_queries: VecDeque::new(),
             modal: None,
             sharing: None,
@@ -212,11 +217,14 @@ impl Component for Live {
         if !props.active {
             self.emitted_queries.clear();
         }
+        let is_entered = props.active && (!old.active || props.query != old.query);
         if props.query != old.query && self.is_echo(&props.query) {
             // Ignore a query that Live emitted itself. It may have emitted newer ones since.
         } else if props.query != old.query && !props.query.is_empty() {
             self.follow(Link::parse(&props.query), ctx);
-        } else if props.active && !old.active {
+        } else if is_entered && props.query.is_empty() && self.link.is_simulated() {
+            self.leave_demo(ctx);
+        } else if is_entered {
             // When the user returns to Live, keep its state and restore the matching URL.
             self.update_url(ctx, false);
         }
@@ -289,7 +297,10 @@ impl Component for Live {
                 let copy = lab_copy::handoff(&self.session.model.borrow());
                 copy.into_iter().for_each(|copy| ctx.props().on_lab_copy.emit(Rc::new(copy)));
             }
-            Msg::Replay => self.collect_recording(false),
+            Msg::Replay => {
+                self.sharing = None;
+                self.collect_recording(false);
+            }
             Msg::RetryRecording => self.collect_recording(self.exports_recording),
             Msg::Shortcut(shortcut) => self.on_shortcut(shortcut, ctx),
             Msg::Share(intent) => self.on_share(intent, ctx),
@@ -352,8 +363,14 @@ impl Live {
         if !self.is_active {
             return false;
         }
-        let overview_has_graph = !fleet::is_large(&self.session.model.borrow());
-        self.session.poll(demand(&self.link, overview_has_graph));
+        let demand = demand(&self.link, &self.session.model.borrow());
+        let was_measuring = self.is_measuring();
+        self.session.poll(demand);
+        if self.is_measuring() != was_measuring {
+            // The replay of a route starts when its measurement ends.
+            return true;
+        }
+        let shows_samples = demand.gossip.is_some();
         if self.is_partition_dismissed {
             // A later partition gets a new notice.
             let rows = members::rows(&self.session.model.borrow(), now_ms);
@@ -365,8 +382,12 @@ impl Live {
         }
         self.is_dirty |= std::mem::discriminant(self.session.connection().phase()) != phase;
         let changed_ms = self.session.model.borrow().changed_ms.max(self.acted_ms);
-        let is_busy = now_ms < changed_ms + BUSY_MS || !self.session.connection().is_live();
+        let is_busy = shows_samples || now_ms < changed_ms + BUSY_MS || !self.session.connection().is_live();
         now_ms >= self.rendered_ms + if self.is_dirty && is_busy { RENDER_MIN_MS } else { RENDER_MAX_MS }
+    }
+
+    fn is_measuring(&self) -> bool {
+        self.session.model.borrow().queries.gossip.is_measuring()
     }
 
     fn has_pending_write(&self) -> bool {
@@ -383,11 +404,10 @@ impl Live {
             .filter(|node| self.session.connection().address().is_none() || !is_current(node));
         // After a failover, older entries of the browser's history name the failed node.
         let node = node.filter(|node| !self.is_abandoned(node));
-        if link.tab != self.link.tab {
-            page::to_top();
+        if link.is_simulated() && !self.link.is_simulated() {
+            self.link_before_demo = self.link.clone();
         }
-        self.link = link;
-        self.has_navigated = true;
+        self.set_link(link);
         match node {
             Some(node) => self.connect_to(&node, false, ctx),
             None => self.update_url(ctx, false),
@@ -396,9 +416,34 @@ impl Live {
 
     /// Navigates to a tab or a selection, and adds a browser history entry.
     pub(super) fn open(&mut self, link: Link, ctx: &Context<Self>) {
+        // Another view can replace the selector.
+        if page::has_focus(shortcuts::VIEW_ID) && link.tab == Tab::Gossip {
+            self.focus = Some(shortcuts::VIEW_ID);
+        }
+        self.set_link(link);
+        self.update_url(ctx, true);
+    }
+
+    fn set_link(&mut self, link: Link) {
+        if link.tab != self.link.tab {
+            // A phone scrolls the page. On a wider screen, the tabs share one scrolling element.
+            page::to_top();
+            page::scroll_to_start(CONTENT_ID);
+        }
         self.link = link;
         self.has_navigated = true;
-        self.update_url(ctx, true);
+    }
+
+    /// Returns from the demo in this tab to the user's own nodes, or to the form that asks for their address.
+    fn leave_demo(&mut self, ctx: &Context<Self>) {
+        let own_node = ctx.props().own_node.as_deref();
+        self.session.close();
+        self.failover.reset();
+        self.failover_notice = None;
+        self.suggest_address(own_node);
+        let mut link = std::mem::take(&mut self.link_before_demo);
+        link.node = link.node.or(own_node.map(str::to_owned));
+        self.follow(link, ctx);
     }
 
     /// Returns `true` if Live emitted this query itself. If so, forgets it and all older queries.
@@ -423,13 +468,18 @@ impl Live {
 }
 
 /// Returns the data that the tab in `link` needs from the members.
-fn demand(link: &Link, overview_has_graph: bool) -> Demand<'_> {
+fn demand<'a>(link: &'a Link, view: &View) -> Demand<'a> {
     let key = link.key.as_deref();
     match link.tab {
-        Tab::Overview => Demand { reports: true, propagation: overview_has_graph, key: None },
-        Tab::Topology => Demand { reports: true, propagation: link.view != ViewKind::Matrix, key },
+        Tab::Overview => Demand { reports: true, propagation: !fleet::is_large(view), ..Demand::default() },
+        Tab::Gossip if link.view.is_none() => {
+            Demand { gossip: Some(gossip_focus::focus(link, view)), ..Demand::default() }
+        }
+        Tab::Gossip => {
+            Demand { reports: true, propagation: link.view != Some(ViewKind::Matrix), key, gossip: None }
+        }
         Tab::Nodes => Demand { reports: true, ..Demand::default() },
-        Tab::Keys => Demand { reports: false, propagation: key.is_some(), key },
+        Tab::Keys => Demand { reports: false, propagation: key.is_some(), key, gossip: None },
         Tab::Services | Tab::Events => Demand::default(),
     }
 }

@@ -2,6 +2,7 @@
 
 use super::component::{ActionError, CONTENT_ID, FailoverNotice, Live};
 use super::dial::token::Claims;
+use super::gossip::gossip_tab;
 use super::model::labels::Severity;
 use super::model::link::Tab;
 use super::model::members;
@@ -18,7 +19,7 @@ use super::panel::status;
 use super::panel::undo::{abort_dialog, undo_dialog};
 use super::screen::Screen;
 use super::session::clock_ms;
-use super::stage::{Stage, is_demo};
+use super::stage::{Stage, is_shop};
 use super::tabs::{
     events::EventsTab, keys::KeysTab, node::NodePage, nodes::NodesTab, overview, services::ServicesTab,
     topology,
@@ -112,7 +113,7 @@ impl Live {
         let props = || Rc::clone(screen);
         match self.link.tab {
             Tab::Overview => {
-                html! { <>if is_demo(screen) { <Stage screen={props()} /> }{ overview::overview(screen) }</> }
+                html! { <>if is_shop(screen) { <Stage screen={props()} /> }{ overview::overview(screen) }</> }
             }
             Tab::Nodes if self.link.member.is_some() => html! { <NodePage screen={props()} /> },
             Tab::Nodes => {
@@ -126,19 +127,17 @@ impl Live {
             Tab::Services => html! { <ServicesTab screen={props()} /> },
             Tab::Keys => Html::default(),
             Tab::Events => html! { <EventsTab screen={props()} /> },
-            Tab::Topology => topology::topology(screen),
+            Tab::Gossip => match self.link.view {
+                Some(view) => topology::topology(screen, view),
+                None => gossip_tab(screen),
+            },
         }
     }
 
     /// Renders the buttons at the end of the status line.
     fn controls(&self, screen: &Screen) -> Html {
-        let view = screen.view();
         html! {
             <>
-                if view.status.is_some() {
-                    <Button label="Replay" icon={IconName::Replay} testid="live-replay" title="Replay the recent events of all nodes"
-                        idle={!view.is_current() || view.queries.recording.is_some()} onclick={screen.send(|| Msg::Replay)} />
-                }
                 <Button label="Share" icon={IconName::Share} testid="live-share" title="Copy a link, or export data"
                     onclick={screen.send(|| Msg::Share(share::Intent::Open))} />
                 <Button label="Help" icon={IconName::Help} icon_only=true kind={ButtonKind::Quiet} shortcut="?"
@@ -239,9 +238,7 @@ fn tab_bar(screen: &Screen) -> Html {
             </a>
         }
     };
-    // The graph on Overview leads to Topology.
-    let tabs = Tab::ALL.into_iter().filter(|tab| *tab != Tab::Topology || screen.link.tab == *tab);
-    html! { <nav class="live-tabs" aria-label="Cluster">{ for tabs.map(tab) }</nav> }
+    html! { <nav class="live-tabs" aria-label="Cluster">{ for Tab::ALL.map(tab) }</nav> }
 }
 
 /// Renders the notice for a recording from which members are missing.

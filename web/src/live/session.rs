@@ -131,6 +131,13 @@ impl Session {
         self.handle(Input::Connect(address));
     }
 
+    /// Disconnects, and discards the address and all data.
+    pub(super) fn close(&mut self) {
+        self.handle(Input::Disconnect);
+        self.connection = Connection::default();
+        self.model.take();
+    }
+
     /// Discards all data and connects again, because the credentials have changed.
     pub(super) fn restart(&mut self) {
         self.model.take();
@@ -355,12 +362,7 @@ impl Session {
         let Some(socket) = &self.socket else { return };
         for request in requests {
             // A send fails only if the connection is lost, which the socket reports separately.
-            socket.send(&match request {
-                Outgoing::Command(request) => encode(request, None, None),
-                Outgoing::Arrival(request) => {
-                    serde_json::to_string(&request).expect("a request is serialisable")
-                }
-            });
+            socket.send(&serde_json::to_string(&request).expect("a request is serialisable"));
         }
     }
 }

@@ -11,9 +11,9 @@ use super::session::clock_ms;
 use super::tabs::nodes::MEMBER_FIELDS;
 use crate::browser::{files, page};
 use crate::draw::palette::Palette;
-use crate::ui::Dialog;
 use crate::ui::csv;
 use crate::ui::share::{Copied, Export, Intent, LINK_ID, REFUSED, field, offers, section};
+use crate::ui::{Button, Dialog, IconName};
 use yew::prelude::*;
 
 /// File name of the recording that is built from the members' traces.
@@ -122,7 +122,7 @@ impl Live {
         let view = screen.view();
         let no_data = view.status.is_none().then_some("Connect to a node first");
         let has_graph = (self.link.tab == Tab::Overview && !fleet::is_large(&view))
-            || (self.link.tab == Tab::Topology && self.link.view.has_positions());
+            || (self.link.tab == Tab::Gossip && self.link.view.is_some_and(|view| view.has_positions()));
         let no_graph = (!has_graph).then_some("Open a tab with a graph first");
         let (recording, no_recording) = match (view.is_current(), view.queries.recording.is_some()) {
             (false, _) => ("Recording", Some("Connect to a node first")),
@@ -153,11 +153,15 @@ impl Live {
             sharing.last_copy,
             &on,
         );
+        let replay = html! {
+            <p><Button label="Open in Replay" icon={IconName::Replay} testid="live-replay" idle={no_recording.is_some()} onclick={screen.send(|| Msg::Replay)} /></p>
+        };
         html! {
             <Dialog title="Share and export" testid="live-export" onclose={on.reform(|()| Intent::Close)}>
                 { section("Link", "The link opens this tab and selection on the same node. It contains no credential.", link) }
-                { section("Files", "The graph of Overview or Topology as PNG, the nodes and the connected node’s traffic as CSV, and \
+                { section("Files", "The graph of Overview or Gossip as PNG, the nodes and the connected node’s traffic as CSV, and \
                     the nodes’ recent events as a recording for Replay.", offers(&files, error.as_ref(), &on)) }
+                { section("Replay", "Steps through the recent events of all nodes.", replay) }
             </Dialog>
         }
     }

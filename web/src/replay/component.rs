@@ -19,7 +19,7 @@ use crate::viewer::url::Url;
 use crate::worker::recording::file::BYTES_MAX;
 use yew::prelude::*;
 
-const READ_ONLY: &str = "Recordings are read-only. Use the Lab to write or to inject faults.";
+const READ_ONLY: &str = "Recordings are read-only. Use the simulator to write or to inject faults.";
 
 #[derive(Clone, Debug, PartialEq, Properties)]
 pub struct ReplayProps {

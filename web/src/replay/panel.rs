@@ -51,7 +51,7 @@ pub(super) fn no_recording(on_file: &Callback<LoadedFile>) -> Html {
             </div>
             <h3>{ "Sources of recordings" }</h3>
             <dl class="replay-sources">
-                <dt>{ "Lab" }</dt><dd>{ "Share, then Recording" }</dd>
+                <dt>{ "Simulator" }</dt><dd>{ "Share, then Recording" }</dd>
                 <dt>{ "Scenario" }</dt><dd><code>{ "rumormill sim run FILE --trace OUT" }</code></dd>
                 <dt>{ "Live node" }</dt><dd>{ "GET " }<code>{ "/api/v1/trace" }</code></dd>
             </dl>

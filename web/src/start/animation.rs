@@ -109,7 +109,7 @@ impl Component for Animation {
             <figure>
                 <canvas ref={&self.canvas} aria-hidden="true" data-testid="start-animation"></canvas>
                 <figcaption>
-                    { "Any node can write. Green nodes have the latest value." }
+                    { "Any node can write. Blue nodes have the latest value." }
                     <Button {label} kind={ButtonKind::Quiet} testid="start-pause" onclick={ctx.link().callback(|()| Msg::Toggle)} />
                 </figcaption>
             </figure>

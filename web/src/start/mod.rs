@@ -1,8 +1,7 @@
-//! The first screen on a static host: what Rumormill is, and four ways to begin.
+//! The first screen on a static host: what Rumormill is, and three ways to begin.
 
 mod animation;
 
-use crate::lab::model::story;
 use crate::live::demo_address;
 use crate::route::{Route, Section};
 use animation::Animation;
@@ -14,13 +13,12 @@ pub fn start_screen(is_dark: bool) -> Html {
     };
     html! {
         <div class="start">
-            <h2>{ "Rumormill is a gossip cluster that you can watch in a browser, for shared configuration and service discovery." }</h2>
+            <h2>{ "Rumormill is a gossip cluster that you can watch in a browser." }</h2>
             <Animation {is_dark} />
             <nav aria-label="Ways to begin">
                 { choice("start-demo", demo_address(), "Break and repair a cluster", "Five nodes run in this tab. There is nothing to install.") }
-                { choice("start-cards", Route::to(Section::Cards, "").to_string(), "See gossip in six pictures", "Each shows one idea, with the real engine.") }
-                { choice("start-story", story::address(), "Learn how gossip works", "A lesson in eight short steps.") }
-                { choice("start-live", Route::to(Section::Live, "").to_string(), "Connect to your own nodes", "See their health, services and keys.") }
+                { choice("start-cards", Route::to(Section::Cards, "").to_string(), "Learn how gossip works", "Six pictures and a short lesson, with the real engine.") }
+                { choice("start-live", Route::to(Section::Live, "").to_string(), "Connect to your own nodes", "See their gossip, configuration and services.") }
             </nav>
         </div>
     }

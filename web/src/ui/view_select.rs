@@ -1,4 +1,4 @@
-//! The selector for the visualisation of a cluster.
+//! The selector for the visualisation of a simulated or recorded cluster.
 
 use super::field::Select;
 use super::segmented::Choice;
@@ -6,20 +6,11 @@ use crate::draw::views::ViewKind;
 use yew::prelude::*;
 
 /// The views that the selector lists first.
-const COMMON: [ViewKind; 4] = [ViewKind::Ring, ViewKind::Tree, ViewKind::Propagation, ViewKind::Grid];
+const COMMON: [ViewKind; 4] = [ViewKind::Ring, ViewKind::Propagation, ViewKind::Sequence, ViewKind::Table];
 
 /// Renders the view selector. The tree view is offered only if `has_tree` is set.
-pub fn view_select(
-    id: &'static str,
-    shown: ViewKind,
-    has_tree: bool,
-    is_live: bool,
-    on: Callback<ViewKind>,
-) -> Html {
-    let is_there = |view_kind: &ViewKind| match view_kind {
-        ViewKind::Tree => has_tree,
-        _ => !is_live || view_kind.is_live(),
-    };
+pub fn view_select(id: &'static str, shown: ViewKind, has_tree: bool, on: Callback<ViewKind>) -> Html {
+    let is_there = |view_kind: &ViewKind| has_tree || *view_kind != ViewKind::Tree;
     let (common, others): (Vec<_>, Vec<_>) =
         ViewKind::all().filter(is_there).partition(|kind| COMMON.contains(kind));
     let options: Vec<_> =

@@ -10,7 +10,8 @@ async fn bundle_loads_under_any_path() {
     for mount in ["/", "/some/folder/"] {
         let server = FileServer::start(&settings::dist(), mount);
         browser.open(&server.url()).await;
-        browser.click("[data-testid=start-story]").await;
+        browser.click("[data-testid=start-cards]").await;
+        browser.click("[data-testid=cards-story]").await;
         browser.text("[data-testid=status-chip]", |text| text == "Propagating, 1 of 5").await;
         browser.assert_quiet_console().await;
     }

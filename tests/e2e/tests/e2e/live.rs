@@ -6,6 +6,7 @@ mod deployments;
 mod editor;
 mod export;
 mod fleet;
+mod gossip;
 mod history;
 mod incidents;
 mod keyboard;

@@ -65,7 +65,8 @@ async fn steps(page: Page) {
     break_and_repair_the_demo(&page).await;
     page.assert_no_errors().await;
     page.open(&server.url()).await;
-    page.click("[data-testid=start-story]").await;
+    page.click("[data-testid=start-cards]").await;
+    page.click("[data-testid=cards-story]").await;
     play_story(&page).await;
     let cluster = Cluster::with_key(2, &[]).await;
     sign_in(&page, &cluster).await;

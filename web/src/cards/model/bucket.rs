@@ -1,12 +1,13 @@
 //! The card on rate limiting: a burst of writes drains the token buckets of a chain of three nodes.
 
-use super::picture::{Picture, between};
 use super::playback::{self, carries_writes, engine};
 use super::{Card, Control, Model};
 use crate::draw::layout::Point;
+use crate::draw::picture::{Picture, between};
 use crate::draw::shapes::{Color, Ink, Shapes};
 use crate::draw::symbols::Symbol;
 use crate::format::counted;
+use rumormill_api::demo::gossip::Topic;
 use rumormill_core::config::INTERVAL_MAX;
 use rumormill_core::{Duration, Instant, LimiterConfig, Strategy, Tuning};
 use rumormill_sim::{Act, InFlight, Latency, Sim};
@@ -15,10 +16,13 @@ pub(super) const CARD: Card = Card {
     name: "bucket",
     title: "Token bucket",
     summary: "Each message costs a token.",
+    question: "If every write is forwarded immediately, what keeps a burst from flooding the network?",
+    topic: Topic::Bucket,
+    command: "rumormill demo --nodes 3",
     explanation: "Each message costs its sender one token, and a bucket gains one token per second. While the bucket is \
         empty, new writes wait in a queue. They all leave in the next message, so the limit delays writes but loses none.",
     legend: &[
-        (true, Symbol::Circle(Color::Band, Ink::Fill), "token"),
+        (true, Symbol::Circle(Color::Token, Ink::Fill), "token"),
         (true, Symbol::Square(Color::Fresh, Ink::Fill), "queued write"),
         (true, Symbol::Circle(Color::Fresh, Ink::Fill), "message, with its number of writes"),
     ],
@@ -88,19 +92,10 @@ impl Bucket {
         self.keys(node).saturating_sub(self.sent(node).map(|flight| flight.writes).sum())
     }
 
-    /// Draws a bucket with three tokens in each row. `bottom` is the middle of its bottom edge.
     fn draw_bucket(&self, picture: &mut Picture, node: u32, bottom: Point, cell: f32) {
-        let at = |x: f32, y: f32| Point::new(bottom.x + x * cell, bottom.y - y * cell);
-        let height = self.capacity.div_ceil(3) as f32 + 0.5;
-        let outline = vec![at(-1.9, height), at(-1.65, 0.0), at(1.65, 0.0), at(1.9, height)];
-        picture.add(Color::Alive, Ink::Stroke(2.0), Shapes::Path(outline));
         let tokens = self.tokens(node);
-        for slot in 0..self.capacity {
-            let centre = at((slot % 3) as f32 - 1.0, (slot / 3) as f32 + 0.6);
-            let ink = if slot < tokens { Ink::Fill } else { Ink::Dashed(1.0) };
-            picture.add(Color::Band, ink, Shapes::Circles(cell * 0.42, vec![centre]));
-        }
-        let label = at(0.0, height + picture.font / cell);
+        let height = picture.bucket(tokens, self.capacity, bottom, cell);
+        let label = Point::new(bottom.x, bottom.y - height - picture.font);
         picture.caption(&counted(tokens as usize, "token", "tokens"), label);
     }
 
@@ -194,7 +189,7 @@ mod tests {
         let mut queued_max = 0;
         play(&mut card, "burst", |card| {
             let tokens = |node| engine(&card.sim, node).report(card.sim.node(node).clock).tokens;
-            assert_eq!(Some(discs(card, Color::Band, 0.0) as u32), (0..NODES).map(tokens).sum());
+            assert_eq!(Some(discs(card, Color::Token, 0.0) as u32), (0..NODES).map(tokens).sum());
             let backlog = engine(&card.sim, 0).backlog(card.sim.node(1).id);
             let is_drawn = texts(card).contains(&format!("{} queued", card.queued(0)));
             assert_eq!(is_drawn, backlog.is_some_and(|backlog| backlog.payload));

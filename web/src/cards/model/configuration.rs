@@ -1,11 +1,12 @@
 //! The card on shared configuration: two nodes write different values to one key, and the later write wins everywhere.
 
-use super::picture::{Picture, between};
 use super::playback::{self, carries_writes, engine};
 use super::{Card, Control, Model};
 use crate::draw::layout::Point;
+use crate::draw::picture::{Picture, between};
 use crate::draw::shapes::{Color, Ink};
 use crate::draw::symbols::Symbol;
+use rumormill_api::demo::gossip::Topic;
 use rumormill_core::store::Key;
 use rumormill_core::{Duration, Strategy, Tuning};
 use rumormill_sim::{Act, Scenario, Sim};
@@ -14,12 +15,14 @@ pub(super) const CARD: Card = Card {
     name: "configuration",
     title: "Configuration",
     summary: "Two writes compete, and one wins everywhere.",
+    question: "Increments add up. What happens if two nodes set different values?",
+    topic: Topic::Config,
+    command: "rumormill demo --scenario config",
     explanation: "Two nodes set the same key 10 ms apart, and neither knows of the other write. Both values spread by \
         random gossip. A node that receives both keeps the one with the later timestamp, so all nodes agree without a leader.",
     legend: &[
-        (true, Symbol::Circle(VALUES[0].color, Ink::Fill), "value A"),
-        (true, Symbol::Circle(VALUES[1].color, Ink::Fill), "value B"),
-        (true, Symbol::Circle(Color::Alive, Ink::Stroke(1.5)), "no value yet"),
+        (true, Symbol::Circle(Color::Fresh, Ink::Fill), "has the latest write"),
+        (true, Symbol::Circle(Color::Alive, Ink::Stroke(1.5)), "has an older value, or none"),
     ],
     start: || Box::new(Configuration::new(1)),
     preview: &[("a-then-b", 2_800)],
@@ -34,14 +37,10 @@ const GAP: Duration = Duration::from_millis(10);
 #[derive(Clone, Copy)]
 struct Value {
     text: &'static str,
-    color: Color,
     writer: u32,
 }
 
-const VALUES: [Value; 2] = [
-    Value { text: "A", color: Color::Band, writer: 9 },
-    Value { text: "B", color: Color::Suspect, writer: 3 },
-];
+const VALUES: [Value; 2] = [Value { text: "A", writer: 9 }, Value { text: "B", writer: 3 }];
 
 struct Configuration {
     sim: Sim,
@@ -61,6 +60,14 @@ impl Configuration {
         let key = Key::new(KEY).expect("the key is valid");
         let stored = engine(&self.sim, node).state().register(&key)?.to_json();
         VALUES.into_iter().find(|value| stored == value.text)
+    }
+
+    fn is_latest(&self, value: Value) -> bool {
+        self.writes.last().is_some_and(|last| last.text == value.text)
+    }
+
+    fn color(&self, value: Value) -> Color {
+        if self.is_latest(value) { Color::Fresh } else { Color::Alive }
     }
 
     fn count(&self, text: &str) -> usize {
@@ -111,13 +118,15 @@ impl Model for Configuration {
                 value.text,
                 &flight,
                 between(&places, flight.from, flight.to),
-                value.color,
+                self.color(*value),
                 self.sim.now(),
             );
         }
         for (node, &at) in (0..).zip(&places) {
             match self.value(node) {
-                Some(value) => picture.node(value.text, at, radius, Some(value.color)),
+                Some(value) => {
+                    picture.node(value.text, at, radius, self.is_latest(value).then_some(Color::Fresh))
+                }
                 None => picture.node("", at, radius, None),
             }
         }
@@ -130,9 +139,9 @@ impl Model for Configuration {
                 &format!("wrote {}", value.text),
                 Point::new(at.x, at.y - line),
                 picture.font,
-                value.color,
+                self.color(*value),
             );
-            picture.text(order, Point::new(at.x, at.y + line), picture.font, value.color);
+            picture.text(order, Point::new(at.x, at.y + line), picture.font, self.color(*value));
         }
     }
 
@@ -149,7 +158,7 @@ impl Model for Configuration {
 
 #[cfg(test)]
 mod tests {
-    use super::super::testing::{discs, play};
+    use super::super::testing::{discs, play, texts};
     use super::*;
 
     #[test]
@@ -158,13 +167,14 @@ mod tests {
             let mut card = Configuration::new(1);
             let mut losers_max = 0;
             play(&mut card, id, |card| {
-                for value in VALUES {
-                    assert_eq!(discs(card, value.color, 20.0), card.count(value.text));
-                }
+                assert_eq!(discs(card, Color::Fresh, 20.0), card.count(winner.text));
+                assert!(
+                    texts(card).iter().filter(|text| *text == loser.text).count() >= card.count(loser.text)
+                );
                 losers_max = losers_max.max(card.count(loser.text));
             });
             assert!(losers_max > 1, "{losers_max}");
-            assert_eq!(discs(&card, winner.color, 20.0), NODES as usize);
+            assert_eq!(discs(&card, Color::Fresh, 20.0), NODES as usize);
         }
     }
 }

@@ -1,11 +1,12 @@
 //! The card on the counter: both sides of a partition count, and their sums add up when it heals.
 
-use super::picture::{Picture, between};
 use super::playback::{self, carries_writes, engine};
 use super::{Card, Control, Model};
 use crate::draw::layout::{Point, Segment};
+use crate::draw::picture::{Picture, between};
 use crate::draw::shapes::{Color, Ink};
 use crate::draw::symbols::Symbol;
+use rumormill_api::demo::gossip::Topic;
 use rumormill_core::store::Key;
 use rumormill_core::{State, Tuning};
 use rumormill_sim::{Act, Sim};
@@ -14,6 +15,9 @@ pub(super) const CARD: Card = Card {
     name: "counter",
     title: "Counter",
     summary: "The sums of a split cluster add up.",
+    question: "Writes can be delayed or cut off. How can nodes still count together?",
+    topic: Topic::Counter,
+    command: "rumormill demo --scenario counter",
     explanation: "Each node shows its sum. While the network is split, each side counts only its own clicks. The counter \
         keeps a separate total for each writer. When the network heals, the nodes exchange these totals and add them up.",
     legend: &[

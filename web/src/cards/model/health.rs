@@ -1,12 +1,14 @@
-//! The card on failure detection: the node in the middle stalls, and each of its peers shows its own view of that node.
+//! The card on failure detection: one node stalls, and each of its peers shows its own view of that node.
 
-use super::picture::{Picture, between};
 use super::playback::{self, engine};
 use super::{Card, Control, Model};
 use crate::draw::layout::{Point, Segment};
-use crate::draw::shapes::{Color, Ink, Shapes};
+use crate::draw::nodes::{State, WriteState};
+use crate::draw::picture::{Picture, between};
+use crate::draw::shapes::{Color, Ink, trimmed};
 use crate::draw::symbols::Symbol;
 use crate::format::span;
+use rumormill_api::demo::gossip::Topic;
 use rumormill_core::config::FirstRound;
 use rumormill_core::{Instant, MessageKind, Status, Tuning};
 use rumormill_sim::{Act, InFlight, Scenario, Sim};
@@ -15,12 +17,16 @@ pub(super) const CARD: Card = Card {
     name: "health",
     title: "Node health",
     summary: "An unresponsive node is suspected first.",
-    explanation: "Each outer node shows its view of the node in the middle. If a probe gets no response, the prober \
-        suspects that node and gossips the suspicion. A node that resumes in time refutes it. Otherwise, its peers mark \
-        it as down. This failure detector is called SWIM.",
+    question: "Gossip spreads data. How does it find out that a node has failed?",
+    topic: Topic::Health,
+    command: "rumormill demo --scenario health",
+    explanation: "Each bubble shows one node’s view of X. If X does not respond to a probe, the prober asks other nodes to \
+        try. If they fail too, it suspects X and gossips the suspicion. If X resumes in time, it refutes the suspicion. \
+        Otherwise, its peers mark it as down. This failure detector is called SWIM.",
     legend: &[
         (true, Symbol::Arrow(Color::Suspect, Ink::Dashed(1.5)), "unanswered probe"),
-        (true, Symbol::Circle(Color::Band, Ink::Fill), "gossip about members"),
+        (true, Symbol::Circle(Color::Suspect, Ink::Fill), "request to probe X"),
+        (true, Symbol::Circle(Color::ControlMessage, Ink::Fill), "gossip about members"),
     ],
     start: || Box::new(Health::new()),
     preview: &[("stall", 3_000)],
@@ -50,6 +56,10 @@ fn is_member_gossip(flight: &InFlight) -> bool {
     flight.kind == MessageKind::Members
 }
 
+fn is_shown(flight: &InFlight) -> bool {
+    is_member_gossip(flight) || flight.kind == MessageKind::ProbeRequest
+}
+
 impl Health {
     fn new() -> Self {
         let scenario = playback::scenario(PEERS + 1, Tuning::default());
@@ -72,28 +82,24 @@ impl Health {
     }
 
     fn draw_peer(&self, picture: &mut Picture, peer: u32, at: Point, radius: f32) {
-        let (word, color) = match self.view_of(peer) {
-            Some(Status::Suspect) => {
-                picture.add(Color::Suspect, Ink::Fill, Shapes::Diamonds(radius * 1.15, vec![at]));
-                picture.text("?", at, radius * 1.1, Color::Ground);
-                ("suspect", Color::Suspect)
-            }
-            Some(Status::Down) => {
-                picture.node("", at, radius, None);
-                picture.cross(at, radius * 0.6, Color::Down);
-                ("down", Color::Down)
-            }
-            _ => {
-                picture.node("", at, radius, None);
-                let tick = [(-0.45, 0.0), (-0.1, 0.35), (0.45, -0.35)];
-                let tick = tick.map(|(x, y)| Point::new(at.x + x * radius, at.y + y * radius));
-                picture.add(Color::Fresh, Ink::Stroke(radius * 0.2), Shapes::Path(tick.to_vec()));
-                ("alive", Color::Fresh)
-            }
-        };
-        let outwards = (at.y - picture.area.at(0.5, 0.5).y).signum();
-        let label = Point::new(at.x, at.y + outwards * (radius * 1.15 + picture.font * 0.8));
-        picture.text(&format!("X is {word}"), label, picture.font, color);
+        picture.node("", at, radius, Some(Color::Healthy));
+        let Some(status) = self.view_of(peer) else { return };
+        let is_above = at.y < picture.area.at(0.5, 0.5).y;
+        let offset = if is_above { -radius - 2.0 } else { radius + 2.0 };
+        picture.opinion("X", status, Point::new(at.x, at.y + offset), is_above);
+    }
+
+    fn draw_subject(&self, picture: &mut Picture, at: Point, radius: f32) {
+        let is_paused = self.sim.node(SUBJECT).paused;
+        if self.count(Status::Down) == PEERS {
+            picture.cross(at, radius, Color::Down);
+        } else if is_paused {
+            picture.symbol(State::Paused, WriteState::Lacks, at, radius);
+        } else {
+            picture.node("", at, radius, Some(Color::Healthy));
+        }
+        let label = Point::new(at.x, at.y - radius - picture.font);
+        picture.text(if is_paused { "X (stalled)" } else { "X" }, label, picture.font * 1.15, Color::Focus);
     }
 }
 
@@ -108,7 +114,7 @@ impl Model for Health {
     }
 
     fn advance(&mut self, elapsed_ms: f32) {
-        playback::advance(&mut self.sim, is_member_gossip, elapsed_ms);
+        playback::advance(&mut self.sim, is_shown, elapsed_ms);
         let is_quiet = !self.sim.in_flight().any(|flight| is_member_gossip(&flight));
         if self.phase == Phase::Stalled && self.count(Status::Alive) == 0 && is_quiet {
             playback::apply(&mut self.sim, Act::Resume { node: SUBJECT });
@@ -117,7 +123,7 @@ impl Model for Health {
     }
 
     fn is_playing(&self) -> bool {
-        let is_gossiping = self.sim.in_flight().any(|flight| is_member_gossip(&flight));
+        let is_gossiping = self.sim.in_flight().any(|flight| is_shown(&flight));
         match self.phase {
             Phase::Running => false,
             Phase::Stalled => true,
@@ -128,34 +134,29 @@ impl Model for Health {
 
     fn draw(&self, picture: &mut Picture) {
         let radius = picture.area.side() * 0.065;
-        let centre = picture.area.at(0.5, 0.53);
-        let mut places =
-            picture.area.below(picture.area.side() * 0.06).ring(PEERS, radius + picture.font * 1.2);
-        places.push(centre);
+        let mut places = picture.area.ring(PEERS + 1, radius + picture.font * 2.6);
+        // The subject is at the top.
+        places.rotate_left(1);
         for peer in 0..PEERS {
-            let path @ Segment { from, to } = between(&places, peer, SUBJECT);
-            if self.has_unanswered_probe(peer) {
-                picture.arrow(path, radius * 1.3, 1.0, Color::Suspect, Ink::Dashed(2.0));
-            } else {
-                picture.line(from, to, Color::Line, Ink::Stroke(1.5));
+            for other in peer + 1..=SUBJECT {
+                let path = between(&places, peer, other);
+                if other == SUBJECT && self.has_unanswered_probe(peer) {
+                    picture.arrow(path, radius, 1.0, Color::Suspect, Ink::Dashed(2.0));
+                } else {
+                    let Segment { from, to } = trimmed(path, radius);
+                    picture.line(from, to, Color::Line, Ink::Stroke(1.0));
+                }
             }
         }
-        for flight in self.sim.in_flight().filter(is_member_gossip) {
-            picture.message(
-                "",
-                &flight,
-                between(&places, flight.from, flight.to),
-                Color::Band,
-                self.sim.now(),
-            );
+        for flight in self.sim.in_flight().filter(is_shown) {
+            let (text, color) =
+                if is_member_gossip(&flight) { ("", Color::ControlMessage) } else { ("X?", Color::Suspect) };
+            picture.message(text, &flight, between(&places, flight.from, flight.to), color, self.sim.now());
         }
         for peer in 0..PEERS {
             self.draw_peer(picture, peer, places[peer as usize], radius);
         }
-        let is_paused = self.sim.node(SUBJECT).paused;
-        picture.node("X", centre, radius * 1.3, Some(if is_paused { Color::Alive } else { Color::Fresh }));
-        let label = Point::new(centre.x, centre.y + radius * 2.4);
-        picture.caption(if is_paused { "stalled" } else { "running" }, label);
+        self.draw_subject(picture, places[SUBJECT as usize], radius);
     }
 
     fn result(&self) -> String {
@@ -177,7 +178,7 @@ impl Model for Health {
 
 #[cfg(test)]
 mod tests {
-    use super::super::testing::{dashed_lines, play, texts};
+    use super::super::testing::{dashed_lines, discs, play, texts};
     use super::*;
 
     /// Returns the states that the picture shows in turn: the first failed probe, and each view on which all peers agree.
@@ -198,6 +199,16 @@ mod tests {
         });
         states.dedup();
         states.into_iter().skip_while(|state| *state == "alive").collect()
+    }
+
+    #[test]
+    fn peers_stay_healthy_and_probe_indirectly_before_they_suspect() {
+        let mut has_probed_indirectly = false;
+        play(&mut Health::new(), "stop", |card| {
+            assert_eq!(discs(card, Color::Healthy, 20.0), PEERS as usize);
+            has_probed_indirectly |= texts(card).contains(&"X?".to_owned());
+            assert!(has_probed_indirectly || card.count(Status::Alive) == PEERS);
+        });
     }
 
     #[test]

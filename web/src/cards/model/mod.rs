@@ -1,6 +1,5 @@
 //! The list of cards, and the interface that they share. Nothing in this directory depends on a browser.
 
-mod picture;
 mod playback;
 mod spread;
 
@@ -14,10 +13,10 @@ mod health;
 #[cfg(test)]
 mod testing;
 
-pub(super) use picture::Picture;
-
+use crate::draw::picture::Picture;
 use crate::draw::symbols::LegendEntry;
 use crate::route::{self, Route, Section};
+use rumormill_api::demo::gossip::Topic;
 
 /// A card's cluster and its controls. It is at rest until the user presses a control.
 pub(super) trait Model {
@@ -60,6 +59,11 @@ pub(super) struct Card {
     pub name: &'static str,
     pub title: &'static str,
     pub summary: &'static str,
+    /// The question that the card answers, which follows from the card before it.
+    pub question: &'static str,
+    /// The topic of Live's Gossip tab that shows the same idea, and the command that starts nodes for it.
+    pub topic: Topic,
+    pub command: &'static str,
     pub explanation: &'static str,
     pub legend: &'static [LegendEntry],
     pub start: fn() -> Box<dyn Model>,

@@ -1,22 +1,26 @@
 //! The card on random gossip: one round of pushes for each click, and the coverage compared with the theory.
 
-use super::picture::{Area, Picture};
 use super::playback::{self, MESSAGE_MS};
 use super::spread::{self, Spread, random_push};
 use super::{Card, Control, Model};
 use crate::draw::layout::Point;
+use crate::draw::picture::{Area, Picture};
 use crate::draw::shapes::{Color, Ink, Shapes};
 use crate::format::counted;
 use crate::viewer::picture::theory_line;
+use rumormill_api::demo::gossip::Topic;
 use rumormill_sim::{Network, Scenario};
 
 pub(super) const CARD: Card = Card {
     name: "random",
     title: "Random gossip",
-    summary: "Nodes push to random peers.",
+    summary: "Robust, but slow.",
+    question: "How can a write reach every node without a leader?",
+    topic: Topic::Spread,
+    command: "rumormill demo --nodes 15 --strategy random",
     explanation: "In each round, every node that has the write pushes it to one random peer. At first, the number of such \
         nodes nearly doubles. Later, most pushes reach a node that already has the write, and are wasted. \
-        The engine is slightly faster than the theory, because a node also pushes to a peer whose request it had to defer.",
+        No node is essential, but each round takes a second.",
     legend: spread::LEGEND,
     start: || Box::new(Random::new(3, 1)),
     preview: &[("12", 0), ("round", 700), ("round", 700), ("round", 700), ("round", 750)],
@@ -131,7 +135,7 @@ mod tests {
     use std::collections::BTreeSet;
 
     #[test]
-    fn each_click_plays_a_round_in_which_every_informed_node_pushes() {
+    fn each_click_plays_a_round_in_which_every_informed_node_pushes_once() {
         for (nodes, ..) in SIZES {
             let mut card = Random::new(nodes, 1);
             let mut informed = 1;
@@ -139,7 +143,8 @@ mod tests {
                 play(&mut card, "round", |_| {});
                 let pushes = &card.spread.steps[card.rounds - 1];
                 let senders: BTreeSet<u32> = pushes.iter().map(|push| push.from).collect();
-                assert!(senders.len() >= informed, "{pushes:?}");
+                assert_eq!(senders.len(), informed, "{pushes:?}");
+                assert_eq!(pushes.len(), informed, "{pushes:?}");
                 let filled = discs(&card, Color::Fresh, 6.0);
                 assert_eq!(filled - informed + dashed_lines(&card, Color::Suspect), pushes.len());
                 informed = filled;
@@ -149,16 +154,13 @@ mod tests {
     }
 
     #[test]
-    fn mean_coverage_is_at_most_one_round_ahead_of_the_theory() {
+    fn mean_coverage_follows_the_theory() {
         let runs: Vec<Random> = (1..=30).map(|seed| Random::new(30, seed)).collect();
         // The tolerance covers the sampling error of 30 runs.
-        for (round, theory) in runs[0].theory.windows(2).enumerate() {
+        for (round, theory) in runs[0].theory.iter().enumerate() {
             let informed: usize = runs.iter().map(|run| run.spread.informed(round)).sum();
             let mean = informed as f32 / (30 * runs.len()) as f32;
-            assert!(
-                (theory[0] - 0.02..theory[1] + 0.02).contains(&mean),
-                "round {round}: {mean}, {theory:?}"
-            );
+            assert!((mean - theory).abs() < 0.05, "round {round}: {mean}, {theory:?}");
         }
     }
 }

@@ -1,15 +1,15 @@
-//! Simulates one write of node 0, and divides its messages into steps: the rounds of random gossip, or the hops of a tree.
+//! Simulates one write of node 0, and divides its messages into steps: the rounds of random gossip, or the hops of a broadcast.
 
-use super::picture::{Picture, between};
 use super::playback::{self, LATENCY, ROUND};
 use crate::draw::layout::{Point, Segment};
+use crate::draw::picture::{Picture, between};
 use crate::draw::shapes::{Color, Ink};
 use crate::draw::symbols::{LegendEntry, Symbol};
-use rumormill_core::{MessageKind, Mode, Strategy, Tuning};
-use rumormill_sim::{Act, Scenario};
+use rumormill_core::{Cause, Duration, Instant, MessageKind, Mode, Strategy, Tuning};
+use rumormill_sim::{Act, InFlight, Scenario, Sim};
 
 /// Maximum number of steps, far more than a write needs in the clusters of the cards.
-const STEPS_MAX: u32 = 40;
+const STEPS_MAX: u32 = 200;
 
 /// Maximum number of messages in one step.
 const STEP_MESSAGES_MAX: u32 = 1_000;
@@ -24,7 +24,6 @@ pub(super) const LEGEND: &[LegendEntry] = &[
 ];
 
 /// A message from a node that has the write. In random gossip, it represents the whole exchange that the message starts.
-/// A node pushes once in each round, and again to a peer whose comparison it had to defer.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Push {
     pub from: u32,
@@ -33,9 +32,21 @@ pub(super) struct Push {
     pub is_useful: bool,
 }
 
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Totals {
+    /// The time from the write to its latest delivery, in microseconds.
+    pub elapsed_us: u64,
+    /// The number of messages that have offered, requested or carried the write.
+    pub messages: usize,
+}
+
 #[derive(Debug)]
 pub(super) struct Spread {
     pub steps: Vec<Vec<Push>>,
+    /// The simulated time that one step covers.
+    pub step: Duration,
+    /// The totals at the end of each step.
+    totals: Vec<Totals>,
     crashed: Option<u32>,
     is_tree: bool,
 }
@@ -48,21 +59,37 @@ impl Spread {
     /// Runs `scenario`. The node `crashed` stops at the time of the write.
     pub(super) fn simulate(scenario: Scenario, crashed: Option<u32>) -> Self {
         let is_tree = scenario.tuning.strategy == Strategy::Tree;
-        let (step, kind) =
-            if is_tree { (LATENCY, MessageKind::Rumor) } else { (ROUND, MessageKind::Summary) };
+        let is_eager = scenario.tuning.strategy.is_eager();
+        let step = if is_eager { LATENCY } else { ROUND };
+        let is_push = |flight: &&InFlight| {
+            if is_eager {
+                flight.writes > 0
+            } else {
+                flight.kind == MessageKind::Summary && flight.cause != Cause::Missed
+            }
+        };
         let mut sim = playback::start(scenario);
         if let Some(node) = crashed {
             playback::apply(&mut sim, Act::Crash { node });
         }
         playback::apply(&mut sim, Act::Set { node: 0, key: "key".into(), value: 1.into() });
         sim.keep_landed(STEP_MESSAGES_MAX);
+        let written_at = sim.now();
         let mut steps = Vec::new();
+        let mut totals = Vec::new();
+        let mut messages = 0;
         for _ in 0..STEPS_MAX {
             let start = sim.now();
-            sim.run_until(start + step, u32::MAX);
+            if is_eager {
+                sim.run_until(start + step, u32::MAX);
+            } else {
+                run_without_extra_pushes(&mut sim, start + step);
+            }
             let write = sim.latest().expect("node 0 has written");
             let mut pushes: Vec<Push> = Vec::new();
-            for flight in sim.landed().filter(|flight| flight.kind == kind && flight.arrives_at > start) {
+            let (sent, others): (Vec<&InFlight>, Vec<&InFlight>) =
+                sim.landed().filter(|flight| flight.arrives_at > start).partition(is_push);
+            for flight in sent {
                 if write.learned(flight.from).is_none_or(|learned| learned.at > flight.sent_at) {
                     continue;
                 }
@@ -75,12 +102,19 @@ impl Spread {
             if is_tree && pushes.is_empty() {
                 break;
             }
+            let exchanged = others
+                .iter()
+                .filter(|flight| matches!(flight.kind, MessageKind::Digest | MessageKind::Delta));
+            messages += pushes.len() + exchanged.count();
+            let delivered_at =
+                (0..sim.nodes()).filter_map(|node| Some(write.learned(node)?.at)).max().unwrap_or(written_at);
+            totals.push(Totals { elapsed_us: delivered_at.since(written_at).as_micros(), messages });
             steps.push(pushes);
             if !is_tree && sim.informed() == sim.up() {
                 break;
             }
         }
-        let spread = Self { steps, crashed, is_tree };
+        let spread = Self { steps, step, totals, crashed, is_tree };
         debug_assert_eq!(spread.informed(usize::MAX), sim.informed() as usize, "a delivery has no push");
         spread
     }
@@ -95,14 +129,17 @@ impl Spread {
         1 + self.pushes(steps).filter(|push| push.is_useful).count()
     }
 
-    /// Returns the last of the first `steps` steps that delivered the write to a node, counted from 1.
-    pub(super) fn last_delivery(&self, steps: usize) -> usize {
-        let delivers = |pushes: &Vec<Push>| pushes.iter().any(|push| push.is_useful);
-        self.steps.iter().take(steps).rposition(delivers).map_or(0, |index| index + 1)
+    pub(super) fn totals(&self, steps: usize) -> Totals {
+        self.totals.iter().take(steps).next_back().copied().unwrap_or_default()
     }
 
-    /// Draws the deliveries of the first `steps` steps.
+    /// Draws the pushes of the first `steps` steps, and the wasted ones faintly.
     pub(super) fn draw_paths(&self, picture: &mut Picture, places: &[Point], radius: f32, steps: usize) {
+        for push in self.pushes(steps).filter(|push| !push.is_useful) {
+            picture.faintly(|picture| {
+                self.draw_push(picture, between(places, push.from, push.to), radius, 1.0, WASTED)
+            });
+        }
         for push in self.pushes(steps).filter(|push| push.is_useful) {
             self.draw_push(
                 picture,
@@ -150,4 +187,18 @@ impl Spread {
             picture.arrow(path, radius, progress, color, ink);
         }
     }
+}
+
+/// Runs the simulation with one push for each node and round. A node that two peers contact at once defers one of them, and
+/// pushes to it later. That is frequent only because the rounds of a card are simultaneous, so the network drops those pushes.
+fn run_without_extra_pushes(sim: &mut Sim, end: Instant) {
+    while let Some(next) = sim.next_at().filter(|next| *next <= end) {
+        sim.run_until(next, u32::MAX);
+        let extra = sim.in_flight().filter(|flight| flight.cause == Cause::Missed && flight.lost.is_none());
+        let ids: Vec<u64> = extra.map(|flight| flight.id).collect();
+        for id in ids {
+            playback::apply(sim, Act::Drop { frame: id });
+        }
+    }
+    sim.run_until(end, u32::MAX);
 }

@@ -55,6 +55,17 @@ pub fn find(name: &str) -> Option<&'static Preset> {
     all().iter().find(|preset| preset.name == name)
 }
 
+/// Returns the name of the card that draws the idea of a preset.
+pub fn card_of(name: &str) -> Option<&'static str> {
+    match name {
+        "tree-against-random" => Some("tree"),
+        "tokens" => Some("bucket"),
+        "conflict" => Some("configuration"),
+        "suspicion" => Some("health"),
+        _ => None,
+    }
+}
+
 /// Adapts scripted operations to a cluster of `nodes` nodes. Partitions and zones are resized, and operations
 /// on nodes that do not exist are dropped.
 pub fn script_for(script: &[TimedOperation], nodes: u32) -> Vec<TimedOperation> {
@@ -208,6 +219,8 @@ fn tokens() -> Preset {
     Preset {
         setup: setup.with(Field::Tokens, "12").with(Field::Refill, "4"),
         script: writes.collect(),
+        // The writes wait for seconds, which slow motion would turn into minutes.
+        speed: REAL_TIME,
         ..preset(
             "tokens",
             "Rate limiting",

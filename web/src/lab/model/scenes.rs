@@ -59,7 +59,7 @@ const FIRST: Scene = Scene {
     during: "",
     result: |_, _| {
         "Five computers, called nodes, each keep a copy of the same data: a replica. There is no \
-         leader. n3 has just written a new value. Green nodes have it; hollow nodes do not yet."
+         leader. n3 has just written a new value. Blue nodes have it; hollow nodes do not yet."
             .into()
     },
 };
@@ -205,7 +205,7 @@ pub(super) const SCENES: &[Scene] = &[
         is_over: |sim| sim.viewer.latest.spread.informed >= 24,
         during: "n00 sets the drink to tea and counts a visit.",
         result: |_, _| {
-            "n00 has set the drink to tea and counted a visit. Its half has the write and is green. \
+            "n00 has set the drink to tea and counted a visit. Its half has the write and is blue. \
              The other half receives nothing."
                 .into()
         },
@@ -216,9 +216,9 @@ pub(super) const SCENES: &[Scene] = &[
         at_ms: 5_500,
         operations: || vec![visit(25), write(25, "coffee")],
         is_over: |sim| sim.viewer.latest.spread.informed >= 25,
-        during: "n25 sets the drink to coffee and counts a visit. Green nodes have this latest write.",
+        during: "n25 sets the drink to coffee and counts a visit. Blue nodes have this latest write.",
         result: |_, _| {
-            "The green half has coffee, the hollow half has tea, and each has counted one visit. The \
+            "The blue half has coffee, the hollow half has tea, and each has counted one visit. The \
              replicas have diverged. Click a node to see its data."
                 .into()
         },

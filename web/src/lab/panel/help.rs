@@ -7,7 +7,7 @@ use crate::viewer::panel::help::SourceHelp;
 use yew::prelude::*;
 
 pub const HELP: SourceHelp = SourceHelp {
-    title: "Lab help",
+    title: "Simulator help",
     introduction: Some(
         "The Lab simulates a cluster in this tab. Each node runs the real engine on a simulated network. \
          The same setup and seed always produce the same run.",

@@ -49,6 +49,9 @@ pub fn HomePanel(props: &HomePanelProps) -> Html {
                         { preset.text }
                     </p>
                 }
+                if let Some(card) = presets::card_of(props.preset) {
+                    <a class="way" href={Route::to(Section::Cards, &format!("card={card}")).to_string()} data-testid="preset-card">{ "See this idea on a card" }</a>
+                }
                 { props.service.as_ref().map(service_changes) }
                 <div class="trials">
                     if props.service.is_some() {

@@ -11,7 +11,7 @@ use crate::viewer::model::time_scale::branch_label;
 use yew::prelude::*;
 
 /// The presets that the selector lists first.
-const COMMON: [&str; 7] = ["rollout", "first-rumor", "partition", "conflict", "loss", "nat", "thousand"];
+const COMMON: [&str; 6] = ["rollout", "first-rumor", "partition", "loss", "nat", "thousand"];
 
 /// Renders the preset selector.
 pub(crate) fn preset_selector(sim: &Simulation, on: &Callback<Action>) -> Html {

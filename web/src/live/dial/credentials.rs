@@ -4,7 +4,7 @@
 //! that the node exchanges for a token. The connected node also issues tokens that are valid only at other
 //! members, for failover. Session storage keeps all of them until the tab is closed or the user signs out.
 
-use super::token::{CODE_FRAGMENT, credential};
+use super::token::{CODE_FRAGMENT, credential, split_route};
 use crate::browser::page::{self, Tabs};
 use crate::browser::shared::Shared;
 use std::cell::RefCell;
@@ -40,7 +40,7 @@ pub fn take_from_url(hash: String) -> String {
         set(&format!("{own}/observe"), Some(code));
     }
     page::replace_hash("#");
-    String::new()
+    split_route(&hash).1.to_owned()
 }
 
 /// Returns the credential for the node that has a WebSocket endpoint at `url`.

@@ -14,10 +14,17 @@ pub const CODE_FRAGMENT: &str = "#code=";
 /// other text.
 pub fn credential(text: &str) -> Option<&str> {
     let text = text.trim();
-    let text = text.split_once(CODE_FRAGMENT).map_or(text.trim_start_matches("Bearer "), |(_, code)| code);
+    let text = text
+        .split_once(CODE_FRAGMENT)
+        .map_or(text.trim_start_matches("Bearer "), |(_, rest)| split_route(rest).0);
     // A browser rejects a WebSocket subprotocol with other characters.
     let is_valid = text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.~".contains(&byte));
     Some(text).filter(|text| is_valid && (text.starts_with(TOKEN_PREFIX) || is_code(text)))
+}
+
+/// Splits the fragment of a dashboard link into the login code and the route that may follow it.
+pub fn split_route(fragment: &str) -> (&str, &str) {
+    fragment.split_at(fragment.find('/').unwrap_or(fragment.len()))
 }
 
 /// Returns `true` if a credential is a single-use login code.

@@ -232,7 +232,7 @@ impl Graph {
 
 /// Returns `true` if the graph animates the connected node's probes. Overview stays open for hours, and must be still when idle.
 fn shows_other_messages(screen: &Screen) -> bool {
-    screen.link.tab == Tab::Topology
+    screen.link.tab == Tab::Gossip
 }
 
 fn fill(row: &MemberRow, screen: &Screen, kind: ViewKind) -> Fill {

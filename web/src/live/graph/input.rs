@@ -1,7 +1,6 @@
 //! Converts the members, their connections and their messages into the input of the shared drawing code. The
 //! member rows must be in natural order.
 
-use super::symbols::in_blue;
 use crate::draw::figure::TreeMember;
 use crate::draw::layout::{Edge, Segment};
 use crate::draw::shapes::{Color, Ink, Layer, Shapes, layer};
@@ -131,7 +130,7 @@ pub(super) fn messages(
             && let Some(part) = progress(flash.departs_ms, TRAVEL_MS + PULSE_MS)
         {
             pulses.push(layer(
-                Color::Band,
+                Color::Fresh,
                 0.6 * (1.0 - part),
                 Ink::Stroke(1.25),
                 Shapes::Lines(vec![Segment::new(from, to)]),
@@ -149,10 +148,10 @@ pub(super) fn messages(
             && flash.is_payload
         {
             let circle = Shapes::Circles(layout.node_radius * (1.0 + 1.2 * part), vec![to]);
-            pulses.push(layer(Color::Band, 1.0 - part, Ink::Stroke(3.0), circle));
+            pulses.push(layer(Color::Fresh, 1.0 - part, Ink::Stroke(3.0), circle));
         }
     }
-    pulses.extend(in_blue(nodes::messages(in_flight.into_iter(), layout.node_radius, !is_still)));
+    pulses.extend(nodes::messages(in_flight.into_iter(), layout.node_radius, !is_still));
     pulses
 }
 

@@ -115,7 +115,7 @@ fn only_alive_members_are_filled_and_problems_are_not_green() {
         (at, Health::Down, Fill::Attention),
     ];
     let layers = symbols::members(&members, 6.0);
-    assert_eq!([Color::Fresh, Color::Suspect].map(|color| circles(&layers, color)), [1, 1]);
+    assert_eq!([Color::Healthy, Color::Suspect].map(|color| circles(&layers, color)), [1, 1]);
 }
 
 #[test]
@@ -125,8 +125,8 @@ fn write_travels_and_then_pulses_at_its_receiver() {
     let flash = |from| [Flash { from: id(from), to: id("a"), is_payload: true, departs_ms: 100.0 }];
     let drawn = |from, is_still, now_ms| messages(&layout, &rows(&view, 0), &flash(from), is_still, now_ms);
     let times = [99.0, 100.0, 101.0 + TRAVEL_MS, 101.0 + TRAVEL_MS + PULSE_MS];
-    assert_eq!(times.map(|now_ms| circles(&drawn("b", false, now_ms), Color::Band)), [0, 1, 1, 0]);
-    assert_eq!(circles(&drawn("unknown", false, 200.0), Color::Band), 0);
+    assert_eq!(times.map(|now_ms| circles(&drawn("b", false, now_ms), Color::Fresh)), [0, 1, 1, 0]);
+    assert_eq!(circles(&drawn("unknown", false, 200.0), Color::Fresh), 0);
     assert_ne!(drawn("b", false, 110.0), drawn("b", false, 300.0));
     assert_eq!(drawn("b", true, 110.0), drawn("b", true, 300.0), "nothing moves with reduced motion");
 }

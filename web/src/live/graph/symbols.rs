@@ -1,6 +1,4 @@
 //! The appearance of members and writes in Live, for the graph, its legend and the tables.
-//!
-//! Live uses green for health, so it draws writes in blue, whereas the Lab draws them in green.
 
 use crate::draw::layout::{Point, Segment};
 use crate::draw::nodes::{self, Message, Node, State, WriteState};
@@ -70,19 +68,13 @@ pub(super) fn members(members: &[(Point, Health, Fill)], radius: f32) -> Vec<Lay
         Segment::new(Point::new(at.x - radius / 2.0, at.y), Point::new(at.x + radius / 2.0, at.y))
     };
     let marks = marks.chain(with(Fill::Critical).map(bar));
-    let mut layers = in_blue(nodes::nodes(&members.iter().map(node).collect::<Vec<_>>(), radius));
+    let mut layers = nodes::nodes(&members.iter().map(node).collect::<Vec<_>>(), radius);
     layers.extend([
-        layer(Color::Fresh, 1.0, Ink::Fill, Shapes::Circles(radius, with(Fill::Healthy).collect())),
+        layer(Color::Healthy, 1.0, Ink::Fill, Shapes::Circles(radius, with(Fill::Healthy).collect())),
         layer(Color::Suspect, 1.0, Ink::Fill, Shapes::Circles(radius, with(Fill::Attention).collect())),
         layer(Color::Down, 1.0, Ink::Fill, Shapes::Circles(radius, with(Fill::Critical).collect())),
         layer(Color::Ground, 1.0, Ink::Stroke((radius * 0.22).max(1.5)), Shapes::Lines(marks.collect())),
     ]);
-    layers
-}
-
-/// Changes the colour of writes in layers from the shared drawing code.
-pub(super) fn in_blue(mut layers: Vec<Layer>) -> Vec<Layer> {
-    layers.iter_mut().filter(|layer| layer.color == Color::Fresh).for_each(|layer| layer.color = Color::Band);
     layers
 }
 
@@ -150,7 +142,7 @@ pub(super) fn legend(
     let other = shows_other_messages.then_some((false, "other message of the connected node"));
     for (is_payload, label) in [(true, "write")].into_iter().chain(other) {
         let message = Message { from: CENTRE, to: CENTRE, progress: 1.0, is_payload, is_lost: false };
-        entries.push((to_svg(&in_blue(nodes::messages([message].into_iter(), 7.0, true))), label));
+        entries.push((to_svg(&nodes::messages([message].into_iter(), 7.0, true)), label));
     }
     html! {
         <ul class="live-legend" aria-label="Legend">

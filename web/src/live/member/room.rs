@@ -1,5 +1,5 @@
 //! The page that phones open in audience mode (`rumormill demo --room`). The phone joins the cluster, and its
-//! screen turns green when its store changes.
+//! screen turns blue when its store changes.
 
 use super::protocol::{LastChange, MemberStatus};
 use super::tab::{BrowserNode, WorkerEvent};
@@ -12,9 +12,9 @@ use rumormill_api::exact::Command;
 use rumormill_api::room::Seat;
 use yew::prelude::*;
 
-/// Time for which the screen stays green, in milliseconds. The colour resets so that the next update is
+/// Time for which the screen stays blue, in milliseconds. The colour resets so that the next update is
 /// visible too.
-const GREEN_MS: u32 = 5_000;
+const HIGHLIGHT_MS: u32 = 5_000;
 
 /// Maximum number of seed nodes for one phone.
 const NODES_MAX: u32 = 2;
@@ -29,7 +29,7 @@ pub fn token() -> Option<String> {
 pub struct Room {
     tab: BrowserNode,
     is_refused: bool,
-    /// While the screen is green, the timer that resets it.
+    /// While the screen is blue, the timer that resets it.
     highlight_timer: Option<Timeout>,
     /// Rejoins when the URL fragment changes. A new demo's URL differs only in its fragment, so the browser
     /// does not reload the page.
@@ -44,7 +44,7 @@ pub enum Msg {
     Tab((u64, WorkerEvent)),
     /// The user pressed the button that starts a rumor.
     Rumor,
-    /// The timer that resets the green screen has expired.
+    /// The timer that resets the blue screen has expired.
     Fade,
 }
 
@@ -82,7 +82,8 @@ impl Component for Room {
                 self.tab.on_event(generation, event);
                 if last_change(&self.tab).is_some_and(|last_change| Some(last_change) != before) {
                     let link = ctx.link().clone();
-                    self.highlight_timer = Some(Timeout::new(GREEN_MS, move || link.send_message(Msg::Fade)));
+                    self.highlight_timer =
+                        Some(Timeout::new(HIGHLIGHT_MS, move || link.send_message(Msg::Fade)));
                 }
             }
             Msg::Rumor => drop(self.tab.write(0, &Command::Increment { key: "rumors".into(), by: 1 }, None)),
@@ -103,7 +104,7 @@ impl Component for Room {
                     .map_or_else(|| format!("{key} was deleted"), |value| format!("{key} = {value}")),
             ),
             (Some(_), _) => {
-                ("You are a node".into(), "This screen turns green when it receives an update.".into())
+                ("You are a node".into(), "This screen turns blue when it receives an update.".into())
             }
             _ if self.is_refused => (
                 "This code is not valid".into(),

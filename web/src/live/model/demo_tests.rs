@@ -14,13 +14,14 @@ use rumormill_demo::Server;
 const START_US: u64 = 1_800_000_000_000_000;
 const TICK_MS: u64 = 200;
 
-struct Dashboard {
+pub(super) struct Dashboard {
     server: Server,
-    view: View,
+    pub view: View,
+    pub demand: Demand<'static>,
     socket: u64,
     node: &'static str,
     start_us: u64,
-    now_ms: u64,
+    pub now_ms: u64,
     /// The response to the latest request.
     response: Option<ServerEvent>,
 }
@@ -29,12 +30,13 @@ struct Dashboard {
 const REQUEST: u64 = 0;
 
 impl Dashboard {
-    fn start(seed: u64) -> Self {
+    pub(super) fn start(seed: u64) -> Self {
         let start_us = START_US + seed;
         let server = Server::new(Instant::from_micros(start_us));
         let mut dashboard = Self {
             server,
             view: View::default(),
+            demand: Demand::default(),
             socket: REQUEST,
             node: "",
             start_us,
@@ -68,10 +70,13 @@ impl Dashboard {
                 _ => {}
             }
         }
-        for query in self.view.due_queries(Demand::default(), self.now_ms) {
-            let Outgoing::Command(request) = query else { panic!("no propagation is demanded") };
-            self.server.handle(self.socket, PageMessage::Text(serde_json::to_string(&request).unwrap()));
+        for query in self.view.due_queries(self.demand, self.now_ms) {
+            self.send(&query);
         }
+    }
+
+    pub(super) fn send(&mut self, request: &Outgoing) {
+        self.server.handle(self.socket, PageMessage::Text(serde_json::to_string(request).unwrap()));
     }
 
     fn receive(&mut self, text: &str) {
@@ -85,7 +90,7 @@ impl Dashboard {
         self.view.apply(serde_json::from_str(text).unwrap(), self.now_ms);
     }
 
-    fn wait(&mut self, seconds: u64) {
+    pub(super) fn wait(&mut self, seconds: u64) {
         for _ in 0..seconds * 1_000 / TICK_MS {
             self.tick();
         }
@@ -107,7 +112,7 @@ impl Dashboard {
         panic!("{route} has no response");
     }
 
-    fn perform(&mut self, action: &str) {
+    pub(super) fn perform(&mut self, action: &str) {
         self.request("POST", &format!("demo/{action}"));
     }
 }

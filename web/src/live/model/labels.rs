@@ -1,6 +1,7 @@
 //! Labels for node names, tags, value kinds and severities.
 
 pub use rumormill_api::causes::Severity;
+use rumormill_api::demo;
 use rumormill_core::membership::OUTBOUND_ONLY_TAG;
 use rumormill_core::{Kind, NodeId, Tags};
 
@@ -13,7 +14,7 @@ pub fn short(id: &NodeId) -> String {
 
 /// Formats the tags of a node or an instance as `name=value` pairs.
 pub fn tags(tags: &Tags) -> Vec<String> {
-    let user_tags = tags.iter().filter(|(name, _)| *name != OUTBOUND_ONLY_TAG);
+    let user_tags = tags.iter().filter(|(name, _)| ![OUTBOUND_ONLY_TAG, demo::TAG].contains(&name.as_str()));
     user_tags.map(|(name, value)| format!("{name}={value}")).collect()
 }
 

@@ -3,6 +3,7 @@
 use crate::draw::views::ViewKind;
 use crate::live::model::changes::Filter;
 use crate::route::{Route, Section, decode, encode, value};
+use rumormill_api::demo::gossip::Topic;
 use rumormill_core::NodeId;
 
 /// A tab of Live.
@@ -14,21 +15,21 @@ pub enum Tab {
     Services,
     Keys,
     Events,
-    Topology,
+    Gossip,
 }
 
 impl Tab {
     /// All tabs, in display order.
     pub const ALL: [Self; 6] =
-        [Self::Overview, Self::Nodes, Self::Services, Self::Keys, Self::Events, Self::Topology];
+        [Self::Overview, Self::Nodes, Self::Services, Self::Keys, Self::Events, Self::Gossip];
 
     /// Returns the name that identifies the tab in URLs.
     pub fn as_str(self) -> &'static str {
-        ["overview", "nodes", "services", "keys", "events", "topology"][self as usize]
+        ["overview", "nodes", "services", "keys", "events", "gossip"][self as usize]
     }
 
     pub fn title(self) -> &'static str {
-        ["Overview", "Nodes", "Services", "Key/Value", "Events", "Topology"][self as usize]
+        ["Overview", "Nodes", "Services", "Key/Value", "Events", "Gossip"][self as usize]
     }
 }
 
@@ -38,11 +39,13 @@ pub struct Link {
     /// The connected node's address, not yet validated.
     pub node: Option<String>,
     pub tab: Tab,
-    /// The view of the Topology tab.
-    pub view: ViewKind,
-    /// The key that the Key/Value tab shows, or by which the Topology tab colours the nodes.
+    /// The graph that the Gossip tab shows instead of routes and values.
+    pub view: Option<ViewKind>,
+    /// The topic of the Gossip tab, if the cluster is a demo.
+    pub topic: Topic,
+    /// The key that the Key/Value tab shows, or whose values the Gossip tab shows.
     pub key: Option<String>,
-    /// The node that the Nodes tab shows, or that the Topology tab highlights.
+    /// The node that the Nodes tab shows, or that the Gossip tab highlights.
     pub member: Option<NodeId>,
     /// The service that the Services tab shows.
     pub service: Option<String>,
@@ -61,13 +64,20 @@ impl Link {
     /// tab that contains their view or selection.
     pub fn parse(query: &str) -> Self {
         let value = |name| value(query, name).filter(|value| !value.is_empty()).map(decode);
-        let view = value("view").and_then(|view| ViewKind::parse(&view));
+        let mut view = value("view").and_then(|view| ViewKind::parse(&view));
+        // Before version 0.6, the Gossip tab had this name, and opened on the ring.
+        if value("tab").as_deref() == Some("topology") {
+            view = Some(view.filter(ViewKind::is_live).unwrap_or_default());
+        }
+        let topic =
+            value("topic").and_then(|name| Topic::ALL.into_iter().find(|topic| topic.as_str() == name));
         let key = value("key");
         let member = value("sel").and_then(|name| NodeId::new(&name).ok());
         let named = value("tab").and_then(|name| Tab::ALL.into_iter().find(|tab| tab.as_str() == name));
         let tab = named.unwrap_or(match view {
             Some(ViewKind::Table) => Tab::Nodes,
-            Some(_) => Tab::Topology,
+            Some(_) => Tab::Gossip,
+            None if topic.is_some() => Tab::Gossip,
             None if key.is_some() => Tab::Keys,
             None if member.is_some() => Tab::Nodes,
             None => Tab::Overview,
@@ -75,7 +85,12 @@ impl Link {
         Self {
             node: value("node"),
             tab,
-            view: view.filter(ViewKind::is_live).unwrap_or_default(),
+            view: match view {
+                Some(view) if view.is_live() => Some(view),
+                Some(_) if tab == Tab::Gossip => Some(ViewKind::Ring),
+                _ => None,
+            },
+            topic: topic.unwrap_or_default(),
             key,
             member,
             service: value("service"),
@@ -108,6 +123,19 @@ impl Link {
         Self { key: Some(key.to_owned()), search, ..self.to(Tab::Keys) }
     }
 
+    pub fn to_graph(&self, view: ViewKind) -> Self {
+        Self { view: Some(view), ..self.to(Tab::Gossip) }
+    }
+
+    pub fn to_topic(&self, topic: Topic) -> Self {
+        Self { topic, ..self.to(Tab::Gossip) }
+    }
+
+    /// Returns `true` if the link leads to the demo in this tab.
+    pub fn is_simulated(&self) -> bool {
+        self.node.as_ref().is_some_and(|node| node.contains(rumormill_api::demo::DOMAIN))
+    }
+
     pub fn to_changes_before(&self, before_us: u64) -> Self {
         Self { before_us: Some(before_us), ..self.to(Tab::Events) }
     }
@@ -125,7 +153,8 @@ impl std::fmt::Display for Link {
         let pairs = [
             ("node", self.node.as_deref()),
             ("tab", (self.tab != Tab::Overview).then(|| self.tab.as_str())),
-            ("view", (self.view != ViewKind::Ring).then(|| self.view.as_str())),
+            ("view", self.view.map(ViewKind::as_str)),
+            ("topic", (self.topic != Topic::default()).then(|| self.topic.as_str())),
             ("key", self.key.as_deref()),
             ("sel", self.member.as_ref().map(NodeId::as_str)),
             ("service", self.service.as_deref()),
@@ -171,8 +200,10 @@ mod tests {
             ("view=table&sel=n2", "tab=nodes&sel=n2"),
             ("sel=n%2D1", "tab=nodes&sel=n-1"),
             ("key=a/b", "tab=keys&key=a/b"),
-            ("view=way&key=k&sel=n1", "tab=topology&view=way&key=k&sel=n1"),
-            ("view=space-time", "tab=topology"),
+            ("view=way&key=k&sel=n1", "tab=gossip&view=way&key=k&sel=n1"),
+            ("view=space-time", "tab=gossip&view=ring"),
+            ("tab=topology&key=k", "tab=gossip&view=ring&key=k"),
+            ("tab=topology&view=matrix", "tab=gossip&view=matrix"),
         ] {
             assert_eq!(Link::parse(query).to_string(), expected, "{query}");
         }
@@ -184,7 +215,8 @@ mod tests {
             let link = Link {
                 node: Some(node.to_owned()),
                 tab: Tab::Events,
-                view: ViewKind::Matrix,
+                view: Some(ViewKind::Matrix),
+                topic: Topic::Counter,
                 key: Some("a/b c&d".to_owned()),
                 member: NodeId::new("n-3").ok(),
                 service: Some("a&b".to_owned()),

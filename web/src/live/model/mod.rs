@@ -7,6 +7,8 @@ pub mod draft;
 pub mod events;
 pub mod flash;
 pub mod fleet;
+pub mod gossip;
+pub mod gossip_focus;
 pub mod incident_log;
 pub mod incidents;
 pub mod inventory;
@@ -28,6 +30,7 @@ mod replica_comparison;
 pub mod requests;
 pub mod rollout_form;
 pub mod rollouts;
+pub mod sampled_nodes;
 pub mod search;
 pub mod services;
 pub mod shortcuts;
@@ -36,7 +39,10 @@ pub mod summary;
 pub mod text_format;
 pub mod timeline;
 pub mod values;
+pub mod write_route;
 pub mod zones;
 
 #[cfg(test)]
 mod demo_tests;
+#[cfg(test)]
+mod gossip_tests;

@@ -3,9 +3,10 @@
 //! A write is identified by its writer and sequence number, and each member records when it applied which
 //! writes. Nothing is inferred: a member without a record is shown as such.
 
+use crate::format::span;
 use crate::live::model::events::WriteId;
 use crate::live::model::flash::{Flash, TRAVEL_MS};
-use rumormill_api::ArrivalView;
+use rumormill_api::{ArrivalRequest, ArrivalView};
 use rumormill_core::NodeId;
 use rumormill_core::ordered::Map;
 
@@ -48,6 +49,10 @@ impl Propagation {
         self.arrival(member).is_none() && now_ms.saturating_sub(self.since_ms) < POLLED_FOR_MS
     }
 
+    pub fn request(&self, id: u64, member: NodeId) -> ArrivalRequest {
+        ArrivalRequest::new(id, member, self.write.writer.clone(), self.write.sequence)
+    }
+
     pub fn record(&mut self, member: NodeId, response: Result<ArrivalView, String>) {
         let arrival = response.map(|ArrivalView { at_us, from, ahead_us, within_us }| {
             // An offset within the measurement error could place the arrival before the write.
@@ -71,6 +76,27 @@ impl Propagation {
         let written = self.arrival(&self.write.writer.node)?;
         let arrived = self.arrival(member)?;
         Some((arrived.at_us.saturating_sub(written.at_us), written.error_us + arrived.error_us))
+    }
+
+    /// Describes how the write reached a member.
+    pub fn describe(&self, member: &NodeId) -> String {
+        let from = match self.responses.get(member) {
+            _ if *member == self.write.writer.node => return "written here".to_owned(),
+            Some(Ok(Some(arrival))) => &arrival.from,
+            Some(Ok(None)) => return "no record".to_owned(),
+            Some(Err(why)) => return format!("unknown: {why}"),
+            None => return "–".to_owned(),
+        };
+        let Some(from) = from else { return "loaded from disk".to_owned() };
+        match self.delay_us(member) {
+            Some((delay_us, error_us)) if delay_us <= error_us => {
+                format!("from {from} within {}", span(delay_us + error_us))
+            }
+            Some((delay_us, error_us)) => {
+                format!("from {from} after {} ± {}", span(delay_us), span(error_us))
+            }
+            None => format!("from {from}"),
+        }
     }
 
     /// Returns the hops that have become known since the last call, each timed to follow the hop to its sender.

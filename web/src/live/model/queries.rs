@@ -1,7 +1,8 @@
 //! Queries to the members, sent through the connected node. This module schedules the requests and stores the
 //! responses. It reads no clock and performs no I/O.
 
-use crate::live::model::events::{EventLog, WriteId};
+use crate::live::model::events::EventLog;
+use crate::live::model::gossip::{Focus, GossipState, Surroundings};
 use crate::live::model::incident_log::{IncidentLog, Source};
 use crate::live::model::inventory::Inventory;
 use crate::live::model::lost_writes::LostWrites;
@@ -11,13 +12,14 @@ use crate::live::model::replicas::Replicas;
 use crate::live::model::rollouts::Rollouts;
 use rumormill_api::exact::{Command, Json, Reply, Request};
 use rumormill_api::incidents::NodeMaintenance;
+use rumormill_api::sample::SampleRequest;
 use rumormill_api::{
     ArrivalRequest, CapacityView, DiskView, ExtendedIncidentList, FactList, InstanceList, InstanceView,
     MemberView, OutboundPeerView, PeerQuery, SeenView, StoreView, SyncView,
 };
 use rumormill_core::ordered::{Map, Set};
 use rumormill_core::{Generation, NodeId, Status, Writer};
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 /// Query IDs start above this value, so that their responses cannot be confused with responses to writes.
@@ -45,6 +47,13 @@ const PER_MEMBER_MS: u64 = 150;
 /// Maximum number of pending polls. The node allows 64 per dashboard, and the user's requests need the rest.
 const PENDING_MAX: usize = 16;
 
+/// Maximum number of pending requests while a configuration change is being sent.
+const PENDING_WITH_CHANGES_MAX: usize = 48;
+
+/// Minimum polling interval of the Gossip tab, and the interval for each member that it queries, in milliseconds.
+const SAMPLE_MS: u64 = 500;
+const SAMPLE_PER_MEMBER_MS: u64 = 80;
+
 /// Maximum age of a write whose propagation is animated, in microseconds.
 const ANIMATED_FOR_US: u64 = 5_000_000;
 
@@ -57,6 +66,8 @@ pub struct Demand<'a> {
     pub propagation: bool,
     /// The key whose versions are queried.
     pub key: Option<&'a str>,
+    /// The selection of the Gossip tab, which queries only some members.
+    pub gossip: Option<Focus<'a>>,
 }
 
 /// The state of the cluster that determines which queries are due.
@@ -112,10 +123,12 @@ pub struct Report {
 }
 
 /// A request to send to the connected node.
-#[derive(Debug, Clone, PartialEq)]
+#[derive(Debug, Clone, PartialEq, Serialize)]
+#[serde(untagged)]
 pub enum Outgoing {
     Command(Request),
     Arrival(ArrivalRequest),
+    Sample(SampleRequest),
 }
 
 /// Identifies a query, so that it can be rate-limited and its response can be dispatched.
@@ -134,6 +147,9 @@ enum Query {
     Report(NodeId),
     Versions(NodeId),
     Arrival(NodeId),
+    Sample(NodeId),
+    /// The arrival of the write that the Gossip tab measures.
+    Stop(NodeId),
     Trace(NodeId),
     Configure(NodeId),
 }
@@ -150,6 +166,7 @@ pub struct Queries {
     /// Each member's result for the latest configuration change, or `None` while its response is pending.
     pub config_results: Map<NodeId, Option<Result<(), String>>>,
     pub propagation: Option<Propagation>,
+    pub gossip: GossipState,
     pub replicas: Option<Replicas>,
     /// The members' traces, while they are being collected for a recording.
     pub recording: Option<Gathering>,
@@ -165,6 +182,9 @@ pub struct Queries {
     pub inventory: Inventory,
     /// The time after which the connected node's earlier events must be fetched, in microseconds on its clock.
     pub backfill_after_us: Option<u64>,
+    /// The latest configuration change, and the members to which it has yet to be sent.
+    config_changes: serde_json::Map<String, Value>,
+    unconfigured: Vec<NodeId>,
     pending: Map<u64, Query>,
     sent_ms: Map<Query, u64>,
     next_id: u64,
@@ -219,6 +239,9 @@ impl Queries {
                 others.iter().map(|member| (Query::Versions(member.id.clone()), sweep_ms.max(FAST_MS))),
             );
         }
+        if let Some(focus) = demand.gossip {
+            due.extend(self.gossip_queries(focus, now_ms));
+        }
         if demand.reports {
             due.extend(ids().map(|id| (Query::Report(id), sweep_ms.max(REPORT_MS))));
         }
@@ -227,7 +250,7 @@ impl Queries {
             self.sent_ms.get(query).is_some_and(|sent_ms| now_ms < sent_ms + TIMEOUT_MS)
                 || matches!(query, Query::Configure(_))
         });
-        let mut requests = Vec::new();
+        let mut requests = self.next_config_requests(now_ms);
         for (query, interval_ms) in due {
             let is_due = self.sent_ms.get(&query).is_none_or(|sent_ms| now_ms >= sent_ms + interval_ms);
             if is_due
@@ -238,6 +261,31 @@ impl Queries {
             }
         }
         requests
+    }
+
+    /// Updates the state of the Gossip tab. Call this before [`Queries::due`].
+    pub fn focus(&mut self, cluster: &Surroundings<'_>, focus: Focus<'_>, now_ms: u64) {
+        if self.gossip.update(cluster, focus, now_ms) {
+            self.abandon(&|query| matches!(query, Query::Sample(_) | Query::Stop(_)));
+        }
+    }
+
+    /// Returns the queries of the Gossip tab, each with its polling interval in milliseconds.
+    fn gossip_queries(&self, focus: Focus<'_>, now_ms: u64) -> Vec<(Query, u64)> {
+        let members = &self.gossip.members;
+        let mut queries: Vec<Query> = members.iter().cloned().map(Query::Sample).collect();
+        if focus.shows_routes
+            && let Some(latest) = &self.gossip.latest
+        {
+            let awaited = members.iter().filter(|member| {
+                latest.members.contains(member) && latest.propagation.is_due(member, now_ms)
+            });
+            queries.extend(awaited.cloned().map(Query::Stop));
+        }
+        // Slow members must not keep the later queries from their turn.
+        rumormill_core::sort::sort_by(&mut queries, |a, b| self.sent_ms.get(a).cmp(&self.sent_ms.get(b)));
+        let interval_ms = SAMPLE_MS.max(members.len() as u64 * SAMPLE_PER_MEMBER_MS);
+        queries.into_iter().map(|query| (query, interval_ms)).collect()
     }
 
     /// Updates the key whose versions are queried, and the write whose propagation is queried. A write is
@@ -274,7 +322,8 @@ impl Queries {
         self.request(Query::Config, own, now_ms).into_iter().collect()
     }
 
-    /// Builds the requests that apply configuration `changes` to each of `members`.
+    /// Builds the requests that apply configuration `changes` to each of `members`. In a large cluster,
+    /// [`Queries::due`] returns the rest.
     pub fn configure(
         &mut self,
         members: Vec<NodeId>,
@@ -282,9 +331,20 @@ impl Queries {
         now_ms: u64,
     ) -> Vec<Outgoing> {
         self.config_results = members.iter().map(|member| (member.clone(), None)).collect();
+        self.config_changes = changes.clone();
+        self.unconfigured = members;
+        self.next_config_requests(now_ms)
+    }
+
+    fn next_config_requests(&mut self, now_ms: u64) -> Vec<Outgoing> {
+        let count = PENDING_WITH_CHANGES_MAX.saturating_sub(self.pending.len()).min(self.unconfigured.len());
+        let members: Vec<NodeId> = self.unconfigured.drain(..count).collect();
         let request = |at: NodeId| {
             let id = self.register(Query::Configure(at.clone()), now_ms);
-            Outgoing::Command(Request { id, command: Command::Configure { at, changes: changes.clone() } })
+            Outgoing::Command(Request {
+                id,
+                command: Command::Configure { at, changes: self.config_changes.clone() },
+            })
         };
         members.into_iter().map(request).collect()
     }
@@ -339,18 +399,29 @@ impl Queries {
                     propagation.record(member, parse(value));
                 }
             }
+            Query::Sample(member) => self.gossip.on_sample(member, parse(value), now_ms),
+            Query::Stop(member) => {
+                if let Some(latest) = &mut self.gossip.latest {
+                    latest.propagation.record(member, parse(value));
+                }
+            }
             Query::Trace(member) => {
                 if let Some(recording) = &mut self.recording {
                     recording.take(member, parse(value));
                 }
             }
-            Query::Configure(member) => drop(self.config_results.insert(member, Some(value.map(drop)))),
+            Query::Configure(member) => {
+                self.abandon(&|query| matches!(query, Query::Sample(sampled) if *sampled == member));
+                self.config_results.insert(member, Some(value.map(drop)));
+            }
         }
     }
 
     /// Abandons all pending queries, because the connection to the node has ended.
     pub fn interrupt(&mut self) {
         self.abandon(&|_| true);
+        self.gossip.interrupt();
+        self.unconfigured.clear();
         self.rollouts.interrupt();
         self.inventory.interrupt();
         self.recording = None;
@@ -381,8 +452,15 @@ impl Queries {
             }
             Query::Trace(member) => (member, PeerQuery::Past),
             Query::Arrival(member) => {
-                let WriteId { writer, sequence } = self.propagation.as_ref()?.write.clone();
-                return Some(Outgoing::Arrival(ArrivalRequest::new(id, member, writer, sequence)));
+                return Some(Outgoing::Arrival(self.propagation.as_ref()?.request(id, member)));
+            }
+            Query::Stop(member) => {
+                return Some(Outgoing::Arrival(self.gossip.latest.as_ref()?.propagation.request(id, member)));
+            }
+            Query::Sample(member) => {
+                let key = self.gossip.key.clone();
+                let subject = self.gossip.subject.clone();
+                return Some(Outgoing::Sample(SampleRequest { id, member, key, subject }));
             }
             Query::Configure(_) => return None,
         };

@@ -7,7 +7,7 @@ use rumormill_api::exact::ServerMessage;
 use rumormill_core::store::ChangeCause;
 use serde_json::json;
 
-const REPORTS: Demand<'_> = Demand { reports: true, propagation: false, key: None };
+const REPORTS: Demand<'_> = Demand { reports: true, propagation: false, key: None, gossip: None };
 
 fn view(others: impl IntoIterator<Item = MemberView>) -> View {
     let mut view = View::default();

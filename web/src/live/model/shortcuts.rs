@@ -9,6 +9,9 @@ pub const SEARCH_ID: &str = "live-search";
 /// The HTML `id` of the editor's key field.
 pub const KEY_FIELD_ID: &str = "live-write-key";
 
+/// The HTML `id` of the Gossip tab's view selector.
+pub const VIEW_ID: &str = "live-view";
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Shortcut {
     Help,
@@ -60,7 +63,7 @@ mod tests {
         let check = |name: &str, expected| assert_eq!(shortcut(&key(name), true), expected, "{name}");
         check("0", None);
         check("1", Some(Shortcut::Tab(Tab::Overview)));
-        check("6", Some(Shortcut::Tab(Tab::Topology)));
+        check("6", Some(Shortcut::Tab(Tab::Gossip)));
         check("7", None);
         check("/", Some(Shortcut::Search));
         check("w", Some(Shortcut::Write));

@@ -3,9 +3,11 @@
 
 use crate::live::model::events::EventLog;
 use crate::live::model::flash::{Flash, flashes};
+use crate::live::model::gossip::Surroundings;
 use crate::live::model::queries::{Cluster, Demand, IDS_FROM, Outgoing, Queries};
 use crate::live::model::rates::RateSeries;
 use crate::live::model::requests::Requests;
+use rumormill_api::demo::{DemoKind, TAG};
 use rumormill_api::exact::{EntryView, Reply, ServerMessage};
 use rumormill_api::{FactList, Gone, InstanceView, MemberView, StatusView};
 use rumormill_core::ordered::Map;
@@ -145,6 +147,10 @@ impl View {
     pub fn due_queries(&mut self, demand: Demand<'_>, now_ms: u64) -> Vec<Outgoing> {
         let Some(status) = &self.status else { return Vec::new() };
         let mut queries = std::mem::take(&mut self.queries);
+        match demand.gossip {
+            Some(focus) => queries.focus(&self.surroundings(now_ms), focus, now_ms),
+            None => queries.gossip.interrupt(),
+        }
         let cluster = Cluster {
             own: &status.node,
             members: self.queryable().collect(),
@@ -156,6 +162,30 @@ impl View {
         let due = queries.due(&cluster, demand, now_ms);
         self.queries = queries;
         due
+    }
+
+    fn surroundings(&self, now_ms: u64) -> Surroundings<'_> {
+        let members = self.expected_members().collect();
+        Surroundings {
+            members,
+            demo: self.demo_kind(),
+            events: &self.events,
+            clock_us: self.node_clock_us(now_ms),
+        }
+    }
+
+    /// Returns the members except for those that have left, and for closed browser tabs.
+    pub fn expected_members(&self) -> impl Iterator<Item = &MemberView> {
+        self.members().filter(|member| match member.status {
+            Status::Alive | Status::Joining => true,
+            Status::Suspect | Status::Down => member.address.is_some() || member.is_outbound_only(),
+            Status::Leaving | Status::Left => false,
+        })
+    }
+
+    /// Returns the kind of demo to which the connected node belongs, if any.
+    pub fn demo_kind(&self) -> Option<DemoKind> {
+        DemoKind::parse(self.members.get(self.node()?)?.view.tags.get(TAG)?)
     }
 
     /// Returns the connected node's name, or `None` before the first snapshot.
@@ -189,6 +219,13 @@ impl View {
     /// Returns `true` if the connected node has the routes for the inventory and for the diffs of bundles.
     pub fn supports_deployments(&self) -> bool {
         self.supports_diagnosis() && !self.is_simulated()
+    }
+
+    /// Returns `true` if the connected node's version samples its members for the Gossip tab.
+    pub fn supports_samples(&self) -> bool {
+        let is_older =
+            |status: &StatusView| ["0.4.", "0.5."].iter().any(|old| status.version.starts_with(old));
+        self.supports_diagnosis() && !self.status.as_deref().is_some_and(is_older)
     }
 
     /// Returns all members, sorted by name.

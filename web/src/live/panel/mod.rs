@@ -16,3 +16,4 @@ pub(super) mod diff;
 pub(super) mod undo;
 pub(super) mod start_rollout;
 pub(super) mod waves;
+pub(super) mod join_hint;

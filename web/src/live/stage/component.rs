@@ -12,7 +12,7 @@ use crate::live::panel::command::ShellCommand;
 use crate::live::screen::{Screen, ScreenProps};
 use crate::ui::{Button, ButtonKind};
 use rumormill_api::demo::shop::CONFIG_KEY;
-use rumormill_api::demo::{DemoView, TAG};
+use rumormill_api::demo::{DemoKind, DemoView};
 use serde_json::json;
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;
@@ -41,8 +41,8 @@ struct Player {
 }
 
 /// Returns `true` if the connected node belongs to the shop demo.
-pub(in crate::live) fn is_demo(screen: &Screen) -> bool {
-    screen.view().members().any(|member| member.is_self && member.tags.contains_key(TAG))
+pub(in crate::live) fn is_shop(screen: &Screen) -> bool {
+    screen.view().demo_kind() == Some(DemoKind::Shop)
 }
 
 /// Renders the stage. The connected node must belong to the demo.
@@ -122,7 +122,7 @@ pub(in crate::live) fn Stage(ScreenProps { screen }: &ScreenProps) -> Html {
             </div>
             <div class="stage-foot">
                 <div class="buttons">{ for others.into_iter().map(|other| button(other, ButtonKind::Quiet)) }</div>
-                <a class="live-more" href={screen.link.to(Tab::Topology).href()} data-testid="stage-to-topology">{ "Gossip links" }</a>
+                <a class="live-more" href={screen.link.to(Tab::Gossip).href()} data-testid="stage-to-gossip">{ "See how gossip spreads a write" }</a>
                 if let Some(text) = demo.and_then(|demo| command(demo, offer.operation)) { <ShellCommand {text} testid="demo-command" /> }
             </div>
         </section>

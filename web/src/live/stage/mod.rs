@@ -11,4 +11,4 @@ mod component;
 #[cfg(test)]
 mod tests;
 
-pub(super) use component::{Stage, is_demo};
+pub(super) use component::{Stage, is_shop};

@@ -4,7 +4,7 @@ use crate::live::api::use_get;
 use crate::live::panel::cells::note;
 use crate::live::panel::command::ShellCommand;
 use crate::live::screen::{Screen, ScreenProps};
-use crate::live::stage::is_demo;
+use crate::live::stage::is_shop;
 use rumormill_api::demo::{DemoView, Endpoints};
 use rumormill_core::service_name;
 use yew::prelude::*;
@@ -12,7 +12,7 @@ use yew::prelude::*;
 /// Renders the addresses of the selected service. Renders nothing unless the node belongs to the demo.
 #[component]
 pub(super) fn Demo(ScreenProps { screen }: &ScreenProps) -> Html {
-    let api = if is_demo(screen) { screen.api.clone() } else { None };
+    let api = if is_shop(screen) { screen.api.clone() } else { None };
     let response = use_get::<DemoView>(api, "demo".to_owned(), 0);
     match (response.as_deref(), &screen.link.service) {
         (Some(Ok(demo)), Some(service)) => addresses(screen, demo, service),

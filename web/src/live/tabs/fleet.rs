@@ -1,9 +1,9 @@
 //! Renders the fleet as tiles. The tiles are radio buttons, so they are one tab stop, and the arrow keys move between them.
 
 use super::deployments::remedy;
+use crate::draw::views::ViewKind;
 use crate::format::{counted, group};
 use crate::live::model::fleet::{self, Condition, Finding, Grouping, Tile, TileGroup};
-use crate::live::model::link::Tab;
 use crate::live::model::values::{escape_direction, shown_key};
 use crate::live::panel::cells::{more, node_link, note};
 use crate::live::screen::{Screen, ScreenProps};
@@ -44,7 +44,7 @@ pub(super) fn Fleet(ScreenProps { screen }: &ScreenProps) -> Html {
     let actions = html! {
         <>
             if !deployments.is_empty() { <SelectField label="Group by" id="live-fleet-grouping" {value} {options} {onchange} /> }
-            <a class="live-more" href={screen.link.to(Tab::Topology).href()} data-testid="live-to-topology">{ "Gossip links" }</a>
+            <a class="live-more" href={screen.link.to_graph(ViewKind::Ring).href()} data-testid="live-to-topology">{ "Gossip links" }</a>
         </>
     };
     let tile = |tile: &Tile| {

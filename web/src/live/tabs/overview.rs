@@ -14,8 +14,9 @@ use crate::live::model::services;
 use crate::live::model::zones;
 use crate::live::msg::Msg;
 use crate::live::panel::cells::{self, more, node_link, note, service_link, tone};
+use crate::live::panel::join_hint::join_hint;
 use crate::live::screen::Screen;
-use crate::live::stage::is_demo;
+use crate::live::stage::is_shop;
 use crate::ui::{Button, ButtonKind, Panel, Tone};
 use rumormill_api::causes::Group;
 use rumormill_api::incidents::DeploymentIncident;
@@ -35,7 +36,7 @@ const RING_MAX: usize = 40;
 
 pub(in crate::live) fn overview(screen: &Rc<Screen>) -> Html {
     let is_large = fleet::is_large(&screen.view());
-    let has_small_graph = !is_large && (!screen.summary.problems.is_empty() || is_demo(screen));
+    let has_small_graph = !is_large && (!screen.summary.problems.is_empty() || is_shop(screen));
     html! {
         <div class="live-overview">
             <div class="live-overview-main">
@@ -51,7 +52,8 @@ pub(in crate::live) fn overview(screen: &Rc<Screen>) -> Html {
             <div class="live-overview-side">
                 { figures(screen) }
                 if is_large { <Fleet screen={Rc::clone(screen)} /> }
-                if has_small_graph && !is_demo(screen) { { graph(screen) } }
+                if has_small_graph && !is_shop(screen) { { graph(screen) } }
+                { join_hint(screen) }
                 { sample_offer(screen) }
                 if !has_small_graph { { service_list(screen) } }
             </div>
@@ -63,7 +65,7 @@ fn graph(screen: &Rc<Screen>) -> Html {
     let has_discs = zones::are_several(&screen.view()) || screen.rows.len() > RING_MAX;
     html! {
         <section class="panel live-overview-graph" aria-label="Cluster graph">
-            <a class="live-more" href={screen.link.to(Tab::Topology).href()} data-testid="live-to-topology">{ "More views" }</a>
+            <a class="live-more" href={screen.link.to_graph(ViewKind::Ring).href()} data-testid="live-to-topology">{ "More views" }</a>
             <Graph screen={Rc::clone(screen)} view={if has_discs { ViewKind::Zones } else { ViewKind::Ring }} />
         </section>
     }

@@ -1,11 +1,9 @@
 //! Shows which nodes have the selected key, and how its latest write reached them.
 
 use crate::draw::views::ViewKind;
-use crate::format::span;
 use crate::live::graph::symbols::{health_label, labelled};
-use crate::live::model::link::{Link, Tab};
+use crate::live::model::link::Link;
 use crate::live::model::members::{Health, MemberRow};
-use crate::live::model::propagation::Propagation;
 use crate::live::model::replicas::Replica;
 use crate::live::panel::cells::{self, node_link, note};
 use crate::live::screen::Screen;
@@ -36,38 +34,19 @@ pub(super) fn replication(screen: &Screen, key: &str) -> Html {
             <tr key={row.id.as_str()} data-testid="live-replica" data-member={row.id.to_string()} data-replica={replica.as_str()}>
                 <td>{ node_link(screen, &row.id) }</td>
                 <td>{ if row.health.is_up() { labelled(Health::Alive, replica.into(), replica.as_str()) } else { health_label(row.health) } }</td>
-                if let Some(propagation) = propagation { <td>{ arrival(propagation, row) }</td> }
+                if let Some(propagation) = propagation { <td>{ propagation.describe(&row.id) }</td> }
             </tr>
         }
     };
     let columns = ["Node", "Value", "Latest write"];
     let columns = &columns[..2 + usize::from(propagation.is_some())];
     let view_kind = if propagation.is_some() { ViewKind::Propagation } else { ViewKind::Ring };
-    let graph = Link { view: view_kind, key: Some(key.to_owned()), ..screen.link.to(Tab::Topology) };
+    let graph = Link { key: Some(key.to_owned()), ..screen.link.to_graph(view_kind) };
     html! {
         <Panel title="Replication" testid="live-replication" actions={html! { <a class="live-more" href={graph.href()} data-testid="live-key-graph">{ "Show graph" }</a> }}>
             <p data-testid="live-replication-summary">{ replicas.summary(&view) }</p>
             { cells::table("Replicas of the key", "live-replica-table", columns, rows.iter().take(ROWS_MAX).map(row).collect()) }
             if propagation.is_none() { { note("The connected node has no record of how the latest write spread.") } }
         </Panel>
-    }
-}
-
-/// Describes how the write reached a member.
-fn arrival(propagation: &Propagation, row: &MemberRow) -> String {
-    let from = match propagation.responses.get(&row.id) {
-        _ if row.id == propagation.write.writer.node => return "written here".to_owned(),
-        Some(Ok(Some(arrival))) => &arrival.from,
-        Some(Ok(None)) => return "no record".to_owned(),
-        Some(Err(why)) => return format!("unknown: {why}"),
-        None => return "–".to_owned(),
-    };
-    let Some(from) = from else { return "loaded from disk".to_owned() };
-    match propagation.delay_us(&row.id) {
-        Some((delay_us, error_us)) if delay_us <= error_us => {
-            format!("from {from} within {}", span(delay_us + error_us))
-        }
-        Some((delay_us, error_us)) => format!("from {from} after {} ± {}", span(delay_us), span(error_us)),
-        None => format!("from {from}"),
     }
 }

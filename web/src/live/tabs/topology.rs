@@ -1,4 +1,4 @@
-//! The Topology tab: the cluster graph at full size, in a choice of views.
+//! The views of the Gossip tab that show the cluster graph at full size.
 
 use super::matrix::matrix;
 use crate::draw::views::ViewKind;
@@ -7,30 +7,46 @@ use crate::live::graph::{
     input::{MESH_MAX, tree_of_strategy},
 };
 use crate::live::model::link::Link;
+use crate::live::model::shortcuts::VIEW_ID;
 use crate::live::msg::Msg;
 use crate::live::panel::cells::key_link;
 use crate::live::screen::Screen;
-use crate::ui::Button;
-use crate::ui::view_select;
+use crate::ui::{Button, Choice, Select};
 use std::rc::Rc;
 use yew::prelude::*;
 
-pub(in crate::live) fn topology(screen: &Rc<Screen>) -> Html {
+/// The views that the selector lists first, after the routes and values.
+const COMMON: [ViewKind; 2] = [ViewKind::Ring, ViewKind::Propagation];
+
+/// Renders the selector for the views of the Gossip tab.
+pub(in crate::live) fn view_selector(screen: &Screen, shown: Option<ViewKind>) -> Html {
     let has_tree = tree_of_strategy(&screen.view()).is_some();
-    // Some strategies have no tree that can be computed in advance.
-    let kind = if screen.link.view == ViewKind::Tree && !has_tree {
-        ViewKind::Propagation
-    } else {
-        screen.link.view
-    };
+    let others = ViewKind::all()
+        .filter(|kind| kind.is_live() && !COMMON.contains(kind) && (has_tree || *kind != ViewKind::Tree));
+    let mut options = vec![Choice::new("", "Routes and values")];
+    options.extend(COMMON.into_iter().chain(others).map(|kind| Choice::new(kind.as_str(), kind.title())));
     let link = screen.link.clone();
-    let on_view = screen.on.reform(move |view| Msg::Open(Link { view, ..link.clone() }));
+    let onchange = screen
+        .on
+        .reform(move |name: String| Msg::Open(Link { view: ViewKind::parse(&name), ..link.clone() }));
+    html! {
+        <>
+            <label class="sr-only" for={VIEW_ID}>{ "View" }</label>
+            <Select testid={VIEW_ID} id={VIEW_ID} value={shown.map_or("", ViewKind::as_str)} {options} common_count={COMMON.len() + 1} {onchange} />
+        </>
+    }
+}
+
+pub(in crate::live) fn topology(screen: &Rc<Screen>, requested: ViewKind) -> Html {
+    // Some strategies have no tree that can be computed in advance.
+    let lacks_tree = requested == ViewKind::Tree && tree_of_strategy(&screen.view()).is_none();
+    let kind = if lacks_tree { ViewKind::Propagation } else { requested };
     html! {
         <section class="panel live-topology" aria-label="Topology" data-testid="live-topology">
             <header class="panel-head">
                 <p class="live-caption" data-testid="live-caption">{ caption(screen, kind) }</p>
-                { view_select("live-view", kind, has_tree, true, on_view) }
-                <Button label="Open in the Lab" title="Simulate a copy of this cluster" testid="live-lab-copy" onclick={screen.send(|| Msg::OpenInLab)} />
+                { view_selector(screen, Some(kind)) }
+                <Button label="Open in the simulator" title="Simulate a copy of this cluster" testid="live-lab-copy" onclick={screen.send(|| Msg::OpenInLab)} />
             </header>
             if kind == ViewKind::Matrix { { matrix(screen) } } else { <Graph screen={Rc::clone(screen)} view={kind} /> }
         </section>

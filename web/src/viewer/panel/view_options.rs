@@ -22,7 +22,7 @@ pub(crate) fn options(view: &Viewer, zones: Html, on: &Callback<ViewAction>) -> 
                 { track_selector("by-write", view.selection.write.map(|number| number.to_string()), view.write_choices(),
                     on.reform(|number: String| ViewAction::ByWrite(number.parse().ok()))) }
             }
-            { view_select("view", view.view_kind_shown(), view.has_tree(), false, on.reform(ViewAction::ViewKind)) }
+            { view_select("view", view.view_kind_shown(), view.has_tree(), on.reform(ViewAction::ViewKind)) }
         </>
     }
 }

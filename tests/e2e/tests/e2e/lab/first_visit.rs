@@ -56,6 +56,7 @@ async fn new_user_can_navigate_by_visible_text() {
         browser.viewport(viewport).await;
         browser.open(&server.url()).await;
         press(&browser, "Learn how gossip works").await;
+        press(&browser, "Lesson in eight steps").await;
         read(&browser, "hollow nodes do not yet").await;
         browser.screenshot(&format!("{name}-1-arrived")).await;
         press(&browser, "Spread the write").await;

@@ -20,7 +20,7 @@ const TABS_MAX: usize = 60;
 
 pub(super) const STATUS: &str = "[data-testid=status-chip]";
 
-/// Opens the Lab, paused at the start of its first preset. A `view` parameter in the URL skips the story.
+/// Opens the Lab, paused at the start of its first preset. A `view` parameter in the URL keeps it from playing.
 pub(crate) async fn lab() -> (Browser, FileServer) {
     lab_as(Viewport::DESKTOP).await
 }

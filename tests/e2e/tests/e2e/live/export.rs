@@ -71,6 +71,7 @@ async fn incomplete_recording_names_the_missing_member_and_can_be_repeated() {
     wait_for_text(&browser, "live-figure-nodes", &["2 of 2"]).await;
     let frozen = Stopped::new(&pid(&cluster, 1).await);
     let is_in_replay = "return location.hash.startsWith('#/replay')";
+    click(&browser, "live-share").await;
     click(&browser, "live-replay").await;
     wait_for_script(&browser, is_in_replay, json!(true)).await;
     drop(frozen);

@@ -64,7 +64,7 @@ async fn tiles_show_health_drift_and_absence_and_their_commands_repair_them() {
     browser.slow_text(&by_testid("live-fleet"), |text| text.contains("13 machines")).await;
 
     click(&browser, "live-to-topology").await;
-    wait_for_tab(&browser, "topology").await;
+    wait_for_tab(&browser, "gossip").await;
     drop(sync);
     fs::remove_dir_all(directory).unwrap();
 }

@@ -1,7 +1,7 @@
 //! An operator opens the dashboard during an incident in a cluster with many services and keys.
 
 use super::page::{
-    LIMIT, QUICK, count, fill, kill, open_tab, put, select_key, wait_for_count, wait_for_element,
+    LIMIT, QUICK, count, fill, kill, open_tab, put, select_key, view, wait_for_count, wait_for_element,
     wait_for_member_count, wait_for_row, wait_for_script, wait_for_text, wait_for_value, wait_until_in_view,
 };
 use crate::lab::page::{by_testid, click};
@@ -123,9 +123,10 @@ async fn operator_finds_cause_and_impact_within_two_clicks() {
     wait_for_text(&browser, "live-instance", &["n5", "index is corrupt", MARKUP]).await;
     check_page(&browser, "service").await;
 
-    open_tab(&browser, "topology").await;
+    open_tab(&browser, "gossip").await;
+    view(&browser, "ring").await;
     wait_for_text(&browser, "live-caption", &["4 of 4 running nodes"]).await;
-    check_page(&browser, "topology").await;
+    check_page(&browser, "gossip").await;
 
     open_tab(&browser, "keys").await;
     check_page(&browser, "keys").await;

@@ -53,7 +53,7 @@ async fn live_is_usable_by_keyboard_alone() {
         ("3", "services"),
         ("4", "keys"),
         ("5", "events"),
-        ("6", "topology"),
+        ("6", "gossip"),
         ("1", "overview"),
     ] {
         press(&browser, key).await;

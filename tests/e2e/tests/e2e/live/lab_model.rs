@@ -1,7 +1,7 @@
 //! Creating a simulated model of a live cluster.
 
 use super::page::{
-    cluster_page, kill, open_tab, set_in_page, wait_for_all_nodes, wait_for_element, wait_for_members,
+    cluster_page, kill, open_tab, set_in_page, view, wait_for_all_nodes, wait_for_element, wait_for_members,
     write_in_page,
 };
 use crate::lab::page::{self as lab, by_testid, click};
@@ -26,7 +26,8 @@ async fn live_cluster_opens_in_the_lab_as_a_model() {
         (status["totals"]["rounds"].as_u64()? > 8 && status["tuning"]["fanout"] == 3).then_some(())
     })
     .await;
-    open_tab(&browser, "topology").await;
+    open_tab(&browser, "gossip").await;
+    view(&browser, "ring").await;
     click(&browser, "live-lab-copy").await;
     let note = browser.text("[data-testid=lab-model]", |text| text.contains("cluster rumormill")).await;
     assert!(note.starts_with("This is a model, not a prediction."), "{note}");

@@ -1,11 +1,12 @@
 //! The tabs and their URLs, and the first screen of an empty cluster.
 
 use super::page::{
-    address, cluster_and_page, open_tab, texts, wait_for_all_nodes, wait_for_connected_node, wait_for_count,
-    wait_for_element, wait_for_members, wait_for_script, wait_for_tab, wait_for_text,
+    address, cluster_and_page, connect_to, open_tab, quick_cluster, texts, wait_for_all_nodes,
+    wait_for_connected_node, wait_for_count, wait_for_element, wait_for_members, wait_for_script,
+    wait_for_state, wait_for_tab, wait_for_text,
 };
 use crate::lab::page::{TAB, by_testid, click, focused, press};
-use rumormill_e2e::{Browser, Cluster, Server, free_address};
+use rumormill_e2e::{Browser, Cluster, FileServer, Server, Viewport, free_address, settings};
 use serde_json::json;
 
 const TABS: [(&str, &str); 6] = [
@@ -14,7 +15,7 @@ const TABS: [(&str, &str); 6] = [
     ("services", "Services"),
     ("keys", "Key/Value"),
     ("events", "Events"),
-    ("topology", "Topology"),
+    ("gossip", "Gossip"),
 ];
 
 #[tokio::test]
@@ -34,8 +35,7 @@ async fn tabs_have_urls_and_released_links_open() {
             .await;
         wait_for_element(&browser, &format!("[data-testid=live-tab-{tab}][aria-current=page]")).await;
     }
-    // The way to Topology leads through Overview.
-    for (tab, _) in TABS[..5].iter().chain(&TABS[..1]).rev() {
+    for (tab, _) in TABS[..5].iter().rev() {
         browser.client().back().await.expect("failed to navigate back");
         wait_for_tab(&browser, tab).await;
     }
@@ -45,14 +45,15 @@ async fn tabs_have_urls_and_released_links_open() {
     wait_for_members(&browser, "alive", 3).await;
 
     let mut reached = Vec::new();
-    for _ in 0..10 {
+    // The skip link, the logo, the four sections and the menu precede the tabs.
+    for _ in 0..7 + TABS.len() {
         press(&browser, TAB).await;
         reached.push(focused(&browser).await);
     }
-    for (tab, _) in &TABS[..5] {
+    for (tab, _) in &TABS {
         assert!(
             reached.contains(&format!("live-tab-{tab}")),
-            "ten Tab presses do not reach {tab}: {reached:?}"
+            "the Tab key does not reach {tab}: {reached:?}"
         );
     }
 
@@ -69,6 +70,7 @@ async fn tabs_have_urls_and_released_links_open() {
         ("view=table&sel=n2", "live-node-heading", "n2"),
         ("key=config/color", "live-key-title", "config/color"),
         ("view=grid&key=color&sel=n3", "live-caption", "color"),
+        ("tab=topology", "live-caption", "connections"),
         ("view=space-time", "live-caption", "connections"),
     ] {
         browser.open("about:blank").await;
@@ -87,5 +89,37 @@ async fn empty_cluster_offers_sample_data() {
     wait_for_all_nodes(&cluster, "keys/sample%2Fgreeting", "value", json!("hello")).await;
     open_tab(&browser, "keys").await;
     wait_for_count(&browser, &by_testid("live-entry"), 5).await;
+    browser.assert_quiet_console().await;
+}
+
+#[tokio::test]
+async fn each_link_has_one_meaning_whatever_preceded_it() {
+    let server = FileServer::start(&settings::dist(), "/");
+    let cluster = quick_cluster(1, &server.url()).await;
+    let browser = Browser::start().await;
+    browser.open(&server.url()).await;
+    let follow = async |link: &str, content: &str| {
+        click(&browser, link).await;
+        browser.text(&by_testid(content), |text| !text.is_empty()).await;
+        assert_eq!(texts(&browser, ".places a").await, ["Demo", "Learn", "Simulator", "Live"]);
+    };
+    follow("place-lab", "preset").await;
+    follow("place-cards", "cards").await;
+    follow("place-demo", "stage").await;
+    click(&browser, "place-start").await;
+    follow("start-live", "live-connect").await;
+    wait_for_state(&browser, "idle").await;
+
+    connect_to(&browser, &address(&cluster, 0)).await;
+    wait_for_text(&browser, "live-figure-nodes", &["1 of 1"]).await;
+    follow("place-demo", "stage").await;
+    browser.viewport(Viewport { height: 560, ..Viewport::DESKTOP }).await;
+    let content = "document.getElementById('live-content-area')";
+    wait_for_script(&browser, &format!("{content}.scrollTop = 50; return {content}.scrollTop"), json!(50))
+        .await;
+    follow("live-tab-gossip", "gossip").await;
+    assert_eq!(browser.script(&format!("return {content}.scrollTop"), vec![]).await, 0);
+    click(&browser, "place-live").await;
+    wait_for_text(&browser, "live-figure-nodes", &["1 of 1"]).await;
     browser.assert_quiet_console().await;
 }

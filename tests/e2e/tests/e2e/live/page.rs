@@ -151,12 +151,7 @@ pub(super) async fn wait_for_members(browser: &Browser, health: &str, wanted: u6
 
 /// Opens a tab, without a selection.
 pub(super) async fn open_tab(browser: &Browser, tab: &str) {
-    if tab == "topology" {
-        click(browser, "live-tab-overview").await;
-        click(browser, "live-to-topology").await;
-    } else {
-        click(browser, &format!("live-tab-{tab}")).await;
-    }
+    click(browser, &format!("live-tab-{tab}")).await;
     wait_for_tab(browser, tab).await;
     wait_for_count(browser, "[data-testid=live-key-title], [data-testid=live-back]", 0).await;
 }
@@ -171,7 +166,7 @@ pub(super) async fn select_key(browser: &Browser, key: &str) {
     browser.text(&by_testid("live-key-title"), |text| text == key).await;
 }
 
-/// Switches the Topology tab to another view.
+/// Switches the Gossip tab to another view.
 pub(super) async fn view(browser: &Browser, name: &str) {
     set(browser, "live-view", name).await;
     wait_for_element(browser, &by_testid(&format!("live-{name}"))).await;

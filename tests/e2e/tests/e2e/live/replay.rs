@@ -35,6 +35,7 @@ async fn replay_shows_writes_of_crashed_node_and_back_returns_to_live() {
         .await;
     }
 
+    browser.click("[data-testid=live-share]").await;
     browser.click("[data-testid=live-replay]").await;
     let in_replay = |name: &str| format!("[data-testid=replay] {}", by_testid(name));
     let facts = browser.text(&in_replay("recording-facts"), |text| text.contains("cluster rumormill")).await;

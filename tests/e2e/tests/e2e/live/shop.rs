@@ -1,7 +1,7 @@
 //! A visitor breaks and repairs the shop demo.
 
 use super::page::{
-    LIMIT, confirm, count, open_tab, put, select_key, select_node, set_in_page, wait_for_all_nodes,
+    LIMIT, confirm, count, open_tab, put, select_key, select_node, set_in_page, view, wait_for_all_nodes,
     wait_for_count, wait_for_element, wait_for_row, wait_for_script, wait_for_text, wait_for_value,
     wait_until_in_view,
 };
@@ -98,7 +98,8 @@ async fn phone_shows_the_machines_with_the_button_and_reduced_motion_holds_a_wri
 async fn every_part_of_live_works_in_the_tab() {
     let (browser, _server) = open_start_screen().await;
     click(&browser, "start-demo").await;
-    click(&browser, "stage-to-topology").await;
+    click(&browser, "stage-to-gossip").await;
+    view(&browser, "ring").await;
     wait_for_row(&browser, ".live-legend", &["hub", "outbound-only"]).await;
     open_tab(&browser, "overview").await;
     select_node(&browser, "n2").await;
@@ -116,6 +117,7 @@ async fn every_part_of_live_works_in_the_tab() {
     select_key(&browser, "shop/config").await;
     wait_for_text(&browser, "live-replication", &["written here", "from n2"]).await;
 
+    click(&browser, "live-share").await;
     click(&browser, "live-replay").await;
     browser.slow_text(&by_testid("replay"), |text| text.contains("shop is down: 5 of 5 instances")).await;
     wait_for_text(&browser, "replay", &["Service failing on 5 of 5"]).await;

@@ -194,7 +194,7 @@ async fn role_and_scope_limit_what_a_session_sees_and_does() {
     put(&cluster, 0, "billing/later", json!("hidden")).await;
     set_in_page(&browser, "app/size", "3").await;
     wait_for_count(&browser, &by_testid("live-entry"), 2).await;
-    for tab in ["overview", "nodes", "services", "keys", "events", "topology"] {
+    for tab in ["overview", "nodes", "services", "keys", "events", "gossip"] {
         open_tab(&browser, tab).await;
         let text = texts(&browser, &by_testid("live")).await.concat();
         assert!(!text.contains("billing"), "{tab}: {text}");

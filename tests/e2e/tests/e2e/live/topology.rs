@@ -1,4 +1,4 @@
-//! Every view of the Topology tab renders, shows which members have a key's latest value, is accessible, and
+//! Every view of the Gossip tab renders, shows which members have a key's latest value, is accessible, and
 //! can be restored from the URL.
 
 use super::page::{
@@ -64,7 +64,7 @@ async fn every_view_shows_key_replication_and_is_accessible() {
 
     let narrow = Viewport { width: 320, height: 640, ..Viewport::PHONE };
     browser.viewport(narrow).await;
-    for tab in ["overview", "nodes", "services", "keys", "events", "topology"] {
+    for tab in ["overview", "nodes", "services", "keys", "events", "gossip"] {
         open_tab(&browser, tab).await;
         check_size(&browser, narrow, tab).await;
     }

@@ -51,12 +51,15 @@ impl Window {
         Self { start_us: now_us.saturating_sub(span_us), end_us: now_us }
     }
 
-    /// Returns a window that shows the start of every failure of the last hour, or else every pin.
+    /// Returns a window that shows the start of every failure of the last hour, or else every pin, or else the recorded time.
     pub fn fitting(lanes: &[Lane], pins: &[Pin], now_us: u64) -> Self {
         let hour = Self::last(SPAN_MAX_US, now_us);
         let failure_us = lanes.iter().flat_map(|lane| lane.bars_in(hour)).map(|bar| bar.since_us).min();
         let pin_us = pins.iter().map(|pin| pin.at_us).filter(|at_us| *at_us >= hour.start_us).min();
-        let Some(first_us) = failure_us.or(pin_us) else { return hour };
+        let Some(first_us) = failure_us.or(pin_us) else {
+            let known_since_us = lanes.iter().map(|lane| lane.known_since_us).min().unwrap_or(0);
+            return Self::last(now_us.saturating_sub(known_since_us).clamp(SPAN_MIN_US, SPAN_MAX_US), now_us);
+        };
         // The margin leaves room for the change that preceded the failure.
         let span_us = now_us.saturating_sub(first_us) / 2 * 3;
         Self::last(span_us.clamp(SPAN_MIN_US, SPAN_MAX_US), now_us)

@@ -97,3 +97,11 @@ fn overlapping_pins_are_counted_in_the_newest() {
     assert_eq!(label_rows::<1>(&visible, window), [Some(0), None]);
     assert_eq!(label_rows::<2>(&visible, window), [Some(0), Some(1)]);
 }
+
+#[test]
+fn window_without_events_fits_the_recorded_time() {
+    for (uptime, span) in [(5, 60), (300, 300), (3_900, 3_600)] {
+        let lane = node_lane(&[], NOW_US - uptime * SECOND_US, NOW_US);
+        assert_eq!(Window::fitting(&[lane], &[], NOW_US).span_us(), span * SECOND_US, "{uptime}");
+    }
+}
