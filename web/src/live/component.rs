@@ -473,7 +473,12 @@ fn demand<'a>(link: &'a Link, view: &View) -> Demand<'a> {
     match link.tab {
         Tab::Overview => Demand { reports: true, propagation: !fleet::is_large(view), ..Demand::default() },
         Tab::Gossip if link.view.is_none() => {
-            Demand { gossip: Some(gossip_focus::focus(link, view)), ..Demand::default() }
+            // The hint for a single node needs that node's report.
+            Demand {
+                reports: view.members.len() == 1,
+                gossip: Some(gossip_focus::focus(link, view)),
+                ..Demand::default()
+            }
         }
         Tab::Gossip => {
             Demand { reports: true, propagation: link.view != Some(ViewKind::Matrix), key, gossip: None }

@@ -19,6 +19,7 @@ use rumormill_api::{
 };
 use rumormill_core::ordered::{Map, Set};
 use rumormill_core::{Generation, NodeId, Status, Writer};
+use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -99,6 +100,8 @@ pub struct Details {
     pub disk: Option<DiskView>,
     #[serde(default)]
     pub outbound_peers: Vec<OutboundPeerView>,
+    /// Present only on a leaf.
+    pub uplink: Option<IgnoredAny>,
 }
 
 /// The gossip settings of a member that the dashboard checks.
