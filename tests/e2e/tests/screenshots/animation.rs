@@ -1,9 +1,9 @@
-//! Films the stage of the demo in the tab, in real time, as an animated PNG for the README.
+//! Films the Gossip tab on native nodes, in real time, as an animated PNG for the README.
 
 use crate::{LIMIT, exists, open, save, wait_for};
 use base64::{Engine as _, prelude::BASE64_STANDARD as BASE64};
 use png::{BlendOp, ColorType, Compression, Decoder, Encoder, EncodingError, Filter, Transformations};
-use rumormill_e2e::{Browser, FileServer, Viewport, settings};
+use rumormill_e2e::{Browser, Cluster, Viewport};
 use serde_json::{Value, json};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -16,7 +16,7 @@ const BYTES_MAX: usize = 1_000_000;
 /// Minimum number of distinct frames. With fewer, the writes jump instead of travelling.
 const FRAMES_MIN: usize = 40;
 
-const VIEWPORT: Viewport = Viewport { width: 1_180, height: 780, ..Viewport::DESKTOP };
+const VIEWPORT: Viewport = Viewport { width: 1_000, height: 800, ..Viewport::DESKTOP };
 
 /// Minimum time between two frames, which bounds the size of the file.
 const FRAME_INTERVAL: Duration = Duration::from_millis(70);
@@ -24,7 +24,7 @@ const FRAME_INTERVAL: Duration = Duration::from_millis(70);
 /// How long the animation shows a result, a button that is about to be clicked, and the comparison at its end.
 const RESULT_TIME: Duration = Duration::from_secs(2);
 const CLICK_TIME: Duration = Duration::from_millis(600);
-const ENDING_TIME: Duration = Duration::from_secs(5);
+const ENDING_TIME: Duration = Duration::from_secs(2);
 
 /// Minimum distance between two colours of the palette. Without it, the shades of a fade would displace rarer colours.
 const COLOR_DISTANCE_MIN: u32 = 12;
@@ -60,22 +60,28 @@ struct Frame {
 
 #[tokio::test]
 async fn demo() {
-    let server = FileServer::start(&settings::dist(), "/");
-    let browser = open(&server.url(), VIEWPORT).await;
-    browser.click("[data-testid=start-demo]").await;
-    wait_for(&browser, &at_step("start")).await;
-    let measure = "const stage = document.querySelector('[data-testid=stage]').getBoundingClientRect();
-        const { height } = document.querySelector('[data-testid=stage-picture]').getBoundingClientRect();
-        return { x: Math.round(stage.x), y: Math.round(stage.y), width: Math.round(stage.width), height: Math.round(height) + 2, scale: 1 }";
+    let cluster = Cluster::demo(15, &[]).await;
+    let browser = open(&format!("{}#/live?tab=gossip", cluster.url(0)), VIEWPORT).await;
+    wait_for(&browser, "[data-member=n15][data-condition=running]").await;
+    let measure = "const { x, y, width } = document.querySelector('.gossip-controls').getBoundingClientRect();
+        const { bottom } = document.querySelector('.gossip-routes').getBoundingClientRect();
+        return { x: Math.round(x) - 8, y: Math.round(y) - 7, width: Math.round(width) + 16, height: Math.round(bottom - y) + 14, scale: 1 }";
     let clip = browser.script(measure, vec![]).await;
     let mut recorder = Recorder { browser, clip, shots: Vec::new() };
-    for (button, step) in [("demo-push", "broken"), ("demo-undo", "repaired"), ("demo-roll-out", "compared")]
-    {
+    for strategy in ["gossip-random", "gossip-tree"] {
+        recorder.click(strategy).await;
+        recorder
+            .film_until(&format!("[data-testid={strategy}][aria-pressed=true]:not([aria-disabled])"))
+            .await;
+        recorder.click("gossip-write").await;
+        recorder.film_until("[data-testid=gossip-slow]").await;
+        recorder.film_until("[data-testid=gossip-latest][aria-busy=false]").await;
         recorder.film_for(RESULT_TIME).await;
-        recorder.click(button).await;
-        recorder.film_until(&at_step(step)).await;
     }
+    // The loop starts with the comparison, because some viewers show only the first frame.
+    let ending = recorder.shots.len();
     recorder.film_for(ENDING_TIME).await;
+    recorder.shots.rotate_left(ending);
 
     let frames = to_frames(&recorder.shots);
     let bytes = encode(&frames).expect("failed to encode the animation");
@@ -83,10 +89,6 @@ async fn demo() {
     assert!(frames.len() >= FRAMES_MIN, "the machine was too busy to film the motion");
     assert!(bytes.len() <= BYTES_MAX, "the animation is too large");
     save("demo", &bytes);
-}
-
-fn at_step(step: &str) -> String {
-    format!("[data-testid=stage][data-step={step}][data-busy=false]")
 }
 
 impl Recorder {

@@ -1,6 +1,7 @@
 //! Rewrites every picture in `docs/screenshots`. Run it with `cargo xtask screenshots`.
 
 mod animation;
+mod gossip;
 mod lab;
 mod live;
 

@@ -17,6 +17,7 @@ mod processes;
 mod proxies;
 mod recipes;
 mod recovery;
+mod remote_dashboard;
 mod rolling_updates;
 mod rollouts;
 mod slow_links;
@@ -161,6 +162,8 @@ fn main() -> ExitCode {
         EXAMPLES: examples::key_tokens_and_certificate_protect_a_node,
         EXAMPLES: examples::backup_restores_the_keys,
         EXAMPLES: tutorial::readme_and_tutorial_print_the_documented_output,
+        EXAMPLES: tutorial::gossip_on_real_nodes_prints_the_documented_output,
+        EXAMPLES: remote_dashboard::link_to_a_refused_address_comes_with_its_tunnel,
     ];
     // These measurements take up to ten minutes each.
     if is_nightly() {
