@@ -95,13 +95,13 @@ async fn live_is_usable_by_keyboard_alone() {
     press(&browser, ESCAPE).await;
 
     // The setting applies to all views, including those that are already open.
-    browser.script("location.hash = '#/lab'", vec![]).await;
+    browser.script("location.hash = '#/lab?view=grid'", vec![]).await;
     wait_for_element(&browser, &by_testid("lab")).await;
     let shown = "return document.querySelector('[data-testid=view]').value";
     press(&browser, "7").await;
     press(&browser, "?").await;
     wait_for_element(&browser, &by_testid("help")).await;
-    assert_eq!(browser.script(shown, vec![]).await, json!("ring"));
+    assert_eq!(browser.script(shown, vec![]).await, json!("grid"));
     tab_to(&browser, "keys-on").await;
     press(&browser, " ").await;
     press(&browser, ESCAPE).await;
