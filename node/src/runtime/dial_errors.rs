@@ -13,7 +13,7 @@ const AGE_MAX: Duration = Duration::from_secs(120);
 
 #[derive(Debug, Default)]
 pub(crate) struct DialErrors {
-    /// Most recent first.
+    /// The errors, with the most recent first.
     recent: VecDeque<FailedDial>,
     /// The latest address that has rejected this node's credentials, and the reason.
     rejection: Option<(Address, String)>,

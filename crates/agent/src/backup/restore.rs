@@ -73,7 +73,7 @@ pub trait RestoreTarget {
     ) -> Result<Vec<String>, Self::Error>;
 }
 
-/// What a restore has done, or what a dry run would do.
+/// The result of a restore, or the result that a dry run predicts.
 #[derive(Debug, Default)]
 pub struct RestoreReport {
     pub written: BTreeSet<String>,

@@ -57,11 +57,14 @@ pub(super) fn compare(
 }
 
 pub(super) fn chunks(key: &Key, hashes: &[[u8; 32]], scope: &Scope, store: &Store) -> Vec<Option<Value>> {
+    if !scope.contains(key.as_str()) {
+        return vec![None; hashes.len()];
+    }
     let readable = ChunkAccess::InUse.chunks_of(key, store);
     let mut chunks = Vec::new();
     let mut bytes = 0;
     for hash in hashes {
-        let chunk = readable.get(ChunkHash(*hash)).filter(|_| scope.contains(key.as_str()));
+        let chunk = readable.get(ChunkHash(*hash));
         bytes += chunk.map_or(0, |chunk| chunk.len());
         chunks.push(chunk.cloned().map(Value::Bytes));
         if bytes >= RESPONSE_BYTES {
