@@ -34,6 +34,9 @@ pub struct DeploymentView {
     /// The halt of the bundle. Absent unless machines wait because too many others have rejected it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub halt: Option<HaltView>,
+    /// The progress of a bundle with `max_failures`. Absent after a halt, and if no machine waits for its admission.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub admission: Option<AdmissionView>,
 }
 
 #[doc(hidden)]
@@ -73,6 +76,18 @@ pub struct HaltView {
     pub limit: u32,
 }
 
+/// The reason that machines wait before they try a bundle with `max_failures`.
+#[non_exhaustive]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct AdmissionView {
+    /// Whether all places belong to machines that have failed or have no result. `deploy resume` frees those places.
+    pub is_stalled: bool,
+    /// A phrase that explains the wait, such as `38 machines wait for the trials of 2 others`. For a stalled deployment, it
+    /// names the machines that have the places.
+    pub detail: String,
+}
+
 /// One directory or file on one machine.
 #[non_exhaustive]
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -108,6 +123,9 @@ pub struct MachineView {
     /// The number of omitted leaves that differ from this one only in their names, paths and times. Absent if 0.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub similar: u32,
+    /// Phrases that describe conditions which do not prevent a confirmation. Absent if there are none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<String>,
 }
 
 #[doc(hidden)]

@@ -38,6 +38,8 @@ pub struct TrialProgress {
     pub needs_dial_back: bool,
     /// Whether the node must compare its store with that of a peer.
     pub needs_catch_up: bool,
+    /// The trial needs a run of each health check that starts at or after this time. Null if it needs none.
+    pub needs_check_at_us: Option<u64>,
 }
 
 /// The phase of a trial. The trials of one service take turns on a machine.
@@ -84,9 +86,58 @@ pub struct MachineReport {
     /// Whether the consumer knows the options and the bundle format that 0.5.0 added.
     #[serde(default)]
     pub knows_options: bool,
-    /// The version that the machine has rejected last, until it passes that version. The node sets this field.
+    /// The latest version that the machine has rejected, or that has broken its service. The node remembers it until the
+    /// machine passes that version.
     #[serde(default)]
     pub rejected_version: Option<String>,
+    /// Whether the consumer waits for its admission to a bundle with `max_failures`.
+    #[serde(default)]
+    pub knows_admission: bool,
+    /// The machine's place in the latest deployment that has admitted it.
+    #[serde(default)]
+    pub place: Option<Place>,
+    /// Whether another program has added files to the directory.
+    #[serde(default)]
+    pub has_added_files: bool,
+    /// Whether a template lists keys, services or members, of which the machine can read only a part.
+    #[serde(default)]
+    pub has_partial_data: bool,
+}
+
+/// One of the places that limit how many machines try a bundle with `max_failures`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct Place {
+    /// The version of the bundle.
+    pub version: String,
+    /// The use that the machine has made of the place.
+    pub stage: PlaceStage,
+}
+
+/// The use that a machine has made of its place.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[serde(rename_all = "kebab-case")]
+pub enum PlaceStage {
+    /// The machine starts its trial once the place is granted.
+    Claimed,
+    /// The machine has started a trial, and has not passed it.
+    Started,
+    /// The machine has passed its trial.
+    Passed,
+}
+
+/// Whether a machine may take a place.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[serde(rename_all = "kebab-case")]
+pub enum Admission {
+    /// No place is available to the machine, so it must withdraw any claim.
+    Waiting,
+    /// The machine may claim a place, or keep its claim.
+    Offered,
+    /// The machine may start its trial.
+    Granted,
 }
 
 /// The version of a key from which files were made.
@@ -150,6 +201,12 @@ pub struct Evidence {
     /// a key's machines are evenly spaced, from 0 to below 1,000,000.
     #[serde(default)]
     pub spread_position_ppm: Option<u32>,
+    /// Whether the machine may try that bundle. Null if only the spread paces the machines.
+    #[serde(default)]
+    pub admission: Option<Admission>,
+    /// Whether the node has no instance of the service.
+    #[serde(default)]
+    pub lacks_service: bool,
 }
 
 /// The observations that a consumer has requested for its trial. Times are as in `Evidence`.

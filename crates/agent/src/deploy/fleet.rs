@@ -194,10 +194,12 @@ fn groups_of(stored: &StoredReport) -> BTreeMap<&str, Vec<u8>> {
     let report = &stored.report;
     let state =
         (report.state, report.cause, &report.failed_version, &report.rejected_version, report.has_fallback);
+    let admission = (report.knows_admission, &report.place);
+    let warnings = (report.has_added_files, report.has_partial_data);
     let mut groups = BTreeMap::new();
     for installed in &report.keys {
         let facts = (&stored.leaf, &report.service, &installed.version, &installed.revision, state);
-        groups.entry(installed.key.as_str()).or_insert_with(|| record::encode(&facts));
+        groups.entry(installed.key.as_str()).or_insert_with(|| record::encode(&(facts, admission, warnings)));
     }
     groups
 }

@@ -7,7 +7,7 @@ use crate::history::format_time;
 use crate::rollouts::turns::OLD_FILES_ADVICE;
 use crate::tokens::Scope;
 use rumormill_api::inventory::{DeploymentList, DeploymentView, MachineCause, MachineState, MachineView};
-use rumormill_api::reports::InstalledKey;
+use rumormill_api::reports::{InstalledKey, MachineReport};
 use rumormill_core::rollout::{ValueVersion, running_generation};
 use rumormill_core::sort::sort_by;
 use rumormill_core::store::Key;
@@ -18,6 +18,9 @@ use std::rc::Rc;
 
 /// Maximum number of the keys of leaves that a list has, with problems and without.
 const LEAF_KEYS_MAX: usize = 100;
+
+const PARTIAL_DATA_WARNING: &str =
+    "a template lists keys, services or members, of which this machine can read only a part";
 
 pub(crate) struct Inventory<'a> {
     fleet: &'a Fleet,
@@ -168,6 +171,7 @@ impl<'a> Inventory<'a> {
         let written_at = || installed.version.as_ref()?.parse().ok().map(format_time);
         machine.revision = installed.revision.clone().or_else(written_at);
         machine.reported_us = Some(stored.written_us);
+        machine.warnings = warnings_of(report);
         let mut is_healthy = self.is_healthy(node, &report.service);
         if let Some(leaf) = &stored.leaf {
             machine.is_leaf = true;
@@ -237,6 +241,17 @@ fn health_by_service(engine: &Engine<Store>) -> BTreeMap<String, HealthByNode> {
         *nodes.entry(member.id.clone()).or_insert(true) &= is_up;
     }
     health
+}
+
+fn warnings_of(report: &MachineReport) -> Vec<String> {
+    let mut warnings = Vec::new();
+    if report.has_partial_data {
+        warnings.push(PARTIAL_DATA_WARNING.to_owned());
+    }
+    if report.has_added_files {
+        warnings.push("another program has added files to the directory".to_owned());
+    }
+    warnings
 }
 
 fn describe(machine: &MachineView) -> &'static str {

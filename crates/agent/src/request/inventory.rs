@@ -11,7 +11,7 @@ use crate::history::retention::HistoryLimits;
 use crate::leaves::LeafIdentity;
 use crate::rollouts::RolloutError;
 use crate::rollouts::turns::ConsumerName;
-use crate::services::evidence::{is_in_maintenance, require_healthy, summarize_checks};
+use crate::services::evidence::{is_in_maintenance, lacks_service, require_healthy, summarize_checks};
 use crate::tokens::Scope;
 use crate::uplink::Uplink;
 use crate::write::{ChangeError, parse_client_key};
@@ -162,6 +162,7 @@ fn collect_evidence(service: &str, agent: &Agent, now: Instant) -> Evidence {
     evidence.generation = agent.engine.state().writer().generation.0;
     evidence.now_us = now.as_micros();
     evidence.is_healthy = require_healthy(&agent.registry, service).is_ok();
+    evidence.lacks_service = lacks_service(&agent.registry, service);
     evidence.is_in_maintenance = is_in_maintenance(&agent.registry, service);
     evidence.has_checks = checks.covers_all_instances;
     evidence.passed_since_us = checks.passed_since.map(Instant::as_micros);

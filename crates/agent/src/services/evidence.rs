@@ -48,6 +48,10 @@ pub(crate) fn require_healthy(registry: &ServiceRegistry, service: &str) -> Resu
     Ok(())
 }
 
+pub(crate) fn lacks_service(registry: &ServiceRegistry, service: &str) -> bool {
+    !registry.table.entries().any(|entry| service_name::is_same(&entry.instance.service.name, service))
+}
+
 /// Returns `true` if the node or one of its instances of `service` is in maintenance.
 pub(crate) fn is_in_maintenance(registry: &ServiceRegistry, service: &str) -> bool {
     let mut instances = registry.table.entries().map(|entry| &entry.instance);
