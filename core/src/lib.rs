@@ -11,7 +11,7 @@
 //! The engine follows Riak Core's gossip, and has four parts that you can replace or tune. The example `strategies` uses all
 //! four, and prints a comparison: `cargo run -p rumormill-core --example strategies`.
 //!
-//! **The state** is any type that implements [`State`]. Two nodes compare their states, and each merges what it lacks. The merge
+//! **The state** is any type that implements [`State`]. Two nodes compare their states, and each merges the missing writes. The merge
 //! must give the same result in any order. You write through [`Engine::write`]. [`Store`] is a ready-made state with keys.
 //!
 //! **The transport** is your own loop, and not a trait. For each [`Output`], it opens a link, sends a frame or closes a link. It

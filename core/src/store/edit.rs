@@ -169,18 +169,19 @@ impl Store {
     /// only by the wall clock.
     pub fn remove(&mut self, key: &Key, element: &Value, now: Instant) -> Result<(bool, Merged), WriteError> {
         self.check_kind(key, Kind::Set)?;
-        let place = Place::of_element(key, element);
-        let mut live_places = self.reordered_elements(key, element);
-        if self.is_live_set_element(&place) {
-            live_places.push(place.clone());
-        }
-        let was_in = !live_places.is_empty();
+        let mut places = self.reordered_elements(key, element);
+        places.push(Place::of_element(key, element));
+        let mut was_in = false;
+        let mut tombstones = Vec::new();
         let mut edit = self.begin_edit(now);
-        for live in &live_places {
-            self.write_tombstone(&mut edit, live);
+        for place in &places {
+            if self.is_live_set_element(place) {
+                was_in = true;
+                self.write_tombstone(&mut edit, place);
+            }
+            self.supersede_estimated_tombstones(&mut edit, self.dots_of_entry(place));
+            tombstones.extend(self.dots_of_entry(place));
         }
-        self.supersede_estimated_tombstones(&mut edit, self.dots_of_entry(&place));
-        let tombstones = self.dots_of_entry(&place);
         self.removals.record(&tombstones);
         Ok((was_in, self.finish_edit(edit)))
     }

@@ -325,7 +325,7 @@ impl Store {
         visible.map(|(place, _)| place.clone()).collect()
     }
 
-    /// Returns the live elements that differ from `element` only in the order of their fields. Before 0.6.0, a program that
+    /// Returns the live or removed elements that differ from `element` only in the order of their fields. Before 0.6.0, a program that
     /// enabled the feature `preserve_order` of `serde_json` stored them unsorted.
     pub(super) fn reordered_elements(&self, key: &Key, element: &Value) -> Vec<Place> {
         let may_have_two_fields =
@@ -338,7 +338,6 @@ impl Store {
         for (place, _) in self.entries_of_value(key.as_str(), Kind::Set) {
             if *place != own
                 && may_be_reordering(place.element_or_writer_suffix(), own.element_or_writer_suffix())
-                && self.is_live_set_element(place)
                 && place.element().is_some_and(|stored| stored.is_equivalent(element))
             {
                 places.push(place.clone());

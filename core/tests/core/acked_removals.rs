@@ -213,3 +213,17 @@ fn write(net: &mut Net, at: &str, kind: Kind, number: u64) {
     });
     written.expect("the write succeeds");
 }
+
+#[test]
+fn repeated_removal_of_an_unsorted_element_waits_for_the_first_one() {
+    let unsorted = Value::Json(r#"{"b":1,"a":2}"#.into());
+    let sorted = Value::Json(r#"{"a":2,"b":1}"#.into());
+    let mut net = Net::joined(&NAMES, Tuning::default());
+    net.command("b", |engine, now| engine.add(&key(), &unsorted, None, now)).expect("the key is a set");
+    assert_eq!(acks(&mut net, "b", 4), 4);
+    net.cut(&NAMES[..2], &NAMES[2..]);
+    assert_eq!(net.command("a", |engine, now| engine.remove(&key(), &sorted, now)), Ok(true));
+    net.run(Duration::from_millis(50));
+    assert_eq!(net.command("b", |engine, now| engine.remove(&key(), &sorted, now)), Ok(false));
+    assert_eq!(acks(&mut net, "b", 4), 1);
+}
