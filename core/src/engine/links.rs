@@ -351,6 +351,9 @@ impl<S: State> Engine<S> {
     fn back_off_seed(&mut self, target: Option<&DialTarget>, now: Instant) {
         if let Some(DialTarget::Seed(address)) = target {
             self.seeds.on_dial_failed(address, &self.config.tuning, &mut self.rng, now);
+            if let Some(at) = self.first_sync.final_dials_at() {
+                self.seeds.limit_backoff(address, at);
+            }
         }
     }
 

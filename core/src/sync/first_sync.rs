@@ -29,6 +29,9 @@ pub const ALONE_MIN: Duration = Duration::from_millis(1_500);
 /// Maximum time for which a node with join addresses waits for its first peer. This covers five DNS lookups.
 const FIRST_CONTACT_TIMEOUT: Duration = Duration::from_secs(10);
 
+/// For this last part of that wait, the node dials its seeds in every round.
+const FINAL_DIALS_TIME: Duration = Duration::from_secs(2);
+
 /// Default time without progress after which a syncing node becomes ready but incomplete.
 const STALL_TIMEOUT: Duration = Duration::from_secs(120);
 
@@ -191,6 +194,12 @@ impl FirstSync {
     pub(crate) fn is_overdue(&self, now: Instant) -> bool {
         matches!(self.status.state, SyncState::Syncing | SyncState::Incomplete)
             && now >= self.started_at + ALONE_MIN
+    }
+
+    /// Returns the time at which the backoff of a seed must end, or `None` unless the node waits for its first peer.
+    pub(crate) fn final_dials_at(&self) -> Option<Instant> {
+        let is_waiting = self.status.state == SyncState::Starting && self.deadline.is_some();
+        is_waiting.then(|| self.started_at + FIRST_CONTACT_TIMEOUT - FINAL_DIALS_TIME)
     }
 
     fn awaits_synced_peer(&self) -> bool {

@@ -75,6 +75,13 @@ impl Seeds {
         }
     }
 
+    /// Ends the backoff no later than `at`.
+    pub(crate) fn limit_backoff(&mut self, address: &Address, at: Instant) {
+        if let Some(seed) = self.find_mut(address) {
+            seed.retry_at = seed.retry_at.min(at);
+        }
+    }
+
     /// Schedules the next attempt for `until`.
     pub(crate) fn postpone(&mut self, address: &Address, until: Instant) {
         if let Some(seed) = self.find_mut(address) {

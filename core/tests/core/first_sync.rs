@@ -333,3 +333,16 @@ fn only_an_empty_node_that_is_not_its_own_seed_may_lack_the_data_of_its_seeds() 
         assert_eq!(net.engine(name).may_lack_data_of_seeds(), name == "empty", "{name}");
     }
 }
+
+#[test]
+fn seed_that_starts_late_is_dialled_before_the_node_runs_alone() {
+    for delay_ms in (500..=8_500).step_by(500) {
+        let mut net = Net::empty();
+        net.start(config("b", &["a"], Tuning::default()), 1);
+        net.run(Duration::from_millis(delay_ms));
+        net.start(config("a", &[], Tuning::default()), 1);
+        write(&mut net, "a", "key");
+        run_until_synced(&mut net, "b");
+        assert_eq!(net.engine("b").state().len(), 1, "the seed has started after {delay_ms} ms");
+    }
+}
