@@ -43,6 +43,7 @@ impl<S: State> Engine<S> {
         bytes: usize,
     ) {
         let Some(link) = self.links.get_mut(id) else { return };
+        self.hub.on_frame(frame.message.kind(), bytes, self.now);
         link.flow.slow_frame_since = None;
         if link.flow.is_receipt_late(self.now) {
             link.flow.on_late_delivery(self.now);

@@ -298,7 +298,7 @@ impl<S: State> Engine<S> {
             self.on_handoff_complete(from, now);
         }
         let must_yield = self.must_yield_to_relay(from);
-        let mut push = mode.pushes() && newer && !must_yield;
+        let mut push = mode.pushes() && newer && !must_yield && !self.may_await_large_rumor(from);
         if push && self.has_batch_in_flight(from) {
             // The digest is older than that batch, so a response would repeat it. Compare again once it has arrived.
             push = false;

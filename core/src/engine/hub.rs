@@ -11,8 +11,9 @@ use crate::ordered::Map;
 use crate::state::State;
 use crate::sync::PendingSummary;
 use crate::time::{Duration, Instant};
+use crate::transport::flow::LARGE_BATCH_BYTES;
 use crate::transport::links::DialTarget;
-use crate::wire::{Cause, CloseCode, Refusal, SiteDetails};
+use crate::wire::{Cause, CloseCode, MessageKind, Refusal, SiteDetails};
 use alloc::string::String;
 use alloc::vec::Vec;
 
@@ -22,6 +23,12 @@ pub const OUTBOUND_PEERS_MAX: u32 = 512;
 /// Number of probe periods for which an outbound-only peer may be silent before it is probed. It sends a probe of its
 /// own after at most two.
 const SILENT_PERIODS_MAX: u64 = 3;
+
+/// How long a site can be unaware that a large rumor is on its way. After that, its link counts as congested.
+const RUMOR_TRANSIT_TIME: Duration = Duration::from_millis(500);
+
+/// Minimum time between two pauses for large rumors, so that a stream of them cannot prevent anti-entropy.
+const RUMOR_PAUSE_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Maximum length of the version that a peer reports.
 const VERSION_CHARS_MAX: usize = 64;
@@ -49,8 +56,20 @@ struct Site {
 pub(super) struct Hub {
     outbound_only_peers_max: u32,
     sites: Map<NodeId, Site>,
+    /// When a large rumor last paused the repair of sites.
+    repairs_paused_at: Option<Instant>,
     /// When `check_outbound_only_members` is next due. `None` while no such member is active.
     pub(super) next_liveness_check_at: Option<Instant>,
+}
+
+impl Hub {
+    /// Records a sent or received frame.
+    pub(super) fn on_frame(&mut self, kind: MessageKind, bytes: usize, now: Instant) {
+        let is_large_rumor = kind == MessageKind::Rumor && bytes as u64 >= LARGE_BATCH_BYTES;
+        if is_large_rumor && self.repairs_paused_at.is_none_or(|at| now >= at + RUMOR_PAUSE_INTERVAL) {
+            self.repairs_paused_at = Some(now);
+        }
+    }
 }
 
 impl Default for Hub {
@@ -58,6 +77,7 @@ impl Default for Hub {
         Self {
             outbound_only_peers_max: OUTBOUND_PEERS_MAX,
             sites: Map::default(),
+            repairs_paused_at: None,
             next_liveness_check_at: None,
         }
     }
@@ -91,6 +111,12 @@ impl<S: State> Engine<S> {
                 details.version.chars().filter(char::is_ascii_graphic).take(VERSION_CHARS_MAX).collect();
             self.hub.sites.insert(peer.clone(), Site { details, received_at: self.now });
         }
+    }
+
+    /// Returns `true` if the digest of a site may have crossed a large rumor, which a repair batch would then repeat.
+    pub(super) fn may_await_large_rumor(&self, peer: &NodeId) -> bool {
+        let is_paused = self.hub.repairs_paused_at.is_some_and(|at| self.now < at + RUMOR_TRANSIT_TIME);
+        is_paused && self.links.is_outbound_only(peer)
     }
 
     /// Returns the additional time for which a peer on a metered link may be silent.

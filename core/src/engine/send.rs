@@ -421,6 +421,7 @@ impl<S: State> Engine<S> {
             );
             return self.withhold_message(to, kind, reason);
         }
+        self.hub.on_frame(kind, frame.len(), self.now);
         if state.has_receipts() {
             if state.flow.on_send(kind, frame.len() as u64) {
                 extensions.requests_receipt = true;

@@ -35,7 +35,7 @@ const INITIAL_WINDOW_BYTES: u64 = 128 * 1_024;
 const INITIAL_UPLINK_WINDOW_BYTES: u64 = 16 * 1_024;
 
 /// Size from which a second copy of a repair batch costs more than its receipt.
-const LARGE_BATCH_BYTES: u64 = 4 * 1_024;
+pub(crate) const LARGE_BATCH_BYTES: u64 = 4 * 1_024;
 
 /// Time in which a link should deliver a grown batch. Gossip waits behind the batch, and its receipt should not be late.
 const BATCH_DELAY_TARGET: Duration = Duration::from_millis(400);

@@ -213,3 +213,22 @@ fn conditions_replay_from_their_recording() {
     serde_json::from_str::<ExtendedScenario>(r#"{"condition": []}"#).expect_err("an unknown field");
     sim.apply_condition(Condition::Nat { nodes: vec![4] }).expect_err("an unknown node");
 }
+
+#[test]
+#[ignore = "second tier"]
+fn hubs_do_not_repeat_a_large_rumor_that_has_crossed_a_digest() {
+    let mut sim = hubs_and_spokes(2, 1);
+    impose(&mut sim, Condition::Uplink { node: 2, down_bytes_per_s: 250_000, up_bytes_per_s: 250_000 });
+    let mut repeated = Vec::new();
+    for number in 0..1_000 {
+        let before = sim.sent_of_kind(MessageKind::Delta).bytes;
+        set(&mut sim, number % 2, "claim", number);
+        run_for(&mut sim, 20);
+        set(&mut sim, number % 2, "chunk", format!("{number:37000}"));
+        run_for(&mut sim, 6_000);
+        if sim.sent_of_kind(MessageKind::Delta).bytes - before > 30_000 {
+            repeated.push(number);
+        }
+    }
+    assert_eq!(repeated, [0; 0]);
+}
