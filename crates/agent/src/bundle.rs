@@ -37,6 +37,9 @@ pub(crate) const REJECTION_DELAY_MS: u64 = 20_000;
 /// With a limit of failures, the spread lasts as long as this many trials, so that most machines start after the first has ended.
 const TRIALS_PER_SPREAD: u64 = 3;
 
+/// The rounds of trials for which time limits allow if passes admit the machines. They suffice for 300,000 machines.
+const ADMISSION_ROUNDS: u64 = 10;
+
 /// The throughput for which time limits allow, in bytes per second. A link of 64 kbit/s achieves it.
 const TRANSFER_BYTES_PER_S_MIN: u64 = 6_000;
 
@@ -65,7 +68,7 @@ pub struct BundleFields {
 }
 
 /// The settings that 0.4.0 ignores. They are not part of the version, which is therefore the same in every release.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BundleOptions {
     /// Whether a change of a register that a template reads gets a trial.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -73,10 +76,16 @@ pub struct BundleOptions {
     /// The number of rejections after which no further machine starts a trial.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub max_failures: Option<NonZeroU32>,
+    /// Present if machines wait for their admission. For them it replaces `spread_ms`, which alone paces older machines.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub admission_spread_ms: Option<u64>,
+    /// The version that this bundle has replaced, if machines had rejected that one and none had passed it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub replaces_rejected: Option<String>,
 }
 
 impl BundleOptions {
-    pub(crate) fn default_spread_ms(self, warm_up_ms: u64, soak_ms: u64) -> u64 {
+    pub(crate) fn default_spread_ms(&self, warm_up_ms: u64, soak_ms: u64) -> u64 {
         if self.max_failures.is_none() {
             return soak_ms;
         }
@@ -90,7 +99,7 @@ struct StoredBundle<'a> {
     #[serde(flatten)]
     fields: &'a BundleFields,
     #[serde(flatten)]
-    options: BundleOptions,
+    options: &'a BundleOptions,
 }
 
 /// A bundle whose fields are valid.
@@ -121,7 +130,8 @@ impl Bundle {
         {
             return Err(InvalidBundle::Revision);
         }
-        if fields.soak_ms.max(fields.warm_up_ms).max(fields.spread_ms) > TIME_MS_MAX {
+        let spread_ms = fields.spread_ms.max(options.admission_spread_ms.unwrap_or(0));
+        if fields.soak_ms.max(fields.warm_up_ms).max(spread_ms) > TIME_MS_MAX {
             return Err(InvalidBundle::Time);
         }
         let version = format_hash(xxh3_64(&record::encode(&fields)));
@@ -142,7 +152,7 @@ impl Bundle {
     }
 
     pub fn to_json(&self) -> String {
-        let stored = StoredBundle { fields: &self.fields, options: self.options };
+        let stored = StoredBundle { fields: &self.fields, options: &self.options };
         serde_json::to_string(&stored).expect("the fields always encode")
     }
 
@@ -152,6 +162,16 @@ impl Bundle {
 
     pub fn warm_up(&self) -> Duration {
         Duration::from_millis(self.fields.warm_up_ms)
+    }
+
+    /// Returns the time within which all machines start their trials, if those pass.
+    pub fn start_limit(&self) -> Duration {
+        let spread = Duration::from_millis(self.fields.spread_ms);
+        if self.options.max_failures.is_none() || self.options.admission_spread_ms.is_none() {
+            return spread;
+        }
+        let round = self.warm_up() + self.soak() + Duration::from_millis(REJECTION_DELAY_MS);
+        spread + round * ADMISSION_ROUNDS
     }
 
     /// Returns the time limit of one trial, and of one wave of canaries.

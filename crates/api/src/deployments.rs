@@ -33,7 +33,8 @@ pub struct DeployRequest {
     /// How long each machine ignores its health checks before the soak, in milliseconds.
     pub warm_up_ms: Option<u64>,
     /// The time over which the machines after the canaries spread their trials, in milliseconds. Defaults to the soak time.
-    /// With `max_failures`, it defaults to three times the sum of the warm-up time, the soak time and 20 seconds.
+    /// With `max_failures`, the default is three times the sum of the warm-up time, the soak time and 20 seconds, but applies
+    /// only to machines that do not wait for their admission.
     pub spread_ms: Option<u64>,
     /// Whether a machine whose service has no health check can pass.
     #[serde(default)]
@@ -61,7 +62,8 @@ pub struct DeployRequest {
     /// Whether a change of a register that a template reads gets a trial. Needs 0.5.0.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub try_keys: bool,
-    /// The number of rejections, from 1, after which no further machine starts a trial. Needs 0.5.0.
+    /// The number of failures, from 1, after which no further machine starts a trial. That many machines start first, and each
+    /// pass admits four more. Needs 0.5.0.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub max_failures: Option<u32>,
     /// The paths of the files that only their owner may read. Needs 0.5.0.

@@ -2,11 +2,12 @@
 
 use crate::clock::{since_boot, unix_now};
 use rumormill_agent::checks::{CheckTracker, Outcome, RecentRuns, Report, Schedule};
+use std::future::poll_fn;
 use std::sync::Weak;
 use std::time::Duration;
 use tokio::time::{Instant, Interval, MissedTickBehavior, interval_at};
 
-/// Runs one check on its schedule. Runs never overlap.
+/// Runs one check on its schedule, and when a trial requests it. Runs never overlap.
 #[derive(Debug)]
 pub struct Monitor {
     ticks: Interval,
@@ -30,13 +31,20 @@ impl Monitor {
     /// Repeats `run` until the result changes.
     pub async fn next<F: Future<Output = Outcome>>(&mut self, mut run: impl FnMut() -> F) -> Report {
         loop {
+            let mut is_requested = false;
             if self.has_run {
-                self.ticks.tick().await;
+                tokio::select! {
+                    biased;
+                    _ = self.ticks.tick() => {}
+                    () = poll_fn(|context| self.tracker.poll_request(context)) => is_requested = true,
+                }
             }
             self.has_run = true;
             let started_at = rumormill_core::Instant::from_micros(since_boot().as_micros() as u64);
             let outcome = run().await;
-            if let Some(report) = self.tracker.record(outcome, started_at, unix_now()) {
+            if is_requested {
+                self.tracker.record_requested(&outcome, started_at);
+            } else if let Some(report) = self.tracker.record(outcome, started_at, unix_now()) {
                 return report;
             }
         }

@@ -94,12 +94,13 @@ async fn forget_machine(
 
 /// Lifts the halt of a key's bundle, so that the remaining machines try it.
 ///
-/// That version is never halted again. Repeating the request has no further effect.
+/// That version is never halted again. Repeating the request has no further effect. If the deployment is stalled instead, the
+/// request frees its places, and the limit still applies.
 #[utoipa::path(delete, path = "/halts/{*key}", tag = "store", params(
     ("key" = String, Path, description = "The key, percent-encoded"),
 ), responses(
     (status = 200, description = "The inventory of the key", body = DeploymentView),
-    (status = 409, description = "The key has no bundle, or its bundle is not halted"),
+    (status = 409, description = "The key has no bundle, or its bundle is neither halted nor stalled"),
 ))]
 async fn lift_halt(
     reader: ScopedReader,

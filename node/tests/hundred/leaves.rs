@@ -32,7 +32,7 @@ const LEAVES: usize = if cfg!(debug_assertions) { 300 } else { 10_000 };
 
 const FAILOVER_LIMIT: Duration = Duration::from_secs(120);
 
-const KEY: &str = "shop/conf";
+pub(super) const KEY: &str = "shop/conf";
 
 /// A leaf that passes every bundle after three reports, one second apart.
 struct SyntheticLeaf {
@@ -101,7 +101,7 @@ impl SyntheticLeaf {
                         self.redial.set_spread(redial_spread_s);
                         None
                     }
-                    HubMessage::Refused { .. } | HubMessage::Chunks { .. } => return None,
+                    HubMessage::Refused { .. } | HubMessage::Chunks { .. } | HubMessage::NewAdvice => return None,
                 },
             };
         }
@@ -123,13 +123,13 @@ impl SyntheticLeaf {
     }
 }
 
-fn client(node: &Process) -> Client {
+pub(super) fn client(node: &Process) -> Client {
     let client = Client::new(&node.url).expect("a URL").reusing_connections();
     client.with_key_file(home().join("rumormill").join("key"), DEFAULT_CLUSTER).expect("the key file exists")
 }
 
 /// Starts a node with the default timers.
-fn start_node(name: &str, flags: &[&str], fixture: &Fixture) -> Process {
+pub(super) fn start_node(name: &str, flags: &[&str], fixture: &Fixture) -> Process {
     let listen = free_ports(1);
     let mut command =
         rumormill(&[&["run", "--name", name, "--listen", &listen, "--data-dir", name], flags].concat());
@@ -174,17 +174,19 @@ async fn start_relay(target: String, session: Arc<Traffic>, tests: Arc<Traffic>)
     url
 }
 
+pub(super) async fn enrol(number: usize, hubs: &[Process], operator: &Client) -> LeafFile {
+    let name = NodeId::new(&format!("leaf-{number}")).expect("a valid name");
+    let grant = json!({ "prefixes": ["shop/"], "services": ["shop"] });
+    let added =
+        operator.send(Method::POST, &format!("leaves/{name}"), Some(&grant)).await.expect("a new leaf");
+    let urls = hubs.iter().map(|hub| hub.url.clone()).collect();
+    LeafFile::encode(&name, added, urls).parse().expect("a valid file")
+}
+
 /// Adds leaves that begin with the first hub, at a rate of about 250 per second.
 async fn add_leaves(numbers: std::ops::Range<usize>, hubs: &[Process], tasks: &mut JoinSet<()>) {
     let operator = &client(&hubs[0]);
-    let add = async |number| {
-        let name = NodeId::new(&format!("leaf-{number}")).expect("a valid name");
-        let grant = json!({ "prefixes": ["shop/"], "services": ["shop"] });
-        let added =
-            operator.send(Method::POST, &format!("leaves/{name}"), Some(&grant)).await.expect("a new leaf");
-        let urls = hubs.iter().map(|hub| hub.url.clone()).collect();
-        (number, LeafFile::encode(&name, added, urls).parse().expect("a valid file"))
-    };
+    let add = async |number| (number, enrol(number, hubs, operator).await);
     let mut files = stream::iter(numbers).map(add).buffer_unordered(16);
     while let Some((number, file)) = files.next().await {
         let mut redials = (0..).map(|attempt| Redial::new(hubs.len(), (number as u64) << 8 | attempt));

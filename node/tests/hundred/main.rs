@@ -6,6 +6,7 @@
 
 #[cfg(target_os = "linux")]
 mod leaves;
+mod admission;
 
 use rumormill_core::{NodeId, Status};
 use rumormill_node::{Faults, Node, NodeHandle, rlimit};

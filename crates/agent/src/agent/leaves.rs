@@ -118,6 +118,7 @@ impl Agent {
     pub(super) fn poll_leaves(&mut self, now: Instant) -> Option<Output> {
         if let Some(hub) = &mut self.hub {
             hub.notify(now);
+            hub.wake_waiting_leaves(&self.engine, &self.fleet, now);
             return hub.outputs.pop_front().map(Output::Hub);
         }
         let uplink = self.uplink.as_mut()?;

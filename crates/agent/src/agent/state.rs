@@ -3,6 +3,7 @@
 use super::output::Output;
 use crate::capacity::StoreCapacity;
 use crate::chunks::ChunkKeeper;
+use crate::deploy::admission::Admissions;
 use crate::deploy::dial_back::DialBack;
 use crate::deploy::dial_test::DialTest;
 use crate::deploy::fleet::Fleet;
@@ -61,6 +62,7 @@ pub struct Agent {
     pub(super) hub: Option<Box<Hub>>,
     /// `None` unless the node is a leaf.
     pub(crate) uplink: Option<Box<Uplink>>,
+    pub(crate) admissions: Admissions,
     pub(crate) report_leases: ReportLeases,
     pub(crate) dial_test: DialTest,
     pub(crate) dial_back: DialBack,
@@ -122,6 +124,7 @@ impl Agent {
             rollouts,
             hub: None,
             uplink: None,
+            admissions: Admissions::default(),
             report_leases: ReportLeases::default(),
             dial_test: DialTest::default(),
             dial_back: DialBack::default(),

@@ -6,6 +6,7 @@ use rumormill_core::{Health, Instant};
 use serde::{Deserialize, Serialize};
 use std::ops::RangeInclusive;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
@@ -126,10 +127,40 @@ pub struct Report {
 
 /// The recent runs of a check. A tracker reports only changes, but a rollout judges every run.
 #[derive(Debug, Default)]
-pub struct RecentRuns(Mutex<CheckLog>);
+pub struct RecentRuns {
+    log: Mutex<CheckLog>,
+    demand: Mutex<Demand>,
+}
+
+/// The request of a trial for a run outside the schedule.
+#[derive(Debug, Default)]
+struct Demand {
+    needed_since: Option<Instant>,
+    /// The start of the latest finished run.
+    latest_start: Option<Instant>,
+    monitor: Option<Waker>,
+}
 
 impl RecentRuns {
+    /// Requests a run, unless one has started since that time. Returns `true` if the request is new.
+    pub(crate) fn request_run(&self, since: Instant) -> bool {
+        let mut demand = self.demand();
+        if Some(since) <= demand.latest_start.max(demand.needed_since) {
+            return false;
+        }
+        demand.needed_since = Some(since);
+        if let Some(monitor) = demand.monitor.take() {
+            monitor.wake();
+        }
+        true
+    }
+
+    fn demand(&self) -> MutexGuard<'_, Demand> {
+        self.demand.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     fn record(&self, outcome: &Outcome, schedule: &Schedule, started_at: Instant) {
+        self.demand().latest_start = Some(started_at);
         if outcome.health == Health::Up {
             return self.lock().record_pass(started_at);
         }
@@ -138,7 +169,7 @@ impl RecentRuns {
     }
 
     pub(crate) fn lock(&self) -> MutexGuard<'_, CheckLog> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.log.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -176,6 +207,25 @@ impl CheckTracker {
         let time = OffsetDateTime::from_unix_timestamp_nanos(i128::from(unix.as_micros()) * 1_000);
         let reason = outcome.format_health_reason(time.unwrap_or(OffsetDateTime::UNIX_EPOCH));
         Some(Report { health: outcome.health, reason })
+    }
+
+    /// Takes the request of a trial for a run outside the schedule.
+    pub fn poll_request(&self, context: &mut Context<'_>) -> Poll<()> {
+        let mut demand = self.recent_runs.demand();
+        if demand.needed_since.take() > demand.latest_start {
+            return Poll::Ready(());
+        }
+        demand.monitor = Some(context.waker().clone());
+        Poll::Pending
+    }
+
+    /// Records a run outside the schedule. It can only end a trial's wait for a pass. Counting it towards the thresholds would
+    /// shorten the time that they give a service to restart.
+    pub fn record_requested(&self, outcome: &Outcome, started_at: Instant) {
+        self.recent_runs.demand().latest_start = Some(started_at);
+        if outcome.health == Health::Up {
+            self.recent_runs.lock().record_pass(started_at);
+        }
     }
 
     /// Makes the next result count as a change, because the last report could not be published.
@@ -222,6 +272,23 @@ mod tests {
         let reason = outcome.format_health_reason(OffsetDateTime::UNIX_EPOCH);
         assert!(reason.starts_with("since 1970-01-01T00:00:00Z: failed: é é"), "{reason}");
         assert_eq!(Service::new("a").with_health(Health::Down, &reason).check(), Ok(()));
+    }
+
+    #[test]
+    fn requested_run_happens_once_and_counts_only_if_it_passes() {
+        let tracker = CheckTracker::new(Schedule::new(None, None, None).expect("a valid schedule"));
+        let is_requested = || tracker.poll_request(&mut Context::from_waker(Waker::noop())).is_ready();
+        let runs = &tracker.recent_runs;
+        for (at_us, health) in [(1, Health::Down), (2, Health::Up)] {
+            let at = Instant::from_micros(at_us);
+            assert!(runs.request_run(at));
+            assert!(is_requested());
+            tracker.record_requested(&Outcome::new(health, String::new()), at);
+            assert!(!runs.request_run(at));
+            assert!(!is_requested());
+            assert_eq!(runs.lock().passed_since().is_some(), health == Health::Up);
+            assert!(runs.lock().failed().is_none());
+        }
     }
 
     #[test]

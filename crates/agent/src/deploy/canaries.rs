@@ -69,6 +69,12 @@ impl Inventory<'_> {
         reports.filter(|stored| !stored.report.knows_options).map(|stored| &stored.node).collect()
     }
 
+    /// Returns the nodes that obey a halt, but do not wait for their admission.
+    pub(crate) fn nodes_without_admission(&self, key: &Key) -> BTreeSet<&NodeId> {
+        let is_timed = |stored: &StoredReport| stored.report.knows_options && !stored.report.knows_admission;
+        self.select_reports(key, &is_timed).into_iter().map(|stored| &stored.node).collect()
+    }
+
     fn nodes_in_maintenance(&self, service: &str) -> BTreeSet<&NodeId> {
         let mut nodes = BTreeSet::new();
         for (member, instance) in self.engine.instances() {

@@ -116,6 +116,21 @@ impl Fleet {
         })
     }
 
+    /// Returns all reports of the groups whose first report is selected.
+    pub(crate) fn select(
+        &self,
+        key: &str,
+        is_selected: &dyn Fn(&StoredReport) -> bool,
+    ) -> Vec<&StoredReport> {
+        let mut selected = Vec::new();
+        for group in self.keys.get(key).into_iter().flat_map(|reports| reports.groups.values()) {
+            if group.values().next().is_some_and(|first| is_selected(first)) {
+                selected.extend(group.values().map(Arc::as_ref));
+            }
+        }
+        selected
+    }
+
     /// Returns up to `limit` keys that can have incidents, and up to `limit` others.
     ///
     /// A leaf can report any key under its prefixes, so those without a value must not displace the others.

@@ -34,7 +34,7 @@ pub(crate) struct Halt {
 pub(crate) enum LiftHaltError {
     #[error("the key has no bundle")]
     NoBundle,
-    #[error("revision {revision} is not halted")]
+    #[error("revision {revision} is not halted or stalled")]
     NotHalted { revision: String },
 }
 
@@ -59,6 +59,20 @@ impl Inventory<'_> {
         rejected_at_us.truncate(limit as usize);
         let reported_us = *rejected_at_us.last()?;
         (rejections >= limit).then_some(Halt { rejections, limit, nodes, reported_us })
+    }
+
+    /// Returns `true` if machines have rejected this version, and none runs it after a trial.
+    pub(crate) fn has_only_rejections(&self, key: &Key, version: &String) -> bool {
+        let mut has_rejection = false;
+        for (StoredReport { report, .. }, installed) in self.reports_of(key) {
+            let is_settled = report.has_fallback && report.state != MachineState::Trying;
+            if rejected_version(report) == Some(version) {
+                has_rejection = true;
+            } else if is_settled && installed.version.as_ref() == Some(version) {
+                return false;
+            }
+        }
+        has_rejection
     }
 
     /// Returns the rank of a report among the members' reports of `key`, in millionths of their number. Each version has another order.
@@ -87,10 +101,11 @@ impl Halt {
     }
 }
 
-/// Permanently ends the halt of a key's present bundle. It succeeds without a write if the halt has been lifted before.
+/// Permanently ends the halt of a key's present bundle, or frees the places that have stalled it. It succeeds without a write if
+/// the halt has been lifted before.
 ///
 /// # Errors
-/// Fails if the key has no bundle, or if the bundle is not halted.
+/// Fails if the key has no bundle, or if the bundle is neither halted nor stalled.
 pub(crate) fn lift_halt(
     key: &Key,
     engine: &mut Engine<Store>,
@@ -102,11 +117,17 @@ pub(crate) fn lift_halt(
     if is_lifted(key, &bundle.version, engine.state()) {
         return Ok(());
     }
-    if Inventory::read(engine, fleet).halt(key, &bundle).is_none() {
+    let inventory = Inventory::read(engine, fleet);
+    let (register, text) = if inventory.halt(key, &bundle).is_some() {
+        let mark = json!({ "key": key.as_str(), "version": bundle.version });
+        (lifted_register(key, &bundle.version), mark.to_string())
+    } else if let Some(places) = inventory.places(key, &bundle)
+        && places.is_stalled()
+    {
+        (freed_register(key, &bundle.version), places.blocked.to_string())
+    } else {
         return Err(LiftHaltError::NotHalted { revision });
-    }
-    let text = json!({ "key": key.as_str(), "version": bundle.version }).to_string();
-    let register = lifted_register(key, &bundle.version);
+    };
     apply_write(
         Write { key: register, value: Value::Json(text.into()), ttl: None, stamp: None },
         engine,
@@ -115,7 +136,7 @@ pub(crate) fn lift_halt(
     Ok(())
 }
 
-/// Adds the halt and the machine's place in the spread to the evidence for the report in `register`.
+/// Adds the halt and the machine's position in the spread to the evidence for the report in `register`.
 pub(crate) fn add_spread_evidence(
     evidence: &mut Evidence,
     register: &Key,
@@ -144,8 +165,8 @@ pub(crate) fn limited_bundle(key: &Key, store: &Store) -> Option<Bundle> {
 /// A consumer reports a rejection only while it has nothing else to report. The rejection must also count while the consumer
 /// is stopped, restarts, or is a canary for the next bundle. It ends once the machine has passed that version.
 pub(crate) fn remember_rejection(report: &MachineReport, previous: Option<&MachineReport>) -> Option<String> {
-    if report.state == MachineState::Rejected {
-        return report.failed_version.clone();
+    if let Some(version) = rejected_version(report) {
+        return Some(version.clone());
     }
     let version = rejected_version(previous?)?;
     let is_installed = report.keys.iter().any(|installed| installed.version.as_ref() == Some(version));
@@ -161,7 +182,17 @@ pub(crate) fn rejected_version(report: &MachineReport) -> Option<&String> {
     }
 }
 
-fn is_lifted(key: &Key, version: &str, store: &Store) -> bool {
+/// Returns the number of places that `deploy resume` has freed.
+pub(super) fn freed_places(key: &Key, version: &str, store: &Store) -> usize {
+    let Some(Value::Json(count)) = store.register(&freed_register(key, version)) else { return 0 };
+    count.parse::<u32>().unwrap_or(0) as usize
+}
+
+fn freed_register(key: &Key, version: &str) -> Key {
+    lifted_register(key, &format!("{version}:places"))
+}
+
+pub(super) fn is_lifted(key: &Key, version: &str, store: &Store) -> bool {
     store.register(&lifted_register(key, version)).is_some()
 }
 

@@ -96,6 +96,8 @@ impl<'a> Inventory<'a> {
             view.halt = Some(halt.view());
             waiting_detail =
                 Some(format!("the deployment is halted: {}", halt.describe(&bundle.fields.revision)));
+        } else if let Some(bundle) = &present.bundle {
+            view.admission = self.places(key, bundle).and_then(|places| places.view());
         }
         for (stored, installed, similar) in self.counted_reports_of(key) {
             let mut machine = self.machine(stored, installed, present);
@@ -107,6 +109,12 @@ impl<'a> Inventory<'a> {
                 && obeys_halt
             {
                 machine.detail.clone_from(detail);
+            } else if let Some(bundle) = &present.bundle
+                && view.admission.is_some()
+                && machine.state == MachineState::Pending
+                && self.is_queued(stored, &bundle.version)
+            {
+                machine.detail = "the machine waits until more of the others have passed".to_owned();
             }
             view.machines.push(machine);
         }
@@ -136,6 +144,33 @@ impl<'a> Inventory<'a> {
             let installed = stored.report.keys.iter().find(|installed| installed.key == key.as_str())?;
             Some((stored, installed, similar))
         })
+    }
+
+    /// Returns the selected reports, without omitting any leaf. The selection must not depend on names, paths or times.
+    pub(super) fn select_reports(
+        &self,
+        key: &Key,
+        is_selected: &dyn Fn(&StoredReport) -> bool,
+    ) -> Vec<&StoredReport> {
+        let mut selected = self.fleet.select(key.as_str(), is_selected);
+        let of_members = self.reports_by_key.get(key.as_str()).into_iter().flatten().map(Rc::as_ref);
+        selected.extend(of_members.filter(|stored| is_selected(stored)));
+        selected
+    }
+
+    pub(super) fn is_machine_online(&self, stored: &StoredReport) -> bool {
+        match &stored.leaf {
+            Some(leaf) => leaf.hub.as_ref().is_some_and(|hub| hub.is_running(self.engine)),
+            None => self.is_online(&stored.node),
+        }
+    }
+
+    /// Returns whether the report's service is healthy, or `None` if the machine does not offer it.
+    pub(super) fn machine_health(&self, stored: &StoredReport) -> Option<bool> {
+        match &stored.leaf {
+            Some(leaf) => leaf.is_healthy,
+            None => self.is_healthy(&stored.node, &stored.report.service),
+        }
     }
 
     pub(crate) fn is_online(&self, node: &NodeId) -> bool {
@@ -172,12 +207,9 @@ impl<'a> Inventory<'a> {
         machine.revision = installed.revision.clone().or_else(written_at);
         machine.reported_us = Some(stored.written_us);
         machine.warnings = warnings_of(report);
-        let mut is_healthy = self.is_healthy(node, &report.service);
-        if let Some(leaf) = &stored.leaf {
-            machine.is_leaf = true;
-            machine.is_online = leaf.hub.as_ref().is_some_and(|hub| hub.is_running(self.engine));
-            is_healthy = leaf.is_healthy;
-        }
+        machine.is_leaf = stored.leaf.is_some();
+        machine.is_online = self.is_machine_online(stored);
+        let is_healthy = self.machine_health(stored);
         let is_unhealthy = is_healthy == Some(false);
         machine.is_confirmed = machine.is_online && machine.state == MachineState::Current && !is_unhealthy;
         machine.is_drift = match machine.state {
@@ -186,10 +218,18 @@ impl<'a> Inventory<'a> {
             MachineState::NoConsumer => machine.is_online,
             _ => false,
         };
+        let awaits_health = matches!(machine.cause, None | Some(MachineCause::Health));
+        let lacks_service = awaits_health && machine.is_online && is_healthy.is_none();
         machine.detail = match (machine.state, &present.bundle) {
             (MachineState::Pending, _) if present.stamp_us.is_none() => "the key does not exist".to_owned(),
             (MachineState::Pending, _) if machine.is_online && is_unhealthy => {
                 "the service is unhealthy or in maintenance".to_owned()
+            }
+            (MachineState::Trying | MachineState::Failing, _) if lacks_service => {
+                format!(
+                    "the node has no instance of the service '{}'; register it, or correct --service",
+                    report.service
+                )
             }
             (_, Some(bundle)) if report.failed_version.as_ref() == Some(&bundle.version) => {
                 format!("with revision {}, {}", bundle.fields.revision, describe(&machine))

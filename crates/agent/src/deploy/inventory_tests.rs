@@ -1,5 +1,6 @@
 //! Halts, the spread and the registers of reports, on one engine.
 
+use super::admission::{Admissions, Position};
 use super::fleet::Fleet;
 use super::halt::{LiftHaltError, add_spread_evidence, lift_halt, remember_rejection};
 use super::registers::{read_reports, write_report};
@@ -8,10 +9,10 @@ use super::{Bundle, BundleFields, BundleOptions, FORMAT};
 use crate::reserved::apply_write;
 use crate::tokens::Scope;
 use rumormill_api::inventory::MachineState;
-use rumormill_api::reports::{Evidence, InstalledKey, MachineReport};
+use rumormill_api::reports::{Admission, Evidence, InstalledKey, MachineReport, Place, PlaceStage};
 use rumormill_core::rollout::Write;
 use rumormill_core::store::{Key, Value};
-use rumormill_core::{Address, Engine, EngineConfig, Generation, Instant, NodeId, Store};
+use rumormill_core::{Address, Duration, Engine, EngineConfig, Generation, Instant, NodeId, Store};
 use std::num::NonZeroU32;
 
 struct Node(Engine<Store>);
@@ -40,8 +41,11 @@ impl Node {
             digest: String::new(),
             archive: String::new(),
         };
-        let options =
-            BundleOptions { max_failures: NonZeroU32::new(max_failures), ..BundleOptions::default() };
+        let options = BundleOptions {
+            max_failures: NonZeroU32::new(max_failures),
+            admission_spread_ms: Some(0),
+            ..BundleOptions::default()
+        };
         let bundle = Bundle::new(fields, options).expect("valid fields");
         let value = Value::Json(bundle.to_json().into());
         apply_write(Write { key: key(), value, ttl: None, stamp: None }, &mut self.0, Instant::ZERO);
@@ -190,4 +194,30 @@ fn token_without_a_scope_can_use_all_slots() {
     assert_eq!(node.store(report_of("shop/a", "/64"), &Scope::ALL), Err(TooManyReports::Node));
     // Version 0.4.0 accepted as many for one scope.
     node.store(report_of("shop/a", "/63"), &scope("shop/")).expect("an update needs no room");
+}
+
+#[test]
+fn no_claim_is_granted_until_the_excess_ones_are_withdrawn() {
+    let mut node = Node::new();
+    let version = node.deploy("v2", 2);
+    let mut claims = Vec::new();
+    for path in ["/1", "/2", "/3"] {
+        let mut report = report_of(key().as_str(), path);
+        report.place = Some(Place { version: version.clone(), stage: PlaceStage::Claimed });
+        let register = node.store(report.clone(), &Scope::ALL).expect("the node has room");
+        claims.push((Position::new(register.as_str(), &report, &version), report));
+    }
+    claims.sort_by_key(|(position, _)| *position);
+    let respond = |node: &Node, claims: &[(Position, MachineReport)]| -> Vec<Admission> {
+        let mut admissions = Admissions::default();
+        let offers = admissions.offers(&key(), Duration::ZERO, &node.0, &Fleet::default(), Instant::ZERO);
+        let offers = offers.expect("the bundle needs admission");
+        claims.iter().map(|(position, report)| offers.admission(*position, report)).collect()
+    };
+    assert_eq!(respond(&node, &claims), [Admission::Offered, Admission::Offered, Admission::Waiting]);
+
+    let (_, last) = &mut claims[2];
+    last.place = None;
+    node.store(last.clone(), &Scope::ALL).expect("an update needs no room");
+    assert_eq!(respond(&node, &claims), [Admission::Granted, Admission::Granted, Admission::Waiting]);
 }

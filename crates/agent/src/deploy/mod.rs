@@ -8,6 +8,7 @@ pub(crate) mod fleet;
 pub(crate) mod inventory;
 mod canaries;
 pub(crate) mod halt;
+pub(crate) mod admission;
 pub(crate) mod slots;
 
 pub use crate::bundle::*;

@@ -73,7 +73,8 @@ pub(crate) fn validate_report(report: &MachineReport) -> Result<(), InvalidRepor
         parse_client_key(&installed.key)?;
     }
     let labels = report.keys.iter().flat_map(|installed| [&installed.version, &installed.revision]);
-    let mut labels = labels.chain([&report.failed_version, &report.rejected_version]).flatten();
+    let labels = labels.chain([&report.failed_version, &report.rejected_version]).flatten();
+    let mut labels = labels.chain(report.place.as_ref().map(|place| &place.version));
     let has_long_label = labels.any(|label| label.len() > REVISION_BYTES_MAX);
     if report.keys.len() > KEYS_MAX || report.path.len() > PATH_BYTES_MAX || has_long_label {
         return Err(InvalidReport::TooLarge);

@@ -1,6 +1,7 @@
 //! Handles the responses of the node, the passing of time, and the driver's observations of the files.
 
 use super::backoff::Backoff;
+use super::releases::Candidate;
 use super::state::Installer;
 use super::trial::{SILENCE_MAX, TrialKind};
 use crate::deploy::Bundle;
@@ -50,6 +51,11 @@ impl Installer {
 
     /// Applies the time limits. The driver calls this at least once per second, also while a step runs.
     pub fn handle_time(&mut self, now: Instant) {
+        if let Some(Candidate { trial, .. }) = &mut self.releases.candidate
+            && let Some(Ok(target)) = &self.node.target
+        {
+            trial.was_deployed |= trial.kind == TrialKind::Local && trial.change.id() == target.version;
+        }
         self.canary.consumer.handle_timeout(now);
         while let Some(step) = self.canary.consumer.next_step(now) {
             self.on_rollout_step(step, now);
@@ -60,9 +66,10 @@ impl Installer {
         }
         let Some(trial) = self.releases.trial() else { return };
         let can_restore = self.releases.good.is_some();
+        let may_finish = self.wanted().is_some_and(|wanted| self.may_finish_before(wanted));
         if let Err(cause) = trial.check_time(now) {
             self.fail_trial(cause, describe_cause(cause), now);
-        } else if can_restore && !self.is_wanted(&trial.change) {
+        } else if can_restore && !self.is_wanted(&trial.change) && !may_finish {
             self.fail_trial(MachineCause::Interrupted, "the bundle was replaced or withdrawn", now);
         } else if can_restore && now >= self.node.responded_at + SILENCE_MAX {
             self.fail_trial(MachineCause::Interrupted, "the node does not respond", now);
@@ -206,7 +213,9 @@ impl Installer {
             consumer.handle_failure("the machine has no good bundle that it could restore", now);
         } else {
             self.cancel_job(now);
-            self.fail_trial(MachineCause::Interrupted, "a rollout of another bundle has started", now);
+            if !bundle.as_ref().is_some_and(|bundle| self.may_finish_before(bundle)) {
+                self.fail_trial(MachineCause::Interrupted, "a rollout of another bundle has started", now);
+            }
             self.canary.staged = bundle;
             self.canary.started_us = None;
         }

@@ -2,6 +2,7 @@
 
 use crate::deploy::Bundle;
 use rumormill_api::inventory::MachineCause;
+use rumormill_api::reports::{Place, PlaceStage};
 use serde::{Deserialize, Serialize};
 
 /// Maximum number of trials of one version.
@@ -42,6 +43,12 @@ pub(super) struct VersionRecord {
     pub(super) failure: Option<MachineCause>,
     pub(super) has_passed: bool,
     pub(super) is_rejected: bool,
+    /// Whether a trial has started with a granted place.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) was_admitted: bool,
+    /// Whether a healthy service has failed during a trial, regardless of the effect of the restore.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) has_broken_service: bool,
 }
 
 impl Change {
@@ -60,6 +67,11 @@ impl VersionRecord {
         self.attempts > 0 || self.failure.is_some()
     }
 
+    /// Returns `false` again if the attempt has ended before the version could be judged or do harm.
+    pub(super) fn has_place(&self) -> bool {
+        self.was_admitted && (self.was_tried() || self.has_broken_service)
+    }
+
     pub(super) fn may_retry(&self) -> bool {
         !self.is_rejected && self.attempts < ATTEMPTS_MAX
     }
@@ -74,6 +86,12 @@ impl Journal {
     pub(super) fn record(&self, id: &str) -> VersionRecord {
         let mut records = self.data.iter().chain(&self.versions);
         records.find(|record| record.version == id).cloned().unwrap_or_default()
+    }
+
+    pub(super) fn latest_place(&self) -> Option<Place> {
+        let record = self.versions.iter().rfind(|record| record.has_place())?;
+        let stage = if record.has_passed { PlaceStage::Passed } else { PlaceStage::Started };
+        Some(Place { version: record.version.clone(), stage })
     }
 
     /// Allows another attempt of each change that `--check` has rejected.

@@ -15,7 +15,12 @@ pub(super) struct Reach {
 }
 
 impl Reach {
-    pub(super) const BOTH: Self = Self { outgoing: true, incoming: true };
+    /// Returns the directions to test while a trial waits. Each dial costs a hub a handshake, so a success is not repeated.
+    pub(super) fn needed_before_trial(evidence: &Evidence) -> Self {
+        let turn_since_us = evidence.trial.and_then(|tests| tests.turn_since_us);
+        let has_dialled = turn_since_us.is_some_and(|since_us| Self::observed(evidence, since_us).outgoing);
+        Self { outgoing: !has_dialled, incoming: true }
+    }
 
     /// Returns the directions that have worked since a time on the node's clock.
     fn observed(evidence: &Evidence, since_us: u64) -> Self {

@@ -7,7 +7,9 @@ use super::trial::{Trial, TrialKind};
 use super::turn::Turn;
 use crate::rollouts::consumer_body;
 use rumormill_api::inventory::{MachineCause, MachineState};
-use rumormill_api::reports::{InstalledKey, MachineReport, ReportBody, TrialPhase, TrialProgress};
+use rumormill_api::reports::{
+    InstalledKey, MachineReport, Place, PlaceStage, ReportBody, TrialPhase, TrialProgress,
+};
 use rumormill_api::rollouts::ConsumerBody;
 use rumormill_core::rollout::DEFAULT_WARM_UP_MAX;
 
@@ -38,7 +40,11 @@ impl Installer {
             revision: bundle.map(|bundle| bundle.fields.revision.clone()),
         });
         report.has_fallback = self.releases.good.is_some();
-        report.needs_ack = self.releases.trial().is_some_and(Trial::needs_ack);
+        let claim = self.claim();
+        report.needs_ack = claim.is_some() || self.releases.trial().is_some_and(Trial::needs_ack);
+        report.place = claim.or_else(|| self.journal.latest_place());
+        report.rejected_version = self.harmful_version();
+        report.knows_admission = true;
         report.knows_options = true;
         // A node of 0.4.0 would store any newer cause in the position that now means `OldFiles`.
         let is_old_node = self.node.target.is_some() && self.node.evidence.trial.is_none();
@@ -49,6 +55,18 @@ impl Installer {
             report.cause = None;
         }
         body
+    }
+
+    fn claim(&self) -> Option<Place> {
+        let Turn { change, is_in_use } = self.schedule.turn.as_ref()?;
+        let is_claimed = !is_in_use && self.needs_place(change);
+        is_claimed.then(|| Place { version: change.bundle.version.clone(), stage: PlaceStage::Claimed })
+    }
+
+    /// Returns the wanted version if it has broken the service, and has not passed since.
+    fn harmful_version(&self) -> Option<String> {
+        let record = self.journal.record(&self.wanted()?.version);
+        (record.has_broken_service && !record.has_passed).then_some(record.version)
     }
 
     fn progress(&self) -> TrialProgress {
@@ -67,12 +85,13 @@ impl Installer {
         progress.turn_limit_ms = turn.map_or(0, |turn| turn.limit().as_millis());
         progress.failures_count_from_us = self.rollout_failures_count_from_us();
         let reach = match trial {
-            _ if progress.phase == TrialPhase::Waiting => Reach::BOTH,
+            _ if progress.phase == TrialPhase::Waiting => Reach::needed_before_trial(&self.node.evidence),
             Some(trial) => trial.needed_reach(),
             None => self.verdict.needed_reach(),
         };
         progress.needs_dial = reach.outgoing;
         progress.needs_dial_back = reach.incoming;
+        progress.needs_check_at_us = trial.and_then(Trial::needs_check_at_us);
         progress.needs_catch_up = turn.is_some_and(Turn::needs_catch_up);
         progress
     }

@@ -1,7 +1,7 @@
 //! Decides when the worker starts a job.
 //!
 //! A trial that is due first waits for its turn. With the turn, it learns whether new connections work, and
-//! whether the deployment has been halted. Jobs without a trial, first installations and restores need no turn.
+//! whether the deployment has been halted or has a place for it. Jobs without a trial, first installations and restores need no turn.
 
 use super::journal::{Change, VersionRecord};
 use super::reach::Reach;
@@ -10,7 +10,7 @@ use super::trial::{Before, TrialKind};
 use super::turn::{Schedule, Turn};
 use super::work::{Job, Purpose};
 use rumormill_api::inventory::MachineCause;
-use rumormill_api::reports::TrialPhase;
+use rumormill_api::reports::{Admission, TrialPhase};
 use rumormill_core::{Duration, Instant, hash};
 
 /// The delay before another trial of the same change.
@@ -80,8 +80,23 @@ impl Installer {
             self.schedule.turn = None;
             return;
         }
+        if self.needs_place(&change) {
+            // The trial may cut the machine off, so another node must have the claim.
+            let evidence = &self.node.evidence;
+            if evidence.admission != Some(Admission::Granted) || !evidence.is_acknowledged {
+                return;
+            }
+            self.journal.record_mut(&change).was_admitted = true;
+        }
         self.schedule.turn = Some(Turn { change: change.clone(), is_in_use: true });
         self.start_trial(change, reach);
+    }
+
+    /// Returns `true` if a trial that is due must first claim a place. An unhealthy machine has little to lose, and needs none.
+    pub(super) fn needs_place(&self, change: &Change) -> bool {
+        let evidence = &self.node.evidence;
+        let is_limited = evidence.admission.is_some() && change.data.is_none() && !self.is_staged();
+        is_limited && evidence.is_healthy && !self.journal.record(change.id()).has_place()
     }
 
     fn start_trial(&mut self, change: Change, reach: Reach) {
@@ -132,6 +147,9 @@ impl Installer {
         if !self.node.is_connected(now) || evidence.is_in_maintenance || !can_judge || is_halted {
             return false;
         }
+        if self.needs_place(change) && evidence.admission == Some(Admission::Waiting) {
+            return false;
+        }
         self.start_time(change, &record).is_some_and(|at| now >= at)
     }
 
@@ -154,7 +172,13 @@ impl Installer {
     }
 
     fn spread_delay(&self, change: &Change) -> Duration {
-        let spread_ms = change.bundle.fields.spread_ms;
+        let options = &change.bundle.options;
+        // A rollback removes `max_failures`, and must not wait for the long spread that was meant for older machines.
+        let is_untimed = self.node.evidence.admission.is_some() || options.max_failures.is_none();
+        let spread_ms = match options.admission_spread_ms {
+            Some(spread_ms) if is_untimed && change.data.is_none() => spread_ms,
+            _ => change.bundle.fields.spread_ms,
+        };
         let delay_ms = match self.node.evidence.spread_position_ppm {
             Some(position_ppm) if change.data.is_none() => spread_ms * u64::from(position_ppm) / MILLION,
             _ => hash::part(&change.bundle.version, &[self.config.seed]) % (spread_ms + 1),

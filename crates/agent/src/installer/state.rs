@@ -11,8 +11,11 @@ use super::work::{Job, Purpose, Work};
 use crate::chunks::manifest_of;
 use crate::deploy::Bundle;
 use rumormill_api::inventory::MachineCause;
-use rumormill_core::Instant;
+use rumormill_core::{Duration, Instant};
 use tracing::{info, warn};
+
+/// The longest warm-up and soak for which a canary's trial waits. The time limit of its rollout has eight minutes to spare.
+const CANARY_DELAY_MAX: Duration = Duration::from_secs(3 * 60);
 
 #[derive(Debug, Clone)]
 pub struct InstallerConfig {
@@ -140,6 +143,16 @@ impl Installer {
         is_same_bundle || (change.data.is_some() && !yields)
     }
 
+    /// Returns `true` if the trial of a deployed bundle continues although a successor has arrived.
+    pub(super) fn may_finish_before(&self, successor: &Bundle) -> bool {
+        let Some(trial) = self.releases.trial() else { return false };
+        let bundle = &trial.change.bundle;
+        // A rollback restores an older bundle, which this machine may never have passed.
+        let is_newer = successor.fields.created_us > bundle.fields.created_us && !self.is_trusted(successor);
+        let delays_rollout = self.is_staged() && bundle.warm_up() + bundle.soak() > CANARY_DELAY_MAX;
+        trial.was_deployed && self.node.evidence.is_healthy && is_newer && !delays_rollout
+    }
+
     pub(super) fn is_trusted(&self, bundle: &Bundle) -> bool {
         bundle.fields.force || self.journal.record(&bundle.version).has_passed
     }
@@ -187,6 +200,7 @@ impl Installer {
             }
             _ => return,
         };
+        self.journal.record_mut(&change).has_broken_service |= symptom == Symptom::Unhealthy;
         self.verdict.recovery = Some(Recovery { change, symptom, ends_at: now + RECOVERY_TIME });
     }
 

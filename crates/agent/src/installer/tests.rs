@@ -4,7 +4,7 @@ use super::*;
 use crate::deploy::Bundle;
 use rumormill_api::exact::Json;
 use rumormill_api::inventory::MachineCause;
-use rumormill_api::reports::{Evidence, ReportResponse, TrialEvidence, TrialPhase};
+use rumormill_api::reports::{Admission, Evidence, PlaceStage, ReportResponse, TrialEvidence, TrialPhase};
 use rumormill_api::rollouts::ConsumerView;
 use rumormill_core::{Duration, Instant, record};
 use std::collections::BTreeSet;
@@ -118,7 +118,7 @@ fn bundle_journal_and_report_keep_their_formats() {
     let bytes = record::encode(&machine(0).report_body().report);
     assert_eq!(
         String::from_utf8_lossy(&bytes),
-        "\x04shop\x04/etc\x01\x04conf\x01\x1031e4b8d2c4e9c30a\x01\x03old\0\0\0\x01\0\x01"
+        "\x04shop\x04/etc\x01\x04conf\x01\x1031e4b8d2c4e9c30a\x01\x03old\0\0\0\x01\0\x01\0\x01"
     );
 }
 
@@ -146,7 +146,7 @@ fn version_that_fails_its_checks_is_tried_once() {
 
 #[test]
 fn inconclusive_trial_ends_at_its_time_limit_and_runs_three_times() {
-    assert_eq!(trial_durations(|evidence, _| evidence.is_acknowledged = false), [73; 3]);
+    assert_eq!(trial_durations(|evidence, _| evidence.is_acknowledged = false), [63; 3]);
     assert_eq!(trial_durations(|evidence, _| evidence.passed_since_us = None), [330; 3]);
 }
 
@@ -234,7 +234,7 @@ fn trial_ends_with_ten_seconds_without_the_old_files() {
     let retired = times_of(&steps, |step| *step == Step::RetireAllBut(2));
     let accepted =
         times_of(&steps, |step| matches!(step, Step::Save(saved) if saved.good_release == Some(2)));
-    assert_eq!(retired, [switched[0] + 32]);
+    assert_eq!(retired, [switched[0] + 22]);
     assert_eq!(accepted, [retired[0] + 12]);
 
     let mut state = machine(0);
@@ -247,7 +247,7 @@ fn trial_ends_with_ten_seconds_without_the_old_files() {
 
 #[test]
 fn version_that_blocks_new_connections_is_rejected_after_three_attempts() {
-    assert_eq!(trial_durations(set_dial_failing), [73; 3]);
+    assert_eq!(trial_durations(set_dial_failing), [63; 3]);
     let mut state = machine(0);
     run(&mut state, &BUNDLE.replace("old", "new"), 0..600, set_dial_failing);
     assert_eq!(state_and_cause(&mut state), ("rejected", Some(MachineCause::NewConnection)));
@@ -426,4 +426,80 @@ fn damaged_chunk_is_a_failure_that_keeps_the_files() {
     assert!(steps.len() < 100, "the fetch has no backoff");
     assert!(steps.iter().all(|(_, step)| matches!(step, Step::Fetch(_))));
     assert_eq!(state_and_cause(&mut state), ("failing", Some(MachineCause::Invalid)));
+}
+
+fn switched_revisions(steps: &[(u64, Step)]) -> Vec<&str> {
+    let mut revisions = Vec::new();
+    for (_, step) in steps {
+        if let Step::Switch(release) = step {
+            revisions.push(release.bundle.fields.revision.as_str());
+        }
+    }
+    revisions
+}
+
+#[test]
+fn only_a_successor_lets_a_trial_finish_and_only_a_healthy_one() {
+    let bundle = |revision: &str, created_us: u64| {
+        let created = format!(r#""created_us":{created_us}"#);
+        BUNDLE.replace("old", revision).replace("60000", "0").replace(r#""created_us":1"#, &created)
+    };
+    for (next, is_healthy, finishes) in [
+        (bundle("successor", 6), true, true),
+        (bundle("repair", 6), false, false),
+        (bundle("rollback", 4), true, false),
+        (bundle("forced", 6).replace("false", "true"), true, false),
+        ("null".to_owned(), true, false),
+    ] {
+        let mut state = machine(0);
+        run(&mut state, &bundle("tried", 5), 0..10, |_, _| ());
+        let steps = run(&mut state, &next, 10..60, |evidence, _| evidence.is_healthy = is_healthy);
+        let expected = if finishes { "successor" } else { "old" };
+        assert_eq!(switched_revisions(&steps)[0], expected, "{next}");
+    }
+}
+
+fn bundle_with_admission(spread_ms: u64) -> String {
+    BUNDLE
+        .replace("old", "new")
+        .replace('}', &format!(r#","max_failures":1,"admission_spread_ms":{spread_ms}}}"#))
+}
+
+#[test]
+fn start_of_a_limited_bundle_depends_on_the_admission_and_on_an_explicit_spread() {
+    use Admission::{Granted, Offered, Waiting};
+    let start_time = |bundle: &str, admission, is_healthy| {
+        let steps = run(&mut machine(0), bundle, 0..100, |evidence, _| {
+            evidence.admission = admission;
+            evidence.is_healthy = is_healthy;
+            evidence.spread_position_ppm = Some(500_000);
+        });
+        times_of(&steps, |step| matches!(step, Step::Switch(_))).first().copied()
+    };
+    let bundle = bundle_with_admission(0);
+    assert_eq!(start_time(&bundle, Some(Waiting), true), None);
+    assert_eq!(start_time(&bundle, Some(Offered), true), None);
+    assert_eq!(start_time(&bundle, Some(Granted), true), Some(1));
+    assert_eq!(start_time(&bundle, Some(Waiting), false), Some(6));
+    assert_eq!(start_time(&bundle_with_admission(20_000), Some(Granted), true), Some(11));
+    // The node or the hub runs 0.5.0.
+    assert_eq!(start_time(&bundle, None, true), Some(31));
+    let rolled_back = bundle.replace(r#""max_failures":1,"#, "");
+    assert_eq!(start_time(&rolled_back, None, true), Some(1));
+}
+
+#[test]
+fn place_outlasts_a_restart_unless_the_bundle_was_never_judged() {
+    let started = Some(PlaceStage::Started);
+    for (result, stage) in
+        [(Ok(()), started), (Err(MachineCause::Check), started), (Err(MachineCause::Template), None)]
+    {
+        let mut state = machine(0);
+        let grant = |evidence: &mut Evidence, _| evidence.admission = Some(Admission::Granted);
+        let perform = |step: &Step| if matches!(step, Step::Prepare { .. }) { result } else { Ok(()) };
+        run_with_results(&mut state, &bundle_with_admission(0), 0..5, grant, perform);
+        let saved = serde_json::to_string(&state.saved_journal).unwrap();
+        let mut restarted = start(0, serde_json::from_str(&saved).unwrap(), old_release());
+        assert_eq!(restarted.report_body().report.place.map(|place| place.stage), stage, "{result:?}");
+    }
 }

@@ -71,6 +71,8 @@ pub(super) struct Trial {
     pub(super) before: Before,
     /// The failure after which the trial has started again, because there was no release to restore.
     pub(super) earlier_failure: Option<MachineCause>,
+    /// Whether the bundle has been the key's value during the trial, unlike that of an aborted rollout.
+    pub(super) was_deployed: bool,
     stage: Stage,
     started_at: Instant,
     /// Whether the old files are out of the service's reach.
@@ -88,6 +90,7 @@ impl Trial {
             kind,
             before,
             earlier_failure: None,
+            was_deployed: false,
             stage: Stage::Loading,
             started_at: now,
             has_retired: false,
@@ -104,6 +107,7 @@ impl Trial {
     /// Continues after the commit of the rollout. A node of 0.4.0 commits without waiting for the trial.
     pub(super) fn handle_commit(&mut self, now: Instant) {
         self.kind = TrialKind::Local;
+        self.was_deployed = true;
         if self.has_passed() {
             self.stage = Stage::Committed { until: now + SILENCE_MAX };
         }
@@ -143,6 +147,15 @@ impl Trial {
                 | Stage::Confirming { is_acknowledged: false, .. }
                 | Stage::Committed { .. }
         )
+    }
+
+    /// Returns the time from which a passing health check ends the present stage.
+    pub(super) fn needs_check_at_us(&self) -> Option<u64> {
+        match self.stage {
+            Stage::Starting => Some(self.warm_up_end_us),
+            Stage::Soaking { until_us } | Stage::FinalChecks { until_us } => Some(until_us),
+            _ => None,
+        }
     }
 
     /// Returns the directions in which the node must test new connections.
@@ -198,7 +211,7 @@ impl Trial {
             Stage::Announcing { .. } if evidence.is_acknowledged => Stage::Starting,
             Stage::Starting if has_passed_since(self.warm_up_end_us) => {
                 self.failures_count_from_us = now_us;
-                Stage::Soaking { until_us: now_us + self.change.bundle.soak().as_micros() }
+                Stage::Soaking { until_us: now_us + self.soak_with_old_files().as_micros() }
             }
             Stage::Soaking { until_us } if has_passed_since(until_us) => match self.kind {
                 _ if !self.before.had_files => confirming,
@@ -219,6 +232,16 @@ impl Trial {
             Stage::Committed { .. } if evidence.is_acknowledged => Stage::Passed,
             stage => stage,
         };
+    }
+
+    /// Returns the part of the soak that precedes the final checks. A short soak keeps its length, so that a failure in its first
+    /// seconds is not blamed on the missing old files.
+    fn soak_with_old_files(&self) -> Duration {
+        let soak = self.change.bundle.soak();
+        if !self.before.had_files || soak <= FINAL_CHECKS_TIME {
+            return soak;
+        }
+        FINAL_CHECKS_TIME.max(Duration::from_micros(soak.as_micros() - FINAL_CHECKS_TIME.as_micros()))
     }
 
     fn check_health(&self, evidence: &Evidence) -> Result<(), MachineCause> {

@@ -1,27 +1,26 @@
 //! The sessions of the leaves that are connected to this node.
 
+use super::adviser::Adviser;
 use super::protocol::{
     HubMessage, KeyAdvice, LEAF_MESSAGE_BYTES_MAX, LeafMessage, LeafReport, REPORTS_BYTES_MAX, REPORTS_MAX,
-    REQUEST_ITEMS_MAX, SpreadAdvice,
+    REQUEST_ITEMS_MAX,
 };
 use super::registers::{Grant, LeafIdentity, LeafState, RecordKind, parse_record_key};
 use super::responses::{self, Differences};
 use super::subscriptions::Subscriptions;
 use super::throttle::{Throttle, WRITE_COST, read_cost};
 use crate::deploy::fleet::Fleet;
-use crate::deploy::halt::{limited_bundle, rejected_version};
-use crate::deploy::inventory::Inventory;
-use crate::deploy::registers::{RunningHub, StoredReport, read_reports, validate_report};
+use crate::deploy::registers::{RunningHub, validate_report};
 use crate::history::recorder::History;
 use crate::history::retention::HistoryLimits;
-use crate::reserved::Family;
 use crate::write::is_active_member;
 use bytes::Bytes;
+use rumormill_api::reports::MachineReport;
 use rumormill_core::engine::SyncState;
 use rumormill_core::record::{self, Record};
 use rumormill_core::store::Key;
 use rumormill_core::{Duration, Engine, Instant, NodeId, Store};
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, VecDeque};
 use tracing::{debug, warn};
 
 const LOG_TARGET: &str = "rumormill_node::leaves";
@@ -32,9 +31,6 @@ const NOTIFY_INTERVAL: Duration = Duration::from_millis(10);
 
 /// The rate at which the leaves of a failed hub should dial another, per second. A handshake takes 2 to 3 ms.
 const REDIALS_PER_S: usize = 250;
-
-/// How long the halt of a key is reused. Deriving it parses the bundle.
-const HALT_CACHE_TIME: Duration = Duration::from_millis(100);
 
 /// A leaf that moves to another hub can cause two: its old record, and one that was delayed.
 const DISPLACEMENTS_OF_A_COPY: u32 = 3;
@@ -99,11 +95,7 @@ pub(crate) struct Hub {
     throttle: Throttle,
     /// Since when no member that may have a write which this node lacks has been out of reach.
     settled_since: Option<Instant>,
-    /// The spread of each key's bundle, without the position of a leaf.
-    halts: BTreeMap<Key, Option<SpreadAdvice>>,
-    halts_expire_at: Instant,
-    /// The reports of members that have a rejection. `None` if any report of a member has changed since they were read.
-    member_rejections: Option<Vec<StoredReport>>,
+    adviser: Adviser,
     pub(crate) outputs: VecDeque<HubOutput>,
 }
 
@@ -141,7 +133,8 @@ impl Hub {
     }
 
     pub(crate) fn deadline(&self) -> Option<Instant> {
-        (!self.subscriptions.due.is_empty()).then_some(self.notify_at)
+        let notify_at = (!self.subscriptions.due.is_empty()).then_some(self.notify_at);
+        notify_at.into_iter().chain(self.adviser.deadline()).min()
     }
 
     /// Decides about a new connection of an authenticated leaf.
@@ -255,15 +248,12 @@ impl Hub {
             self.refuse(id, LeafRefusal::NotSynced);
         }
         self.settled_since = None;
-        self.member_rejections = None;
+        self.adviser = Adviser::default();
     }
 
     pub(crate) fn on_key_changed(&mut self, key: &Key, engine: &mut Engine<Store>, now: Instant) {
         let Some((identity, kind)) = parse_record_key(key) else {
-            if Family::MachineReport.contains(key) {
-                self.member_rejections = None;
-            }
-            self.halts.remove(key);
+            self.adviser.on_key_changed(key);
             return self.subscriptions.on_key_changed(key);
         };
         if let Some(id) = self.sessions_by_name.get(&identity.name).copied() {
@@ -282,7 +272,7 @@ impl Hub {
 
     /// Notifies the next few leaves whose keys have changed.
     pub(crate) fn notify(&mut self, now: Instant) {
-        if self.deadline().is_none_or(|at| now < at) {
+        if self.subscriptions.due.is_empty() || now < self.notify_at {
             return;
         }
         self.notify_at = now + NOTIFY_INTERVAL;
@@ -291,6 +281,18 @@ impl Hub {
             let keys = self.subscriptions.take_changes(id, &session.grant.scope, session.sequence);
             session.sequence = self.subscriptions.sequence;
             self.send(id, &HubMessage::Changed { keys });
+        }
+    }
+
+    /// Notifies the next few leaves that need no longer wait for a place.
+    pub(crate) fn wake_waiting_leaves(&mut self, engine: &Engine<Store>, fleet: &Fleet, now: Instant) {
+        for leaf in self.adviser.review(engine, fleet, now) {
+            let Some(id) = self.sessions_by_name.get(&leaf).copied() else { continue };
+            // The leaf may have returned with an older release.
+            let mut reports = self.sessions[&id].reports.iter().flatten();
+            if reports.any(|Record(LeafReport { report: Record(report), .. })| report.knows_admission) {
+                self.send(id, &HubMessage::NewAdvice);
+            }
         }
     }
 
@@ -353,8 +355,6 @@ impl Hub {
             grant.has_service(&report.service)
                 && report.keys.iter().all(|installed| grant.scope.contains(&installed.key))
         });
-        let first_keys = reports.iter().filter_map(|report| report.0.report.0.keys.first());
-        let keys: BTreeSet<Key> = first_keys.filter_map(|installed| Key::new(&installed.key).ok()).collect();
         let name = identity.name.clone();
         let state =
             LeafState { id: identity.id, hub: Some(RunningHub::own(engine)), reports, amended_us: None };
@@ -362,11 +362,8 @@ impl Hub {
 
         let limits = HistoryLimits::new(history, engine.state());
         let mut advice = Vec::new();
-        for key in keys {
-            let mut spread = self.halt_of(&key, engine, fleet, now);
-            if let Some(spread) = &mut spread {
-                spread.position_ppm = fleet.spread_position_ppm(&name, &key, &spread.version);
-            }
+        for (key, reports) in reports_by_first_key(&state) {
+            let spread = self.adviser.advise(&name, &reports, &key, engine, fleet, now);
             let purged_until_us = limits.purged_until_us(&key);
             if spread.is_some() || purged_until_us > 0 {
                 advice.push(Record(KeyAdvice { key, purged_until_us, spread }));
@@ -382,29 +379,6 @@ impl Hub {
     fn settled_s(&self, now: Instant) -> u32 {
         let seconds = self.settled_since.map_or(0, |since| now.since(since).as_millis() / 1_000);
         seconds.try_into().unwrap_or(u32::MAX)
-    }
-
-    fn halt_of(
-        &mut self,
-        key: &Key,
-        engine: &Engine<Store>,
-        fleet: &Fleet,
-        now: Instant,
-    ) -> Option<SpreadAdvice> {
-        if now >= self.halts_expire_at {
-            self.halts.clear();
-            self.halts_expire_at = now + HALT_CACHE_TIME;
-        }
-        let derive = || {
-            let bundle = limited_bundle(key, engine.state())?;
-            let rejections = self.member_rejections.get_or_insert_with(|| read_rejections(engine.state()));
-            let of_version =
-                rejections.iter().filter(|stored| rejected_version(&stored.report) == Some(&bundle.version));
-            let inventory = Inventory::new(of_version.cloned().collect(), engine, fleet);
-            let is_halted = inventory.halt(key, &bundle).is_some();
-            Some(SpreadAdvice { version: bundle.version, is_halted, position_ppm: None })
-        };
-        self.halts.entry(key.clone()).or_insert_with(derive).clone()
     }
 
     fn review_grant(&mut self, id: SessionId, engine: &mut Engine<Store>, now: Instant) {
@@ -445,10 +419,16 @@ impl Hub {
     }
 }
 
-fn read_rejections(store: &Store) -> Vec<StoredReport> {
-    let mut reports = read_reports(None, store);
-    reports.retain(|stored| rejected_version(&stored.report).is_some());
-    reports
+fn reports_by_first_key(state: &LeafState) -> BTreeMap<Key, Vec<&MachineReport>> {
+    let mut by_key: BTreeMap<Key, Vec<_>> = BTreeMap::new();
+    for Record(LeafReport { report: Record(report), .. }) in &state.reports {
+        if let Some(installed) = report.keys.first()
+            && let Ok(key) = Key::new(&installed.key)
+        {
+            by_key.entry(key).or_default().push(report);
+        }
+    }
+    by_key
 }
 
 fn grant_message(grant: &Grant, engine: &Engine<Store>) -> HubMessage {

@@ -15,6 +15,7 @@ pub(crate) mod registers;
 mod responses;
 mod subscriptions;
 mod throttle;
+mod adviser;
 mod hub;
 pub(crate) mod views;
 

@@ -1,10 +1,10 @@
 //! The messages between a leaf and its hub. Each is one WebSocket message, encoded as an extensible record.
 //!
-//! Apart from [`HubMessage::Grant`] and [`HubMessage::Refused`], the hub sends only responses. A leaf has at most one
+//! Apart from `Grant`, `Refused` and one `NewAdvice` after each `Status`, the hub sends only responses. A leaf has at most one
 //! outstanding request for data, one `Watch` and one `Status`, so a slow leaf costs its hub no queue.
 
 use rumormill_api::leaves::LeafGrant;
-use rumormill_api::reports::MachineReport;
+use rumormill_api::reports::{Admission, MachineReport};
 use rumormill_core::record::Record;
 use rumormill_core::store::{Key, Value};
 use rumormill_core::{Duration, NodeId, Writer};
@@ -71,6 +71,8 @@ pub enum HubMessage {
     },
     /// The first few of the requested chunks, each `None` if the hub lacks it.
     Chunks { chunks: Vec<Option<Value>> },
+    /// Asks for a `Status`, because a consumer need no longer wait. Only a leaf that has reported `knows_admission` receives it.
+    NewAdvice,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -122,7 +124,7 @@ pub struct HubWrite {
 pub struct KeyAdvice {
     pub key: Key,
     pub purged_until_us: u64,
-    /// Present if the key's bundle has `max_failures`.
+    /// Present if the key's bundle has `max_failures`. It must stay the last field, so that it can grow.
     pub spread: Option<SpreadAdvice>,
 }
 
@@ -131,4 +133,13 @@ pub struct SpreadAdvice {
     pub version: String,
     pub is_halted: bool,
     pub position_ppm: Option<u32>,
+    /// Present if machines wait for their admission. A consumer without an entry must wait.
+    pub offers: Option<Vec<PlaceOffer>>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PlaceOffer {
+    /// A hash of the consumer's service and path.
+    pub consumer: u64,
+    pub admission: Admission,
 }

@@ -62,7 +62,11 @@ impl Request for Deploy {
     async fn run<S: Session>(self, session: S) -> Result<DeployStart, RolloutError> {
         require_ready(&session).await?;
         let created_us = call(&session, |agent, now| agent.engine.state().unix(now).as_micros()).await?;
-        let deployment = Arc::new(Deployment::parse(self, created_us, session.token_name())?);
+        let mut deployment = Deployment::parse(self, created_us, session.token_name())?;
+        let key = deployment.key.clone();
+        deployment.bundle.options.replaces_rejected =
+            call(&session, move |agent, _| rejected_present_version(&key, agent)).await?;
+        let deployment = Arc::new(deployment);
         if deployment.chunked.is_some() && !deployment.body.dry_run {
             save_upload(&session, deployment.clone()).await?;
         }
@@ -80,6 +84,12 @@ impl Request for Deploy {
         let waves = shortlist.select(survey.obstacles)?;
         call(&session, move |agent, now| deployment.start_rollout(start, waves, agent, now)).await?
     }
+}
+
+/// Returns the key's version if rollbacks must skip it. After the next deployment, the reports no longer show its passes.
+fn rejected_present_version(key: &Key, agent: &Agent) -> Option<String> {
+    let version = Bundle::read(key, agent.engine.state())?.version;
+    agent.inventory().has_only_rejections(key, &version).then_some(version)
 }
 
 /// Adds the size of the missing chunks to a preview. Fails if they would fill the store of a member.
@@ -138,6 +148,8 @@ impl Deployment {
         let options = BundleOptions {
             try_keys: body.try_keys,
             max_failures: body.max_failures.and_then(NonZeroU32::new),
+            admission_spread_ms: body.max_failures.map(|_| body.spread_ms.unwrap_or(0)),
+            replaces_rejected: None,
         };
         let has_marks = !body.private.is_empty() || !body.literal.is_empty();
         let (format, archive) = match &chunked {
@@ -188,12 +200,11 @@ impl Deployment {
                 existing
             }
             _ => {
-                start.warnings.extend(warnings::outdated_machines(
-                    &self.key,
-                    &self.bundle,
-                    &agent.inventory(),
-                ));
-                start.warnings.extend(warnings::short_spread(&self.bundle));
+                let inventory = agent.inventory();
+                start.warnings.extend(warnings::outdated_machines(&self.key, &self.bundle, &inventory));
+                start.warnings.extend(warnings::timed_machines(&self.key, &self.bundle, &inventory));
+                start.warnings.extend(warnings::dropped_limit(existing.as_ref(), &self.bundle));
+                start.warnings.extend(warnings::withdrawn_files(&self.key, &self.bundle, agent, now));
                 &self.bundle
             }
         };

@@ -3,6 +3,7 @@
 use super::abort::confirm_writes;
 use super::session::{Request, Session, call, require_ready};
 use crate::agent::Agent;
+use crate::deploy::admission::{Position, consumer_id, initial_places, needs_place};
 use crate::deploy::registers::{InvalidReport, validate_report};
 use crate::deploy::slots::{Slot, find_slot};
 use crate::deploy::{halt, registers};
@@ -11,17 +12,22 @@ use crate::history::retention::HistoryLimits;
 use crate::leaves::LeafIdentity;
 use crate::rollouts::RolloutError;
 use crate::rollouts::turns::ConsumerName;
-use crate::services::evidence::{is_in_maintenance, lacks_service, require_healthy, summarize_checks};
+use crate::services::evidence::{
+    is_in_maintenance, lacks_service, request_checks, require_healthy, summarize_checks,
+};
 use crate::tokens::Scope;
 use crate::uplink::Uplink;
 use crate::write::{ChangeError, parse_client_key};
 use rumormill_api::exact::Json;
 use rumormill_api::reports::{
-    Evidence, MachineReport, ReportBody, ReportResponse, TrialEvidence, TrialPhase, TrialProgress,
+    Admission, Evidence, MachineReport, ReportBody, ReportResponse, TrialEvidence, TrialPhase, TrialProgress,
 };
 use rumormill_core::rollout::Connectivity;
 use rumormill_core::store::Key;
-use rumormill_core::{Instant, NodeId, Store, service_name};
+use rumormill_core::{Duration, Instant, NodeId, Store, service_name};
+
+/// How long a response waits for the health checks that it has started. A slower result is part of the next response.
+const CHECK_WAIT: std::time::Duration = std::time::Duration::from_millis(100);
 
 /// Stores the report of a local consumer, and returns the evidence for its trial.
 #[derive(Debug, Clone)]
@@ -47,6 +53,9 @@ impl Request for ReportMachine {
         let register = call(&session, move |agent, now| store_report(stored, &scope, agent, now)).await??;
         // Setting `needs_ack` changes the report, so no earlier acknowledgement includes its write.
         let is_acknowledged = report.needs_ack && confirm_report(&session).await?;
+        if let Some(at_us) = trial.as_ref().and_then(|progress| progress.needs_check_at_us) {
+            run_checks(&session, report.service.clone(), Instant::from_micros(at_us)).await?;
+        }
         call(&session, move |agent, now| {
             let mut response = ReportResponse::default();
             response.evidence = collect_evidence(&report.service, agent, now);
@@ -63,6 +72,9 @@ impl Request for ReportMachine {
                     &agent.engine,
                     &agent.fleet,
                 );
+                if agent.uplink.is_none() {
+                    response.evidence.admission = admit_member(&report, &register, &key, agent, now);
+                }
             }
             if let Some(known_stamp) = known_stamp
                 && let Some(installed) = report.keys.first()
@@ -110,7 +122,7 @@ impl Request for ForgetMachine {
     }
 }
 
-/// Lets the remaining machines try a halted bundle.
+/// Lets the remaining machines try a halted or stalled bundle.
 #[derive(Debug, Clone)]
 pub struct ResumeDeployment {
     pub key: String,
@@ -174,6 +186,33 @@ fn collect_evidence(service: &str, agent: &Agent, now: Instant) -> Evidence {
     evidence
 }
 
+/// Runs the service's health checks that have not started since `since`, once that time has come.
+async fn run_checks(session: &impl Session, service: String, since: Instant) -> Result<(), Stopped> {
+    let request =
+        call(session, move |agent, now| since <= now && request_checks(&agent.registry, &service, since));
+    if request.await? {
+        session.sleep(CHECK_WAIT).await;
+    }
+    Ok(())
+}
+
+fn admit_member(
+    report: &MachineReport,
+    register: &Key,
+    key: &Key,
+    agent: &mut Agent,
+    now: Instant,
+) -> Option<Admission> {
+    let bundle = halt::limited_bundle(key, agent.engine.state())?;
+    initial_places(key, &bundle, agent.engine.state())?;
+    if !needs_place(report, &bundle.version) {
+        return Some(Admission::Waiting);
+    }
+    // Earlier offers could lack the claims that the trial's catch-up has delivered.
+    let offers = agent.admissions.offers(key, Duration::ZERO, &agent.engine, &agent.fleet, now)?;
+    Some(offers.admission(Position::new(register.as_str(), report, &bundle.version), report))
+}
+
 /// Returns `true` if another node has the stored report. A leaf does not wait, because its consumer repeats the request.
 async fn confirm_report(session: &impl Session) -> Result<bool, Stopped> {
     match call(session, |agent, _| agent.uplink.as_deref().map(Uplink::is_acknowledged)).await? {
@@ -198,6 +237,10 @@ fn add_advice_of_hub(response: &mut ReportResponse, report: &MachineReport, upli
     }
     response.evidence.is_halted = spread.is_some_and(|spread| spread.is_halted);
     response.evidence.spread_position_ppm = spread.and_then(|spread| spread.position_ppm);
+    if let Some(offers) = spread.and_then(|spread| spread.offers.as_ref()) {
+        let own = offers.iter().find(|offer| offer.consumer == consumer_id(report));
+        response.evidence.admission = Some(own.map_or(Admission::Waiting, |offer| offer.admission));
+    }
 }
 
 /// Grants a turn, and starts the tests that the consumer has requested.

@@ -23,7 +23,9 @@ pub(super) struct Lineage {
     /// The writes, oldest first.
     entries: Vec<Entry>,
     stack: Vec<Level>,
-    withdrawn_digests: BTreeSet<String>,
+    pub(super) withdrawn_digests: BTreeSet<String>,
+    /// The versions that machines had rejected, and none had passed, when a deployment replaced them.
+    rejected_versions: BTreeSet<String>,
     /// The versions that a rollback which lost a conflict has removed from the stack. The winner's node still had them on
     /// its stack, so a later write of one may be a step back.
     contested_versions: BTreeSet<String>,
@@ -82,7 +84,7 @@ impl Lineage {
         lineage
     }
 
-    /// Returns the latest bundle on the stack whose files differ from `current` and are not withdrawn.
+    /// Returns the latest bundle on the stack whose files differ from `current` and are not withdrawn or rejected.
     pub(super) fn previous(&self, current: Option<&Bundle>) -> Result<Revision<'_>, NoTarget> {
         for level in self.stack.iter().rev() {
             let Some(position) = level.position else { continue };
@@ -90,7 +92,8 @@ impl Lineage {
                 break;
             }
             let is_current = current.is_some_and(|current| current.fields.digest == level.digest);
-            if !is_current && !self.withdrawn_digests.contains(&level.digest) {
+            let is_rejected = self.rejected_versions.contains(&level.version);
+            if !is_current && !is_rejected && !self.withdrawn_digests.contains(&level.digest) {
                 return Ok(self.entries[position].revision().expect("a level is a bundle"));
             }
         }
@@ -165,6 +168,8 @@ impl Lineage {
                 self.stack.push(Level { version: bundle.version.clone(), digest, position: None });
             }
             if has_won {
+                self.rejected_versions.remove(&bundle.version);
+                self.rejected_versions.extend(bundle.options.replaces_rejected.clone());
                 self.serve_top(position, is_on_stack);
             }
         }

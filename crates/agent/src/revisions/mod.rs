@@ -38,6 +38,11 @@ impl Agent {
         Ok(list)
     }
 
+    /// Returns `true` if this node's history shows that a rollback has withdrawn the files with this digest.
+    pub(crate) fn is_withdrawn(&self, key: &Key, digest: &str, now: Instant) -> bool {
+        self.lineage(key, now).is_ok_and(|lineage| lineage.withdrawn_digests.contains(digest))
+    }
+
     fn lineage(&self, key: &Key, now: Instant) -> Result<Lineage, HistoryError> {
         let store = self.engine.state();
         let retention = HistoryLimits::new(self.history.as_deref(), store).retention();

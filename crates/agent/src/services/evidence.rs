@@ -61,6 +61,25 @@ pub(crate) fn is_in_maintenance(registry: &ServiceRegistry, service: &str) -> bo
         })
 }
 
+/// Requests a run of each check of `service` that has not started since that time. Returns `true` if a request is new.
+pub(crate) fn request_checks(registry: &ServiceRegistry, service: &str, since: Instant) -> bool {
+    let since =
+        Instant::from_micros(since.as_micros().saturating_add_signed(-registry.check_clock_behind_us));
+    let mut owners = Vec::new();
+    for entry in registry.table.entries() {
+        if service_name::is_same(&entry.instance.service.name, service) {
+            owners.push(MonitorOwner::Instance(entry.instance.id.clone()));
+            let jobs = entry.checks.iter().filter(|check| check.definition.as_network_check().is_some());
+            owners.extend(jobs.map(|check| MonitorOwner::Job(check.job_number)));
+        }
+    }
+    let mut is_new = false;
+    for runs in owners.iter().filter_map(|owner| registry.recent_runs(owner)) {
+        is_new |= runs.request_run(since);
+    }
+    is_new
+}
+
 /// Summarises the checks of the instances of `service`.
 pub(crate) fn summarize_checks(registry: &ServiceRegistry, service: &str, now: Instant) -> Checks {
     let mut summary = Checks { covers_all_instances: true, passed_since: Some(now), failed: None };

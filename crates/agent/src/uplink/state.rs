@@ -343,6 +343,7 @@ impl Uplink {
                 self.reports.needs_advice |= changed.iter().any(|key| self.reports.has_key(key.as_str()));
             }
             (HubMessage::Chunks { chunks }, Some((_, transfers))) => transfers.on_chunks(chunks, local, now),
+            (HubMessage::NewAdvice, Some(_)) => self.reports.needs_advice = true,
         }
         Ok(())
     }

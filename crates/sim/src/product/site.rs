@@ -19,7 +19,11 @@ pub(crate) enum Flaw {
     /// The service keeps its old files, and would not start with these. The command notices that, as in the manual's recipes.
     IgnoredReload,
     Unhealthy,
+    /// The service stays down after the restore.
+    KillsService,
     CutsUplink,
+    /// The uplink stays down after the restore.
+    KillsUplink,
     /// Established links stay up.
     BlocksNewConnections,
     BlocksIncomingConnections,
@@ -75,6 +79,8 @@ pub(crate) struct Site {
     pub(crate) disk_full_until: Instant,
     /// The end of an outage of the service that no bundle has caused.
     pub(crate) broken_until: Instant,
+    /// The flaws whose effects have outlasted their bundles.
+    lasting_flaws: Vec<Flaw>,
     pub(crate) is_uplink_cut: bool,
     /// The number of times that the node lacked a chunk.
     pub(crate) waits_for_chunks: u32,
@@ -141,9 +147,19 @@ impl Site {
         if self.loaded.as_ref().is_some_and(|loaded| loaded.bundle == bundle) {
             return;
         }
+        self.unload(now);
         let flaw_shows_at = if files_of(&bundle).is_late { now + bundle.soak() } else { now };
         self.loaded =
             Some(LoadedBundle { flaw: self.flaw_of(&bundle), bundle, healthy_since: now, flaw_shows_at });
+    }
+
+    pub(crate) fn unload(&mut self, now: Instant) {
+        for flaw in [Flaw::KillsService, Flaw::KillsUplink] {
+            if self.blocks(flaw, now) {
+                self.lasting_flaws.push(flaw);
+            }
+        }
+        self.loaded = None;
     }
 
     pub(crate) fn flaw_of(&self, bundle: &Bundle) -> Option<Flaw> {
@@ -151,10 +167,14 @@ impl Site {
     }
 
     pub(crate) fn shows(&self, flaw: Flaw, now: Instant) -> bool {
-        self.loaded.as_ref().is_some_and(|loaded| loaded.flaw == Some(flaw) && now >= loaded.flaw_shows_at)
+        let is_loaded = self
+            .loaded
+            .as_ref()
+            .is_some_and(|loaded| loaded.flaw == Some(flaw) && now >= loaded.flaw_shows_at);
+        is_loaded || self.lasting_flaws.contains(&flaw)
     }
 
-    /// Returns `true` if a flaw of the firewall is in effect.
+    /// Returns `true` if a flaw is in effect that ends when the machine is hardened.
     pub(crate) fn blocks(&self, flaw: Flaw, now: Instant) -> bool {
         self.shows(flaw, now) && !self.is_hardened
     }
@@ -168,12 +188,14 @@ impl Site {
         let has_started = loaded.flaw != Some(Flaw::IgnoredReload);
         let has_files =
             !self.holds_directory || self.opened_release.is_some_and(|number| self.has_files(number));
-        has_started && has_files && now >= self.broken_until && !self.shows(Flaw::Unhealthy, now)
+        let is_flawed = self.shows(Flaw::Unhealthy, now) || self.shows(Flaw::KillsService, now);
+        has_started && has_files && now >= self.broken_until && !is_flawed
     }
 
     /// Ends the flaws that would keep the cluster from settling.
     pub(crate) fn harden(&mut self, now: Instant) {
         self.is_hardened = true;
+        self.lasting_flaws.clear();
         self.disk_full_until = now;
         self.broken_until = now;
         self.neighbour.wants_turn = false;

@@ -161,8 +161,6 @@ fn leaf_tests_bundles_and_reports_drift_and_halts() {
     assert!(stored_bytes < 400_000, "the leaf stores {stored_bytes} bytes");
 
     hub.0.run("touch src/sick");
-    let preview = hub.0.run(&format!("{apply} --no-canaries --max-failures 1 --spread 10s --dry-run 2>&1"));
-    assert!(preview.contains("omit --spread for a safe default"), "{preview}");
     hub.0.fails(apply, 1, "all of them are leaves");
     hub.0.fails(&format!("{apply} {wait} --max-failures 1"), 5, "halted");
     hub.0.run("test ! -e live/sick; rumormill deploy rollback shop/conf --yes");

@@ -1,10 +1,11 @@
-//! Explains which options of a deployment will have no effect.
+//! Explains which options of a deployment will have no effect, and which earlier precautions it undoes.
 
+use crate::agent::Agent;
 use crate::bundle::REJECTION_DELAY_MS;
 use crate::deploy::inventory::Inventory;
 use crate::deploy::{Bundle, FORMAT_WITH_CHUNKS, FORMAT_WITH_MARKS};
-use rumormill_core::NodeId;
 use rumormill_core::store::Key;
+use rumormill_core::{Instant, NodeId};
 
 /// Maximum number of nodes that a warning names.
 const NODES_SHOWN_MAX: usize = 50;
@@ -40,14 +41,40 @@ pub(super) fn differing_options(deployed: &Bundle, requested: &Bundle) -> Option
     ))
 }
 
-/// Warns if all machines can have started their trials before the first one reports a rejection.
-pub(super) fn short_spread(bundle: &Bundle) -> Option<String> {
-    let is_short = bundle.options.max_failures.is_some() && bundle.fields.spread_ms < REJECTION_DELAY_MS;
-    is_short.then(|| {
-        "the spread is so short that all machines can fail before the field `max_failures` halts the deployment; omit the field \
-         `spread_ms` for a safe default"
+/// Names the machines that only the spread paces.
+pub(super) fn timed_machines(key: &Key, bundle: &Bundle, inventory: &Inventory<'_>) -> Option<String> {
+    bundle.options.max_failures?;
+    let nodes: Vec<NodeId> = inventory.nodes_without_admission(key).into_iter().cloned().collect();
+    if nodes.is_empty() {
+        return None;
+    }
+    let mut warning = format!(
+        "these machines start within {}, without waiting for the passes of others, because their node, hub or `sync` runs \
+         0.5.0: {}",
+        format_time(bundle.fields.spread_ms),
+        format_nodes(&nodes)
+    );
+    if bundle.fields.spread_ms < REJECTION_DELAY_MS {
+        warning += "; all of them can fail before the deployment halts, so omit the field `spread_ms` for a safe default";
+    }
+    Some(warning)
+}
+
+pub(super) fn dropped_limit(deployed: Option<&Bundle>, requested: &Bundle) -> Option<String> {
+    let options = &deployed?.options;
+    // A rollback removes only `max_failures`.
+    let had_limit = options.max_failures.is_some() || options.admission_spread_ms.is_some();
+    let is_dropped = had_limit && requested.options.max_failures.is_none() && !requested.fields.force;
+    is_dropped.then(|| {
+        "the previous deployment had a limit on failures, but this one has none; pass the field `max_failures` to keep one"
             .to_owned()
     })
+}
+
+pub(super) fn withdrawn_files(key: &Key, bundle: &Bundle, agent: &Agent, now: Instant) -> Option<String> {
+    let is_withdrawn = agent.is_withdrawn(key, &bundle.fields.digest, now);
+    is_withdrawn
+        .then(|| "a rollback has withdrawn these files, and this deployment brings them back".to_owned())
 }
 
 /// Names the machines that would reject the format of the bundle, or ignore its options.

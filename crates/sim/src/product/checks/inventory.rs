@@ -25,6 +25,12 @@ impl Cluster {
         Ok(())
     }
 
+    /// Returns `true` if the node shows the deployment as halted or stalled.
+    pub(crate) fn needs_resume(&self, node: usize) -> bool {
+        let view = self.agent(node).deployment(&key(BUNDLE));
+        view.halt.is_some() || view.admission.is_some_and(|admission| admission.is_stalled)
+    }
+
     fn is_true_report(&self, machine: &MachineView, site: &Site, target: Option<&Bundle>) -> bool {
         let linked = site.linked().map(|release| &release.bundle);
         // A service can refuse a forced bundle, and the report must then name that failure.
@@ -40,7 +46,7 @@ impl Cluster {
             self.deploy_observer.versions[&target.version].accepted_on.contains(&site.node)
         });
         let node_checks = self.agent(site.node).registry().node_checks();
-        let is_halted = self.agent(site.node).deployment(&key(BUNDLE)).halt.is_some();
+        let is_halted = self.needs_resume(site.node);
         let is_in_maintenance = node_checks.iter().any(|check| check.kind == CheckResult::MAINTENANCE);
         let awaits_trial = !has_passed_target && (is_in_maintenance || is_halted);
         let has_node_check = node_checks.iter().any(|check| check.health != Health::Up);

@@ -17,6 +17,7 @@ use rumormill_api::reports::ReportResponse;
 use rumormill_api::rollouts::ConsumerView;
 use rumormill_core::rollout::lists_peers;
 use rumormill_core::{Duration, Health, Service};
+use std::task::{Context, Waker};
 
 /// The interval of a site's timer, and the duration of most steps.
 const SITE_TICK: Duration = Duration::from_millis(100);
@@ -70,7 +71,7 @@ impl Cluster {
         let Some(site) = self.sites.get_mut(&node) else { return };
         if matches!(stop, Stop::PowerFailure { .. }) {
             site.kill_sync(self.now + RESTART_DELAY);
-            site.loaded = None;
+            site.unload(self.now);
             site.load(self.now);
         }
         self.finish_sync_poll(node, None);
@@ -89,7 +90,7 @@ impl Cluster {
     fn update_uplink(&mut self, node: usize) {
         let now = self.now;
         let site = self.site(node);
-        let is_cut = site.shows(Flaw::CutsUplink, now) && !site.is_hardened;
+        let is_cut = site.blocks(Flaw::CutsUplink, now) || site.blocks(Flaw::KillsUplink, now);
         if std::mem::replace(&mut site.is_uplink_cut, is_cut) != is_cut {
             for other in 0..self.hosts.len() as u32 {
                 self.connections.restore_path(node as u32, other, now, &mut self.queue);
@@ -142,8 +143,11 @@ impl Cluster {
 
     fn check_site_health(&mut self, node: usize) {
         let now = self.now;
-        if !self.is_running(node) || now < self.sites[&node].check_at {
+        if !self.is_running(node) {
             return;
+        }
+        if now < self.sites[&node].check_at {
+            return self.run_requested_check(node);
         }
         let site = self.site(node);
         site.check_at = now + site.check_interval;
@@ -165,6 +169,19 @@ impl Cluster {
         if let Some(report) = tracker.record(Outcome::new(health, health.to_string()), now, now) {
             let service = Service::new(SITE).with_health(report.health, "");
             self.submit(node, Publish { service }, None, |_, response| response.expect("a valid service"));
+        }
+    }
+
+    fn run_requested_check(&mut self, node: usize) {
+        let Some(tracker) = &self.process(node).tasks.site_check else { return };
+        if tracker.poll_request(&mut Context::from_waker(Waker::noop())).is_pending() {
+            return;
+        }
+        let site = &self.sites[&node];
+        let health = if site.is_healthy(self.now) { Health::Up } else { Health::Down };
+        tracker.record_requested(&Outcome::new(health, health.to_string()), self.now);
+        if health == Health::Up {
+            self.deploy_observer.observe_passed_check(site, self.now);
         }
     }
 

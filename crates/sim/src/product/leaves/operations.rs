@@ -161,6 +161,8 @@ impl Operator {
             Flaw::Check,
             Flaw::FailingCommand,
             Flaw::Unhealthy,
+            Flaw::KillsService,
+            Flaw::KillsUplink,
             Flaw::CutsUplink,
             Flaw::CutsUplink,
             Flaw::BlocksNewConnections,
@@ -177,7 +179,7 @@ impl Operator {
         body.soak_ms = Some(self.picker.pick(&[300, 1_500]));
         body.no_canaries = self.picker.chance(70);
         if self.picker.chance(30) {
-            body.spread_ms = Some(20_000);
+            body.spread_ms = self.picker.pick(&[None, Some(20_000)]);
             body.max_failures = Some(1);
         }
         self.send_deployment(node, body, &files);

@@ -38,6 +38,7 @@ impl Operator {
             Flaw::IgnoredReload,
             Flaw::Unhealthy,
             Flaw::Unhealthy,
+            Flaw::KillsService,
             Flaw::KillsSync,
         ];
         if self.has(Fault::Partition) {
@@ -121,8 +122,7 @@ impl Operator {
     /// Lets the machines use up their attempts, and then ends the flaws that would keep the cluster from settling.
     pub(super) fn settle_sites(&mut self) {
         for _ in 0..ATTEMPTS_SECONDS {
-            let is_halted = self.cluster.agent(0).deployment(&key(BUNDLE)).halt.is_some();
-            if is_halted && self.resume_deployment(0) {
+            if self.cluster.needs_resume(0) && self.resume_deployment(0) {
                 self.count("ResumeDeployment");
             }
             if !self.cluster.sites.keys().any(|node| self.has_trial_ahead(*node)) {

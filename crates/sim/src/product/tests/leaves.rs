@@ -38,7 +38,7 @@ fn grant() -> LeafGrant {
     grant
 }
 
-fn add_leaf(cluster: &mut Cluster, leaf: usize, id: u64) {
+pub(super) fn add_leaf(cluster: &mut Cluster, leaf: usize, id: u64) {
     let request = GrantLeaf { name: node_id(leaf), new_id: Some(id), grant: grant() };
     cluster.request(0, request).expect("the hub runs").expect("the name is free");
 }

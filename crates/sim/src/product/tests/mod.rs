@@ -7,6 +7,7 @@ mod diagnosis;
 mod clocks;
 mod connections;
 mod leaves;
+mod admission;
 
 use super::cluster::Cluster;
 use super::site::Files;
@@ -19,7 +20,7 @@ fn start_deployment(cluster: &mut Cluster, revision: &str, files: &Files, mut bo
     body.service = SITE.into();
     body.create = true;
     body.no_canaries = true;
-    body.soak_ms = Some(1_000);
+    body.soak_ms.get_or_insert(1_000);
     body.archive = serde_json::to_string(files).expect("the files encode");
     let request = Deploy { key: BUNDLE.into(), body, digest: revision.into(), chunked: None, token: None };
     let start = cluster.request(0, request).expect("the hub runs").expect("the bundle is valid");

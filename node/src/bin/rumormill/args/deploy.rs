@@ -35,8 +35,11 @@ deployment is running, a rollback without --to only aborts it.
 The command needs the admin role, or a token from `rumormill token --role write --rollback`. The exit status is 3 if there is no
 such revision.")]
     Rollback(DeployRollbackArgs),
-    /// Let the remaining machines try a bundle that --max-failures has halted
-    #[command(after_help = "Further failures do not halt this version again. Each machine still tests it.")]
+    /// Continue a deployment that --max-failures has halted or stalled
+    #[command(
+        after_help = "After a halt, all remaining machines test the bundle, and further failures do not halt it again. After a stall, the \
+                      machines without a pass lose their places to others, and the limit still applies."
+    )]
     Resume {
         /// Key of the bundle
         #[arg(value_parser = parse_key)]

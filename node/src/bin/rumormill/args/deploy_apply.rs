@@ -64,10 +64,10 @@ pub(crate) struct DeployApplyArgs {
     #[arg(long = "warm-up", value_name = "TIME", value_parser = parse::duration_ms)]
     pub(crate) warm_up_ms: Option<u64>,
     /// Time over which the machines after the canaries spread the starts of their trials [default: the soak time; with
-    /// --max-failures, three times the sum of the warm-up time, the soak time and 20s]
+    /// --max-failures, machines wait only for the passes of others]
     #[arg(long = "spread", value_name = "TIME", value_parser = parse::duration_ms)]
     pub(crate) spread_ms: Option<u64>,
-    /// Start no further trial once this many machines have rejected the bundle
+    /// Start with this many machines, admit four more for each pass, and halt once this many have failed
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
     pub(crate) max_failures: Option<u32>,
     /// Also run a trial when a register that a template reads changes
@@ -77,7 +77,8 @@ pub(crate) struct DeployApplyArgs {
     /// inventory, including offline machines
     #[arg(long, value_name = "MACHINES", value_parser = parse_quorum)]
     pub(crate) wait: Option<Quorum>,
-    /// Time limit of --wait [default: the spread, warm-up and soak times, plus 8m, plus 3m for each MB of chunks]
+    /// Time limit of --wait [default: the spread, warm-up and soak times, plus 8m, plus 3m for each MB of chunks; with
+    /// --max-failures, ten more trials]
     #[arg(long = "timeout", value_name = "TIME", requires = "wait", value_parser = parse::duration_ms)]
     pub(crate) timeout_ms: Option<u64>,
     /// Accept machines whose service has no health check

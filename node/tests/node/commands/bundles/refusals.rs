@@ -177,6 +177,8 @@ async fn preview_names_the_machines_that_lack_an_option() {
             format!("will {effect} until their node and `sync` are upgraded to 0.5.0: bundle-outdated\n");
         assert!(output.contains(&expected), "{output}");
     }
+    assert!(preview("--max-failures 1").contains("runs 0.5.0: bundle-upgraded\n"));
+    assert!(preview("--max-failures 1 --spread 10s").contains("omit --spread for a safe default"));
 }
 
 #[test]

@@ -348,6 +348,12 @@ fn halted_bundle_is_restored_only_with_to() {
     wait_for(&fixture, "is_confirmed", true);
     fixture.run(&format!("echo v2 > src/conf; {APPLY} --no-canaries --max-failures 1 --revision v2"));
     wait_for(&fixture, "state", "rejected");
+    // A first installation is not halted.
+    let passing = fixture.peer("bundle-halted-target-b", SERVICE);
+    let _passing_sync = passing.spawn(SYNC);
+    until("a pass", || {
+        fixture.run("rumormill deploy status").contains("1 of 2 machines confirmed").then_some(())
+    });
     force(&fixture, "v3", "v3");
     wait_for(&fixture, "is_confirmed", true);
 
@@ -357,4 +363,29 @@ fn halted_bundle_is_restored_only_with_to() {
     let preview = json_of(&fixture, &format!("{ROLLBACK} --to v2 --dry-run"));
     assert_eq!(preview["rejected"][0]["node"], "bundle-halted-target");
     assert_restores(&fixture, &format!("{ROLLBACK} --to v1"), "v1");
+}
+
+#[test]
+fn rollback_skips_rejected_bundles_and_apply_warns_before_it_undoes_precautions() {
+    let fixture = machine("rejected-target");
+    let _sync = fixture.spawn(&format!("{SYNC} --check 'grep -qv bad {{}}/conf'"));
+    force(&fixture, "v1", "v1");
+    wait_for(&fixture, "is_confirmed", true);
+    // Only the second one is halted.
+    for (revision, limit) in [("bad1", 2), ("bad2", 1)] {
+        fixture.run(&format!(
+            "echo {revision} > src/conf; {APPLY} --no-canaries --max-failures {limit} --revision {revision}"
+        ));
+        wait_for(&fixture, "state", "rejected");
+    }
+    let preview = |flags: &str| {
+        fixture.run(&format!("echo v2 > src/conf; {APPLY} --no-canaries --dry-run {flags} 2>&1"))
+    };
+    assert!(preview("").contains("pass --max-failures to keep one"));
+    assert!(!preview("--max-failures 3").contains("to keep one"));
+    assert!(!preview("").contains("has withdrawn these files"));
+
+    force(&fixture, "v2", "v2");
+    assert_restores(&fixture, ROLLBACK, "v1");
+    assert!(preview("").contains("has withdrawn these files"));
 }

@@ -118,7 +118,7 @@ async fn fetch_bundle(key: &str, client: &Client) -> Option<Bundle> {
 async fn default_limit(key: &str, chunk_bytes: u64, client: &Client) -> Option<Duration> {
     let bundle = fetch_bundle(key, client).await?;
     let limit = transfer_limit(chunk_bytes) + bundle.trial_limit();
-    Some(Duration::from_millis(bundle.fields.spread_ms + limit.as_millis()))
+    Some(Duration::from_millis(bundle.start_limit().as_millis() + limit.as_millis()))
 }
 
 /// Fails if rejections have made the quorum unreachable.

@@ -1,0 +1,194 @@
+//! D7: the number of machines that a bad bundle reaches does not grow with the fleet. Also the time that a good one takes.
+
+use super::leaves::add_leaf;
+use super::start_deployment;
+use crate::product::cluster::{Cluster, Options, Release, Stop};
+use crate::product::site::{Files, Flaw};
+use crate::product::support::{BUNDLE, key, node_id};
+use rumormill_agent::leaves::LeafIdentity;
+use rumormill_agent::request::ResumeDeployment;
+use rumormill_api::deployments::DeployRequest;
+use rumormill_api::inventory::DeploymentView;
+use rumormill_core::Duration;
+
+const HUBS: usize = 2;
+
+const MACHINES: usize = 12;
+
+const LIMIT: usize = 2;
+
+/// The length of a trial with a soak of one second, including the tests before it.
+const TRIAL_SECONDS: u64 = 18;
+
+#[derive(Debug, Clone, Copy)]
+enum Kind {
+    Member,
+    Site,
+    Leaf,
+}
+
+const FLEETS: [&[Kind]; 4] =
+    [&[Kind::Member], &[Kind::Site], &[Kind::Leaf], &[Kind::Member, Kind::Site, Kind::Leaf]];
+
+/// Starts two hubs, and machines of these kinds that have a good bundle and the default interval of checks.
+fn fleet(kinds: &[Kind], count: usize, seed: u64) -> Cluster {
+    println!("{kinds:?} with seed {seed}");
+    let mut cluster = Cluster::new(HUBS + count, &[], Options { seed, ..Options::default() });
+    cluster.hub_count = HUBS;
+    let machines = HUBS..HUBS + count;
+    for (node, kind) in machines.clone().zip(kinds.iter().cycle()) {
+        cluster.install_site(node, Duration::from_secs(10));
+        match kind {
+            Kind::Member => {}
+            Kind::Site => cluster.hosts[node].is_outbound_only = true,
+            Kind::Leaf => cluster.hosts[node].leaf = Some(LeafIdentity { name: node_id(node), id: 1 }),
+        }
+    }
+    cluster.start_first(HUBS);
+    for node in machines {
+        if cluster.hosts[node].leaf.is_some() {
+            add_leaf(&mut cluster, node, 1);
+        }
+        cluster.start(node, Release::Current);
+    }
+    cluster.run(Duration::from_secs(10));
+    deploy(&mut cluster, "first", None);
+    run_until_confirmed(&mut cluster, count, TRIAL_SECONDS);
+    cluster
+}
+
+/// Deploys a bundle that has this flaw on every machine.
+fn deploy(cluster: &mut Cluster, revision: &str, flaw: Option<Flaw>) {
+    let mut files = Files::default();
+    if let Some(flaw) = flaw {
+        files.flaws_by_node.extend(cluster.sites.keys().map(|node| (*node, flaw)));
+    }
+    let mut body = DeployRequest::default();
+    body.max_failures = Some(LIMIT as u32);
+    start_deployment(cluster, revision, &files, body);
+}
+
+fn view(cluster: &Cluster) -> DeploymentView {
+    cluster.agent(0).deployment(&key(BUNDLE))
+}
+
+/// Returns the number of machines whose link has ever pointed to the present bundle.
+fn reached_count(cluster: &Cluster) -> usize {
+    let version = view(cluster).version.expect("the key has a bundle");
+    cluster.deploy_observer.versions[&version].trials_by_node.len()
+}
+
+#[track_caller]
+fn run_until_confirmed(cluster: &mut Cluster, count: usize, seconds_max: u64) {
+    for _ in 0..seconds_max {
+        cluster.run(Duration::from_secs(1));
+        if view(cluster).machines.iter().filter(|machine| machine.is_confirmed).count() >= count {
+            return;
+        }
+    }
+    panic!("fewer than {count} machines are confirmed after {seconds_max} s: {:?}", view(cluster));
+}
+
+fn resume(cluster: &mut Cluster) -> bool {
+    cluster.request(0, ResumeDeployment { key: BUNDLE.into() }) == Some(Ok(()))
+}
+
+#[test]
+#[ignore = "second tier"]
+fn bundle_that_fails_everywhere_reaches_only_as_many_machines_as_its_limit() {
+    for kinds in FLEETS {
+        for (seed, flaw) in
+            (0..).zip([Flaw::Unhealthy, Flaw::KillsService, Flaw::KillsUplink, Flaw::KillsSync])
+        {
+            let mut cluster = fleet(kinds, MACHINES, seed);
+            deploy(&mut cluster, "bad", Some(flaw));
+            cluster.run(Duration::from_secs(150));
+            assert_eq!(reached_count(&cluster), LIMIT, "{flaw:?}");
+            assert!(cluster.needs_resume(0), "{flaw:?}: {:?}", view(&cluster));
+            assert_eq!(view(&cluster).halt.is_none(), flaw == Flaw::KillsUplink, "{flaw:?}");
+        }
+    }
+}
+
+#[test]
+#[ignore = "second tier"]
+fn machines_that_return_together_share_the_same_places() {
+    for kinds in FLEETS {
+        for seed in 0..5 {
+            let mut cluster = fleet(kinds, MACHINES, seed);
+            for site in cluster.sites.values_mut() {
+                site.kill_sync(cluster.now + Duration::from_secs(40));
+            }
+            cluster.run(Duration::from_secs(30));
+            deploy(&mut cluster, "bad", Some(Flaw::KillsService));
+            cluster.run(Duration::from_secs(60));
+            assert_eq!(reached_count(&cluster), LIMIT);
+        }
+    }
+}
+
+#[test]
+#[ignore = "second tier"]
+fn good_bundle_needs_few_rounds_although_a_third_of_the_machines_is_offline() {
+    for kinds in FLEETS {
+        // Without a pause, the hubs have not noticed the losses when the deployment starts.
+        for (pause_s, rounds) in [(120, 2), (0, 4)] {
+            let mut cluster = fleet(kinds, MACHINES, pause_s);
+            for node in HUBS..HUBS + MACHINES / 3 {
+                cluster.stop(node, Stop::PowerFailure { kept_percent: 100 });
+            }
+            cluster.run(Duration::from_secs(pause_s));
+            deploy(&mut cluster, "good", None);
+            assert!(!resume(&mut cluster), "a running deployment was resumed");
+            run_until_confirmed(&mut cluster, MACHINES * 2 / 3, TRIAL_SECONDS * rounds);
+        }
+    }
+}
+
+#[test]
+#[ignore = "second tier"]
+fn resume_frees_the_places_of_a_stall_and_lifts_a_halt() {
+    for kinds in FLEETS {
+        let mut cluster = fleet(kinds, MACHINES, 0);
+        deploy(&mut cluster, "silent", Some(Flaw::KillsUplink));
+        cluster.run(Duration::from_secs(120));
+        let detail = view(&cluster).admission.expect("machines wait").detail;
+        assert_eq!(detail.matches("has not finished its trial").count(), LIMIT, "{detail}");
+        assert!(resume(&mut cluster));
+        cluster.run(Duration::from_secs(120));
+        assert_eq!(reached_count(&cluster), 2 * LIMIT);
+
+        deploy(&mut cluster, "bad", Some(Flaw::Unhealthy));
+        cluster.run(Duration::from_secs(60));
+        assert!(resume(&mut cluster));
+        cluster.run(Duration::from_secs(30));
+        assert_eq!(reached_count(&cluster), MACHINES - 2 * LIMIT);
+    }
+}
+
+#[test]
+#[ignore = "second tier"]
+fn each_side_of_a_partition_has_its_own_places() {
+    for kinds in FLEETS {
+        let mut cluster = fleet(kinds, MACHINES, 0);
+        deploy(&mut cluster, "bad", Some(Flaw::KillsService));
+        cluster.run(Duration::from_millis(100));
+        let odd_nodes: Vec<u32> = (1..cluster.hosts.len() as u32).step_by(2).collect();
+        cluster.isolate(&odd_nodes);
+        cluster.run(Duration::from_secs(180));
+        cluster.isolate(&[]);
+        cluster.run(Duration::from_secs(60));
+        let count = reached_count(&cluster);
+        assert!((LIMIT..=2 * LIMIT).contains(&count), "{count}");
+    }
+}
+
+#[test]
+fn trial_with_the_default_soak_waits_for_no_scheduled_check() {
+    let mut cluster = fleet(&[Kind::Member], 1, 0);
+    let mut body = DeployRequest::default();
+    body.soak_ms = Some(30_000);
+    body.spread_ms = Some(0);
+    start_deployment(&mut cluster, "good", &Files::default(), body);
+    run_until_confirmed(&mut cluster, 1, 38);
+}
