@@ -5,6 +5,7 @@
 mod error;
 mod limits;
 mod contents;
+mod decoder;
 mod tar_gz;
 mod chunks;
 mod outline;

@@ -4,21 +4,25 @@
 //! so an archive from another program has no marks, whatever the permissions of its files.
 
 use super::contents::{Contents, Entry, Marks, check_characters};
+use super::decoder::Decoder;
 use super::error::{ArchiveError, InvalidEntry};
 use super::limits::{Limits, describe_largest};
 use bytes::Bytes;
 use data_encoding::BASE64;
 use flate2::Compression;
-use flate2::read::MultiGzDecoder;
 use flate2::write::GzEncoder;
 use rumormill_agent::deploy::ARCHIVE_BYTES_MAX;
+use std::cell::Cell;
 use std::collections::BTreeMap;
-use std::io::{self, Read, Write};
+use std::io::{self, BufReader, Read, Write};
 use std::slice;
 use std::sync::Arc;
 use tar::{Builder, EntryType, Header};
 
 const MARKS_PREFIX: &str = "rumormill:";
+
+/// Maximum size of the headers of one file. It leaves room for the extended attributes that some programs store there.
+const HEADER_BYTES_MAX: u64 = 2 << 20;
 
 /// An archive in chunks.
 #[derive(Debug, Clone)]
@@ -160,12 +164,17 @@ fn read_entries(
     limits: Limits,
     read_file: &mut FileReader<'_>,
 ) -> Result<BTreeMap<String, Entry>, ArchiveError> {
-    let mut tar = tar::Archive::new(MultiGzDecoder::new(compressed).take(limits.tar_bytes_max()));
+    let allowance = Cell::new(HEADER_BYTES_MAX);
+    let decoder = Decoder::new(BufReader::new(compressed), &allowance);
+    let mut tar = tar::Archive::new(decoder.take(limits.tar_bytes_max()));
     let mut entries = BTreeMap::new();
     let mut sizes = BTreeMap::new();
     let mut total_size = 0_u64;
     for member in tar.entries()? {
         let mut member = member?;
+        // The size of a sparse file includes holes, which the archive does not store.
+        let stored_size = if member.header().entry_type().is_gnu_sparse() { 0 } else { member.size() };
+        allowance.set(stored_size.saturating_add(HEADER_BYTES_MAX));
         let path = decode_name(&member.path_bytes())?.trim_start_matches("./").to_owned();
         let is_metadata =
             matches!(member.header().entry_type(), EntryType::Directory | EntryType::XGlobalHeader);
@@ -183,6 +192,7 @@ fn read_entries(
         }
         entries.insert(path.clone(), read_entry(&mut member, &path, read_file)?);
     }
+    allowance.set(u64::MAX);
     // The checksum is at the end, and a stream that was cut at the limit looks complete.
     let mut rest = tar.into_inner();
     io::copy(&mut rest, &mut io::sink())?;

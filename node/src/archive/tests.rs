@@ -64,6 +64,35 @@ fn order_and_spelling_of_an_archive_do_not_change_its_contents() {
 }
 
 #[test]
+fn only_zeros_may_follow_an_archive() {
+    let plain = archive(&[("a", EntryType::Regular, "1")]);
+    let unpack_with = |suffix: &[u8]| {
+        let bytes = [&BASE64.decode(plain.as_bytes()).unwrap(), suffix].concat();
+        Contents::unpack(&BASE64.encode(&bytes))
+    };
+    assert_eq!(unpack_with(&[0; 10_000]).unwrap(), unpack_with(&[]).unwrap());
+    assert!(unpack_with(&[0, 0, 1]).is_err());
+    assert!(unpack_with(&[1]).is_err());
+}
+
+#[test]
+fn long_header_is_refused_before_its_end_is_read() {
+    for kind in [EntryType::GNULongName, EntryType::GNULongLink, EntryType::XHeader] {
+        let mut builder = Builder::new(GzEncoder::new(Vec::new(), Compression::none()));
+        let mut header = Header::new_gnu();
+        header.set_entry_type(kind);
+        header.set_size(6 << 20);
+        header.set_cksum();
+        builder.append(&header, vec![b'p'; 6 << 20].as_slice()).unwrap();
+        let bytes = builder.into_inner().unwrap().finish().unwrap();
+        let mut unread = bytes.as_slice();
+        let error = Contents::load(&mut unread).unwrap_err().to_string();
+        assert!(error.contains("the headers of a file are too long"), "{error}");
+        assert!(unread.len() > 3 << 20);
+    }
+}
+
+#[test]
 fn entries_that_could_leave_the_directory_are_refused() {
     use EntryType::{Fifo, Link, Regular, Symlink};
     let cases: [&[_]; 14] = [
