@@ -48,8 +48,8 @@ pub enum KeyFileError {
     },
     /// The file already exists, and creating it would overwrite its keys.
     #[error(
-        "{0} already exists; to rotate the key, add a second one with `rumormill keygen --add`, or choose \
-         another file with --key-file"
+        "{0} already exists; to rotate the key, run `rumormill keygen` with the same file and --add, or choose \
+         another file"
     )]
     Exists(PathBuf),
 }

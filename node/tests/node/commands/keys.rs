@@ -80,6 +80,7 @@ fn keygen_honours_key_file_option() {
     let path = path.to_str().expect("valid UTF-8");
     succeeds(&["keygen", "--key-file", path]);
     fails(&["keygen", "--key-file", path], 1, &[path, "already exists"]);
+    fails(&["keygen", "--fleet-key-file", path], 1, &[path, "with the same file and --add"]);
     fails(&["keygen", "--add", "--key-file", "/none/key"], 1, &["/none/key", "rumormill keygen"]);
 }
 
