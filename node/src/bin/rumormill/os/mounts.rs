@@ -51,7 +51,9 @@ pub(crate) fn find_below(directory: &Path) -> BTreeSet<MountedPath> {
             searched_views.extend(view);
         }
         found.extend(
-            parse(&table).filter(|mount| mount.device == device).filter_map(|mount| mount.below(&source)),
+            parse(&table)
+                .filter(|mount| mount.device == device)
+                .filter_map(|mount| mount.below(&source, &directory)),
         );
     }
     found
@@ -66,9 +68,14 @@ fn locate<'a>(directory: &Path, table: &'a str) -> Option<(&'a str, PathBuf)> {
 }
 
 impl Mount<'_> {
-    fn below(&self, directory: &Path) -> Option<MountedPath> {
+    /// Returns the mounted path if it is below `directory`, whose path from the root of its file system is `source`.
+    fn below(&self, source: &Path, directory: &Path) -> Option<MountedPath> {
         let deleted = self.source.strip_suffix(DELETED);
-        let path = Path::new(deleted.unwrap_or(&self.source)).strip_prefix(directory).ok()?;
+        let path = Path::new(deleted.unwrap_or(&self.source)).strip_prefix(source).ok()?;
+        // A sandbox mounts a path onto itself to change its permissions. A link to that path can still be switched.
+        if deleted.is_none() && self.target == directory.join(path) {
+            return None;
+        }
         Some(MountedPath { path: path.to_owned(), is_deleted: deleted.is_some() })
     }
 }
@@ -109,7 +116,17 @@ mod tests {
         assert_eq!(device, "8:2");
         let other =
             "7 6 8:2 /my\\040data/shop/conf//deleted /volume rw\n8 6 8:2 /my\\040data/shops /other rw\n";
-        let found: Vec<_> = parse(other).filter_map(|mount| mount.below(&source)).collect();
+        let found: Vec<_> =
+            parse(other).filter_map(|mount| mount.below(&source, Path::new("/srv/shop"))).collect();
         assert_eq!(found, [MountedPath { path: "conf".into(), is_deleted: true }]);
+    }
+
+    #[test]
+    fn mount_onto_itself_is_ignored_unless_its_source_is_deleted() {
+        let is_found =
+            |line| parse(line).any(|mount| mount.below(Path::new("/data"), Path::new("/srv")).is_some());
+        assert!(!is_found("7 6 8:2 /data/.conf.sync/1/files /srv/.conf.sync/1/files ro"));
+        assert!(is_found("7 6 8:2 /data/.conf.sync/1/files /srv/conf ro"));
+        assert!(is_found("7 6 8:2 /data/conf//deleted /srv/conf ro"));
     }
 }
