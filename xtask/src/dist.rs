@@ -26,6 +26,9 @@ use std::{
 /// The architectures, by their Rust and Debian names.
 const ARCHITECTURES: [(&str, &str); 2] = [("x86_64", "amd64"), ("aarch64", "arm64")];
 
+/// The scripts in `deploy` that the deployment recipes need.
+const SCRIPTS: [&str; 2] = ["reload-nginx", "await-checksum"];
+
 /// Rebuilds all artifacts.
 pub(crate) fn run(project: &Project) -> Result<()> {
     page::check(project).context("run `cargo xtask renew-page` and commit the result before releasing")?;
@@ -83,6 +86,10 @@ impl Release<'_> {
     fn pack_binary(&self, architecture: &str, target: &str, notices: &str) -> Result<()> {
         let binary = fs::read(self.build_directory(target).join("rumormill"))?;
         let mut files = vec![File::executable("rumormill", binary)];
+        for name in SCRIPTS {
+            let script = read(&self.project.root().join("deploy").join(name))?;
+            files.push(File::executable(name, script.into_bytes()));
+        }
         files.extend([self.document("README.md")?, self.document("CHANGELOG.md")?]);
         files.extend(self.licences(notices)?);
         let name = format!("rumormill-{VERSION}-linux-{architecture}");
