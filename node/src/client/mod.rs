@@ -20,5 +20,5 @@ pub use reconnect::{RECONNECT_PAUSE, retry_connecting};
 pub(crate) use requests::NODE;
 pub use requests::{ANSWER_BYTES_MAX, Client, key_path, query_value};
 pub use timeouts::ANSWER_TIMEOUT;
-pub(crate) use watch::KEEP_ALIVE_INTERVAL;
+pub(crate) use watch::{KEEP_ALIVE_INTERVAL, declare_limit};
 pub use watch::{WatchItem, WatchStream};

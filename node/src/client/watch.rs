@@ -5,7 +5,8 @@ use super::requests::{ANSWER_BYTES_MAX, Client, query_value};
 use http_body_util::BodyExt;
 use hyper::Method;
 use hyper::body::Incoming;
-use hyper::header::HeaderName;
+use hyper::header::{HeaderMap, HeaderName, HeaderValue};
+use percent_encoding::percent_decode;
 use rumormill_api::WatchEvent;
 use serde::de::DeserializeOwned;
 use std::time::Duration;
@@ -16,6 +17,21 @@ pub(crate) const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(15);
 
 /// Time limit for an event stream without any data. It tolerates two late or lost keep-alives.
 const SILENCE_MAX: Duration = Duration::from_secs(3 * KEEP_ALIVE_INTERVAL.as_secs());
+
+/// The header of a stream that has only a part of the requested data. It lists the included key prefixes or members.
+const LIMITED_TO: HeaderName = HeaderName::from_static("rumormill-limited-to");
+
+/// Marks the response to a watch as [limited](WatchStream::limited_to) to `parts`.
+pub(crate) fn declare_limit(parts: &[String], headers: &mut HeaderMap) {
+    let encoded: Vec<_> = parts.iter().map(|part| query_value(part)).collect();
+    let value = HeaderValue::try_from(encoded.join(",")).expect("percent-encoded text is ASCII");
+    headers.insert(LIMITED_TO, value);
+}
+
+fn parse_limit(value: &HeaderValue) -> Vec<String> {
+    let parts = value.as_bytes().split(|byte| *byte == b',').filter(|part| !part.is_empty());
+    parts.map(|part| percent_decode(part).decode_utf8_lossy().into_owned()).collect()
+}
 
 impl Client {
     /// Watches the keys that start with `prefix` (`GET /api/v1/watch`). If `after` is given, the watch
@@ -65,6 +81,7 @@ impl Client {
             client,
             path,
             last_event_id: position,
+            limited_to: response.headers().get(LIMITED_TO).map(parse_limit),
             body: response.into_body(),
             buffer: Vec::new(),
             partial_event: PartialEvent::default(),
@@ -88,6 +105,7 @@ pub struct WatchStream {
     path: String,
     /// The ID of the last event, or of the position at which the stream started.
     last_event_id: Option<String>,
+    limited_to: Option<Vec<String>>,
     body: Incoming,
     buffer: Vec<u8>,
     partial_event: PartialEvent,
@@ -105,6 +123,12 @@ impl WatchStream {
     /// Returns the event ID from which [`resume`](Self::resume) would continue.
     pub fn last_event_id(&self) -> Option<&str> {
         self.last_event_id.as_deref()
+    }
+
+    /// Returns the key prefixes or the members that the stream includes, if a token's scope or a leaf omits the others.
+    #[doc(hidden)]
+    pub fn limited_to(&self) -> Option<&[String]> {
+        self.limited_to.as_deref()
     }
 
     /// Reconnects and continues after the last received event.

@@ -1,7 +1,8 @@
-//! The requests that a leaf refuses.
+//! The requests that a leaf refuses, or serves only in part.
 
 use super::node_handle::NodeHandle;
 use rumormill_agent::write::ChangeError;
+use std::future::pending;
 
 /// The error for a read of keys that a leaf does not have. An empty result would suggest that they do not exist.
 #[derive(Debug, thiserror::Error)]
@@ -27,6 +28,23 @@ impl NodeHandle {
     /// Fails if the node is a leaf that mirrors no key with this prefix.
     pub(crate) fn require_mirrored_prefix(&self, wanted: &str) -> Result<(), NotMirrored> {
         self.require_mirrored(|prefix| wanted.starts_with(prefix) || prefix.starts_with(wanted))
+    }
+
+    /// Returns the prefixes of the keys that start with one of `wanted`, and that this node stores.
+    pub(crate) fn mirrored_part(&self, wanted: &[String]) -> Vec<String> {
+        let Some(receiver) = &self.0.mirrored_scope else { return wanted.to_vec() };
+        let Some(scope) = &*receiver.borrow() else { return Vec::new() };
+        wanted.iter().flat_map(|prefix| scope.intersect_prefix(prefix)).collect()
+    }
+
+    /// Resolves when the [mirrored part](Self::mirrored_part) of `wanted` differs from `part`, or when the leaf stops.
+    pub(crate) async fn mirrored_part_changed(self, wanted: Vec<String>, part: Vec<String>) {
+        let Some(mut receiver) = self.0.mirrored_scope.clone() else { return pending().await };
+        while self.mirrored_part(&wanted) == part {
+            if receiver.changed().await.is_err() {
+                return;
+            }
+        }
     }
 
     fn require_mirrored(&self, is_match: impl Fn(&str) -> bool) -> Result<(), NotMirrored> {

@@ -8,6 +8,7 @@ use super::policy::{RoutePolicy, ScopeRule};
 use super::problem::{Failure, PathParams, QueryString};
 use super::routes::{Routes, endpoint};
 use super::sse;
+use crate::client::declare_limit;
 use crate::handle::NodeHandle;
 use crate::read::json;
 use crate::runtime::gate::SyncRequirement;
@@ -96,6 +97,8 @@ async fn watch_owners(
 }
 
 /// Streams the members, with their tags and service instances, as server-sent events.
+///
+/// A leaf knows only itself and its own services. Its response has the header `Rumormill-Limited-To` with its name.
 #[utoipa::path(get, path = "/watch/cluster", tag = "cluster", responses(
     (status = 200, description = "A `change` event with the full state, repeated after changes at most ten times per second", body = Catalog, content_type = "text/event-stream"),
 ))]
@@ -104,7 +107,12 @@ async fn watch_cluster(
     Extension(permissions): Extension<Permissions>,
     Extension(admission): Extension<Admission>,
 ) -> Result<Response, Failure> {
-    Ok(sse::respond_in_chunks(node.watch_catalog().await?.map(catalog_event), permissions, &admission))
+    let events = node.watch_catalog().await?.map(catalog_event);
+    let mut response = sse::respond_in_chunks(events, permissions, &admission);
+    if node.is_leaf() {
+        declare_limit(&[node.id().to_string()], response.headers_mut());
+    }
+    Ok(response)
 }
 
 fn catalog_event(catalog: Arc<Catalog>) -> impl Iterator<Item = Vec<u8>> {

@@ -4,6 +4,7 @@
 
 use super::heartbeat::heartbeats;
 use super::socket::{self, Closed, Source, WatchSocket};
+use crate::client::declare_limit;
 use crate::handle::NodeHandle;
 use crate::http::admission::Admission;
 use crate::http::authorization::{Permissions, select_keys_in_scope};
@@ -18,12 +19,13 @@ use axum::Extension;
 use axum::extract::{Request, State};
 use axum::response::Response;
 use axum::response::sse::Event;
-use futures_util::{StreamExt, stream};
+use futures_util::stream::{self, BoxStream, StreamExt};
 use rumormill_agent::convert::KeyEvent;
 use rumormill_api::{Role, WatchEvent};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use std::convert::Infallible;
+use std::future::ready;
 use std::task::Poll;
 use tokio_tungstenite::tungstenite::Message;
 use utoipa::IntoParams;
@@ -64,7 +66,9 @@ struct WatchQuery {
 /// A WebSocket client offers the subprotocol `rumormill.watch.v1`, and can offer its token as a second one. Each
 /// message is a JSON object whose field `event` is `start`, `reset`, `change` or `gone`, with the event's `id` and data.
 ///
-/// A scoped token receives only the keys in its scope.
+/// A scoped token receives only the keys in its scope, and a leaf has only those in its grant. If either omits a part of the
+/// prefix, server-sent events have the header `Rumormill-Limited-To` with the included prefixes, percent-encoded and
+/// separated by commas. Their stream ends when a new grant changes those prefixes.
 #[utoipa::path(get, path = "/watch", tag = "store", params(
     WatchQuery,
     ("Last-Event-ID" = Option<String>, Header, description = "The ID of the last event that the client received"),
@@ -88,19 +92,42 @@ async fn watch(
     if matches!(start, WatchFrom::After(_)) {
         node.require_ready().await?;
     }
+    let allowed = reader.scope().intersect_prefix(&prefix);
+    let included = node.mirrored_part(&allowed);
     let feed = WatchFeed::start(reader, selection, start).await?;
     if upgrade::is_upgrade_requested(request.headers()) {
         return socket::respond(feed, heartbeats, request, admission, node);
     }
     let first = preamble_event(feed.preamble());
-    let mut changes = stream::iter(first).chain(feed.into_stream().map(change_event)).boxed();
+    let changes = stream::iter(first).chain(feed.into_stream().map(change_event)).boxed();
+    let mut changes = until_grant_changes(changes, allowed, included.clone(), node);
     let events = stream::poll_fn(move |cx| match changes.poll_next_unpin(cx) {
         Poll::Pending => {
             heartbeats.poll_next_unpin(cx).map(|_| Some(Event::default().event("heartbeat").data("{}")))
         }
         change => change,
     });
-    Ok(sse::respond(events, permissions, &admission))
+    let mut response = sse::respond(events, permissions, &admission);
+    if included != [prefix] {
+        declare_limit(&included, response.headers_mut());
+    }
+    Ok(response)
+}
+
+/// Ends `events` when `included` is no longer the part of `allowed` that the node stores.
+fn until_grant_changes(
+    events: BoxStream<'static, Event>,
+    allowed: Vec<String>,
+    included: Vec<String>,
+    node: NodeHandle,
+) -> BoxStream<'static, Event> {
+    if !node.is_leaf() {
+        return events;
+    }
+    let changed = node.clone().mirrored_part_changed(allowed.clone(), included.clone());
+    // The removal of a withdrawn key can be ready before `changed`, and would look like a delete.
+    let is_valid = move |_: &Event| ready(node.mirrored_part(&allowed) == included);
+    events.take_while(is_valid).take_until(changed).boxed()
 }
 
 impl Source for WatchFeed {
