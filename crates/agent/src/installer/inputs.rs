@@ -83,6 +83,16 @@ impl Installer {
         self.releases.observed.is_modified = is_modified;
     }
 
+    /// Records whether another program has added files to the active release.
+    pub fn set_added_files(&mut self, has_added_files: bool) {
+        self.releases.observed.has_added_files = has_added_files;
+    }
+
+    /// Records whether the templates of the active release list data of which the machine can read only a part.
+    pub fn set_partial_data(&mut self, has_partial_data: bool) {
+        self.releases.observed.has_partial_data = has_partial_data;
+    }
+
     /// Records whether a mount shows a directory that the active release has replaced.
     pub fn set_stale_mount(&mut self, has_stale_mount: bool) {
         self.releases.observed.has_stale_mount = has_stale_mount;

@@ -71,6 +71,12 @@ impl VersionRecord {
 }
 
 impl Journal {
+    /// Returns the replacement of a damaged journal. The linked release is the only known fallback, and the service may not
+    /// have loaded it.
+    pub fn after_damage(linked_release: Option<u64>) -> Self {
+        Self { good_release: linked_release, needs_reload: true, ..Self::default() }
+    }
+
     pub(super) fn record(&self, id: &str) -> VersionRecord {
         let mut records = self.data.iter().chain(&self.versions);
         records.find(|record| record.version == id).cloned().unwrap_or_default()

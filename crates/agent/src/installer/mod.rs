@@ -21,6 +21,7 @@ mod schedule;
 mod steps;
 mod inputs;
 mod report;
+mod log;
 #[cfg(test)]
 mod tests;
 

@@ -1,5 +1,6 @@
 //! The node's latest responses, and the rollout that it stages.
 
+use super::log::Logged;
 use crate::deploy::Bundle;
 use rumormill_api::inventory::MachineCause;
 use rumormill_api::reports::{Evidence, TrialPhase};
@@ -11,6 +12,7 @@ pub(super) struct NodeView {
     /// The key's bundle, or the reason that it has none. `None` until the node has responded.
     pub(super) target: Option<Result<Bundle, MachineCause>>,
     pub(super) target_stamp: String,
+    pub(super) logged: Logged,
     pub(super) evidence: Evidence,
     pub(super) responded_at: Instant,
     /// The phase that the latest request reported.

@@ -50,6 +50,10 @@ pub(super) struct Releases {
 pub(super) struct Observations {
     /// Whether another program has changed the active release.
     pub(super) is_modified: bool,
+    /// Whether another program has added files to the active release.
+    pub(super) has_added_files: bool,
+    /// Whether the templates of the active release list data of which the machine can read only a part.
+    pub(super) has_partial_data: bool,
     /// Whether the templates of the active release now give another output, through data that gets no trial.
     pub(super) is_outdated: bool,
     /// Identifies the register values that would change the output of the good release, and that need a trial.

@@ -32,6 +32,8 @@ impl Installer {
         let report = &mut body.report;
         report.service.clone_from(&self.config.service);
         report.path.clone_from(&self.config.path);
+        report.has_added_files = self.releases.observed.has_added_files;
+        report.has_partial_data = self.releases.observed.has_partial_data;
         report.keys.push(InstalledKey {
             key: self.config.key.clone(),
             version: bundle.map(|bundle| bundle.version.clone()),
@@ -48,6 +50,7 @@ impl Installer {
         if is_old_node && report.cause == Some(MachineCause::Chunks) {
             report.cause = None;
         }
+        self.log_changes(&body.report);
         body
     }
 

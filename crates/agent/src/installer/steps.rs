@@ -136,11 +136,12 @@ impl Installer {
                 return Some(Step::Reuse(Release { number: previous.number, bundle: change.bundle.clone() }));
             }
             if is_saved {
-                let keeps_registers = matches!(purpose, Purpose::Refresh) && self.pins_registers();
-                let registers_of = if keeps_registers { number_of(self.active()) } else { None };
+                let replaces =
+                    if matches!(purpose, Purpose::Refresh) { number_of(self.active()) } else { None };
+                let registers_of = if self.pins_registers() { replaces } else { None };
                 self.releases.last_number += 1;
                 let release = Release { number: self.releases.last_number, bundle: change.bundle.clone() };
-                return Some(Step::Prepare { release, registers_of });
+                return Some(Step::Prepare { release, registers_of, replaces });
             }
         }
         if self.releases.needs_reload {

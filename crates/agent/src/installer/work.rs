@@ -22,6 +22,8 @@ pub enum Step {
         release: Release,
         /// The release whose register values the templates must read instead of the latest ones.
         registers_of: Option<u64>,
+        /// The release of the same bundle that this one replaces. No restore returns to it, so the two may share files.
+        replaces: Option<u64>,
     },
     /// Put the files of a retired release back, and run the check command. Fail if they were changed.
     Reuse(Release),

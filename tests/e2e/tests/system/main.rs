@@ -149,6 +149,8 @@ fn main() -> ExitCode {
         NGINX_MACHINES: deployments::recipes::bind_mount_serves_only_bundles_that_it_has_loaded,
         NAT: deployments::firewall::bundle_that_blocks_new_connections_fails_its_trial,
         NAT: deployments::firewall::bundle_that_locks_out_the_sites_of_a_hub_fails_its_trial,
+        NGINX: deployments::recipes::reload_revives_nginx_after_a_fatal_configuration,
+        ROOT: deployments::other_users::directory_of_another_user_blocks_no_deployment,
         MOUNTS: deployments::mounts::mount_of_the_old_directory_is_a_failure,
         PYTHON: deployments::mounts::server_in_the_old_directory_is_a_failure_but_a_shell_is_not,
         NAT: deployments::firewall::hub_that_admits_only_other_hubs_fails_its_trial,

@@ -18,18 +18,32 @@ use tracing::warn;
 
 /// A local copy of the keys under one prefix.
 #[derive(Debug, Default)]
-pub(crate) struct KeyMirror(BTreeMap<String, BTreeMap<Kind, Box<EntryView>>>);
+pub(crate) struct KeyMirror {
+    keys: BTreeMap<String, BTreeMap<Kind, Box<EntryView>>>,
+    /// The included prefixes, if the token's scope or a leaf's grant omits a part of the watched one.
+    limited_to: Option<Vec<String>>,
+}
 
 impl KeyMirror {
     /// Returns the entry for `key`. If concurrent writes gave the key several kinds, returns the same entry
     /// as `rumormill get`.
     pub(crate) fn entry(&self, key: &str) -> Option<&EntryView> {
-        self.0.get(key)?.values().next().map(Box::as_ref)
+        self.keys.get(key)?.values().next().map(Box::as_ref)
     }
 
     pub(crate) fn entries<'a>(&'a self, prefix: &str) -> impl Iterator<Item = &'a EntryView> {
-        let keys = self.0.range(prefix.to_owned()..).take_while(move |(key, _)| key.starts_with(prefix));
+        let keys = self.keys.range(prefix.to_owned()..).take_while(move |(key, _)| key.starts_with(prefix));
         keys.filter_map(|(key, _)| self.entry(key))
+    }
+
+    /// Returns `true` if the node sends all keys with this prefix, which must be within the watched one.
+    pub(crate) fn includes_all(&self, prefix: &str) -> bool {
+        self.limited_to.as_ref().is_none_or(|parts| parts.iter().any(|part| prefix.starts_with(part)))
+    }
+
+    /// Returns `true` if the node sends at least a part of the keys with this prefix.
+    pub(crate) fn includes_any(&self, prefix: &str) -> bool {
+        self.includes_all(prefix) || self.limited_to.iter().flatten().any(|part| part.starts_with(prefix))
     }
 
     pub(crate) fn apply(&mut self, update: KeyUpdate) {
@@ -37,11 +51,11 @@ impl KeyMirror {
             KeyUpdate::Snapshot(all) => return *self = all,
             KeyUpdate::Change(event) => *event,
         };
-        let mut kinds = self.0.remove(&key).unwrap_or_default();
+        let mut kinds = self.keys.remove(&key).unwrap_or_default();
         kinds.remove(&kind);
         kinds.extend(entry.map(|entry| (kind, Box::new(entry))));
         if !kinds.is_empty() {
-            self.0.insert(key, kinds);
+            self.keys.insert(key, kinds);
         }
     }
 }
@@ -50,6 +64,13 @@ pub(crate) enum KeyUpdate {
     /// All keys under the prefix. This is the first update on every connection.
     Snapshot(KeyMirror),
     Change(Box<WatchEvent>),
+}
+
+/// The members and services that a node knows.
+pub(crate) struct ClusterView {
+    pub(crate) catalog: Catalog,
+    /// Whether the node is a leaf, which knows only itself.
+    pub(crate) is_partial: bool,
 }
 
 /// Watches the keys under `prefix` and passes each update to `emit`. Returns only on an error that retrying
@@ -63,7 +84,10 @@ pub(crate) async fn watch_keys(
     let mut snapshot = None;
     let on_event = |event, stream: &WatchStream| {
         match (event, &mut snapshot) {
-            (None, _) => snapshot = Some(KeyMirror::default()),
+            (None, _) => {
+                let limited_to = stream.limited_to().map(<[String]>::to_vec);
+                snapshot = Some(KeyMirror { keys: BTreeMap::new(), limited_to });
+            }
             (Some(event), Some(snapshot)) => snapshot.apply(KeyUpdate::Change(event)),
             (Some(event), None) => emit(KeyUpdate::Change(event)),
         }
@@ -91,9 +115,10 @@ pub(crate) async fn watch_values<T: DeserializeOwned>(
 ///
 /// A restart of the node is hidden. Views in which it is leaving are skipped, and afterwards its instances keep their
 /// previous health until their first check has a result.
-pub(crate) async fn watch_cluster(target: &TargetNode, mut emit: impl FnMut(Catalog)) -> anyhow::Error {
+pub(crate) async fn watch_cluster(target: &TargetNode, mut emit: impl FnMut(ClusterView)) -> anyhow::Error {
     let mut local: Vec<InstanceView> = Vec::new();
-    let on_view = |mut view: Catalog| {
+    let on_view = |view: Option<Catalog>, stream: &WatchStream| {
+        let Some(mut view) = view else { return };
         let Some(node) = view.members.iter().find(|member| member.is_self && member.status.is_active())
         else {
             return;
@@ -108,9 +133,9 @@ pub(crate) async fn watch_cluster(target: &TargetNode, mut emit: impl FnMut(Cata
             }
             local.push(instance.clone());
         }
-        emit(view);
+        emit(ClusterView { catalog: view, is_partial: stream.limited_to().is_some() });
     };
-    watch_values("cluster", target, on_view).await
+    watch_events("watch/cluster", target, on_view).await
 }
 
 async fn watch_events<T: DeserializeOwned>(

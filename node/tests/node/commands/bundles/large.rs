@@ -12,7 +12,7 @@ use std::fs;
 const DIFF: &str = "rumormill deploy diff shop/conf src";
 
 /// Writes files that cannot be compressed into 40 directories below `src`.
-fn write_random_files(fixture: &Fixture, count: usize, total_bytes: usize, seed: u64) {
+pub(super) fn write_random_files(fixture: &Fixture, count: usize, total_bytes: usize, seed: u64) {
     let mut rng = Rng::new(seed);
     for number in 0..count {
         let directory = fixture.folder.join(format!("src/{}", number % 40));

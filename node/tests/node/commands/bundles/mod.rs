@@ -20,6 +20,10 @@ mod revisions;
 mod templates;
 /// Bundles that are stored in chunks.
 mod large;
+/// Templates that read beyond a token's scope or a leaf's grant.
+mod partial_data;
+/// The files that a changed key rewrites, and those that releases share.
+mod refreshes;
 
 use super::fixture::{Fixture, Group};
 use super::until_within;

@@ -3,6 +3,8 @@ use crate::commands::until;
 
 const LAYOUTS: [&str; 2] = ["", "--keep-directory"];
 
+const ADDED_FILES: &str = "another program has added files to the directory";
+
 #[test]
 fn files_that_the_check_writes_are_no_edit() {
     let fixture = machine("check-writes");
@@ -104,7 +106,8 @@ fn once_installs_without_a_report_and_leaves_the_trial_to_the_machine() {
 
     fixture.run("touch live/sick");
     let sync = fixture.spawn(SYNC);
-    wait_for(&fixture, "state", "modified");
+    wait_for(&fixture, "warnings", [ADDED_FILES]);
+    wait_for(&fixture, "is_confirmed", false);
     fixture.run("rm live/sick");
     wait_for(&fixture, "is_confirmed", true);
     sync.stop();
@@ -149,4 +152,57 @@ fn restart_removes_the_dangling_links_of_a_switch_before_the_command_runs() {
     fixture.run("ln -s ..data/removed live/removed");
     let _sync = fixture.spawn(&format!("{SYNC} --keep-directory --exec sh -c 'ls live >> listed'"));
     fixture.holds("listed", "conf\n");
+}
+
+#[test]
+#[ignore = "second tier"]
+fn added_files_are_reported_and_hide_no_edit() {
+    for layout in LAYOUTS {
+        let fixture = machine(&format!("added{layout}"));
+        let _sync =
+            start_sync(&fixture, &format!("{layout} --exec sh -c 'mkdir -p live/cache; touch live/cache/a'"));
+        wait_for(&fixture, "warnings", [ADDED_FILES]);
+        fixture.write("src/conf", "two\n");
+        assert!(deploy(&fixture, "2>&1").contains(ADDED_FILES));
+        fixture.write("live/conf", "own\n");
+        wait_for(&fixture, "state", "modified");
+        fixture.run("rm -r live/cache");
+        wait_for(&fixture, "warnings", ());
+    }
+}
+
+#[test]
+fn linked_release_stays_the_fallback_after_damage_to_the_journal() {
+    let fixture = machine("damaged-journal");
+    start_sync(&fixture, "").stop();
+    for damage in ["", r"\377{"] {
+        fixture.run(&format!("printf '{damage}' > .live.sync/journal.json"));
+        let sync = fixture.spawn(SYNC);
+        fixture.wait_for_text(".live.sync/journal.json", r#""good_release":1,"needs_reload":false"#);
+        fixture.wait_for_text("log", "journal.json is damaged");
+        sync.stop();
+    }
+    let sync = fixture.spawn(SYNC);
+    fixture.run(&format!("echo two > src/conf; {} --no-canaries --spread 1ms", APPLY.replace("1ms", "10m")));
+    fixture.holds("live/conf", "two\n");
+    sync.stop();
+    assert_eq!(fixture.read("live/conf"), "one\n");
+
+    fixture.write(".live.sync/1/bundle.json", "");
+    fixture.run(&format!("{APPLY} --force"));
+    let _sync = fixture.spawn(SYNC);
+    fixture.holds("live/conf", "two\n");
+}
+
+#[test]
+fn missing_key_missing_service_and_each_state_are_logged_once() {
+    let fixture = machine("first-day");
+    let _sync = fixture.spawn("unset RUST_LOG; exec rumormill sync shop/conf live --service typo");
+    fixture.wait_for_text("log", "the key does not exist");
+    fixture.run(&APPLY.replace("--service shop", "--service typo"));
+    fixture.wait_for_text("log", "trying");
+    let log = fixture.read("log");
+    for part in ["the key does not exist", "no instance of the service", "pending"] {
+        assert_eq!(log.matches(part).count(), 1, "{log}");
+    }
 }

@@ -147,3 +147,12 @@ fn render_that_waits_for_the_cpu_succeeds() {
         (stalled.len() >= 2).then_some(())
     });
 }
+
+#[test]
+fn error_has_no_control_characters() {
+    let fixture = machine("error-escapes");
+    fixture.write("src/site.j2", "{{ \x1b[31mRED }}");
+    for command in [APPLY, "rumormill render src/site.j2 -"] {
+        fixture.fails(command, 2, "{{ \u{fffd}[31mRED }}");
+    }
+}

@@ -6,6 +6,7 @@ pub(crate) mod recipes;
 pub(crate) mod firewall;
 pub(crate) mod full_disk;
 pub(crate) mod mounts;
+pub(crate) mod other_users;
 pub(crate) mod large;
 
 use crate::network::Network;

@@ -2,6 +2,7 @@
 
 use super::fleet::{wait_for_report, wait_for_response};
 use super::guide::{block, create_tokens, start_node, with_tokens};
+use crate::fixture::Fixture;
 use crate::network::{Machine, Network};
 use crate::{text, until};
 
@@ -67,6 +68,32 @@ pub(crate) fn traefik_serves_only_bundles_that_it_has_loaded() {
         spoil_files: |operator| operator.write("shop/typo.yaml", "http: {router: {}}"),
         refusal: "the service has not loaded revision refused",
     });
+}
+
+pub(crate) fn reload_revives_nginx_after_a_fatal_configuration() {
+    let fixture = Fixture::new("reload-nginx", "");
+    fixture.write("reload", include_str!("../../../../../deploy/reload-nginx"));
+    let reload = "sh reload nginx.pid";
+    let configure =
+        |text: &str| fixture.write("nginx.conf", &format!("{text} error_log stderr notice; events {{}}"));
+    fixture.fails(reload, 1, "nginx is not running");
+    configure("pid nginx.pid;");
+    let _nginx = fixture.spawn("exec nginx -p . -c nginx.conf -g 'daemon off;'");
+    fixture.wait_for_text("log", "start worker process ");
+
+    configure("pid nginx.pid; working_directory absent;");
+    fixture.run("kill -HUP $(cat nginx.pid)");
+    until("the workers to exit", || {
+        fixture.run("pgrep -P $(cat nginx.pid) || true").is_empty().then_some(())
+    });
+    configure("pid nginx.pid;");
+    fixture.run(reload);
+
+    configure("pid other.pid;");
+    fixture.fails(reload, 1, "nginx has removed nginx.pid");
+    configure("pid nginx.pid;");
+    fixture.run(reload);
+    fixture.holds("other.pid", "");
 }
 
 fn write_nginx_routes(operator: &Machine, port: u16) {

@@ -8,6 +8,7 @@ use super::missing::{self, MissingKey};
 use super::number::{self, LongNumber};
 use super::queries::{Query, Read, Reader, Response};
 use super::{filters, hints, lint, methods};
+use crate::support::output::replace_control_characters;
 use anyhow::anyhow;
 use minijinja::syntax::SyntaxConfig;
 use minijinja::value::{Rest, Serde, from_args};
@@ -25,6 +26,9 @@ const BUNDLED_FUEL: u64 = 10_000_000;
 
 /// Maximum output of the templates of a bundle.
 pub(crate) const BUNDLED_OUTPUT_BYTES_MAX: usize = 8 << 20;
+
+/// The functions whose results a leaf has only in part.
+const LISTING_FUNCTIONS: [&str; 5] = ["keys", "service", "services", "members", "owners"];
 
 /// A template, and the work to do with it.
 #[derive(Serialize, Deserialize)]
@@ -60,6 +64,8 @@ pub(super) struct Outcome {
     /// The output, or the message of an error in the template.
     pub(super) output: Result<String, String>,
     pub(super) warnings: Vec<String>,
+    /// For [`Task::Check`], whether the template calls one of the [`LISTING_FUNCTIONS`].
+    pub(super) has_listing: bool,
 }
 
 struct Engine<'a> {
@@ -104,12 +110,19 @@ struct SharedRenderPass(Arc<Mutex<RenderPass>>);
 impl Job {
     pub(super) fn run(&self, reader: &Reader) -> Outcome {
         let mut warnings = Vec::new();
+        let mut has_listing = false;
         let output = Engine::compile(self, reader).and_then(|engine| match self.task {
             Task::Compile => Ok(String::new()),
-            Task::Check => engine.check(&mut warnings).map(|()| String::new()),
+            Task::Check => {
+                let template = engine.environment.get_template(&self.name)?;
+                has_listing = LISTING_FUNCTIONS.iter().any(|name| lint::calls_function(&template, name));
+                engine.check(&mut warnings).map(|()| String::new())
+            }
             Task::Render { checks_text } => engine.render(checks_text, &mut warnings),
         });
-        Outcome { output: output.map_err(|error| error.to_string()), warnings }
+        // An error can quote the source, or a name that the template has computed.
+        let output = output.map_err(|error| replace_control_characters(&error.to_string()));
+        Outcome { output, warnings, has_listing }
     }
 }
 

@@ -52,20 +52,20 @@ impl Query {
         match self {
             Self::Key(key) => list_entries(data.entry(key)),
             Self::Keys(prefix) => list_entries(data.entries(prefix)),
-            Self::Service(name) => {
-                read_catalog(data, |catalog| select(name, catalog).iter().map(instance_to_json).collect())
-            }
-            Self::Services => {
-                read_catalog(data, |catalog| catalog.instances.iter().map(instance_to_json).collect())
-            }
+            Self::Service(name) => read_catalog(data.cluster(), |catalog| {
+                select(name, catalog).iter().map(instance_to_json).collect()
+            }),
+            Self::Services => read_catalog(data.cluster(), |catalog| {
+                catalog.instances.iter().map(instance_to_json).collect()
+            }),
             Self::Members => {
-                read_catalog(data, |catalog| catalog.members.iter().map(member_to_json).collect())
+                read_catalog(data.cluster(), |catalog| catalog.members.iter().map(member_to_json).collect())
             }
-            Self::Node => read_catalog(data, |catalog| {
+            Self::Node => read_catalog(data.cluster_for_own_member(), |catalog| {
                 catalog.members.iter().find(|member| member.is_self).map(member_to_json).into()
             }),
             Self::Owners { key, count } => {
-                read_catalog(data, |catalog| json!(owners(key, *count, &catalog.members)))
+                read_catalog(data.cluster(), |catalog| json!(owners(key, *count, &catalog.members)))
             }
         }
     }
@@ -86,8 +86,8 @@ fn list_entries<'a>(entries: impl IntoIterator<Item = &'a EntryView>) -> Respons
     Response::Entries(entries.into_iter().map(copy).collect())
 }
 
-fn read_catalog(data: &mut TemplateData, read: impl FnOnce(&Catalog) -> serde_json::Value) -> Response {
-    data.cluster().map_or(Response::NotLoaded, |catalog| Response::Cluster(read(catalog)))
+fn read_catalog(catalog: Option<&Catalog>, read: impl FnOnce(&Catalog) -> serde_json::Value) -> Response {
+    catalog.map_or(Response::NotLoaded, |catalog| Response::Cluster(read(catalog)))
 }
 
 /// Returns the instance fields that templates can read. Each is always present, so that none is undefined.

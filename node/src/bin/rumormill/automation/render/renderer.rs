@@ -134,7 +134,8 @@ impl<'a> Renderer<'a> {
         }
         match result {
             Ok(()) => {
-                self.reporter.record_success(&stamps, output_hash, self.consumer.is_staged());
+                let is_staged = self.consumer.is_staged();
+                self.reporter.record_success(&stamps, output_hash, is_staged, rendered.has_partial_data);
                 Ok(PassOutcome::UpToDate)
             }
             Err(error) => Ok(PassOutcome::Failed(error)),

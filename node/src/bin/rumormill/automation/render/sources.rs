@@ -7,7 +7,8 @@ use super::pause::{PauseSwitch, Paused};
 use super::pins::Pins;
 use crate::args::TargetNode;
 use crate::automation::consumer::UsedKeys;
-use crate::automation::subscription::{self, KeyMirror};
+use crate::automation::subscription::{self, ClusterView, KeyMirror};
+use anyhow::anyhow;
 use rumormill_agent::reserved::{is_reserved, is_within_watch};
 use rumormill_api::Catalog;
 use rumormill_api::exact::EntryView;
@@ -17,6 +18,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::sync::Notify;
 use tokio::task::{AbortHandle, JoinSet};
+use tracing::warn;
 
 /// Maximum number of key watches, each of which uses a connection. Above this limit, watches are merged by
 /// shortening their prefixes.
@@ -38,7 +40,7 @@ pub(super) struct TemplateData {
     staged_entry: Option<EntryView>,
     /// The register values that take precedence over the mirrors.
     pins: Pins,
-    cluster: Option<Catalog>,
+    cluster: Option<ClusterView>,
     reads: TemplateReads,
 }
 
@@ -46,6 +48,8 @@ pub(super) struct TemplateData {
 struct TemplateReads {
     used_keys: UsedKeys,
     has_read_cluster: bool,
+    /// Whether a read of the cluster concerns other nodes too.
+    has_listed_cluster: bool,
     has_read_unloaded_data: bool,
 }
 
@@ -104,9 +108,39 @@ impl TemplateData {
 
     /// Records a read of the members and services and returns them, or `None` if they are not loaded yet.
     pub(super) fn cluster(&mut self) -> Option<&Catalog> {
+        self.reads.has_listed_cluster = true;
+        self.cluster_for_own_member()
+    }
+
+    /// Like [`cluster`](Self::cluster), for a read that concerns no other node.
+    pub(super) fn cluster_for_own_member(&mut self) -> Option<&Catalog> {
         self.reads.has_read_cluster = true;
         self.reads.has_read_unloaded_data |= self.cluster.is_none();
-        self.cluster.as_ref()
+        Some(&self.cluster.as_ref()?.catalog)
+    }
+
+    /// Returns a used key or prefix of which the node sends nothing. The node would refuse a watch of it, but not a wider one.
+    fn find_forbidden<'a>(&self, used: &'a UsedKeys) -> Option<&'a String> {
+        let includes_any =
+            |prefix| self.mirror_covering(prefix).is_some_and(|mirror| mirror.includes_any(prefix));
+        let key = used.keys.iter().find(|key| !self.includes_all(key));
+        key.or_else(|| used.prefixes.iter().find(|prefix| !includes_any(prefix)))
+    }
+
+    /// Describes a listing of which the node sends only a part.
+    fn describe_partial_listing(&self, reads: &TemplateReads) -> Option<String> {
+        if reads.has_listed_cluster && self.cluster.as_ref().is_some_and(|cluster| cluster.is_partial) {
+            return Some(
+                "a template lists services or members, but the node is a leaf, which knows only itself"
+                    .to_owned(),
+            );
+        }
+        let prefix = reads.used_keys.prefixes.iter().find(|prefix| !self.includes_all(prefix))?;
+        Some(format!("keys({prefix:?}) omits the keys outside the token's scope or the leaf's grant"))
+    }
+
+    fn includes_all(&self, prefix: &str) -> bool {
+        self.mirror_covering(prefix).is_some_and(|mirror| mirror.includes_all(prefix))
     }
 }
 
@@ -115,6 +149,8 @@ pub(crate) struct Rendered<T = String> {
     /// The output, or an error in the template.
     pub(crate) output: anyhow::Result<T>,
     pub(super) used_keys: UsedKeys,
+    /// Whether the template lists keys, services or members, of which the node sends only a part.
+    pub(crate) has_partial_data: bool,
 }
 
 pub(crate) struct TemplateSources {
@@ -124,6 +160,8 @@ pub(crate) struct TemplateSources {
     pause_switch: PauseSwitch,
     watches_by_prefix: BTreeMap<String, AbortHandle>,
     watches_cluster: bool,
+    /// Whether the latest render had partial data, which has then been logged.
+    had_partial_data: bool,
     /// The entry that the staged value replaces. It remains available if the key is deleted or overwritten.
     replaced_entry: Option<EntryView>,
 }
@@ -137,6 +175,7 @@ impl TemplateSources {
             pause_switch: PauseSwitch::default(),
             watches_by_prefix: BTreeMap::new(),
             watches_cluster: false,
+            had_partial_data: false,
             replaced_entry: None,
         }
     }
@@ -179,11 +218,11 @@ impl TemplateSources {
 
     /// Like [`render_if_loaded`](Self::render_if_loaded), for a render that has already run.
     pub(crate) fn finish_render<T>(&mut self, output: anyhow::Result<T>) -> Option<Rendered<T>> {
-        let TemplateReads { used_keys, has_read_cluster, has_read_unloaded_data } =
-            std::mem::take(&mut self.data.lock().reads);
-        if !has_read_unloaded_data {
-            return Some(Rendered { output, used_keys });
+        let reads = std::mem::take(&mut self.data.lock().reads);
+        if !reads.has_read_unloaded_data {
+            return Some(self.check_access(output, reads));
         }
+        let TemplateReads { used_keys, has_read_cluster, .. } = reads;
         let mut prefixes = &used_keys.keys | &used_keys.prefixes;
         prefixes.extend(self.watches_by_prefix.keys().cloned());
         self.watch_prefixes(covering_prefixes(&prefixes, WATCHES_MAX));
@@ -292,6 +331,23 @@ impl TemplateSources {
         self.watch_prefixes(
             watched.filter(|prefix| reads.iter().any(|read| is_within_watch(read, prefix))).collect(),
         );
+    }
+
+    /// Fails a render that has read a forbidden key, and marks one with a partial listing.
+    fn check_access<T>(&mut self, mut output: anyhow::Result<T>, reads: TemplateReads) -> Rendered<T> {
+        let data = self.data.lock();
+        let partial_listing = data.describe_partial_listing(&reads);
+        if let Some(name) = data.find_forbidden(&reads.used_keys) {
+            output = Err(anyhow!(
+                "a template reads {name:?}, which is outside the token's scope or the leaf's grant; add a prefix for it"
+            ));
+        } else if let Some(description) = &partial_listing
+            && !self.had_partial_data
+        {
+            warn!(target: "rumormill::render", "{description}; the output may be incomplete");
+        }
+        self.had_partial_data = partial_listing.is_some();
+        Rendered { output, used_keys: reads.used_keys, has_partial_data: partial_listing.is_some() }
     }
 
     /// Starts and stops watches so that exactly `prefixes` are watched.

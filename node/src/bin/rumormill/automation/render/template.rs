@@ -91,14 +91,18 @@ impl Template {
 }
 
 /// Fails if a template from a bundle would fail on every machine. Prints a warning for each other likely mistake.
-pub(crate) fn check_syntax(name: &str, source: &[u8]) -> anyhow::Result<()> {
+///
+/// Returns `true` if the template may list keys, services or members.
+pub(crate) fn check_syntax(name: &str, source: &[u8]) -> anyhow::Result<bool> {
     let template = Template::from_bundle(name, source, "", &[], &SharedTemplateData::default())?;
     let mut process = TemplateProcess::default();
     template.compile_in(&mut process)?;
     let outcome = match template.run(Task::Check, &mut process) {
         Ok(outcome) => outcome,
         // The limits of this process can be lower than those of a machine.
-        Err(error) => Outcome { output: Ok(String::new()), warnings: vec![error.to_string()] },
+        Err(error) => {
+            Outcome { output: Ok(String::new()), warnings: vec![error.to_string()], has_listing: true }
+        }
     };
     outcome.output.map_err(ExitError::usage)?;
     for message in outcome.warnings.iter().take(PRINTED_WARNINGS_MAX) {
@@ -107,7 +111,7 @@ pub(crate) fn check_syntax(name: &str, source: &[u8]) -> anyhow::Result<()> {
     if outcome.warnings.len() > PRINTED_WARNINGS_MAX {
         eprintln!("warning: {name} has {} unknown names in total", outcome.warnings.len());
     }
-    Ok(())
+    Ok(outcome.has_listing)
 }
 
 /// Returns a reader of `data` that logs the likely mistakes in the queries of the template `source`.

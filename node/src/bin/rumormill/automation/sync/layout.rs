@@ -13,13 +13,14 @@
 //!
 //! A switch only renames, so it needs no space on the disk. Each release has spare copies of its links for that purpose.
 
-use super::tree::create_directory;
+use super::tree::{Manifest, create_directory};
 use crate::os::files::create_symlink;
 use crate::os::mounts::{self, MountedPath};
 use crate::os::working_directories::{Server, find_servers_below};
 use crate::support::locked_file::hidden_sibling;
 use anyhow::{Context, bail, ensure};
 use rumormill_disk::sync_directory;
+use std::collections::BTreeSet;
 use std::ffi::{OsStr, OsString};
 use std::fs;
 use std::io::{self, ErrorKind};
@@ -177,13 +178,21 @@ impl Layout {
         Ok(())
     }
 
-    /// Returns an entry of the kept directory that another program has added, replaced or removed.
-    pub(super) fn find_changed_entry(&self, number: u64) -> io::Result<Option<PathBuf>> {
+    /// Returns a link of the kept directory that another program has replaced or removed.
+    pub(super) fn find_changed_entry(&self, expected: &Manifest) -> Option<PathBuf> {
+        if !self.keeps_directory {
+            return None;
+        }
+        let names: BTreeSet<_> = expected.paths().filter_map(|path| path.iter().next()).collect();
+        names.into_iter().find(|name| !self.is_entry_link(name)).map(PathBuf::from)
+    }
+
+    /// Returns an entry that another program has added to the kept directory.
+    pub(super) fn find_added_entry(&self, expected: &Manifest) -> io::Result<Option<PathBuf>> {
         if !self.keeps_directory {
             return Ok(None);
         }
-        let removed = list_names(&self.files(number))?.into_iter().filter(|name| !self.is_entry_link(name));
-        Ok(self.foreign_entries()?.into_iter().chain(removed).next().map(PathBuf::from))
+        Ok(self.foreign_entries()?.into_iter().map(PathBuf::from).find(|name| !expected.contains(name)))
     }
 
     /// Fails if a mount or a server holds a directory that the release `active` has replaced, and so cannot see its files.
@@ -228,7 +237,11 @@ impl Layout {
         // An editor replaces a link with a file. That edit belongs to the old release, and returns with its restore.
         for name in self.foreign_entries()? {
             let owner = linked.unwrap_or(number);
-            replace_entry(&self.path.join(&name), &self.files(owner).join(&name))?;
+            let moved = replace_entry(&self.path.join(&name), &self.files(owner).join(&name));
+            // The directory of another user cannot be moved. It can stay unless the release needs its name.
+            if inside.join(&name).symlink_metadata().is_ok() {
+                moved?;
+            }
         }
         let spares = self.release_directory(number).join(SPARE_ENTRIES);
         for name in list_names(&inside)?.into_iter().filter(|name| !self.is_entry_link(name)) {

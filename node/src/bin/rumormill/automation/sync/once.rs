@@ -18,6 +18,7 @@ use rumormill_api::exact::EntryView;
 use rumormill_api::inventory::MachineCause;
 use rumormill_node::archive::Contents;
 use rumormill_node::client::key_path;
+use std::collections::BTreeSet;
 use std::future::pending;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -44,11 +45,11 @@ pub(super) async fn install(
         fetch_contents(bundle, Fetcher::new(&args.key, &args.target, Arc::clone(releases))).await?;
     let rendered = BundleRenderer::new(bundle, contents, args)?.render(Pins::default()).await?;
     releases.layout.check_paths(rendered.contents.entries().keys())?;
-    releases.write(&release, &rendered).context("failed to write the files")?;
+    releases.write(&release, &rendered, None).context("failed to write the files")?;
     let mut runner = CommandRunner::new(None, Some(args.command_timeout_ms))?;
     if let Some(program) = check_command(&release, releases, args) {
         runner.run(program, "", None, &Unsupervised).await.context("the check failed")?;
-        releases.record_checked_files(*number)?;
+        releases.record_checked_files(*number, &BTreeSet::new())?;
     }
     releases.switch(*number).context("failed to switch the link")?;
     info!(target: "rumormill::sync", revision = bundle.fields.revision, "switched the directory");

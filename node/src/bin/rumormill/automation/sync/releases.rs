@@ -14,7 +14,7 @@
 //! | `N/link`, `N/links` | The spare links of the [layout](super::layout) |
 
 use super::layout::Layout;
-use super::tree::{Fingerprint, Manifest, create_directory, write_tree};
+use super::tree::{Fingerprint, Manifest, create_directory, list_files, remove_tree, write_tree};
 use crate::args::SyncArgs;
 use crate::automation::render::pins::Pins;
 use crate::os::files::{create_private_file, mode_of};
@@ -29,10 +29,12 @@ use rumormill_node::archive::Contents;
 use rumormill_node::draft::{Draft, PRIVATE};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
+use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use tracing::warn;
 
 const JOURNAL: &str = "journal.json";
 const RESERVE: &str = "reserve";
@@ -51,14 +53,17 @@ const RESERVE_MARGIN_BYTES: u64 = 4_096;
 pub(super) struct Releases {
     pub(super) layout: Layout,
     mode: u32,
+    /// Whether `--check` runs. It could write to a file that a new release shares with the active one.
+    has_check: bool,
     journal_file: Mutex<LockedFile>,
     /// It saves reading the files again while their metadata is unchanged.
-    last_comparison: Mutex<Option<Comparison>>,
+    last_comparison: Mutex<Option<Arc<Comparison>>>,
 }
 
 /// The result of comparing a release with its manifest.
 struct Comparison {
-    fingerprint: Fingerprint,
+    expected: Manifest,
+    fingerprint: Option<Fingerprint>,
     changed_path: Option<PathBuf>,
 }
 
@@ -83,7 +88,8 @@ impl Releases {
         sync_directory(&layout.path().with_file_name("."))?;
         // A kill during a switch can leave dangling links, with which the first reload would fail. The cleanup reports an error.
         let _ = layout.tidy();
-        Ok(Self { layout, mode: args.mode, journal_file, last_comparison: Mutex::default() })
+        let has_check = args.check_command.is_some();
+        Ok(Self { layout, mode: args.mode, has_check, journal_file, last_comparison: Mutex::default() })
     }
 
     /// Runs `work` on another thread, so that a slow disk does not delay the poller.
@@ -100,7 +106,7 @@ impl Releases {
     }
 
     pub(super) fn read_all(&self) -> anyhow::Result<StoredReleases> {
-        let journal: Journal = read_json(&self.journal_path())?.unwrap_or_default();
+        let journal = self.read_journal()?;
         let named = journal.good_release.max(journal.previous_release).unwrap_or(0);
         Ok(StoredReleases {
             good: self.read_release(journal.good_release)?,
@@ -142,17 +148,27 @@ impl Releases {
         Ok(())
     }
 
-    /// Writes a new release.
-    pub(super) fn write(&self, release: &Release, rendered: &RenderedBundle) -> anyhow::Result<()> {
+    /// Writes a new release. It can share unchanged files with the release that it `replaces`.
+    pub(super) fn write(
+        &self,
+        release: &Release,
+        rendered: &RenderedBundle,
+        replaces: Option<u64>,
+    ) -> anyhow::Result<()> {
         let directory = self.layout.release_directory(release.number);
         if directory.exists() {
             fs::remove_dir_all(&directory)?;
         }
-        self.complete(release, rendered)
+        self.complete(release, rendered, replaces)
     }
 
     /// Writes the parts of a release that do not exist.
-    pub(super) fn complete(&self, release: &Release, rendered: &RenderedBundle) -> anyhow::Result<()> {
+    pub(super) fn complete(
+        &self,
+        release: &Release,
+        rendered: &RenderedBundle,
+        replaces: Option<u64>,
+    ) -> anyhow::Result<()> {
         let number = release.number;
         let directory = self.layout.release_directory(number);
         self.recreate_store()?;
@@ -167,7 +183,8 @@ impl Releases {
             for leftover in [&unfinished, &directory.join(RETIRED)].into_iter().filter(|path| path.exists()) {
                 fs::remove_dir_all(leftover)?;
             }
-            write_tree(&rendered.contents, self.mode, &unfinished)?;
+            let shared = if self.has_check { None } else { replaces.map(|number| self.layout.files(number)) };
+            write_tree(&rendered.contents, self.mode, &unfinished, shared.as_deref())?;
             fs::rename(unfinished, self.layout.files(number))?;
         }
         if !directory.join(MANIFEST).exists() {
@@ -178,7 +195,8 @@ impl Releases {
             write_json(&directory.join(MANIFEST), &Manifest::new(&rendered.contents, self.mode))?;
         }
         if manifest_of(&release.bundle).is_some() && !directory.join(SOURCE).exists() {
-            write_source(&directory.join(SOURCE), &rendered.source)?;
+            let shared = replaces.map(|number| self.layout.release_directory(number).join(SOURCE));
+            write_source(&directory.join(SOURCE), &rendered.source, shared.as_deref())?;
         }
         write_private(&directory.join(BUNDLE), &release.bundle.to_json())?;
         Ok(sync_directory(self.layout.store())?)
@@ -191,7 +209,7 @@ impl Releases {
             if release.bundle.fields.archive != bundle.fields.archive {
                 return None;
             }
-            Contents::load(File::open(self.layout.release_directory(number).join(SOURCE)).ok()?).ok()
+            load_source(&self.layout.release_directory(number).join(SOURCE))
         })
     }
 
@@ -201,13 +219,13 @@ impl Releases {
             && [BUNDLE, MANIFEST].iter().all(|name| directory.join(name).exists())
     }
 
-    /// Records the files that `--check` has written, so that they do not count as edits.
-    pub(super) fn record_checked_files(&self, number: u64) -> anyhow::Result<()> {
-        let files = self.layout.files(number);
-        if self.expected_files(number)?.find_change(&files)?.is_none() {
+    /// Records the files that `--check` has written, so that they do not count as edits. Those in `added` preceded it.
+    pub(super) fn record_checked_files(&self, number: u64, added: &BTreeSet<PathBuf>) -> anyhow::Result<()> {
+        let checked = Manifest::scan(&self.layout.files(number), added)?;
+        if checked == self.expected_files(number)? {
             return Ok(());
         }
-        write_json(&self.layout.release_directory(number).join(CHECKED_MANIFEST), &Manifest::scan(&files)?)
+        write_json(&self.layout.release_directory(number).join(CHECKED_MANIFEST), &checked)
     }
 
     /// Makes a release the active one.
@@ -225,7 +243,7 @@ impl Releases {
     pub(super) fn reinstate(&self, number: u64) -> anyhow::Result<()> {
         let retired = self.layout.release_directory(number).join(RETIRED);
         if retired.is_dir() {
-            move_files(&retired, &self.layout.files(number))?;
+            move_files(&retired, &self.layout.files(number), &|_| true)?;
         }
         Ok(())
     }
@@ -234,18 +252,31 @@ impl Releases {
     pub(super) fn retire_all_but(&self, used: &[u64]) -> anyhow::Result<()> {
         for number in self.inactive_releases_but(used)? {
             let files = self.layout.files(number);
-            if files.is_dir() {
-                move_files(&files, &self.layout.release_directory(number).join(RETIRED))?;
+            let directory = self.layout.release_directory(number);
+            // Without its bundle, a directory is unfinished, or has only the files that could not be removed.
+            if !directory.join(BUNDLE).exists() || !files.is_dir() || list_files(&files)?.is_empty() {
+                continue;
             }
+            // Added files stay, because they can belong to another user.
+            let expected = self.expected_files(number).ok();
+            let is_own = |path: &Path| {
+                let relative = path.strip_prefix(&files).expect("only entries of the directory are moved");
+                expected.as_ref().is_none_or(|expected| expected.contains(relative))
+            };
+            move_files(&files, &directory.join(RETIRED), &is_own)?;
         }
         Ok(())
     }
 
+    /// Removes as much of the other releases as possible, and returns the first error.
     pub(super) fn remove_all_but(&self, kept: &[u64]) -> anyhow::Result<()> {
+        let mut result = Ok(());
         for number in self.inactive_releases_but(kept)? {
-            fs::remove_dir_all(self.layout.release_directory(number))?;
+            let directory = self.layout.release_directory(number);
+            let removed = remove_tree(&directory).with_context(|| directory.display().to_string());
+            result = result.and(removed);
         }
-        Ok(())
+        result
     }
 
     /// Returns `true` if the release was written from `contents`, with the present `--mode`.
@@ -267,28 +298,48 @@ impl Releases {
     /// Fails unless the link points to the release, and its files are unchanged.
     pub(super) fn verify_active(&self, number: u64) -> anyhow::Result<()> {
         ensure!(self.layout.linked_release()? == Some(number), "another program has changed the link");
-        if let Some(path) = self.layout.find_changed_entry(number)? {
-            bail!("another program has changed {path:?}");
-        }
-        self.verify_files(number)
+        let comparison = self.compare(number)?;
+        require_no_change(self.layout.find_changed_entry(&comparison.expected).as_deref())?;
+        require_no_change(comparison.changed_path.as_deref())
     }
 
     pub(super) fn verify_files(&self, number: u64) -> anyhow::Result<()> {
-        match self.find_change(number)? {
-            Some(path) => bail!("another program has changed {path:?}"),
-            None => Ok(()),
-        }
+        require_no_change(self.compare(number)?.changed_path.as_deref())
     }
 
-    fn find_change(&self, number: u64) -> anyhow::Result<Option<PathBuf>> {
-        let fingerprint = Fingerprint::of(&self.layout.release_directory(number));
-        let mut last = self.last_comparison.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(last) = last.as_ref().filter(|last| Some(last.fingerprint) == fingerprint) {
-            return Ok(last.changed_path.clone());
+    /// Returns the relative paths of the files that other programs have added to a release.
+    pub(super) fn added_files(&self, number: u64) -> anyhow::Result<BTreeSet<PathBuf>> {
+        let expected = &self.compare(number)?.expected;
+        let mut added = list_files(&self.layout.files(number))?;
+        added.retain(|path| !expected.contains(path));
+        if self.layout.linked_release().is_ok_and(|linked| linked == Some(number)) {
+            added.extend(self.layout.find_added_entry(expected)?);
         }
-        let changed_path = self.expected_files(number)?.find_change(&self.layout.files(number))?;
-        *last = fingerprint.map(|fingerprint| Comparison { fingerprint, changed_path: changed_path.clone() });
-        Ok(changed_path)
+        Ok(added)
+    }
+
+    fn compare(&self, number: u64) -> anyhow::Result<Arc<Comparison>> {
+        let mut last = self.last_comparison.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(last) = &*last
+            && last.fingerprint.is_some()
+            && last.fingerprint == self.fingerprint(number, &last.expected)
+        {
+            return Ok(Arc::clone(last));
+        }
+        let expected = self.expected_files(number)?;
+        let fingerprint = self.fingerprint(number, &expected);
+        let changed_path = expected.find_change(&self.layout.files(number));
+        let comparison = Arc::new(Comparison { expected, fingerprint, changed_path });
+        *last = Some(Arc::clone(&comparison));
+        Ok(comparison)
+    }
+
+    /// Returns a fingerprint that omits added files, because a service may write those constantly.
+    fn fingerprint(&self, number: u64, expected: &Manifest) -> Option<Fingerprint> {
+        let files = self.layout.files(number);
+        let manifests =
+            [MANIFEST, CHECKED_MANIFEST].map(|name| self.layout.release_directory(number).join(name));
+        Fingerprint::of(expected.paths().map(|path| files.join(path)).chain(manifests))
     }
 
     fn inactive_releases_but(&self, excepted: &[u64]) -> anyhow::Result<Vec<u64>> {
@@ -302,12 +353,28 @@ impl Releases {
         self.layout.store().join(JOURNAL)
     }
 
-    /// Returns `None` if the release has been removed.
+    fn read_journal(&self) -> anyhow::Result<Journal> {
+        let path = self.journal_path();
+        let Some(bytes) = read_if_present(&path)? else { return Ok(Journal::default()) };
+        match serde_json::from_slice(&bytes) {
+            Ok(journal) => Ok(journal),
+            Err(error) => {
+                warn!(target: "rumormill::sync", %error, "{}; the linked files are now the good ones, and the results of earlier trials are lost", damaged(&path));
+                Ok(Journal::after_damage(self.layout.linked_release()?))
+            }
+        }
+    }
+
+    /// Returns `None` if the release has been removed or damaged.
     fn read_release(&self, number: Option<u64>) -> anyhow::Result<Option<Release>> {
         let Some(number) = number else { return Ok(None) };
         let path = self.layout.release_directory(number).join(BUNDLE);
-        let Some(text) = read_if_present(&path)? else { return Ok(None) };
-        Ok(Some(Release { number, bundle: Bundle::parse(&text).with_context(|| damaged(&path))? }))
+        let Some(bytes) = read_if_present(&path)? else { return Ok(None) };
+        let Some(bundle) = str::from_utf8(&bytes).ok().and_then(Bundle::parse) else {
+            warn!(target: "rumormill::sync", "{}; that release cannot be restored", damaged(&path));
+            return Ok(None);
+        };
+        Ok(Some(Release { number, bundle }))
     }
 
     fn expected_files(&self, number: u64) -> anyhow::Result<Manifest> {
@@ -316,6 +383,13 @@ impl Releases {
             Some(checked) => Ok(checked),
             None => read_json(&directory.join(MANIFEST))?.context("another program has removed the manifest"),
         }
+    }
+}
+
+fn require_no_change(changed_path: Option<&Path>) -> anyhow::Result<()> {
+    match changed_path {
+        Some(path) => bail!("another program has changed {path:?}"),
+        None => Ok(()),
     }
 }
 
@@ -338,9 +412,10 @@ fn create_store(store: &Path) -> anyhow::Result<bool> {
     }
 }
 
-/// Moves all files and links below `from` to the same paths below `to`, durably. The directories stay.
-fn move_files(from: &Path, to: &Path) -> io::Result<()> {
-    let entries = fs::read_dir(from)?.collect::<io::Result<Vec<_>>>()?;
+/// Moves the selected files and links below `from` to the same paths below `to`, durably. The directories stay.
+fn move_files(from: &Path, to: &Path, is_selected: &dyn Fn(&Path) -> bool) -> io::Result<()> {
+    let mut entries = fs::read_dir(from)?.collect::<io::Result<Vec<_>>>()?;
+    entries.retain(|entry| is_selected(&entry.path()));
     if !entries.is_empty() && !to.is_dir() {
         create_directory(to, mode_of(&from.metadata()?) & 0o644)?;
         sync_directory(&to.with_file_name("."))?;
@@ -349,7 +424,7 @@ fn move_files(from: &Path, to: &Path) -> io::Result<()> {
     for entry in entries {
         let destination = to.join(entry.file_name());
         if entry.file_type()?.is_dir() {
-            move_files(&entry.path(), &destination)?;
+            move_files(&entry.path(), &destination, is_selected)?;
         } else {
             fs::rename(entry.path(), destination)?;
             has_moved = true;
@@ -370,17 +445,17 @@ fn remove_if_present(path: &Path) -> io::Result<()> {
 }
 
 fn read_json<T: DeserializeOwned>(path: &Path) -> anyhow::Result<Option<T>> {
-    let Some(text) = read_if_present(path)? else { return Ok(None) };
-    serde_json::from_str(&text).with_context(|| damaged(path))
+    let Some(bytes) = read_if_present(path)? else { return Ok(None) };
+    serde_json::from_slice(&bytes).with_context(|| damaged(path))
 }
 
 fn write_json(path: &Path, value: &impl Serialize) -> anyhow::Result<()> {
     write_private(path, &serde_json::to_string(value)?)
 }
 
-fn read_if_present(path: &Path) -> anyhow::Result<Option<String>> {
-    match fs::read_to_string(path) {
-        Ok(text) => Ok(Some(text)),
+fn read_if_present(path: &Path) -> anyhow::Result<Option<Vec<u8>>> {
+    match fs::read(path) {
+        Ok(bytes) => Ok(Some(bytes)),
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
         Err(error) => Err(error).with_context(|| format!("failed to read {}", path.display())),
     }
@@ -392,7 +467,18 @@ fn write_private(path: &Path, text: &str) -> anyhow::Result<()> {
     written.with_context(|| format!("failed to write {}", path.display()))
 }
 
-fn write_source(path: &Path, contents: &Contents) -> io::Result<()> {
+fn load_source(path: &Path) -> Option<Contents> {
+    Contents::load(File::open(path).ok()?).ok()
+}
+
+/// Writes an archive, unless it can be a hard link to the undamaged copy at `shared`.
+fn write_source(path: &Path, contents: &Contents, shared: Option<&Path>) -> io::Result<()> {
+    if let Some(shared) = shared
+        && load_source(shared).is_some()
+        && fs::hard_link(shared, path).is_ok()
+    {
+        return Ok(());
+    }
     let unfinished = hidden_sibling(path, "new");
     remove_if_present(&unfinished)?;
     let file = create_private_file(&unfinished)?;
@@ -402,5 +488,5 @@ fn write_source(path: &Path, contents: &Contents) -> io::Result<()> {
 }
 
 fn damaged(path: &Path) -> String {
-    format!("{} is damaged; remove it to start again without a good bundle", path.display())
+    format!("{} is damaged", path.display())
 }

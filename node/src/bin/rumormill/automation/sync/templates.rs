@@ -40,6 +40,7 @@ pub(super) struct Preview {
     /// `None` if a template fails.
     pub(super) contents: Option<Contents>,
     pub(super) pins: Pins,
+    pub(super) has_partial_data: bool,
 }
 
 struct Output {
@@ -90,12 +91,13 @@ impl BundleRenderer {
     /// Like [`render`](Self::render), but returns `None` instead of waiting for data.
     pub(super) async fn preview(&mut self, pins: Pins) -> Option<Preview> {
         if self.has_failed_watch {
-            return Some(Preview { contents: None, pins });
+            return Some(Preview { contents: None, pins, has_partial_data: false });
         }
         self.sources.set_pins(pins);
         let rendered = self.render_if_loaded().await?;
         Some(Preview {
             pins: self.pin(&rendered),
+            has_partial_data: rendered.has_partial_data,
             contents: rendered.output.ok().map(|output| output.contents),
         })
     }

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::io::{self, Write};
+use std::ops::Bound;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use xxhash_rust::xxh3::{Xxh3, xxh3_64};
@@ -14,7 +15,7 @@ use xxhash_rust::xxh3::{Xxh3, xxh3_64};
 /// The coarsest resolution of the times in a file system.
 const TIME_RESOLUTION: Duration = Duration::from_secs(2);
 
-/// A hash of the metadata of all files below a directory. Any write to one of them changes it.
+/// A hash of the metadata of some files. Any write to one of them changes it.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) struct Fingerprint(u64);
 
@@ -46,10 +47,10 @@ impl Manifest {
         Self(files)
     }
 
-    /// Records the present state of the files below `root`.
-    pub(super) fn scan(root: &Path) -> io::Result<Self> {
+    /// Records the present state of the files below `root`, except those in `omitted`.
+    pub(super) fn scan(root: &Path, omitted: &BTreeSet<PathBuf>) -> io::Result<Self> {
         let mut files = BTreeMap::new();
-        for path in list_files(root)? {
+        for path in &list_files(root)? - omitted {
             let file = root.join(&path);
             let metadata = file.symlink_metadata()?;
             let expected = if metadata.is_symlink() {
@@ -68,25 +69,34 @@ impl Manifest {
         Ok(Self(files))
     }
 
-    /// Returns the relative path of a file below `root` that has been added, changed or removed.
-    pub(super) fn find_change(&self, root: &Path) -> io::Result<Option<PathBuf>> {
-        if let Some(added) = list_files(root)?.into_iter().find(|path| !self.0.contains_key(path)) {
-            return Ok(Some(added));
-        }
-        let changed =
-            self.0.iter().find(|(path, expected)| !expected.matches(&root.join(path)).unwrap_or(false));
-        Ok(changed.map(|(path, _)| path.clone()))
+    pub(super) fn paths(&self) -> impl Iterator<Item = &PathBuf> {
+        self.0.keys()
+    }
+
+    /// Returns `true` if `path` is one of the files, or one of their directories.
+    pub(super) fn contains(&self, path: &Path) -> bool {
+        let mut following = self.0.range::<Path, _>((Bound::Included(path), Bound::Unbounded));
+        following.next().is_some_and(|(file, _)| file.starts_with(path))
+    }
+
+    /// Returns the relative path of a file below `root` that has been changed or removed.
+    pub(super) fn find_change(&self, root: &Path) -> Option<PathBuf> {
+        self.paths().find(|path| !self.is_intact(path, root)).cloned()
+    }
+
+    /// Returns `true` if the file at `path` below `root` has its expected state.
+    fn is_intact(&self, path: &Path, root: &Path) -> bool {
+        self.0.get(path).is_some_and(|expected| expected.matches(&root.join(path)).unwrap_or(false))
     }
 }
 
 impl Fingerprint {
-    /// Returns `None` after an error, or if a file has changed so recently that another write could keep its time.
-    pub(super) fn of(root: &Path) -> Option<Self> {
+    /// Returns `None` if a file has changed so recently that another write could keep its time.
+    pub(super) fn of(files: impl Iterator<Item = PathBuf>) -> Option<Self> {
         let now = SystemTime::now().duration_since(UNIX_EPOCH).ok()?;
         let mut hash = Xxh3::new();
-        for path in list_files(root).ok()? {
-            let file = root.join(path);
-            let metadata = file.symlink_metadata().ok()?;
+        for file in files {
+            let Ok(metadata) = file.symlink_metadata() else { continue };
             let stamp = change_stamp(&metadata)?;
             if stamp.changed_at.abs_diff(now) <= TIME_RESOLUTION {
                 return None;
@@ -113,22 +123,45 @@ impl Expected {
     }
 }
 
-/// Returns the relative paths of all entries below `root` that are not directories.
-fn list_files(root: &Path) -> io::Result<Vec<PathBuf>> {
+/// Returns the relative paths of all entries below `root` that are not directories. A subdirectory that cannot be read,
+/// such as one of another user, counts as a file.
+pub(super) fn list_files(root: &Path) -> io::Result<BTreeSet<PathBuf>> {
     let mut files = Vec::new();
     let mut directories = vec![PathBuf::new()];
     while let Some(directory) = directories.pop() {
-        for entry in fs::read_dir(root.join(&directory))? {
+        let entries = fs::read_dir(root.join(&directory));
+        if entries.is_err() && !directory.as_os_str().is_empty() {
+            files.push(directory);
+            continue;
+        }
+        for entry in entries? {
             let entry = entry?;
             let list = if entry.file_type()?.is_dir() { &mut directories } else { &mut files };
             list.push(directory.join(entry.file_name()));
         }
     }
-    Ok(files)
+    Ok(files.into_iter().collect())
 }
 
-/// Creates `root` with `contents`, durably.
-pub(super) fn write_tree(contents: &Contents, mode: u32, root: &Path) -> io::Result<()> {
+/// Removes a directory. Unlike [`fs::remove_dir_all`], it continues after an entry that it may not remove.
+pub(super) fn remove_tree(root: &Path) -> io::Result<()> {
+    let result = fs::remove_dir_all(root);
+    if result.is_err() {
+        for path in list_files(root)? {
+            let _ = fs::remove_file(root.join(path));
+        }
+    }
+    result
+}
+
+/// Creates `root` with `contents`, durably. A file that is equal in the directory `shared` becomes a hard link, if possible.
+pub(super) fn write_tree(
+    contents: &Contents,
+    mode: u32,
+    root: &Path,
+    shared: Option<&Path>,
+) -> io::Result<()> {
+    let manifest = Manifest::new(contents, mode);
     let parents = contents.entries().keys().flat_map(|path| Path::new(path).ancestors().skip(1));
     let directories: BTreeSet<PathBuf> =
         parents.map(|parent| root.join(parent)).chain([root.to_owned()]).collect();
@@ -140,6 +173,12 @@ pub(super) fn write_tree(contents: &Contents, mode: u32, root: &Path) -> io::Res
         match entry {
             Entry::Link { target } => create_symlink(Path::new(target), &root.join(path))?,
             Entry::File { bytes, is_executable, marks } => {
+                if let Some(shared) = shared
+                    && manifest.is_intact(Path::new(path), shared)
+                    && fs::hard_link(shared.join(path), root.join(path)).is_ok()
+                {
+                    continue;
+                }
                 // A reader that opened the file before a change of its mode would keep its access.
                 let mut file = create_private_file(&root.join(path))?;
                 file.set_permissions(permissions_from_mode(file_mode(mode, *is_executable, *marks))?)?;

@@ -4,6 +4,7 @@ use super::releases::Releases;
 use super::shared::SharedState;
 use crate::automation::consumer::inventory::INSPECTION_INTERVAL;
 use rumormill_agent::rollouts::OLD_FILES_ADVICE;
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Instant;
 use tracing::warn;
@@ -13,6 +14,7 @@ pub(super) struct Upkeep<'a> {
     releases: Arc<Releases>,
     inspected_at: Instant,
     is_modified: bool,
+    has_added_files: bool,
     has_failed_cleanup: bool,
     mounts: Mounts,
 }
@@ -34,6 +36,8 @@ struct Inspection {
     incomplete: Vec<u64>,
     /// Describes an edit of the active release.
     edit: Option<anyhow::Error>,
+    /// One of the files that have been added to the active release.
+    added_path: Option<PathBuf>,
 }
 
 impl<'a> Upkeep<'a> {
@@ -43,6 +47,7 @@ impl<'a> Upkeep<'a> {
             releases,
             inspected_at: Instant::now(),
             is_modified: false,
+            has_added_files: false,
             has_failed_cleanup: false,
             mounts: Mounts::Unchecked,
         }
@@ -70,15 +75,24 @@ impl<'a> Upkeep<'a> {
         let active = self.state.read().active().map(|release| release.number);
         let inspection =
             self.releases.on_disk(move |releases| Ok(Inspection::of(releases, used, active))).await;
-        let Ok(Inspection { has_journal, has_link, incomplete, edit }) = inspection else { return };
+        let Ok(Inspection { has_journal, has_link, incomplete, edit, added_path }) = inspection else {
+            return;
+        };
         if let Some(edit) = &edit
             && !self.is_modified
         {
             warn!(target: "rumormill::sync", "{edit:#}; `rumormill deploy apply --retry` replaces the files");
         }
         self.is_modified = edit.is_some();
+        if let Some(path) = &added_path
+            && !self.has_added_files
+        {
+            warn!(target: "rumormill::sync", "another program has added {path:?}; the next update does not keep it");
+        }
+        self.has_added_files = added_path.is_some();
         self.state.modify(|state, _| {
             state.set_modified(self.is_modified);
+            state.set_added_files(self.has_added_files);
             if !has_journal {
                 state.handle_missing_journal();
             }
@@ -114,8 +128,9 @@ impl<'a> Upkeep<'a> {
         let used = self.state.read().used_releases();
         let result = self.releases.on_disk(move |releases| {
             releases.layout.tidy()?;
-            releases.remove_all_but(&kept)?;
-            releases.retire_all_but(&used)
+            let removed = releases.remove_all_but(&kept);
+            releases.retire_all_but(&used)?;
+            removed
         });
         let result = result.await;
         if let Err(error) = &result
@@ -137,6 +152,7 @@ impl Inspection {
             has_journal: active.is_none() || (releases.recreate_store().is_ok() && releases.has_journal()),
             has_link,
             edit: intact.and_then(|number| releases.verify_active(number).err()),
+            added_path: intact.and_then(|number| releases.added_files(number).ok()?.pop_first()),
             incomplete: used,
         }
     }

@@ -147,6 +147,10 @@ impl<'a> Worker<'a> {
             // Damaged pins count as an outdated release, whose refresh then reports them.
             let is_damaged = pins.is_err();
             let Some(pinned) = renderer.preview(pins.unwrap_or_default()).await else { return };
+            // After a failure, the files still have the earlier data.
+            if pinned.contents.is_some() {
+                state.modify(|state, _| state.set_partial_data(pinned.has_partial_data));
+            }
             let mut new_data = None;
             if pins_registers {
                 let Some(latest) = renderer.preview(Pins::default()).await else { return };
@@ -179,13 +183,15 @@ impl<'a> Worker<'a> {
                 saved.await.map_err(failure(MachineCause::Disk))
             }
             Step::Fetch(bundle) => self.fetch(&bundle).await,
-            Step::Prepare { release, registers_of } => self.prepare(release, registers_of).await,
+            Step::Prepare { release, registers_of, replaces } => {
+                self.prepare(release, registers_of, replaces).await
+            }
             Step::Reuse(release) => self.reuse(release).await,
             Step::Complete(release) => {
                 warn!(target: "rumormill::sync", revision = release.bundle.fields.revision, "another program has removed a part of the directory; writing it again");
                 let rendered = self.render(&release.bundle, Some(release.number)).await?;
                 let written =
-                    self.releases.on_disk(move |releases| releases.complete(&release, &rendered)).await;
+                    self.releases.on_disk(move |releases| releases.complete(&release, &rendered, None)).await;
                 written.context("failed to write the files").map_err(failure(MachineCause::Disk))
             }
             Step::Switch(Release { number, bundle }) => {
@@ -228,7 +234,12 @@ impl<'a> Worker<'a> {
         result
     }
 
-    async fn prepare(&mut self, release: Release, registers_of: Option<u64>) -> Result<(), StepError> {
+    async fn prepare(
+        &mut self,
+        release: Release,
+        registers_of: Option<u64>,
+        replaces: Option<u64>,
+    ) -> Result<(), StepError> {
         let kept = self.state.read().kept_releases();
         // An error shows again when the files are written.
         let _ = self.releases.on_disk(move |releases| releases.remove_all_but(&kept)).await;
@@ -236,7 +247,7 @@ impl<'a> Worker<'a> {
         let paths = rendered.contents.entries().keys();
         self.releases.layout.check_paths(paths).map_err(failure(MachineCause::Invalid))?;
         let new = release.clone();
-        let written = self.releases.on_disk(move |releases| releases.write(&new, &rendered)).await;
+        let written = self.releases.on_disk(move |releases| releases.write(&new, &rendered, replaces)).await;
         written.context("failed to write the files").map_err(failure(MachineCause::Disk))?;
         self.check(&release).await
     }
@@ -273,10 +284,12 @@ impl<'a> Worker<'a> {
     async fn check(&mut self, release: &Release) -> Result<(), StepError> {
         let number = release.number;
         let Some(program) = check_command(release, &self.releases, self.args) else { return Ok(()) };
+        let added = self.releases.on_disk(move |releases| releases.added_files(number)).await;
+        let added = added.map_err(failure(MachineCause::Disk))?;
         let checked = self.runner.run(program, "", None, self.state).await;
         checked.context("the check failed").map_err(failure(MachineCause::Check))?;
         self.releases
-            .on_disk(move |releases| releases.record_checked_files(number))
+            .on_disk(move |releases| releases.record_checked_files(number, &added))
             .await
             .map_err(failure(MachineCause::Disk))
     }

@@ -1,0 +1,39 @@
+//! Logs each change of the reported state, and the mistakes that would leave a new machine waiting.
+
+use super::state::Installer;
+use crate::deploy::inventory::describe_cause;
+use rumormill_api::inventory::{MachineCause, MachineState};
+use rumormill_api::reports::MachineReport;
+use tracing::{info, warn};
+
+/// The conditions that the log shows.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct Logged {
+    state: MachineState,
+    cause: Option<MachineCause>,
+    lacks_key: bool,
+    lacks_service: bool,
+}
+
+impl Installer {
+    pub(super) fn log_changes(&mut self, report: &MachineReport) {
+        let Some(target) = &self.node.target else { return };
+        let present = Logged {
+            state: report.state,
+            cause: report.cause,
+            lacks_key: *target == Err(MachineCause::Deleted),
+            lacks_service: self.node.evidence.lacks_service,
+        };
+        let previous = std::mem::replace(&mut self.node.logged, present);
+        if present.lacks_key && !previous.lacks_key {
+            warn!(target: "rumormill::sync", key = self.config.key, "the key does not exist; check its name, or run `rumormill deploy apply --create`");
+        }
+        if present.lacks_service && !previous.lacks_service {
+            warn!(target: "rumormill::sync", service = self.config.service, "the node has no instance of the service; check its name, or register it with a health check");
+        }
+        if present.state != previous.state || present.cause != previous.cause {
+            let cause = present.cause.map(describe_cause);
+            info!(target: "rumormill::sync", state = present.state.as_str(), cause, "the state has changed");
+        }
+    }
+}

@@ -1,0 +1,101 @@
+use super::{APPLY, SERVICE, SYNC, machine, wait_for};
+use crate::commands::fixture::Fixture;
+use crate::commands::{Process, free_ports, rumormill, until};
+use serde_json::json;
+
+const WARNING: &str =
+    "a template lists keys, services or members, of which this machine can read only a part";
+
+/// Returns a hub, and a leaf with the prefixes `shop/` and `deny/` that runs in its directory.
+fn hub_and_leaf(name: &str) -> (Fixture, Process) {
+    let mut hub = machine(name);
+    hub.run("rumormill keygen --fleet-key-file fleet.key");
+    hub.write("node.yaml", "fleet_key_file: fleet.key\ndata_dir: data");
+    hub.write("leaf.yaml", SERVICE);
+    hub.restart_node();
+    hub.run("rumormill set deny/a one; rumormill set deny/b two");
+    hub.run("rumormill leaf add till --prefix shop/ --prefix deny/ --service shop --hub $RUMORMILL_URL > till.leaf");
+    let mut command = rumormill(&[]);
+    command.current_dir(&hub.folder);
+    let flags = ["--leaf", "till.leaf", "--data-dir", "till", "--config", "leaf.yaml"];
+    (hub, Process::start_by(command, "till", &free_ports(1), &flags))
+}
+
+#[track_caller]
+fn wait_for_leaf(hub: &Fixture, state: &str, warning: Option<&str>) {
+    until(&format!("the state {state} and the warning {warning:?}"), || {
+        let machine = &hub.node.request(&["deploy", "status"])["deployments"][0]["machines"][0];
+        (machine["state"] == state && machine["warnings"][0].as_str() == warning).then_some(())
+    });
+}
+
+#[test]
+fn forbidden_key_fails_a_template_whichever_watch_loads_it() {
+    let fixture = machine("forbidden");
+    let token = fixture.run("rumormill token --prefix app/ --prefix 'shop/ä, b/' --prefix shop/hostname");
+    let render = format!("rumormill render t.j2 file --once --token {}", token.trim());
+    let many: String =
+        ('a'..='t').map(|name| format!("{{{{ key('app/{name}x') | default('') }}}}")).collect();
+    for others in ["", &many, "{% set all = keys('shop/') %}"] {
+        fixture.write("t.j2", &format!("{others}{{{{ key('shop/ä, b/c') | default('allowed') }}}}"));
+        fixture.run(&render);
+        for read in ["key('shop/db')", "key('shop/host')", "keys('shop/db/')"] {
+            fixture.write("t.j2", &format!("{others}{{{{ {read} | default(0) }}}}"));
+            fixture.fails(&render, 1, "outside the token's scope");
+            assert_eq!(fixture.read("file"), "allowed");
+        }
+    }
+}
+
+#[test]
+fn staged_render_reports_a_listing_that_exceeds_its_scope() {
+    let fixture = machine("partial-render");
+    fixture.run("rumormill set deny/a one; rumormill set deny/b two");
+    fixture.write("t.j2", "{{ keys('deny/') | join }}");
+    let _render = fixture.spawn("exec rumormill render t.j2 file --staged shop --token $(rumormill token --staged shop --prefix deny/a)");
+    fixture.holds("file", "a");
+    fixture.wait_for_text("log", r#"keys("deny/") omits the keys outside"#);
+    wait_for(&fixture, "warnings", json!([WARNING]));
+}
+
+#[test]
+fn listings_of_the_cluster_are_partial_only_on_a_leaf() {
+    let (hub, leaf) = hub_and_leaf("partial-cluster");
+    let warns = |call: &str, node: &Process| {
+        hub.write("t.j2", &format!("{{{{ {call} }}}}"));
+        hub.run(&format!("rumormill render t.j2 - --url {} 2>&1", node.url)).contains("may be incomplete")
+    };
+    for call in ["service('api')", "services()", "members()", "owners('a')", "keys('')"] {
+        assert!(warns(call, &leaf), "{call}");
+        assert!(!warns(call, &hub.node), "{call}");
+    }
+    for call in ["node()", "keys('deny/')"] {
+        assert!(!warns(call, &leaf), "{call}");
+    }
+}
+
+#[test]
+#[ignore = "second tier"]
+fn narrowed_grant_marks_a_listing_and_fails_a_named_key() {
+    let (hub, leaf) = hub_and_leaf("partial-grant");
+    let grant = |prefixes: &str| hub.run(&format!("rumormill leaf set till --prefix shop/ {prefixes}"));
+    hub.write("src/deny.j2", "{{ keys('deny/') | join }} {{ key('deny/a') | default('none') }}");
+    let _sync = hub.spawn(&format!("{SYNC} --url {}", leaf.url));
+    wait_for_leaf(&hub, "pending", None);
+    let printed = hub.run(&format!("{APPLY} --wait 1 2>&1"));
+    assert!(printed.contains(r#"these templates list keys, services or members: "deny.j2""#), "{printed}");
+    wait_for_leaf(&hub, "current", None);
+
+    // This grant removes no existing key.
+    grant("--prefix deny/a --prefix deny/b");
+    wait_for_leaf(&hub, "current", Some(WARNING));
+    assert!(hub.run(&format!("{APPLY} --wait 1 2>&1")).contains(&format!("warning: till: {WARNING}")));
+    grant("--prefix deny/b");
+    wait_for_leaf(&hub, "failing", Some(WARNING));
+    assert_eq!(hub.read("live/deny"), "ab one");
+    grant("--prefix deny/a");
+    hub.holds("live/deny", "a one");
+    grant("--prefix deny/");
+    hub.holds("live/deny", "ab one");
+    wait_for_leaf(&hub, "current", None);
+}
