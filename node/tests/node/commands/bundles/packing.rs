@@ -266,3 +266,65 @@ fn pattern_without_effect_and_lfs_pointer_are_warnings() {
     fixture.write("src/conf", "version https://git-lfs.github.com/spec/v1\n");
     assert_contains(&preview(&fixture, "").1, r#"LFS pointers instead of these files: "conf""#);
 }
+
+#[test]
+fn without_git_only_an_empty_submodule_prevents_deletions() {
+    let fixture = machine("git-fails");
+    fixture.run("rmdir .git; echo damaged > .git; mkdir -p src/plain 'src/my rules/nested'");
+    fixture.write(".gitmodules", "[submodule \"rules\"]\n\tpath = src/my rules\n");
+    fixture.write("src/my rules/.gitmodules", "[submodule \"nested\"]\n\tpath = \"nested\"\n");
+    let apply = format!("{APPLY} --force");
+    fixture.run(&format!("touch src/plain/a 'src/my rules/nested/deny'; {apply}; rm src/plain/a; {apply}"));
+    for removed in ["nested/deny", "nested .gitmodules"] {
+        fixture.run(&format!("cd 'src/my rules'; rm -r {removed}"));
+        fixture.fails(&apply, 1, r#""my rules/nested/deny" from every machine"#);
+    }
+    fixture.run(&format!("{apply} --allow-incomplete"));
+}
+
+#[test]
+fn filter_that_is_missing_or_fails_is_a_warning() {
+    let fixture = repository("filters");
+    fixture.write(".gitattributes", "*.env filter=crypt\n");
+    run(&fixture, "git config filter.crypt.clean 'tr a b'; git config filter.crypt.smudge 'tr b a'");
+    run(&fixture, &format!("echo a > src/db.env; git add .gitattributes src; git commit -m two; {APPLY}"));
+    assert_eq!(run(&fixture, &format!("{DIFF}; {DIFF} --commit HEAD")), "");
+
+    run(&fixture, "git config filter.crypt.smudge 'echo locked >&2; false'");
+    assert_contains(&preview(&fixture, "--force --commit HEAD").1, "warning: git: locked");
+    run(&fixture, "git config --remove-section filter.crypt");
+    for flags in ["--force", "--force --commit HEAD"] {
+        assert_contains(&preview(&fixture, flags).1, r#"their stored form: "db.env";"#);
+        assert_eq!(preview(&fixture, &format!("{flags} --exclude db.env")).1, "");
+    }
+}
+
+#[test]
+fn commit_is_read_by_few_processes_and_ignores_the_line_endings_of_the_user() {
+    let fixture = repository("batch");
+    fixture.write("src/.gitattributes", "dos eol=crlf\ntext text\n");
+    fixture.run(r"cd src; printf 'a\r\n\r\n' > dos; echo a > text; printf '\0\n\377' > 'a b'; touch empty");
+    fixture
+        .run("cd src; for n in $(seq 30); do mkdir $n; echo $n > $n/.gitignore; ln -s ../conf $n/link; done");
+    run(&fixture, &format!("git add src; git commit -m two; {APPLY}"));
+    for setting in ["core.eol crlf", "core.autocrlf true"] {
+        run(&fixture, &format!("git config {setting}; : > trace; GIT_TRACE=$PWD/trace {DIFF} --commit HEAD"));
+        let processes = fixture.read("trace").matches("built-in: git").count();
+        assert!((1..15).contains(&processes), "{processes}");
+    }
+    run(&fixture, "git clone --bare . bare");
+    for directory in ["bare", ".git"] {
+        run(&fixture, &format!("cd {directory}; {APPLY} --force --dry-run --commit HEAD"));
+    }
+}
+
+#[test]
+fn link_equals_its_deployed_form_in_any_spelling() {
+    let fixture = machine("link-spelling");
+    fixture.run("mkdir src/d; touch src/d/f");
+    for (name, target) in ["d//f", "d/./f", "d/.", "d//", "./d", ".//d/./", "."].iter().enumerate() {
+        fixture.run(&format!("ln -s {target} src/{name}"));
+    }
+    fixture.run(&format!("{APPLY}; {DIFF}"));
+    fixture.fails(&format!("ln -s //d src/absolute; {DIFF}"), 2, "a link must be relative");
+}

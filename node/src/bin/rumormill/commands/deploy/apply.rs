@@ -9,7 +9,7 @@ use crate::args::DeployApplyArgs;
 use crate::commands::rollout::{describe, follow};
 use crate::support::advice::with_flags;
 use crate::support::chunks::RemoteChunks;
-use crate::support::connect::{client, explain_deploy_error, print_json};
+use crate::support::connect::{client, count_with_noun, explain_deploy_error, print_json};
 use crate::support::exit::ExitError;
 use crate::support::output::print;
 use crate::support::terminal::{Progress, confirm};
@@ -22,6 +22,7 @@ use rumormill_api::shell::operand;
 use rumormill_node::archive::Files;
 use rumormill_node::client::{Client, ClientError};
 use serde::Serialize;
+use std::collections::BTreeMap;
 
 const EXIT_UNCONFIRMED: u8 = 5;
 
@@ -51,6 +52,7 @@ pub(super) async fn run(args: &DeployApplyArgs) -> anyhow::Result<()> {
     for warning in &start.warnings {
         eprintln!("warning: {}", with_flags(warning));
     }
+    warn_of_listings_on_leaves(key, &packed.listing_templates, &client).await?;
     let preview = format_preview(&start, &files, &packed, args);
     let files = files.into_iter().map(|file| file.path).collect();
     let mut outcome = Outcome { start, committed: Some(false), files, machines: Vec::new() };
@@ -78,6 +80,7 @@ pub(super) async fn run(args: &DeployApplyArgs) -> anyhow::Result<()> {
     }
     let client = client.reusing_connections();
     let result = follow_deployment(&mut outcome, has_predecessor, packed.chunk_bytes(), args, &client).await;
+    print_machine_warnings(&outcome.machines);
     if target.json {
         print_json(&outcome)?;
     } else if outcome.committed == Some(true) {
@@ -90,6 +93,45 @@ pub(super) async fn run(args: &DeployApplyArgs) -> anyhow::Result<()> {
         print(&format!("{}{outlook}\n{unconfirmed}", format_count(&outcome.machines)))?;
     }
     result
+}
+
+/// Warns if leaves will render templates that list data, because a canary's output then differs from theirs.
+async fn warn_of_listings_on_leaves(key: &str, templates: &[String], client: &Client) -> anyhow::Result<()> {
+    if templates.is_empty() {
+        return Ok(());
+    }
+    let view: DeploymentView = match client.get(&deployment_path(key)).await {
+        Ok(view) => view,
+        Err(ClientError::Refused(problem)) if problem.status == 404 => return Ok(()),
+        Err(error) => return Err(explain_deploy_error(error)),
+    };
+    if view.machines.iter().any(|machine| machine.is_leaf) {
+        eprintln!(
+            "warning: leaves use this key, and these templates list keys, services or members: {}; a leaf lists only \
+             itself, its own services and the registers in its grant",
+            format_paths(templates)
+        );
+    }
+    Ok(())
+}
+
+/// Prints each warning of the inventory once.
+fn print_machine_warnings(machines: &[MachineView]) {
+    let mut affected: BTreeMap<&String, Vec<&MachineView>> = BTreeMap::new();
+    for machine in machines {
+        for warning in &machine.warnings {
+            affected.entry(warning).or_default().push(machine);
+        }
+    }
+    for (warning, machines) in affected {
+        let first = &machines[0].node;
+        match MachineView::count(machines) - 1 {
+            0 => eprintln!("warning: {first}: {warning}"),
+            others => {
+                eprintln!("warning: {first} and {}: {warning}", count_with_noun(others as u64, "other"))
+            }
+        }
+    }
 }
 
 async fn follow_deployment(

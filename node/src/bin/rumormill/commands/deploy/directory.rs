@@ -1,6 +1,7 @@
 //! Packs a directory, and warns of each way in which the bundle may differ from the operator's intent.
 
 mod git;
+mod filters;
 mod checkout;
 mod working_tree;
 mod commit;
@@ -34,6 +35,8 @@ pub(super) struct Packed {
     pub(super) missing: Vec<String>,
     /// The start of the commit's ID, with `--commit`.
     pub(super) revision: Option<String>,
+    /// The templates that list keys, services or members.
+    pub(super) listing_templates: Vec<String>,
 }
 
 pub(super) struct Chunked {
@@ -98,29 +101,56 @@ fn read_and_pack(directory: &Path, args: &PackingArgs) -> anyhow::Result<Packed>
         "run `git submodule update --init --recursive` or `git sparse-checkout disable`",
     );
     ensure!(!entries.is_empty(), "it has no files, or all of them are ignored");
+    for entry in entries.values_mut() {
+        if let Entry::Link { target } = entry {
+            *target = normalize_link_target(target);
+        }
+    }
     mark_files(&mut entries, args)?;
     warn_of_unused_patterns(args);
     let contents = Contents::new(entries)?;
     warn_of_lfs_pointers(&contents);
+    let mut listing_templates = Vec::new();
     for (path, source) in contents.templates() {
-        check_syntax(path, source).map_err(|error| {
+        let has_listing = check_syntax(path, source).map_err(|error| {
             anyhow!(
                 "{error:#}\nIf {path:?} is a template for another program, keep it unchanged with --literal and its path, \
                  or all templates with --literal '*.j2'"
             )
         })?;
+        if has_listing {
+            listing_templates.push(path.to_owned());
+        }
     }
     warn_of_unmarked_private_files(&contents, directory);
     match contents.pack() {
-        Ok(archive) => Ok(Packed { contents, archive, chunked: None, missing, revision }),
+        Ok(archive) => Ok(Packed { contents, archive, chunked: None, missing, revision, listing_templates }),
         Err(ArchiveError::TooLarge { .. } | ArchiveError::TooManyFiles { .. }) => {
             let (manifest, chunks) = contents.pack_in_chunks()?;
             let digest = Files::Unpacked(contents.clone()).outline()?.digest();
             let chunked = Some(Chunked { manifest, chunks, digest });
-            Ok(Packed { contents, archive: manifest.to_string(), chunked, missing, revision })
+            Ok(Packed {
+                contents,
+                archive: manifest.to_string(),
+                chunked,
+                missing,
+                revision,
+                listing_templates,
+            })
         }
         Err(error) => Err(error.into()),
     }
+}
+
+/// Returns the target as an archive stores it: without repeated slashes, and with `.` only at its start.
+fn normalize_link_target(target: &str) -> String {
+    let mut names = target.split('/');
+    let mut kept = Vec::from_iter(names.next());
+    kept.extend(names.filter(|name| !matches!(*name, "" | ".")));
+    if target.ends_with('/') {
+        kept.push("");
+    }
+    kept.join("/")
 }
 
 fn mark_files(entries: &mut BTreeMap<String, Entry>, args: &PackingArgs) -> anyhow::Result<()> {

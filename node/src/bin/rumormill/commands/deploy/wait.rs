@@ -5,7 +5,7 @@ use crate::args::{DeployApplyArgs, Quorum};
 use crate::automation::subscription::{log_outage, log_recovery};
 use rumormill_agent::deploy::{Bundle, transfer_limit};
 use rumormill_api::exact::EntryView;
-use rumormill_api::inventory::{DeploymentView, MachineCause, MachineState, MachineView};
+use rumormill_api::inventory::{AdmissionView, DeploymentView, MachineCause, MachineState, MachineView};
 use rumormill_api::shell::operand;
 use rumormill_node::client::{Client, ClientError, key_path};
 use std::time::{Duration, Instant};
@@ -28,8 +28,8 @@ pub(super) enum WaitError {
     Replaced,
     #[error("{0}")]
     Refused(String),
-    #[error("--wait was not reached within {limit:?}: {}", format_progress(.machines))]
-    Timeout { limit: Duration, machines: Vec<MachineView> },
+    #[error("--wait was not reached within {limit:?}: {progress}")]
+    Timeout { limit: Duration, progress: String },
     #[error("{rejected} of {} machines rejected it: {}", MachineView::count(.machines), format_progress(.machines))]
     Rejected { rejected: usize, machines: Vec<MachineView> },
     #[error("--max-failures has halted it: {}", format_progress(.machines))]
@@ -47,6 +47,7 @@ pub(super) async fn wait_for_quorum(
 ) -> Result<(), WaitError> {
     let started = Instant::now();
     let mut limit = args.timeout_ms.map(Duration::from_millis);
+    let mut admission: Option<AdmissionView> = None;
     loop {
         match client.get::<DeploymentView>(&deployment_path(&args.key)).await {
             Ok(view) if view.version.as_deref() == Some(version) => {
@@ -63,6 +64,14 @@ pub(super) async fn wait_for_quorum(
                 if has_progress && !args.target.json {
                     eprintln!("waiting: {}", format_count(machines));
                 }
+                let was_stalled = admission.is_some_and(|admission| admission.is_stalled);
+                admission = view.admission;
+                if let Some(admission) = &admission
+                    && admission.is_stalled
+                    && !was_stalled
+                {
+                    eprintln!("warning: {}", describe_admission(admission, &args.key));
+                }
                 if limit.is_none() {
                     limit = default_limit(&args.key, chunk_bytes, client).await;
                 }
@@ -76,7 +85,11 @@ pub(super) async fn wait_for_quorum(
         }
         let limit = limit.unwrap_or(PROVISIONAL_LIMIT);
         if started.elapsed() >= limit {
-            return Err(WaitError::Timeout { limit, machines: machines.clone() });
+            let mut progress = format_progress(machines);
+            if let Some(admission) = &admission {
+                progress += &format!("; {}", describe_admission(admission, &args.key));
+            }
+            return Err(WaitError::Timeout { limit, progress });
         }
         sleep(POLL_INTERVAL).await;
     }
@@ -135,6 +148,17 @@ fn has_quorum(quorum: Quorum, machines: &[MachineView]) -> Result<bool, WaitErro
         return Err(WaitError::Rejected { rejected, machines: machines.to_vec() });
     }
     Ok(MachineView::count(machines.iter().filter(|machine| machine.is_confirmed)) >= needed)
+}
+
+fn describe_admission(admission: &AdmissionView, key: &str) -> String {
+    if !admission.is_stalled {
+        return admission.detail.clone();
+    }
+    format!(
+        "the deployment has stalled: {}; `rumormill deploy resume {}` frees the places",
+        admission.detail,
+        operand(&key)
+    )
 }
 
 /// Returns the number of confirmed machines, and the names of the others.

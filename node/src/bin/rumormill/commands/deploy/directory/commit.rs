@@ -1,5 +1,6 @@
 //! Reads a directory from a commit, with the result that a clean and complete checkout of that commit would give.
 
+use super::filters::{self, Filter};
 use super::git::{self, LINK_MODE, SUBMODULE_MODE};
 use super::{Source, matches_any, warn_of_omitted_tracked_file};
 use crate::args::Glob;
@@ -12,6 +13,7 @@ use std::path::{self, Path, PathBuf};
 const IGNORE_FILE: &str = ".gitignore";
 
 /// A directory in a commit.
+#[derive(Clone)]
 pub(super) struct Commit {
     pub(super) id: String,
     /// The top of the working tree.
@@ -23,7 +25,6 @@ pub(super) struct Commit {
 /// A file, link or submodule in a commit.
 struct Object {
     repository: PathBuf,
-    commit: String,
     /// The path in that repository.
     path: String,
     mode: String,
@@ -31,10 +32,13 @@ struct Object {
     size: u64,
 }
 
-/// The objects to pack, and the submodules that are unavailable, by their paths in the bundle.
+/// Objects by their paths in the bundle.
+type Objects = BTreeMap<String, Object>;
+
+/// The objects to pack from each repository, and the paths of the submodules that are unavailable.
 #[derive(Default)]
 struct Listing {
-    objects: BTreeMap<String, Object>,
+    commits: Vec<(Commit, Objects)>,
     missing: Vec<String>,
 }
 
@@ -62,26 +66,81 @@ impl Commit {
     pub(super) fn read(&self, exclusions: &[Glob]) -> anyhow::Result<Source> {
         let mut listing = Listing::default();
         self.list("", exclusions, &mut listing)?;
-        let mut sizes: BTreeMap<_, _> =
-            listing.objects.iter().map(|(path, object)| (path.clone(), object.size)).collect();
+        let all = listing.commits.iter().flat_map(|(_, objects)| objects);
+        let mut sizes = all.map(|(path, object)| (path.clone(), object.size)).collect();
         Limits::CHUNKED.check(&sizes)?;
         let mut entries = BTreeMap::new();
-        for (path, object) in listing.objects {
-            let entry = object.read().with_context(|| format!("failed to read {path:?}"))?;
-            // A filter can change the size.
-            if entry.bytes().len() as u64 != object.size {
-                sizes.insert(path.clone(), entry.bytes().len() as u64);
-                Limits::CHUNKED.check(&sizes)?;
+        for (commit, mut files) in listing.commits {
+            let links: Objects = files.extract_if(.., |_, object| object.mode == LINK_MODE).collect();
+            let targets = commit.read_blobs(links.values())?;
+            for (path, target) in links.into_keys().zip(targets) {
+                let target = String::from_utf8(target).with_context(|| format!("failed to read {path:?}"))?;
+                entries.insert(path, Entry::Link { target });
             }
-            entries.insert(path, entry);
+            entries.extend(commit.read_files(&files, &mut sizes)?);
         }
         Ok(Source { entries, missing: listing.missing })
+    }
+
+    /// Reads files with the conversions that their attributes require, and corrects their `sizes`.
+    fn read_files(
+        &self,
+        files: &Objects,
+        sizes: &mut BTreeMap<String, u64>,
+    ) -> anyhow::Result<BTreeMap<String, Entry>> {
+        // An older git ignores this setting, and reads the attributes of the working tree.
+        let attributes = format!("attr.tree={}", self.id);
+        // The user's line endings would differ between machines.
+        let cat_file =
+            ["-c", &attributes, "-c", "core.autocrlf=false", "-c", "core.eol=lf", "cat-file", "--filters"];
+        let paths = files.values().map(|object| &object.path);
+        // `check-attr` demands a working tree, also in a hook that runs in `.git`.
+        let filters = filters::find(paths, &self.repository, &["-c", &attributes, "--work-tree=."])?;
+        let unfiltered =
+            files.iter().filter(|(_, object)| filters.get(&object.path) == Some(&Filter::Missing));
+        filters::warn_of_missing(&unfiltered.map(|(path, _)| path.clone()).collect::<Vec<_>>());
+
+        // The output of a filter can have any size, so the limits apply after each such file. A batch cannot name every path.
+        let is_separate = |object: &Object| {
+            let has_filter = filters.get(&object.path) == Some(&Filter::Configured);
+            has_filter || object.path.starts_with(' ') || object.path.contains(char::is_control)
+        };
+        let batched = files.values().filter(|object| !is_separate(object));
+        let requests: Vec<_> = batched.map(|object| format!("{} {}\n", object.id, object.path)).collect();
+        let mut batch = git::blobs(&self.repository, &cat_file, &requests)?.into_iter();
+        let mut entries = BTreeMap::new();
+        for (path, object) in files {
+            let bytes = if is_separate(object) {
+                let args = [&cat_file[..], &["--path", &object.path, &object.id]].concat();
+                git::exchange(&self.repository, &args, "")
+                    .with_context(|| format!("failed to read {path:?}"))?
+            } else {
+                batch.next().expect("each request has a blob")
+            };
+            if bytes.len() as u64 != object.size {
+                sizes.insert(path.clone(), bytes.len() as u64);
+                Limits::CHUNKED.check(sizes)?;
+            }
+            let is_executable = object.mode == "100755";
+            entries.insert(
+                path.clone(),
+                Entry::File { bytes: bytes.into(), is_executable, marks: Marks::default() },
+            );
+        }
+        Ok(entries)
+    }
+
+    /// Reads objects as they are stored.
+    fn read_blobs<'a>(&self, objects: impl Iterator<Item = &'a Object>) -> anyhow::Result<Vec<Vec<u8>>> {
+        let requests: Vec<_> = objects.map(|object| format!("{}\n", object.id)).collect();
+        git::blobs(&self.repository, &["cat-file"], &requests)
     }
 
     /// Adds the objects in the directory, whose path in the bundle is `prefix`.
     fn list(&self, prefix: &str, exclusions: &[Glob], listing: &mut Listing) -> anyhow::Result<()> {
         let objects = self.objects()?;
-        let rules = IgnoreRules::read(&objects)?;
+        let rules = IgnoreRules::read(&objects, self)?;
+        let mut included = Objects::new();
         for object in objects {
             let Some(name) = object.path.strip_prefix(&self.directory) else { continue };
             let path = format!("{prefix}{name}");
@@ -93,13 +152,14 @@ impl Commit {
                 warn_of_omitted_tracked_file(&path);
             } else if !is_submodule {
                 ensure!(!path.contains(char::REPLACEMENT_CHARACTER), "the path {path:?} is not UTF-8");
-                listing.objects.insert(path, object);
+                included.insert(path, object);
             } else if let Some(submodule) = object.submodule()? {
                 submodule.list(&format!("{path}/"), exclusions, listing)?;
             } else {
                 listing.missing.push(format!("{path}/"));
             }
         }
+        listing.commits.push((self.clone(), included));
         Ok(())
     }
 
@@ -119,7 +179,6 @@ impl Commit {
                 fields.try_into().ok().context("git listed an object in an unknown form")?;
             objects.push(Object {
                 repository: self.repository.clone(),
-                commit: self.id.clone(),
                 path: path.to_owned(),
                 mode: mode.to_owned(),
                 id: id.to_owned(),
@@ -135,21 +194,9 @@ impl Commit {
 }
 
 impl Object {
-    fn read(&self) -> anyhow::Result<Entry> {
-        if self.mode == LINK_MODE {
-            return Ok(Entry::Link { target: String::from_utf8(self.read_blob()?)? });
-        }
-        // Without its filter, an encrypted file or one in Git LFS would be deployed as it is stored.
-        let path = format!("--path={}", self.path);
-        // An older git ignores this setting, and reads the attributes of the working tree.
-        let attributes = format!("attr.tree={}", self.commit);
-        let bytes =
-            git::bytes(&self.repository, &["-c", &attributes, "cat-file", "--filters", &path, &self.id])?;
-        Ok(Entry::File { bytes: bytes.into(), is_executable: self.mode == "100755", marks: Marks::default() })
-    }
-
-    fn read_blob(&self) -> anyhow::Result<Vec<u8>> {
-        git::bytes(&self.repository, &["cat-file", "blob", &self.id])
+    fn is_ignore_file(&self) -> bool {
+        Path::new(&self.path).ends_with(IGNORE_FILE)
+            && !matches!(self.mode.as_str(), LINK_MODE | SUBMODULE_MODE)
     }
 
     /// Returns the commit of a submodule, or `None` if it has not been fetched.
@@ -163,15 +210,14 @@ impl Object {
 }
 
 impl IgnoreRules {
-    fn read(objects: &[Object]) -> anyhow::Result<Self> {
+    fn read(objects: &[Object], commit: &Commit) -> anyhow::Result<Self> {
+        let files = objects.iter().filter(|object| object.is_ignore_file());
+        let blobs = commit.read_blobs(files.clone())?;
         let mut rules = BTreeMap::new();
-        for object in objects {
+        for (object, blob) in files.zip(blobs) {
             let path = Path::new(&object.path);
-            if !path.ends_with(IGNORE_FILE) || matches!(object.mode.as_str(), LINK_MODE | SUBMODULE_MODE) {
-                continue;
-            }
             let mut builder = GitignoreBuilder::new(".");
-            for line in String::from_utf8_lossy(&object.read_blob()?).trim_start_matches('\u{feff}').lines() {
+            for line in String::from_utf8_lossy(&blob).trim_start_matches('\u{feff}').lines() {
                 // A working tree skips such a rule too, because git does not apply it to tracked files.
                 let _ = builder.add_line(None, line);
             }

@@ -3,7 +3,7 @@
 //! The crate works without git, but reads some rules differently. Either one may be what keeps a secret out of the bundle.
 
 use super::checkout::Checkout;
-use super::{Source, is_within, matches_any, warn, warn_of_omitted_tracked_file};
+use super::{Source, filters, is_within, matches_any, warn, warn_of_omitted_tracked_file};
 use crate::args::Glob;
 use crate::os::files::mode_of;
 use anyhow::{Context, ensure};
@@ -19,7 +19,7 @@ pub(super) fn read(directory: &Path, exclusions: &[Glob]) -> anyhow::Result<Sour
     let is_in_repository = root.ancestors().any(|directory| directory.join(".git").exists());
     let checkout = if is_in_repository { read_checkout(&root) } else { None };
     let has_git_rules = checkout.as_ref().is_some_and(|checkout| !checkout.is_ignored);
-    let mut checkout = checkout.unwrap_or_default();
+    let mut checkout = checkout.unwrap_or_else(|| Checkout::without_git(&root));
 
     let mut sizes = list_files(&root, exclusions, is_in_repository, has_git_rules)?;
     let ignored: Vec<_> =
@@ -36,6 +36,8 @@ pub(super) fn read(directory: &Path, exclusions: &[Glob]) -> anyhow::Result<Sour
     checkout.uncommitted.retain(is_wanted);
     checkout.untracked.retain(is_wanted);
     checkout.missing.retain(is_wanted);
+    checkout.unfiltered.retain(|path| sizes.contains_key(path));
+    filters::warn_of_missing(&checkout.unfiltered);
     warn_of_differences(&checkout, &sizes, &root);
 
     let mut entries = BTreeMap::new();
