@@ -75,7 +75,7 @@ pub use leave::{HANDOVER_MAX, LEAVE_GRACE, LeaveError};
 pub use links::PASSING_LINKS;
 pub use members::ForgetError;
 pub use notice::Notice;
-pub use outbound_only::HEARTBEAT_MAX;
+pub use outbound_only::{HEARTBEAT_MAX, redials_without_backoff};
 pub use readiness::Readiness;
 pub use stats::{Stats, Tally};
 

@@ -43,6 +43,15 @@ const LIST_EXCHANGE_MAX: Duration = Duration::from_secs(10);
 /// The longest interval that [`Engine::set_heartbeat`] applies.
 pub const HEARTBEAT_MAX: Duration = Duration::from_secs(3_600);
 
+/// Returns `true` if a site or a leaf skips its backoff after a connection has ended without a refusal. Proxies close working
+/// connections when they reload or time out, and may not accept new ones for a moment.
+///
+/// `isolation` is the time since the node lost its last hub, or `None` if it has a hub or has never had one.
+#[doc(hidden)]
+pub fn redials_without_backoff(was_established: bool, isolation: Option<Duration>) -> bool {
+    was_established || isolation.is_some_and(|isolation| isolation < PROXY_RELOAD_MAX)
+}
+
 /// The state of an outbound-only node.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Uplinks {
@@ -131,10 +140,9 @@ impl<S: State> Engine<S> {
         let Some(uplinks) = self.uplinks.as_ref().filter(|uplinks| uplinks.dials_only_seeds) else {
             return false;
         };
-        let has_just_lost_hubs = uplinks.connected_hubs.is_empty()
-            && !uplinks.former_hubs.is_empty()
-            && self.now.since(uplinks.last_hub_lost_at) < PROXY_RELOAD_MAX;
-        link.peer().is_some() || has_just_lost_hubs
+        let has_lost_hubs = uplinks.connected_hubs.is_empty() && !uplinks.former_hubs.is_empty();
+        let isolation = has_lost_hubs.then(|| self.now.since(uplinks.last_hub_lost_at));
+        redials_without_backoff(link.peer().is_some(), isolation)
     }
 
     pub(super) fn send_site_details(&mut self, hub: &NodeId) {

@@ -190,8 +190,8 @@ pub struct ExtendedIncidentList {
     /// The nodes that are in maintenance now. Absent if there are none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub maintenance: Vec<NodeMaintenance>,
-    /// The drift and the halts of the keys in the token's scope: the open ones in the order of their keys, and then the latest 64
-    /// resolved ones from newest to oldest. Absent if there are none.
+    /// The drift, the halts and the outages of leaves, for the keys in the token's scope: the open ones in the order of their keys,
+    /// and then the latest 64 resolved ones from newest to oldest. Absent if there are none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub deployments: Vec<DeploymentIncident>,
 }

@@ -1,5 +1,6 @@
 //! A node's history of incidents.
 
+use crate::causes::Severity;
 use crate::inventory::DeploymentView;
 use rumormill_core::{Generation, NodeId};
 use serde::{Deserialize, Serialize};
@@ -31,7 +32,8 @@ pub struct IncidentView {
     /// data`, which is not a valid service name.
     pub service: Option<String>,
     /// `suspect`, `down` or `left` for a member, `degraded` or `down` for a service, `merged` for a merge,
-    /// `disk-fault` for the service `data directory`, and `held` for the service `old data`.
+    /// `disk-fault` for the service `data directory`, `held` for the service `old data`, and `disconnected` for a leaf's
+    /// service `hub connection`.
     pub state: String,
     /// The latest connection error for a member, the latest reason that a service reported, or a description
     /// of the merge. Empty if unknown.
@@ -49,26 +51,34 @@ pub struct IncidentView {
     pub then: Option<String>,
 }
 
-/// A period in which machines had drifted from a key, or in which its bundle was halted, as observed by the responding node.
+/// A period in which machines had drifted from a key, its bundle was halted, or a service failed on leaves, as observed by the
+/// responding node.
 #[non_exhaustive]
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct DeploymentIncident {
-    /// The key.
+    /// The key. For an outage, a key of one affected leaf.
     pub key: String,
-    /// `drift` or `halt`. Later versions can add others.
+    /// `drift`, `halt` or `outage`. Later versions can add others.
     pub kind: String,
     /// A summary, such as `shop/conf has drifted: 2 of 30 machines`. A resolved incident describes its worst moment.
     pub title: String,
-    /// For drift, up to five machines and their states. For an open halt, the next step.
+    /// For drift, up to five machines and their states. For an open halt, the next step. For an outage, up to five leaves.
     pub detail: String,
-    /// The nodes that have drifted or have rejected the bundle, sorted by name. A resolved incident lists up to 32.
+    /// The nodes that have drifted, have rejected the bundle or have the outage, sorted by name. An outage or a resolved incident
+    /// lists up to 32.
     pub nodes: Vec<String>,
     /// When the responding node noticed the incident, in microseconds since the Unix epoch. For an incident that is older than
     /// the node's start, the time of the report that shows it. A node always sends this field.
     pub since_us: Option<u64>,
     /// When the incident ended, in the same unit, or null while it is open.
     pub until_us: Option<u64>,
+    /// The service of an outage. Absent for other kinds.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub service: Option<String>,
+    /// Whether that service is usable on no online leaf. Absent if false.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_critical: bool,
 }
 
 impl DeploymentIncident {
@@ -77,6 +87,15 @@ impl DeploymentIncident {
 
     /// The `kind` of a halt.
     pub const HALT: &str = "halt";
+
+    /// The `kind` of a service that fails on online leaves.
+    pub const OUTAGE: &str = "outage";
+
+    /// Returns the severity, which for a resolved incident is that of its worst moment.
+    #[doc(hidden)]
+    pub fn severity(&self) -> Severity {
+        if self.is_critical { Severity::Critical } else { Severity::Warning }
+    }
 
     /// Returns the present drift of a key, without its detail and its start. Clients also call this for a node of 0.4.0, which
     /// has an inventory but does not record its incidents.

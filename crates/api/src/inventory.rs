@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-/// Maximum number of machines that a description of drift names.
+/// Maximum number of machines that a description names.
 const NAMED_MAX: usize = 5;
 
 /// Response to `GET deployments`.
@@ -13,6 +13,26 @@ pub struct DeploymentList {
     /// The keys that machines have reported, in ascending order. Of the keys that only leaves report, the list has at most 200,
     /// and prefers those with problems.
     pub deployments: Vec<DeploymentView>,
+    /// The services for which online leaves report, in ascending order. Absent if there are none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub leaf_services: Vec<LeafService>,
+}
+
+/// The health of a service on all online leaves.
+#[non_exhaustive]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct LeafService {
+    /// Name of the service, in lower case.
+    pub name: String,
+    /// The number of leaves on which it is up.
+    pub up: u32,
+    /// The number of leaves on which it is degraded.
+    pub degraded: u32,
+    /// The number of leaves on which it is down, or has an unknown health.
+    pub down: u32,
+    /// The number of leaves on which it is in maintenance.
+    pub maintenance: u32,
 }
 
 /// The machines that use a key.
@@ -58,10 +78,17 @@ impl DeploymentView {
         let named = self.drifted().take(NAMED_MAX);
         let names: Vec<_> =
             named.map(|machine| format!("{} ({})", machine.node, machine.state.as_str())).collect();
-        match MachineView::count(self.drifted()) - names.len() {
-            0 => names.join(", "),
-            omitted => format!("{} and {omitted} more", names.join(", ")),
-        }
+        abbreviate(&names, MachineView::count(self.drifted()))
+    }
+}
+
+/// Joins the first few of `total` names.
+#[doc(hidden)]
+pub fn abbreviate(names: &[String], total: usize) -> String {
+    let names = &names[..names.len().min(NAMED_MAX)];
+    match total.saturating_sub(names.len()) {
+        0 => names.join(", "),
+        omitted => format!("{} and {omitted} more", names.join(", ")),
     }
 }
 
@@ -126,10 +153,30 @@ pub struct MachineView {
     /// Phrases that describe conditions which do not prevent a confirmation. Absent if there are none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<String>,
+    /// The health of the service. Absent if the machine has no instance of it, and before 0.6.0.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub health: Option<MachineHealth>,
 }
 
 #[doc(hidden)]
 impl MachineView {
+    /// Returns the detail, followed by the warnings.
+    pub fn describe(&self) -> String {
+        let mut text = self.detail.clone();
+        for warning in &self.warnings {
+            let separator = if text.is_empty() { "" } else { "; " };
+            text += &format!("{separator}warning: {warning}");
+        }
+        text
+    }
+
+    /// Returns `true` if the machine is online, and its service fails outside maintenance.
+    pub fn has_failing_service(&self) -> bool {
+        // A node before 0.6.0 shows the health only through the confirmation.
+        let lacks_confirmation = self.state == MachineState::Current && !self.is_confirmed;
+        self.is_online && self.health.map_or(lacks_confirmation, MachineHealth::is_failing)
+    }
+
     /// Returns the number of machines for which these entries stand.
     pub fn count<'a>(machines: impl IntoIterator<Item = &'a Self>) -> usize {
         machines.into_iter().map(|machine| 1 + machine.similar as usize).sum()
@@ -138,6 +185,38 @@ impl MachineView {
 
 fn is_zero(count: &u32) -> bool {
     *count == 0
+}
+
+/// The health of a service on one machine, which is that of its worst instance. The worst sorts last.
+// Leaves send the position of a variant, so a new one goes directly before `Unknown`.
+#[non_exhaustive]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[serde(rename_all = "kebab-case")]
+pub enum MachineHealth {
+    /// All instances are up.
+    Up,
+    /// An instance is in maintenance.
+    Maintenance,
+    /// An instance is degraded.
+    Degraded,
+    /// An instance is down. A leaf or hub of 0.5.0 also reports the previous two in this way.
+    Down,
+    /// A health that this version does not know.
+    #[serde(other)]
+    Unknown,
+}
+
+impl MachineHealth {
+    /// Returns the health as it appears in JSON.
+    pub fn as_str(self) -> &'static str {
+        ["up", "maintenance", "degraded", "down", "unknown"][self as usize]
+    }
+
+    /// Returns `true` unless the service is up or in maintenance.
+    pub fn is_failing(self) -> bool {
+        !matches!(self, Self::Up | Self::Maintenance)
+    }
 }
 
 /// The state of a machine with regard to a key.

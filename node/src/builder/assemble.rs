@@ -88,6 +88,7 @@ impl NodeBuilder {
         let mut agent = Agent::new(recovered, agent_config, create_engine, now)?;
         if let Some(leaf) = &self.leaf {
             agent.become_leaf(leaf.hubs.len(), RandomState::new().hash_one(leaf.name()), now);
+            agent.set_leaf_heartbeat(to_engine_duration(self.heartbeat));
         } else if self.fleet_keys.is_some() {
             agent.become_hub();
         }

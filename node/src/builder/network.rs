@@ -6,6 +6,8 @@ use crate::http::frontend::bind;
 use crate::http::{AccessRules, DashboardFiles, HostName, Origin};
 use crate::net::address::{gossip_address, is_link_local, is_tunnel, join_address, parse_address};
 use crate::trust::Keys;
+use rumormill_agent::leaves::protocol::HEARTBEAT_INTERVAL_MAX;
+use rumormill_agent::write::to_engine_duration;
 use rumormill_api::Protection;
 use rumormill_core::Address;
 use std::net::SocketAddr;
@@ -49,10 +51,10 @@ impl NodeBuilder {
         if self.cluster_keys.is_none() && (self.has_tunnel || join.iter().any(is_tunnel)) {
             return Err(StartError::TunnelWithoutKey);
         }
-        if !self.outbound_only && self.leaf.is_none() && self.connector.proxy.is_some() {
+        if self.accepts_peers() && self.connector.proxy.is_some() {
             return Err(StartError::NotOutboundOnly("a proxy"));
         }
-        if !self.outbound_only && !self.heartbeat.is_zero() {
+        if self.accepts_peers() && !self.heartbeat.is_zero() {
             return Err(StartError::NotOutboundOnly("a heartbeat"));
         }
         let advertise = self.advertise.as_deref().map(join_address).transpose()?;
@@ -73,6 +75,11 @@ impl NodeBuilder {
         })
     }
 
+    /// Returns `false` for a site or a leaf, which only dial.
+    fn accepts_peers(&self) -> bool {
+        !self.outbound_only && self.leaf.is_none()
+    }
+
     fn check_leaf_settings(&self) -> Result<(), StartError> {
         if let Some(leaf) = &self.leaf {
             let has_other_name = self.name.as_ref().is_some_and(|name| name != leaf.name().as_str());
@@ -80,7 +87,7 @@ impl NodeBuilder {
                 (has_other_name, "another name than its file"),
                 (!self.join.is_empty() || self.is_seed_required() && !self.outbound_only, "seeds"),
                 (self.outbound_only, "the setting outbound_only"),
-                (!self.heartbeat.is_zero(), "a heartbeat"),
+                (to_engine_duration(self.heartbeat) > HEARTBEAT_INTERVAL_MAX, "a heartbeat above 60 s"),
                 (self.has_tunnel, "a tunnel"),
                 (self.fleet_keys.is_some(), "a fleet key"),
                 (self.adopts_data, "the setting adopt_data"),
@@ -119,7 +126,7 @@ impl NodeBuilder {
         let address = match advertise {
             Some(_) if self.outbound_only => return Err(StartError::OutboundOnlyAdvertises),
             Some(address) => address,
-            None if !self.outbound_only && (local.ip().is_unspecified() || is_link_local(local.ip())) => {
+            None if self.accepts_peers() && (local.ip().is_unspecified() || is_link_local(local.ip())) => {
                 return Err(StartError::Advertise(local));
             }
             None => gossip_address(local),

@@ -248,6 +248,8 @@ impl NodeBuilder {
     /// Makes an idle [outbound-only](Self::outbound_only) node probe each hub only once per `interval`, of at most an hour.
     ///
     /// That saves traffic on a metered link, and delays the detection of a silent failure by up to the same time.
+    ///
+    /// On a [leaf](Self::leaf), it replaces the default of 50 s, and can be at most 60 s.
     #[must_use]
     pub fn heartbeat(mut self, interval: std::time::Duration) -> Self {
         self.heartbeat = interval;

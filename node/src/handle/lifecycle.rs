@@ -33,6 +33,21 @@ impl NodeHandle {
         Ok(())
     }
 
+    /// Waits until the node has been unready for long and receives no data, and returns the reason.
+    ///
+    /// This method is internal, and is not covered by the compatibility promise.
+    #[doc(hidden)]
+    pub async fn wait_for_stalled_start(&self) -> Result<&'static str, Stopped> {
+        let began_at = self.call_agent(|_, now| now).await?;
+        loop {
+            sleep(Duration::from_secs(1)).await;
+            let stall = self.call_agent(move |agent, now| agent.stalled_start(now.since(began_at))).await?;
+            if let Some(reason) = stall {
+                return Ok(reason);
+            }
+        }
+    }
+
     /// Waits until the checks of this node's instances have their first results, or until the node has stopped.
     ///
     /// This method is internal, and is not covered by the compatibility promise.

@@ -264,6 +264,8 @@ impl ScrapeRegistry {
         self.add_labelled_gauges("rollouts", help, ["state"], states)?;
         let help = "Machines that rejected or failed to apply a value, were edited, or lost their consumer.";
         self.add_gauge("drifted_machines", help, driver.logic.agent.drifted_machine_count() as u64)?;
+        let help = "Online members and leaves on which a service is down or degraded outside maintenance.";
+        self.add_gauge("failing_machines", help, driver.logic.agent.failing_machine_count() as u64)?;
         let help = "Keys whose bundle is halted, because too many machines have rejected it.";
         self.add_gauge("halted_deployments", help, driver.logic.agent.halted_deployment_count() as u64)?;
         if let Some(count) = driver.logic.agent.leaf_count() {

@@ -59,6 +59,11 @@ impl Redact for Vec<exact::EntryView> {
 impl Redact for ExtendedIncidentList {
     fn redact(&mut self, scope: &Scope) {
         self.deployments.retain(|incident| scope.contains(&incident.key));
+        // An outage also names the leaves of other keys.
+        for outage in self.deployments.iter_mut().filter(|incident| incident.service.is_some()) {
+            outage.nodes.clear();
+            outage.detail = "see `rumormill deploy status`".to_owned();
+        }
     }
 }
 

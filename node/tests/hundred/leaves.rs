@@ -8,6 +8,7 @@ use hyper::Method;
 use rumormill_agent::deploy::Bundle;
 use rumormill_agent::leaves::protocol::{HEARTBEAT_INTERVAL, HubMessage, KeyRange, LeafMessage, LeafReport};
 use rumormill_agent::uplink::Redial;
+use rumormill_api::inventory::MachineHealth;
 use rumormill_api::inventory::{DeploymentView, MachineState, MachineView};
 use rumormill_api::reports::{InstalledKey, MachineReport};
 use rumormill_core::record::{self, Record};
@@ -83,7 +84,7 @@ impl SyntheticLeaf {
                 () = sleep_until(status_at) => {
                     let next_state = self.remaining_states.pop();
                     self.report.state = next_state.unwrap_or(self.report.state);
-                    let report = Record(LeafReport { report: Record(self.report.clone()), is_healthy: Some(true) });
+                    let report = Record(LeafReport::new(self.report.clone(), Some(MachineHealth::Up)));
                     let pause_ms = if self.remaining_states.is_empty() { HEARTBEAT_INTERVAL.as_millis() } else { 1_000 };
                     status_at = Instant::now() + Duration::from_millis(pause_ms);
                     let has_changed = std::mem::take(&mut has_changed) || next_state.is_some();

@@ -6,7 +6,7 @@ use crate::leaves::registers::{announce_hub, known_hubs, read_fleet, update_flee
 use crate::leaves::{Hub, HubContext, LeafIdentity, LeafRefusal, SessionId, views};
 use crate::rebuild::NewerHub;
 use crate::tokens::Scope;
-use crate::uplink::{ConnectionId, Uplink, UplinkInput};
+use crate::uplink::{ConnectionId, Heartbeat, Uplink, UplinkInput};
 use crate::write::is_active_member;
 use rumormill_api::leaves::{LeafList, LeafRecords, UplinkView};
 use rumormill_core::engine::SyncState;
@@ -23,6 +23,13 @@ impl Agent {
     /// Makes the node a leaf with this number of hubs. Call this before the first input. The engine must never have a peer.
     pub fn become_leaf(&mut self, hub_count: usize, seed: u64, now: Instant) {
         self.uplink = Some(Box::new(Uplink::new(hub_count, seed, &self.engine, now)));
+    }
+
+    /// Sets the longest interval between the messages of an idle leaf. Zero selects the default.
+    pub fn set_leaf_heartbeat(&mut self, interval: Duration) {
+        if let Some(uplink) = &mut self.uplink {
+            uplink.heartbeat = Heartbeat::new(interval);
+        }
     }
 
     /// Decides about a connection whose leaf has proved its identity.
@@ -43,8 +50,9 @@ impl Agent {
         identity: LeafIdentity,
         frame: &[u8],
     ) -> Result<SessionId, LeafRefusal> {
-        self.require_no_newer_hub(self.input_time.get())?;
-        self.hub.as_mut().ok_or(LeafRefusal::NotAHub)?.open(identity, frame, &self.engine)
+        let now = self.input_time.get();
+        self.require_no_newer_hub(now)?;
+        self.hub.as_mut().ok_or(LeafRefusal::NotAHub)?.open(identity, frame, &self.engine, now)
     }
 
     /// Handles a later message. Returns the time for which the driver must not read the next one.
@@ -100,6 +108,15 @@ impl Agent {
 
     pub(super) fn on_event_for_leaves(&mut self, event: &Event, now: Instant) {
         if let Some(uplink) = &mut self.uplink {
+            if matches!(event, Event::Round { .. }) {
+                let unix_now = self.engine.state().unix(now);
+                self.incidents.on_uplink_fault(
+                    self.engine.id(),
+                    uplink.fault(now),
+                    self.engine.members(),
+                    unix_now,
+                );
+            }
             return uplink.on_event(event, &mut self.engine, now);
         }
         match event {

@@ -10,6 +10,9 @@ use rumormill_core::{Duration, Instant, NodeId};
 /// How long after its start a node waits for the first results of its checks. It is three times a check's default timeout.
 const FIRST_CHECKS_WAIT: Duration = Duration::from_secs(15);
 
+/// How long a node without a source of data delays the boot of its machine. A stalled first sync has the same default limit.
+const START_WAIT: Duration = Duration::from_secs(120);
+
 /// The reason that a node is not complete.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum NotComplete {
@@ -40,6 +43,18 @@ impl Agent {
         }
         // The engine's own timers decide, so that readiness and the gate always agree.
         Readiness::default().check(&self.engine, Duration::ZERO)
+    }
+
+    /// Returns the reason that the node is not ready, if a service manager that has `waited` this long should stop waiting.
+    pub fn stalled_start(&self, waited: Duration) -> Option<&'static str> {
+        let is_receiving = match &self.uplink {
+            Some(uplink) => uplink.is_connected(),
+            None => self.engine.sync_status().state == SyncState::Syncing,
+        };
+        if is_receiving || waited < START_WAIT {
+            return None;
+        }
+        self.check_ready().err()
     }
 
     pub fn sync_view(&self, now: Instant) -> SyncView {

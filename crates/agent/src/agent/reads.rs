@@ -148,6 +148,11 @@ impl Agent {
         nodes.len() + self.deployment_incidents.unnamed_drift_count()
     }
 
+    /// Returns the number of online members and leaves on which a service fails.
+    pub fn failing_machine_count(&self) -> usize {
+        Inventory::new(Vec::new(), &self.engine, &self.fleet).failing_machine_count()
+    }
+
     /// Returns the number of keys whose bundle is halted.
     pub fn halted_deployment_count(&mut self) -> usize {
         let incidents = self.deployment_incidents();

@@ -1,5 +1,6 @@
 //! An index of the reports of leaves. It groups equal reports, so that the cost of an inventory does not grow with their number.
 
+use super::health::LeafHealth;
 use super::registers::StoredReport;
 use crate::bundle::Bundle;
 use crate::tokens::Scope;
@@ -16,6 +17,7 @@ const MILLION: u64 = 1_000_000;
 
 #[derive(Debug, Default)]
 pub(crate) struct Fleet {
+    pub(crate) health: LeafHealth,
     reports_by_leaf: BTreeMap<NodeId, Vec<Arc<StoredReport>>>,
     keys: BTreeMap<String, KeyReports>,
     keys_with_values: BTreeSet<String>,
@@ -63,10 +65,12 @@ impl Fleet {
         let previous = self.reports_by_leaf.remove(leaf).unwrap_or_default();
         for (position, stored) in previous.iter().enumerate() {
             self.remove(position, stored);
+            self.health.remove(stored);
         }
         let reports: Vec<_> = reports.into_iter().map(Arc::new).collect();
         for (position, stored) in reports.iter().enumerate() {
             self.add(position, stored);
+            self.health.add(stored);
         }
         for installed in previous.iter().chain(&reports).flat_map(|stored| &stored.report.keys) {
             self.classify(&installed.key, store);

@@ -1,17 +1,20 @@
 //! Compares the reports of all machines with the present values of their keys.
 
 use super::fleet::Fleet;
+use super::health::instance_health;
 use super::registers::{StoredReport, read_reports};
 use crate::bundle::Bundle;
 use crate::history::format_time;
 use crate::rollouts::turns::OLD_FILES_ADVICE;
 use crate::tokens::Scope;
-use rumormill_api::inventory::{DeploymentList, DeploymentView, MachineCause, MachineState, MachineView};
+use rumormill_api::inventory::{
+    DeploymentList, DeploymentView, MachineCause, MachineHealth, MachineState, MachineView,
+};
 use rumormill_api::reports::{InstalledKey, MachineReport};
 use rumormill_core::rollout::{ValueVersion, running_generation};
 use rumormill_core::sort::sort_by;
 use rumormill_core::store::Key;
-use rumormill_core::{Engine, Health, NodeId, Status, Store, service_name};
+use rumormill_core::{Engine, NodeId, Status, Store, service_name};
 use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
@@ -30,8 +33,8 @@ pub(crate) struct Inventory<'a> {
     health: OnceCell<BTreeMap<String, HealthByNode>>,
 }
 
-/// The nodes that offer a service, and whether all of their instances are up.
-type HealthByNode = BTreeMap<NodeId, bool>;
+/// The nodes that offer a service, and its health on each.
+type HealthByNode = BTreeMap<NodeId, MachineHealth>;
 
 /// The present value of a key.
 pub(crate) struct PresentValue {
@@ -64,7 +67,23 @@ impl<'a> Inventory<'a> {
         for key in self.keys_in(scope) {
             list.deployments.push(self.deployment(&key));
         }
+        list.leaf_services = self.fleet.health.services(self.engine).map(|service| service.counts).collect();
         list
+    }
+
+    /// Returns the number of online members and leaves on which a service fails.
+    pub(crate) fn failing_machine_count(&self) -> usize {
+        let services = health_by_service(self.engine);
+        let mut nodes = BTreeSet::new();
+        for (node, health) in services.values().flatten() {
+            if health.is_failing() && self.is_online(node) {
+                nodes.insert(node);
+            }
+        }
+        for service in self.fleet.health.services(self.engine) {
+            nodes.extend(service.failing.into_iter().flatten());
+        }
+        nodes.len()
     }
 
     /// Returns the keys that members have reported, and a limited number of those of leaves, in ascending order.
@@ -144,6 +163,10 @@ impl<'a> Inventory<'a> {
 
     /// Returns `None` if the node does not offer the service.
     pub(crate) fn is_healthy(&self, node: &NodeId, service: &str) -> Option<bool> {
+        Some(self.member_health(node, service)? == MachineHealth::Up)
+    }
+
+    fn member_health(&self, node: &NodeId, service: &str) -> Option<MachineHealth> {
         self.health_of(service)?.get(node).copied()
     }
 
@@ -172,13 +195,12 @@ impl<'a> Inventory<'a> {
         machine.revision = installed.revision.clone().or_else(written_at);
         machine.reported_us = Some(stored.written_us);
         machine.warnings = warnings_of(report);
-        let mut is_healthy = self.is_healthy(node, &report.service);
         if let Some(leaf) = &stored.leaf {
             machine.is_leaf = true;
             machine.is_online = leaf.hub.as_ref().is_some_and(|hub| hub.is_running(self.engine));
-            is_healthy = leaf.is_healthy;
+            machine.health = leaf.health;
         }
-        let is_unhealthy = is_healthy == Some(false);
+        let is_unhealthy = machine.health.is_some_and(|health| health != MachineHealth::Up);
         machine.is_confirmed = machine.is_online && machine.state == MachineState::Current && !is_unhealthy;
         machine.is_drift = match machine.state {
             MachineState::Rejected | MachineState::Failing | MachineState::Modified => true,
@@ -214,6 +236,7 @@ impl<'a> Inventory<'a> {
         machine.node = node.to_string();
         machine.service = service.to_owned();
         machine.is_online = self.is_online(node);
+        machine.health = self.member_health(node, service);
         machine.detail = "the node offers the service, but has never reported".to_owned();
         machine
     }
@@ -237,8 +260,8 @@ fn health_by_service(engine: &Engine<Store>) -> BTreeMap<String, HealthByNode> {
     let mut health: BTreeMap<String, HealthByNode> = BTreeMap::new();
     for (member, instance) in engine.instances().filter(|(member, _)| member.status != Status::Left) {
         let nodes = health.entry(service_name::normalize(&instance.service.name)).or_default();
-        let is_up = instance.service.health == Health::Up && instance.maintenance.is_none();
-        *nodes.entry(member.id.clone()).or_insert(true) &= is_up;
+        let worst = nodes.entry(member.id.clone()).or_insert(MachineHealth::Up);
+        *worst = instance_health(&instance).max(*worst);
     }
     health
 }

@@ -4,6 +4,7 @@ pub(crate) mod registers;
 pub(crate) mod leases;
 pub(crate) mod dial_test;
 pub(crate) mod dial_back;
+pub(crate) mod health;
 pub(crate) mod fleet;
 pub(crate) mod inventory;
 mod canaries;

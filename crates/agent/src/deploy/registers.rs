@@ -6,6 +6,7 @@
 use crate::bundle::REVISION_BYTES_MAX;
 use crate::reserved::{Family, Register, apply_write};
 use crate::write::{ChangeError, parse_client_key};
+use rumormill_api::inventory::MachineHealth;
 use rumormill_api::reports::MachineReport;
 use rumormill_core::rollout::{ValueVersion, Write, running_generation};
 use rumormill_core::store::{Key, Value};
@@ -33,11 +34,11 @@ pub(crate) struct StoredReport {
 pub(crate) struct LeafFacts {
     pub(crate) hub: Option<RunningHub>,
     /// `None` if the leaf has no instance of the report's service.
-    pub(crate) is_healthy: Option<bool>,
+    pub(crate) health: Option<MachineHealth>,
 }
 
 /// One process of a hub. Its leaves count as offline when it ends, without a write for each of them.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct RunningHub {
     pub(crate) node: NodeId,
     generation: Generation,

@@ -1,20 +1,23 @@
-//! The incidents of deployments: the periods in which a key had drift, or in which its bundle was halted.
+//! The incidents of deployments: the periods in which a key had drift, its bundle was halted, or a service failed on leaves.
 
 use crate::deploy::fleet::Fleet;
+use crate::deploy::health::ServiceOnLeaves;
 use crate::deploy::inventory::{Inventory, PresentValue};
 use crate::reserved::Family;
 use rumormill_api::incidents::DeploymentIncident;
+use rumormill_api::inventory::abbreviate;
 use rumormill_api::shell::operand;
+use rumormill_core::sort::sort_by;
 use rumormill_core::store::Key;
-use rumormill_core::{Engine, Event, Instant, Store};
+use rumormill_core::{Engine, Event, Instant, NodeId, Store, service_name};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::mem;
 
 /// Maximum number of resolved incidents. The limits on reports bound the open ones.
 const RESOLVED_MAX: usize = 64;
 
-/// Maximum number of nodes that a resolved incident lists.
-const RESOLVED_NODES_MAX: usize = 32;
+/// Maximum number of nodes that an outage or a resolved incident lists.
+const LISTED_NODES_MAX: usize = 32;
 
 /// An update reads all reports, so the next periodic one waits an additional round for this many.
 const REPORTS_PER_SKIPPED_ROUND: usize = 50;
@@ -36,7 +39,8 @@ pub(crate) struct DeploymentIncidents {
 
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Subject {
-    key: Key,
+    /// The key, or the service of an outage.
+    name: String,
     kind: &'static str,
 }
 
@@ -102,6 +106,7 @@ impl DeploymentIncidents {
             incident.since_us = Some(open.since_us);
             incidents.push(incident);
         }
+        sort_by(&mut incidents, |a, b| a.key.cmp(&b.key).then_with(|| a.kind.cmp(&b.kind)));
         incidents.extend(self.resolved.iter().cloned());
         incidents
     }
@@ -113,9 +118,9 @@ impl DeploymentIncidents {
         let report_count: usize = keys.iter().map(|key| inventory.reports_of(key).count()).sum();
         self.rounds_to_skip = (report_count / REPORTS_PER_SKIPPED_ROUND).min(SKIPPED_ROUNDS_MAX);
         let mut previous = mem::take(&mut self.open);
-        for (subject, mut found) in
-            keys.iter().flat_map(|key| find_incidents(key, &inventory, engine.state()))
-        {
+        let of_keys = keys.iter().flat_map(|key| find_incidents(key, &inventory, engine.state()));
+        let outages = fleet.health.services(engine).filter_map(|service| find_outage(&service, fleet));
+        for (subject, mut found) in of_keys.chain(outages) {
             if let Some(earlier) = previous.remove(&subject) {
                 found.since_us = earlier.since_us;
                 if earlier.worst_count > found.worst_count {
@@ -133,13 +138,51 @@ impl DeploymentIncidents {
         for OpenIncident { since_us, mut worst, .. } in previous.into_values() {
             worst.since_us = Some(since_us);
             worst.until_us = Some(now_us.max(since_us));
-            worst.nodes.truncate(RESOLVED_NODES_MAX);
+            worst.nodes.truncate(LISTED_NODES_MAX);
             self.resolved.push_front(worst);
         }
         self.resolved.truncate(RESOLVED_MAX);
         self.reported_keys = Some(keys);
         self.is_up_to_date = true;
     }
+}
+
+/// Returns the one incident of all leaves on which a service fails. The instances of members have incidents of their own.
+fn find_outage(service: &ServiceOnLeaves<'_>, fleet: &Fleet) -> Option<(Subject, OpenIncident)> {
+    let ServiceOnLeaves { counts, failing } = service;
+    let name = &counts.name;
+    let leaves: BTreeSet<&NodeId> =
+        failing.iter().flat_map(|leaves| leaves.iter().take(LISTED_NODES_MAX)).collect();
+    let mut reports = leaves.iter().flat_map(|leaf| fleet.reports_of_leaf(leaf));
+    let first = reports.find(|stored| {
+        service_name::is_same(&stored.report.service, name) && !stored.report.keys.is_empty()
+    })?;
+    let failing_count = (counts.down + counts.degraded) as usize;
+    let total = failing_count + (counts.up + counts.maintenance) as usize;
+
+    let mut present = DeploymentIncident::default();
+    present.key.clone_from(&first.report.keys[0].key);
+    present.kind = DeploymentIncident::OUTAGE.to_owned();
+    present.service = Some(name.clone());
+    present.is_critical = counts.up + counts.degraded == 0;
+    present.nodes = leaves.iter().take(LISTED_NODES_MAX).map(ToString::to_string).collect();
+    present.detail = abbreviate(&present.nodes, failing_count);
+    let state = if present.is_critical { "down" } else { "failing" };
+    let noun = if total == 1 { "leaf" } else { "leaves" };
+    let impact = format!("{state} on {failing_count} of {total} online {noun}");
+    let mut worst = present.clone();
+    worst.title = format!("{name} was {impact}");
+    present.title = format!("{name} is {impact}");
+
+    let subject = Subject { name: name.clone(), kind: DeploymentIncident::OUTAGE };
+    let incident = OpenIncident {
+        since_us: first.written_us,
+        present,
+        worst,
+        worst_count: failing_count,
+        unnamed_count: 0,
+    };
+    Some((subject, incident))
 }
 
 /// Returns the present incidents of a key, each with the time of the report that has caused it.
@@ -153,7 +196,7 @@ fn find_incidents(key: &Key, inventory: &Inventory<'_>, store: &Store) -> Vec<(S
         worst.title = format!("{key} had drifted: {}", view.count_drift());
         let unnamed_count: usize = view.drifted().map(|machine| machine.similar as usize).sum();
         let reported_us = view.drifted().filter_map(|machine| machine.reported_us).min();
-        let subject = Subject { key: key.clone(), kind: DeploymentIncident::DRIFT };
+        let subject = Subject { name: key.to_string(), kind: DeploymentIncident::DRIFT };
         found.push((
             subject,
             OpenIncident {
@@ -180,7 +223,7 @@ fn find_incidents(key: &Key, inventory: &Inventory<'_>, store: &Store) -> Vec<(S
             "deploy a fix, roll back, or continue with `rumormill deploy resume {argument}`",
             argument = operand(&key)
         );
-        let subject = Subject { key: key.clone(), kind: DeploymentIncident::HALT };
+        let subject = Subject { name: key.to_string(), kind: DeploymentIncident::HALT };
         found.push((
             subject,
             OpenIncident {

@@ -1,5 +1,5 @@
 //! The incident history: one entry for each period in which a member or a service was unhealthy or this node's
-//! disk failed or a node was held back, and for each merge of two clusters.
+//! disk or uplink failed or a node was held back, and for each merge of two clusters.
 //!
 //! On a busy node the trace covers only seconds, whereas incidents are still available when an operator
 //! investigates hours later.
@@ -32,6 +32,9 @@ const MERGE_SUBJECT: &str = "cluster data";
 
 /// The `service` of an incident of this node's disk.
 const DISK_SUBJECT: &str = "data directory";
+
+/// The `service` of the incident of a leaf without a hub.
+const UPLINK_SUBJECT: &str = "hub connection";
 
 /// The `service` of the incident of a held node, which need not be a member.
 const HELD_SUBJECT: &str = "old data";
@@ -257,11 +260,38 @@ impl Incidents {
         members: &Members,
         now: Instant,
     ) {
-        let subject = IncidentSubject::service(node, DISK_SUBJECT);
+        self.record_fault(IncidentSubject::service(node, DISK_SUBJECT), "disk-fault", fault, members, now);
+    }
+
+    /// Like [`on_disk_fault`](Self::on_disk_fault), for the connection of this leaf.
+    pub(crate) fn on_uplink_fault(
+        &mut self,
+        node: &NodeId,
+        fault: Option<&str>,
+        members: &Members,
+        now: Instant,
+    ) {
+        self.record_fault(
+            IncidentSubject::service(node, UPLINK_SUBJECT),
+            "disconnected",
+            fault,
+            members,
+            now,
+        );
+    }
+
+    fn record_fault(
+        &mut self,
+        subject: IncidentSubject<'_>,
+        state: &str,
+        fault: Option<&str>,
+        members: &Members,
+        now: Instant,
+    ) {
         let Some(reason) = fault else {
             return self.record_state(subject, Health::Up.as_str(), false, members, now);
         };
-        self.record_state(subject, "disk-fault", true, members, now);
+        self.record_state(subject, state, true, members, now);
         self.set_reason(subject, reason);
     }
 

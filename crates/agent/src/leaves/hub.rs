@@ -2,7 +2,7 @@
 
 use super::protocol::{
     HubMessage, KeyAdvice, LEAF_MESSAGE_BYTES_MAX, LeafMessage, LeafReport, REPORTS_BYTES_MAX, REPORTS_MAX,
-    REQUEST_ITEMS_MAX, SpreadAdvice,
+    REQUEST_ITEMS_MAX, RESPONSE_TIMEOUT, SpreadAdvice,
 };
 use super::registers::{Grant, LeafIdentity, LeafState, RecordKind, parse_record_key};
 use super::responses::{self, Differences};
@@ -115,7 +115,8 @@ struct Session {
     sequence: u64,
     /// `None` until the leaf has sent them.
     reports: Option<Vec<Record<LeafReport>>>,
-    /// The number of reports before which the store has named another running hub for the leaf.
+    opened_at: Instant,
+    /// How often another connection of the leaf has displaced this one or its predecessors, on this hub or from another.
     displaced_count: u32,
 }
 
@@ -125,10 +126,15 @@ impl Session {
         let Some(other) = hub.filter(|hub| hub.node != *engine.id() && hub.is_running(engine)) else {
             return;
         };
+        self.count_displacement(&other.node);
+    }
+
+    /// Counts a connection of the same leaf to `other_hub`, which can be this node.
+    fn count_displacement(&mut self, other_hub: &NodeId) {
         self.displaced_count += 1;
         if self.displaced_count == DISPLACEMENTS_OF_A_COPY {
             warn!(
-                target: LOG_TARGET, leaf = %self.identity.name, other_hub = %other.node,
+                target: LOG_TARGET, leaf = %self.identity.name, %other_hub,
                 "two machines use the file of one leaf; remove the leaf, and give each machine a file of its own"
             );
         }
@@ -166,14 +172,21 @@ impl Hub {
         identity: LeafIdentity,
         frame: &[u8],
         engine: &Engine<Store>,
+        now: Instant,
     ) -> Result<SessionId, LeafRefusal> {
         if decode(frame)? != LeafMessage::Hello {
             return Err(LeafRefusal::InvalidMessage);
         }
         let grant = current_grant(&identity, engine.state())?;
         require_synced(engine)?;
-        if let Some(replaced) = self.sessions_by_name.get(&identity.name).copied() {
-            self.refuse(replaced, LeafRefusal::Replaced);
+        let mut displaced_count = 0;
+        // A single machine abandons a connection that the hub still has only after its response timeout.
+        if let Some(previous) = self.sessions_by_name.get(&identity.name).copied()
+            && let Some(mut replaced) = self.refuse(previous, LeafRefusal::Replaced)
+            && now < replaced.opened_at + RESPONSE_TIMEOUT
+        {
+            replaced.count_displacement(engine.id());
+            displaced_count = replaced.displaced_count;
         }
         self.last_session += 1;
         let id = self.last_session;
@@ -188,7 +201,8 @@ impl Hub {
                 grant,
                 sequence: self.subscriptions.sequence,
                 reports: None,
-                displaced_count: 0,
+                opened_at: now,
+                displaced_count,
             },
         );
         Ok(id)

@@ -3,6 +3,7 @@
 //! Apart from [`HubMessage::Grant`] and [`HubMessage::Refused`], the hub sends only responses. A leaf has at most one
 //! outstanding request for data, one `Watch` and one `Status`, so a slow leaf costs its hub no queue.
 
+use rumormill_api::inventory::MachineHealth;
 use rumormill_api::leaves::LeafGrant;
 use rumormill_api::reports::MachineReport;
 use rumormill_core::record::Record;
@@ -18,8 +19,14 @@ pub const LEAF_MESSAGE_BYTES_MAX: usize = 32 << 10;
 /// Maximum size of a message from a hub. It exceeds a full response and the value that overflows it.
 pub const HUB_MESSAGE_BYTES_MAX: usize = 256 << 10;
 
-/// The interval of an idle leaf's [`LeafMessage::Status`]. It is below the 60 s after which nginx closes an idle connection.
+/// The default interval of an idle leaf's [`LeafMessage::Status`]. It is below the 60 s after which nginx closes an idle connection.
 pub const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(50);
+
+/// The longest interval that a leaf accepts. It leaves a message [`RESPONSE_TIMEOUT`] before [`SILENCE_MAX`].
+pub const HEARTBEAT_INTERVAL_MAX: Duration = Duration::from_secs(60);
+
+/// How long a leaf waits for a response. The largest takes 12 s at 64 kbit/s.
+pub const RESPONSE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The time without a message after which a hub closes a connection.
 pub const SILENCE_MAX: Duration = Duration::from_secs(90);
@@ -77,7 +84,22 @@ pub enum HubMessage {
 pub struct LeafReport {
     pub report: Record<MachineReport>,
     /// Whether all instances of the report's service are up. `None` if the leaf has none.
-    pub is_healthy: Option<bool>,
+    is_healthy: Option<bool>,
+    /// Refines an `is_healthy` of `false`. Leaves and hubs of 0.5.0 omit it.
+    health: Option<MachineHealth>,
+}
+
+impl LeafReport {
+    pub fn new(report: MachineReport, health: Option<MachineHealth>) -> Self {
+        let is_healthy = health.map(|health| health == MachineHealth::Up);
+        Self { report: Record(report), is_healthy, health }
+    }
+
+    /// Returns `None` if the leaf has no instance of the report's service.
+    pub(crate) fn health(&self) -> Option<MachineHealth> {
+        let coarse = if self.is_healthy? { MachineHealth::Up } else { MachineHealth::Down };
+        Some(self.health.unwrap_or(coarse))
+    }
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -277,12 +277,12 @@ fn admitted_reports(name: &NodeId, store: &Store) -> Option<Vec<StoredReport>> {
     let (identity, _) = LeafIdentity::admitted(name, store)?;
     let (state, written_us) = identity.state(store)?;
     let register = identity.state_key();
-    let to_stored = |Record(LeafReport { report, is_healthy })| StoredReport {
+    let to_stored = |Record(sent): Record<LeafReport>| StoredReport {
         register: register.clone(),
         node: name.clone(),
         written_us,
-        report: report.0,
-        leaf: Some(LeafFacts { hub: state.hub.clone(), is_healthy }),
+        leaf: Some(LeafFacts { hub: state.hub.clone(), health: sent.health() }),
+        report: sent.report.0,
     };
     Some(state.reports.iter().cloned().map(to_stored).collect())
 }

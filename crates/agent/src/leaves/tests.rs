@@ -7,11 +7,13 @@ use crate::bundle::Bundle;
 use crate::chunks::{ChunkHash, chunk_key};
 use crate::deploy::fleet::Fleet;
 use crate::deploy::inventory::Inventory;
+use crate::incidents::deployments::DeploymentIncidents;
 use crate::tokens::Scope;
 use proptest::collection::vec;
 use proptest::prelude::*;
 use proptest::sample::select;
-use rumormill_api::inventory::{MachineState, MachineView};
+use rumormill_api::incidents::DeploymentIncident;
+use rumormill_api::inventory::{MachineHealth, MachineState, MachineView};
 use rumormill_api::leaves::LeafGrant;
 use rumormill_api::reports::{InstalledKey, MachineReport};
 use rumormill_core::record::{self, Record};
@@ -76,7 +78,8 @@ impl TestHub {
         grant.services = vec!["shop".to_owned()];
         identity(name).write_grant(&Grant::new(grant).expect("a valid grant"), &mut self.engine, self.now);
         self.handle_events();
-        let session = self.hub.open(identity(name), &record::encode(&LeafMessage::Hello), &self.engine);
+        let session =
+            self.hub.open(identity(name), &record::encode(&LeafMessage::Hello), &self.engine, self.now);
         self.hub.outputs.clear();
         self.changed_keys.clear();
         session.expect("the leaf is admitted")
@@ -113,6 +116,23 @@ impl TestHub {
 
     fn machines(&self, name: &str) -> Vec<MachineView> {
         Inventory::read(&self.engine, &self.fleet).deployment(&key(name)).machines
+    }
+
+    /// Connects a leaf that reports a shared key and one of its own.
+    fn connect_with_health(&mut self, name: &str, health: MachineHealth) -> SessionId {
+        let session = self.connect(name, "shop/");
+        let reports = ["shop/conf", &format!("shop/{name}")].map(|key| {
+            let Record(healthy) = report("shop", key, MachineState::Pending);
+            Record(LeafReport::new(healthy.report.0, Some(health)))
+        });
+        self.receive(session, &status(reports.into()));
+        session
+    }
+
+    fn incidents(&self) -> Vec<DeploymentIncident> {
+        let mut incidents = DeploymentIncidents::default();
+        incidents.refresh(&self.engine, &self.fleet, self.now);
+        incidents.report()
     }
 
     /// Checks that the frames of one leaf read, write and report nothing outside its grant.
@@ -165,7 +185,7 @@ fn report(service: &str, key: &str, state: MachineState) -> Record<LeafReport> {
     report.path = "/etc/shop".to_owned();
     report.state = state;
     report.keys.push(InstalledKey { key: key.to_owned(), version: None, revision: None });
-    Record(LeafReport { report: Record(report), is_healthy: Some(true) })
+    Record(LeafReport::new(report, Some(MachineHealth::Up)))
 }
 
 fn status(reports: Vec<Record<LeafReport>>) -> Vec<u8> {
@@ -301,6 +321,55 @@ fn large_fleet_is_summarised_and_only_concerned_leaves_are_notified() {
     hub.hub.notify(hub.now);
     assert_eq!(hub.responses(), [HubMessage::Changed { keys: Some(vec![key("till/conf")]) }]);
     assert_eq!(hub.hub.deadline(), None);
+}
+
+#[test]
+fn failing_leaves_are_one_incident_whatever_keys_they_use() {
+    let mut hub = TestHub::new();
+    for number in 0..300 {
+        hub.connect_with_health(&format!("leaf-{number}"), MachineHealth::Down);
+    }
+    let [outage] = &hub.incidents()[..] else { panic!("{:?}", hub.incidents()) };
+    assert_eq!(outage.title, "shop is down on 300 of 300 online leaves");
+    assert!(outage.detail.ends_with(" and 295 more"), "{}", outage.detail);
+    assert!(outage.is_critical);
+
+    hub.connect_with_health("leaf-0", MachineHealth::Up);
+    assert_eq!(hub.incidents()[0].title, "shop is failing on 299 of 300 online leaves");
+    assert!(!hub.incidents()[0].is_critical);
+    assert_eq!(Inventory::read(&hub.engine, &hub.fleet).failing_machine_count(), 299);
+}
+
+#[test]
+fn leaf_is_an_incident_only_while_it_is_online_and_fails_outside_maintenance() {
+    for (health, count) in [
+        (MachineHealth::Up, 0),
+        (MachineHealth::Maintenance, 0),
+        (MachineHealth::Degraded, 1),
+        (MachineHealth::Down, 1),
+        (MachineHealth::Unknown, 1),
+    ] {
+        let mut hub = TestHub::new();
+        let session = hub.connect_with_health("till", health);
+        assert_eq!(hub.incidents().len(), count, "{health:?}");
+        assert_eq!(hub.machines("shop/conf")[0].health, Some(health));
+        hub.hub.close(session, None, &mut hub.engine, hub.now);
+        hub.handle_events();
+        assert_eq!(hub.incidents(), []);
+    }
+}
+
+#[test]
+fn health_is_compatible_with_other_versions() {
+    let report = Record(MachineReport::default());
+    let decode = |bytes: Vec<u8>| record::decode::<LeafReport>(&bytes).expect("a valid report").health();
+    assert_eq!(decode(record::encode(&(&report, None::<bool>))), None);
+    assert_eq!(decode(record::encode(&(&report, Some(true)))), Some(MachineHealth::Up));
+    assert_eq!(decode(record::encode(&(&report, Some(false)))), Some(MachineHealth::Down));
+    assert_eq!(decode(record::encode(&(&report, Some(false), Some(9_u8)))), Some(MachineHealth::Unknown));
+
+    let sent = record::encode(&LeafReport::new(MachineReport::default(), Some(MachineHealth::Maintenance)));
+    assert_eq!(record::decode(&sent), Ok((report, Some(false))));
 }
 
 #[test]

@@ -6,10 +6,12 @@
 mod mirror;
 mod chunks;
 mod redial;
+mod heartbeat;
 mod connection;
 mod reports;
 mod state;
 
+pub(crate) use heartbeat::Heartbeat;
 pub use redial::Redial;
 pub(crate) use state::Uplink;
 pub use state::{ConnectionId, UplinkInput, UplinkOutput};

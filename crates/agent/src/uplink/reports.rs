@@ -1,9 +1,10 @@
 //! Sends the reports of the local consumers, and keeps the hub's responses for their trials.
 
+use crate::deploy::health::instance_health;
 use crate::deploy::registers::read_reports;
-use crate::leaves::protocol::{HEARTBEAT_INTERVAL, KeyAdvice, LeafMessage, LeafReport};
+use crate::leaves::protocol::{KeyAdvice, LeafMessage, LeafReport};
 use rumormill_core::record::Record;
-use rumormill_core::{Duration, Engine, Health, Instant, Store, service_name};
+use rumormill_core::{Duration, Engine, Instant, Store, service_name};
 
 /// Minimum time between two messages. Each can cause a write that all members receive.
 const SEND_INTERVAL: Duration = Duration::from_secs(1);
@@ -33,10 +34,8 @@ impl Reports {
             let instances = engine
                 .own_instances()
                 .filter(|instance| service_name::is_same(&instance.service.name, &stored.report.service));
-            let health = instances
-                .map(|instance| instance.service.health == Health::Up && instance.maintenance.is_none());
-            let is_healthy = health.reduce(|a, b| a && b);
-            reports.push(Record(LeafReport { report: Record(stored.report), is_healthy }));
+            let health = instances.map(|instance| instance_health(instance)).max();
+            reports.push(Record(LeafReport::new(stored.report, health)));
         }
         if reports != self.current {
             self.current = reports;
@@ -57,14 +56,14 @@ impl Reports {
         self.sent_revision = None;
     }
 
-    pub(super) fn deadline(&self) -> Option<Instant> {
+    pub(super) fn deadline(&self, heartbeat: Duration) -> Option<Instant> {
         let is_urgent = self.needs_advice || self.sent_revision != Some(self.revision);
-        let interval = if is_urgent { SEND_INTERVAL } else { HEARTBEAT_INTERVAL };
+        let interval = if is_urgent { SEND_INTERVAL } else { heartbeat };
         (!self.awaits_ack).then(|| self.sent_at.map_or(Instant::ZERO, |at| at + interval))
     }
 
-    pub(super) fn next_message(&mut self, now: Instant) -> Option<LeafMessage> {
-        if now < self.deadline()? {
+    pub(super) fn next_message(&mut self, heartbeat: Duration, now: Instant) -> Option<LeafMessage> {
+        if now < self.deadline(heartbeat)? {
             return None;
         }
         let has_changed = self.sent_revision.replace(self.revision) != Some(self.revision);

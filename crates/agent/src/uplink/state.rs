@@ -2,16 +2,18 @@
 
 use super::chunks::ChunkQueue;
 use super::connection::{LocalData, Transfers};
+use super::heartbeat::Heartbeat;
 use super::mirror::Mirror;
 use super::redial::Redial;
 use super::reports::Reports;
 use crate::deploy::registers::read_reports;
 use crate::leaves::protocol::{
-    HubMessage, KeyAdvice, LeafMessage, LeafReport, REPORTS_BYTES_MAX, REPORTS_MAX,
+    HubMessage, KeyAdvice, LeafMessage, LeafReport, REPORTS_BYTES_MAX, REPORTS_MAX, RESPONSE_TIMEOUT,
 };
 use crate::leaves::{Grant, InvalidGrant};
 use crate::reserved::Family;
 use bytes::Bytes;
+use rumormill_api::inventory::MachineHealth;
 use rumormill_api::leaves::UplinkView;
 use rumormill_api::reports::{MachineReport, TrialEvidence, TrialProgress};
 use rumormill_core::record::{self, Record};
@@ -22,8 +24,8 @@ use tracing::{info, warn};
 
 const LOG_TARGET: &str = "rumormill_node::leaf";
 
-/// How long the leaf waits for a response. The largest takes 12 s at 64 kbit/s.
-const RESPONSE_TIMEOUT: Duration = Duration::from_secs(30);
+/// How long a session must last to count as working. Each one causes writes, so immediate closures need a backoff.
+const WORKING_TIME: Duration = Duration::from_secs(1);
 
 /// Minimum time between the starts of two tests.
 const TEST_INTERVAL: Duration = Duration::from_secs(1);
@@ -86,6 +88,7 @@ pub(crate) struct Uplink {
     chunks: ChunkQueue,
     reports: Reports,
     redial: Redial,
+    pub(crate) heartbeat: Heartbeat,
     link: Link,
     last_connection: ConnectionId,
     last_error: Option<String>,
@@ -141,6 +144,7 @@ impl Uplink {
             chunks,
             reports,
             redial: Redial::new(hub_count, seed),
+            heartbeat: Heartbeat::new(Duration::ZERO),
             link: Link::Idle { dial_at: now },
             last_connection: 0,
             last_error: None,
@@ -160,6 +164,11 @@ impl Uplink {
 
     pub(crate) fn is_connected(&self) -> bool {
         self.session().is_some()
+    }
+
+    /// Returns the reason that the leaf has no hub, unless a quick redial can still succeed.
+    pub(crate) fn fault(&self, now: Instant) -> Option<&str> {
+        if self.redial.has_just_lost_hub(now) { None } else { self.last_error.as_deref() }
     }
 
     /// Returns `true` if a hub has received the present reports.
@@ -210,7 +219,7 @@ impl Uplink {
             .chain([report.clone()])
             .filter(|report| !report.keys.is_empty());
         let all: Vec<_> =
-            all.map(|report| Record(LeafReport { report: Record(report), is_healthy: Some(true) })).collect();
+            all.map(|report| Record(LeafReport::new(report, Some(MachineHealth::Up)))).collect();
         // The node can add a rejected version to a report without another check.
         let fits = all.len() <= REPORTS_MAX && record::encode(&all).len() <= REPORTS_BYTES_MAX * 3 / 4;
         if fits { Ok(()) } else { Err(RefusedReport::TooMany) }
@@ -251,7 +260,8 @@ impl Uplink {
         let timeout_at =
             connection.awaits_response(&self.reports).then_some(connection.progress_at + RESPONSE_TIMEOUT);
         let Some((_, transfers)) = &connection.session else { return timeout_at };
-        [timeout_at, self.reports.deadline(), transfers.deadline(&self.chunks)].into_iter().flatten().min()
+        let report_at = self.reports.deadline(self.heartbeat.interval);
+        [timeout_at, report_at, transfers.deadline(&self.chunks)].into_iter().flatten().min()
     }
 
     pub(crate) fn handle(
@@ -274,14 +284,17 @@ impl Uplink {
             UplinkInput::Up => {
                 self.link =
                     Link::Up(Box::new(Connection { id, opened_at: now, progress_at: now, session: None }));
+                self.heartbeat.on_connected(now);
                 self.send(id, &LeafMessage::Hello);
             }
             UplinkInput::Received(frame) => {
+                self.heartbeat.on_received(now);
                 if let Err(error) = self.on_frame(&frame, engine, now) {
+                    self.redial.on_refused();
                     self.disconnect(error.to_string(), now);
                 }
             }
-            UplinkInput::Down(reason) => self.disconnect(reason, now),
+            UplinkInput::Down(reason) => self.on_connection_lost(reason, now),
         }
     }
 
@@ -298,11 +311,12 @@ impl Uplink {
         if !connection.awaits_response(&self.reports) {
             connection.progress_at = now;
         } else if now >= connection.progress_at + RESPONSE_TIMEOUT {
-            return self.disconnect(format!("the hub did not respond within {RESPONSE_TIMEOUT}"), now);
+            return self
+                .on_connection_lost(format!("the hub did not respond within {RESPONSE_TIMEOUT}"), now);
         }
         let id = connection.id;
         let Some((_, transfers)) = &mut connection.session else { return };
-        let status = self.reports.next_message(now);
+        let status = self.reports.next_message(self.heartbeat.interval, now);
         let request = transfers
             .next_message(LocalData { mirror: &mut self.mirror, chunks: &mut self.chunks, engine }, now);
         let watch = transfers.begin_watch().then_some(LeafMessage::Watch);
@@ -345,6 +359,23 @@ impl Uplink {
             (HubMessage::Chunks { chunks }, Some((_, transfers))) => transfers.on_chunks(chunks, local, now),
         }
         Ok(())
+    }
+
+    /// Handles a failed dial, or the end of a connection without a refusal.
+    fn on_connection_lost(&mut self, reason: String, now: Instant) {
+        if let Link::Up(connection) = &self.link
+            && connection.session.is_some()
+            && now >= connection.opened_at + WORKING_TIME
+        {
+            self.redial.on_lost(now);
+            if self.heartbeat.on_lost(now) {
+                warn!(
+                    target: LOG_TARGET, heartbeat_ms = self.heartbeat.interval.as_millis(),
+                    "a proxy or router closes idle connections; shortening the heartbeat for a day. Set heartbeat_ms to keep this interval"
+                );
+            }
+        }
+        self.disconnect(reason, now);
     }
 
     fn disconnect(&mut self, reason: String, now: Instant) {

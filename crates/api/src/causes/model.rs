@@ -106,6 +106,8 @@ pub enum State {
     DiskFault,
     /// The node's data is older than the cluster's restore from a backup.
     Held,
+    /// The node is a leaf without a connection to a hub.
+    Disconnected,
 }
 
 impl State {
@@ -121,12 +123,13 @@ impl State {
             "maintenance",
             "disk fault",
             "held back",
+            "disconnected",
         ][self as usize]
     }
 
     /// Returns `true` for a state of a node that the lists of members and instances do not show.
     pub(super) fn is_only_recorded(self) -> bool {
-        matches!(self, Self::Merged | Self::DiskFault | Self::Held)
+        matches!(self, Self::Merged | Self::DiskFault | Self::Held | Self::Disconnected)
     }
 }
 
@@ -196,6 +199,8 @@ pub enum Cause {
     Held,
     /// Nodes were suspected, and refuted that immediately.
     Rumor,
+    /// A leaf has no connection to a hub.
+    Uplink,
 }
 
 /// The symptoms that have one cause. They are either all open or all resolved.

@@ -141,6 +141,7 @@ fn from_record(record: &Record, input: &Input<'_>) -> Symptom {
         "merged" => State::Merged,
         "disk-fault" => State::DiskFault,
         "held" => State::Held,
+        "disconnected" => State::Disconnected,
         "left" => State::Left,
         _ if is_instant && view.then.as_deref() == Some("restarted") => State::Restarted,
         "suspect" => State::Suspect,

@@ -318,8 +318,8 @@ pub(crate) struct RunArgs {
     /// can run behind NAT
     #[arg(long)]
     pub(crate) outbound_only: bool,
-    /// Interval at which an idle outbound-only node probes each hub, such as 30000 on a metered link [default: one hub in
-    /// each gossip round]
+    /// Interval at which an idle outbound-only node probes each hub, such as 30000 on a metered link. A leaf accepts up to
+    /// 60000 [default: one hub in each gossip round; 50000 on a leaf]
     #[arg(long, value_name = "MS")]
     pub(crate) heartbeat_ms: Option<u64>,
     /// HTTP proxy through which an outbound-only node reaches its hubs [default: HTTPS_PROXY, for https:// seeds]

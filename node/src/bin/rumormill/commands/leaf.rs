@@ -6,9 +6,11 @@ use crate::support::connect::{Method, client, explain_client_error, print_json};
 use crate::support::exit::ExitError;
 use crate::support::output::{format_age, natural_sort_key, print, replace_control_characters, table};
 use anyhow::{Context, anyhow, ensure};
+use rumormill_api::MemberList;
+use rumormill_api::inventory::{DeploymentList, MachineHealth};
 use rumormill_api::leaves::{LeafGrant, LeafList, LeafRemoval, LeafView, NewLeaf};
-use rumormill_core::NodeId;
-use rumormill_node::client::{ClientError, query_value};
+use rumormill_core::{NodeId, service_name};
+use rumormill_node::client::{Client, ClientError, query_value};
 use rumormill_node::leaf::LeafFile;
 use serde_json::json;
 
@@ -36,12 +38,31 @@ async fn add(args: &LeafGrantArgs, hubs: Vec<String>) -> anyhow::Result<()> {
     let name = &args.name;
     let client = client(&args.target)?;
     make_stdout_private();
+    // Adding the leaf deletes the reports of the member.
+    let is_conversion = was_member(name, &client).await;
     let added = client.send(Method::POST, &format!("leaves/{name}"), Some(&grant_of(args))).await;
     let leaf: NewLeaf = added.map_err(explain_leaf_error)?;
+    if is_conversion {
+        eprintln!(
+            "warning: {name} has been a member. As a leaf, it lists only its own services and the registers under its \
+             prefixes, and renders its files again without a trial; check its templates before you start it"
+        );
+    }
     let printed = print(&LeafFile::encode(name, leaf, hubs));
     printed.with_context(|| {
         format!("failed to write the file; run `rumormill leaf remove {name}`, and add the leaf again")
     })
+}
+
+/// Returns `true` if the member list or the inventory has a member with this name. A failed request only omits a warning.
+async fn was_member(name: &NodeId, client: &Client) -> bool {
+    let members: Result<MemberList, _> = client.get("members").await;
+    if members.is_ok_and(|list| list.members.iter().any(|member| member.id == *name)) {
+        return true;
+    }
+    let list: DeploymentList = client.get("deployments").await.unwrap_or_default();
+    let mut machines = list.deployments.iter().flat_map(|deployment| &deployment.machines);
+    machines.any(|machine| !machine.is_leaf && machine.node == name.as_str())
 }
 
 async fn set(args: &LeafGrantArgs) -> anyhow::Result<()> {
@@ -49,16 +70,17 @@ async fn set(args: &LeafGrantArgs) -> anyhow::Result<()> {
     let client = client(&args.target)?;
     let page: LeafList = client.get(&format!("leaves?after={name}:")).await.map_err(explain_leaf_error)?;
     let mut grant = grant_of(args);
-    if let Some(current) = page.leaves.into_iter().find(|leaf| leaf.name == name.as_str()) {
-        if grant.prefixes.is_empty() {
-            grant.prefixes = current.grant.prefixes;
-        }
-        if grant.services.is_empty() {
-            grant.services = current.grant.services;
-        }
+    let leaf = page.leaves.into_iter().find(|leaf| leaf.name == name.as_str());
+    let previous = leaf.map(|leaf| leaf.grant).unwrap_or_default();
+    if grant.prefixes.is_empty() {
+        grant.prefixes.clone_from(&previous.prefixes);
+    }
+    if grant.services.is_empty() {
+        grant.services.clone_from(&previous.services);
     }
     let changed = client.send(Method::PUT, &format!("leaves/{name}"), Some(&grant)).await;
     let grant: LeafGrant = changed.map_err(explain_leaf_error)?;
+    warn_of_withdrawals(name, &previous, &grant);
     if args.target.json {
         return print_json(&grant);
     }
@@ -67,6 +89,25 @@ async fn set(args: &LeafGrantArgs) -> anyhow::Result<()> {
         format_list(&grant.prefixes),
         format_list(&grant.services)
     ))
+}
+
+fn warn_of_withdrawals(name: &NodeId, previous: &LeafGrant, grant: &LeafGrant) {
+    for prefix in &previous.prefixes {
+        if !grant.prefixes.iter().any(|kept| prefix.starts_with(kept)) {
+            eprintln!(
+                "warning: {name} loses keys under '{}'. A template that names one fails, and a template that lists them \
+                 may be rendered without them; see `rumormill deploy status`",
+                replace_control_characters(prefix)
+            );
+        }
+    }
+    for service in &previous.services {
+        if !grant.services.iter().any(|kept| service_name::is_same(kept, service)) {
+            eprintln!(
+                "warning: {name} loses the service '{service}', so it stops deploying it and reporting its health"
+            );
+        }
+    }
 }
 
 async fn list(target: &TargetNode) -> anyhow::Result<()> {
@@ -118,7 +159,11 @@ fn format_row(leaf: &LeafView) -> [String; 6] {
     let mut reports = Vec::new();
     for (key, machine) in &leaf.machines {
         let revision = machine.revision.as_deref().unwrap_or("-");
-        reports.push(format!("{key} {} (runs {revision})", machine.state.as_str()));
+        let health = match machine.health {
+            None | Some(MachineHealth::Up) => String::new(),
+            Some(health) => format!(" [{}: {}]", machine.service, health.as_str()),
+        };
+        reports.push(format!("{key} {} (runs {revision}){health}", machine.state.as_str()));
     }
     let cells = [
         leaf.name.clone(),

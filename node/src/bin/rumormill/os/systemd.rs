@@ -9,6 +9,13 @@ pub(crate) fn notify_ready() {
     send_notification(NotifyState::Ready);
 }
 
+/// Sets the text that `systemctl status` shows.
+#[cfg_attr(not(unix), expect(unused_variables))]
+pub(crate) fn notify_status(text: &str) {
+    #[cfg(unix)]
+    send_notification(NotifyState::Status(text));
+}
+
 /// Notifies systemd that the node is shutting down.
 pub(crate) fn notify_stopping() {
     #[cfg(unix)]

@@ -23,7 +23,7 @@ use rumormill_node::dns::DnsServer;
 use rumormill_node::leaf::LeafFile;
 use rumormill_node::trust::file::{self, default_path};
 use rumormill_node::trust::{KeyFileError, Keys};
-use rumormill_node::{ExitReason, FlushError, LogControl, Node, NodeBuilder, NodeHandle};
+use rumormill_node::{ExitReason, FlushError, LogControl, Node, NodeBuilder, NodeHandle, Stopped};
 use std::io::{IsTerminal, stdin};
 use std::sync::Arc;
 use std::time::Duration;
@@ -52,6 +52,7 @@ pub(crate) async fn run(args: RunArgs, mut settings: Settings, log: Arc<LogHandl
     if let Some(file) = settings.key_file.clone().or_else(default_path) {
         builder = builder.commands_key(file);
     }
+    let has_key = keys.is_some();
     let mut watched = KeyFileWatcher::new(keys);
     if settings.insecure {
         builder = builder.insecure();
@@ -120,6 +121,9 @@ pub(crate) async fn run(args: RunArgs, mut settings: Settings, log: Arc<LogHandl
         (None, false) => node.address().as_str(),
     };
     info!(target: "rumormill::run", node = %node.id(), url = node.url(), %gossip, key_file, pid = std::process::id(), "started");
+    if settings.leaf.is_some() {
+        warn_of_incomplete_leaf_setup(&settings, has_key);
+    }
     let mut checks = DeclaredInstances::default();
     checks.configure(&settings.services, &node).await;
     if let Some(dns) = dns {
@@ -128,12 +132,7 @@ pub(crate) async fn run(args: RunArgs, mut settings: Settings, log: Arc<LogHandl
     if let Some(pause) = consul_pause {
         tokio::spawn(resume_consul_after_first_checks(pause, node.clone()));
     }
-    let ready = node.clone();
-    tokio::spawn(async move {
-        if ready.ready().await.is_ok() {
-            systemd::notify_ready();
-        }
-    });
+    tokio::spawn(notify_systemd_of_start(node.clone()));
     let in_terminal = stdin().is_terminal();
     let parent = wait_for_stdin_close(args.until_stdin_ends);
     tokio::pin!(parent);
@@ -178,6 +177,35 @@ pub(crate) async fn run(args: RunArgs, mut settings: Settings, log: Arc<LogHandl
     }
     node.shutdown_checked().await.map_err(flush_error)?;
     info!(target: "rumormill::run", "stopped");
+    Ok(())
+}
+
+fn warn_of_incomplete_leaf_setup(settings: &Settings, has_key: bool) {
+    if settings.data_dir.is_none() {
+        warn!(target: "rumormill::run", "the leaf has no data directory, so it has no keys after a restart without a network; add --data-dir");
+    }
+    if !has_key {
+        warn!(
+            target: "rumormill::run",
+            "the leaf has no local key, so every local user can read its keys and stop it; run `rumormill keygen` on this machine, and give its programs tokens"
+        );
+    }
+}
+
+/// Ends the start of the unit when the node is ready or has stalled, so that a machine without a network finishes its boot.
+async fn notify_systemd_of_start(node: NodeHandle) -> Result<(), Stopped> {
+    tokio::select! {
+        ready = node.ready() => {
+            ready?;
+            systemd::notify_ready();
+        }
+        reason = node.wait_for_stalled_start() => {
+            systemd::notify_status(&format!("not ready: {}", reason?));
+            systemd::notify_ready();
+            node.ready().await?;
+            systemd::notify_status("ready");
+        }
+    }
     Ok(())
 }
 

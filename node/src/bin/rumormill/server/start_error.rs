@@ -27,8 +27,8 @@ pub(crate) fn explain(error: StartError) -> anyhow::Error {
             ExitError::usage(format!("{error}; set one with --advertise, for example {example}"))
         }
         StartError::NoKey(_) => ExitError::usage(format!(
-            "{error}; create a key with `rumormill keygen` and copy it to all machines of the cluster, or allow \
-             unauthenticated access with --insecure"
+            "{error}; create a key with `rumormill keygen` and copy it to all machines of the cluster (a leaf needs \
+             its own), or allow unauthenticated access with --insecure"
         )),
         StartError::OutOfReach(_) => ExitError::usage(format!(
             "{error}; listen on an address that the other nodes can reach, for example --listen 0.0.0.0:7700 --advertise \

@@ -2,7 +2,7 @@
 
 use rumormill_api::causes::{self, Group, Input, Record};
 use rumormill_api::incidents::DeploymentIncident;
-use rumormill_api::inventory::DeploymentList;
+use rumormill_api::inventory::{DeploymentList, abbreviate};
 use rumormill_api::rollouts::{RolloutState, RolloutView};
 use rumormill_api::shell::operand;
 use rumormill_api::{ExtendedIncidentList, InstanceView, MemberList, StatusView};
@@ -16,9 +16,6 @@ use tokio::time::timeout;
 
 /// Maximum number of incidents that are printed.
 const LINES_MAX: usize = 10;
-
-/// Maximum number of keys that one line names.
-const NAMES_MAX: usize = 5;
 
 /// Time limit for the additional requests, so that they cannot hold back the rest of the status.
 const TIME_LIMIT: Duration = Duration::from_secs(3);
@@ -98,7 +95,7 @@ fn drift_of_old_node(list: &DeploymentList) -> Vec<DeploymentIncident> {
     incidents
 }
 
-/// Returns one line for each open halt, and then one for each key that has drift. Keys of the same template share a line.
+/// Returns one line for each open halt or outage, and then one for each key that has drift. Keys of the same template share a line.
 fn describe_deployments(incidents: &[DeploymentIncident]) -> Vec<String> {
     let mut lines = Vec::new();
     let mut drift_by_machines: BTreeMap<_, Vec<&DeploymentIncident>> = BTreeMap::new();
@@ -107,13 +104,14 @@ fn describe_deployments(incidents: &[DeploymentIncident]) -> Vec<String> {
             drift_by_machines.entry((&incident.detail, &incident.nodes)).or_default().push(incident);
         } else {
             let since = describe_start(incident.since_us);
-            lines.push(format!("[warning] {}{since}; {}", incident.title, incident.detail));
+            let severity = incident.severity().as_str();
+            lines.push(format!("[{severity}] {}{since}; {}", incident.title, incident.detail));
         }
     }
     for ((machines, _), drift) in drift_by_machines {
         let keys: Vec<_> = drift.iter().map(|incident| incident.key.clone()).collect();
         let since = describe_start(drift.iter().filter_map(|incident| incident.since_us).min());
-        let subject = format!("drift of {} on {machines}", abbreviate(&keys));
+        let subject = format!("drift of {} on {machines}", abbreviate(&keys, keys.len()));
         lines
             .push(format!("[warning] {subject}{since}; see `rumormill deploy status {}`", operand(&keys[0])));
     }
@@ -122,13 +120,6 @@ fn describe_deployments(incidents: &[DeploymentIncident]) -> Vec<String> {
 
 fn describe_start(since_us: Option<u64>) -> String {
     since_us.map_or(String::new(), |since_us| format!("; since {}", format_time(since_us)))
-}
-
-fn abbreviate(names: &[String]) -> String {
-    if names.len() <= NAMES_MAX {
-        return names.join(", ");
-    }
-    format!("{} and {} more", names[..NAMES_MAX].join(", "), names.len() - NAMES_MAX)
 }
 
 fn describe_ignored_check(instance: &InstanceView) -> Option<String> {

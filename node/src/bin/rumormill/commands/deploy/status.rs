@@ -2,10 +2,11 @@
 
 use crate::args::TargetNode;
 use crate::support::connect::{client, count_with_noun, explain_deploy_error, print_json};
-use crate::support::output::{format_age, print, table};
+use crate::support::output::{format_age, print, replace_control_characters, table};
 use anyhow::anyhow;
 use hyper::{Method, StatusCode};
 use rumormill_api::inventory::{DeploymentList, DeploymentView, MachineView};
+use rumormill_api::shell::operand;
 use rumormill_core::NodeId;
 use rumormill_node::client::key_path;
 
@@ -68,11 +69,22 @@ fn format_deployment(view: &DeploymentView) -> String {
         view.revision.as_ref().map_or("no value".to_owned(), |revision| format!("revision {revision}"));
     let halt = if view.halt.is_some() { "; halted" } else { "" };
     format!(
-        "{}: {value}; {}{halt}\n{}",
+        "{}: {value}; {}{halt}\n{}{}",
         view.key,
         format_count(&view.machines),
+        format_admission(view),
         format_machines(view.machines.iter())
     )
+}
+
+/// Returns a line with the reason that machines wait, or nothing.
+fn format_admission(view: &DeploymentView) -> String {
+    let Some(admission) = &view.admission else { return String::new() };
+    let detail = replace_control_characters(&admission.detail);
+    if !admission.is_stalled {
+        return format!("{detail}\n");
+    }
+    format!("stalled: {detail}; continue with `rumormill deploy resume {}`\n", operand(&view.key))
 }
 
 fn format_row(machine: &MachineView) -> [String; 6] {
@@ -87,7 +99,7 @@ fn format_row(machine: &MachineView) -> [String; 6] {
         machine.revision.clone().unwrap_or("-".to_owned()),
         machine.reported_us.map_or("-".to_owned(), |at_us| format_age(at_us / 1_000)),
         machine.path.clone(),
-        machine.detail.clone(),
+        machine.describe(),
     ];
     cells.map(|cell| cell.replace(char::is_control, "\u{fffd}"))
 }
