@@ -1,5 +1,5 @@
 use super::fixture::{Fixture, Group};
-use super::{Process, begun, free_ports, rumormill, until, with_files};
+use super::{CONFIG_HOME, Process, begun, free_ports, rumormill, until, with_files};
 use rumormill_agent::leaves::protocol::{HubMessage, LeafMessage};
 use rumormill_core::record;
 use rumormill_node::Connector;
@@ -91,9 +91,11 @@ fn leaf_serves_only_its_prefixes_also_without_a_hub() {
     let leaf = hub.start_leaf("shop-1");
     assert_eq!(hub.0.run(&format!("rumormill get shop/b --url {}", leaf.url)), "two\n");
     hub.wait_for_output("status", &leaf, "NOT CONNECTED");
+    hub.wait_for_output("status", &leaf, "[critical] shop-1 is not connected to a hub");
     hub.0.restart_node();
     hub.0.run("rumormill leaf set shop-1 --prefix till/a | grep 'the services shop'");
     hub.wait_for_output("get till/a", &leaf, "s3cret");
+    hub.wait_for_output("status", &leaf, "incident  none");
     assert!(!hub.0.run(&format!("rumormill keys --url {}", leaf.url)).contains("shop/b"));
 }
 
@@ -293,6 +295,62 @@ fn hub_warns_of_a_file_that_two_machines_use() {
 }
 
 #[test]
+fn single_hub_warns_of_a_file_that_two_machines_use() {
+    let hub = Hub::start("cloned");
+    let _original = hub.add_leaf("shop-1");
+    let _copy = hub.start_node("shop-1", &free_ports(1), &["--leaf", "shop-1.leaf"]);
+    until("the warning", || hub.0.node.logged("two machines"));
+}
+
+#[test]
+fn leaf_warns_unless_it_has_a_data_directory_and_a_local_key() {
+    let hub = Hub::start("setup");
+    hub.0.run(
+        "rumormill leaf add till --prefix shop/ --hub $RUMORMILL_URL > till.leaf; rumormill set shop/a one",
+    );
+    let run = "exec rumormill run --leaf till.leaf --heartbeat-ms 20000";
+    let listen = free_ports(1);
+    let bare = hub.0.spawn(&format!("export {CONFIG_HOME}=$PWD; {run} --listen {listen}"));
+    hub.0.wait_for_text("log", "has no data directory");
+    hub.0.wait_for_text("log", "has no local key");
+    hub.0.run(&format!("{CONFIG_HOME}=$PWD rumormill leave --url http://{listen}"));
+    drop(bare);
+
+    // The container image listens on all addresses, and advertises none.
+    let listen = free_ports(1);
+    let wildcard = listen.replace("127.0.0.1", "0.0.0.0");
+    hub.0.run("rumormill keygen --key-file local.key");
+    let _leaf = hub.0.spawn(&format!("{run} --listen {wildcard} --key-file local.key --data-dir till"));
+    hub.0.wait_for_text("log", "connected to a hub");
+    let access = format!("--url http://{listen} --token $(rumormill token --role read --key-file local.key)");
+    assert_eq!(hub.0.run(&format!("rumormill get shop/a {access}")), "one\n");
+    hub.0.fails(&format!("rumormill leave {access}"), 1, "admin");
+    assert!(!hub.0.read("log").contains("the leaf has no"));
+}
+
+#[test]
+fn commands_warn_if_they_narrow_a_grant_or_convert_a_member() {
+    let hub = Hub::start("narrowed");
+    let member = hub.0.peer("leaves-converted", "");
+    member.run("rumormill leave");
+    hub.0.node.holds("leaves-converted", "left");
+    let grant = "--prefix shop/ --service shop --hub $RUMORMILL_URL";
+    for (command, warning) in [
+        (format!("add leaves-converted {grant}").as_str(), Some("has been a member")),
+        (&format!("add till {grant}"), None),
+        ("set till --prefix sho --service SHOP --service cart", None),
+        ("set till --prefix shop/", Some("loses keys under 'sho'")),
+        ("set till --service shop", Some("loses the service 'cart'")),
+    ] {
+        let printed = hub.0.run(&format!("rumormill leaf {command} 2>&1 > out"));
+        match warning {
+            Some(warning) => assert!(printed.contains(warning), "{command}: {printed}"),
+            None => assert_eq!(printed, "", "{command}"),
+        }
+    }
+}
+
+#[test]
 fn wrong_settings_and_files_are_refused_with_the_reason() {
     let mut hub = Hub::start("settings");
     hub.0.run("rumormill set shop/a one");
@@ -316,6 +374,7 @@ fn wrong_settings_and_files_are_refused_with_the_reason() {
         ("--leaf cut.leaf", "damaged"),
         ("--leaf shared.leaf", "chmod 600"),
         ("--leaf shop-1.leaf --join $RUMORMILL_URL", "cannot have seeds"),
+        ("--leaf shop-1.leaf --heartbeat-ms 60001", "a heartbeat above 60 s"),
         ("--leaf shop-1.leaf --name other", "another name"),
         ("--leaf shop-1.leaf --data-dir data", "use an empty data directory"),
         ("--data-dir shop-1 --adopt-data", "use an empty data directory"),

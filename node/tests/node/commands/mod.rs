@@ -80,6 +80,9 @@ mod bundles;
 /// Leaves, their hubs and `rumormill leaf`.
 #[cfg(unix)]
 mod leaves;
+/// The same scenarios on a member, a site and a leaf.
+#[cfg(unix)]
+mod machine_kinds;
 /// The code blocks in `docs/reference/recipes.md`.
 #[cfg(unix)]
 mod recipes;
