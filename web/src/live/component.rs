@@ -471,7 +471,9 @@ impl Live {
 fn demand<'a>(link: &'a Link, view: &View) -> Demand<'a> {
     let key = link.key.as_deref();
     match link.tab {
-        Tab::Overview => Demand { reports: true, propagation: !fleet::is_large(view), ..Demand::default() },
+        Tab::Overview => {
+            Demand { reports: true, propagation: !fleet::needs_tiles(view), ..Demand::default() }
+        }
         Tab::Gossip if link.view.is_none() => {
             // The hint for a single node needs that node's report.
             Demand {

@@ -121,7 +121,7 @@ impl Live {
         let on = screen.on.reform(Msg::Share);
         let view = screen.view();
         let no_data = view.status.is_none().then_some("Connect to a node first");
-        let has_graph = (self.link.tab == Tab::Overview && !fleet::is_large(&view))
+        let has_graph = (self.link.tab == Tab::Overview && !fleet::needs_tiles(&view))
             || (self.link.tab == Tab::Gossip && self.link.view.is_some_and(|view| view.has_positions()));
         let no_graph = (!has_graph).then_some("Open a tab with a graph first");
         let (recording, no_recording) = match (view.is_current(), view.queries.recording.is_some()) {

@@ -1,12 +1,14 @@
 //! The fleet: one tile for each machine, grouped by revision or by zone.
 
 use crate::format::{counted, natural_order};
+use crate::live::model::inventory::{revision_label, runs_deployed_version};
 use crate::live::model::members::{Health, MemberRow, SyncStatus};
 use crate::live::model::remedy::Remedy;
 use crate::live::model::state::View;
 use crate::live::model::values::shown_key;
 use rumormill_api::causes::untimed;
-use rumormill_api::inventory::{DeploymentView, MachineState, MachineView};
+use rumormill_api::inventory::{DeploymentView, MachineHealth, MachineState, MachineView};
+use rumormill_api::leaves::LeafView;
 use rumormill_core::ordered::Map;
 use rumormill_core::sort::sort_by;
 
@@ -21,7 +23,7 @@ const INSTANCES_MAX: usize = 5;
 pub enum Condition {
     /// An instance is down.
     Failing,
-    /// The node is suspected, lags or has a storage problem, or an instance is degraded.
+    /// The node is suspected, lags or has a storage problem, an instance is degraded, or a consumer has a warning.
     Warning,
     /// The node is down, has left, or is no longer a member.
     Absent,
@@ -39,12 +41,14 @@ impl Condition {
         ["failing", "warning", "absent", "unknown", "maintenance", "healthy"][self as usize]
     }
 
-    /// A leaf reports the health of a service only together with its state.
     fn of_leaf(machine: &MachineView) -> Self {
-        match machine.state {
+        match machine.health {
             _ if !machine.is_online => Self::Absent,
+            Some(MachineHealth::Up) => Self::Healthy,
+            Some(MachineHealth::Maintenance) => Self::Maintenance,
+            Some(MachineHealth::Degraded) => Self::Warning,
+            _ if machine.has_failing_service() => Self::Failing,
             _ if machine.is_confirmed => Self::Healthy,
-            MachineState::Current => Self::Failing,
             _ => Self::Unknown,
         }
     }
@@ -93,6 +97,27 @@ pub enum Grouping<'a> {
     Zone,
 }
 
+/// A leaf in the Nodes tab.
+#[derive(Debug, Default)]
+pub struct LeafRow<'a> {
+    pub name: &'a str,
+    /// `None` if only the inventory lists the leaf.
+    pub listed: Option<&'a LeafView>,
+    pub machines: Vec<&'a MachineView>,
+}
+
+impl LeafRow<'_> {
+    pub fn condition(&self) -> Condition {
+        let is_connected = self.listed.is_some_and(|leaf| leaf.hub.is_some());
+        let without_reports = if is_connected { Condition::Unknown } else { Condition::Absent };
+        self.machines.iter().map(|machine| Condition::of_leaf(machine)).min().unwrap_or(without_reports)
+    }
+
+    pub fn needs_attention(&self) -> bool {
+        self.machines.iter().any(|machine| machine.is_drift || machine.has_failing_service())
+    }
+}
+
 /// A problem of a machine.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Finding {
@@ -102,8 +127,11 @@ pub struct Finding {
     pub service: Option<String>,
 }
 
-/// Returns `true` if a graph of the machines would be unreadable.
-pub fn is_large(view: &View) -> bool {
+/// Returns `true` if a graph of the machines would be unreadable, or would omit leaves.
+pub fn needs_tiles(view: &View) -> bool {
+    if view.queries.inventory.all_machines().any(|machine| machine.is_leaf) {
+        return true;
+    }
     let mut members = view.members().filter(|member| !rumormill_api::causes::is_browser_tab(member));
     members.nth(GRAPH_MAX).is_some() || view.queries.inventory.deployments.iter().any(has_many_nodes)
 }
@@ -133,11 +161,14 @@ pub fn groups(view: &View, rows: &[MemberRow], grouping: Grouping<'_>) -> Vec<Ti
         );
         zones.insert(node, &row.zone);
     }
-    for machine in view.queries.inventory.deployments.iter().flat_map(|deployment| &deployment.machines) {
+    for machine in view.queries.inventory.all_machines() {
         let condition = if machine.is_leaf { Condition::of_leaf(machine) } else { Condition::Absent };
         let new_tile = || Tile { node: machine.node.clone(), condition, has_drift: false, similar: 0 };
         let tile = tiles.or_insert_with(&machine.node, new_tile);
         tile.has_drift |= machine.is_drift;
+        if machine.is_online && !machine.warnings.is_empty() {
+            tile.condition = tile.condition.min(Condition::Warning);
+        }
         if machine.is_leaf {
             tile.condition = tile.condition.min(condition);
             tile.similar = tile.similar.max(machine.similar);
@@ -176,6 +207,24 @@ pub fn groups(view: &View, rows: &[MemberRow], grouping: Grouping<'_>) -> Vec<Ti
     groups
 }
 
+/// Returns the leaves that have tiles, and those in `listed`, with problems first.
+pub fn leaf_rows<'a>(view: &'a View, listed: &[&'a LeafView]) -> Vec<LeafRow<'a>> {
+    let mut by_name: Map<&str, LeafRow<'_>> = Map::new();
+    for machine in view.queries.inventory.all_machines().filter(|machine| machine.is_leaf) {
+        let row = by_name.or_default(&machine.node);
+        row.name = &machine.node;
+        row.machines.push(machine);
+    }
+    for leaf in listed {
+        let machines = leaf.machines.iter().map(|(_, machine)| machine).collect();
+        by_name.insert(&leaf.name, LeafRow { name: &leaf.name, listed: Some(leaf), machines });
+    }
+    let mut rows: Vec<_> = by_name.iter_mut().map(|(_, row)| std::mem::take(row)).collect();
+    let rank = |row: &LeafRow<'_>| (!row.needs_attention(), row.condition());
+    sort_by(&mut rows, |a, b| rank(a).cmp(&rank(b)).then_with(|| natural_order(a.name, b.name)));
+    rows
+}
+
 /// Identifies a group. Groups are listed in this order.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 struct Heading {
@@ -187,13 +236,12 @@ impl Heading {
     /// Earlier revisions come first, because their groups are usually short and contain the problems.
     fn of_revision(deployment: &DeploymentView, machine: Option<&MachineView>) -> Self {
         let Some(machine) = machine else { return Self { rank: 3, title: "Without this key".to_owned() } };
-        match &machine.revision {
-            None => Self { rank: 1, title: "No known revision".to_owned() },
-            Some(revision) if machine.revision == deployment.revision => {
-                Self { rank: 2, title: format!("{} (deployed)", shown_key(revision)) }
-            }
-            Some(revision) => Self { rank: 0, title: shown_key(revision) },
-        }
+        let rank = match machine.revision {
+            None => 1,
+            Some(_) if runs_deployed_version(deployment, machine) => 2,
+            Some(_) => 0,
+        };
+        Self { rank, title: revision_label(deployment, machine) }
     }
 
     fn of_zone(zone: &str) -> Self {
@@ -206,22 +254,23 @@ impl Heading {
 
 /// Returns the problems of a machine. `row` is `None` if the machine is not a member.
 pub fn findings(view: &View, node: &str, row: Option<&MemberRow>) -> Vec<Finding> {
-    let mut machines = view.queries.inventory.deployments.iter().flat_map(|deployment| &deployment.machines);
+    let mut machines = view.queries.inventory.all_machines();
     let mut findings = match machines.find(|machine| machine.is_leaf && machine.node == node) {
         Some(leaf) if leaf.is_online => Vec::new(),
         Some(_) => {
             let cause = "The leaf is not connected to a hub.".to_owned();
-            vec![Finding { cause, remedy: Some(Remedy::of_absent_leaf(node)), service: None }]
+            vec![Finding { cause, remedy: Some(Remedy::of_absent_leaf()), service: None }]
         }
         None => node_findings(view, node, row),
     };
     for deployment in &view.queries.inventory.deployments {
         for machine in deployment.machines.iter().filter(|machine| machine.node == node) {
             if machine.state != MachineState::Current
+                || !machine.warnings.is_empty()
                 || (machine.is_leaf && machine.is_online && !machine.is_confirmed)
             {
                 let key = shown_key(&deployment.key);
-                let cause = format!("{key}: {}; {}", machine.state.as_str(), machine.detail);
+                let cause = format!("{key}: {}; {}", machine.state.as_str(), machine.describe());
                 findings.push(Finding {
                     cause,
                     remedy: Remedy::of_machine(deployment, machine, view.instances()),
@@ -283,6 +332,7 @@ mod tests {
     use super::*;
     use crate::live::fixtures::{drifted_inventory, instance, member, own, snapshot, status};
     use crate::live::model::members::rows;
+    use crate::live::model::summary::Summary;
     use rumormill_core::{Health as Check, Status};
 
     /// Returns a view in which n3 is down, the shop fails on n2, n4 and n5 have drifted, and n10 is no longer a member.
@@ -325,6 +375,36 @@ mod tests {
     }
 
     #[test]
+    fn tile_row_and_headline_of_a_leaf_agree() {
+        for (state, health, is_online, condition, failure_count) in [
+            (MachineState::Current, Some(MachineHealth::Down), true, Condition::Failing, 1),
+            (MachineState::Pending, Some(MachineHealth::Unknown), true, Condition::Failing, 1),
+            (MachineState::Current, None, true, Condition::Failing, 1),
+            (MachineState::Current, Some(MachineHealth::Degraded), true, Condition::Warning, 1),
+            (MachineState::Current, Some(MachineHealth::Down), false, Condition::Absent, 0),
+            (MachineState::Current, Some(MachineHealth::Maintenance), true, Condition::Maintenance, 0),
+            (MachineState::Trying, Some(MachineHealth::Up), true, Condition::Healthy, 0),
+            (MachineState::Trying, None, true, Condition::Unknown, 0),
+        ] {
+            let mut leaf = MachineView::default();
+            leaf.is_leaf = true;
+            leaf.state = state;
+            leaf.health = health;
+            leaf.is_online = is_online;
+            let deployments = ["a", "b"]
+                .map(|key| serde_json::json!({ "key": key, "is_bundle": true, "machines": [leaf] }));
+            let mut view = View::default();
+            view.queries
+                .inventory
+                .on_response(Ok(serde_json::json!({ "deployments": deployments }).to_string()), 0);
+            assert!(needs_tiles(&view));
+            assert_eq!(groups(&view, &[], Grouping::Zone)[0].tiles[0].condition, condition, "{leaf:?}");
+            assert_eq!(leaf_rows(&view, &[])[0].condition(), condition, "{leaf:?}");
+            assert_eq!(Summary::new(&view, &[]).failure_count(), failure_count, "{leaf:?}");
+        }
+    }
+
+    #[test]
     fn drift_and_absence_have_a_command() {
         let view = view();
         let rows = rows(&view, 0);
@@ -332,12 +412,7 @@ mod tests {
             ("n1", None),
             ("n3", Some("rumormill forget n3")),
             ("n10", Some("rumormill forget n10")),
-            (
-                "n5",
-                Some(
-                    "rumormill deploy apply --retry --service=shop --revision=v2 --repair shop/conf SOURCE_DIR",
-                ),
-            ),
+            ("n5", Some("rumormill deploy apply --retry --service=shop --repair shop/conf SOURCE_DIR")),
         ] {
             let findings = findings(&view, node, rows.iter().find(|row| row.id.as_str() == node));
             let command = findings.iter().find_map(|finding| finding.remedy.as_ref()?.command.as_deref());

@@ -1,8 +1,10 @@
 //! The revision of each key that each machine runs, and the schedule on which this inventory is polled.
 
 use crate::format::natural_order;
+use crate::live::model::values::shown_key;
 use rumormill_api::incidents::DeploymentIncident;
-use rumormill_api::inventory::{DeploymentList, DeploymentView, MachineView};
+use rumormill_api::inventory::{DeploymentList, DeploymentView, LeafService, MachineView};
+use rumormill_core::service_name;
 use rumormill_core::sort::sort_by;
 
 /// Minimum time between a response and the next request, in milliseconds.
@@ -14,11 +16,15 @@ const TIMEOUT_MS: u64 = 15_000;
 /// Maximum average rate at which the inventory is polled, in bytes per millisecond.
 const BYTES_PER_MS: u64 = 250;
 
+/// The `kind` of the incident of a stalled deployment.
+pub const STALL: &str = "stall";
+
 #[derive(Debug, Clone, Default)]
 pub struct Inventory {
     /// The keys of the latest valid response. The machines of each key are sorted with problems first.
     pub deployments: Vec<DeploymentView>,
-    /// The drift and the halts that the node has recorded, followed by any other drift in `deployments`.
+    pub leaf_services: Vec<LeafService>,
+    /// The incidents that the node has recorded, followed by any others that `deployments` shows.
     pub incidents: Vec<DeploymentIncident>,
     /// The error of the latest request, if it failed.
     pub error: Option<String>,
@@ -66,7 +72,7 @@ impl Inventory {
     /// Replaces the incidents with those that the node has recorded.
     pub fn on_incidents(&mut self, recorded: Vec<DeploymentIncident>) {
         self.incidents = recorded;
-        self.add_unrecorded_drift();
+        self.add_unrecorded_incidents();
     }
 
     /// Returns the machines that use a key, with problems first.
@@ -75,17 +81,21 @@ impl Inventory {
         deployment.map_or(&[], |deployment| &deployment.machines)
     }
 
-    /// Adds the drift that has no record, because the node runs 0.4.0. It has no start.
-    fn add_unrecorded_drift(&mut self) {
+    /// Returns the entries of all keys.
+    pub fn all_machines(&self) -> impl Iterator<Item = &MachineView> {
+        self.deployments.iter().flat_map(|deployment| &deployment.machines)
+    }
+
+    /// Adds the incidents that have no record, as on an older node, so that the headline agrees with the tiles. They have no start.
+    fn add_unrecorded_incidents(&mut self) {
         self.incidents.retain(|incident| incident.since_us.is_some());
-        for deployment in &self.deployments {
-            if !self
-                .incidents
-                .iter()
-                .any(|incident| incident.key == deployment.key && incident.is_open_drift())
-                && let Some(incident) = DeploymentIncident::of_drift(deployment)
-            {
-                self.incidents.push(incident);
+        for found in self.deployments.iter().flat_map(visible_incidents) {
+            let is_same = |known: &DeploymentIncident| match &found.service {
+                Some(_) => known.service == found.service,
+                None => known.kind == found.kind && known.key == found.key,
+            };
+            if !self.incidents.iter().any(|known| known.is_open() && is_same(known)) {
+                self.incidents.push(found);
             }
         }
     }
@@ -93,22 +103,83 @@ impl Inventory {
     fn replace(&mut self, body: &str) -> Result<(), String> {
         let list: DeploymentList = serde_json::from_str(body).map_err(|error| error.to_string())?;
         self.deployments = list.deployments;
-        let rank = |machine: &MachineView| (!machine.is_drift, machine.is_confirmed, !machine.is_online);
+        self.leaf_services = list.leaf_services;
+        let rank = |machine: &MachineView| {
+            (
+                !machine.is_drift,
+                !machine.has_failing_service(),
+                machine.is_confirmed,
+                !machine.is_online,
+                machine.warnings.is_empty(),
+            )
+        };
         for deployment in &mut self.deployments {
             sort_by(&mut deployment.machines, |a, b| {
                 rank(a).cmp(&rank(b)).then_with(|| natural_order(&a.node, &b.node))
             });
         }
-        self.add_unrecorded_drift();
+        self.add_unrecorded_incidents();
         Ok(())
     }
+}
+
+fn visible_incidents(deployment: &DeploymentView) -> Vec<DeploymentIncident> {
+    let new_incident = |kind: &str, title: String| {
+        let mut incident = DeploymentIncident::default();
+        incident.key.clone_from(&deployment.key);
+        incident.kind = kind.to_owned();
+        incident.title = title;
+        incident
+    };
+    let mut incidents = Vec::from_iter(DeploymentIncident::of_drift(deployment));
+    if let Some(admission) = &deployment.admission
+        && admission.is_stalled
+    {
+        let mut stall = new_incident(STALL, format!("{} has stalled", deployment.key));
+        stall.detail.clone_from(&admission.detail);
+        incidents.push(stall);
+    }
+    for leaf in deployment.machines.iter().filter(|machine| machine.is_leaf && machine.has_failing_service())
+    {
+        let mut outage =
+            new_incident(DeploymentIncident::OUTAGE, format!("{} is failing on leaves", leaf.service));
+        outage.service = Some(service_name::normalize(&leaf.service));
+        incidents.push(outage);
+    }
+    incidents
+}
+
+pub fn is_stalled(deployment: &DeploymentView) -> bool {
+    deployment.admission.as_ref().is_some_and(|admission| admission.is_stalled)
+}
+
+/// Returns `true` if the machine has the key's present value. Several versions can have the same revision.
+pub fn runs_deployed_version(deployment: &DeploymentView, machine: &MachineView) -> bool {
+    machine.version == deployment.version && machine.revision == deployment.revision
+}
+
+/// Returns the title of the machine's group.
+pub fn revision_label(deployment: &DeploymentView, machine: &MachineView) -> String {
+    let Some(revision) = &machine.revision else { return "No known revision".to_owned() };
+    let marker = if runs_deployed_version(deployment, machine) {
+        " (deployed)"
+    } else if machine.revision == deployment.revision {
+        " (another version)"
+    } else {
+        ""
+    };
+    format!("{}{marker}", shown_key(revision))
 }
 
 /// Groups the machines by revision, in the order of each group's first machine. No group is empty.
 pub fn by_revision(deployment: &DeploymentView) -> Vec<Vec<&MachineView>> {
     let mut groups: Vec<Vec<&MachineView>> = Vec::new();
     for machine in &deployment.machines {
-        match groups.iter_mut().find(|group| group[0].revision == machine.revision) {
+        let is_deployed = runs_deployed_version(deployment, machine);
+        let is_alike = |other: &MachineView| {
+            other.revision == machine.revision && runs_deployed_version(deployment, other) == is_deployed
+        };
+        match groups.iter_mut().find(|group| is_alike(group[0])) {
             Some(group) => group.push(machine),
             None => groups.push(vec![machine]),
         }
@@ -136,6 +207,15 @@ mod tests {
         let nodes: Vec<Vec<_>> =
             groups.iter().map(|group| group.iter().map(|machine| machine.node.as_str()).collect()).collect();
         assert_eq!(nodes, [vec!["n4", "n3"], vec!["n5", "n2", "n10"]]);
+    }
+
+    #[test]
+    fn reused_revision_does_not_make_old_files_look_deployed() {
+        let mut deployment = loaded().deployments.remove(0);
+        deployment.machines[4].version = Some("earlier".to_owned());
+        let labels: Vec<_> =
+            by_revision(&deployment).iter().map(|group| revision_label(&deployment, group[0])).collect();
+        assert_eq!(labels, ["v1", "v2 (deployed)", "v2 (another version)"]);
     }
 
     #[test]

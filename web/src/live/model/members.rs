@@ -236,7 +236,7 @@ pub fn rows(view: &View, now_ms: u64) -> Vec<MemberRow> {
 
 fn installed_by_node(view: &View) -> Map<&str, Installed> {
     let mut by_node: Map<&str, Installed> = Map::new();
-    for machine in view.queries.inventory.deployments.iter().flat_map(|deployment| &deployment.machines) {
+    for machine in view.queries.inventory.all_machines() {
         let installed = by_node.or_default(&machine.node);
         if let Some(revision) = &machine.revision
             && !installed.revisions.contains(revision)

@@ -31,7 +31,7 @@ pub fn since(view: &View, start_us: u64) -> Option<Vec<Incident>> {
         add(position_us(group), group.peak == Severity::Critical, describe(group));
     }
     for incident in view.queries.inventory.incidents.iter().filter(|incident| lasts(incident.until_us)) {
-        add(incident.since_us, false, incident.title.clone());
+        add(incident.since_us, incident.is_critical, incident.title.clone());
     }
     for rollout in view.queries.rollouts.all() {
         if rollout.state == RolloutState::Failed && rollout.ended_us >= Some(start_us) {

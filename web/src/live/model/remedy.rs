@@ -1,5 +1,6 @@
 //! The next step for a machine that has drifted or is absent.
 
+use crate::live::model::inventory::is_stalled;
 use crate::live::model::services::Counts;
 use rumormill_api::InstanceView;
 use rumormill_api::inventory::{DeploymentView, MachineState, MachineView};
@@ -51,15 +52,23 @@ impl Remedy {
                 "Deploy a fix, roll back, or let the remaining machines try the bundle:",
                 Some(format!("rumormill deploy resume {key}")),
             ),
+            MachineState::Pending if is_stalled(deployment) => return Some(Self::of_stall(&deployment.key)),
             _ => return None,
         };
         Some(Self { advice, command })
     }
 
-    pub fn of_absent_leaf(leaf: &str) -> Self {
+    pub fn of_stall(key: &str) -> Self {
         Self {
-            advice: "Start the leaf, or restore its network. If it is retired or stolen, remove it:",
-            command: Some(format!("rumormill leaf remove {}", operand(&leaf))),
+            advice: "Check the machines that have started. Then deploy a fix, roll back, or admit others:",
+            command: Some(format!("rumormill deploy resume {}", operand(&key))),
+        }
+    }
+
+    pub fn of_absent_leaf() -> Self {
+        Self {
+            advice: "It catches up when it returns. If it is running, this command on the machine shows why it cannot connect:",
+            command: Some("rumormill status".to_owned()),
         }
     }
 
@@ -74,9 +83,6 @@ impl Remedy {
 
 fn retry_options(deployment: &DeploymentView, machine: &MachineView, instances: &[InstanceView]) -> String {
     let mut options = format!("--retry --service={}", shell_word(&machine.service));
-    if let Some(revision) = &deployment.revision {
-        options += &format!(" --revision={}", shell_word(revision));
-    }
     if deployment.machines.iter().all(|machine| machine.is_leaf) {
         return options + " --no-canaries";
     }

@@ -3,6 +3,7 @@
 use crate::format::natural_order;
 use crate::live::model::labels::Severity;
 use rumormill_api::InstanceView;
+use rumormill_api::inventory::LeafService;
 use rumormill_core::Health;
 use rumormill_core::service_name;
 use rumormill_core::sort::sort_by;
@@ -30,6 +31,14 @@ impl Counts {
             Health::Degraded => self.degraded += 1,
             Health::Down => self.down += 1,
         }
+    }
+
+    /// Counts each leaf as one instance.
+    pub fn add_leaves(&mut self, service: &LeafService) {
+        self.passing += service.up as usize;
+        self.degraded += service.degraded as usize;
+        self.down += service.down as usize;
+        self.maintenance += service.maintenance as usize;
     }
 
     pub fn total(self) -> usize {

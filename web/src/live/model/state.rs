@@ -221,6 +221,18 @@ impl View {
         self.supports_diagnosis() && !self.is_simulated()
     }
 
+    /// Returns `true` once the connected node is known not to be a leaf.
+    pub fn is_member(&self) -> bool {
+        let details = self.node().and_then(|own| self.queries.reports.get(own)?.details.as_ref());
+        details.is_some_and(|details| details.uplink.is_none())
+    }
+
+    /// Returns `true` if the connected node can list the leaves.
+    pub fn supports_leaves(&self) -> bool {
+        let is_older = self.status.as_ref().is_some_and(|status| status.version.starts_with("0.4."));
+        self.supports_deployments() && self.is_member() && !is_older
+    }
+
     /// Returns `true` if the connected node's version samples its members for the Gossip tab.
     pub fn supports_samples(&self) -> bool {
         let is_older =

@@ -1,6 +1,7 @@
 //! The health of the whole cluster, for the status line and the Overview tab.
 
 use crate::format::counted;
+use crate::live::model::inventory::STALL;
 use crate::live::model::labels::{Severity, short};
 use crate::live::model::members::{Health, MemberRow, SyncStatus};
 use crate::live::model::services::Counts;
@@ -25,8 +26,10 @@ pub struct Summary {
     pub groups: Vec<Group>,
     /// The number of failed rollouts that are open incidents. They are not among the groups.
     pub failed_rollouts: usize,
-    /// The number of open incidents of drift and of halts. They are not among the groups.
+    /// The number of open incidents of deployments and of leaves. They are not among the groups.
     pub failed_deployments: usize,
+    /// The severity of the worst open outage of leaves.
+    leaves_severity: Severity,
     /// The problems, worst first.
     pub problems: Vec<Problem>,
 }
@@ -49,7 +52,10 @@ impl Summary {
             };
             Some(Problem { severity, text })
         };
-        let instances = Counts::of(view.instances());
+        let mut instances = Counts::of(view.instances());
+        for service in &view.queries.inventory.leaf_services {
+            instances.add_leaves(service);
+        }
         let groups = groups(view);
         let failures = groups.iter().filter(|group| group.needs_attention());
         let failures =
@@ -61,9 +67,13 @@ impl Summary {
             .map(|rollout| Problem { severity: Severity::Warning, text: rollout_headline(rollout) });
         let inventory = &view.queries.inventory;
         let deployments = || inventory.incidents.iter().filter(|incident| incident.is_open());
-        let drift = deployments().map(deployment_headline);
-        let unknown_drift = inventory.error.as_ref().map(|_| "Drift is unknown".to_owned());
-        let drift = drift.chain(unknown_drift).map(|text| Problem { severity: Severity::Warning, text });
+        let drift = deployments()
+            .map(|incident| Problem { severity: incident.severity(), text: deployment_headline(incident) });
+        let unknown_drift = inventory
+            .error
+            .as_ref()
+            .map(|_| Problem { severity: Severity::Warning, text: "Drift is unknown".to_owned() });
+        let outages = deployments().filter(|incident| incident.service.is_some());
         let unchecked = view.instances().iter().find(|instance| instance.ignored_check().is_some());
         let unchecked = unchecked.map(|instance| Problem {
             severity: Severity::Warning,
@@ -76,6 +86,11 @@ impl Summary {
             nodes(Severity::Warning, "with fanout 0", &|row| row.health.is_up() && row.fanout == Some(0)),
             nodes(Severity::Warning, "out of sync", &|row| row.sync < SyncStatus::Unknown),
         ];
+        let all = failures.chain(rollouts).chain(drift).chain(unknown_drift).chain(unchecked);
+        let (mut problems, lesser): (Vec<_>, Vec<_>) =
+            all.partition(|problem| problem.severity == Severity::Critical);
+        problems.extend(lesser);
+        problems.extend(warnings.into_iter().flatten());
         Self {
             nodes: expected().count(),
             nodes_up: expected().filter(|row| row.health.is_up()).count(),
@@ -83,12 +98,8 @@ impl Summary {
             instances,
             failed_rollouts: view.queries.rollouts.incidents().count(),
             failed_deployments: deployments().count(),
-            problems: failures
-                .chain(rollouts)
-                .chain(drift)
-                .chain(unchecked)
-                .chain(warnings.into_iter().flatten())
-                .collect(),
+            leaves_severity: outages.map(DeploymentIncident::severity).min().unwrap_or(Severity::Info),
+            problems,
             groups,
         }
     }
@@ -107,7 +118,7 @@ impl Summary {
 
     /// Returns the severity of the worst open incident. Failed rollouts, drift and halts are warnings.
     pub fn worst_severity(&self) -> Severity {
-        let severity = self.severity(&|_| true);
+        let severity = self.severity(&|_| true).min(self.leaves_severity);
         if self.failed_rollouts + self.failed_deployments > 0 {
             severity.min(Severity::Warning)
         } else {
@@ -130,7 +141,7 @@ impl Summary {
         if self.instances.failing() == 0 {
             return Severity::Info;
         }
-        self.severity(&|group| !group.services.is_empty())
+        self.severity(&|group| !group.services.is_empty()).min(self.leaves_severity)
     }
 
     /// Returns the severity of the worst open incident of a node or of its instances.
@@ -176,9 +187,18 @@ fn rollout_headline(rollout: &RolloutView) -> String {
 }
 
 fn deployment_headline(incident: &DeploymentIncident) -> String {
+    if let Some(service) = &incident.service {
+        let state = if incident.is_critical { "down" } else { "failing" };
+        return format!("{service} is {state} on leaves");
+    }
     let key = shown_key(&incident.key);
     let subject = if key.len() > KEY_BYTES_MAX { "A key" } else { &key };
-    let state = if incident.is_open_drift() { "has drifted" } else { "is halted" };
+    let state = match incident.kind.as_str() {
+        DeploymentIncident::DRIFT => "has drifted",
+        DeploymentIncident::HALT => "is halted",
+        STALL => "has stalled",
+        _ => "has an incident",
+    };
     format!("{subject} {state}")
 }
 

@@ -9,11 +9,12 @@ use yew::prelude::*;
 /// Renders the command if the connected node is the only member and accepts peers.
 pub(in crate::live) fn join_hint(screen: &Screen) -> Html {
     let view = screen.view();
-    let details = view.node().and_then(|own| view.queries.reports.get(own)?.details.as_ref());
     // A leaf is always the only member that it knows.
-    let is_member = details.is_some_and(|details| details.uplink.is_none());
-    let text =
-        if is_member && screen.rows.len() == 1 { view.status.as_deref().and_then(command) } else { None };
+    let text = if view.is_member() && screen.rows.len() == 1 {
+        view.status.as_deref().and_then(command)
+    } else {
+        None
+    };
     html! {
         if let Some(text) = text {
             <div class="join-hint">

@@ -1,9 +1,8 @@
-//! The inventory: the revisions of each key, the machines that run them, and the incidents of drift and of halts.
+//! The inventory: the revisions of each key, the machines that run them, and their incidents.
 
 use crate::format::{age, counted};
 use crate::live::api::{segment, use_get};
-use crate::live::model::inventory::by_revision;
-use crate::live::model::labels::Severity;
+use crate::live::model::inventory::{STALL, by_revision, revision_label};
 use crate::live::model::link::Tab;
 use crate::live::model::remedy::Remedy;
 use crate::live::model::values::{escape_direction, shown_key};
@@ -38,6 +37,7 @@ pub(super) fn panel(screen: &Screen, limit: usize) -> Html {
             <li class="live-deployment">
                 { heading(key_link(screen, &deployment.key), &machines) }
                 <p class="muted">{ some_of(revisions, NAMED_MAX) }</p>
+                { admission(deployment) }
             </li>
         }
     };
@@ -71,12 +71,13 @@ pub(super) fn machines(screen: &Screen, key: &str) -> Html {
     html! {
         <Panel title="Machines by revision" testid="live-machines">
             { load_error(screen) }
+            { admission(deployment) }
             <ul class="live-list">{ for by_revision(deployment).into_iter().map(row) }</ul>
         </Panel>
     }
 }
 
-/// Renders up to `limit` incidents of drift and of halts.
+/// Renders up to `limit` incidents of deployments and of leaves.
 pub(super) fn incidents(
     screen: &Rc<Screen>,
     is_wanted: &dyn Fn(&DeploymentIncident) -> bool,
@@ -103,7 +104,7 @@ pub(super) fn incidents(
             ("live-deployment-incident", note(escape_direction(&incident.detail)))
         };
         let label = if incident.is_open() {
-            cells::severity(Severity::Warning)
+            cells::severity(incident.severity())
         } else {
             chip(Tone::Still, "resolved")
         };
@@ -115,6 +116,7 @@ pub(super) fn incidents(
                     if incident.is_open() { <Origin screen={Rc::clone(screen)} name={incident.key.clone()} /> }
                 </p>
                 { details }
+                if incident.kind == STALL { <div class="live-remedy">{ remedy(&Remedy::of_stall(&incident.key)) }</div> }
                 { more("All machines", &screen.link.to_key(&incident.key)) }
             </li>
         }
@@ -176,6 +178,11 @@ pub(super) fn remedy(Remedy { advice, command }: &Remedy) -> Html {
     }
 }
 
+/// Renders the reason that machines wait before they try a bundle.
+pub(super) fn admission(deployment: &DeploymentView) -> Option<Html> {
+    Some(note(escape_direction(&deployment.admission.as_ref()?.detail)))
+}
+
 pub(super) fn load_error(screen: &Screen) -> Html {
     match &screen.view().queries.inventory.error {
         Some(error) => {
@@ -187,9 +194,7 @@ pub(super) fn load_error(screen: &Screen) -> Html {
 
 fn revision_title(deployment: &DeploymentView, group: &[&MachineView]) -> String {
     let machines = counted(MachineView::count(group.iter().copied()), "machine", "machines");
-    let Some(revision) = &group[0].revision else { return format!("No known revision on {machines}") };
-    let marker = if group[0].revision == deployment.revision { " (deployed)" } else { "" };
-    format!("{}{marker} on {machines}", shown_key(revision))
+    format!("{} on {machines}", revision_label(deployment, group[0]))
 }
 
 /// Renders a title, and counts the machines that have drifted, are offline or are confirmed.
@@ -201,6 +206,7 @@ fn heading(title: Html, machines: &[&MachineView]) -> Html {
     html! {
         <div class="live-row">
             <h3>{ title }</h3>
+            { count(Tone::Bad, "unhealthy", MachineView::has_failing_service) }
             { count(Tone::Warn, "drifted", |machine| machine.is_drift) }
             { count(Tone::Still, "offline", |machine| !machine.is_online) }
             { count(Tone::Good, "confirmed", |machine| machine.is_confirmed) }
@@ -215,6 +221,7 @@ fn machine_list(screen: &Screen, machines: &[&MachineView]) -> Html {
 fn machine_row(screen: &Screen, machine: &MachineView) -> Html {
     let tone = match machine.state {
         _ if machine.is_drift => Tone::Warn,
+        _ if machine.has_failing_service() => Tone::Bad,
         _ if machine.is_confirmed => Tone::Good,
         MachineState::Trying if machine.is_online => Tone::Busy,
         _ => Tone::Still,
@@ -233,7 +240,7 @@ fn machine_row(screen: &Screen, machine: &MachineView) -> Html {
         <li data-testid="live-machine">
             <b>{ node }if machine.similar > 0 { { format!(" and {}", counted(machine.similar as usize, "more leaf", "more leaves")) } }</b>
             { chip(tone, format!("{}{offline}", machine.state.as_str())) }
-            <p>{ escape_direction(&machine.detail) }<span class="muted">{ report }</span></p>
+            <p>{ escape_direction(&machine.describe()) }<span class="muted">{ report }</span></p>
         </li>
     }
 }

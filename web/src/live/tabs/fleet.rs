@@ -1,6 +1,7 @@
 //! Renders the fleet as tiles. The tiles are radio buttons, so they are one tab stop, and the arrow keys move between them.
 
-use super::deployments::remedy;
+use super::deployments::{admission, remedy};
+use super::leaves::search_link;
 use crate::draw::views::ViewKind;
 use crate::format::{counted, group};
 use crate::live::model::fleet::{self, Condition, Finding, Grouping, Tile, TileGroup};
@@ -67,6 +68,7 @@ pub(super) fn Fleet(ScreenProps { screen }: &ScreenProps) -> Html {
     let class = classes!("live-fleet", (machine_count > ROOMY_MAX).then_some("is-dense"));
     html! {
         <Panel title={counted(machine_count, "machine", "machines")} testid="live-fleet" {class} {actions}>
+            { deployment.and_then(admission) }
             { for groups.iter().map(section) }
         </Panel>
     }
@@ -139,7 +141,17 @@ fn details(screen: &Screen, tile: &Tile) -> Html {
             </li>
         }
     };
-    let name = row.map_or_else(|| shown_key(&tile.node).into(), |row| node_link(screen, &row.id));
+    let is_leaf = screen
+        .view()
+        .queries
+        .inventory
+        .all_machines()
+        .any(|machine| machine.is_leaf && machine.node == tile.node);
+    let name = match row {
+        _ if is_leaf => search_link(screen, &tile.node),
+        Some(row) => node_link(screen, &row.id),
+        None => shown_key(&tile.node).into(),
+    };
     let absence_of_findings = if tile.condition == Condition::Unknown {
         "Its instances are not known yet."
     } else {

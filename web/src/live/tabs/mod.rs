@@ -18,6 +18,7 @@ mod fleet;
 mod history;
 mod incidents;
 mod key_list;
+mod leaves;
 mod matrix;
 mod replication;
 mod rollouts;

@@ -1,7 +1,9 @@
-//! The Nodes tab: a table of the members that can be sorted and filtered.
+//! The Nodes tab: tables of the members and of the leaves, with one search and one filter.
 
+use super::leaves::{self, use_leaf_pages};
 use crate::format::{age, counted, natural_order};
 use crate::live::graph::symbols::{Fill, labelled};
+use crate::live::model::fleet::{Condition, leaf_rows};
 use crate::live::model::labels;
 use crate::live::model::members::{Health, MemberRow, SyncStatus};
 use crate::live::model::search::Search;
@@ -74,18 +76,25 @@ pub(in crate::live) fn NodesTab(ScreenProps { screen }: &ScreenProps) -> Html {
     // The column, and whether its order is reversed.
     let order = use_state(|| (STATUS, false));
     let (sorted, is_reversed) = *order;
+    let passes_filter = |health: Health, needs_attention: bool| {
+        filter.is_empty() || *filter == health.as_str() || (*filter == ATTENTION && needs_attention)
+    };
     let is_wanted = |row: &&MemberRow| {
         let fields = [row.id.as_str(), row.host(), &row.version, &row.tags];
-        (filter.is_empty()
-            || *filter == row.health.as_str()
-            || (*filter == ATTENTION && row.needs_attention()))
-            && search.matches(fields)
+        passes_filter(row.health, row.needs_attention()) && search.matches(fields)
     };
     let mut rows: Vec<&MemberRow> = screen.rows.iter().filter(is_wanted).collect();
     if !filter.is_empty() {
         rows.extend(screen.closed_tabs.iter().filter(is_wanted));
     }
     sort_by(&mut rows, |a, b| if is_reversed { COLUMNS[sorted].1(b, a) } else { COLUMNS[sorted].1(a, b) });
+    let pages = use_leaf_pages(screen);
+    let view = screen.view();
+    let mut leaves = leaf_rows(&view, &pages.leaves());
+    leaves.retain(|leaf| {
+        let health = if leaf.condition() == Condition::Absent { Health::Down } else { Health::Alive };
+        passes_filter(health, leaf.needs_attention()) && search.matches(leaves::search_fields(leaf))
+    });
     let has_zones = screen.rows.iter().any(|row| !row.zone.is_empty());
     let has_tags = screen.rows.iter().any(|row| !row.tags.is_empty());
     let has_revisions = screen.rows.iter().any(|row| !row.installed.revisions.is_empty());
@@ -123,15 +132,17 @@ pub(in crate::live) fn NodesTab(ScreenProps { screen }: &ScreenProps) -> Html {
         </>
     };
     html! {
-        <Panel title={counted(rows.len(), "node", "nodes")} testid="live-nodes" {actions}>
-            <div class="live-node-table">
+        <Panel title={counted(rows.len() + leaves.len(), "node", "nodes")} testid="live-nodes" {actions}>
+            <div class="live-node-table" hidden={rows.is_empty() && !leaves.is_empty()}>
                 <table class="table" data-testid="live-members-table">
                     <caption class="sr-only">{ "Nodes" }</caption>
                     <thead><tr>{ for columns.clone().map(heading) }</tr></thead>
                     <tbody>{ for rows.iter().take(ROWS_MAX).map(row) }</tbody>
                 </table>
             </div>
-            if rows.len() > ROWS_MAX { { note(format!("Showing the first {ROWS_MAX}. Search to find the others.")) } }
+            if !leaves.is_empty() { { leaves::table(screen, &leaves[..leaves.len().min(ROWS_MAX)]) } }
+            { pages.limit_note() }
+            if rows.len().max(leaves.len()) > ROWS_MAX { { note(format!("Showing the first {ROWS_MAX}. Search to find the others.")) } }
         </Panel>
     }
 }

@@ -2,7 +2,7 @@
 
 use super::fleet::Fleet;
 use super::timeline::Timeline;
-use super::{deployments, incidents, rollouts};
+use super::{deployments, incidents, leaves, rollouts};
 use crate::draw::views::ViewKind;
 use crate::format::{counted, group};
 use crate::live::graph::canvas::Graph;
@@ -35,15 +35,15 @@ const RESOLVED_MAX: usize = 3;
 const RING_MAX: usize = 40;
 
 pub(in crate::live) fn overview(screen: &Rc<Screen>) -> Html {
-    let is_large = fleet::is_large(&screen.view());
-    let has_small_graph = !is_large && (!screen.summary.problems.is_empty() || is_shop(screen));
+    let needs_tiles = fleet::needs_tiles(&screen.view());
+    let has_small_graph = !needs_tiles && (!screen.summary.problems.is_empty() || is_shop(screen));
     html! {
         <div class="live-overview">
             <div class="live-overview-main">
                 { headline(screen) }
                 { rollouts::panel(screen, "Running rollouts", &|rollout| rollout.state == RolloutState::Running) }
                 <Timeline screen={Rc::clone(screen)} />
-                if !is_large {
+                if !needs_tiles {
                     { deployments::panel(screen, ITEMS_MAX) }
                     if has_small_graph { { service_list(screen) } } else { { graph(screen) } }
                 }
@@ -51,10 +51,11 @@ pub(in crate::live) fn overview(screen: &Rc<Screen>) -> Html {
             </div>
             <div class="live-overview-side">
                 { figures(screen) }
-                if is_large { <Fleet screen={Rc::clone(screen)} /> }
+                if needs_tiles { <Fleet screen={Rc::clone(screen)} /> }
                 if has_small_graph && !is_shop(screen) { { graph(screen) } }
                 { join_hint(screen) }
                 { sample_offer(screen) }
+                { leaves::services(screen, ITEMS_MAX) }
                 if !has_small_graph { { service_list(screen) } }
             </div>
         </div>

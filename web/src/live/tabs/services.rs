@@ -2,6 +2,7 @@
 
 use super::demo::Demo;
 use super::filters::{search_field, status_filter};
+use super::leaves;
 use super::overview::sample_offer;
 use crate::format::counted;
 use crate::live::model::labels;
@@ -69,6 +70,7 @@ pub(in crate::live) fn ServicesTab(ScreenProps { screen }: &ScreenProps) -> Html
                 }
                 { limit_note(services.len()) }
             </Panel>
+            { leaves::services(screen, ROWS_MAX) }
         </>
     }
 }

@@ -2,14 +2,16 @@
 
 use super::deployments::{MOCK_INVENTORY, mock_machine};
 use super::page::{
-    PATIENT, choose, count, put, register, texts, wait_for_count, wait_for_element, wait_for_member_count,
-    wait_for_tab, wait_for_text,
+    PATIENT, choose, count, fill, open_tab, put, register, texts, wait_for_count, wait_for_element,
+    wait_for_member_count, wait_for_tab, wait_for_text,
 };
 use crate::lab::page::{by_testid, click};
 use crate::page_checks::{check, check_layout, with_axe};
 use rumormill_e2e::{Browser, Cluster, Guard, settings, shell, temp_dir, until};
+use rumormill_testkit::testing::free_ports;
 use serde_json::json;
 use std::fs;
+use std::net::TcpStream;
 use std::time::Duration;
 
 /// Maximum time from a fault to its tile.
@@ -105,8 +107,90 @@ async fn ten_thousand_leaves_are_summarised() {
     let parts = ["10,001 machines", "9,989 healthy", "10 absent", "1 drifted", "9,939 more leaves"];
     wait_for_text(&browser, "live-fleet", &parts).await;
     select(&browser, "site-20", &["not connected to a hub"]).await;
-    assert_eq!(remedy(&browser).await, "rumormill leaf remove site-20");
+    assert_eq!(remedy(&browser).await, "rumormill status");
     check_layout(&browser, "live-fleet-leaves").await;
+}
+
+#[tokio::test]
+async fn outage_of_leaves_reaches_the_headline_the_tiles_and_the_nodes() {
+    let directory = temp_dir("leaves");
+    let [hub, first, second] = [(); 3].map(|()| free_ports(1));
+    let run = |line: &str| {
+        shell(&format!(
+            "cd '{}' && export RUMORMILL_URL=http://{hub} RUMORMILL_KEY_FILE=key && {line}",
+            directory.display()
+        ))
+    };
+    let start = |line: &str| {
+        let mut command = settings::node_binary();
+        command.args(line.split(' ')).args(["--key-file", "key"]).env("RUMORMILL_PAGE", settings::dist());
+        Guard::start(line, command.current_dir(&directory))
+    };
+    let service = "services: [{name: shop, check: {command: [test, '!', -e, down], interval_ms: 500, timeout_ms: 20000}}]";
+    fs::write(directory.join("leaf.yaml"), service).unwrap();
+    run("rumormill keygen && rumormill keygen --key-file fleet.key && mkdir source && touch source/conf");
+    let mut processes = vec![start(&format!("run --name hub --listen {hub} --fleet-key-file fleet.key"))];
+    until("the hub", LIMIT, async || TcpStream::connect(&hub).ok()).await;
+    for name in ["till-1", "till-2", "spare"] {
+        run(&format!(
+            "rumormill leaf add {name} --prefix shop/ --service shop --hub http://{hub} > {name}.leaf"
+        ));
+    }
+    for (name, listen) in [("till-1", &first), ("till-2", &second)] {
+        processes.push(start(&format!("run --leaf {name}.leaf --listen {listen} --config leaf.yaml")));
+        processes.push(start(&format!("sync shop/conf {name} --service shop --url http://{listen}")));
+    }
+    run(
+        "rumormill deploy apply shop/conf source --service shop --revision v1 --create --soak 1s --no-canaries --wait 2 --yes",
+    );
+
+    let browser = Browser::start().await;
+    browser.open(&run("rumormill dashboard")).await;
+    wait_for_text(&browser, "live-open-incidents", &["No failures"]).await;
+    run("touch down");
+    wait_for_text(&browser, "live-open-incidents", &["shop is down on 2 of 2 online leaves", "critical"])
+        .await;
+    wait_for_text(&browser, "status-chip", &["shop is down on leaves"]).await;
+    wait_for_text(&browser, "live-figure-instances", &["0 of 2"]).await;
+    wait_for_count(&browser, ".live-tile[data-condition=failing]", 2).await;
+    with_axe(&browser).await;
+    check(&browser, "live-leaves-outage").await;
+
+    open_tab(&browser, "nodes").await;
+    wait_for_text(&browser, "live-nodes", &["4 nodes", "failing", "never connected"]).await;
+    check(&browser, "live-leaves-nodes").await;
+    fill(&browser, "[data-testid=live-nodes] input", "till-2").await;
+    wait_for_text(&browser, "live-nodes", &["1 node", "till-2", "shop/"]).await;
+
+    run("rm down && rumormill leaf remove till-1");
+    browser.open(&run(&format!("rumormill dashboard --url http://{first}"))).await;
+    wait_for_text(&browser, "live-open-incidents", &["till-1 is not connected to a hub", "has been removed"])
+        .await;
+    with_axe(&browser).await;
+    check(&browser, "live-leaves-removed").await;
+    drop(processes);
+    fs::remove_dir_all(directory).unwrap();
+}
+
+#[tokio::test]
+async fn stalled_deployment_and_warnings_are_shown() {
+    let browser = Browser::start().await;
+    let cluster = Cluster::demo(1, &[]).await;
+    browser.open(&cluster.url(0)).await;
+    let mut machine = mock_machine(1);
+    machine["is_leaf"] = json!(true);
+    machine["warnings"] = json!(["another program has added files"]);
+    let admission = json!({ "is_stalled": true, "detail": "38 machines wait for site-2" });
+    let deployment = json!({
+        "key": "shop/conf", "is_bundle": true, "revision": "v2", "machines": [machine], "admission": admission,
+    });
+    browser.script(MOCK_INVENTORY, vec![json!(200), json!({ "deployments": [deployment] })]).await;
+    put(&cluster, 0, "shop/conf", json!(1)).await;
+    let parts = ["shop/conf has stalled", "38 machines wait", "rumormill deploy resume shop/conf"];
+    wait_for_text(&browser, "live-open-incidents", &parts).await;
+    select(&browser, "site-1", &["warning: another program has added files"]).await;
+    with_axe(&browser).await;
+    check(&browser, "live-stalled").await;
 }
 
 async fn select(browser: &Browser, node: &str, causes: &[&str]) {

@@ -10,7 +10,6 @@ pub use self::lane::{Bar, Lane, Subject};
 use self::lane::{LEVEL_MAX, LEVEL_MIN, known_since_us};
 use self::services::service_lanes;
 use crate::format::counted;
-use crate::live::model::labels::Severity;
 use crate::live::model::state::View;
 use crate::live::model::values::shown_key;
 use rumormill_api::causes::{Cause, Group};
@@ -195,8 +194,9 @@ fn deployment_lane(view: &View, now_us: u64) -> Option<Lane> {
         let since_us = incident.since_us.unwrap_or(now_us);
         let until_us = incident.until_us.unwrap_or(now_us).max(since_us);
         let text = incident.title.clone();
-        bars.push(Bar { since_us, until_us, severity: Severity::Warning, level: LEVEL_MAX, text });
+        bars.push(Bar { since_us, until_us, severity: incident.severity(), level: LEVEL_MAX, text });
     }
+    sort_by(&mut bars, |a, b| b.severity.cmp(&a.severity));
     Some(Lane { subject: Subject::Deployments, name: "Deployments".to_owned(), known_since_us, bars })
 }
 
