@@ -20,8 +20,9 @@ groups:
           summary: "{{ $value }} members are down"
           description: "These members failed without leaving. `rumormill members` lists them, and `rumormill forget` removes one that will not return."
 
+      # The rules that compare nodes omit leaves, which have no peers.
       - alert: RumormillViewsDiffer
-        expr: max by (job) (rumormill_members{status="alive"}) - min by (job) (rumormill_members{status="alive"}) > 0
+        expr: max by (job) (rumormill_members{status="alive"}) - min by (job) (rumormill_members{status="alive"} unless on (job, instance) rumormill_leaf_connected) > 0
         for: 2m
         labels: { severity: critical }
         annotations:
@@ -29,7 +30,7 @@ groups:
           description: "The network may be partitioned. Compare `rumormill members` on the nodes that report the most and the fewest members."
 
       - alert: RumormillNodeAlone
-        expr: rumormill_members{status="alive"} <= 1 and on (job) (count by (job) (rumormill_build_info) > 1)
+        expr: rumormill_members{status="alive"} <= 1 and on (job) (count by (job) (rumormill_build_info unless on (job, instance) rumormill_leaf_connected) > 1) unless on (job, instance) rumormill_leaf_connected
         for: 2m
         labels: { severity: critical }
         annotations:
@@ -45,7 +46,10 @@ groups:
           description: "Its first sync has stalled. Do not restart other nodes. `rumormill status` shows the progress."
 
       - alert: RumormillStoresDiffer
-        expr: max by (job) (rumormill_store_version) != min by (job) (rumormill_store_version) unless on (job) sum by (job) (changes(rumormill_store_version[5m])) > 0
+        expr: >-
+          max by (job) (rumormill_store_version unless on (job, instance) rumormill_leaf_connected)
+          != min by (job) (rumormill_store_version unless on (job, instance) rumormill_leaf_connected)
+          unless on (job) sum by (job) (changes(rumormill_store_version[5m]) unless on (job, instance) rumormill_leaf_connected) > 0
         for: 5m
         labels: { severity: critical }
         annotations:
@@ -153,6 +157,22 @@ groups:
         annotations:
           summary: "Machines do not run the deployed configuration"
           description: "`rumormill deploy status` shows each machine's revision and state. The log of its consumer has the details."
+
+      - alert: RumormillServiceFailing
+        expr: max by (job) (rumormill_failing_machines) > 0
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: "A service fails on {{ $value }} machines"
+          description: "`rumormill status` names the service, and the dashboard lists its members and leaves."
+
+      - alert: RumormillLeafDisconnected
+        expr: rumormill_leaf_connected == 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} is not connected to a hub"
+          description: "The leaf serves its local copy, and receives no changes. `rumormill status` on the leaf shows the cause."
 
       - alert: RumormillClockSkew
         expr: abs(rumormill_clock_ahead_seconds) > 5

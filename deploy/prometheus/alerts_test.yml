@@ -198,3 +198,39 @@ tests:
               summary: "Machines do not run the deployed configuration"
               description: "`rumormill deploy status` shows each machine's revision and state. The log of its consumer has the details."
       - { alertname: RumormillDrift, eval_time: 10m, exp_alerts: [] }
+
+  - name: a service fails on leaves, and a leaf loses its hubs without counting as a partition
+    interval: 1m
+    input_series:
+      - { series: 'rumormill_failing_machines{job="rumormill",instance="a"}', values: "0x2 9x4 0x3" }
+      - { series: 'rumormill_failing_machines{job="rumormill",instance="b"}', values: "0x2 9x4 0x3" }
+      - { series: 'rumormill_leaf_connected{job="rumormill",instance="till"}', values: "1x2 0x8" }
+      - { series: 'rumormill_store_version{job="rumormill",instance="a"}', values: "70x10" }
+      - { series: 'rumormill_store_version{job="rumormill",instance="till"}', values: "3x10" }
+      - { series: 'rumormill_members{job="rumormill",instance="a",status="alive"}', values: "2x10" }
+      - { series: 'rumormill_build_info{job="rumormill",instance="a"}', values: "1x10" }
+      - { series: 'rumormill_members{job="rumormill",instance="b",status="alive"}', values: "2x10" }
+      - { series: 'rumormill_build_info{job="rumormill",instance="b"}', values: "1x10" }
+      - { series: 'rumormill_members{job="rumormill",instance="till",status="alive"}', values: "1x10" }
+      - { series: 'rumormill_build_info{job="rumormill",instance="till"}', values: "1x10" }
+    alert_rule_test:
+      - { alertname: RumormillServiceFailing, eval_time: 4m, exp_alerts: [] }
+      - alertname: RumormillServiceFailing
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: rumormill }
+            exp_annotations:
+              summary: "A service fails on 9 machines"
+              description: "`rumormill status` names the service, and the dashboard lists its members and leaves."
+      - { alertname: RumormillServiceFailing, eval_time: 10m, exp_alerts: [] }
+      - { alertname: RumormillLeafDisconnected, eval_time: 6m, exp_alerts: [] }
+      - alertname: RumormillLeafDisconnected
+        eval_time: 9m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: rumormill, instance: till }
+            exp_annotations:
+              summary: "till is not connected to a hub"
+              description: "The leaf serves its local copy, and receives no changes. `rumormill status` on the leaf shows the cause."
+      - { alertname: RumormillViewsDiffer, eval_time: 9m, exp_alerts: [] }
+      - { alertname: RumormillNodeAlone, eval_time: 9m, exp_alerts: [] }
+      - { alertname: RumormillStoresDiffer, eval_time: 10m, exp_alerts: [] }

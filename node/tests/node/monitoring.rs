@@ -33,6 +33,7 @@ async fn dashboard_and_alerts_use_existing_metrics() {
     ahead_s(&node).await;
     let mut page = request(&node, "GET", "/metrics", &[], "").await.body;
     page += &crate::trust::certificates::metrics_with_certificate().await;
+    page += &metrics_of_a_leaf().await;
     let exported: BTreeSet<&str> = page
         .lines()
         .filter(|line| !line.starts_with('#'))
@@ -45,6 +46,18 @@ async fn dashboard_and_alerts_use_existing_metrics() {
         assert!(unknown.is_empty(), "{place}: unknown metrics {unknown:?}");
     }
     serde_json::from_str::<serde_json::Value>(DASHBOARD).expect("the dashboard is JSON");
+}
+
+#[cfg(target_os = "linux")]
+async fn metrics_of_a_leaf() -> String {
+    let hub = node("no-hub").start().await.expect("start");
+    let mut credential = rumormill_api::leaves::NewLeaf::default();
+    credential.id = format!("{:016x}", 1);
+    credential.key = rumormill_node::trust::Key::random().to_secret_text();
+    let name = rumormill_core::NodeId::new("leaf").expect("a valid name");
+    let file = rumormill_node::leaf::LeafFile::encode(&name, credential, vec![hub.url().to_string()]);
+    let leaf = node("leaf").leaf(file.parse().expect("a valid file")).start().await.expect("start");
+    request(&leaf, "GET", "/metrics", &[], "").await.body
 }
 
 /// Waits until the node reports its clock offset from its peers, and returns it in seconds.
