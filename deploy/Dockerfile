@@ -6,6 +6,11 @@
 #
 # To keep data on disk, give each node its own volume: -v data:/var/lib/rumormill -e RUMORMILL_DATA_DIR=/var/lib/rumormill
 #
+# A leaf needs no advertised address. Run `keygen` once on each leaf for its local key, and add its file to that volume:
+#
+#   docker run -v rumormill:/etc/rumormill -v data:/var/lib/rumormill -p 127.0.0.1:7700:7700 rumormill \
+#     run --leaf /etc/rumormill/leaf --data-dir /var/lib/rumormill
+#
 # Commands in the container use the node's key: docker exec CONTAINER rumormill members
 #
 # The health check does not see the flags of `run`. If you change the cluster name, the key file or `insecure`, use the

@@ -12,6 +12,7 @@ listen: 127.0.0.1:7700
 # join: [http://10.0.0.2:7700, http://nodes.example:7700]
 
 # Without a data directory, all data is lost when all nodes stop. The systemd unit can write only to this path.
+# A site or a leaf also needs it to serve its keys after a restart without a network.
 # data_dir: /var/lib/rumormill
 
 # Local services and their health checks. See docs/services.md.

@@ -14,7 +14,7 @@ const TRIAL_LIMIT: Duration = Duration::from_secs(180);
 const NODE: &str = "services: [{name: shop, check: {http: 'http://127.0.0.1:8080/', interval_ms: 1000}}]";
 
 /// `sync` runs as root, so that a bundle can disable the uplink.
-const SYNC: &str = "rumormill sync shop/conf conf --service shop --exec sh -ec \
+const SYNC: &str = "env RUMORMILL_TOKEN=$(cat sync.token) rumormill sync shop/conf conf --service shop --exec sh -ec \
     'cat conf/revision >> activations; ip link set uplink $(cat conf/uplink); ip route replace default via $(cat gateway) || true; \
     [ ! -e nginx.pid ] || sh ../reload-nginx nginx.pid'";
 
@@ -30,12 +30,13 @@ impl Leaf {
         run(&format!("mkdir {name}; echo 192.168.{number}.1 > {name}/gateway"));
         fs::write(directory().join(&name).join("node.yaml"), NODE).expect("write the file");
         run_on(hub, &name, &format!("cd {name}; {}", recipe("Add a leaf")));
+        run(&format!("cd {name}; export XDG_CONFIG_HOME=$PWD; {}", recipe("Once on each leaf")));
         let mut leaf = Self { name, processes: Vec::new() };
         leaf.start_node();
         leaf
     }
 
-    /// The machine has no cluster key, and its own hosts file.
+    /// The machine has its own key and its own hosts file.
     fn spawn(&mut self, command: &str) {
         let name = &self.name;
         let script = format!("{}.sh", self.processes.len());
