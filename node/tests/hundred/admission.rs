@@ -9,7 +9,7 @@ use rumormill_agent::deploy::Bundle;
 use rumormill_agent::leaves::protocol::{
     HEARTBEAT_INTERVAL, HubMessage, KeyRange, LeafMessage, LeafReport, SpreadAdvice,
 };
-use rumormill_api::inventory::{DeploymentView, MachineState, MachineView};
+use rumormill_api::inventory::{DeploymentView, MachineHealth, MachineState, MachineView};
 use rumormill_api::reports::{Admission, InstalledKey, MachineReport, Place, PlaceStage};
 use rumormill_core::record::{self, Record};
 use rumormill_node::leaf::{HubConnection, LeafFile, dial_hub};
@@ -176,8 +176,9 @@ impl Leaf {
         self.sent_report = Some(self.report.clone());
         self.sent_at = Instant::now();
         self.needs_advice = false;
-        let is_healthy = Some(self.report.state != MachineState::Failing);
-        let report = Record(LeafReport { report: Record(self.report.clone()), is_healthy });
+        let health =
+            if self.report.state == MachineState::Failing { MachineHealth::Down } else { MachineHealth::Up };
+        let report = Record(LeafReport::new(self.report.clone(), Some(health)));
         self.send(&LeafMessage::Status { reports: has_changed.then(|| vec![report]) }).await;
         while !self.receive().await {
             assert!(self.sent_at.elapsed() < HEARTBEAT, "the hub does not respond");

@@ -9,7 +9,7 @@ use super::halt::{freed_places, is_lifted, limited_bundle, rejected_version};
 use super::inventory::Inventory;
 use super::registers::StoredReport;
 use crate::bundle::Bundle;
-use rumormill_api::inventory::{AdmissionView, MachineState};
+use rumormill_api::inventory::{AdmissionView, MachineHealth, MachineState};
 use rumormill_api::reports::{Admission, MachineReport, PlaceStage};
 use rumormill_core::sort::sort;
 use rumormill_core::store::Key;
@@ -254,7 +254,7 @@ impl Inventory<'_> {
             // A machine may have started its trial before it could report that.
             Some(_) => Role::Silent,
             None if !is_present || !needs_place(report, version) => Role::Uninvolved,
-            None if self.machine_health(stored) != Some(true) => Role::Uninvolved,
+            None if self.machine_health(stored) != Some(MachineHealth::Up) => Role::Uninvolved,
             None if has_problem || report.state == MachineState::Trying => Role::Delayed,
             None => Role::Queued,
         }
