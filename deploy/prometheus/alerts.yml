@@ -158,6 +158,14 @@ groups:
           summary: "Machines do not run the deployed configuration"
           description: "`rumormill deploy status` shows each machine's revision and state. The log of its consumer has the details."
 
+      - alert: RumormillDeploymentStalled
+        expr: max by (job) (rumormill_stalled_deployments) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "A deployment has stalled"
+          description: "The bundle may have cut off its first machines. `rumormill deploy status` names them."
+
       - alert: RumormillServiceFailing
         expr: max by (job) (rumormill_failing_machines) > 0
         for: 2m

@@ -234,3 +234,18 @@ tests:
       - { alertname: RumormillViewsDiffer, eval_time: 9m, exp_alerts: [] }
       - { alertname: RumormillNodeAlone, eval_time: 9m, exp_alerts: [] }
       - { alertname: RumormillStoresDiffer, eval_time: 10m, exp_alerts: [] }
+
+  - name: a deployment stalls until it is resumed
+    interval: 1m
+    input_series:
+      - { series: 'rumormill_stalled_deployments{job="rumormill",instance="a"}', values: "0 1x7 0x2" }
+    alert_rule_test:
+      - { alertname: RumormillDeploymentStalled, eval_time: 4m, exp_alerts: [] }
+      - alertname: RumormillDeploymentStalled
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: rumormill }
+            exp_annotations:
+              summary: "A deployment has stalled"
+              description: "The bundle may have cut off its first machines. `rumormill deploy status` names them."
+      - { alertname: RumormillDeploymentStalled, eval_time: 10m, exp_alerts: [] }

@@ -59,11 +59,12 @@ pub struct IncidentView {
 pub struct DeploymentIncident {
     /// The key. For an outage, a key of one affected leaf.
     pub key: String,
-    /// `drift`, `halt` or `outage`. Later versions can add others.
+    /// `drift`, `halt`, `stall` or `outage`. Later versions can add others.
     pub kind: String,
     /// A summary, such as `shop/conf has drifted: 2 of 30 machines`. A resolved incident describes its worst moment.
     pub title: String,
-    /// For drift, up to five machines and their states. For an open halt, the next step. For an outage, up to five leaves.
+    /// For drift, up to five machines and their states. For an open halt, the next step. For a stall, its cause. For an outage,
+    /// up to five leaves.
     pub detail: String,
     /// The nodes that have drifted, have rejected the bundle or have the outage, sorted by name. An outage or a resolved incident
     /// lists up to 32.
@@ -87,6 +88,9 @@ impl DeploymentIncident {
 
     /// The `kind` of a halt.
     pub const HALT: &str = "halt";
+
+    /// The `kind` of a deployment that has no free place and no running trial.
+    pub const STALL: &str = "stall";
 
     /// The `kind` of a service that fails on online leaves.
     pub const OUTAGE: &str = "outage";

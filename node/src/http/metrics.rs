@@ -14,6 +14,7 @@ use prometheus::{
     Gauge, Histogram, IntCounter, IntCounterVec, IntGauge, IntGaugeVec, Opts, Registry, TextEncoder,
 };
 use rumormill_agent::convert::VERSION;
+use rumormill_api::incidents::DeploymentIncident;
 use rumormill_core::engine::{SyncState, Tally};
 use rumormill_core::{CloseCode, MessageKind, State as _, Status};
 use std::time::SystemTime;
@@ -267,7 +268,11 @@ impl ScrapeRegistry {
         let help = "Online members and leaves on which a service is down or degraded outside maintenance.";
         self.add_gauge("failing_machines", help, driver.logic.agent.failing_machine_count() as u64)?;
         let help = "Keys whose bundle is halted, because too many machines have rejected it.";
-        self.add_gauge("halted_deployments", help, driver.logic.agent.halted_deployment_count() as u64)?;
+        let halted = driver.logic.agent.deployment_incident_count(DeploymentIncident::HALT);
+        self.add_gauge("halted_deployments", help, halted as u64)?;
+        let help = "Keys whose bundle admits no further machine, because the first ones have not passed it.";
+        let stalled = driver.logic.agent.deployment_incident_count(DeploymentIncident::STALL);
+        self.add_gauge("stalled_deployments", help, stalled as u64)?;
         if let Some(count) = driver.logic.agent.leaf_count() {
             self.add_gauge("leaves", "Leaves that are connected to this hub.", count as u64)?;
         }

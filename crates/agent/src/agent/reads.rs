@@ -153,13 +153,10 @@ impl Agent {
         Inventory::new(Vec::new(), &self.engine, &self.fleet).failing_machine_count()
     }
 
-    /// Returns the number of keys whose bundle is halted.
-    pub fn halted_deployment_count(&mut self) -> usize {
+    /// Returns the number of open incidents of deployments with this `kind`.
+    pub fn deployment_incident_count(&mut self, kind: &str) -> usize {
         let incidents = self.deployment_incidents();
-        incidents
-            .iter()
-            .filter(|incident| incident.is_open() && incident.kind == DeploymentIncident::HALT)
-            .count()
+        incidents.iter().filter(|incident| incident.is_open() && incident.kind == kind).count()
     }
 
     pub fn rollout_counts(&mut self, now: Instant) -> RolloutCounts {

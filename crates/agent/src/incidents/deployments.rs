@@ -1,11 +1,11 @@
-//! The incidents of deployments: the periods in which a key had drift, its bundle was halted, or a service failed on leaves.
+//! The incidents of deployments: the periods in which a key had drift, its bundle was halted or stalled, or a service failed on leaves.
 
 use crate::deploy::fleet::Fleet;
 use crate::deploy::health::ServiceOnLeaves;
 use crate::deploy::inventory::{Inventory, PresentValue};
 use crate::reserved::Family;
 use rumormill_api::incidents::DeploymentIncident;
-use rumormill_api::inventory::abbreviate;
+use rumormill_api::inventory::{DeploymentView, abbreviate};
 use rumormill_api::shell::operand;
 use rumormill_core::sort::sort_by;
 use rumormill_core::store::Key;
@@ -235,5 +235,20 @@ fn find_incidents(key: &Key, inventory: &Inventory<'_>, store: &Store) -> Vec<(S
             },
         ));
     }
+    found.extend(find_stall(&view));
     found
+}
+
+fn find_stall(view: &DeploymentView) -> Option<(Subject, OpenIncident)> {
+    let admission = view.admission.as_ref().filter(|admission| admission.is_stalled)?;
+    let mut present = DeploymentIncident::default();
+    present.key.clone_from(&view.key);
+    present.kind = DeploymentIncident::STALL.to_owned();
+    present.detail.clone_from(&admission.detail);
+    let mut worst = present.clone();
+    worst.title = format!("{} had stalled", view.key);
+    present.title = format!("{} has stalled", view.key);
+    let subject = Subject { name: view.key.clone(), kind: DeploymentIncident::STALL };
+    // No report marks the time at which a machine went silent.
+    Some((subject, OpenIncident { since_us: u64::MAX, present, worst, worst_count: 0, unnamed_count: 0 }))
 }

@@ -16,9 +16,6 @@ const TIMEOUT_MS: u64 = 15_000;
 /// Maximum average rate at which the inventory is polled, in bytes per millisecond.
 const BYTES_PER_MS: u64 = 250;
 
-/// The `kind` of the incident of a stalled deployment.
-pub const STALL: &str = "stall";
-
 #[derive(Debug, Clone, Default)]
 pub struct Inventory {
     /// The keys of the latest valid response. The machines of each key are sorted with problems first.
@@ -124,25 +121,13 @@ impl Inventory {
 }
 
 fn visible_incidents(deployment: &DeploymentView) -> Vec<DeploymentIncident> {
-    let new_incident = |kind: &str, title: String| {
-        let mut incident = DeploymentIncident::default();
-        incident.key.clone_from(&deployment.key);
-        incident.kind = kind.to_owned();
-        incident.title = title;
-        incident
-    };
     let mut incidents = Vec::from_iter(DeploymentIncident::of_drift(deployment));
-    if let Some(admission) = &deployment.admission
-        && admission.is_stalled
-    {
-        let mut stall = new_incident(STALL, format!("{} has stalled", deployment.key));
-        stall.detail.clone_from(&admission.detail);
-        incidents.push(stall);
-    }
     for leaf in deployment.machines.iter().filter(|machine| machine.is_leaf && machine.has_failing_service())
     {
-        let mut outage =
-            new_incident(DeploymentIncident::OUTAGE, format!("{} is failing on leaves", leaf.service));
+        let mut outage = DeploymentIncident::default();
+        outage.key.clone_from(&deployment.key);
+        outage.kind = DeploymentIncident::OUTAGE.to_owned();
+        outage.title = format!("{} is failing on leaves", leaf.service);
         outage.service = Some(service_name::normalize(&leaf.service));
         incidents.push(outage);
     }

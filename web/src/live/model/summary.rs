@@ -1,7 +1,6 @@
 //! The health of the whole cluster, for the status line and the Overview tab.
 
 use crate::format::counted;
-use crate::live::model::inventory::STALL;
 use crate::live::model::labels::{Severity, short};
 use crate::live::model::members::{Health, MemberRow, SyncStatus};
 use crate::live::model::services::Counts;
@@ -196,7 +195,7 @@ fn deployment_headline(incident: &DeploymentIncident) -> String {
     let state = match incident.kind.as_str() {
         DeploymentIncident::DRIFT => "has drifted",
         DeploymentIncident::HALT => "is halted",
-        STALL => "has stalled",
+        DeploymentIncident::STALL => "has stalled",
         _ => "has an incident",
     };
     format!("{subject} {state}")

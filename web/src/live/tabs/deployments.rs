@@ -2,7 +2,7 @@
 
 use crate::format::{age, counted};
 use crate::live::api::{segment, use_get};
-use crate::live::model::inventory::{STALL, by_revision, revision_label};
+use crate::live::model::inventory::{by_revision, revision_label};
 use crate::live::model::link::Tab;
 use crate::live::model::remedy::Remedy;
 use crate::live::model::values::{escape_direction, shown_key};
@@ -116,7 +116,7 @@ pub(super) fn incidents(
                     if incident.is_open() { <Origin screen={Rc::clone(screen)} name={incident.key.clone()} /> }
                 </p>
                 { details }
-                if incident.kind == STALL { <div class="live-remedy">{ remedy(&Remedy::of_stall(&incident.key)) }</div> }
+                if incident.kind == DeploymentIncident::STALL { <div class="live-remedy">{ remedy(&Remedy::of_stall(&incident.key)) }</div> }
                 { more("All machines", &screen.link.to_key(&incident.key)) }
             </li>
         }

@@ -154,6 +154,7 @@ fn resume_frees_the_places_of_a_stall_and_lifts_a_halt() {
         cluster.run(Duration::from_secs(120));
         let detail = view(&cluster).admission.expect("machines wait").detail;
         assert_eq!(detail.matches("has not finished its trial").count(), LIMIT, "{detail}");
+        assert_eq!(cluster.process_mut(0).agent.deployment_incident_count("stall"), 1);
         assert!(resume(&mut cluster));
         cluster.run(Duration::from_secs(120));
         assert_eq!(reached_count(&cluster), 2 * LIMIT);
