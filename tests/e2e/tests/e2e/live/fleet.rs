@@ -173,24 +173,47 @@ async fn outage_of_leaves_reaches_the_headline_the_tiles_and_the_nodes() {
 }
 
 #[tokio::test]
-async fn stalled_deployment_and_warnings_are_shown() {
+async fn stalled_deployment_is_shown_with_its_remedy() {
+    let browser = Browser::start().await;
+    let cluster = Cluster::demo(1, &[]).await;
+    browser.open(&cluster.url(0)).await;
+    register(&cluster, 0, "shop", "up").await;
+    let bundle = json!({
+        "bundle": 1, "revision": "v2", "service": "shop", "created_us": 1, "soak_ms": 0, "warm_up_ms": 0, "spread_ms": 0,
+        "unchecked": false, "force": false, "digest": "", "archive": "", "max_failures": 1, "admission_spread_ms": 0,
+    });
+    put(&cluster, 0, "shop/conf", bundle).await;
+    let deployment = cluster.get(0, "deployments/shop/conf").await.unwrap();
+    let place = json!({ "version": deployment["version"], "stage": "started" });
+    for (path, state, place) in [("/silent", "no-consumer", place), ("/waiting", "current", json!(null))] {
+        let report = json!({
+            "service": "shop", "path": path, "keys": [{"key": "shop/conf"}], "state": state, "place": place,
+            "has_fallback": true, "needs_ack": false, "knows_admission": true,
+        });
+        let (status, body) =
+            cluster.send(0, reqwest::Method::PUT, "inventory", &json!({ "report": report })).await;
+        assert_eq!(status, 200, "{body}");
+    }
+    let parts = ["shop/conf has stalled", "1 machine waits", "rumormill deploy resume shop/conf"];
+    wait_for_text(&browser, "live-open-incidents", &parts).await;
+    with_axe(&browser).await;
+    check(&browser, "live-stalled").await;
+}
+
+#[tokio::test]
+async fn tile_shows_the_warnings_of_its_machine() {
     let browser = Browser::start().await;
     let cluster = Cluster::demo(1, &[]).await;
     browser.open(&cluster.url(0)).await;
     let mut machine = mock_machine(1);
     machine["is_leaf"] = json!(true);
     machine["warnings"] = json!(["another program has added files"]);
-    let admission = json!({ "is_stalled": true, "detail": "38 machines wait for site-2" });
-    let deployment = json!({
-        "key": "shop/conf", "is_bundle": true, "revision": "v2", "machines": [machine], "admission": admission,
-    });
+    let deployment =
+        json!({ "key": "shop/conf", "is_bundle": true, "revision": "v2", "machines": [machine] });
     browser.script(MOCK_INVENTORY, vec![json!(200), json!({ "deployments": [deployment] })]).await;
     put(&cluster, 0, "shop/conf", json!(1)).await;
-    let parts = ["shop/conf has stalled", "38 machines wait", "rumormill deploy resume shop/conf"];
-    wait_for_text(&browser, "live-open-incidents", &parts).await;
+    wait_for_element(&browser, &by_testid("live-tile-site-1")).await;
     select(&browser, "site-1", &["warning: another program has added files"]).await;
-    with_axe(&browser).await;
-    check(&browser, "live-stalled").await;
 }
 
 async fn select(browser: &Browser, node: &str, causes: &[&str]) {
