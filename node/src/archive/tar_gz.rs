@@ -86,6 +86,11 @@ impl Contents {
         Self::new(read_entries(&mut file, Limits::CHUNKED, &mut read_all)?)
     }
 
+    /// Returns `true` if the result of [`save`](Self::save) is undamaged. It keeps no file in memory.
+    pub fn is_intact(mut file: impl Read) -> bool {
+        read_entries(&mut file, Limits::CHUNKED, &mut |_, _, _| Ok(Bytes::new())).is_ok()
+    }
+
     fn compress<W: Write>(&self, output: W, level: Compression) -> io::Result<W> {
         let mut builder = Builder::new(GzEncoder::new(output, level));
         for (path, entry) in self.entries() {

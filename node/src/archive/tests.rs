@@ -76,6 +76,16 @@ fn only_zeros_may_follow_an_archive() {
 }
 
 #[test]
+fn saved_archive_is_not_intact_after_a_cut() {
+    let mut saved = Vec::new();
+    files(&[("a", "1")]).unwrap().save(&mut saved).unwrap();
+    assert!(Contents::is_intact(saved.as_slice()));
+    for length in 0..saved.len() {
+        assert!(!Contents::is_intact(&saved[..length]), "{length}");
+    }
+}
+
+#[test]
 fn long_header_is_refused_before_its_end_is_read() {
     for kind in [EntryType::GNULongName, EntryType::GNULongLink, EntryType::XHeader] {
         let mut builder = Builder::new(GzEncoder::new(Vec::new(), Compression::none()));

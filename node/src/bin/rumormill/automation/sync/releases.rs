@@ -209,7 +209,7 @@ impl Releases {
             if release.bundle.fields.archive != bundle.fields.archive {
                 return None;
             }
-            load_source(&self.layout.release_directory(number).join(SOURCE))
+            Contents::load(File::open(self.layout.release_directory(number).join(SOURCE)).ok()?).ok()
         })
     }
 
@@ -467,14 +467,10 @@ fn write_private(path: &Path, text: &str) -> anyhow::Result<()> {
     written.with_context(|| format!("failed to write {}", path.display()))
 }
 
-fn load_source(path: &Path) -> Option<Contents> {
-    Contents::load(File::open(path).ok()?).ok()
-}
-
 /// Writes an archive, unless it can be a hard link to the undamaged copy at `shared`.
 fn write_source(path: &Path, contents: &Contents, shared: Option<&Path>) -> io::Result<()> {
     if let Some(shared) = shared
-        && load_source(shared).is_some()
+        && File::open(shared).is_ok_and(Contents::is_intact)
         && fs::hard_link(shared, path).is_ok()
     {
         return Ok(());
