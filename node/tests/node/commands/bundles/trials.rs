@@ -139,3 +139,30 @@ fn halt_holds_a_returning_machine_until_it_is_lifted() {
     failing.run("rumormill deploy resume shop/conf");
     returning.holds("live/conf", "two\n");
 }
+
+#[test]
+#[ignore = "second tier"]
+fn machine_that_stops_during_its_trial_stalls_the_deployment_until_it_is_resumed() {
+    let silent = machine("stall");
+    let waiting = silent.peer("bundle-stall-b", SERVICE);
+    let silent_sync = silent.spawn(SYNC);
+    let waiting_sync = waiting.spawn(SYNC);
+    silent.run(&format!("{APPLY} --wait 2"));
+    waiting_sync.stop();
+    let apply = format!("echo two > src/conf; {APPLY} --no-canaries --max-failures 1");
+    silent.run(&apply);
+    until_within(DRIFT_LIMIT, "the trial", || (silent.read("live/conf") == "two\n").then_some(()));
+    silent_sync.stop();
+
+    let _waiting_sync = waiting.spawn(SYNC);
+    until_within(DRIFT_LIMIT, "the stall", || {
+        waiting.run("rumormill status").contains("shop/conf has stalled").then_some(())
+    });
+    let cause = "bundle-stall has not finished its trial";
+    assert!(waiting.run("rumormill deploy status").contains(cause));
+    silent.fails(&format!("{apply} --wait 1 --timeout 6s"), 6, cause);
+    assert_eq!(waiting.read("live/conf"), "one\n");
+
+    waiting.run("rumormill deploy resume shop/conf");
+    waiting.holds("live/conf", "two\n");
+}
