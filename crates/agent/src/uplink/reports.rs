@@ -34,7 +34,7 @@ impl Reports {
             let instances = engine
                 .own_instances()
                 .filter(|instance| service_name::is_same(&instance.service.name, &stored.report.service));
-            let health = instances.map(|instance| instance_health(instance)).max();
+            let health = instances.map(instance_health).max();
             reports.push(Record(LeafReport::new(stored.report, health)));
         }
         if reports != self.current {
