@@ -79,9 +79,9 @@ pub struct BundleOptions {
     /// Present if machines wait for their admission. For them it replaces `spread_ms`, which alone paces older machines.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub admission_spread_ms: Option<u64>,
-    /// The version that this bundle has replaced, if machines had rejected that one and none had passed it.
+    /// The version that this bundle has replaced, if rollbacks must skip it because no machine had passed it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub replaces_rejected: Option<String>,
+    pub replaces_unproven: Option<String>,
 }
 
 impl BundleOptions {

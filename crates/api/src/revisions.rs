@@ -57,7 +57,8 @@ pub enum RevisionState {
     Current,
     /// A later write replaced this one.
     Replaced,
-    /// A rollback replaced these files, and they have not been deployed since.
+    /// A rollback replaced these files, and they have not been deployed since. Or rollbacks skip this version, because no
+    /// machine had passed it.
     Withdrawn,
     /// A concurrent write won against this one.
     Lost,

@@ -207,6 +207,32 @@ impl Inventory<'_> {
         Some(places)
     }
 
+    /// Returns `true` if no machine has passed the key's present bundle, and some have rejected it or are subject to its places.
+    /// A rollback would give such a bundle to all machines, without a limit on failures.
+    pub(crate) fn is_unproven(&self, key: &Key, bundle: &Bundle) -> bool {
+        let version = &bundle.version;
+        let mut has_rejection = false;
+        let mut is_held_back = false;
+        let mut has_canary = false;
+        for (StoredReport { report, .. }, installed) in self.reports_of(key) {
+            let is_installed = report.has_fallback && installed.version.as_ref() == Some(version);
+            if rejected_version(report) == Some(version) {
+                has_rejection = true;
+            } else if needs_place(report, version)
+                || place_stage(report, version) == Some(PlaceStage::Started)
+            {
+                is_held_back = true;
+            } else if is_installed && report.state != MachineState::Trying {
+                return false;
+            } else if is_installed {
+                // A canary that has passed is still `trying` for a moment after the commit.
+                has_canary = true;
+            }
+        }
+        let has_places = initial_places(key, bundle, self.engine.state()).is_some();
+        has_rejection || (has_places && is_held_back && !has_canary)
+    }
+
     pub(super) fn is_queued(&self, stored: &StoredReport, version: &str) -> bool {
         self.role(stored, version) == Role::Queued
     }
@@ -264,8 +290,9 @@ impl Inventory<'_> {
 /// Returns the number of places with which a bundle starts, or `None` if only its spread paces the machines.
 pub(crate) fn initial_places(key: &Key, bundle: &Bundle, store: &Store) -> Option<usize> {
     let limit = bundle.options.max_failures?;
-    let needs_admission =
-        bundle.options.admission_spread_ms.is_some() && !is_lifted(key, &bundle.version, store);
+    let needs_admission = bundle.options.admission_spread_ms.is_some()
+        && !bundle.fields.force
+        && !is_lifted(key, &bundle.version, store);
     needs_admission.then_some(limit.get() as usize)
 }
 

@@ -61,20 +61,6 @@ impl Inventory<'_> {
         (rejections >= limit).then_some(Halt { rejections, limit, nodes, reported_us })
     }
 
-    /// Returns `true` if machines have rejected this version, and none runs it after a trial.
-    pub(crate) fn has_only_rejections(&self, key: &Key, version: &String) -> bool {
-        let mut has_rejection = false;
-        for (StoredReport { report, .. }, installed) in self.reports_of(key) {
-            let is_settled = report.has_fallback && report.state != MachineState::Trying;
-            if rejected_version(report) == Some(version) {
-                has_rejection = true;
-            } else if is_settled && installed.version.as_ref() == Some(version) {
-                return false;
-            }
-        }
-        has_rejection
-    }
-
     /// Returns the rank of a report among the members' reports of `key`, in millionths of their number. Each version has another order.
     fn spread_position_ppm(&self, register: &Key, key: &Key, version: &str) -> Option<u32> {
         let seed = hash::part(version, &[]);

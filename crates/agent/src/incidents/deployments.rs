@@ -220,7 +220,7 @@ fn find_incidents(key: &Key, inventory: &Inventory<'_>, store: &Store) -> Vec<(S
         worst.title = format!("{key} was halted: {cause}");
         present.title = format!("{key} is halted: {cause}");
         present.detail = format!(
-            "deploy a fix, roll back, or continue with `rumormill deploy resume {argument}`",
+            "deploy a fix, roll back, or continue with `rumormill deploy resume {argument}`, which removes the limit",
             argument = operand(&key)
         );
         let subject = Subject { name: key.to_string(), kind: DeploymentIncident::HALT };

@@ -172,11 +172,8 @@ impl Installer {
     }
 
     fn spread_delay(&self, change: &Change) -> Duration {
-        let options = &change.bundle.options;
-        // A rollback removes `max_failures`, and must not wait for the long spread that was meant for older machines.
-        let is_untimed = self.node.evidence.admission.is_some() || options.max_failures.is_none();
-        let spread_ms = match options.admission_spread_ms {
-            Some(spread_ms) if is_untimed && change.data.is_none() => spread_ms,
+        let spread_ms = match change.bundle.options.admission_spread_ms {
+            Some(spread_ms) if self.node.evidence.admission.is_some() && change.data.is_none() => spread_ms,
             _ => change.bundle.fields.spread_ms,
         };
         let delay_ms = match self.node.evidence.spread_position_ppm {

@@ -64,8 +64,8 @@ impl Request for Deploy {
         let created_us = call(&session, |agent, now| agent.engine.state().unix(now).as_micros()).await?;
         let mut deployment = Deployment::parse(self, created_us, session.token_name())?;
         let key = deployment.key.clone();
-        deployment.bundle.options.replaces_rejected =
-            call(&session, move |agent, _| rejected_present_version(&key, agent)).await?;
+        deployment.bundle.options.replaces_unproven =
+            call(&session, move |agent, _| unproven_version(&key, agent)).await?;
         let deployment = Arc::new(deployment);
         if deployment.chunked.is_some() && !deployment.body.dry_run {
             save_upload(&session, deployment.clone()).await?;
@@ -87,9 +87,9 @@ impl Request for Deploy {
 }
 
 /// Returns the key's version if rollbacks must skip it. After the next deployment, the reports no longer show its passes.
-fn rejected_present_version(key: &Key, agent: &Agent) -> Option<String> {
-    let version = Bundle::read(key, agent.engine.state())?.version;
-    agent.inventory().has_only_rejections(key, &version).then_some(version)
+fn unproven_version(key: &Key, agent: &Agent) -> Option<String> {
+    let bundle = Bundle::read(key, agent.engine.state())?;
+    agent.inventory().is_unproven(key, &bundle).then_some(bundle.version)
 }
 
 /// Adds the size of the missing chunks to a preview. Fails if they would fill the store of a member.
@@ -149,7 +149,7 @@ impl Deployment {
             try_keys: body.try_keys,
             max_failures: body.max_failures.and_then(NonZeroU32::new),
             admission_spread_ms: body.max_failures.map(|_| body.spread_ms.unwrap_or(0)),
-            replaces_rejected: None,
+            replaces_unproven: None,
         };
         let has_marks = !body.private.is_empty() || !body.literal.is_empty();
         let (format, archive) = match &chunked {

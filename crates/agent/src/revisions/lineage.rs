@@ -24,8 +24,8 @@ pub(super) struct Lineage {
     entries: Vec<Entry>,
     stack: Vec<Level>,
     pub(super) withdrawn_digests: BTreeSet<String>,
-    /// The versions that machines had rejected, and none had passed, when a deployment replaced them.
-    rejected_versions: BTreeSet<String>,
+    /// The versions that their successors name in `replaces_unproven`.
+    unproven_versions: BTreeSet<String>,
     /// The versions that a rollback which lost a conflict has removed from the stack. The winner's node still had them on
     /// its stack, so a later write of one may be a step back.
     contested_versions: BTreeSet<String>,
@@ -84,7 +84,7 @@ impl Lineage {
         lineage
     }
 
-    /// Returns the latest bundle on the stack whose files differ from `current` and are not withdrawn or rejected.
+    /// Returns the latest bundle on the stack whose files differ from `current` and are not withdrawn.
     pub(super) fn previous(&self, current: Option<&Bundle>) -> Result<Revision<'_>, NoTarget> {
         for level in self.stack.iter().rev() {
             let Some(position) = level.position else { continue };
@@ -92,8 +92,7 @@ impl Lineage {
                 break;
             }
             let is_current = current.is_some_and(|current| current.fields.digest == level.digest);
-            let is_rejected = self.rejected_versions.contains(&level.version);
-            if !is_current && !is_rejected && !self.withdrawn_digests.contains(&level.digest) {
+            if !is_current && !self.is_withdrawn(&level.version, &level.digest) {
                 return Ok(self.entries[position].revision().expect("a level is a bundle"));
             }
         }
@@ -132,7 +131,8 @@ impl Lineage {
             view.version = Some(bundle.version.clone());
             view.is_restorable = chunks::has_files(key, bundle, store);
             view.digest = Some(bundle.fields.digest.clone());
-            if view.state == RevisionState::Replaced && self.withdrawn_digests.contains(&bundle.fields.digest)
+            if view.state == RevisionState::Replaced
+                && self.is_withdrawn(&bundle.version, &bundle.fields.digest)
             {
                 view.state = RevisionState::Withdrawn;
             }
@@ -168,8 +168,8 @@ impl Lineage {
                 self.stack.push(Level { version: bundle.version.clone(), digest, position: None });
             }
             if has_won {
-                self.rejected_versions.remove(&bundle.version);
-                self.rejected_versions.extend(bundle.options.replaces_rejected.clone());
+                self.unproven_versions.remove(&bundle.version);
+                self.unproven_versions.extend(bundle.options.replaces_unproven.clone());
                 self.serve_top(position, is_on_stack);
             }
         }
@@ -214,6 +214,10 @@ impl Lineage {
             self.withdrawn_digests.extend(replaced);
         }
         self.withdrawn_digests.remove(&top.digest);
+    }
+
+    fn is_withdrawn(&self, version: &str, digest: &str) -> bool {
+        self.withdrawn_digests.contains(digest) || self.unproven_versions.contains(version)
     }
 
     fn is_in_span(&self, position: usize) -> bool {

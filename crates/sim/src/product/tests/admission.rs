@@ -6,9 +6,10 @@ use crate::product::cluster::{Cluster, Options, Release, Stop};
 use crate::product::site::{Files, Flaw};
 use crate::product::support::{BUNDLE, key, node_id};
 use rumormill_agent::leaves::LeafIdentity;
-use rumormill_agent::request::ResumeDeployment;
+use rumormill_agent::request::{ResumeDeployment, RollBackBundle};
 use rumormill_api::deployments::DeployRequest;
 use rumormill_api::inventory::DeploymentView;
+use rumormill_api::revisions::BundleRollback;
 use rumormill_core::Duration;
 
 const HUBS: usize = 2;
@@ -192,4 +193,28 @@ fn trial_with_the_default_soak_waits_for_no_scheduled_check() {
     body.spread_ms = Some(0);
     start_deployment(&mut cluster, "good", &Files::default(), body);
     run_until_confirmed(&mut cluster, 1, 38);
+}
+
+#[test]
+fn rollback_skips_a_limited_bundle_until_a_machine_has_passed_it() {
+    for (flaw, seconds, target) in [
+        (Some(Flaw::Unhealthy), 0, "first"),
+        (Some(Flaw::Unhealthy), 8, "first"),
+        (Some(Flaw::KillsUplink), 30, "first"),
+        (None, 30, "second"),
+    ] {
+        let mut cluster = fleet(&[Kind::Leaf], 1, 0);
+        deploy(&mut cluster, "second", flaw);
+        cluster.run(Duration::from_secs(seconds));
+        deploy(&mut cluster, "third", None);
+        let mut request = BundleRollback::default();
+        request.dry_run = true;
+        let response = cluster.request(0, RollBackBundle { key: BUNDLE.into(), request });
+        let preview = response.expect("the hub runs").expect("the history is complete");
+        assert_eq!(
+            preview.to.and_then(|to| to.revision).as_deref(),
+            Some(target),
+            "{flaw:?} after {seconds} s"
+        );
+    }
 }

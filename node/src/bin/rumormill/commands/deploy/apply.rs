@@ -197,7 +197,7 @@ async fn follow_deployment(
     }
     if matches!(error, WaitError::Halted { .. }) {
         message += &format!(
-            "; to let the other machines try it, run `rumormill deploy resume {argument}`",
+            "; to let all other machines try it without a limit, run `rumormill deploy resume {argument}`",
             argument = operand(&key)
         );
     }

@@ -5,7 +5,7 @@ use crate::support::connect::{client, count_with_noun, explain_deploy_error, pri
 use crate::support::output::{format_age, print, replace_control_characters, table};
 use anyhow::anyhow;
 use hyper::{Method, StatusCode};
-use rumormill_api::inventory::{DeploymentList, DeploymentView, MachineView};
+use rumormill_api::inventory::{AdmissionView, DeploymentList, DeploymentView, MachineView};
 use rumormill_api::shell::operand;
 use rumormill_core::NodeId;
 use rumormill_node::client::key_path;
@@ -80,11 +80,19 @@ fn format_deployment(view: &DeploymentView) -> String {
 /// Returns a line with the reason that machines wait, or nothing.
 fn format_admission(view: &DeploymentView) -> String {
     let Some(admission) = &view.admission else { return String::new() };
+    describe_admission(admission, &view.key) + "\n"
+}
+
+pub(super) fn describe_admission(admission: &AdmissionView, key: &str) -> String {
     let detail = replace_control_characters(&admission.detail);
     if !admission.is_stalled {
-        return format!("{detail}\n");
+        return detail;
     }
-    format!("stalled: {detail}; continue with `rumormill deploy resume {}`\n", operand(&view.key))
+    format!(
+        "the deployment has stalled: {detail}; if the bundle has not harmed these machines, `rumormill deploy resume {}` \
+         frees their places",
+        operand(&key)
+    )
 }
 
 fn format_row(machine: &MachineView) -> [String; 6] {

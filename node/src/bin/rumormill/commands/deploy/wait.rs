@@ -1,6 +1,6 @@
 //! `--wait`: follows the inventory until enough machines have confirmed a bundle.
 
-use super::status::{deployment_path, format_count};
+use super::status::{deployment_path, describe_admission, format_count};
 use crate::args::{DeployApplyArgs, Quorum};
 use crate::automation::subscription::{log_outage, log_recovery};
 use rumormill_agent::deploy::{Bundle, transfer_limit};
@@ -66,11 +66,12 @@ pub(super) async fn wait_for_quorum(
                 }
                 let was_stalled = admission.is_some_and(|admission| admission.is_stalled);
                 admission = view.admission;
-                if let Some(admission) = &admission
-                    && admission.is_stalled
-                    && !was_stalled
-                {
-                    eprintln!("warning: {}", describe_admission(admission, &args.key));
+                match admission.as_ref().filter(|admission| admission.is_stalled) {
+                    Some(stall) if !was_stalled => {
+                        eprintln!("warning: {}", describe_admission(stall, &args.key))
+                    }
+                    None if was_stalled => eprintln!("the deployment continues"),
+                    _ => {}
                 }
                 if limit.is_none() {
                     limit = default_limit(&args.key, chunk_bytes, client).await;
@@ -148,17 +149,6 @@ fn has_quorum(quorum: Quorum, machines: &[MachineView]) -> Result<bool, WaitErro
         return Err(WaitError::Rejected { rejected, machines: machines.to_vec() });
     }
     Ok(MachineView::count(machines.iter().filter(|machine| machine.is_confirmed)) >= needed)
-}
-
-fn describe_admission(admission: &AdmissionView, key: &str) -> String {
-    if !admission.is_stalled {
-        return admission.detail.clone();
-    }
-    format!(
-        "the deployment has stalled: {}; `rumormill deploy resume {}` frees the places",
-        admission.detail,
-        operand(&key)
-    )
 }
 
 /// Returns the number of confirmed machines, and the names of the others.
