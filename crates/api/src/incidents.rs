@@ -1,6 +1,5 @@
 //! A node's history of incidents.
 
-use crate::causes::Severity;
 use crate::inventory::DeploymentView;
 use rumormill_core::{Generation, NodeId};
 use serde::{Deserialize, Serialize};
@@ -94,12 +93,6 @@ impl DeploymentIncident {
 
     /// The `kind` of a service that fails on online leaves.
     pub const OUTAGE: &str = "outage";
-
-    /// Returns the severity, which for a resolved incident is that of its worst moment.
-    #[doc(hidden)]
-    pub fn severity(&self) -> Severity {
-        if self.is_critical { Severity::Critical } else { Severity::Warning }
-    }
 
     /// Returns the present drift of a key, without its detail and its start. Clients also call this for a node of 0.4.0, which
     /// has an inventory but does not record its incidents.

@@ -1,19 +1,11 @@
 //! Logs each change of the reported state, and the mistakes that would leave a new machine waiting.
 
+use super::node_view::Logged;
 use super::state::Installer;
 use crate::deploy::inventory::describe_cause;
-use rumormill_api::inventory::{MachineCause, MachineState};
+use rumormill_api::inventory::MachineCause;
 use rumormill_api::reports::MachineReport;
 use tracing::{info, warn};
-
-/// The conditions that the log shows.
-#[derive(Debug, Clone, Copy, Default)]
-pub(super) struct Logged {
-    state: MachineState,
-    cause: Option<MachineCause>,
-    lacks_key: bool,
-    lacks_service: bool,
-}
 
 impl Installer {
     pub(super) fn log_changes(&mut self, report: &MachineReport) {

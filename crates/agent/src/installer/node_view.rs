@@ -1,8 +1,7 @@
 //! The node's latest responses, and the rollout that it stages.
 
-use super::log::Logged;
 use crate::deploy::Bundle;
-use rumormill_api::inventory::MachineCause;
+use rumormill_api::inventory::{MachineCause, MachineState};
 use rumormill_api::reports::{Evidence, TrialPhase};
 use rumormill_core::Instant;
 use rumormill_core::rollout::consumer::{ConsumerState, RESPONSE_TIMEOUT};
@@ -19,6 +18,15 @@ pub(super) struct NodeView {
     pub(super) reported_phase: TrialPhase,
     /// Whether the service had loaded the desired release when the latest request was sent.
     pub(super) is_request_fresh: bool,
+}
+
+/// The conditions that the log shows.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct Logged {
+    pub(super) state: MachineState,
+    pub(super) cause: Option<MachineCause>,
+    pub(super) lacks_key: bool,
+    pub(super) lacks_service: bool,
 }
 
 /// The machine's part in a rollout of the key.

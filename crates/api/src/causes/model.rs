@@ -1,5 +1,6 @@
 //! The input and the output of the grouping.
 
+use crate::incidents::DeploymentIncident;
 use crate::incidents::NodeMaintenance;
 use crate::{ExtendedIncident, IncidentExtension, IncidentView, InstanceView, MemberView};
 use rumormill_core::NodeId;
@@ -75,6 +76,14 @@ pub enum Severity {
     Warning,
     /// Maintenance, or a resolved failure.
     Info,
+}
+
+impl DeploymentIncident {
+    /// Returns the severity, which for a resolved incident is that of its worst moment.
+    #[doc(hidden)]
+    pub fn severity(&self) -> Severity {
+        if self.is_critical { Severity::Critical } else { Severity::Warning }
+    }
 }
 
 impl Severity {
