@@ -4,6 +4,7 @@
 
 use crate::fixture::Group;
 use crate::machines::{directory, in_namespace, run, shell};
+use crate::output::Example;
 use crate::until;
 use std::fs;
 use std::thread::sleep;
@@ -47,8 +48,9 @@ fn wait_for_output(script: &str, part: &str) {
 
 pub(crate) fn writes_are_listed_undone_and_purged() {
     in_namespace("examples::writes_are_listed_undone_and_purged", || {
-        let [list, rollbacks, purge] = scripts(include_str!("../../../../docs/configure/undo.md"));
-        let _node = start_node("rumormill run");
+        let page = include_str!("../../../../docs/configure/undo.md");
+        let [_history, list, _rollback, rollbacks, _purge, purge_prefix] = scripts(page);
+        let _node = start_node("rumormill run --name a");
         run("rumormill set app/pool good");
         sleep(Duration::from_millis(100));
         let good_time = run("date -u +%FT%T.%6NZ");
@@ -57,17 +59,23 @@ pub(crate) fn writes_are_listed_undone_and_purged() {
         let good_version = history["versions"][0]["id"].as_str().expect("the version has an ID");
 
         // The node is too young for the page's times.
-        assert_eq!(run(&list.replace("5m", good_time.trim())).matches("\"good\"").count(), 2);
+        assert_eq!(run(&list.replace("5m", good_time.trim())).matches("\"good\"").count(), 1);
+        run("rumormill set app/pool bad");
+        Example::find(page, "history app/pool").check(run);
+        Example::find(page, "rollback app/pool").check(run);
+        assert_eq!(run("rumormill get app/pool"), "good\n");
         for rollback in rollbacks.lines() {
             run("rumormill set app/pool bad");
             let confirmed = rollback.replace("rumormill rollback", "rumormill rollback --yes");
-            run(&confirmed.replace("10m", good_time.trim()).replace("5f0c1e9a7b3d2c48", good_version));
+            run(&confirmed.replace("10m", good_time.trim()).replace("bb00a3c0a108c6ea", good_version));
             assert_eq!(run("rumormill get app/pool"), "good\n", "{rollback}");
         }
 
         run("rumormill set app/password leaked; rumormill set secret/a leaked; rumormill set secret/a new");
         assert_eq!(run("rumormill history --prefix ''").matches("leaked").count(), 2);
-        run(&purge.replace("--purge", "--purge --yes"));
+        let run_confirmed = |script: &str| run(&script.replace("--purge", "--purge --yes"));
+        Example::find(page, "del app/password").check(run_confirmed);
+        run_confirmed(purge_prefix);
         assert!(!run("rumormill history --prefix ''").contains("leaked"));
     });
 }
@@ -75,20 +83,22 @@ pub(crate) fn writes_are_listed_undone_and_purged() {
 pub(crate) fn changes_render_a_file_and_run_a_command() {
     in_namespace("examples::changes_render_a_file_and_run_a_command", || {
         let page = include_str!("../../../../docs/configure/templates.md");
-        let [render, watch] = scripts(page);
-        let (preview, follow) = render.split_once('\n').expect("two commands");
+        let [preview, follow, change, result, watch] = scripts(page);
         let _node = start_node("rumormill run");
         write("app.j2", blocks(page, "jinja")[0]);
         for program in ["app", "systemctl", "apply"] {
             write(program, &format!("#!/bin/sh\necho {program} $1 $RUMORMILL_KEY >> calls\n"));
         }
         run("chmod +x app systemctl apply");
+        // The first run can report on stderr that it waits for the starting node.
         assert_eq!(run(preview), "port = 80\n");
+        Example::find(page, preview).check(run);
 
         let _render = spawn(&format!("PATH=$PWD:$PATH; {follow}"));
         let _watch = spawn(watch);
-        run("rumormill set app/port 81; rumormill service add shop --port 8080");
+        run(change);
         until("the file", || (read("app.conf") == "port = 81\nbackend = 127.0.0.1:8080\n").then_some(()));
+        Example::find(page, result).check(run);
         for call in ["app --test", "systemctl reload", "apply --quiet app/port"] {
             wait_for_output("cat calls", call);
         }
@@ -98,12 +108,12 @@ pub(crate) fn changes_render_a_file_and_run_a_command() {
 pub(crate) fn services_are_registered_checked_and_resolved() {
     in_namespace("examples::services_are_registered_checked_and_resolved", || {
         let page = include_str!("../../../../docs/services.md");
-        let [register, resolve] = scripts(page);
+        let [register, list, resolve] = scripts(page);
         write("node.yaml", "dns: 127.0.0.1:7753\n");
-        let node = start_node("rumormill run --config node.yaml");
+        let node = start_node("rumormill run --name a --config node.yaml");
         run(register);
-        let answer = run(resolve);
-        assert!(answer.contains("ANSWER: 1,") && answer.contains(" 8080 "), "{answer}");
+        Example::find(page, list).check(run);
+        Example::find(page, resolve).check(run);
         drop(node);
 
         write("node.yaml", blocks(page, "yaml")[0]);
@@ -117,9 +127,11 @@ pub(crate) fn services_are_registered_checked_and_resolved() {
 
 pub(crate) fn key_tokens_and_certificate_protect_a_node() {
     in_namespace("examples::key_tokens_and_certificate_protect_a_node", || {
-        let [keygen, tokens, scoped_token, certificates] =
-            scripts(include_str!("../../../../docs/operate/security.md"));
-        run(&format!("export XDG_CONFIG_HOME=$PWD/config; {keygen} test -s config/rumormill/key"));
+        let page = include_str!("../../../../docs/operate/security.md");
+        let [keygen, tokens, scoped_token, writes, certificates] = scripts(page);
+        Example::find(page, keygen).check(|script| {
+            run(&format!("export XDG_CONFIG_HOME=$PWD/config; {script} test -s config/rumormill/key"))
+        });
         run("key='-newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes'
             openssl req -x509 $key -subj /CN=ca -keyout ca.key -out ca.pem
             openssl req -x509 $key -subj /CN=gossip -keyout node.key -out node.pem -CA ca.pem -CAkey ca.key \\
@@ -130,7 +142,9 @@ pub(crate) fn key_tokens_and_certificate_protect_a_node() {
         let (start, request) = certificates.split_at(certificates.find("curl").expect("a request"));
         let _node = start_node(start);
 
-        let token = run(scoped_token);
+        Example::find(page, scoped_token).check(|script| run(&format!("{script} echo $BOT > token")));
+        let token = read("token");
+        Example::find(page, writes).check(|script| run(&format!("BOT={token}{} || true", script.trim())));
         let set = |key: &str| format!("rumormill set {key} 1 --token {} 2>&1 || echo refused", token.trim());
         assert_eq!(run(&set("web/a")), "web/a = 1\n");
         assert!(run(&set("other")).ends_with("refused\n"));
@@ -145,16 +159,21 @@ pub(crate) fn key_tokens_and_certificate_protect_a_node() {
 pub(crate) fn backup_restores_the_keys() {
     in_namespace("examples::backup_restores_the_keys", || {
         // The tests in `recovery` run the other scripts of this page.
-        let scripts = blocks(include_str!("../../../../docs/operate/backups.md"), "sh");
-        let (backup, restore) = scripts[0].split_once('\n').expect("two commands");
+        let page = include_str!("../../../../docs/operate/backups.md");
         let node = start_node("rumormill run");
-        run(&format!("rumormill set color blue; {backup}"));
+        run("rumormill set color blue");
+        Example::find(page, "rumormill backup").check(run);
         drop(node);
         let _empty_node = start_node("rumormill run");
-        run(restore);
+        Example::find(page, "rumormill restore").check(run);
         assert_eq!(run("rumormill get color"), "blue\n");
         run("rumormill set color red");
-        run(scripts[1]);
+        Example::find(page, "Recover one key").check(run);
         assert_eq!(run("rumormill get color"), "blue\n");
+
+        // The tests of Consul's clients run this page with a real export.
+        write("export.json", r#"[{"key": "app/color", "flags": 0, "value": "Ymx1ZQ=="}]"#);
+        Example::find(include_str!("../../../../docs/moving-from-consul.md"), "restore kv.json")
+            .check(|script| run(&script.replace("consul kv export", "cat export.json")));
     });
 }

@@ -1,7 +1,7 @@
 //! The commands of `docs/operate/leaves.md`, with nginx as the reverse proxy of two hubs, and as the service of three leaves.
 
 use crate::fixture::Group;
-use crate::machines::{Node, add_machine, add_router, directory, in_namespace, recipe, run, shell};
+use crate::machines::{Node, add_machine, add_router, directory, example, in_namespace, recipe, run, shell};
 use crate::proxies::{add_gateway, start_nginx};
 use crate::slow_links::measure_idle_traffic;
 use crate::{text, until, until_within};
@@ -129,10 +129,11 @@ pub(crate) fn offline_leaf_catches_up_and_a_bundle_that_cuts_the_uplink_is_rever
         deploy(&hubs[0], "one", "up");
         leaves.iter_mut().for_each(Leaf::start_service);
         wait_for_inventory(&hubs[1], "3 of 3 machines confirmed");
+        example("List the leaves").check_eventually(|script| run_on(&hubs[1], "", script));
         let [online, stolen, absent] = &mut leaves;
 
         absent.switch_off();
-        run_on(&hubs[1], &stolen.name, recipe("Remove a leaf"));
+        example("Remove a leaf").check(|script| run_on(&hubs[1], &stolen.name, script));
         run("rumormill keygen --add --key-file key");
         hubs[0].wait_for_log("reloaded the cluster keys");
         hubs[1].wait_for_log("reloaded the cluster keys");

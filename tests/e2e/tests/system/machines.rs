@@ -1,5 +1,6 @@
 //! Machines and routers in private network namespaces, which run the commands of the manual.
 
+use crate::output::Example;
 use crate::{Running, shell_command, text, until};
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
@@ -56,6 +57,11 @@ pub(crate) fn recipe(comment: &str) -> &'static str {
     rest.split_once("```").expect("the block ends").0.trim()
 }
 
+/// Returns the code block of the manual that starts with `comment`, and its output.
+pub(crate) fn example(comment: &str) -> Example {
+    Example::find(GUIDE, &format!("# {comment}\n"))
+}
+
 pub(crate) fn shell(script: &str) -> Command {
     let mut command = shell_command();
     for variable in ["HTTPS_PROXY", "NO_PROXY", "HTTP_PROXY", "ALL_PROXY"] {
@@ -69,8 +75,14 @@ pub(crate) fn shell(script: &str) -> Command {
 #[track_caller]
 pub(crate) fn run(script: &str) -> String {
     let output = shell(script).output().expect("a shell");
-    assert!(output.status.success(), "{script}: {}", text(&output.stderr));
+    assert!(output.status.success(), "{script}: {}{}", text(&output.stdout), text(&output.stderr));
     text(&output.stdout)
+}
+
+/// Like [`run`], in the network of a machine.
+#[track_caller]
+pub(crate) fn run_on_machine(machine: &str, script: &str) -> String {
+    run(&format!("ip netns exec {machine} sh -ec '{}'", script.replace('\'', r"'\''")))
 }
 
 /// Connects a new machine to the network of the router `network`.

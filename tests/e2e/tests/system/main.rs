@@ -13,6 +13,7 @@ mod machines;
 mod names;
 mod nat;
 mod network;
+mod output;
 mod processes;
 mod proxies;
 mod recipes;
@@ -37,6 +38,7 @@ struct Requirement {
     probe: &'static str,
 }
 
+const NOTHING: Requirement = Requirement { description: "nothing", probe: "true" };
 const NGINX: Requirement = Requirement { description: "nginx", probe: "PATH=$PATH:/usr/sbin nginx -v" };
 const OPENSSL: Requirement = Requirement { description: "openssl", probe: "openssl version" };
 const PYTHON: Requirement = Requirement { description: "python3", probe: "python3 --version" };
@@ -163,6 +165,7 @@ fn main() -> ExitCode {
         EXAMPLES: examples::services_are_registered_checked_and_resolved,
         EXAMPLES: examples::key_tokens_and_certificate_protect_a_node,
         EXAMPLES: examples::backup_restores_the_keys,
+        NOTHING: output::comparison_ignores_only_what_varies,
         EXAMPLES: tutorial::readme_and_tutorial_print_the_documented_output,
         EXAMPLES: tutorial::gossip_on_real_nodes_prints_the_documented_output,
         EXAMPLES: remote_dashboard::link_to_a_refused_address_comes_with_its_tunnel,

@@ -1,6 +1,6 @@
 //! The layouts of `docs/operate/remote-machines.md`, behind masquerading routers in private network namespaces.
 
-use crate::machines::{Node, add_router, in_namespace, run, start_hubs};
+use crate::machines::{Node, add_router, example, in_namespace, run, run_on_machine, start_hubs};
 use crate::until;
 
 pub(crate) fn recipe_connects_three_sites_through_two_hubs() {
@@ -15,6 +15,10 @@ pub(crate) fn recipe_connects_three_sites_through_two_hubs() {
             )
         });
         second_hub.wait_for_output("members", ", hub", 3);
+        example("On the second hub").check_eventually(|script| {
+            // A site lists its hubs in either order.
+            run_on_machine("hub2", script).replace("hub2, hub1", "hub1, hub2")
+        });
         sites[0].assert_write_reaches(&sites[2], "first");
 
         first_hub.running.kill();
@@ -36,7 +40,7 @@ pub(crate) fn recipe_connects_three_sites_through_two_hubs() {
 
 pub(crate) fn site_with_private_addresses_survives_the_loss_of_its_uplink() {
     in_namespace("nat::site_with_private_addresses_survives_the_loss_of_its_uplink", || {
-        const COMMAND: &str = "On each machine of the site";
+        const COMMAND: &str = "On each machine at the location";
         let _hubs = start_hubs();
         let router = add_router(1);
         let office = [2, 3].map(|host| {

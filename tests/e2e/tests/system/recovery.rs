@@ -1,7 +1,7 @@
 //! The procedures of `docs/operate/backups.md`.
 
-use crate::machines::{Node, add_machine, in_namespace, recipe, run, shell};
-use crate::{text, until};
+use crate::machines::{Node, add_machine, example, in_namespace, recipe, run, run_on_machine, shell};
+use crate::text;
 
 const TEST_NODE: &str = "--cluster try --url http://127.0.0.1:7799";
 
@@ -40,20 +40,13 @@ fn stop(mut node: Node) {
     node.running.stop().expect("the node exits");
 }
 
-/// Runs a block of the manual on a machine, and returns its output.
-fn run_block(comment: &str, number: u8) -> String {
-    let commands = recipe(comment).replace("rumormill ", &format!("ip netns exec n{number} rumormill "));
-    run(&format!("ADDRESS={}\n{commands}", address(number)))
-}
-
 pub(crate) fn tests_of_a_backup_and_of_a_copy_do_not_reach_production() {
     in_namespace("recovery::tests_of_a_backup_and_of_a_copy_do_not_reach_production", || {
         let [first, _second, third] = start_production();
         first.run(&format!("backup {} > all.jsonl", at(1)));
         let test = Node::spawn("test", "n1", "", recipe("Start a node for the test"));
         test.wait_for_output(&format!("members {TEST_NODE}"), "alive", 1);
-        let listing = run_block("Restore the backup, and list its keys", 1);
-        assert!(listing.contains("production"), "{listing}");
+        example("Restore the backup, and list its keys").check(|script| run_on_machine("n1", script));
 
         stop(third);
         run("mkdir inspection; cp -a n3/data inspection/copy");
@@ -112,18 +105,15 @@ pub(crate) fn old_machine_does_not_change_a_rebuilt_cluster() {
         };
         let rebuilt = [1, 2].map(rebuild);
         rebuilt[0].wait_for_output(&format!("members {}", at(1)), "alive", 2);
-        run_block("On one machine", 1);
+        run_on_machine("n1", recipe("On one machine"));
 
         let old = start_production_node(3);
-        until("the hold", || {
-            run_block("List the held nodes, on any member of the rebuilt cluster", 2)
-                .contains("HELD NODE")
-                .then_some(())
-        });
+        example("List the held nodes, on any member of the rebuilt cluster")
+            .check_eventually(|script| run_on_machine("n2", script));
         old.wait_for_output(&format!("status {}", at(3)), "[critical]", 1);
         assert_eq!(old.run(&format!("get db {}", at(3))), "production\n");
 
-        run_block("Replace their data with the cluster's", 2);
+        run_on_machine("n2", recipe("Replace their data with the cluster's"));
         rebuilt[0].wait_for_output(&format!("members {}", at(1)), "alive", 3);
         for (number, node) in [(1, &rebuilt[0]), (3, &old)] {
             assert_eq!(node.run(&format!("get orders {}", at(number))), "100\n");

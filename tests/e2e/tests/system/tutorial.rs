@@ -8,6 +8,7 @@
 use crate::examples::{read, scripts, spawn};
 use crate::fixture::Group;
 use crate::machines::{in_namespace, run};
+use crate::output::output_matches;
 use crate::{Running, is_nightly, until_within};
 use std::time::Duration;
 
@@ -85,27 +86,4 @@ fn page_script(page: &'static str) -> (String, Vec<Query>) {
         queries.push(Query { command, expected: output.trim_start_matches("text\n"), file });
     }
     (script, queries)
-}
-
-/// Returns `true` if the outputs have matching lines. The widths of columns are ignored.
-fn output_matches(output: &str, expected: &str) -> bool {
-    if output.lines().count() != expected.lines().count() {
-        return false;
-    }
-    let squeeze = |line: &str| line.split_whitespace().collect::<Vec<_>>().join(" ");
-    output
-        .lines()
-        .zip(expected.lines())
-        .all(|(line, pattern)| line_matches(&squeeze(line), &squeeze(pattern)))
-}
-
-/// Returns `true` if `line` equals `pattern`, in which `…` matches any text.
-fn line_matches(line: &str, pattern: &str) -> bool {
-    let Some((literal, remaining_pattern)) = pattern.split_once('…') else {
-        return line == pattern;
-    };
-    let Some(rest) = line.strip_prefix(literal) else {
-        return false;
-    };
-    (0..=rest.len()).filter_map(|start| rest.get(start..)).any(|tail| line_matches(tail, remaining_pattern))
 }

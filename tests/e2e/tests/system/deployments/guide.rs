@@ -3,6 +3,7 @@
 use super::fleet::{wait_for_report, wait_for_response};
 use crate::fixture::Group;
 use crate::network::{Machine, Network};
+use crate::output::Example;
 use crate::text;
 
 const GUIDE: &str = include_str!("../../../../../docs/configure/deployments.md");
@@ -21,8 +22,8 @@ pub(crate) fn commands_lead_from_git_to_nginx() {
     create_tokens(&operator);
     operator.write("gitconfig", "[user]\nname = Operator\nemail = operator@shop.example\n");
     run(&operator, &with_tokens("git init"), 0);
-    let create = block("In a git repository").replace("--create", "--create --soak 1s");
-    run(&operator, &with_tokens(&create), 0);
+    Example::find(GUIDE, "In a git repository")
+        .check(|script| run(&operator, &with_tokens(&script.replace("--create", "--create --soak 1s")), 0));
 
     let servers = [1, 2, 3].map(|number| network.add_machine(number));
     let _processes = servers.each_ref().map(start_server);
@@ -34,20 +35,25 @@ pub(crate) fn commands_lead_from_git_to_nginx() {
     };
     wait_until_all_serve("one");
 
-    let diff = run(&operator, &with_tokens(block("In a pull request")), 0);
-    assert!(diff.contains("-location / { return 200 one; }\n+location / { return 200 two; }"), "{diff}");
-    let apply = with_tokens(block("After the merge"));
-    run(&operator, &apply, 0);
+    Example::find(GUIDE, "On any machine").check_eventually(|script| run(&operator, script, 0));
+
+    Example::find(GUIDE, "In a pull request").check(|script| run(&operator, &with_tokens(script), 0));
+    let apply = Example::find(GUIDE, "After the merge");
+    // On a busy machine, the first server can be briefly unfit as a canary.
+    let run_apply = |code| {
+        run(&operator, &with_tokens(&apply.script), code).replace("web02", "web01").replace("web03", "web01")
+    };
+    apply.assert_output(&run_apply(0));
     wait_until_all_serve("two");
     let commit = run(&operator, &with_tokens("git rev-parse --short HEAD"), 0);
     let status = run(&operator, block("On any machine"), 0);
     assert!(status.contains(commit.trim()), "{status}");
 
-    run(&operator, &with_tokens(block("Roll back")), 0);
+    Example::find(GUIDE, "Roll back").check(|script| run(&operator, &with_tokens(script), 0));
     wait_until_all_serve("one");
 
     run(&operator, &with_tokens(block("A bad change")), 0);
-    run(&operator, &apply, 1);
+    Example::find(GUIDE, "A bad change").assert_output(&run_apply(1));
     wait_until_all_serve("one");
 }
 

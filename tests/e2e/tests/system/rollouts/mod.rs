@@ -8,6 +8,7 @@ mod shop;
 
 use crate::fixture::Group;
 use crate::network::{Machine, Network};
+use crate::output::Example;
 use crate::{LIMIT, until, until_within};
 use std::time::{Duration, SystemTime};
 
@@ -64,7 +65,7 @@ pub(crate) fn ten_nginx_machines_commit_good_values_and_revert_bad_ones() {
 
 fn good_value_commits(fleet: &Fleet) {
     fleet.wait_until_ready();
-    let outcome = fleet.operator.run(&recipe("A good value"));
+    let outcome = run_example("A good value", &fleet.operator);
     assert!(outcome.ends_with(SUCCESS), "{outcome}");
     for server in &fleet.servers {
         server.wait_for("rumormill get shop/rules", "200 two");
@@ -75,7 +76,7 @@ fn good_value_commits(fleet: &Fleet) {
 
 fn bad_value_reaches_one_machine(fleet: &Fleet) {
     let started = SystemTime::now();
-    let outcome = fleet.operator.run(&recipe("A bad value"));
+    let outcome = run_example("A bad value", &fleet.operator);
     let (_, error) = outcome.split_once("the health check failed on web01").expect(&outcome);
     assert!(error.contains("503"), "{outcome}");
     assert!(error.ends_with("exit status: 1"), "{outcome}");
@@ -175,9 +176,22 @@ fn start_node(machine: &Machine, configuration: &str) -> Group {
     ))
 }
 
+/// Runs a block of the guide, and compares its output. Returns the result of [`Machine::run`].
+fn run_example(comment: &str, machine: &Machine) -> String {
+    let example = Example::find(GUIDE, comment);
+    let outcome = machine.run(&shorten_times(&example.script));
+    let (output, _status) = outcome.rsplit_once('\n').expect(&outcome);
+    example.assert_output(output);
+    outcome
+}
+
 /// Returns the code block of the guide that starts with `comment`, with shorter times.
 fn recipe(comment: &str) -> String {
     let (_, rest) = GUIDE.split_once(&format!("\n# {comment}\n")).expect("the guide has that block");
     let (block, _) = rest.split_once("```").expect("the block ends");
-    block.replace("--soak 10s", "--soak 1s --deadline 2m")
+    shorten_times(block)
+}
+
+fn shorten_times(script: &str) -> String {
+    script.replace("--soak 10s", "--soak 1s --deadline 2m")
 }
