@@ -20,8 +20,8 @@ pub enum ClientError {
     Token,
     /// The token would be sent to another machine in plaintext.
     #[error(
-        "refusing to send a token to {url} in plain text; use an https:// URL, the key file, or a tunnel to \
-         the node's machine"
+        "refusing to send a token to {url} in plain text; on the node's machine, connect to 127.0.0.1, which needs the node \
+         to listen there or on 0.0.0.0; from elsewhere, use an https:// URL, a tunnel or the cluster key"
     )]
     Exposed {
         /// The node's URL.

@@ -6,6 +6,7 @@
 
 mod error;
 mod keys;
+mod mismatch;
 mod pool;
 mod timeouts;
 mod requests;

@@ -1,6 +1,7 @@
 //! The client, and its requests.
 
 use super::error::ClientError;
+use super::mismatch::{Sender, describe_mismatch, request_cluster_name, with_cluster_name};
 use super::pool::{Connection, ConnectionPool};
 use super::timeouts::{ANSWER_TIMEOUT, response_timeout};
 use crate::net::address::is_loopback;
@@ -291,6 +292,18 @@ impl Client {
         }
     }
 
+    /// Returns the text of `GET /metrics`. This method is internal, and can change in any version.
+    ///
+    /// # Errors
+    /// See [`ClientError`].
+    #[doc(hidden)]
+    pub async fn metrics(&self) -> Result<String, ClientError> {
+        let (response, connection) = self.request(Method::GET, "/metrics", &[], None).await?;
+        let body = self.read_body(response).await?;
+        self.return_to_pool(connection);
+        Ok(String::from_utf8_lossy(&body).into_owned())
+    }
+
     /// Sends a request, and converts a response without a success status to an error.
     pub(super) async fn request(
         &self,
@@ -412,13 +425,9 @@ impl Client {
                 Request::get("/healthz").header(header::HOST, self.server.host_header()).header(KEY, offer);
             let first = first.body(Full::default()).expect("a host's name is allowed in a header");
             let answer = sender.send_request(first).await.map_err(protocol_error)?;
-            let no_key = |NoKey| {
-                self.untrusted_error(
-                    "has none of the keys in this client's key file; to connect to a node without a key, \
-                     use --insecure",
-                )
-            };
-            introduction.verify_server_proof(answer.headers()).map_err(no_key)?;
+            if let Err(NoKey) = introduction.verify_server_proof(answer.headers()) {
+                return Err(self.explain_rejected_key(answer, sender).await);
+            }
             let body = Limited::new(answer.into_body(), HEALTH_BYTES_MAX).collect().await;
             body.map_err(|error| {
                 self.unexpected_response_error(format!("failed to read the response ({error})"))
@@ -426,6 +435,14 @@ impl Client {
             sender.ready().await.map_err(protocol_error)?;
         }
         Ok(Connection { sender, key_proof: offer })
+    }
+
+    /// Returns the error for a server that has not proved the cluster key. The proof covers the cluster's name, so either
+    /// of them can be wrong.
+    async fn explain_rejected_key(&self, rejection: Response<Incoming>, sender: Sender) -> ClientError {
+        let own_cluster = self.proofs.as_deref().map(KeyProofs::cluster);
+        let node_cluster = request_cluster_name(rejection, sender, &self.server).await;
+        self.untrusted_error(describe_mismatch(own_cluster, node_cluster.as_deref()))
     }
 
     async fn read_error(&self, response: Response<Incoming>) -> ClientError {
@@ -436,7 +453,7 @@ impl Client {
             Err(error) => return error,
         };
         match serde_json::from_slice::<Problem>(&body) {
-            Ok(problem) if is_problem => ClientError::Refused(problem),
+            Ok(problem) if is_problem => ClientError::Refused(with_cluster_name(problem, &body)),
             _ if self.server.is_https && status == StatusCode::NOT_FOUND => ClientError::Unreachable {
                 url: self.url.clone(),
                 why: "HTTP 404; check that the reverse proxy forwards /api and /readyz to a node".to_owned(),

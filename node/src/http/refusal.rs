@@ -74,10 +74,10 @@ impl fmt::Display for Refusal {
                  machine; create a key (`rumormill keygen`), or start the node with --insecure",
             ),
             Self::Plain => f.write_str(
-                "this cluster has a key, so plain HTTP is allowed only from the node's own machine and for \
-                 /healthz and /readyz; if a proxy terminates TLS, add its name to the node's setting `hosts`; \
-                 otherwise run nodes and commands with the cluster's key file (--key-file), or open the \
-                 dashboard through a tunnel to the node's machine",
+                "this node has a cluster key, so plain HTTP is allowed only through a loopback address, and for /healthz and \
+                 /readyz; on the node's machine, connect to 127.0.0.1, which needs the node to listen there or on 0.0.0.0; \
+                 from elsewhere, use the cluster key (--key-file) or a tunnel; if a proxy terminates TLS, add its name to \
+                 the node's setting `hosts`",
             ),
         }
     }

@@ -34,8 +34,8 @@ const TEXT_BYTES_MAX: usize = 2_048;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, thiserror::Error)]
 pub(crate) enum BadToken {
     #[error(
-        "the token was not issued for this cluster, or its signing key was removed; create a new one with \
-         `rumormill token`"
+        "the token was not issued for this cluster, or the cluster key that signed it was removed; create a new one \
+         with `rumormill token`, and pass the node's --cluster and --key-file"
     )]
     Unknown,
     #[error(
