@@ -19,6 +19,8 @@ fn bench_spread_reports_latency_and_cost() {
         let times: Vec<f64> =
             lines[..4].iter().map(|line| line["ms"].as_f64().expect("update reached all nodes")).collect();
         assert_eq!(summary["max_ms"].as_f64(), times.iter().copied().reduce(f64::max));
+        let messages = summary["messages_per_update"].as_f64().expect("a count");
+        assert!(messages >= 2.0, "each of the other nodes needs a message: {summary}");
         let mut figures = vec!["messages_per_update", "idle_bytes_per_second_per_node"];
         if cfg!(target_os = "linux") {
             figures.push("rss_bytes_per_node");

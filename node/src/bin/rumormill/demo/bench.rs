@@ -15,6 +15,7 @@ use crate::support::{key_file, output};
 use anyhow::{Context, bail};
 use rumormill_api::{EntryView, SetBody, SetKind, StatusView};
 use rumormill_core::Status;
+use rumormill_core::wire::MessageKind;
 use rumormill_node::NodeHandle;
 use rumormill_node::client::{Client, WatchItem, key_path};
 use serde::Serialize;
@@ -41,6 +42,17 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Clock ticks per second in `/proc/PID/stat` (Linux's `USER_HZ`).
 const TICKS_PER_S: f64 = 100.0;
+
+/// The messages that carry, announce or request writes. An idle cluster sends none of them. Its own traffic varies with the
+/// machine's load, and so cannot be subtracted from a total.
+const UPDATE_KINDS: [MessageKind; 6] = [
+    MessageKind::Rumor,
+    MessageKind::Digest,
+    MessageKind::Delta,
+    MessageKind::Announce,
+    MessageKind::Graft,
+    MessageKind::Prune,
+];
 
 /// The measurement of one update.
 #[derive(Debug, Serialize)]
@@ -71,7 +83,7 @@ struct BenchSummary {
     median_ms: Option<f64>,
     p99_ms: Option<f64>,
     max_ms: Option<f64>,
-    /// Excludes idle traffic and transport overhead.
+    /// Counts only the [`UPDATE_KINDS`], without transport overhead.
     messages_per_update: f64,
     bytes_per_update: f64,
     idle_messages_per_second_per_node: f64,
@@ -100,10 +112,7 @@ pub(crate) async fn measure_spread(args: BenchSpreadArgs) -> anyhow::Result<()> 
     let tuning = args.tuning.to_tuning()?;
     let mut times: Vec<f64> = updates.iter().filter_map(|update| update.propagation_ms).collect();
     times.sort_by(f64::total_cmp);
-    let seconds = spent.duration.as_secs_f64();
-    let count = f64::from(args.updates);
-    let nodes = f64::from(args.nodes);
-    let per_update = |spent: u64, idle: f64| ((spent as f64 - idle * nodes * seconds) / count).max(0.0);
+    let per_update = |total: u64| total as f64 / f64::from(args.updates);
     let summary = BenchSummary {
         nodes: usize::from(args.nodes),
         processes: args.process_per_node,
@@ -116,8 +125,8 @@ pub(crate) async fn measure_spread(args: BenchSpreadArgs) -> anyhow::Result<()> 
         median_ms: quantile(&times, 0.5),
         p99_ms: quantile(&times, 0.99),
         max_ms: times.last().copied(),
-        messages_per_update: per_update(spent.messages, idle.messages_per_s),
-        bytes_per_update: per_update(spent.bytes, idle.bytes_per_s),
+        messages_per_update: per_update(spent.messages),
+        bytes_per_update: per_update(spent.bytes),
         idle_messages_per_second_per_node: idle.messages_per_s,
         idle_bytes_per_second_per_node: idle.bytes_per_s,
         cpu_seconds_per_second_per_node_idle: idle.cpu_seconds_per_s,
@@ -149,11 +158,11 @@ struct BenchCluster {
     children: Vec<NodeProcess>,
 }
 
-/// Traffic sent by all nodes during `duration`.
+/// Traffic sent by all nodes.
+#[derive(Default)]
 struct Traffic {
     messages: u64,
     bytes: u64,
-    duration: Duration,
 }
 
 /// Average resource usage of one idle node.
@@ -281,31 +290,41 @@ impl BenchCluster {
         Ok(arrivals)
     }
 
-    /// Returns the total number of messages and bytes sent by all nodes.
-    async fn sent_messages_and_bytes(&self) -> anyhow::Result<(u64, u64)> {
-        let mut messages = 0;
-        let mut bytes = 0;
+    async fn total_traffic(&self) -> anyhow::Result<Traffic> {
+        let mut traffic = Traffic::default();
         for at in 0..self.names.len() {
             let totals = self.node_status(at).await?.totals;
-            messages += totals.sent_messages;
-            bytes += totals.sent_bytes;
+            traffic.messages += totals.sent_messages;
+            traffic.bytes += totals.sent_bytes;
         }
-        Ok((messages, bytes))
+        Ok(traffic)
+    }
+
+    async fn update_traffic(&self) -> anyhow::Result<Traffic> {
+        let mut traffic = Traffic::default();
+        for client in &self.clients {
+            let metrics = client.metrics().await?;
+            for kind in UPDATE_KINDS {
+                traffic.messages += sent_counter(&metrics, "rumormill_messages_total", kind)?;
+                traffic.bytes += sent_counter(&metrics, "rumormill_message_bytes_total", kind)?;
+            }
+        }
+        Ok(traffic)
     }
 
     async fn measure_idle(&self, span: Duration) -> anyhow::Result<IdleUsage> {
-        let before = self.sent_messages_and_bytes().await?;
+        let before = self.total_traffic().await?;
         let started_at = Instant::now();
         let cpu_before = self.cpu_seconds();
         sleep(span).await;
         let seconds = started_at.elapsed().as_secs_f64();
         let cpu_after = self.cpu_seconds();
-        let after = self.sent_messages_and_bytes().await?;
+        let after = self.total_traffic().await?;
         let nodes = self.names.len() as f64;
         let rate = |before: u64, after: u64| (after - before) as f64 / seconds / nodes;
         Ok(IdleUsage {
-            messages_per_s: rate(before.0, after.0),
-            bytes_per_s: rate(before.1, after.1),
+            messages_per_s: rate(before.messages, after.messages),
+            bytes_per_s: rate(before.bytes, after.bytes),
             cpu_seconds_per_s: cpu_before
                 .zip(cpu_after)
                 .map(|(before, after)| (after - before) / seconds / nodes),
@@ -319,8 +338,7 @@ impl BenchCluster {
         args: &BenchSpreadArgs,
         mut arrivals: Arrivals,
     ) -> anyhow::Result<(Vec<UpdateMeasurement>, Traffic)> {
-        let before = self.sent_messages_and_bytes().await?;
-        let started_at = Instant::now();
+        let before = self.update_traffic().await?;
         let mut updates = Vec::new();
         let mut seed = args.seed;
         for number in 0..args.updates {
@@ -335,12 +353,14 @@ impl BenchCluster {
             updates.push(update);
             sleep(Duration::from_millis(args.pause_ms)).await;
         }
-        let span = started_at.elapsed();
-        let after = self.sent_messages_and_bytes().await?;
+        let after = self.update_traffic().await?;
         if !args.json {
             show_progress("");
         }
-        Ok((updates, Traffic { messages: after.0 - before.0, bytes: after.1 - before.1, duration: span }))
+        Ok((
+            updates,
+            Traffic { messages: after.messages - before.messages, bytes: after.bytes - before.bytes },
+        ))
     }
 
     async fn measure_update(
@@ -418,6 +438,14 @@ impl BenchCluster {
         stops.join_all().await;
         processes::stop_nodes(self.children).await;
     }
+}
+
+/// Returns the value of the counter `name` for the sent messages of one kind.
+fn sent_counter(metrics: &str, name: &str, kind: MessageKind) -> anyhow::Result<u64> {
+    let series = format!(r#"{name}{{direction="sent",kind="{}"}}"#, kind.as_str());
+    let value = metrics.lines().find_map(|line| line.strip_prefix(&series));
+    let value = value.with_context(|| format!("the node's metrics have no {series}"))?;
+    Ok(value.trim().parse()?)
 }
 
 fn node_port(args: &BenchSpreadArgs, at: usize) -> anyhow::Result<u16> {
