@@ -10,13 +10,13 @@ mod automation;
 mod commands;
 mod config;
 mod demo;
+mod invocation;
 mod os;
 mod server;
 #[cfg(feature = "program")]
 mod sim;
 
 use args::{Args, Bench, BenchArgs, ClientCommand, Command, LogArgs, LogFormat, MaelstromArgs, RunArgs};
-use clap::{CommandFactory, FromArgMatches};
 use os::{file_limit, signals};
 use rumormill_core::Tuning;
 use rumormill_node::maelstrom;
@@ -39,8 +39,7 @@ fn main() -> ExitCode {
     if let Some(code) = os::supervise_if_pid_1() {
         return code;
     }
-    let args = without_empty_variables(Args::command()).get_matches();
-    match Args::from_arg_matches(&args).map_or_else(|error| error.exit(), run) {
+    match invocation::parse().and_then(run) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             let message = advice::with_flags(&format_error(&error));
@@ -51,16 +50,6 @@ fn main() -> ExitCode {
             error.downcast_ref().map_or(ExitCode::FAILURE, |exit: &exit::ExitError| ExitCode::from(exit.code))
         }
     }
-}
-
-/// Makes `command` ignore environment variables that are set but empty. Compose files and CI systems often
-/// pass unset variables that way.
-fn without_empty_variables(command: clap::Command) -> clap::Command {
-    let is_empty =
-        |arg: &clap::Arg| arg.get_env().and_then(std::env::var_os).is_some_and(|value| value.is_empty());
-    command
-        .mut_args(|arg| if is_empty(&arg) { arg.env(None) } else { arg })
-        .mut_subcommands(without_empty_variables)
 }
 
 /// Formats an error and its causes on one line, omitting causes that the message already contains.

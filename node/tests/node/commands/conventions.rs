@@ -88,3 +88,18 @@ fn tables_sort_numbers_by_value_and_json_keeps_its_order() {
     assert_eq!(two.request(&["members"])["members"][0]["id"], "n10");
     assert_eq!(two.request(&["keys"])["keys"][0]["key"], "k10");
 }
+
+#[test]
+fn results_are_printed_as_json() {
+    let fixture = Fixture::new("json-results", "");
+    let field = |command: &str, name: &str| {
+        let output = fixture.run(&format!("rumormill {command} --json"));
+        let result: serde_json::Value = serde_json::from_str(&output).expect(command);
+        result[name].as_str().expect(name).to_owned()
+    };
+    assert_eq!(field("keygen --key-file new", "file"), "new");
+    assert_eq!(field("keygen --print", "key").len(), fixture.run("rumormill keygen --print").trim().len());
+    assert!(field("dashboard", "url").starts_with(&format!("{}/#code=", fixture.node.url)));
+    let token = field("token --role write", "token");
+    assert_eq!(field(&format!("set a b --ttl 1h --token {token}"), "value"), "b");
+}

@@ -9,6 +9,9 @@ mod keys;
 mod certificates;
 /// Configuration precedence and reloading.
 mod configuration;
+/// `--node-config`, and the rejections of a wrong cluster name or cluster key.
+#[cfg(unix)]
+mod node_config;
 /// The deployment files in `deploy/`.
 mod deploy;
 /// Persistence, including recovery after all nodes are killed.

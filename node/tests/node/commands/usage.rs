@@ -22,6 +22,9 @@ fn completions_and_man_pages_are_generated() {
 #[test]
 fn usage_errors_exit_with_2_and_list_valid_input() {
     fails(&["dmeo"], 2, &["dmeo", "demo"]);
+    fails(&["start"], 2, &["`rumormill run`"]);
+    fails(&["run", "--print-config", "--drain", "10"], 2, &["'--drain'", "such as 30s"]);
+    fails(&["sim", "spread", "--distances=10..1s"], 2, &["'--distances'", "such as 30s"]);
     fails(&["demo", "--nodes", "0"], 2, &["--nodes", "1..=1000"]);
     fails(&["demo", "--strategy", "plum"], 2, &["--strategy", "random, tree, hybrid, plumtree"]);
     fails(&["demo", "--listen", "nowhere"], 2, &["--listen"]);

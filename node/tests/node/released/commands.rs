@@ -21,6 +21,10 @@ fn describe_command(command: &[&str], interface: &mut BTreeSet<String>) {
         let mut record = |what: &str| _ = interface.insert(format!("{name}: {what}"));
         if item.starts_with('-') {
             record(&item);
+            // A flag that gains a short form keeps its long form.
+            if let Some((_, long_form)) = item.split_once(", ") {
+                record(long_form);
+            }
         } else {
             let plain = item.trim_matches(['<', '>', '[', ']', '.']);
             record(&format!("{plain} is argument {}", positions.next().expect("numbers do not end")));

@@ -1,8 +1,8 @@
 //! Argument definitions for the client commands, which send requests to a running node.
 
-use super::parse;
 use super::service::ServiceCommand;
 use super::target::TargetNode;
+use super::{duration, parse};
 use clap::{Args as ClapArgs, Subcommand};
 use rumormill_core::store::{InvalidKey, Key};
 use rumormill_node::prefix::Prefix;
@@ -16,11 +16,18 @@ use std::time::Duration;
 #[derive(Debug, Subcommand)]
 pub(crate) enum ClientCommand {
     /// Show the status of a node
+    #[command(
+        after_help = "Examples:\n  rumormill status\n  rumormill status --node-config /etc/rumormill/node.yaml"
+    )]
     Status(TargetNode),
     /// List the cluster members known to a node
+    #[command(
+        after_help = "Examples:\n  rumormill members\n  rumormill members --url http://10.0.0.2:7700 --json"
+    )]
     Members(TargetNode),
     /// List keys and their values
-    #[command(visible_aliases = ["ls", "list"], after_help = "Aliases: ls, list")]
+    #[command(visible_aliases = ["ls", "list"])]
+    #[command(after_help = "Aliases: ls, list\n\nExamples:\n  rumormill keys\n  rumormill keys app/ --json")]
     Keys {
         /// Include only keys with this prefix
         #[arg(default_value = "")]
@@ -29,6 +36,7 @@ pub(crate) enum ClientCommand {
         target: TargetNode,
     },
     /// Print the value of a key
+    #[command(after_help = "Examples:\n  rumormill get app/mode\n  rumormill get app/logo --raw > logo.png")]
     Get {
         /// Key to read
         #[arg(value_parser = parse_key)]
@@ -46,7 +54,7 @@ pub(crate) enum ClientCommand {
     #[command(
         visible_alias = "put",
         after_help = "Alias: put\n\nExamples:\n  rumormill set app/mode dark\n  rumormill set app/limits '{\"max\": 5}' --value-json\n  \
-                      rumormill set motd --file motd.txt\n  rumormill set app/logo - --bytes < logo.png"
+                      rumormill set app/banner sale --ttl 2h\n  rumormill set motd --file motd.txt\n  rumormill set app/logo - --bytes < logo.png"
     )]
     Set {
         /// Key to write
@@ -64,8 +72,8 @@ pub(crate) enum ClientCommand {
         /// Store the exact bytes as a binary value, which `get --raw` returns
         #[arg(long, conflicts_with = "value_json")]
         bytes: bool,
-        /// Expire the key after this many milliseconds, unless it is set again
-        #[arg(long, value_name = "MS")]
+        /// Expire the key after this time, such as 30s, unless it is set again
+        #[arg(long, visible_alias = "ttl", value_name = "MS", value_parser = duration::milliseconds)]
         ttl_ms: Option<u64>,
         #[command(flatten)]
         target: TargetNode,
@@ -112,12 +120,15 @@ pub(crate) enum ClientCommand {
     Render(RenderArgs),
     /// Register, remove and list services
     #[command(subcommand)]
+    #[command(after_help = "Examples:\n  rumormill service add shop --port 8080\n  rumormill service ls")]
     Service(ServiceCommand),
     /// Show the healthy nodes that own a key. Ownership is advisory and is not a lock
     Owners(OwnersArgs),
-    /// Show which cluster keys are in use, to check whether an old key can be removed
+    /// Show which cluster keys are in use, to check whether an old one can be removed
+    #[command(after_help = "Examples:\n  rumormill keyring")]
     Keyring(TargetNode),
     /// Permanently revoke a token on all nodes, and abort its rollouts
+    #[command(after_help = "Examples:\n  rumormill revoke \"$TOKEN_ID\"")]
     Revoke {
         /// Token to revoke, or the ID that `rumormill token` has printed. A token's name does not work
         #[arg(value_name = "TOKEN", allow_hyphen_values = true)]
@@ -132,7 +143,8 @@ pub(crate) enum ClientCommand {
     /// Mark an incomplete node as synced after its missing data has been permanently lost
     #[command(
         after_help = "Prefer reconnecting a node that has the data. Otherwise run this on each incomplete node, then \
-                      restore a backup and repeat any token revocations that may have been lost."
+                      restore a backup and repeat any token revocations that may have been lost.\n\n\
+                      Examples:\n  rumormill accept-loss --url http://10.0.0.2:7700"
     )]
     AcceptLoss(TargetNode),
     /// List the nodes whose data is older than a restore, or decide what happens to it
@@ -146,8 +158,10 @@ pub(crate) enum ClientCommand {
     )]
     Report(TargetNode),
     /// Make a node leave its cluster gracefully
+    #[command(after_help = "Examples:\n  rumormill leave --url http://10.0.0.2:7700")]
     Leave(TargetNode),
     /// Make a node join the cluster of another node
+    #[command(after_help = "Examples:\n  rumormill join http://10.0.0.2:7700")]
     Join {
         /// URL of a node in the cluster to join
         other: String,
@@ -165,7 +179,7 @@ pub(crate) struct HeldArgs {
     /// Action to perform [default: list the held nodes]
     pub(crate) action: Option<HeldAction>,
     /// Merge or discard without asking for confirmation
-    #[arg(long, requires = "action")]
+    #[arg(short, long, requires = "action")]
     pub(crate) yes: bool,
     #[command(flatten)]
     pub(crate) target: TargetNode,
@@ -173,6 +187,9 @@ pub(crate) struct HeldArgs {
 
 #[derive(Debug, Clone, Copy, clap::ValueEnum)]
 pub(crate) enum HeldAction {
+    /// List the held nodes (alias: ls)
+    #[value(alias = "ls")]
+    List,
     /// Replace their data with the cluster's. Each node keeps a copy
     Discard,
     /// Merge their data. Counters are added up, deleted keys return, and the backup's values win. Each node keeps a copy
@@ -192,10 +209,10 @@ pub(crate) struct ForgetArgs {
     #[arg(value_name = "NODE", required_unless_present = "down_for_ms", conflicts_with = "down_for_ms")]
     pub(crate) nodes: Vec<String>,
     /// List the members that have been down for at least this time, and remove them after confirmation
-    #[arg(long = "down-for", value_name = "TIME", value_parser = parse::duration_ms)]
+    #[arg(long = "down-for", value_name = "TIME", value_parser = duration::with_unit_ms)]
     pub(crate) down_for_ms: Option<u64>,
     /// Remove those members without asking for confirmation
-    #[arg(long)]
+    #[arg(short, long)]
     pub(crate) yes: bool,
     #[command(flatten)]
     pub(crate) target: TargetNode,
@@ -243,7 +260,7 @@ pub(crate) struct RestoreArgs {
     #[arg(long, value_name = "PREFIX", value_parser = parse_prefix_to_delete, conflicts_with = "force")]
     pub(crate) prune: Option<Prefix>,
     /// Delete those keys without asking for confirmation
-    #[arg(long, requires = "prune")]
+    #[arg(short, long, requires = "prune")]
     pub(crate) yes: bool,
     /// List the keys that would change, without changing anything
     #[arg(long)]
@@ -287,7 +304,8 @@ pub(crate) struct WatchArgs {
     #[arg(id = "restore", long = "restore", requires = "state")]
     pub(crate) restore_stable: bool,
     /// Kill the command if it runs for longer than this, and retry it [default: no limit]
-    #[arg(long, value_name = "MS", requires = "exec", value_parser = clap::value_parser!(u64).range(1..))]
+    #[arg(long, visible_alias = "command-timeout", value_name = "MS", requires = "exec")]
+    #[arg(value_parser = duration::positive_milliseconds)]
     pub(crate) command_timeout_ms: Option<u64>,
     #[command(flatten)]
     pub(crate) target: TargetNode,
@@ -347,7 +365,8 @@ pub(crate) struct RenderArgs {
     #[arg(id = "check", long = "check", value_name = "CMD", value_parser = parse::split_command_line)]
     pub(crate) check_command: Option<Box<[String]>>,
     /// Kill a --check or --exec command that runs for longer than this, which counts as a failure [default: no limit]
-    #[arg(long, value_name = "MS", value_parser = clap::value_parser!(u64).range(1..))]
+    #[arg(long, visible_alias = "command-timeout", value_name = "MS")]
+    #[arg(value_parser = duration::positive_milliseconds)]
     pub(crate) command_timeout_ms: Option<u64>,
     /// Run a command, without a shell, after the file changes. All remaining arguments form the command
     #[arg(long, value_name = "CMD", num_args = 1.., allow_hyphen_values = true)]
@@ -378,7 +397,7 @@ pub(super) fn parse_writable_prefix(text: &str) -> Result<Prefix, String> {
 }
 
 fn parse_quiet_period(text: &str) -> Result<RangeInclusive<Duration>, &'static str> {
-    let parse = |text| parse::duration_ms(text).map(Duration::from_millis);
+    let parse = |text| duration::with_unit_ms(text).map(Duration::from_millis);
     let period = match text.split_once(':') {
         Some((min, max)) => parse(min)?..=parse(max)?,
         None => parse(text)?..=4 * parse(text)?,

@@ -13,8 +13,12 @@ pub(crate) enum DeployCommand {
     /// Test a directory on the canaries, and then commit it for all machines
     Apply(Box<DeployApplyArgs>),
     /// Show the revision and the state of each machine
-    #[command(after_help = "\
-The exit status is 0 even if machines have drifted. It is 3 if KEY has neither a bundle nor a machine.")]
+    #[command(visible_aliases = ["ls", "list"], after_help = "\
+The exit status is 0 even if machines have drifted. It is 3 if KEY has neither a bundle nor a machine.
+
+Examples:
+  rumormill deploy status
+  rumormill deploy status shop/conf --json")]
     Status {
         /// Key to show [default: all keys that machines have reported]
         #[arg(value_parser = parse_key)]
@@ -24,21 +28,40 @@ The exit status is 0 even if machines have drifted. It is 3 if KEY has neither a
     },
     /// List the revisions of a key that this node has seen
     #[command(
-        after_help = "The command needs the admin role, or a token from `rumormill token --role write --rollback`."
+        after_help = "The command needs the admin role, or a token from `rumormill token --role write --rollback`.\n\n\
+                      Examples:\n  rumormill deploy history shop/conf --limit 10"
     )]
     History(DeployHistoryArgs),
+    /// Stop a deployment that its canaries are still testing, so that they restore their files
+    #[command(aliases = ["cancel", "stop"], after_help = "\
+After the canaries have passed, the bundle is committed. To undo it then, use `rumormill deploy rollback`.
+
+Examples:
+  rumormill deploy abort shop/conf")]
+    Abort {
+        /// Key of the bundle
+        #[arg(value_parser = parse_key)]
+        key: String,
+        #[command(flatten)]
+        target: TargetNode,
+    },
     /// Return all machines to an earlier revision
     #[command(after_help = "\
-Each rollback goes one step further back through different files, and skips the files that earlier rollbacks have withdrawn. If a
+Each rollback goes one step further back through different files, and skips the files that earlier rollbacks have withdrawn. If a \
 deployment is running, a rollback without --to only aborts it.
 
-The command needs the admin role, or a token from `rumormill token --role write --rollback`. The exit status is 3 if there is no
-such revision.")]
+The command needs the admin role, or a token from `rumormill token --role write --rollback`. The exit status is 3 if there is no \
+such revision.
+
+Examples:
+  rumormill deploy rollback shop/conf --dry-run
+  rumormill deploy rollback shop/conf --to v41 --yes")]
     Rollback(DeployRollbackArgs),
     /// Continue a deployment that --max-failures has halted or stalled
     #[command(
         after_help = "After a halt, all remaining machines test the bundle, and further failures do not halt it again. After a stall, the \
-                      machines without a pass lose their places to others, and the limit still applies."
+                      machines without a pass lose their places to others, and the limit still applies.\n\n\
+                      Examples:\n  rumormill deploy resume shop/conf"
     )]
     Resume {
         /// Key of the bundle
@@ -48,6 +71,7 @@ such revision.")]
         target: TargetNode,
     },
     /// Remove a machine that no longer uses a key from that key's inventory
+    #[command(after_help = "Examples:\n  rumormill deploy forget shop/conf web-3")]
     Forget {
         /// Key of the inventory
         #[arg(value_parser = parse_key)]

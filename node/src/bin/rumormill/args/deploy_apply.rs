@@ -1,8 +1,8 @@
 //! The arguments of `rumormill deploy diff` and `apply`, which read a directory.
 
 use super::client::parse_key;
-use super::parse;
 use super::target::TargetNode;
+use super::{duration, parse};
 use clap::Args as ClapArgs;
 use ignore::gitignore::{Gitignore, GitignoreBuilder};
 use rumormill_core::NodeId;
@@ -12,7 +12,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 #[derive(Debug, ClapArgs)]
 #[command(after_help = "\
-A read token is enough. The exit status is 0 if the files are equal, 4 if they differ, and 1 or 2 after an error.")]
+A read token is enough. The exit status is 0 if the files are equal, 4 if they differ, and 1 or 2 after an error.
+
+Examples:
+  rumormill deploy diff shop/conf ./shop")]
 pub(crate) struct DeployDiffArgs {
     /// Key of the bundle
     #[arg(value_parser = parse_key)]
@@ -58,14 +61,14 @@ pub(crate) struct DeployApplyArgs {
     #[arg(long, value_name = "NODE", value_delimiter = ',', value_parser = |name: &str| NodeId::new(name))]
     pub(crate) without: Vec<NodeId>,
     /// How long each machine must stay healthy with the bundle [default: 30s]
-    #[arg(long = "soak", value_name = "TIME", value_parser = parse::duration_ms)]
+    #[arg(long = "soak", value_name = "TIME", value_parser = duration::with_unit_ms)]
     pub(crate) soak_ms: Option<u64>,
     /// Ignore the health checks for this long before the soak, for a service that restarts slowly
-    #[arg(long = "warm-up", value_name = "TIME", value_parser = parse::duration_ms)]
+    #[arg(long = "warm-up", value_name = "TIME", value_parser = duration::with_unit_ms)]
     pub(crate) warm_up_ms: Option<u64>,
     /// Time over which the machines after the canaries spread the starts of their trials [default: the soak time; with
     /// --max-failures, machines wait only for the passes of others]
-    #[arg(long = "spread", value_name = "TIME", value_parser = parse::duration_ms)]
+    #[arg(long = "spread", value_name = "TIME", value_parser = duration::with_unit_ms)]
     pub(crate) spread_ms: Option<u64>,
     /// Start with this many machines, admit four more for each pass, and halt once this many have failed
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
@@ -79,7 +82,7 @@ pub(crate) struct DeployApplyArgs {
     pub(crate) wait: Option<Quorum>,
     /// Time limit of --wait [default: the spread, warm-up and soak times, plus 8m, plus 3m for each MB of chunks; with
     /// --max-failures, ten more trials]
-    #[arg(long = "timeout", value_name = "TIME", requires = "wait", value_parser = parse::duration_ms)]
+    #[arg(long = "timeout", value_name = "TIME", requires = "wait", value_parser = duration::with_unit_ms)]
     pub(crate) timeout_ms: Option<u64>,
     /// Accept machines whose service has no health check
     #[arg(long)]

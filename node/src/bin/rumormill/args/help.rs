@@ -2,12 +2,30 @@
 //!
 //! clap lists all subcommands under one heading, so the top-level help uses a template with a prepared list.
 
+use super::target::NODE_CONFIG;
 use clap::builder::Styles;
 use clap::{Arg, Command};
 use std::fmt::Write;
 
 /// Maximum width of the help text, in columns.
 pub(crate) const WIDTH: usize = 100;
+
+/// The end of the top-level help.
+pub(super) const FOOTER: &str = "\
+To get started, run `rumormill demo --scenario shop`. It starts five nodes to break and repair.
+
+Examples:
+  rumormill run
+  rumormill set app/mode dark --ttl 1h
+  rumormill members --node-config /etc/rumormill/node.yaml
+
+A duration is a whole number with a unit: 500ms, 30s, 15m, 12h or 7d. An option whose name states a unit, such as --ttl-ms, \
+also accepts a bare number.
+
+The exit status is 0 on success, 1 after a failure, 2 for invalid input, and 3 if a key or member does not exist. \
+`deploy diff` and `deploy apply` have further codes.
+
+`rumormill COMMAND --help` explains a command. The manual starts at docs/README.md in the sources.";
 
 /// Width of the column of command names, including its indentation.
 const NAME_WIDTH: usize = 14;
@@ -31,7 +49,7 @@ const GROUPS: [(&str, &[&str]); 8] = [
 ];
 
 /// The options that select a node and authenticate to it.
-const CONNECTION: [&str; 5] = ["url", "key_file", "cluster", "insecure", "token"];
+const CONNECTION: [&str; 7] = [NODE_CONFIG, "url", "ca_file", "key_file", "cluster", "insecure", "token"];
 
 /// Adds a builder method to [`Command`], so that a `#[command]` attribute can call it.
 pub(crate) trait GroupedHelp {

@@ -111,7 +111,7 @@ impl FromStr for Time {
     type Err = &'static str;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        let ago = super::parse::duration_ms(text).ok().and_then(|ms| ms.checked_mul(1_000));
+        let ago = super::duration::with_unit_ms(text).ok().and_then(|ms| ms.checked_mul(1_000));
         let at =
             || u64::try_from(OffsetDateTime::parse(text, &Rfc3339).ok()?.unix_timestamp_nanos() / 1_000).ok();
         ago.map(Self::Ago)

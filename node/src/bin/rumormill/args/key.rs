@@ -4,7 +4,7 @@ use super::parse;
 use clap::Args as ClapArgs;
 use std::path::PathBuf;
 
-/// Location of the cluster key file, for commands that do not read a node configuration.
+/// Location of the cluster key file, for all commands except `run`.
 #[derive(Debug, Clone, Default, ClapArgs)]
 pub(crate) struct KeyArgs {
     /// Cluster key file [default: rumormill/key in your configuration directory]

@@ -10,7 +10,7 @@ use rumormill_node::address::parse_address;
 pub(crate) enum LeafCommand {
     /// Add a leaf, and print the file for its `run --leaf`
     #[command(after_help = "\
-The command needs the cluster key, and --url must name a hub. The output contains the leaf's key, and cannot be printed again.
+The command needs the cluster key, and --url must name a hub. The output contains the leaf's credential, and cannot be printed again.
 
 Examples:
   rumormill leaf add shop-17 --prefix shop/ --service shop --hub https://hub.example > shop-17.leaf")]
@@ -24,17 +24,25 @@ Examples:
     },
     /// Replace the prefixes or the services of a leaf. Its file stays valid
     #[command(
-        after_help = "Give all prefixes or all services that the leaf should have. A list that you omit stays as it is."
+        after_help = "Give all prefixes or all services that the leaf should have. A list that you omit stays as it is.\n\n\
+                      Examples:\n  rumormill leaf set shop-17 --prefix shop/ --prefix prices/"
     )]
     Set(LeafGrantArgs),
     /// List the leaves, with their hubs and the state of their directories
+    #[command(visible_alias = "ls", after_help = "Examples:\n  rumormill leaf list")]
     List {
         #[command(flatten)]
         target: TargetNode,
     },
     /// Permanently exclude a leaf, and close its connection
-    #[command(after_help = "\
-The exit status is 1 if a hub has not confirmed the removal within 5 s. The command can be repeated.")]
+    #[command(
+        visible_alias = "rm",
+        after_help = "\
+The exit status is 1 if a hub has not confirmed the removal within 5 s. The command can be repeated.
+
+Examples:
+  rumormill leaf remove shop-17"
+    )]
     Remove {
         /// Name of the leaf
         #[arg(value_parser = |name: &str| NodeId::new(name))]

@@ -2,6 +2,7 @@
 //! the error and exits with status 2.
 
 mod client;
+pub(crate) mod duration;
 mod help;
 mod history;
 mod key;
@@ -16,6 +17,9 @@ pub(crate) mod sim;
 mod leaf;
 mod target;
 mod token;
+pub(crate) mod mistakes;
+#[cfg(test)]
+mod conventions;
 
 pub(crate) use client::{
     BackupArgs, ClientCommand, ForgetArgs, HeldAction, HeldArgs, OwnersArgs, RenderArgs, RestoreArgs,
@@ -29,7 +33,7 @@ pub(crate) use leaf::{LeafCommand, LeafGrantArgs};
 pub(crate) use rollout::{RolloutCommand, RolloutStartArgs};
 pub(crate) use service::ServiceCommand;
 pub(crate) use sync::*;
-pub(crate) use target::TargetNode;
+pub(crate) use target::{NODE_CONFIG, TargetNode};
 pub(crate) use token::TokenArgs;
 
 use clap::{Args as ClapArgs, Parser, Subcommand, ValueEnum};
@@ -50,7 +54,7 @@ const DEMO_NODES_MAX: u16 = 1_000;
     name = "rumormill",
     version,
     about = "A gossip cluster that you can watch in a browser, for shared configuration and service discovery",
-    after_help = "To get started, run `rumormill demo --scenario shop`. It starts five nodes to break and repair.",
+    after_help = help::FOOTER,
     max_term_width = help::WIDTH,
     grouped_help()
 )]
@@ -86,8 +90,10 @@ pub(crate) enum Command {
     Run(Box<RunArgs>),
     /// Simulate a cluster without a real network
     #[cfg(feature = "program")]
+    #[command(after_help = "Examples:\n  rumormill sim spread --nodes 1000")]
     Sim(sim::SimArgs),
     /// Benchmark real nodes on this machine
+    #[command(after_help = "Examples:\n  rumormill bench spread --nodes 100")]
     Bench(BenchArgs),
     /// Run as a Maelstrom node on stdin and stdout
     Maelstrom(MaelstromArgs),
@@ -99,20 +105,28 @@ pub(crate) enum Command {
     Rollback(RollbackArgs),
     /// Roll out a value in waves, and revert it automatically if a service fails
     #[command(subcommand)]
+    #[command(
+        after_help = "Examples:\n  rumormill rollout start app/mode dark --service shop\n  rumormill rollout ls"
+    )]
     Rollout(RolloutCommand),
     /// Deploy a directory to machines that may be offline, and show what each one runs
     #[command(subcommand)]
+    #[command(
+        after_help = "Examples:\n  rumormill deploy apply shop/conf ./shop --service shop\n  rumormill deploy status"
+    )]
     Deploy(DeployCommand),
     /// Keep a directory up to date with a bundle, and revert a version that fails here
     Sync(SyncArgs),
     /// Add and remove leaves: machines that receive only their own keys, and have no cluster key
     #[command(subcommand)]
+    #[command(after_help = "Examples:\n  rumormill leaf ls\n  rumormill leaf remove shop-17")]
     Leaf(LeafCommand),
     /// Generate a cluster key or a fleet key
     Keygen(KeygenArgs),
     /// Create an access token for a client that should not have the cluster key
     Token(TokenArgs),
     /// Open a node's dashboard in a browser
+    #[command(after_help = "Examples:\n  rumormill dashboard\n  rumormill dashboard --role read --no-open")]
     Dashboard(DashboardArgs),
     /// Print a shell completion script
     Completions(CompletionsArgs),
@@ -122,9 +136,11 @@ pub(crate) enum Command {
 
 #[derive(Debug, Clone, ClapArgs)]
 #[command(after_help = "\
+Maelstrom's --bin takes no arguments, so put the first line into a script, such as maelstrom-node.
+
 Examples:
-  maelstrom test -w broadcast --bin maelstrom-node --node-count 25 --rate 100 --latency 100 --time-limit 20
-where maelstrom-node is a script: exec rumormill maelstrom")]
+  rumormill maelstrom --workload broadcast
+  maelstrom test -w broadcast --bin maelstrom-node --node-count 25 --rate 100 --latency 100 --time-limit 20")]
 pub(crate) struct MaelstromArgs {
     /// The workload: broadcast, g-set, g-counter or pn-counter. Required only for g-set, because Maelstrom
     /// reads an empty set and an unused counter in the same way [default: detected]
@@ -135,24 +151,27 @@ pub(crate) struct MaelstromArgs {
 }
 
 #[derive(Debug, Clone, ClapArgs)]
-#[command(after_help = "\
+#[command(arg = target::node_config_option(), after_help = "\
 Examples:
   rumormill keygen
   rumormill keygen --key-file /etc/rumormill/key
   rumormill keygen --print | kubectl create secret generic rumormill --from-file=key=/dev/stdin
-  rumormill keygen --add                                  # to rotate the key of a running cluster")]
+  rumormill keygen --add    # to rotate the cluster key")]
 pub(crate) struct KeygenArgs {
     #[command(flatten)]
     pub(crate) key: KeyArgs,
     /// Write a fleet key, for the hubs of leaves, to this file instead
     #[arg(long, value_name = "FILE", conflicts_with = "print", value_parser = parse::path_value_parser())]
     pub(crate) fleet_key_file: Option<PathBuf>,
-    /// Append a new key to the existing key file
+    /// Append a new cluster key or fleet key to the existing file
     #[arg(long)]
     pub(crate) add: bool,
-    /// Print a new key instead of writing a file
+    /// Print a new cluster key instead of writing a file
     #[arg(long, conflicts_with = "add")]
     pub(crate) print: bool,
+    /// Print the path of the file as JSON, or with --print the cluster key
+    #[arg(long)]
+    pub(crate) json: bool,
 }
 
 #[derive(Debug, Clone, ClapArgs)]
@@ -238,7 +257,7 @@ pub(crate) struct DemoArgs {
     #[arg(long)]
     pub(crate) no_open: bool,
     /// Run a minimal demo with fixed nodes and one string. Each press of Enter sends it to one random peer
-    #[arg(id = "manual", long = "manual", conflicts_with_all = ["processes", "no_open", "page", "origins", "hosts"])]
+    #[arg(id = "manual", long = "manual", conflicts_with_all = ["processes", "page", "origins", "hosts"])]
     pub(crate) manual_gossip: bool,
     #[command(flatten)]
     pub(crate) key: KeyArgs,
@@ -318,9 +337,9 @@ pub(crate) struct RunArgs {
     /// can run behind NAT
     #[arg(long)]
     pub(crate) outbound_only: bool,
-    /// Interval at which an idle outbound-only node probes each hub, such as 30000 on a metered link. A leaf accepts up to
-    /// 60000 [default: one hub in each gossip round; 50000 on a leaf]
-    #[arg(long, value_name = "MS")]
+    /// Interval at which an idle outbound-only node probes each hub, such as 30s on a metered link. A leaf accepts up to
+    /// 60s [default: one hub in each gossip round; 50s on a leaf]
+    #[arg(long, visible_alias = "heartbeat", value_name = "MS", value_parser = duration::milliseconds)]
     pub(crate) heartbeat_ms: Option<u64>,
     /// HTTP proxy through which an outbound-only node reaches its hubs [default: HTTPS_PROXY, for https:// seeds]
     #[arg(long, value_name = "URL")]
@@ -331,7 +350,8 @@ pub(crate) struct RunArgs {
     /// Accept outbound-only nodes and leaves at /tunnel, through a reverse proxy that terminates TLS
     #[arg(long)]
     pub(crate) tunnel: bool,
-    /// Serve leaves, whose keys are derived from the key in this file. Create it with `rumormill keygen --fleet-key-file FILE`
+    /// Serve leaves, whose credentials are derived from the fleet key in this file. Create it with
+    /// `rumormill keygen --fleet-key-file FILE`
     #[arg(long, value_name = "FILE", value_parser = parse::path_value_parser())]
     pub(crate) fleet_key_file: Option<PathBuf>,
     /// Run as a leaf, with this file from `rumormill leaf add`
@@ -355,11 +375,13 @@ pub(crate) struct RunArgs {
     /// sixteenth of the cgroup memory limit]
     #[arg(long, value_name = "BYTES", value_parser = parse_whole_number::<u64>, allow_negative_numbers = true)]
     pub(crate) history_bytes_max: Option<u64>,
-    /// Time to keep serving after SIGTERM while /readyz reports not ready, in milliseconds [default: 1000]
-    #[arg(long, value_name = "MS", value_parser = parse_whole_number::<u64>, allow_negative_numbers = true)]
+    /// Time to keep serving after SIGTERM while /readyz reports not ready [default: 1000]
+    #[arg(long, visible_alias = "drain", value_name = "MS", allow_negative_numbers = true)]
+    #[arg(value_parser = duration::milliseconds)]
     pub(crate) drain_ms: Option<u64>,
-    /// Time limit for leaving the cluster gracefully, in milliseconds [default: 5000]
-    #[arg(long, value_name = "MS", value_parser = parse_whole_number::<u64>, allow_negative_numbers = true)]
+    /// Time limit for leaving the cluster gracefully [default: 5000]
+    #[arg(long, visible_alias = "leave-timeout", value_name = "MS", allow_negative_numbers = true)]
+    #[arg(value_parser = duration::milliseconds)]
     pub(crate) leave_timeout_ms: Option<u64>,
     #[command(flatten)]
     pub(crate) dashboard: DashboardServingArgs,
@@ -412,15 +434,17 @@ pub(crate) struct TuningArgs {
     /// Number of children per node in the broadcast tree [default: 2]
     #[arg(long, value_parser = parse_whole_number::<u32>, allow_negative_numbers = true)]
     pub(crate) arity: Option<u32>,
-    /// Interval between gossip rounds, in milliseconds [default: 1000]
-    #[arg(long, value_name = "MS", value_parser = parse_whole_number::<u64>, allow_negative_numbers = true)]
+    /// Interval between gossip rounds [default: 1000]
+    #[arg(long, visible_alias = "interval", value_name = "MS", allow_negative_numbers = true)]
+    #[arg(value_parser = duration::milliseconds)]
     pub(crate) interval_ms: Option<u64>,
-    /// Time for a member to respond to a direct or indirect probe before it is suspected, in milliseconds
+    /// Time for a member to respond to a direct or indirect probe before it is suspected
     /// [default: 1000]
-    #[arg(long, value_name = "MS", value_parser = parse_whole_number::<u64>, allow_negative_numbers = true)]
+    #[arg(long, visible_alias = "probe", value_name = "MS", allow_negative_numbers = true)]
+    #[arg(value_parser = duration::milliseconds)]
     pub(crate) probe_ms: Option<u64>,
-    /// Rate limit for sending: unlimited, or JSON such as {"bucket": {"capacity": 256, "refill_per_s": 128,
-    /// "reserve": 32}}
+    /// Rate limit for sending: unlimited, or YAML or JSON such as '{bucket: {capacity: 256, refill_per_s: 128,
+    /// reserve: 32}}'
     #[arg(long)]
     pub(crate) limiter: Option<String>,
 }
@@ -449,7 +473,7 @@ pub(crate) struct BenchSpreadArgs {
     /// Run each node in its own process
     #[arg(id = "processes", long = "processes")]
     pub(crate) process_per_node: bool,
-    /// File with the cluster keys [default: no keys and no TLS]
+    /// File with the cluster keys [default: no cluster key and no TLS]
     #[arg(long, value_name = "FILE", value_parser = parse::path_value_parser())]
     pub(crate) key_file: Option<PathBuf>,
     /// Write to one shared key instead of one key per node. Each message then also names up to three earlier
@@ -459,11 +483,11 @@ pub(crate) struct BenchSpreadArgs {
     /// Number of sequential writes, each on a random node
     #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
     pub(crate) updates: u32,
-    /// Pause between the arrival of one write and the next write, in milliseconds
-    #[arg(long, default_value_t = 50)]
+    /// Pause between the arrival of one write and the next write
+    #[arg(long, visible_alias = "pause", default_value_t = 50, value_parser = duration::milliseconds)]
     pub(crate) pause_ms: u64,
-    /// Duration of the idle measurement, in seconds
-    #[arg(long, default_value_t = 10, value_parser = clap::value_parser!(u64).range(1..=3_600))]
+    /// Duration of the idle measurement
+    #[arg(long, visible_alias = "idle", default_value_t = 10, value_parser = parse_idle_seconds)]
     pub(crate) idle_s: u64,
     /// Seed for choosing the nodes that write
     #[arg(long, default_value_t = 1)]
@@ -476,6 +500,13 @@ pub(crate) struct BenchSpreadArgs {
     pub(crate) json: bool,
     #[command(flatten)]
     pub(crate) tuning: TuningArgs,
+}
+
+fn parse_idle_seconds(text: &str) -> Result<u64, &'static str> {
+    match duration::seconds(text)? {
+        idle_s @ 1..=3_600 => Ok(idle_s),
+        _ => Err("must be between 1s and 1h"),
+    }
 }
 
 fn parse_whole_number<T: FromStr>(text: &str) -> Result<T, String> {

@@ -51,17 +51,6 @@ pub(crate) fn validated_host(text: &str) -> Result<String, &'static str> {
     cluster::host(text).map(str::to_owned).ok_or(why)
 }
 
-/// Parses a duration such as `30s`, and returns it in milliseconds.
-pub(crate) fn duration_ms(text: &str) -> Result<u64, &'static str> {
-    const UNITS: [(&str, u64); 5] =
-        [("ms", 1), ("s", 1_000), ("m", 60_000), ("h", 3_600_000), ("d", 86_400_000)];
-    let duration = UNITS.iter().find_map(|(unit, unit_ms)| {
-        let number: u64 = text.strip_suffix(unit)?.parse().ok()?;
-        number.checked_mul(*unit_ms)
-    });
-    duration.ok_or("must be a whole number followed by ms, s, m, h or d, such as 30s")
-}
-
 /// Validates a service name.
 pub(crate) fn validated_service_name(text: &str) -> Result<String, String> {
     match Service::new(text).check() {

@@ -1,8 +1,8 @@
 //! The arguments of `rumormill rollout`.
 
 use super::client::parse_key;
-use super::parse;
 use super::target::TargetNode;
+use super::{duration, parse};
 use clap::{Args as ClapArgs, Subcommand};
 use rumormill_core::NodeId;
 
@@ -11,6 +11,7 @@ pub(crate) enum RolloutCommand {
     /// Show the change and the waves, start the rollout and wait for its outcome
     Start(RolloutStartArgs),
     /// Show the latest rollout of a key, with the state of each participant
+    #[command(after_help = "Examples:\n  rumormill rollout status app/mode --follow")]
     Status {
         /// Key of the rollout
         #[arg(value_parser = parse_key)]
@@ -22,10 +23,10 @@ pub(crate) enum RolloutCommand {
         target: TargetNode,
     },
     /// List the latest rollout of each key
-    #[command(visible_alias = "ls")]
+    #[command(visible_alias = "ls", after_help = "Examples:\n  rumormill rollout list")]
     List(TargetNode),
     /// Stop a running rollout, so that its participants restore the stable value
-    #[command(aliases = ["cancel", "stop"])]
+    #[command(aliases = ["cancel", "stop"], after_help = "Examples:\n  rumormill rollout abort app/mode")]
     Abort {
         /// Key of the rollout
         #[arg(value_parser = parse_key)]
@@ -62,14 +63,14 @@ pub(crate) struct RolloutStartArgs {
     #[arg(long, value_name = "SIZES")]
     pub(crate) waves: Option<String>,
     /// How long each participant must stay healthy with the value [default: 30s]
-    #[arg(long = "soak", value_name = "TIME", value_parser = parse::duration_ms)]
+    #[arg(long = "soak", value_name = "TIME", value_parser = duration::with_unit_ms)]
     pub(crate) soak_ms: Option<u64>,
     /// Time limit of the whole rollout, after which it is reverted [default: 15m]
-    #[arg(long = "deadline", value_name = "TIME", value_parser = parse::duration_ms)]
+    #[arg(long = "deadline", value_name = "TIME", value_parser = duration::with_unit_ms)]
     pub(crate) deadline_ms: Option<u64>,
     /// Tolerate failed checks for this long after a participant has received the value. The soak follows [default: while the
     /// consumer's command runs, for up to 10s]
-    #[arg(long = "warm-up", value_name = "TIME", value_parser = parse::duration_ms)]
+    #[arg(long = "warm-up", value_name = "TIME", value_parser = duration::with_unit_ms)]
     pub(crate) warm_up_ms: Option<u64>,
     /// Accept unhealthy participants, and require the value to make them healthy
     #[arg(long)]

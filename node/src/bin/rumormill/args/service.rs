@@ -1,7 +1,7 @@
 //! The arguments of `rumormill service`.
 
-use super::parse;
 use super::target::TargetNode;
+use super::{duration, parse};
 use clap::{ArgGroup, Args, Subcommand};
 use rumormill_api::CheckBody;
 use rumormill_core::Health;
@@ -39,8 +39,8 @@ pub(crate) enum ServiceCommand {
         /// Explanation of the health status
         #[arg(long)]
         reason: Option<String>,
-        /// Mark the service as down after this many milliseconds, unless it is added again
-        #[arg(long, value_name = "MS")]
+        /// Mark the service as down after this time, such as 30s, unless it is added again
+        #[arg(long, visible_alias = "ttl", value_name = "MS", value_parser = duration::milliseconds)]
         ttl_ms: Option<u64>,
         /// Keep the instance across restarts of the node, which must have a data directory
         #[arg(long)]
@@ -51,6 +51,7 @@ pub(crate) enum ServiceCommand {
         target: TargetNode,
     },
     /// Remove an instance from the node and list the remaining instances of its service
+    #[command(visible_alias = "rm", after_help = "Examples:\n  rumormill service remove shop")]
     Remove {
         /// Instance ID, which is the service name unless the instance was added with --id
         name: String,
@@ -58,6 +59,10 @@ pub(crate) enum ServiceCommand {
         target: TargetNode,
     },
     /// List the services of all nodes and their health
+    #[command(
+        visible_alias = "ls",
+        after_help = "Examples:\n  rumormill service list\n  rumormill service ls shop"
+    )]
     List {
         /// List only the instances of this service
         name: Option<String>,
@@ -87,10 +92,12 @@ pub(crate) struct CheckArgs {
     #[arg(long, requires = "check_http")]
     check_follow_redirects: bool,
     /// Time between the runs of each check [default: 10000]
-    #[arg(long, value_name = "MS", requires = "check")]
+    #[arg(long, visible_alias = "check-interval", value_name = "MS", requires = "check")]
+    #[arg(value_parser = duration::milliseconds)]
     check_interval_ms: Option<u64>,
     /// Time limit of each run [default: 5000]
-    #[arg(long, value_name = "MS", requires = "check")]
+    #[arg(long, visible_alias = "check-timeout", value_name = "MS", requires = "check")]
+    #[arg(value_parser = duration::milliseconds)]
     check_timeout_ms: Option<u64>,
     /// Number of consecutive failures after which a check is down [default: 1]
     #[arg(long, value_name = "COUNT", requires = "check")]

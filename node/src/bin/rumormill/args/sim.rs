@@ -1,6 +1,6 @@
 //! Argument definitions for `rumormill sim`.
 
-use super::parse;
+use super::{duration, parse};
 use clap::{Args, Subcommand};
 use rumormill_core::{Mode, Strategy};
 use std::ops::RangeInclusive;
@@ -16,13 +16,14 @@ pub(crate) struct SimArgs {
 #[derive(Debug, Subcommand)]
 pub(crate) enum Sim {
     /// Measure how a single write spreads through an idle cluster
+    #[command(after_help = "Examples:\n  rumormill sim spread --nodes 1000 --strategy tree --latency 50ms")]
     Spread(SpreadArgs),
     /// Run a scenario with all checkers, for one or more seeds
     #[command(after_help = "Examples:\n  rumormill sim run split.yaml --seeds 0..1000")]
     Run(SimRunArgs),
     /// Run random scenarios with all checkers until one finds a violation
     #[command(
-        after_help = "Examples:\n  rumormill sim swarm --minutes 10\n  rumormill sim swarm --seeds 0..1000"
+        after_help = "Examples:\n  rumormill sim swarm --for 10m\n  rumormill sim swarm --seeds 0..1000"
     )]
     Swarm(SwarmArgs),
 }
@@ -47,20 +48,22 @@ pub(crate) struct SpreadArgs {
     /// Fraction of messages that are lost, from 0 to 1
     #[arg(long, default_value_t = 0.0, value_parser = parse_fraction)]
     pub(crate) loss: f64,
-    /// One-way message latency, in milliseconds
-    #[arg(long, default_value_t = 10)]
+    /// One-way message latency
+    #[arg(long, visible_alias = "latency", default_value_t = 10, value_parser = duration::milliseconds)]
     pub(crate) latency_ms: u64,
     /// Number of nodes in each zone except the last; 40,20 creates three zones
     #[arg(id = "zones", long = "zones", value_name = "ZONES", value_delimiter = ',')]
     pub(crate) zone_sizes: Vec<u32>,
-    /// One-way latency between zones, in milliseconds
-    #[arg(long, default_value_t = 80, requires = "zones")]
+    /// One-way latency between zones
+    #[arg(long, visible_alias = "zone-latency", default_value_t = 80, requires = "zones")]
+    #[arg(value_parser = duration::milliseconds)]
     pub(crate) zone_latency_ms: u64,
-    /// Range from which the latency of each pair of nodes is drawn, in milliseconds, such as 10..150
-    #[arg(id = "distances_ms", long = "distances-ms", value_name = "DISTANCES_MS", value_parser = parse_number_range)]
+    /// Range from which the latency of each pair of nodes is drawn, such as 10ms..150ms
+    #[arg(id = "distances_ms", long = "distances-ms", visible_alias = "distances")]
+    #[arg(value_name = "DISTANCES_MS", value_parser = parse_duration_range)]
     pub(crate) pair_latency_range_ms: Option<RangeInclusive<u64>>,
-    /// Interval between gossip rounds, in milliseconds
-    #[arg(long, default_value_t = 1_000)]
+    /// Interval between gossip rounds
+    #[arg(long, visible_alias = "interval", default_value_t = 1_000, value_parser = duration::milliseconds)]
     pub(crate) interval_ms: u64,
     /// Seed of the first run; later runs use the following seeds
     #[arg(long, default_value_t = 1)]
@@ -92,8 +95,8 @@ pub(crate) struct SimRunArgs {
 
 #[derive(Debug, Args)]
 pub(crate) struct SwarmArgs {
-    /// Time limit in minutes [default: until all seeds have run or a property is violated]
-    #[arg(long, value_parser = parse_minutes, required_unless_present = "seeds")]
+    /// Time limit, such as 10m [default: until all seeds have run or a property is violated]
+    #[arg(long, visible_alias = "for", value_parser = parse_minutes, required_unless_present = "seeds")]
     pub(crate) minutes: Option<f64>,
     /// Range of seeds to run, from A (inclusive) to B (exclusive) [default: new seeds on each run]
     #[arg(long, value_name = "A..B")]
@@ -130,10 +133,15 @@ impl FromStr for SeedRange {
     }
 }
 
-fn parse_minutes(text: &str) -> Result<f64, String> {
-    match text.parse::<f64>() {
-        Ok(minutes) if minutes > 0.0 && minutes <= 100_000.0 => Ok(minutes),
-        _ => Err("must be greater than 0 and at most 100000 minutes".to_owned()),
+fn parse_minutes(text: &str) -> Result<f64, &'static str> {
+    let minutes = match text.parse::<f64>() {
+        Ok(minutes) => minutes,
+        Err(_) => duration::with_unit_ms(text)? as f64 / 60_000.0,
+    };
+    if minutes > 0.0 && minutes <= 100_000.0 {
+        Ok(minutes)
+    } else {
+        Err("must be greater than 0 and at most 100000 minutes")
     }
 }
 
@@ -144,9 +152,9 @@ fn parse_fraction(text: &str) -> Result<f64, String> {
     }
 }
 
-fn parse_number_range(text: &str) -> Result<RangeInclusive<u64>, String> {
-    let range = text.split_once("..").and_then(|(min, max)| Some(min.parse().ok()?..=max.parse().ok()?));
-    range.ok_or_else(|| "must be two numbers, like 10..150".to_owned())
+fn parse_duration_range(text: &str) -> Result<RangeInclusive<u64>, &'static str> {
+    let (min, max) = text.split_once("..").ok_or("must be two durations, like 10ms..150ms")?;
+    Ok(duration::milliseconds(min)?..=duration::milliseconds(max)?)
 }
 
 #[cfg(test)]

@@ -1,8 +1,8 @@
 //! The arguments of `rumormill sync`.
 
 use super::client::{parse_key, parse_mode};
-use super::parse;
 use super::target::TargetNode;
+use super::{duration, parse};
 use clap::Args as ClapArgs;
 use std::ffi::OsString;
 use std::path::PathBuf;
@@ -13,7 +13,7 @@ DIRECTORY becomes a symbolic link into `.NAME.sync` next to it. The commands rec
 RUMORMILL_REVISION and RUMORMILL_CHECKSUM, and --exec must fail unless the service has loaded the files. A client that can write KEY can read what this command's token can, \
 and can run code as this command or its service.
 
-Example:
+Examples:
   rumormill sync shop/conf /etc/shop --service shop --check 'shop -t {}' --exec systemctl restart shop")]
 pub(crate) struct SyncArgs {
     /// Key of the bundle
@@ -43,7 +43,8 @@ pub(crate) struct SyncArgs {
     #[arg(id = "check", long = "check", value_name = "CMD", value_parser = parse::split_command_line)]
     pub(crate) check_command: Option<Box<[String]>>,
     /// Kill a --check or --exec command that runs for longer than this, which counts as a failure
-    #[arg(long, value_name = "MS", default_value_t = 60_000, value_parser = clap::value_parser!(u64).range(1..))]
+    #[arg(long, visible_alias = "command-timeout", value_name = "MS", default_value_t = 60_000)]
+    #[arg(value_parser = duration::positive_milliseconds)]
     pub(crate) command_timeout_ms: u64,
     /// Run a command, without a shell, after each switch. All remaining arguments form the command
     #[arg(long, value_name = "CMD", num_args = 1.., allow_hyphen_values = true)]

@@ -2,12 +2,16 @@
 
 use super::key::KeyArgs;
 use super::parse;
-use clap::Args as ClapArgs;
+use clap::{Arg, Args as ClapArgs};
 use rumormill_node::builder::DEFAULT_CLUSTER;
 use std::path::PathBuf;
 
+/// The ID of `--node-config`.
+pub(crate) const NODE_CONFIG: &str = "node_config";
+
 /// Connection and output options shared by the client commands.
 #[derive(Debug, Clone, ClapArgs)]
+#[command(arg = node_config_option())]
 pub(crate) struct TargetNode {
     /// URL of the node. An https:// URL is reached through the proxy in HTTPS_PROXY
     #[arg(long, default_value = "http://127.0.0.1:7700", env = "RUMORMILL_URL", value_parser = parse::unquoted_text)]
@@ -29,4 +33,17 @@ pub(crate) struct TargetNode {
     /// Print JSON: a single value, or one value per line
     #[arg(long)]
     pub(crate) json: bool,
+}
+
+/// Returns `--node-config`. It has no field, because it only changes the defaults of other options.
+pub(super) fn node_config_option() -> Arg {
+    Arg::new(NODE_CONFIG)
+        .long("node-config")
+        .value_name("FILE")
+        .env("RUMORMILL_NODE_CONFIG")
+        .value_parser(parse::path_value_parser())
+        .help(
+            "A node's configuration file, from which to take its address, cluster name and cluster key file. Other \
+             options and their variables override it",
+        )
 }

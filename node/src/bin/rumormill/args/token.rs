@@ -1,15 +1,17 @@
 //! The arguments of `rumormill token`.
 
 use super::key::KeyArgs;
-use super::parse;
+use super::target::node_config_option;
+use super::{duration, parse};
 use clap::Args as ClapArgs;
 use rumormill_api::Role;
 use rumormill_node::builder::DEFAULT_CLUSTER;
 use rumormill_node::prefix::Prefix;
 use rumormill_node::trust::TOKEN_LIFETIME_MAX;
+use std::time::Duration;
 
 #[derive(Debug, Clone, ClapArgs)]
-#[command(after_help = "\
+#[command(arg = node_config_option(), after_help = "\
 Roles (each includes the permissions of those above it):
   metrics  read /metrics
   read     read keys, members, services, configuration and trace
@@ -18,8 +20,6 @@ Roles (each includes the permissions of those above it):
            read the history, roll back
 
 A token with --prefix can read members and services, but cannot publish services, read /metrics or join as a browser client.
-Nodes older than 0.2.0 reject a token with --name or --prefix, nodes older than 0.3.0 one with --staged, and nodes
-older than 0.5.0 one with --rollback.
 
 Examples:
   rumormill token --role read --for 30d
@@ -45,26 +45,21 @@ pub(crate) struct TokenArgs {
     pub(crate) rollback: bool,
     /// The token's lifetime, such as 30d, 12h or 15m; at most 365d
     #[arg(long = "for", value_name = "TIME", default_value = "1h", value_parser = parse_lifetime)]
-    pub(crate) lifetime: std::time::Duration,
+    pub(crate) lifetime: Duration,
     #[command(flatten)]
     pub(crate) key: KeyArgs,
     /// Name of the cluster in which the token is valid
     #[arg(long, default_value = DEFAULT_CLUSTER, env = "RUMORMILL_CLUSTER")]
     pub(crate) cluster: String,
+    /// Print the token, its ID, its cluster and its expiry time as JSON
+    #[arg(long)]
+    pub(crate) json: bool,
 }
 
-/// Parses a token lifetime: a number followed by s, m, h or d.
-fn parse_lifetime(text: &str) -> Result<std::time::Duration, String> {
-    let units = [('s', 1), ('m', 60), ('h', 3_600), ('d', 24 * 3_600)];
-    let read = units.iter().find_map(|(unit, seconds)| {
-        let number: u64 = text.strip_suffix(*unit)?.parse().ok()?;
-        number.checked_mul(*seconds).map(std::time::Duration::from_secs)
-    });
-    match read {
-        Some(time) if time.is_zero() || time > TOKEN_LIFETIME_MAX => {
-            Err("must be between 1s and 365d".to_owned())
-        }
-        Some(time) => Ok(time),
-        None => Err("must be a number followed by s, m, h or d, such as 30d".to_owned()),
+fn parse_lifetime(text: &str) -> Result<Duration, &'static str> {
+    let lifetime = Duration::from_millis(duration::with_unit_ms(text)?);
+    if lifetime < Duration::from_secs(1) || lifetime > TOKEN_LIFETIME_MAX {
+        return Err("must be between 1s and 365d");
     }
+    Ok(lifetime)
 }

@@ -10,6 +10,7 @@ use crate::automation::{exec, render, subscription};
 use crate::os::files::stdout_closed;
 use crate::support::connect::{
     Method, client, decode_entry, explain_client_error, plain_text, preview_value, print_json,
+    warn_of_missing_port,
 };
 use crate::support::exit::ExitError;
 use crate::support::input;
@@ -351,6 +352,7 @@ async fn leave(target: &TargetNode) -> anyhow::Result<()> {
 }
 
 async fn join(other: String, target: &TargetNode) -> anyhow::Result<()> {
+    warn_of_missing_port(&other);
     let body = JoinBody { url: other };
     let joining: JoiningView =
         client(target)?.send(Method::POST, "join", Some(&body)).await.map_err(explain_client_error)?;

@@ -3,7 +3,7 @@
 //! If the cluster has a key, the link contains a single-use login code issued by the node.
 
 use crate::args::DashboardArgs;
-use crate::support::connect;
+use crate::support::connect::{self, print_json};
 use crate::support::exit::ExitError;
 use crate::support::output::print;
 use anyhow::{Context, ensure};
@@ -14,6 +14,7 @@ use rumormill_node::client::{Client, ClientError};
 use rumormill_node::http::{TUNNEL_URL, export_dashboard, tunnel_command};
 use rumormill_node::trust::Claims;
 use serde::de::IgnoredAny;
+use serde_json::json;
 use std::io::{IsTerminal, stdout};
 use std::path::Path;
 use std::process::{Command, Stdio};
@@ -21,7 +22,7 @@ use std::time::Duration;
 
 pub(crate) async fn run(args: DashboardArgs) -> anyhow::Result<()> {
     if let Some(directory) = &args.export {
-        return export(directory);
+        return export(directory, args.target.json);
     }
     if let Some(name) = &args.session_name {
         Claims::new(args.role)
@@ -36,13 +37,18 @@ pub(crate) async fn run(args: DashboardArgs) -> anyhow::Result<()> {
         args.session_name.is_none() || code.is_some(),
         "cannot record a name, because the node has no cluster key; omit --name"
     );
-    if refuses_browsers(&client).await {
-        eprintln!("{}", tunnel_advice(client.url()));
-        return print(&format!("{}\n", format_link(TUNNEL_URL, code.as_deref(), None)));
+    let needs_tunnel = refuses_browsers(&client).await;
+    let tunnel = needs_tunnel.then(|| tunnel_command(client.url().strip_prefix("http://")));
+    let url = if needs_tunnel { TUNNEL_URL } else { client.url() };
+    let link = format_link(url, code.as_deref(), None);
+    if let Some(command) = &tunnel {
+        eprintln!("{}", tunnel_advice(client.url(), command));
     }
-    let link = format_link(client.url(), code.as_deref(), None);
+    if args.target.json {
+        return print_json(&json!({ "url": link, "tunnel": tunnel }));
+    }
     print(&format!("{link}\n"))?;
-    if !args.no_open && stdout().is_terminal() && !open_in_browser(&link) {
+    if !args.no_open && !needs_tunnel && stdout().is_terminal() && !open_in_browser(&link) {
         println!("Failed to start a browser. Open the link manually.");
     }
     Ok(())
@@ -84,8 +90,7 @@ async fn refuses_browsers(client: &Client) -> bool {
     }
 }
 
-fn tunnel_advice(url: &str) -> String {
-    let command = tunnel_command(url.strip_prefix("http://"));
+fn tunnel_advice(url: &str, command: &str) -> String {
     format!(
         "The node refuses browsers at {url}. The link below works through this tunnel:\n\n  {command}\n\n\
          If the link expires first, repeat this command. For access without a tunnel, see docs/operate/security.md.\n"
@@ -100,9 +105,12 @@ pub(crate) fn open_in_browser(url: &str) -> bool {
     command.spawn().is_ok()
 }
 
-fn export(directory: &Path) -> anyhow::Result<()> {
+fn export(directory: &Path, is_json: bool) -> anyhow::Result<()> {
     let name = directory.display();
     export_dashboard(directory).with_context(|| format!("failed to export the dashboard to {name}"))?;
+    if is_json {
+        return print_json(&json!({ "directory": name.to_string() }));
+    }
     eprintln!("exported the dashboard to {name}; serve that directory with any web server");
     Ok(())
 }

@@ -29,8 +29,8 @@ pub(super) async fn run(args: &HeldArgs) -> anyhow::Result<()> {
     let client = client(&args.target)?;
     let view: HeldView = client.get("held").await.map_err(explain_missing_route)?;
     let decision = match args.action {
-        None if args.target.json => return print_json(&view),
-        None => {
+        None | Some(HeldAction::List) if args.target.json => return print_json(&view),
+        None | Some(HeldAction::List) => {
             print(&describe(&view))?;
             return report_replaced_values(&client).await;
         }

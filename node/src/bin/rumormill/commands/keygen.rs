@@ -2,38 +2,54 @@
 //! look for it.
 
 use crate::args::KeygenArgs;
+use crate::support::connect::print_json;
 use crate::support::exit::ExitError;
 use crate::support::output::print;
 use rumormill_node::trust::{Key, file};
+use serde_json::json;
+use std::path::Path;
 
 pub(crate) fn run(args: KeygenArgs) -> anyhow::Result<()> {
     if args.print {
-        return print(&format!("{}\n", Key::random().to_secret_text()));
+        let key = Key::random().to_secret_text();
+        return if args.json { print_json(&json!({ "key": key })) } else { print(&format!("{key}\n")) };
     }
+    let report = |path: &Path, message: &str| {
+        if args.json { print_json(&json!({ "file": path.to_string_lossy() })) } else { print(message) }
+    };
     if let Some(path) = &args.fleet_key_file {
         if args.add {
             file::add(path)?
         } else {
             file::create(path)?
         }
-        return print(&format!(
-            "Wrote a new fleet key to {}\nCopy the file only to the hubs, and keep it with your backups. It opens every leaf.\n",
-            path.display()
-        ));
+        return report(
+            path,
+            &format!(
+                "Wrote a new fleet key to {}\nCopy the file only to the hubs, and keep it with your backups. It opens every leaf.\n",
+                path.display()
+            ),
+        );
     }
     let nowhere = || ExitError::usage("cannot determine your configuration directory; pass --key-file");
     let path = args.key.key_file.or_else(file::default_path).ok_or_else(nowhere)?;
     let shown = path.display();
     if args.add {
         file::add(&path)?;
-        return print(&format!(
-            "Added a new cluster key to {shown}\nCopy the file to every machine in the cluster. Once all nodes have loaded it, \
+        return report(
+            &path,
+            &format!(
+                "Added a new cluster key to {shown}\nCopy the file to every machine in the cluster. Once all nodes have loaded it, \
              remove the old key's line from every copy.\n"
-        ));
+            ),
+        );
     }
     file::create(&path)?;
-    print(&format!(
-        "Wrote a new cluster key to {shown}\nCopy the file to every machine in the cluster. Protect it like a password: \
+    report(
+        &path,
+        &format!(
+            "Wrote a new cluster key to {shown}\nCopy the file to every machine in the cluster. Protect it like a password: \
          it grants full access to the cluster.\n"
-    ))
+        ),
+    )
 }

@@ -3,6 +3,7 @@
 //! Tokens are signed locally, without contacting a node.
 
 use crate::args::TokenArgs;
+use crate::support::connect::print_json;
 use crate::support::exit::ExitError;
 use crate::support::key_file;
 use crate::support::output::print;
@@ -11,6 +12,7 @@ use rumormill_agent::history::format_time;
 use rumormill_agent::tokens::{TokenId, validity_s};
 use rumormill_api::Role;
 use rumormill_node::trust::Claims;
+use serde_json::json;
 
 pub(crate) fn run(args: TokenArgs) -> anyhow::Result<()> {
     let mut claims = Claims::new(args.role);
@@ -50,7 +52,14 @@ pub(crate) fn run(args: TokenArgs) -> anyhow::Result<()> {
     let token = keys.token_with(&args.cluster, &claims, args.lifetime);
     let id: TokenId = token.parse().expect("a new token has an ID");
     let (_, until_s) = validity_s(&token).expect("a new token has an expiry");
-    let expiry = format_time(until_s * 1_000_000).replace(".000000", "");
+    let expires_us = until_s * 1_000_000;
+    if args.json {
+        let id = id.to_string();
+        return print_json(
+            &json!({ "token": token, "id": id, "cluster": args.cluster, "expires_us": expires_us }),
+        );
+    }
+    let expiry = format_time(expires_us).replace(".000000", "");
     eprintln!("token ID {id}, expires {expiry}; keep the ID for `rumormill revoke`");
     print(&format!("{token}\n"))
 }

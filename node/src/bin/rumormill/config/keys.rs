@@ -1,7 +1,7 @@
 //! All configuration keys, with their types, ranges and defaults. The tuning keys are derived from the fields
 //! of [`Tuning`], so they need no entry here.
 
-use crate::args::parse;
+use crate::args::{duration, parse};
 use rumormill_core::Tuning;
 use rumormill_core::config::{ARITY_MAX, FANOUT_MAX, INDIRECT_PROBES_MAX, INTERVAL_MAX, INTERVAL_MIN};
 use rumormill_core::engine::{HEARTBEAT_MAX, OUTBOUND_PEERS_MAX};
@@ -64,6 +64,11 @@ pub(crate) enum AllowedValues {
         min: u64,
         max: u64,
     },
+    /// A duration in seconds.
+    Seconds {
+        min: u64,
+        max: u64,
+    },
     /// Any value that this field of [`Tuning`] can be deserialised from.
     Field(String),
 }
@@ -97,7 +102,7 @@ pub(crate) fn all_keys() -> Vec<ConfigKey> {
         ),
         node(
             "heartbeat_ms",
-            AllowedValues::Number { min: 0, max: HEARTBEAT_MAX.as_millis() },
+            AllowedValues::Millis { min: 0, max: HEARTBEAT_MAX.as_millis() },
             Some(0.into()),
         ),
         node("proxy", AllowedValues::Text, None),
@@ -112,7 +117,7 @@ pub(crate) fn all_keys() -> Vec<ConfigKey> {
         node("services", AllowedValues::Services, Some(json!([]))),
         node("dns", AllowedValues::Text, None),
         node("dns_domains", AllowedValues::List("domains, such as consul"), Some(json!(["rumormill"]))),
-        node("dns_ttl_s", AllowedValues::Number { min: 0, max: 86_400 }, Some(0.into())),
+        node("dns_ttl_s", AllowedValues::Seconds { min: 0, max: 86_400 }, Some(0.into())),
         node("consul", AllowedValues::Text, None),
         node("consul_datacenter", AllowedValues::Text, Some(DEFAULT_DATACENTER.into())),
         node("consul_cas", AllowedValues::Bool, Some(false.into())),
@@ -192,7 +197,7 @@ impl AllowedValues {
             Self::OneOf(words) => value.as_str().is_some_and(|word| words.contains(&word)),
             Self::Services => value.is_array(),
             Self::Bool => value.is_boolean(),
-            Self::Number { min, max } | Self::Millis { min, max } => {
+            Self::Number { min, max } | Self::Millis { min, max } | Self::Seconds { min, max } => {
                 value.as_u64().is_some_and(|number| (*min..=*max).contains(&number))
             }
             Self::Field(field) => {
@@ -209,9 +214,9 @@ impl AllowedValues {
     pub(crate) fn to_tuning_value(&self, value: &Value) -> Value {
         match (self, value) {
             (Self::Millis { .. }, value) => value.as_u64().map(|ms| ms.saturating_mul(1_000)).into(),
-            // Flags and environment variables give the limiter as a JSON string.
-            (Self::Field(_), Value::String(text)) => match serde_json::from_str(text) {
-                Ok(value @ Value::Object(_)) => normalize_numbers(value),
+            // Flags and environment variables give the limiter as a string.
+            (Self::Field(_), Value::String(text)) => match parse_json_or_yaml(text) {
+                Some(value @ Value::Object(_)) => normalize_numbers("", value),
                 _ => value.clone(),
             },
             _ => value.clone(),
@@ -240,14 +245,18 @@ impl AllowedValues {
         let read = match (self, &value) {
             (Self::Bool, Value::String(text)) => parse::boolean(text).ok().map(Value::from),
             (Self::Bool, Value::Number(number)) => parse::boolean(&number.to_string()).ok().map(Value::from),
-            (Self::Number { .. } | Self::Millis { .. }, Value::String(text)) => {
+            (Self::Millis { .. }, Value::String(text)) => duration::milliseconds(text).ok().map(Value::from),
+            (Self::Seconds { .. }, Value::String(text)) => duration::seconds(text).ok().map(Value::from),
+            (Self::Number { .. }, Value::String(text)) => {
                 parse::trim_and_unquote(text).parse::<u64>().ok().map(Value::from)
             }
-            (Self::Number { .. } | Self::Millis { .. }, Value::Number(number)) => number
-                .to_string()
-                .strip_suffix(".0")
-                .and_then(|whole| whole.parse::<u64>().ok())
-                .map(Value::from),
+            (Self::Number { .. } | Self::Millis { .. } | Self::Seconds { .. }, Value::Number(number)) => {
+                number
+                    .to_string()
+                    .strip_suffix(".0")
+                    .and_then(|whole| whole.parse::<u64>().ok())
+                    .map(Value::from)
+            }
             (Self::OneOf(_) | Self::Field(_), Value::String(text)) => {
                 Some(parse::trim_and_unquote(text).to_lowercase().into())
             }
@@ -267,21 +276,38 @@ impl std::fmt::Display for AllowedValues {
             Self::Bool => f.write_str("it must be true or false, yes or no, on or off, 1 or 0"),
             Self::Number { min, max } => write!(f, "it must be a whole number from {min} to {max}"),
             Self::Millis { min, max } => {
-                write!(f, "it must be a whole number of milliseconds from {min} to {max}")
+                write!(f, "it must be a duration such as 30s, or a whole number of milliseconds, from {min} to {max} ms")
+            }
+            Self::Seconds { min, max } => {
+                write!(f, "it must be a duration such as 30s, or a whole number of seconds, from {min} to {max} s")
             }
             Self::Field(field) if field == "limiter" => f.write_str(
-                "it must be unlimited, {bucket: {capacity, refill_per_s, reserve}} or {window: {tokens, period_us, reserve}}",
+                "it must be unlimited, or have the form {bucket: {capacity: 256, refill_per_s: 128, reserve: 32}} or \
+                 {window: {tokens: 45, period_us: 10s, reserve: 5}}",
             ),
             Self::Field(_) => f.write_str("see `rumormill run --help`"),
         }
     }
 }
 
-/// Normalises the numbers in a nested value, which can be spelt like those of top-level keys.
-fn normalize_numbers(value: Value) -> Value {
+fn parse_json_or_yaml(text: &str) -> Option<Value> {
+    serde_json::from_str(text).or_else(|_| serde_saphyr::from_str(text)).ok()
+}
+
+/// Normalises the numbers in the nested value of the field `name`. They can be spelt like those of top-level keys.
+fn normalize_numbers(name: &str, value: Value) -> Value {
     match value {
-        Value::Object(fields) => {
-            fields.into_iter().map(|(name, field)| (name, normalize_numbers(field))).collect()
+        Value::Object(mut fields) => {
+            for (name, field) in &mut fields {
+                *field = normalize_numbers(name, field.take());
+            }
+            fields.into()
+        }
+        Value::String(text)
+            if name.ends_with("_us")
+                && let Ok(duration_ms) = duration::with_unit_ms(&text) =>
+        {
+            duration_ms.saturating_mul(1_000).into()
         }
         value => AllowedValues::Number { min: 0, max: u64::MAX }.normalize(value),
     }

@@ -16,7 +16,8 @@ use std::path::{Path, PathBuf};
 pub(crate) const PREFIX: &str = "RUMORMILL_";
 
 /// Variables with that prefix that are not configuration keys.
-const ELSEWHERE: [&str; 3] = ["RUMORMILL_CONFIG", "RUMORMILL_URL", "RUMORMILL_TOKEN"];
+const ELSEWHERE: [&str; 4] =
+    ["RUMORMILL_CONFIG", "RUMORMILL_NODE_CONFIG", "RUMORMILL_URL", "RUMORMILL_TOKEN"];
 
 /// The values of one source.
 #[derive(Debug, Clone, Default)]

@@ -16,7 +16,7 @@ pub(crate) use print::{Origins, as_json, as_yaml};
 use crate::args::parse;
 use crate::args::{DashboardServingArgs, RunArgs};
 use crate::support::exit::ExitError;
-use config::{Config, Value, ValueKind};
+use config::{Config, Source, Value, ValueKind};
 use rumormill_core::config::CLUSTER_BYTES_MAX;
 use rumormill_core::config::{AckLimit, CrashDetection};
 use rumormill_core::membership::metadata::read_tag;
@@ -30,7 +30,7 @@ use services::ConfiguredInstance;
 use std::collections::BTreeMap;
 use std::ffi::{OsStr, OsString};
 use std::fmt;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 /// The origin of a value that was not configured.
 pub(crate) const DEFAULT: &str = "default";
@@ -156,6 +156,16 @@ pub(crate) fn load_dashboard_settings(
     let known = ["RUMORMILL_PAGE", "RUMORMILL_ORIGINS", "RUMORMILL_HOSTS"];
     let environment = environment.into_iter().filter(|(name, _)| known.iter().any(|known| name == known));
     Ok(load(&RunArgs { dashboard: args.clone(), ..RunArgs::default() }, environment)?.dashboard)
+}
+
+/// Reads the settings with which a command connects to the node of this file. All others keep their defaults, because they
+/// can depend on the node's flags, or name files that only the node can read.
+pub(crate) fn load_connection_settings(path: &Path) -> Result<Settings, InvalidConfig> {
+    let fields = layers::read_file(path)?.collect().expect("a layer is already parsed");
+    let mut given = flatten_tables(fields);
+    check_types(given.clone())?;
+    given.retain(|name, _| ["listen", "cluster", "key_file", "insecure"].contains(&name.as_str()));
+    build_settings(given, &Paths::default())
 }
 
 /// Reads, merges and validates all layers.

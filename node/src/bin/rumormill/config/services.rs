@@ -61,8 +61,8 @@ struct CheckFields {
     server_name: Option<String>,
     #[serde(rename = "output")]
     shows_response_body: Option<bool>,
-    interval_ms: Option<BoundedInteger<0, { u64::MAX }>>,
-    timeout_ms: Option<BoundedInteger<0, { u64::MAX }>>,
+    interval_ms: Option<Milliseconds>,
+    timeout_ms: Option<Milliseconds>,
     #[serde(rename = "failures")]
     failures_until_down: Option<BoundedInteger<1, { u32::MAX as u64 }>>,
 }
@@ -72,11 +72,26 @@ struct BoundedInteger<const MIN: u64, const MAX: u64>(u64);
 
 impl<'de, const MIN: u64, const MAX: u64> Deserialize<'de> for BoundedInteger<MIN, MAX> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let allowed = AllowedValues::Number { min: MIN, max: MAX };
-        let value = allowed.normalize(Value::deserialize(deserializer)?);
-        allowed.check(&value).map_err(D::Error::custom)?;
-        u64::deserialize(value).map(Self).map_err(D::Error::custom)
+        deserialize_number(deserializer, &AllowedValues::Number { min: MIN, max: MAX }).map(Self)
     }
+}
+
+/// A duration in any spelling that a top-level setting accepts.
+struct Milliseconds(u64);
+
+impl<'de> Deserialize<'de> for Milliseconds {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        deserialize_number(deserializer, &AllowedValues::Millis { min: 0, max: u64::MAX }).map(Self)
+    }
+}
+
+fn deserialize_number<'de, D: Deserializer<'de>>(
+    deserializer: D,
+    allowed: &AllowedValues,
+) -> Result<u64, D::Error> {
+    let value = allowed.normalize(Value::deserialize(deserializer)?);
+    allowed.check(&value).map_err(D::Error::custom)?;
+    u64::deserialize(value).map_err(D::Error::custom)
 }
 
 #[derive(Deserialize)]

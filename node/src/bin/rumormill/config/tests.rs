@@ -82,6 +82,38 @@ fn each_layer_overrides_the_previous_one() {
 }
 
 #[test]
+fn every_duration_setting_accepts_units() {
+    for key in all_keys() {
+        let expected = match key.name.rsplit('_').next() {
+            Some("ms") => 120_000,
+            Some("s") => 120,
+            _ => continue,
+        };
+        assert_eq!(key.allowed.parse_variable("2m"), expected, "{}", key.name);
+    }
+    let folder = Folder::new();
+    let load_with = |duration: &str| {
+        let text = format!("services: [{{name: a, check: {{tcp: 'a:1', interval_ms: {duration}}}}}]");
+        let file = folder.file("node.yaml", &format!("{text}\nprobe_ms: {duration}"));
+        load_all(Some(&file), &[], &["--interval-ms", duration]).expect("valid")
+    };
+    let with_unit = load_with("2s");
+    let bare = load_with("2000");
+    assert_eq!(with_unit.services, bare.services);
+    assert_eq!(with_unit.tuning, bare.tuning);
+}
+
+#[test]
+fn limiter_flag_accepts_the_forms_that_its_error_shows() {
+    let error = load_all(None, &[], &["--limiter", "fast"]).expect_err("an unknown limiter");
+    let (_, forms) = error.reason.split_once("the form ").expect("examples");
+    let (bucket, window) = forms.split_once(" or ").expect("two examples");
+    let limiter = |form| load_all(None, &[], &["--limiter", form]).expect(form).tuning.limiter;
+    assert_eq!(limiter(bucket), Tuning::default().limiter);
+    assert_eq!(limiter(window), limiter(r#"{"window":{"tokens":45,"period_us":10000000,"reserve":5}}"#));
+}
+
+#[test]
 fn all_file_formats_are_equivalent() {
     let folder = Folder::new();
     let limiter = rumormill_core::LimiterConfig::Bucket { capacity: 9, refill_per_s: 9, reserve: 1 };

@@ -10,7 +10,7 @@ use crate::args::RunArgs;
 use crate::config::{self, Settings, all_keys};
 use crate::os::signals::{self, Termination};
 use crate::os::systemd;
-use crate::support::connect::connector;
+use crate::support::connect::{connector, warn_of_missing_port};
 use crate::support::exit::ExitError;
 use crate::support::key_file;
 use crate::support::key_file::KeyFileWatcher;
@@ -25,6 +25,7 @@ use rumormill_node::trust::file::{self, default_path};
 use rumormill_node::trust::{KeyFileError, Keys};
 use rumormill_node::{ExitReason, FlushError, LogControl, Node, NodeBuilder, NodeHandle, Stopped};
 use std::io::{IsTerminal, stdin};
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::io::AsyncReadExt;
@@ -124,6 +125,17 @@ pub(crate) async fn run(args: RunArgs, mut settings: Settings, log: Arc<LogHandl
     if settings.leaf.is_some() {
         warn_of_incomplete_leaf_setup(&settings, has_key);
     }
+    for seed in &settings.join {
+        warn_of_missing_port(seed);
+    }
+    // With the operator's certificate, programs can send their tokens over HTTPS.
+    if has_key && settings.certificate.is_none() && !serves_loopback(node.local_addr()) {
+        warn!(
+            target: "rumormill::run",
+            listen = settings.listen,
+            "local programs cannot use tokens, because plain HTTP carries them only over loopback, where this node does not listen; listen on 0.0.0.0 or [::], and set `advertise` to this address"
+        );
+    }
     let mut checks = DeclaredInstances::default();
     checks.configure(&settings.services, &node).await;
     if let Some(dns) = dns {
@@ -178,6 +190,11 @@ pub(crate) async fn run(args: RunArgs, mut settings: Settings, log: Arc<LogHandl
     node.shutdown_checked().await.map_err(flush_error)?;
     info!(target: "rumormill::run", "stopped");
     Ok(())
+}
+
+fn serves_loopback(listen: SocketAddr) -> bool {
+    let ip = listen.ip().to_canonical();
+    ip.is_loopback() || ip.is_unspecified()
 }
 
 fn warn_of_incomplete_leaf_setup(settings: &Settings, has_key: bool) {
@@ -380,4 +397,17 @@ async fn wait_for_stdin_close(wanted: bool) {
     let mut scratch = [0; 256];
     let mut stdin = tokio::io::stdin();
     while stdin.read(&mut scratch).await.is_ok_and(|read| read > 0) {}
+}
+
+#[cfg(test)]
+mod tests {
+    use super::serves_loopback;
+
+    #[test]
+    fn only_a_specific_outside_address_excludes_loopback() {
+        for listen in ["127.0.0.2:1", "0.0.0.0:1", "[::]:1", "[::1]:1", "[::ffff:127.0.0.1]:1"] {
+            assert!(serves_loopback(listen.parse().expect("an address")), "{listen}");
+        }
+        assert!(!serves_loopback("192.0.2.1:1".parse().expect("an address")));
+    }
 }

@@ -5,12 +5,13 @@ use super::key_file;
 use super::output::print;
 use crate::args::TargetNode;
 use anyhow::{Context, anyhow, bail, ensure};
+use hyper::Uri;
 use rumormill_agent::deploy::Bundle;
 use rumormill_api::exact::{EntryView, Json};
 use rumormill_api::http::KeyPage;
 use rumormill_api::{EntryExtension, ExtendedStatus};
 use rumormill_node::client::{Client, ClientError, query_value};
-use rumormill_node::{Connector, Proxy, SyncState};
+use rumormill_node::{Connector, Proxy, SyncState, join_address};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::path::Path;
@@ -36,6 +37,8 @@ pub(crate) const CONCURRENCY: usize = 32;
 /// How long a command waits for the node's first sync, and how often it polls.
 const READY_WAIT: Duration = Duration::from_secs(10);
 const READY_PAUSE: Duration = Duration::from_millis(100);
+
+const PORT_HINT: &str = "an address without a port means port 80, but nodes listen on port 7700 by default";
 
 pub(crate) type Method = hyper::Method;
 
@@ -64,15 +67,30 @@ pub(crate) fn connector(proxy: Option<Proxy>, ca_file: Option<&Path>) -> anyhow:
     Ok(connector)
 }
 
+/// Warns if the address of a seed implies port 80, which is rarely intended.
+pub(crate) fn warn_of_missing_port(seed: &str) {
+    let Ok(address) = join_address(seed) else { return };
+    if address.as_str().parse::<Uri>().is_ok_and(|uri| uri.port().is_none()) {
+        warn!(target: "rumormill::join", seed, "{PORT_HINT}");
+    }
+}
+
 /// Converts a client error into a CLI error with a suggested next step and the matching exit code.
 pub(crate) fn explain_client_error(error: ClientError) -> anyhow::Error {
     match error {
         ClientError::Unreachable { ref url, .. } if url.starts_with("https://") => error.into(),
+        ClientError::Unreachable { ref url, .. }
+        | ClientError::Untrusted { ref url, .. }
+        | ClientError::UnexpectedResponse { ref url, .. }
+            if url.ends_with(":80") =>
+        {
+            anyhow!("{error}; {PORT_HINT}")
+        }
         ClientError::Unreachable { .. } => {
             anyhow!("{error}; start a node there with `rumormill run`, or select another node with --url")
         }
         ClientError::Untrusted { .. } => {
-            anyhow!("{error}; check that --key-file and --cluster match the node")
+            anyhow!("{error}; to use the settings in the node's configuration file, pass --node-config")
         }
         ClientError::UnexpectedResponse { .. } => {
             anyhow!("{error}; check that --url points to a Rumormill node")
@@ -218,4 +236,18 @@ pub(crate) fn count_with_noun(number: u64, noun: &str) -> String {
 /// Formats a value for display: a string without quotes, and any other value as JSON.
 pub(crate) fn plain_text(value: &Json) -> String {
     serde_json::from_str::<String>(value.0.get()).unwrap_or_else(|_| value.0.get().to_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn failure_at_an_implied_port_names_the_usual_one() {
+        for (address, has_hint) in [("node.example", true), ("node.example:8080", false)] {
+            let url = Client::new(address).expect("a valid URL").url().to_owned();
+            let error = explain_client_error(ClientError::Unreachable { url, why: "refused".to_owned() });
+            assert_eq!(error.to_string().contains("7700"), has_hint, "{error}");
+        }
+    }
 }

@@ -284,6 +284,22 @@ fn token_needs_the_claim_and_the_key_in_its_scope() {
 }
 
 #[test]
+fn abort_stops_the_canaries_and_otherwise_suggests_a_rollback() {
+    let abort = "rumormill deploy abort shop/conf";
+    let advice = "run `rumormill deploy rollback shop/conf`";
+    let fixture = machine("deploy-abort");
+    force(&fixture, "stable", "one");
+    fixture.fails(abort, 3, advice);
+    let _sync = fixture.spawn(SYNC);
+    wait_for(&fixture, "is_confirmed", true);
+    let _apply = fixture.spawn(&format!("echo two > src/conf; {}", APPLY.replace("1ms", "10m")));
+    fixture.holds("live/conf", "two\n");
+    assert!(fixture.run(abort).contains("aborted the rollout of shop/conf"));
+    fixture.holds("live/conf", "one\n");
+    fixture.fails(abort, 1, advice);
+}
+
+#[test]
 fn running_deployment_is_aborted_and_a_stopped_one_needs_a_revision() {
     let fixture = machine("running");
     force(&fixture, "oldest", "zero");

@@ -148,7 +148,7 @@ async fn follow_deployment(
         let rollout = rollout.as_mut().context("the node's action is unknown; upgrade this command")?;
         if !target.json {
             eprintln!(
-                "Ctrl-C leaves the canaries running, and `rumormill rollout abort {argument}` stops them",
+                "Ctrl-C leaves the canaries running, and `rumormill deploy abort {argument}` stops them",
                 argument = operand(&key)
             );
             if let Some(bytes @ 1..) = transfer_bytes {

@@ -6,6 +6,7 @@ mod status;
 mod diff;
 mod wait;
 mod apply;
+mod abort;
 mod history;
 mod rollback;
 
@@ -17,6 +18,7 @@ pub(crate) async fn run(command: DeployCommand) -> anyhow::Result<()> {
         DeployCommand::Apply(args) => apply::run(&args).await,
         DeployCommand::Status { key, target } => status::print_inventory(key.as_deref(), &target).await,
         DeployCommand::History(args) => history::run(&args).await,
+        DeployCommand::Abort { key, target } => abort::run(&key, &target).await,
         DeployCommand::Rollback(args) => rollback::run(&args).await,
         DeployCommand::Resume { key, target } => status::resume(&key, &target).await,
         DeployCommand::Forget { key, node, target } => status::forget(&key, &node, &target).await,

@@ -8,6 +8,7 @@ mod start;
 use crate::args::{RolloutCommand, TargetNode};
 use crate::support::connect::{client, count_with_noun, explain_rollout_error, print_json};
 use crate::support::output::print;
+use rumormill_api::rollouts::RolloutView;
 use rumormill_api::shell::operand;
 
 pub(crate) async fn run(command: RolloutCommand) -> anyhow::Result<()> {
@@ -40,6 +41,12 @@ async fn print_rollouts(target: &TargetNode) -> anyhow::Result<()> {
 
 async fn abort_rollout(key: &str, id: Option<&str>, target: &TargetNode) -> anyhow::Result<()> {
     let rollout = client(target)?.abort_rollout(key, id).await.map_err(explain_rollout_error)?;
+    report_abort(&rollout, target)
+}
+
+/// Prints the response to an abort, and warns if the abort is unconfirmed.
+pub(super) fn report_abort(rollout: &RolloutView, target: &TargetNode) -> anyhow::Result<()> {
+    let key = &rollout.key;
     let is_confirmed = rollout.abort_confirmed == Some(true);
     if !is_confirmed {
         eprintln!(
@@ -49,7 +56,7 @@ async fn abort_rollout(key: &str, id: Option<&str>, target: &TargetNode) -> anyh
         );
     }
     if target.json {
-        return print_json(&rollout);
+        return print_json(rollout);
     }
     if !is_confirmed {
         return print(&format!("aborted the rollout of {key} on this node\n"));

@@ -1,0 +1,100 @@
+//! Tests that all commands follow the same conventions.
+
+use super::mistakes::{GUESSES, suggest_command};
+use super::{Args, NODE_CONFIG};
+use clap::error::ErrorKind;
+use clap::{Arg, Command, CommandFactory};
+
+/// The commands that are interactive, or whose output has a format that another program defines.
+const WITHOUT_JSON: [&str; 4] = ["demo", "maelstrom", "completions", "man"];
+
+#[test]
+fn every_command_follows_the_conventions() {
+    check_command(&Args::command(), "rumormill", &mut Args::command());
+}
+
+#[test]
+fn every_guess_suggests_a_command_that_exists() {
+    let mut program = Args::command();
+    for (command, guesses) in GUESSES {
+        let line = format!("rumormill {command} --help");
+        let help = program.try_get_matches_from_mut(line.split(' ')).expect_err("help or the version");
+        assert!(matches!(help.kind(), ErrorKind::DisplayHelp | ErrorKind::DisplayVersion), "{help}");
+        for guess in guesses {
+            let words: Vec<String> = format!("rumormill {guess}").split(' ').map(str::to_owned).collect();
+            let error = program.try_get_matches_from_mut(&words).expect_err(guess);
+            let message = suggest_command(error, &program, &words[1..]).to_string();
+            assert!(message.contains(&format!("`rumormill {command}`")), "{message}");
+            assert_eq!(message.matches("tip:").count(), 1, "{message}");
+        }
+    }
+}
+
+/// Checks a command and its subcommands. `path` is its full name.
+fn check_command(command: &Command, path: &str, program: &mut Command) {
+    let has_option = |id: &str| command.get_arguments().any(|option| option.get_id() == id);
+    if !command.has_subcommands() && !WITHOUT_JSON.contains(&command.get_name()) {
+        assert!(has_option("json"), "`{path}` has no --json");
+    }
+    if has_option("url") {
+        assert!(has_option(NODE_CONFIG), "`{path}` has no --node-config");
+    }
+    for (name, alias) in [("list", "ls"), ("remove", "rm")] {
+        if let Some(subcommand) = command.find_subcommand(name) {
+            assert!(subcommand.get_all_aliases().any(|other| other == alias), "`{path}` has no `{alias}`");
+        }
+    }
+    check_examples(command, path, program);
+    for option in command.get_arguments() {
+        check_option(option, path);
+    }
+    for subcommand in command.get_subcommands() {
+        check_command(subcommand, &format!("{path} {}", subcommand.get_name()), program);
+    }
+}
+
+fn check_option(option: &Arg, path: &str) {
+    let Some(name) = option.get_long() else { return };
+    if name == "yes" {
+        assert_eq!(option.get_short(), Some('y'), "`{path}` has no -y");
+    }
+    let names_unit = ["-ms", "-s", "seconds", "minutes"].iter().any(|unit| name.ends_with(unit));
+    let aliases = option.get_visible_aliases().unwrap_or_default();
+    assert_eq!(
+        aliases.len(),
+        usize::from(names_unit),
+        "`{path} --{name}`: an alias omits the unit of a duration"
+    );
+
+    let placeholders = option.get_value_names().unwrap_or_default();
+    let shows_duration = placeholders.iter().any(|text| ["TIME", "MS", "MIN:MAX"].contains(&text.as_str()));
+    if names_unit || shows_duration || option.get_id().as_str().ends_with("_ms") {
+        for duration in ["2000ms", "2s", "2m", "1h"] {
+            assert!(accepts(option, duration), "`{path} --{name}` rejects {duration}");
+        }
+        assert_eq!(accepts(option, "2"), names_unit, "`{path} --{name}` with a bare number");
+    }
+}
+
+/// Returns `true` if the option accepts `value`, alone or as both ends of a range.
+fn accepts(option: &Arg, value: &str) -> bool {
+    let argument = Arg::new("value").value_parser(option.get_value_parser().clone());
+    let mut command = Command::new("test").arg(argument);
+    let range = format!("{value}..{value}");
+    [value, &range].iter().any(|text| command.try_get_matches_from_mut(["test", text]).is_ok())
+}
+
+fn check_examples(command: &Command, path: &str, program: &mut Command) {
+    let help = command.get_after_help().map(ToString::to_string).unwrap_or_default();
+    let section = help.split("\n\n").find_map(|section| section.strip_prefix("Examples:\n"));
+    let shell_commands = section.unwrap_or_default().split(['\n', '|', '&', '<', '>', '(', ')']);
+    let examples: Vec<&str> =
+        shell_commands.map(str::trim).filter(|text| text.starts_with("rumormill ")).collect();
+    assert!(examples.iter().any(|example| example.starts_with(path)), "`{path}` has no example");
+    for example in examples {
+        let words = shlex::split(example).expect(example);
+        if let Err(error) = program.try_get_matches_from_mut(words) {
+            panic!("{example}: {error}");
+        }
+    }
+}

@@ -1,0 +1,73 @@
+//! Usage errors that clap cannot explain or detect by itself.
+
+use super::duration;
+use clap::error::{ContextKind, ContextValue, ErrorKind};
+use clap::parser::ValueSource;
+use clap::{ArgMatches, Command, Error};
+
+/// Each command, with the names that users of other tools try for it.
+pub(super) const GUESSES: [(&str, &[&str]); 24] = [
+    ("run", &["start", "agent", "serve", "server", "daemon", "up"]),
+    ("run --print-config", &["config", "validate"]),
+    ("leave", &["stop", "shutdown", "down"]),
+    ("--version", &["version"]),
+    ("status", &["info", "health"]),
+    ("members", &["nodes", "peers"]),
+    ("forget", &["force-leave"]),
+    ("dashboard", &["ui", "web", "open"]),
+    ("keygen", &["init"]),
+    ("keys", &["kv"]),
+    ("get", &["read", "cat", "show"]),
+    ("set", &["write"]),
+    ("del", &["remove", "unset"]),
+    ("backup", &["export", "snapshot", "dump"]),
+    ("restore", &["import"]),
+    ("rollback", &["undo", "revert", "rollout undo"]),
+    ("service list", &["services", "catalog"]),
+    ("service add", &["register", "service register"]),
+    ("service remove", &["deregister", "service deregister", "service delete"]),
+    ("leaf list", &["leaves"]),
+    ("deploy diff", &["diff", "deploy plan"]),
+    ("deploy apply", &["apply", "deploy start", "deploy push", "deploy create"]),
+    ("deploy rollback", &["deploy undo", "deploy revert"]),
+    ("rollout start", &["rollout apply", "rollout create"]),
+];
+
+/// Replaces clap's suggestion, which is based on spelling, if the unknown command is a known guess. `words` are the arguments.
+pub(crate) fn suggest_command(mut error: Error, program: &Command, words: &[String]) -> Error {
+    let Some(ContextValue::String(unknown)) = error.get(ContextKind::InvalidSubcommand) else { return error };
+    let mut earlier_words = words.iter().take_while(|word| *word != unknown);
+    let guess = match earlier_words.find(|word| program.find_subcommand(word).is_some()) {
+        Some(group) => format!("{group} {unknown}"),
+        None => unknown.clone(),
+    };
+    if let Some((command, _)) = GUESSES.iter().find(|(_, guesses)| guesses.contains(&guess.as_str())) {
+        let tip = format!("did you mean `rumormill {command}`?");
+        error.remove(ContextKind::SuggestedSubcommand);
+        error.insert(ContextKind::Suggested, ContextValue::StyledStrs(vec![tip.into()]));
+    }
+    error
+}
+
+/// Rejects a bare number after an alias such as `--ttl`. It would mean milliseconds, although most tools take seconds.
+///
+/// Only durations have visible aliases. clap does not report which spelling was used, so this function searches `words`.
+pub(crate) fn require_units(command: &Command, matches: &ArgMatches, words: &[String]) -> Result<(), Error> {
+    for option in command.get_arguments() {
+        let Some(&[alias]) = option.get_visible_aliases().as_deref() else { continue };
+        let id = option.get_id().as_str();
+        if matches.value_source(id) != Some(ValueSource::CommandLine) {
+            continue;
+        }
+        let mut names = words.iter().filter_map(|word| word.strip_prefix("--")?.split('=').next());
+        // A later occurrence belongs to the command of --exec.
+        let spelling = names.find(|name| *name == alias || Some(*name) == option.get_long());
+        let value = matches.get_raw(id).into_iter().flatten().next().unwrap_or_default().to_string_lossy();
+        let has_bare_number = value.split("..").any(|part| duration::with_unit_ms(part).is_err());
+        if spelling == Some(alias) && has_bare_number {
+            let message = format!("invalid value '{value}' for '--{alias}': {}\n", duration::SYNTAX);
+            return Err(Error::raw(ErrorKind::ValueValidation, message));
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,106 @@
+//! Reads a command's arguments. Flags override environment variables, which override the file of `--node-config`.
+
+use crate::args::{Args, NODE_CONFIG, mistakes};
+use crate::config::{self, InvalidConfig, Settings};
+use clap::parser::ValueSource;
+use clap::{Arg, ArgMatches, Command, CommandFactory, FromArgMatches};
+use std::collections::BTreeMap;
+use std::env;
+use std::ffi::OsStr;
+use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::path::PathBuf;
+
+/// Default values, by the ID of their option. clap accepts only static ones.
+type Defaults = BTreeMap<&'static str, &'static OsStr>;
+
+/// Parses the arguments of this process. Exits after a usage error, `--help` or `--version`.
+///
+/// # Errors
+/// Fails if the file of `--node-config` is unreadable or invalid.
+pub(crate) fn parse() -> anyhow::Result<Args> {
+    let words: Vec<String> = env::args_os().skip(1).map(|word| word.to_string_lossy().into_owned()).collect();
+    let mut program = without_empty_variables(Args::command());
+    let mut matches = match program.try_get_matches_from_mut(env::args_os()) {
+        Ok(matches) => matches,
+        Err(error) => mistakes::suggest_command(error, &program, &words).exit(),
+    };
+    let (command, options) = selected_command(&program, &matches);
+    if let Err(error) = mistakes::require_units(command, options, &words) {
+        error.exit();
+    }
+    if let Ok(Some(path)) = options.try_get_one::<PathBuf>(NODE_CONFIG) {
+        let settings = config::load_connection_settings(path).map_err(InvalidConfig::into_error)?;
+        let defaults = connection_defaults(settings, options);
+        let program = without_empty_variables(Args::command());
+        matches = with_defaults(program, &defaults).get_matches();
+    }
+    Ok(Args::from_arg_matches(&matches).unwrap_or_else(|error| error.exit()))
+}
+
+/// Makes `command` ignore environment variables that are set but empty. Compose files and CI systems often
+/// pass unset variables that way.
+fn without_empty_variables(command: Command) -> Command {
+    let is_empty = |arg: &Arg| arg.get_env().and_then(env::var_os).is_some_and(|value| value.is_empty());
+    command
+        .mut_args(|arg| if is_empty(&arg) { arg.env(None) } else { arg })
+        .mut_subcommands(without_empty_variables)
+}
+
+/// Returns the innermost subcommand, and the values of its options.
+fn selected_command<'a>(command: &'a Command, matches: &'a ArgMatches) -> (&'a Command, &'a ArgMatches) {
+    let Some((name, options)) = matches.subcommand() else { return (command, matches) };
+    let subcommand = command.find_subcommand(name).expect("clap has matched this name");
+    selected_command(subcommand, options)
+}
+
+fn connection_defaults(settings: Settings, options: &ArgMatches) -> Defaults {
+    let mut defaults = Defaults::new();
+    defaults.insert("url", OsStr::new(local_url(&settings.listen).leak()));
+    defaults.insert("cluster", OsStr::new(settings.cluster.leak()));
+    if let Some(path) = settings.key_file {
+        defaults.insert("key_file", path.into_os_string().leak());
+    }
+    // The file must not turn off TLS for another node, or for a cluster key that the user has selected.
+    if settings.insecure && !is_explicit("url", options) && !is_explicit("key_file", options) {
+        defaults.insert("insecure", OsStr::new("true"));
+    }
+    defaults
+}
+
+/// Returns `true` if the command has this option, and a flag or a variable has set it.
+fn is_explicit(id: &str, options: &ArgMatches) -> bool {
+    let has_value = options.ids().any(|present| present == id);
+    has_value && options.value_source(id) != Some(ValueSource::DefaultValue)
+}
+
+fn with_defaults(command: Command, defaults: &Defaults) -> Command {
+    let set_default = |option: Arg| match defaults.get(option.get_id().as_str()) {
+        Some(value) => option.default_value(*value),
+        None => option,
+    };
+    command.mut_args(set_default).mut_subcommands(|subcommand| with_defaults(subcommand, defaults))
+}
+
+/// Returns the URL at which a program on the same machine reaches a node with this listen address.
+fn local_url(listen: &str) -> String {
+    let Ok(mut address) = listen.parse::<SocketAddr>() else { return format!("http://{listen}") };
+    if address.ip().is_unspecified() {
+        let loopback =
+            if address.is_ipv4() { Ipv4Addr::LOCALHOST.into() } else { Ipv6Addr::LOCALHOST.into() };
+        address.set_ip(loopback);
+    }
+    format!("http://{address}")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::local_url;
+
+    #[test]
+    fn node_that_listens_on_all_addresses_is_reached_through_loopback() {
+        assert_eq!(local_url("0.0.0.0:1"), "http://127.0.0.1:1");
+        assert_eq!(local_url("[::]:1"), "http://[::1]:1");
+        assert_eq!(local_url("192.0.2.1:1"), "http://192.0.2.1:1");
+        assert_eq!(local_url("node.example:1"), "http://node.example:1");
+    }
+}
