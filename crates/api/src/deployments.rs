@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct DeployRequest {
-    /// The directory as a gzip-compressed tar file in Base64, or the hash of an uploaded manifest. A manifest needs 0.5.0.
+    /// The directory as a gzip-compressed tar file in Base64, or the hash of an uploaded manifest.
     pub archive: String,
     /// The service whose health decides.
     pub service: String,
@@ -53,29 +53,29 @@ pub struct DeployRequest {
     pub dry_run: bool,
     /// The `plan` of a dry run. The request fails if the key has changed since then.
     pub plan: Option<String>,
-    /// Whether a machine whose service is unhealthy can be a canary. Needs 0.5.0.
+    /// Whether a machine whose service is unhealthy can be a canary.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub repair: bool,
-    /// Whether to commit without canaries. Each machine still tests the bundle. Needs 0.5.0.
+    /// Whether to commit without canaries. Each machine still tests the bundle.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub no_canaries: bool,
-    /// Whether a change of a register that a template reads gets a trial. Needs 0.5.0.
+    /// Whether a change of a register that a template reads gets a trial.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub try_keys: bool,
     /// The number of failures, from 1, after which no further machine starts a trial. That many machines start first, and each
-    /// pass admits four more. Needs 0.5.0.
+    /// pass admits four more.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub max_failures: Option<u32>,
-    /// The paths of the files that only their owner may read. Needs 0.5.0.
+    /// The paths of the files that only their owner may read.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub private: Vec<String>,
-    /// The paths of the `.j2` files that are not templates. Needs 0.5.0.
+    /// The paths of the `.j2` files that are not templates.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub literal: Vec<String>,
-    /// In a dry run, the chunks of a manifest that need not have been uploaded. Needs 0.5.0.
+    /// In a dry run, the chunks of a manifest that need not have been uploaded.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub upload: Option<PlannedUpload>,
-    /// Whether that dry run succeeds although the chunks would fill the store of a member. Needs 0.5.0.
+    /// Whether that dry run succeeds although the chunks would fill the store of a member.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub ignore_capacity: bool,
 }
@@ -132,10 +132,10 @@ pub struct DiffRequest {
     pub archive: String,
     /// The old directory in the same form. Defaults to the key's bundle.
     pub base: Option<String>,
-    /// The paths of the files that only their owner may read. Needs 0.5.0.
+    /// The paths of the files that only their owner may read.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub private: Vec<String>,
-    /// The paths of the `.j2` files that are not templates. Needs 0.5.0.
+    /// The paths of the `.j2` files that are not templates.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub literal: Vec<String>,
 }

@@ -55,7 +55,7 @@ pub struct StatusExtension {
     /// How far the node's clock is ahead of the median of the peers that it has dialled, in milliseconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub clock_ahead_ms: Option<i64>,
-    /// The outbound-only nodes that are connected to this node, except those that run version 0.3.0.
+    /// The outbound-only nodes that are connected to this node.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub outbound_peers: Vec<OutboundPeerView>,
     /// Whether the current or the latest commit to the data directory has taken more than 5 s. Absent if false.

@@ -65,7 +65,7 @@ pub struct HeldNode {
     pub entries: u64,
     /// The number of active members on its side at that time, including itself.
     pub members: u64,
-    /// Whether it has a data directory. False if it runs 0.5.0, which does not report that.
+    /// Whether it has a data directory. False if it does not report that.
     #[serde(default)]
     pub has_disk: bool,
     /// Whether an operator on its side has declared the restore a mistake.

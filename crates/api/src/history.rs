@@ -147,11 +147,11 @@ pub struct PurgeView {
     pub key: String,
     /// Number of versions that the responding node has removed.
     pub purged: u64,
-    /// Number of chunks of large bundles that it has deleted. Null before version 0.6.0.
+    /// Number of chunks of large bundles that it has deleted.
     pub chunks: Option<u64>,
     /// Whether the key has a current value, which a purge does not remove.
     pub has_value: bool,
-    /// Whether the key has a running rollout, whose value a purge does not remove. Null before version 0.4.0.
+    /// Whether the key has a running rollout, whose value a purge does not remove.
     pub has_staged_value: Option<bool>,
 }
 
@@ -164,12 +164,11 @@ pub struct PrefixPurgeView {
     pub prefix: String,
     /// Number of versions that the responding node has removed.
     pub purged: u64,
-    /// Number of chunks of large bundles that it has deleted. Null before version 0.6.0.
+    /// Number of chunks of large bundles that it has deleted.
     pub chunks: Option<u64>,
     /// Number of keys under the prefix that have a current value, which a purge does not remove.
     pub values: u64,
-    /// The keys under the prefix that have a running rollout, whose value a purge does not remove. Null before version
-    /// 0.4.0.
+    /// The keys under the prefix that have a running rollout, whose value a purge does not remove.
     pub staged_keys: Option<Vec<String>>,
 }
 
@@ -220,7 +219,7 @@ pub struct RollbackView {
     pub changes: Vec<RollbackChange>,
     /// The keys that a rollback cannot restore and leaves unchanged, sorted by key.
     pub skipped: Vec<SkippedKey>,
-    /// The rollouts that the rollback aborts. Absent if the node runs a release before 0.4.0, which aborts none.
+    /// The rollouts that the rollback aborts.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub aborted: Option<AbortedRollouts>,
 }

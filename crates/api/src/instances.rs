@@ -19,7 +19,7 @@ pub struct InstanceView {
     /// The member that publishes the instance.
     #[cfg_attr(feature = "openapi", schema(value_type = String))]
     pub node: NodeId,
-    /// Identifies the instance on its member. Releases before 0.2.0 omit it; it then equals `name`.
+    /// Identifies the instance on its member. If it is absent, it equals `name`.
     #[serde(default)]
     pub id: String,
     /// Name of the service.

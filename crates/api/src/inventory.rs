@@ -153,7 +153,7 @@ pub struct MachineView {
     /// Phrases that describe conditions which do not prevent a confirmation. Absent if there are none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<String>,
-    /// The health of the service. Absent if the machine has no instance of it, and before 0.6.0.
+    /// The health of the service. Absent if the machine has no instance of it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub health: Option<MachineHealth>,
 }

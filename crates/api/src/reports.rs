@@ -83,7 +83,7 @@ pub struct MachineReport {
     pub has_fallback: bool,
     /// Whether the node must wait, for up to two seconds, until another node acknowledges this report.
     pub needs_ack: bool,
-    /// Whether the consumer knows the options and the bundle format that 0.5.0 added.
+    /// Whether the consumer knows the extended deployment options and bundle format.
     #[serde(default)]
     pub knows_options: bool,
     /// The latest version that the machine has rejected, or that has broken its service. The node remembers it until the
@@ -189,7 +189,7 @@ pub struct Evidence {
     pub failed_since_us: Option<u64>,
     /// Whether the node is in contact with another node, or the cluster has no other.
     pub is_connected: bool,
-    /// The node's response to `trial`. Null if the request has none, or if the node runs 0.4.0.
+    /// The node's response to `trial`. Null if the request has none, or if the node does not support it.
     #[serde(default)]
     pub trial: Option<TrialEvidence>,
     /// With `needs_ack`, whether another node has acknowledged the report, or the cluster has no other.

@@ -91,7 +91,7 @@ pub struct RolloutStart {
     pub plan: String,
     /// The participants that would prevent the start.
     pub obstacles: Vec<Obstacle>,
-    /// The nodes that the rollout does not fully protect. Absent if the responding node runs 0.3.0.
+    /// The nodes that the rollout does not fully protect.
     pub warnings: Option<Vec<RolloutWarning>>,
 }
 
@@ -150,7 +150,7 @@ pub struct AbortedRollouts {
 pub struct RevokedRollouts {
     /// The rollouts that the token had started.
     pub aborted: AbortedRollouts,
-    /// The running rollouts that have no token ID, because a node of 0.3.0 started them. They continue.
+    /// The running rollouts whose node has recorded no token ID. They continue.
     pub unattributed: Vec<RolloutView>,
 }
 

@@ -6,16 +6,19 @@ use std::collections::BTreeMap;
 const INTRODUCTION: &str = "\
 # HTTP API reference
 
-This page is generated from the OpenAPI document that every node serves at `GET /api/v1/openapi.json`. For examples, see
+This page is generated from the OpenAPI document that every node serves at `GET /api/v1/openapi.json`. For whole programs, see
 [Using Rumormill from a program](clients.md). For authentication, see [Tokens and roles](../operate/security.md#tokens-and-roles).
 The node's port also serves [`/healthz` and `/readyz`](../operating.md#readiness), [`/metrics`](../operating.md#metrics) and the
 [WebSocket endpoints](../internals/protocol.md#endpoints).
+
+The main routes, such as [setting a key](#put-apiv1keyskey), have an example with the response of a real node named `a`. Your times and
+version IDs will differ. If the node has a cluster key, add `-H \"Authorization: Bearer $TOKEN\"` to each command.
 ";
 
 const RESPONSE_COLUMNS: [&str; 3] = ["Status", "Body", "Meaning"];
 
-/// Returns the page as Markdown.
-pub(crate) fn page(document: &Value) -> String {
+/// Returns the page as Markdown. `examples` contains the Markdown to append to each route.
+pub(crate) fn page(document: &Value, mut examples: BTreeMap<String, String>) -> String {
     let mut operations = Vec::new();
     for (path, methods) in entries(&document["paths"]) {
         for (method, operation) in entries(methods) {
@@ -51,7 +54,9 @@ pub(crate) fn page(document: &Value) -> String {
             page += &paragraph(&format!("Request body: {}", body(request)));
         }
         page += &table(RESPONSE_COLUMNS, responses(operation).filter(|row| !common.contains(row)));
+        page += &examples.remove(route).unwrap_or_default();
     }
+    assert!(examples.is_empty(), "these examples have no route: {examples:?}");
     page += "\n## Schemas\n";
     for (name, schema) in entries(&document["components"]["schemas"]) {
         page += &format!("\n### {name}\n{}", definition(schema));

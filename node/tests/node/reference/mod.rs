@@ -5,6 +5,7 @@
 //! ```
 
 mod cli;
+mod examples;
 mod http;
 
 use rumormill_node::Node;
@@ -22,12 +23,15 @@ fn cli_reference_matches_help_output() {
 
 #[tokio::test]
 async fn http_reference_matches_openapi_document() {
-    let node =
-        Node::builder().name("reference").listen("127.0.0.1:0").start().await.expect("the node starts");
+    let node = Node::builder().name("a").listen("127.0.0.1:0").start().await.expect("the node starts");
     let client = Client::new(&format!("http://{}", node.local_addr())).expect("the URL is valid");
     let document = client.get("openapi.json").await.expect("the node serves its OpenAPI document");
+    node.ready().await.expect("the node runs");
+    let address = node.local_addr().to_string();
+    let recording = tokio::task::spawn_blocking(move || examples::record(&address));
+    let examples = recording.await.expect("all examples succeed");
     node.shutdown().await;
-    check("reference/http-api.md", &http::page(&document));
+    check("reference/http-api.md", &http::page(&document, examples));
 }
 
 /// Compares `docs/{name}` with `content`, after overwriting the file if `UPDATE_DOCS` is set.
