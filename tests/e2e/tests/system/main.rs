@@ -13,6 +13,7 @@ mod machines;
 mod names;
 mod nat;
 mod network;
+mod operating;
 mod output;
 mod processes;
 mod proxies;
@@ -165,6 +166,7 @@ fn main() -> ExitCode {
         EXAMPLES: examples::services_are_registered_checked_and_resolved,
         EXAMPLES: examples::key_tokens_and_certificate_protect_a_node,
         EXAMPLES: examples::backup_restores_the_keys,
+        EXAMPLES: operating::three_machines_form_a_named_cluster,
         NOTHING: output::comparison_ignores_only_what_varies,
         EXAMPLES: tutorial::readme_and_tutorial_print_the_documented_output,
         EXAMPLES: tutorial::gossip_on_real_nodes_prints_the_documented_output,
