@@ -75,10 +75,13 @@ impl Seeds {
         }
     }
 
-    /// Ends the backoff no later than `at`.
+    /// Ends the backoff of the latest failure no later than `at`. A backoff that is cut short does not double the next one.
     pub(crate) fn limit_backoff(&mut self, address: &Address, at: Instant) {
-        if let Some(seed) = self.find_mut(address) {
-            seed.retry_at = seed.retry_at.min(at);
+        if let Some(seed) = self.find_mut(address)
+            && at < seed.retry_at
+        {
+            seed.retry_at = at;
+            seed.failures = seed.failures.saturating_sub(1);
         }
     }
 
@@ -176,6 +179,21 @@ impl Seeds {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn attempts_without_a_backoff_do_not_delay_later_ones() {
+        let mut seeds = Seeds::default();
+        let mut rng = Rng::new(1);
+        let tuning = Tuning { jitter_percent: 0, ..Tuning::default() };
+        let address = Address::new("ws://a:1/").expect("valid");
+        seeds.add(address.clone());
+        for _ in 0..10 {
+            seeds.on_dial_failed(&address, &tuning, &mut rng, Instant::ZERO);
+            seeds.limit_backoff(&address, Instant::ZERO);
+        }
+        seeds.on_dial_failed(&address, &tuning, &mut rng, Instant::ZERO);
+        assert_eq!(seeds.due_for_dial(Instant::ZERO + Duration::from_secs(2)).count(), 1);
+    }
 
     #[test]
     fn seed_backoff_grows_until_a_node_responds() {
