@@ -45,7 +45,7 @@ pub(crate) struct Options {
 /// A table on the page.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 enum Section {
-    /// Throughput and latency, compared with etcd and Consul
+    /// Throughput and latency, compared with NATS, etcd and Consul
     Servers,
     /// Propagation to all nodes, and the cost of an idle node
     Spread,

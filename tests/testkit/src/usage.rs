@@ -1,4 +1,4 @@
-//! Reads the memory use, the CPU time and the children of a process from Linux's `/proc`.
+//! Reads the memory use, the CPU time, the disk writes and the children of a process from Linux's `/proc`.
 
 use anyhow::{Context, Result};
 use rustix::io::Errno;
@@ -29,6 +29,13 @@ pub fn memory_bytes(pid: u32, field: &str) -> Result<u64> {
 /// to ticks, and the exact times of its threads omit those that have exited.
 pub fn cpu_time(pid: u32) -> Result<Duration> {
     Ok(rounded_process_time(pid)?.max(live_thread_time(pid)?))
+}
+
+/// Returns the number of bytes that a process has caused to be written to disk. It excludes writes to sockets.
+pub fn disk_bytes_written(pid: u32) -> Result<u64> {
+    let counters = fs::read_to_string(format!("/proc/{pid}/io"))?;
+    let bytes = counters.lines().find_map(|line| line.strip_prefix("write_bytes: "));
+    Ok(bytes.context("the process has no count of written bytes")?.parse()?)
 }
 
 /// Returns the processes whose parent is `pid`.

@@ -8,7 +8,7 @@ use anyhow::{Context, Result};
 /// The label of each row that gets a panel, and its better direction.
 const PANELS: [(&str, &str); 4] = [
     ("Writes per second", "higher"),
-    ("Local reads per second", "higher"),
+    ("Reads per second", "higher"),
     ("Write latency under load, p99", "lower"),
     ("Resident memory, idle", "lower"),
 ];
@@ -35,7 +35,7 @@ pub(super) fn render(table: &Table) -> Result<String> {
         format!(
             r#"<svg xmlns="http://www.w3.org/2000/svg" width="{WIDTH}" height="{height}" viewBox="0 0 {WIDTH} {height}">"#
         ),
-        "<title>Rumormill compared with etcd and Consul</title>".to_owned(),
+        "<title>Rumormill compared with NATS, etcd and Consul</title>".to_owned(),
         STYLE.to_owned(),
         r#"<rect class="background" width="100%" height="100%" rx="6"/>"#.to_owned(),
     ];
@@ -62,7 +62,8 @@ fn draw_bars(systems: &[String], cells: &[String]) -> Result<Vec<String>> {
         let baseline = top + 12;
         let width = BAR_WIDTH_MAX * values[index] / largest;
         let class = if system.starts_with("Rumormill") { "rumormill" } else { "other" };
-        let figure = escape(&group_digits(&cells[index]));
+        let median = cells[index].split(" (").next().unwrap_or_default();
+        let figure = escape(&group_digits(median));
         lines.push(format!(r#"<text x="{MARGIN}" y="{baseline}">{}</text>"#, escape(system)));
         lines.push(format!(
             r#"<rect class="{class}" x="{BAR_LEFT}" y="{top}" width="{width:.0}" height="15" rx="2"/>"#

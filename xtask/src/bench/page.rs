@@ -34,10 +34,14 @@ pub(super) fn format_table(table: &Table) -> String {
     lines.concat()
 }
 
-/// Adds thousands separators to the number at the start of a cell.
+/// Adds thousands separators to the number at the start of a cell, and to those of a range such as `(900–1200)`.
 pub(super) fn group_digits(cell: &str) -> String {
-    let mut grouped = cell.to_owned();
-    let mut position = cell.bytes().take_while(u8::is_ascii_digit).count();
+    cell.split_inclusive(['(', '–']).map(group_leading_digits).collect()
+}
+
+fn group_leading_digits(text: &str) -> String {
+    let mut grouped = text.to_owned();
+    let mut position = text.bytes().take_while(u8::is_ascii_digit).count();
     while position > 3 {
         position -= 3;
         grouped.insert(position, ',');
@@ -62,7 +66,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_the_leading_integer_is_grouped() {
+    fn only_the_leading_integer_and_its_range_are_grouped() {
+        assert_eq!(group_digits("1100 ms (1000–1200)"), "1,100 ms (1,000–1,200)");
         assert_eq!(group_digits("1000000"), "1,000,000");
         assert_eq!(group_digits("1367.0125 µs"), "1,367.0125 µs");
         assert_eq!(group_digits("905 ns"), "905 ns");

@@ -14,7 +14,7 @@ use tokio::time::timeout;
 pub(crate) type Request = hyper::Request<Full<Bytes>>;
 
 /// Time after which a request fails.
-const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
+pub(crate) const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A persistent connection.
 pub(crate) struct Connection(SendRequest<Full<Bytes>>);

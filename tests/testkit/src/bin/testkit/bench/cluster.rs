@@ -1,22 +1,20 @@
-//! Starts the processes of each system, and builds the requests of its HTTP API.
+//! Starts the processes of each system, and sends requests in its own protocol.
 
-use crate::connection::{Connection, Request};
+use super::etcd::EtcdClient;
+use super::nats::NatsClient;
+use crate::connection::{Connection, REQUEST_TIMEOUT, Request};
 use anyhow::{Context, Result, bail};
-use data_encoding::BASE64;
 use rumormill_testkit::{Process, consecutive_ports, loopback, stdout_of, usage};
 use serde_json::json;
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
-use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 use tokio::time::{sleep, timeout};
 
 const HOST: &str = "127.0.0.1";
-
-/// The value of every write. It has 32 bytes.
-const VALUE: &str = "0123456789abcdef0123456789abcdef";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum System {
@@ -24,8 +22,11 @@ pub(crate) enum System {
     Plain,
     /// Rumormill with default writes and `--history-bytes-max 0`.
     WithoutHistory,
-    /// Rumormill with `?durable=true&acks=1`.
+    /// Rumormill with `?acks=1`.
     Acknowledged,
+    /// Rumormill with `?durable=true&acks=1`.
+    Durable,
+    Nats,
     Etcd,
     Consul,
 }
@@ -41,11 +42,20 @@ impl System {
         Ok(match self {
             Self::Plain => "Rumormill".to_owned(),
             Self::WithoutHistory => "Rumormill without history".to_owned(),
-            Self::Acknowledged => "Rumormill, `durable=true&acks=1`".to_owned(),
+            Self::Acknowledged => "Rumormill, `acks=1`".to_owned(),
+            Self::Durable => "Rumormill, `durable=true&acks=1`".to_owned(),
+            Self::Nats => format!("NATS KV {}", version("--version")?),
             Self::Etcd => format!("etcd {}", version("--version")?),
             Self::Consul => format!("Consul {}", version("version")?),
         })
     }
+}
+
+/// A connection to one node.
+pub(crate) enum Client {
+    Http(Connection),
+    Etcd(EtcdClient),
+    Nats(NatsClient),
 }
 
 /// The ports of one node.
@@ -94,7 +104,7 @@ impl Cluster {
             settings: BTreeMap::new(),
             nodes: Default::default(),
         };
-        if matches!(system, System::Plain | System::WithoutHistory | System::Acknowledged) {
+        if matches!(system, System::Plain | System::WithoutHistory | System::Acknowledged | System::Durable) {
             stdout_of(cluster.command().arg("keygen"))?;
             let token = stdout_of(cluster.command().args(["token", "--role", "write"]))?;
             cluster.authorization = Some(format!("Bearer {}", token.trim()));
@@ -119,6 +129,10 @@ impl Cluster {
         let mut cluster = Self::new(system, program, true)?;
         for node in 0..3 {
             cluster.start(node)?;
+        }
+        if system == System::Nats {
+            let create_bucket = async || NatsClient::open(cluster.port(0)).await?.create_bucket().await;
+            cluster.retry(0, create_bucket).await?;
         }
         for node in 0..3 {
             cluster.first_write(node).await?;
@@ -157,7 +171,7 @@ impl Cluster {
         let mut command = self.command();
         command.envs(self.settings.clone());
         match self.system {
-            System::Plain | System::WithoutHistory | System::Acknowledged => {
+            System::Plain | System::WithoutHistory | System::Acknowledged | System::Durable => {
                 command.args(["run", "--name", &name, "--listen", &format!("{HOST}:{}", ports.client)]);
                 if self.system == System::WithoutHistory {
                     command.args(["--history-bytes-max", "0"]);
@@ -168,6 +182,13 @@ impl Cluster {
                 if node > 0 {
                     command.args(["--join", &url(first.client)]);
                 }
+            }
+            System::Nats => {
+                let route = |ports: &Ports| format!("nats://{HOST}:{}", ports.raft);
+                let routes: Vec<_> = self.ports.iter().map(route).collect();
+                command.args(["--name", &name, "--addr", HOST, "--port", &ports.client.to_string()]);
+                command.args(["--jetstream", "--store_dir", &name, "--cluster_name", "bench"]);
+                command.args(["--cluster", &route(&ports), "--routes", &routes.join(",")]);
             }
             System::Etcd => {
                 let peers: Vec<_> = (0..3).map(|at| format!("n{at}={}", url(self.ports[at].raft))).collect();
@@ -214,70 +235,100 @@ impl Cluster {
         request.header("content-type", "application/json").body(body.into()).expect("a valid request")
     }
 
+    /// Returns a write for Rumormill or Consul.
     pub(crate) fn write(&self, number: u64) -> Request {
         let key = key(number);
-        let rumormill = |query| {
-            self.request("PUT", &format!("/api/v1/keys/{key}{query}"), format!(r#"{{"value":"{VALUE}"}}"#))
+        let value = new_value();
+        let query = match self.system {
+            System::Consul => return self.request("PUT", &format!("/v1/kv/{key}"), value),
+            System::Acknowledged => "?acks=1",
+            System::Durable => "?durable=true&acks=1",
+            _ => "",
         };
-        match self.system {
-            System::Plain | System::WithoutHistory => rumormill(""),
-            System::Acknowledged => rumormill("?durable=true&acks=1"),
-            System::Etcd => {
-                let key = BASE64.encode(key.as_bytes());
-                let value = BASE64.encode(VALUE.as_bytes());
-                self.request("POST", "/v3/kv/put", format!(r#"{{"key":"{key}","value":"{value}"}}"#))
-            }
-            System::Consul => self.request("PUT", &format!("/v1/kv/{key}"), VALUE.to_owned()),
-        }
+        self.request("PUT", &format!("/api/v1/keys/{key}{query}"), format!(r#"{{"value":"{value}"}}"#))
     }
 
-    /// Returns a read that the node answers from its own replica.
+    /// Returns a read that Rumormill or Consul answers from the node's own replica.
     pub(crate) fn read(&self, number: u64) -> Request {
         let key = key(number);
         match self.system {
-            System::Plain | System::WithoutHistory | System::Acknowledged => {
-                self.request("GET", &format!("/api/v1/keys/{key}"), String::new())
-            }
-            System::Etcd => {
-                let key = BASE64.encode(key.as_bytes());
-                self.request("POST", "/v3/kv/range", format!(r#"{{"key":"{key}","serializable":true}}"#))
-            }
             System::Consul => self.request("GET", &format!("/v1/kv/{key}?stale"), String::new()),
+            _ => self.request("GET", &format!("/api/v1/keys/{key}"), String::new()),
         }
     }
 
+    /// Returns a request for Rumormill's status.
     pub(crate) fn status(&self) -> Request {
-        match self.system {
-            System::Plain | System::WithoutHistory | System::Acknowledged => {
-                self.request("GET", "/api/v1/status", String::new())
-            }
-            System::Etcd => self.request("POST", "/v3/maintenance/status", "{}".to_owned()),
-            System::Consul => self.request("GET", "/v1/status/leader", String::new()),
+        self.request("GET", "/api/v1/status", String::new())
+    }
+
+    pub(crate) async fn connect(&self, node: usize) -> Result<Client> {
+        let port = self.port(node);
+        Ok(match self.system {
+            System::Etcd => Client::Etcd(EtcdClient::open(port).await?),
+            System::Nats => Client::Nats(NatsClient::open(port).await?),
+            _ => Client::Http(Connection::open(port).await?),
+        })
+    }
+
+    /// Writes a new value to the key with this number.
+    pub(crate) async fn put(&self, client: &mut Client, number: u64) -> Result<()> {
+        match client {
+            Client::Http(connection) => connection.send(self.write(number)).await.map(drop),
+            Client::Etcd(etcd) => timeout(REQUEST_TIMEOUT, etcd.put(&key(number), &new_value())).await?,
+            Client::Nats(nats) => timeout(REQUEST_TIMEOUT, nats.put(&key(number), &new_value())).await?,
+        }
+    }
+
+    /// Reads the key with this number. Fails if the key is missing.
+    pub(crate) async fn get(&self, client: &mut Client, number: u64) -> Result<()> {
+        match client {
+            Client::Http(connection) => connection.send(self.read(number)).await.map(drop),
+            Client::Etcd(etcd) => timeout(REQUEST_TIMEOUT, etcd.get(&key(number))).await?,
+            Client::Nats(nats) => timeout(REQUEST_TIMEOUT, nats.get(&key(number))).await?,
         }
     }
 
     /// Returns the Raft leader, or the first node if the system has no leader.
     pub(crate) async fn leader(&self) -> Result<usize> {
-        for (node, ports) in self.ports.iter().enumerate() {
-            let status = Connection::open(ports.client).await?.json(self.status()).await?;
-            let is_leader = match self.system {
-                System::Plain | System::WithoutHistory | System::Acknowledged => true,
-                System::Etcd => status["leader"] == status["header"]["member_id"],
-                System::Consul => status == format!("{HOST}:{}", ports.raft),
-            };
-            if is_leader {
+        for node in 0..self.ports.len() {
+            if timeout(REQUEST_TIMEOUT, self.is_leader(node)).await?? {
                 return Ok(node);
             }
         }
         bail!("the cluster has no leader")
     }
 
+    async fn is_leader(&self, node: usize) -> Result<bool> {
+        let ports = self.ports[node];
+        let fetch = async |request| Connection::open(ports.client).await?.json(request).await;
+        Ok(match self.system {
+            System::Plain | System::WithoutHistory | System::Acknowledged | System::Durable => true,
+            System::Nats => NatsClient::open(ports.client).await?.leader().await? == format!("n{node}"),
+            System::Etcd => {
+                let status = fetch(self.request("POST", "/v3/maintenance/status", "{}".to_owned())).await?;
+                status["leader"] == status["header"]["member_id"]
+            }
+            System::Consul => {
+                let leader = fetch(self.request("GET", "/v1/status/leader", String::new())).await?;
+                leader == format!("{HOST}:{}", ports.raft)
+            }
+        })
+    }
+
     /// Retries a write on `node` until it succeeds, and returns the time that this took.
     pub(crate) async fn first_write(&self, node: usize) -> Result<Duration> {
+        let write = async || {
+            let mut client = self.connect(node).await?;
+            self.put(&mut client, 0).await
+        };
+        self.retry(node, write).await
+    }
+
+    async fn retry(&self, node: usize, attempt: impl AsyncFn() -> Result<()>) -> Result<Duration> {
         let started = Instant::now();
         while started.elapsed() < Duration::from_secs(60) {
-            let attempt = async { Connection::open(self.port(node)).await?.send(self.write(0)).await };
-            if let Ok(Ok(_)) = timeout(Duration::from_millis(500), attempt).await {
+            if let Ok(Ok(())) = timeout(Duration::from_millis(500), attempt()).await {
                 return Ok(started.elapsed());
             }
             sleep(Duration::from_millis(10)).await;
@@ -309,4 +360,10 @@ impl Drop for Cluster {
 /// Returns a key of 16 bytes.
 pub(crate) fn key(number: u64) -> String {
     format!("key/{number:012}")
+}
+
+/// Returns a value of 32 bytes that differs from all earlier ones.
+fn new_value() -> String {
+    static CREATED: AtomicU64 = AtomicU64::new(0);
+    format!("{:032}", CREATED.fetch_add(1, Ordering::Relaxed))
 }

@@ -1,8 +1,9 @@
-//! A closed-loop HTTP load generator: each connection sends its next request when it has the last response.
+//! A closed-loop load generator: each connection sends its next request when it has the last response.
 
 use crate::connection::{Connection, Request};
 use anyhow::Result;
 use std::cell::Cell;
+use std::hash::{DefaultHasher, Hasher};
 use std::time::{Duration, Instant};
 
 /// Number of concurrent connections in a throughput measurement.
@@ -32,24 +33,41 @@ impl Load {
         limit: Limit,
         request: impl Fn(u64) -> Request,
     ) -> Result<Self> {
+        let open = async || Connection::open(port).await;
+        let send =
+            async |connection: &mut Connection, number| connection.send(request(number)).await.map(drop);
+        Self::run_with(connections, limit, open, send).await
+    }
+
+    /// Like [`run`](Self::run), for any protocol.
+    pub(crate) async fn run_with<C>(
+        connections: usize,
+        limit: Limit,
+        open: impl AsyncFn() -> Result<C>,
+        send: impl AsyncFn(&mut C, u64) -> Result<()>,
+    ) -> Result<Self> {
         let started = Instant::now();
         let next = Cell::new(0);
         let client = async || {
-            let mut connection = Connection::open(port).await?;
+            let mut connection = open().await?;
             let mut latencies = Vec::new();
             while match limit {
                 Limit::Time(span) => started.elapsed() < span,
                 Limit::Requests(count) => next.get() < count,
             } {
-                let request = request(next.replace(next.get() + 1));
+                let number = next.replace(next.get() + 1);
                 let sent = Instant::now();
-                connection.send(request).await?;
+                send(&mut connection, number).await?;
                 latencies.push(sent.elapsed().as_secs_f64() * 1e3);
             }
             anyhow::Ok(latencies)
         };
         let latencies = futures_util::future::try_join_all((0..connections).map(|_| client())).await?;
         Ok(Self { latencies_ms: latencies.concat(), elapsed: started.elapsed() })
+    }
+
+    pub(crate) fn request_count(&self) -> usize {
+        self.latencies_ms.len()
     }
 
     pub(crate) fn per_second(&self) -> f64 {
@@ -59,6 +77,13 @@ impl Load {
     pub(crate) fn latency_ms(&self, share: f64) -> f64 {
         quantile(self.latencies_ms.clone(), share)
     }
+}
+
+/// Returns the number of the key for a request. The order is random, because ascending keys would favour a B-tree.
+pub(crate) fn random_key_number(request_number: u64) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    hasher.write_u64(request_number);
+    hasher.finish() % KEYS
 }
 
 /// Returns the value below which `share` of the values are.

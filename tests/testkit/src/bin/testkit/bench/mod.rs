@@ -16,7 +16,9 @@ mod store;
 mod sync;
 // Helpers
 mod cluster;
+mod etcd;
 mod load;
+mod nats;
 mod reader;
 mod table;
 
@@ -37,7 +39,7 @@ pub(crate) struct Options {
 
 #[derive(clap::Subcommand)]
 enum Benchmark {
-    /// Throughput and latency of three nodes, compared with etcd and Consul from PATH
+    /// Throughput and latency of three nodes, compared with NATS, etcd and Consul from PATH
     Servers,
     /// Memory and sync time of a large store
     Store,

@@ -4,7 +4,7 @@
 //! throughput of two identical ones differs by several percent for as long as they run.
 
 use super::cluster::{Cluster, System};
-use super::load::{CONNECTIONS, KEYS, Limit, Load};
+use super::load::{CONNECTIONS, KEYS, Limit, Load, random_key_number};
 use super::store::LargeStore;
 use super::table::Table;
 use crate::connection::Request;
@@ -59,7 +59,7 @@ pub(crate) async fn read_rates(program: &Path, other: &Path, quick: bool) -> Res
 pub(crate) async fn write_rates(program: &Path, other: &Path, quick: bool) -> Result<Table> {
     let rounds = if quick { 1 } else { 3 };
     let mut table = Table::new(&["Writes per second", "The other binary", "This binary"]);
-    for system in [System::Plain, System::Acknowledged] {
+    for system in [System::Plain, System::Acknowledged, System::Durable] {
         let mut rates = Vec::new();
         for _ in 0..rounds {
             let clusters =
@@ -91,9 +91,10 @@ async fn alternate(
     for _ in 0..turns {
         for (cluster, rate) in clusters.iter().zip(&mut rates) {
             let limit = Limit::Time(TURN_TIME);
-            let load =
-                Load::run(cluster.port(0), CONNECTIONS, limit, |number| request(cluster, number % KEYS))
-                    .await?;
+            let load = Load::run(cluster.port(0), CONNECTIONS, limit, |number| {
+                request(cluster, random_key_number(number))
+            })
+            .await?;
             *rate += load.per_second() / f64::from(turns);
             // Let the nodes finish their disk writes.
             sleep(Duration::from_millis(300)).await;
