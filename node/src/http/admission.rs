@@ -2,7 +2,7 @@
 
 use super::authorization::Permissions;
 use super::quota::{Permit, Quota};
-use crate::trust::{Credential, Invalidated, invalidated};
+use crate::trust::{Credential, Invalidated, LatestToken, invalidated};
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use tokio::sync::{Notify, watch};
@@ -40,6 +40,7 @@ struct ConnectionSlot {
     watch_permit: OnceLock<Permit>,
     /// The credential of the latest admitted request.
     credential: watch::Sender<Option<Credential>>,
+    latest_token: LatestToken,
 }
 
 impl ConnectionPools {
@@ -70,6 +71,7 @@ impl ConnectionPools {
             permits: OnceLock::new(),
             watch_permit: OnceLock::new(),
             credential: watch::Sender::new(None),
+            latest_token: LatestToken::default(),
         }))
     }
 
@@ -97,11 +99,21 @@ impl ConnectionPools {
 }
 
 impl Admission {
+    pub(super) fn latest_token(&self) -> &LatestToken {
+        &self.0.latest_token
+    }
+
+    /// Checks the credential of the latest admitted request.
+    pub(super) fn check_credential(&self) -> Result<(), Invalidated> {
+        self.0.credential.borrow().as_ref().map_or(Ok(()), Credential::check)
+    }
+
     /// Ties the connection to a credential. It replaces the previous one, because a proxy can send the requests of
     /// several clients over one connection.
     fn bind_credential(&self, credential: Option<&Credential>) {
         let Some(credential) = credential else { return };
-        let is_bound = self.0.credential.borrow().as_ref().is_some_and(|bound| bound.is_same(credential));
+        let is_bound =
+            self.0.credential.borrow().as_ref().is_some_and(|bound| bound.can_stand_for(credential));
         if !is_bound {
             self.0.credential.send_replace(Some(credential.clone()));
         }

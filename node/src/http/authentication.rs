@@ -6,6 +6,7 @@
 //! the access rules for a cluster without a key.
 
 use super::access::{AccessRules, ClientKind};
+use super::admission::Admission;
 use super::authorization::Permissions;
 use super::codes::{CODE_PREFIX, LoginCodes};
 use super::problem::Failure;
@@ -17,7 +18,9 @@ use crate::net::address::{GOSSIP_PATH, OBSERVE_PATH};
 use crate::read::ReadInterrupted;
 use crate::trust::tls::{ChannelBinding, FIRST_BYTE};
 use crate::trust::turns::HandshakeTurns;
-use crate::trust::{BadToken, Claims, Invalidated, KEY, KeyProofs, ROLE, Stream, TOKEN_PREFIX, badge, file};
+use crate::trust::{
+    BadToken, Claims, Invalidated, KEY, KeyProofs, LatestToken, ROLE, Stream, TOKEN_PREFIX, badge, file,
+};
 use axum::http::request::Parts;
 use axum::http::{Extensions, HeaderValue, header};
 use rumormill_api::Protection;
@@ -221,8 +224,10 @@ impl Authenticator {
         };
         let is_new = fresh.is_some();
         let token = fresh.unwrap_or_else(|| presented.to_owned());
+        let without_connection = LatestToken::default();
+        let latest = request.extensions.get().map_or(&without_connection, Admission::latest_token);
         let (Claims { role, name, scope, staged_service, can_roll_back }, credential) =
-            proofs.verify_token(&token, node, SystemTime::now).map_err(Refusal::Token)?;
+            proofs.verify_token(&token, node, latest, SystemTime::now).map_err(Refusal::Token)?;
         Ok(Permissions {
             role: Some(role),
             token_name: name,

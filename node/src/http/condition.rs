@@ -5,11 +5,12 @@
 
 use super::problem::{Failure, problem};
 use crate::write::Condition;
+use axum::body::Body;
 use axum::extract::FromRequestParts;
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
-use rumormill_agent::convert::Entry;
+use rumormill_agent::convert::{Entry, ExtendedEntry};
 use utoipa::IntoParams;
 use utoipa::openapi::Required;
 use utoipa::openapi::path::{Parameter, ParameterBuilder, ParameterIn};
@@ -79,7 +80,8 @@ pub(crate) struct ReadPreconditions {
 impl ReadPreconditions {
     /// Evaluates the preconditions against `entry`, and returns `whole`, 304 or 412 (RFC 9110, section
     /// 13.2.2).
-    pub(crate) fn evaluate(self, entry: &Entry, whole: impl IntoResponse) -> Result<Response, Failure> {
+    pub(crate) fn evaluate(self, extended: &ExtendedEntry) -> Result<Response, Failure> {
+        let entry = &extended.base;
         if let Some(EntityTags::These(tags)) = self.if_match
             && !strong_etag_versions(tags)?.contains(&entry.version)
         {
@@ -95,7 +97,7 @@ impl ReadPreconditions {
             EntityTags::Any => true,
             EntityTags::These(tags) => tags.iter().any(|tag| tag.version == entry.version),
         });
-        Ok(if is_known { with_etag(entry, StatusCode::NOT_MODIFIED) } else { with_etag(entry, whole) })
+        Ok(if is_known { with_etag(entry, StatusCode::NOT_MODIFIED) } else { entry_response(extended) })
     }
 }
 
@@ -119,11 +121,25 @@ impl IntoParams for ReadPreconditions {
 }
 
 /// Adds the entry's version to a response as its `ETag`.
-pub(crate) fn with_etag(entry: &Entry, answer: impl IntoResponse) -> Response {
+fn with_etag(entry: &Entry, answer: impl IntoResponse) -> Response {
     let mut response = answer.into_response();
-    let tag = HeaderValue::try_from(format!("\"{}\"", entry.version));
+    let tag = HeaderValue::try_from(["\"", &entry.version, "\""].concat());
     response.headers_mut().insert(header::ETAG, tag.expect("a version is hexadecimal digits"));
     response
+}
+
+/// Responds with an entry and its version. This is the most frequent response, so its buffers are allocated only once.
+pub(crate) fn entry_response(entry: &ExtendedEntry) -> Response {
+    /// This includes the headers that the middleware adds.
+    const HEADERS_MAX: usize = 12;
+    /// The usual size of the fields other than the key and the value.
+    const METADATA_BYTES: usize = 192;
+    let mut json = Vec::with_capacity(entry.base.key.len() + entry.base.value.0.get().len() + METADATA_BYTES);
+    serde_json::to_writer(&mut json, entry).expect("an entry always encodes");
+    let mut response = Response::new(Body::from(json));
+    response.headers_mut().reserve(HEADERS_MAX);
+    response.headers_mut().insert(header::CONTENT_TYPE, HeaderValue::from_static("application/json"));
+    with_etag(&entry.base, response)
 }
 
 #[derive(Debug, PartialEq)]

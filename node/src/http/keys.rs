@@ -4,7 +4,7 @@
 #![allow(unused_qualifications, reason = "the utoipa macro generates qualified paths")]
 
 use super::authorization::{AttributedHandle, select_keys_in_scope};
-use super::condition::{ReadPreconditions, WritePrecondition, with_etag};
+use super::condition::{ReadPreconditions, WritePrecondition, entry_response};
 use super::policy::{RoutePolicy, ScopeRule};
 use super::problem::{self, Failure, PathParams, QueryString, no_such_key, problem};
 use super::routes::{Routes, endpoint};
@@ -14,8 +14,9 @@ use crate::read::{KeyScan, ScopedReader};
 use crate::runtime::gate::SyncRequirement;
 use crate::write::{ChangeError, Condition};
 use axum::Json;
-use axum::extract::State;
-use axum::http::{HeaderMap, StatusCode};
+use axum::extract::{FromRequestParts, State};
+use axum::http::StatusCode;
+use axum::http::request::Parts;
 use axum::response::{IntoResponse, Response};
 use rumormill_agent::convert::{Entry, ExtendedEntry};
 use rumormill_agent::request::{AckCounts, ConfirmError, Confirmed, ConfirmedWrite, WriteKey};
@@ -28,6 +29,7 @@ use rumormill_api::{
 use rumormill_core::store::{Key, Value, WriteError};
 use rumormill_core::{Generation, Kind, NodeId};
 use serde::Deserialize;
+use std::convert::Infallible;
 use std::time::Duration;
 use utoipa::IntoParams;
 
@@ -108,6 +110,17 @@ struct ExtendedSetBody {
     binary: bool,
 }
 
+/// Whether the request keeps the order of the fields in its value.
+struct AsWritten(bool);
+
+impl FromRequestParts<NodeHandle> for AsWritten {
+    type Rejection = Infallible;
+
+    async fn from_request_parts(parts: &mut Parts, _: &NodeHandle) -> Result<Self, Infallible> {
+        Ok(Self(parts.headers.get(AS_WRITTEN_HEADER).is_some_and(|value| value == "true")))
+    }
+}
+
 /// Builds the response to a write, with the acknowledgement count if the request asked for acknowledgements.
 fn response_with_acks(acks: Option<AckCounts>, answer: impl IntoResponse) -> Response {
     let mut response = answer.into_response();
@@ -183,7 +196,7 @@ async fn key(
 ) -> Result<Response, Failure> {
     let entry = reader.entry::<ExtendedEntry>(&Key::new(&key)?).await?;
     let entry = entry.ok_or_else(|| no_such_key(&key, reader.node()))?;
-    known.evaluate(&entry.base, Json(&entry))
+    known.evaluate(&entry)
 }
 
 /// Sets a key, optionally with a TTL.
@@ -204,12 +217,11 @@ async fn set_key(
     PathParams(key): PathParams,
     wanted: WritePrecondition,
     QueryString(query): QueryString<WriteQuery>,
-    headers: HeaderMap,
+    AsWritten(is_as_written): AsWritten,
     problem::Body(ExtendedSetBody { value, ttl_ms, kind, binary }): problem::Body<ExtendedSetBody>,
 ) -> Result<Response, Failure> {
     let invalid =
         |detail| problem(StatusCode::UNPROCESSABLE_ENTITY, "invalid-body", "Invalid request body", detail);
-    let is_as_written = headers.get(AS_WRITTEN_HEADER).is_some_and(|value| value == "true");
     let parse_value = if is_as_written { to_store_value_as_written } else { to_store_value };
     let change = match (kind, ttl_ms) {
         (SetKind::Register, ttl) if binary => {
@@ -240,7 +252,7 @@ async fn set_key(
         EntryExtension::default(),
     );
     entry.extension.binary = binary;
-    Ok(response_with_acks(written.acks, with_etag(&entry.base, Json(&entry))))
+    Ok(response_with_acks(written.acks, entry_response(&entry)))
 }
 
 /// Deletes a key of any kind.

@@ -20,7 +20,7 @@ use crate::net::user_agent::USER_AGENT;
 use crate::observability::log;
 use crate::read::admit_response;
 use crate::runtime::gate::SyncRequirement;
-use crate::trust::{Invalidated, KEY, invalidated, while_valid};
+use crate::trust::{Invalidated, KEY};
 use axum::body::{Body, HttpBody};
 use axum::extract::{DefaultBodyLimit, FromRequestParts, RawPathParams, Request, State};
 use axum::http::request::Parts;
@@ -28,9 +28,11 @@ use axum::http::{Extensions, HeaderMap, HeaderValue, StatusCode, header};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use futures_util::{StreamExt, stream};
+use std::future::poll_fn;
 use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::task::{Poll, ready};
 use std::time::{Duration, Instant};
 use tokio::time::timeout;
 
@@ -200,26 +202,32 @@ impl Middleware {
 
 /// Runs the route's handler. Fails if the credential becomes invalid during a read, or before the body of a write has
 /// arrived. A write that has started is never cancelled.
+///
+/// The connection's task waits for the invalidation and then polls this future, so a request needs no watcher of its own.
 async fn run_handler(
     permissions: Permissions,
-    request: Request,
+    mut request: Request,
     next: Next,
 ) -> Result<Response, Invalidated> {
-    let credential = permissions.credential.clone();
+    let admission = request.extensions().get::<Admission>().expect("the server adds the admission").clone();
+    let has_credential = permissions.credential.is_some();
     let is_read = request.method().is_safe();
-    let (mut head, body) = request.into_parts();
-    head.extensions.insert(permissions);
-    let (body, has_arrived) = track_body_completion(body);
-    let mut response = pin!(with_timeout(next.run(Request::from_parts(head, body)), &has_arrived));
-    if is_read {
-        return while_valid(credential.as_ref(), response).await;
-    }
-    let reason = tokio::select! {
-        biased;
-        reason = invalidated(credential) => reason,
-        response = &mut response => return Ok(response),
+    request.extensions_mut().insert(permissions);
+    let has_arrived = track_body_completion(request.body_mut());
+    let check_credential = || {
+        let is_started_write = !is_read && has_arrived.load(Ordering::Relaxed);
+        if has_credential && !is_started_write { admission.check_credential() } else { Ok(()) }
     };
-    if has_arrived.load(Ordering::Relaxed) { Ok(response.await) } else { Err(reason) }
+    let mut handler = pin!(timeout(REQUEST_TIMEOUT, next.run(request)));
+    let outcome = poll_fn(|cx| match check_credential() {
+        Ok(()) => handler.as_mut().poll(cx).map(Ok),
+        Err(reason) => Poll::Ready(Err(reason)),
+    });
+    let response = outcome.await?.unwrap_or_else(|_| timeout_response(has_arrived.load(Ordering::Relaxed)));
+    if is_read {
+        check_credential()?;
+    }
+    Ok(response)
 }
 
 /// Returns the route's path parameter. The handler receives the same decoded parameter, so the two cannot disagree
@@ -259,38 +267,34 @@ fn admit_connection(extensions: &Extensions, permissions: &Permissions) -> bool 
     admission.admit(permissions)
 }
 
-/// Waits for the response with a timeout. If the request body was incomplete, the status is 408, which
-/// clients may retry. Otherwise it is 504, because the operation may have taken effect.
-async fn with_timeout(answer: impl Future<Output = Response>, arrival: &AtomicBool) -> Response {
-    timeout(REQUEST_TIMEOUT, answer).await.unwrap_or_else(|_| {
-        let (status, what) = match arrival.load(Ordering::Relaxed) {
-            false => (StatusCode::REQUEST_TIMEOUT, "timed out receiving the request"),
-            true => (
-                StatusCode::GATEWAY_TIMEOUT,
-                "the request timed out but may still take effect; check before you retry",
-            ),
-        };
-        let detail = format!("{what} (more than {} s)", REQUEST_TIMEOUT.as_secs());
-        problem(status, "too-slow", "Request timed out", detail).into_response()
-    })
+/// Responds to a request that has timed out. If its body was incomplete, the status is 408, which clients may retry.
+/// Otherwise it is 504, because the operation may have taken effect.
+fn timeout_response(has_body_arrived: bool) -> Response {
+    let (status, what) = match has_body_arrived {
+        false => (StatusCode::REQUEST_TIMEOUT, "timed out receiving the request"),
+        true => (
+            StatusCode::GATEWAY_TIMEOUT,
+            "the request timed out but may still take effect; check before you retry",
+        ),
+    };
+    let detail = format!("{what} (more than {} s)", REQUEST_TIMEOUT.as_secs());
+    problem(status, "too-slow", "Request timed out", detail).into_response()
 }
 
 /// Wraps a request body, and returns a flag that is set once the body has been received completely.
-fn track_body_completion(body: Body) -> (Body, Arc<AtomicBool>) {
+fn track_body_completion(body: &mut Body) -> Arc<AtomicBool> {
     let is_complete = Arc::new(AtomicBool::new(body.is_end_stream()));
     if body.is_end_stream() {
-        return (body, is_complete);
+        return is_complete;
     }
     let noted = is_complete.clone();
-    let rest = stream::unfold(body.into_data_stream(), move |mut body| {
-        let noted = noted.clone();
-        async move {
-            let next = body.next().await;
-            noted.store(next.is_none() || body.is_end_stream(), Ordering::Relaxed);
-            next.map(|data| (data, body))
-        }
-    });
-    (Body::from_stream(rest), is_complete)
+    let mut chunks = std::mem::take(body).into_data_stream();
+    *body = Body::from_stream(stream::poll_fn(move |cx| {
+        let next = ready!(chunks.poll_next_unpin(cx));
+        noted.store(next.is_none() || chunks.is_end_stream(), Ordering::Relaxed);
+        Poll::Ready(next)
+    }));
+    is_complete
 }
 
 /// Returns an error if the request names another node, for example one that previously had this address.

@@ -154,10 +154,13 @@ pub fn export_dashboard(directory: &Path) -> io::Result<()> {
 
 /// Adds headers that forbid framing and MIME sniffing.
 pub(super) fn add_security_headers(headers: &mut HeaderMap) {
-    headers.insert(header::CONTENT_SECURITY_POLICY, HeaderValue::from_static("frame-ancestors 'none'"));
+    headers.insert(
+        header::CONTENT_SECURITY_POLICY,
+        const { HeaderValue::from_static("frame-ancestors 'none'") },
+    );
     // Fallback for browsers that do not support `frame-ancestors`.
-    headers.insert(header::X_FRAME_OPTIONS, HeaderValue::from_static("DENY"));
-    headers.insert(header::X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
+    headers.insert(header::X_FRAME_OPTIONS, const { HeaderValue::from_static("DENY") });
+    headers.insert(header::X_CONTENT_TYPE_OPTIONS, const { HeaderValue::from_static("nosniff") });
 }
 
 /// Reads a file. Fails if a symbolic link leads outside `folder`.

@@ -14,9 +14,11 @@ use crate::net::progress::ReadProgress;
 use crate::observability::log::warn_once;
 use crate::os::rlimit;
 use crate::os::sockets::limit_send_queue;
-use crate::trust::Stream;
 use crate::trust::turns::HandshakeTurns;
+use crate::trust::{Invalidated, Stream};
 use axum::Router;
+use futures_util::StreamExt;
+use futures_util::stream::FuturesUnordered;
 use hyper::body::Incoming;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
@@ -158,7 +160,7 @@ pub(super) async fn serve_with_limits(
                 connections.spawn(async move {
                     tokio::select! {
                         () = serve_connection(connection, tunnels, app, key_source, &turns, &admission, &mut drain) => {}
-                        () = admission.evicted() => debug!(%remote, "evicted an unauthenticated connection"),
+                        () = poll_only_when_woken(admission.evicted()) => debug!(%remote, "evicted an unauthenticated connection"),
                     }
                 });
             }
@@ -231,19 +233,15 @@ async fn serve_connection(
         .serve_connection(TokioIo::new(socket), service)
         .with_upgrades();
     tokio::pin!(serving);
-    let drained = async {
-        // An error means that the server is gone, which also ends the connection.
-        let _ = drain.wait_for(|drain| *drain).await;
+    let interruption = tokio::select! {
+        outcome = &mut serving => return log_failure(outcome, remote),
+        interruption = poll_only_when_woken(wait_for_interruption(&begun, admission, drain)) => interruption,
     };
-    let silent = async {
-        if timeout(HEADER_TIMEOUT, begun.notified()).await.is_ok() {
-            std::future::pending::<()>().await;
+    let outcome = match interruption {
+        Interruption::NoRequest => {
+            return debug!(remote = %remote.0, "closed a connection that sent no request");
         }
-    };
-    let outcome = tokio::select! {
-        outcome = &mut serving => outcome,
-        () = silent => return debug!(remote = %remote.0, "closed a connection that sent no request"),
-        reason = admission.invalidated() => {
+        Interruption::Invalidated(reason) => {
             debug!(remote = %remote.0, %reason, "closing a connection");
             serving.as_mut().graceful_shutdown();
             // A write that has started is completed, and its client receives the outcome.
@@ -256,11 +254,41 @@ async fn serve_connection(
                 () = deadline => return,
             }
         }
-        () = drained => {
+        Interruption::Shutdown => {
             serving.as_mut().graceful_shutdown();
             serving.await
         }
     };
+    log_failure(outcome, remote);
+}
+
+/// The reason that the server closes a connection.
+enum Interruption {
+    NoRequest,
+    Invalidated(Invalidated),
+    Shutdown,
+}
+
+async fn wait_for_interruption(
+    request_begun: &Notify,
+    admission: &Admission,
+    drain: &mut watch::Receiver<bool>,
+) -> Interruption {
+    tokio::select! {
+        Err(_) = timeout(HEADER_TIMEOUT, request_begun.notified()) => Interruption::NoRequest,
+        reason = admission.invalidated() => Interruption::Invalidated(reason),
+        // An error means that the server is gone, which also ends the connection.
+        _ = drain.wait_for(|drain| *drain) => Interruption::Shutdown,
+    }
+}
+
+/// Waits for a rare event. A plain `select!` would poll it several times for each request of the connection.
+async fn poll_only_when_woken<F: Future>(event: F) -> F::Output {
+    let mut events = FuturesUnordered::from_iter([event]);
+    events.next().await.expect("the set has one future")
+}
+
+fn log_failure(outcome: hyper::Result<()>, remote: RemoteAddr) {
     if let Err(error) = outcome {
         debug!(remote = %remote.0, %error, "a connection failed");
     }

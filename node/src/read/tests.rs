@@ -3,7 +3,7 @@
 use super::page::{PAGE_BYTES, Remainder, SKIPPED_MAX};
 use super::*;
 use crate::runtime::events::WatchFrom;
-use crate::trust::{Claims, Invalidated, Key};
+use crate::trust::{Claims, Invalidated, Key, LatestToken};
 use crate::{Node, NodeHandle};
 use rumormill_agent::convert::Entry;
 use rumormill_api::Role;
@@ -20,7 +20,8 @@ async fn start() -> ScopedReader {
     let claims = Claims::new(Role::Read).scoped(["a/", "c/"]).expect("a valid scope");
     let now = SystemTime::now();
     let token = proofs.issue_token(&claims, Duration::from_secs(3_600), now);
-    let (claims, credential) = proofs.verify_token(&token, node.id(), || now).expect("a valid token");
+    let (claims, credential) =
+        proofs.verify_token(&token, node.id(), &LatestToken::default(), || now).expect("a valid token");
     ScopedReader::new(node, claims.scope, Some(credential))
 }
 

@@ -40,4 +40,4 @@ pub use rumormill_agent::tokens::{
 };
 pub use rumormill_api::Role;
 pub(crate) use stream::Stream;
-pub(crate) use token::BadToken;
+pub(crate) use token::{BadToken, LatestToken};

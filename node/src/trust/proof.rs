@@ -177,14 +177,16 @@ impl Credential {
         self.token.as_ref().map(|token| &token.id)
     }
 
-    /// Returns `true` if both credentials are the same key or the same token.
-    pub(crate) fn is_same(&self, other: &Self) -> bool {
-        self.key_id == other.key_id && self.token_id() == other.token_id()
+    /// Returns `true` if both credentials are the same key or the same token, and this one does not expire later. The expiry
+    /// times of one token differ after a step of the wall clock.
+    pub(crate) fn can_stand_for(&self, other: &Self) -> bool {
+        let expiry = |credential: &Self| credential.token.as_ref().map(|token| token.expires_since_boot);
+        self.key_id == other.key_id && self.token_id() == other.token_id() && expiry(self) <= expiry(other)
     }
 
     /// Checks that the credential is still valid.
     pub(crate) fn check(&self) -> Result<(), Invalidated> {
-        if self.proofs.keys.borrow().iter().all(|key| key.id != self.key_id) {
+        if !self.proofs.has_key(self.key_id) {
             return Err(Invalidated::KeyRemoved);
         }
         match &self.token {
@@ -276,6 +278,10 @@ impl KeyProofs {
     /// Returns the IDs of the active keys, in order.
     pub(crate) fn key_ids(&self) -> Vec<String> {
         self.keys.borrow().iter().map(|key| BASE64URL_NOPAD.encode(&key.id)).collect()
+    }
+
+    pub(super) fn has_key(&self, id: Id) -> bool {
+        self.keys.borrow().iter().any(|key| key.id == id)
     }
 
     pub(crate) fn is_revoked(&self, token: &TokenId) -> bool {

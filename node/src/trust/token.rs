@@ -13,14 +13,16 @@
 
 use super::claims::Claims;
 use super::key::Keys;
-use super::proof::{Credential, KeyProofs};
+use super::proof::{Credential, Id, KeyProofs};
 use super::random;
 use crate::clock::since_boot;
 use data_encoding::BASE64URL_NOPAD;
-use rumormill_agent::tokens::{TOKEN_LIFETIME_MAX, TOKEN_PREFIX, signed_token_id};
+use rumormill_agent::tokens::{TOKEN_LIFETIME_MAX, TOKEN_PREFIX, TokenId, signed_token_id};
 use rumormill_api::Role;
 use rumormill_core::NodeId;
-use std::sync::Arc;
+use std::fmt;
+use std::hint::black_box;
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 /// Tolerated clock skew in seconds. A token that starts further in the future is rejected.
@@ -100,6 +102,36 @@ impl<'a> TokenFields<'a> {
     }
 }
 
+/// A token with a valid signature. It can still have expired or been revoked, and its cluster key can have been removed.
+struct SignedToken {
+    text: String,
+    key_id: Id,
+    id: TokenId,
+    claims: Claims,
+    valid_from_s: u64,
+    valid_until_s: u64,
+}
+
+impl SignedToken {
+    /// Compares in constant time, because a proxy can send the requests of several clients over one connection.
+    fn has_text(&self, text: &str) -> bool {
+        let pairs = self.text.bytes().zip(text.bytes());
+        let difference = pairs.fold(0, |difference, (ours, theirs)| difference | (ours ^ theirs));
+        black_box(difference) == 0 && self.text.len() == text.len()
+    }
+}
+
+/// The latest token that a connection has presented. Its signature is verified only once.
+#[derive(Default)]
+pub(crate) struct LatestToken(Mutex<Option<SignedToken>>);
+
+impl fmt::Debug for LatestToken {
+    /// Omits the token, which is a secret.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("LatestToken").finish_non_exhaustive()
+    }
+}
+
 impl Keys {
     /// Creates an access token that is valid from now for `lifetime`, capped at [`TOKEN_LIFETIME_MAX`].
     ///
@@ -150,29 +182,48 @@ impl KeyProofs {
         self: &Arc<Self>,
         token: &str,
         node: &NodeId,
+        latest: &LatestToken,
         wall_clock: impl FnOnce() -> SystemTime,
     ) -> Result<(Claims, Credential), BadToken> {
-        if token.len() > TEXT_BYTES_MAX || !token.starts_with(TOKEN_PREFIX) {
-            return Err(BadToken::Unknown);
-        }
-        let key = self.signing_key_id(token).ok_or(BadToken::Unknown)?;
-        // The signature is valid, so a holder of the cluster key wrote every field.
-        let TokenFields { claims, valid_from_s: from, valid_until_s: until, id, only_valid_at_node: only } =
-            TokenFields::parse(token).ok_or(BadToken::Unknown)?;
-        let id = signed_token_id(id);
+        let mut latest = latest.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let token = match &mut *latest {
+            Some(known) if known.has_text(token) => known,
+            other => other.insert(self.verify_signature(token, node).ok_or(BadToken::Unknown)?),
+        };
+        let from = token.valid_from_s;
+        let until = token.valid_until_s;
         // The boot clock is read first, so that a delay between the two readings cannot extend the token's lifetime.
         let verified_since_boot = since_boot();
         let since_epoch = wall_clock().duration_since(UNIX_EPOCH).unwrap_or_default();
         let remaining = Duration::from_secs(until).saturating_sub(since_epoch);
         let now = since_epoch.as_secs();
         match () {
-            () if only.is_some_and(|only| only != encode_node_name(node)) => Err(BadToken::Unknown),
+            () if !self.has_key(token.key_id) => Err(BadToken::Unknown),
             () if from > now + CLOCKS_APART_S => Err(BadToken::Early),
             () if until.saturating_sub(from) > TOKEN_LIFETIME_MAX.as_secs() => Err(BadToken::Unknown),
             () if until <= now => Err(BadToken::Late),
-            () if self.is_revoked(&id) => Err(BadToken::Revoked),
-            () => Ok((claims, self.credential(key, Some((id, verified_since_boot + remaining))))),
+            () if self.is_revoked(&token.id) => Err(BadToken::Revoked),
+            () => {
+                let validity = (token.id.clone(), verified_since_boot + remaining);
+                Ok((token.claims.clone(), self.credential(token.key_id, Some(validity))))
+            }
         }
+    }
+
+    /// Returns the token if an active key has signed it, for `node` or for all nodes.
+    fn verify_signature(&self, token: &str, node: &NodeId) -> Option<SignedToken> {
+        if token.len() > TEXT_BYTES_MAX || !token.starts_with(TOKEN_PREFIX) {
+            return None;
+        }
+        let key_id = self.signing_key_id(token)?;
+        // The signature is valid, so a holder of the cluster key wrote every field.
+        let TokenFields { claims, valid_from_s, valid_until_s, id, only_valid_at_node } =
+            TokenFields::parse(token)?;
+        if only_valid_at_node.is_some_and(|only| only != encode_node_name(node)) {
+            return None;
+        }
+        let id = signed_token_id(id);
+        Some(SignedToken { text: token.to_owned(), key_id, id, claims, valid_from_s, valid_until_s })
     }
 }
 
@@ -201,8 +252,9 @@ mod tests {
             std::thread::sleep(Duration::from_millis(100));
             expiry - Duration::from_millis(50)
         };
-        let (_, credential) =
-            proofs(&key, "shop").verify_token(&token, &node("a"), preempted_reading).unwrap();
+        let (_, credential) = proofs(&key, "shop")
+            .verify_token(&token, &node("a"), &LatestToken::default(), preempted_reading)
+            .unwrap();
         assert_eq!(credential.check(), Err(crate::trust::Invalidated::Expired));
     }
 
@@ -236,7 +288,9 @@ mod tests {
         let token = token.trim();
         let created = UNIX_EPOCH + Duration::from_secs(created_s);
         let proofs = Arc::new(KeyProofs::new(&keys, "rumormill"));
-        let verify = |at| proofs.verify_token(token, &node("a"), || at).map(|(claims, _)| claims);
+        let verify = |at| {
+            proofs.verify_token(token, &node("a"), &LatestToken::default(), || at).map(|(claims, _)| claims)
+        };
         let named = Claims::new(Role::Write).named("deploy-bot").expect("a valid name");
         let expected = named.scoped(["app/", "web/"]).expect("a valid scope");
         assert_eq!(verify(created), Ok(expected));
@@ -250,7 +304,7 @@ mod tests {
         let ours = proofs(&key, "ours");
         let token = ours.issue_token(&Claims::new(Role::Write), HOUR, now);
         let verify = |by: &Arc<KeyProofs>, at| {
-            by.verify_token(&token, &node("a"), || at).map(|(claims, _)| claims.role)
+            by.verify_token(&token, &node("a"), &LatestToken::default(), || at).map(|(claims, _)| claims.role)
         };
         assert_eq!(verify(&ours, now), Ok(Role::Write));
         assert_eq!(verify(&proofs(&key, "ours"), now + HOUR / 2), Ok(Role::Write), "any node accepts it");
@@ -278,15 +332,33 @@ mod tests {
             let mut changed = token.clone().into_bytes();
             changed[at] = if changed[at] == b'A' { b'B' } else { b'A' };
             let changed = String::from_utf8(changed).expect("ASCII");
-            assert!(ours.verify_token(&changed, &node("a"), || now).is_err(), "{changed}");
-            assert!(ours.verify_token(&token[..at], &node("a"), || now).is_err(), "{}", &token[..at]);
+            assert!(
+                ours.verify_token(&changed, &node("a"), &LatestToken::default(), || now).is_err(),
+                "{changed}"
+            );
+            assert!(
+                ours.verify_token(&token[..at], &node("a"), &LatestToken::default(), || now).is_err(),
+                "{}",
+                &token[..at]
+            );
         }
         for longer in
             [format!("{token}A"), format!("{token}."), format!("{token}AAAA"), token.replace('.', "..")]
         {
-            assert!(ours.verify_token(&longer, &node("a"), || now).is_err(), "{longer}");
+            assert!(
+                ours.verify_token(&longer, &node("a"), &LatestToken::default(), || now).is_err(),
+                "{longer}"
+            );
         }
-        assert!(ours.verify_token(&token.replace(".read.", ".admin."), &node("a"), || now).is_err());
+        assert!(
+            ours.verify_token(
+                &token.replace(".read.", ".admin."),
+                &node("a"),
+                &LatestToken::default(),
+                || now
+            )
+            .is_err()
+        );
     }
 
     #[test]
@@ -296,8 +368,9 @@ mod tests {
         let ours = proofs(&Key::random(), "ours");
         let token = ours.issue_token(&Claims::new(Role::Read), HOUR, now);
         let only_b = ours.derive_token_for_node(&token, &b).expect("it is a token");
-        let verify =
-            |token: &str, at, now| ours.verify_token(token, at, || now).map(|(claims, _)| claims.role);
+        let verify = |token: &str, at, now| {
+            ours.verify_token(token, at, &LatestToken::default(), || now).map(|(claims, _)| claims.role)
+        };
         assert_eq!(
             [verify(&only_b, &b, now), verify(&only_b, &a, now)],
             [Ok(Role::Read), Err(BadToken::Unknown)]
@@ -310,7 +383,11 @@ mod tests {
         let token = ours
             .derive_token_for_node(&ours.issue_token(&Claims::new(Role::Metrics), HOUR, now), &longest)
             .expect("it is a token");
-        assert!(ours.verify_token(&token, &longest, || now).is_ok(), "{}", token.len());
+        assert!(
+            ours.verify_token(&token, &longest, &LatestToken::default(), || now).is_ok(),
+            "{}",
+            token.len()
+        );
     }
 
     #[test]
@@ -324,9 +401,9 @@ mod tests {
         let both = format!("{}\n{}", old.to_secret_text(), new.to_secret_text());
         ours.replace_keys(&both.parse().expect("keys"));
         let only_b = ours.derive_token_for_node(&token, &b).expect("its key is active");
-        assert!(ours.verify_token(&only_b, &b, || now).is_ok());
+        assert!(ours.verify_token(&only_b, &b, &LatestToken::default(), || now).is_ok());
         ours.replace_keys(&Keys::from(new));
-        assert!(ours.verify_token(&only_b, &b, || now).is_err());
+        assert!(ours.verify_token(&only_b, &b, &LatestToken::default(), || now).is_err());
         assert!(ours.derive_token_for_node(&token, &b).is_none());
     }
 
@@ -347,8 +424,9 @@ mod tests {
         ] {
             let token = ours.issue_token(&claims, HOUR, now);
             let derived = ours.derive_token_for_node(&token, &longest).expect("it is a token");
-            let verify =
-                |token: &str, at: &NodeId| ours.verify_token(token, at, || now).map(|(claims, _)| claims);
+            let verify = |token: &str, at: &NodeId| {
+                ours.verify_token(token, at, &LatestToken::default(), || now).map(|(claims, _)| claims)
+            };
             assert_eq!(verify(&token, &node("a")).as_ref(), Ok(&claims));
             assert_eq!(verify(&derived, &longest).as_ref(), Ok(&claims));
             assert_eq!(verify(&derived, &node("a")), Err(BadToken::Unknown));
@@ -382,7 +460,7 @@ mod tests {
             let from = unix_seconds(now);
             let until = unix_seconds(now + HOUR);
             let token = ours.sign(|key| format!("rmt1.{key}.{role}.{from}.{until}.AAAAAAAAAAA.{rest}"));
-            ours.verify_token(&token, &node("a"), || now).is_ok()
+            ours.verify_token(&token, &node("a"), &LatestToken::default(), || now).is_ok()
         };
         // `YQ` encodes `a`, `cg` encodes `r`, and `Cg` encodes a line feed.
         assert!(is_valid("write", "YQ.YQ"));
@@ -406,5 +484,34 @@ mod tests {
         for text in ["", "rmt1", "rmt1.a.b", "short", "AAAAAAAAAAAA", "AAAAAAAAAA!"] {
             assert!(text.parse::<TokenId>().is_err(), "{text}");
         }
+    }
+
+    #[test]
+    fn connection_parses_its_token_once_and_checks_its_validity_every_time() {
+        let keys = Keys::from(Key::random());
+        let ours = Arc::new(KeyProofs::new(&keys, "shop"));
+        let now = SystemTime::now();
+        let lifetime = Duration::from_secs(600);
+        let writer = ours.issue_token(&Claims::new(Role::Write).named("writer").unwrap(), lifetime, now);
+        let reader = ours.issue_token(&Claims::new(Role::Read), lifetime, now);
+        let latest = LatestToken::default();
+        let verify =
+            |token: &str, at| ours.verify_token(token, &node("a"), &latest, || at).map(|(claims, _)| claims);
+
+        let first_name = verify(&writer, now).unwrap().name.unwrap();
+        let second_name = verify(&writer, now).unwrap().name.unwrap();
+        assert!(Arc::ptr_eq(&first_name, &second_name), "the token was parsed again");
+
+        assert_eq!(verify(&writer[..writer.len() - 1], now), Err(BadToken::Unknown));
+        assert_eq!(verify(&format!("{writer}A"), now), Err(BadToken::Unknown));
+        assert_eq!(verify(&writer.replace(".write.", ".admin."), now), Err(BadToken::Unknown));
+        assert_eq!(verify(&writer, now - lifetime), Err(BadToken::Early));
+        assert_eq!(verify(&writer, now + lifetime), Err(BadToken::Late));
+        ours.revoke(writer.parse().unwrap());
+        assert_eq!(verify(&writer, now), Err(BadToken::Revoked));
+
+        assert_eq!(verify(&reader, now), Ok(Claims::new(Role::Read)));
+        ours.replace_keys(&Keys::from(Key::random()));
+        assert_eq!(verify(&reader, now), Err(BadToken::Unknown));
     }
 }

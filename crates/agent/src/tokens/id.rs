@@ -3,17 +3,18 @@
 use data_encoding::BASE64URL_NOPAD;
 use std::fmt;
 use std::str::FromStr;
+use std::sync::Arc;
 
 /// The prefix of every access token.
 pub const TOKEN_PREFIX: &str = "rmt1";
 
 /// Identifies an access token without disclosing it. Tokens are revoked by ID.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub struct TokenId(String);
+pub struct TokenId(Arc<str>);
 
 /// Wraps the ID of a token whose signature has been verified.
 pub fn signed_token_id(id: &str) -> TokenId {
-    TokenId(id.to_owned())
+    TokenId(id.into())
 }
 
 impl fmt::Display for TokenId {
@@ -36,7 +37,7 @@ impl FromStr for TokenId {
     fn from_str(text: &str) -> Result<Self, InvalidTokenId> {
         let id = if text.starts_with(TOKEN_PREFIX) { text.split('.').nth(5) } else { Some(text) };
         let id = id.filter(|id| BASE64URL_NOPAD.decode(id.as_bytes()).is_ok_and(|id| id.len() == 8));
-        id.map(|id| Self(id.to_owned())).ok_or(InvalidTokenId)
+        id.map(|id| Self(id.into())).ok_or(InvalidTokenId)
     }
 }
 
