@@ -184,8 +184,8 @@ fn try_append(value: &impl Serialize, bytes: Vec<u8>) -> Result<Vec<u8>, Error> 
     postcard::serialize_with_flavor(value, ZeroTrimmingWriter { bytes, pending_zero_count: 0 })
 }
 
-/// Initial capacity of the encoding buffer, in bytes.
-const INITIAL_CAPACITY: usize = 64;
+/// Initial capacity of the encoding buffer, in bytes. It fits the rumor of a small value.
+const INITIAL_CAPACITY: usize = 128;
 
 /// A postcard output that omits trailing zeros. It trims only zeros that were written as single bytes
 /// (numbers, tags and lengths), and not those at the end of a longer string.

@@ -218,7 +218,7 @@ impl<S: State> Broadcast<S> {
     /// Records that `news` was forwarded. `ranges` lists the receivers.
     pub(crate) fn record_forwarded(
         &mut self,
-        news: &Part<S::Delta>,
+        news: Part<S::Delta>,
         ranges: Vec<AssignedRange>,
         now: Instant,
     ) {
@@ -226,11 +226,7 @@ impl<S: State> Broadcast<S> {
             if self.recently_forwarded.len() >= NEWS_MAX {
                 self.recently_forwarded.pop_front();
             }
-            self.recently_forwarded.push_back(ForwardedUpdate {
-                forwarded_at: now,
-                update: news.clone(),
-                ranges,
-            });
+            self.recently_forwarded.push_back(ForwardedUpdate { forwarded_at: now, update: news, ranges });
         }
     }
 

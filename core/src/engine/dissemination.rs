@@ -85,14 +85,14 @@ impl<S: State> Engine<S> {
             // new writes differs from every peer, so its next round starts a repair.
             self.broadcast.recent_writes.schedule_announcement(&news.writes, now);
         }
-        self.send_update(&news, self.router().write_targets(until, from), now);
+        self.send_update(news, self.router().write_targets(until, from), now);
     }
 
-    fn send_update(&mut self, news: &Part<S::Delta>, targets: Targets, now: Instant) {
+    fn send_update(&mut self, news: Part<S::Delta>, targets: Targets, now: Instant) {
         let mut forwarded = Vec::new();
         for (target, until) in targets {
             let range = until.map(|until| AssignedRange { peer: target.clone(), range_end: until });
-            self.outbox(&target).queue_update(news, range.as_ref(), now);
+            self.outbox(&target).queue_update(&news, range.as_ref(), now);
             forwarded.extend(range);
         }
         self.broadcast.record_forwarded(news, forwarded, now);
@@ -102,7 +102,7 @@ impl<S: State> Engine<S> {
     /// anti-entropy with any neighbour that replaces it.
     pub(super) fn route_around(&mut self, lost: &NodeId, now: Instant) {
         for (news, until) in self.broadcast.reclaim_ranges(lost, now) {
-            self.send_update(&news, self.router().replacement_targets(lost, &until), now);
+            self.send_update(news, self.router().replacement_targets(lost, &until), now);
         }
         if let Some(added) =
             self.broadcast.replace_unreachable_neighbour(&self.config.id, self.membership.list(), lost)

@@ -278,31 +278,37 @@ impl Delta {
     }
 
     /// Adds the rumors of `other` to this delta, and coalesces rumors for the same entry.
-    pub fn join(&mut self, other: Self) {
+    pub fn join(&mut self, mut other: Self) {
         if self.is_empty() {
             *self = other;
             return;
         }
-        let mut table: Map<Writer, u32> = self.writers.iter().cloned().zip(0..).collect();
-        let ids: Vec<u32> = other
-            .writers
-            .into_iter()
-            .map(|writer| {
-                let next = table.len() as u32;
-                let id = *table.or_insert_with(writer.clone(), || next);
-                if id == next {
-                    self.writers.push(writer);
-                }
-                id
-            })
-            .collect();
-        for mut rumor in other.rumors {
-            rumor.dots_mut().for_each(|dot| dot.writer = ids[dot.writer as usize]);
+        if other.writers != self.writers {
+            let ids = self.intern_writers(other.writers);
+            for dot in other.rumors.iter_mut().flat_map(Rumor::dots_mut) {
+                dot.writer = ids[dot.writer as usize];
+            }
+        }
+        for rumor in other.rumors {
             match self.rumors.iter_mut().find(|waiting| waiting.entry_key == rumor.entry_key) {
                 Some(waiting) => waiting.coalesce(rumor),
                 None => self.rumors.push(rumor),
             }
         }
+    }
+
+    /// Adds the missing ones of `writers` to the delta's table, and returns the index of each.
+    fn intern_writers(&mut self, writers: Vec<Writer>) -> Vec<u32> {
+        let mut table: Map<Writer, u32> = self.writers.iter().cloned().zip(0..).collect();
+        let intern = |writer: Writer| {
+            let next = table.len() as u32;
+            let id = *table.or_insert_with(writer.clone(), || next);
+            if id == next {
+                self.writers.push(writer);
+            }
+            id
+        };
+        writers.into_iter().map(intern).collect()
     }
 
     /// Removes all references to the writers for which `is_kept` returns `false`. `is_kept` is called with an

@@ -346,7 +346,8 @@ impl Store {
 
     fn begin_edit(&mut self, now: Instant) -> Edit {
         self.advance_time(now);
-        Edit::default()
+        // Most operations have one write, and the broadcast retains this vector for some time.
+        Edit { rumors: Vec::with_capacity(1), ..Edit::default() }
     }
 
     fn finish_edit(&mut self, edit: Edit) -> Merged {

@@ -14,10 +14,12 @@ use crate::id::Writer;
 use crate::ordered::Map;
 use crate::state::{InvalidDelta, Part, WriteId};
 use crate::time::{Duration, Instant};
-use alloc::collections::{BTreeMap, VecDeque};
+use alloc::collections::VecDeque;
 use alloc::string::ToString;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
+use hashbrown::HashTable;
+use hashbrown::hash_table::Entry;
 
 /// How long a rumor is remembered for deduplication. It should exceed the time that a broadcast takes to
 /// reach every node.
@@ -33,7 +35,7 @@ const WORK_MAX: usize = 1 << 26;
 /// The metadata of recent rumors, and the rumors that cannot be applied yet.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Rumors {
-    received: BTreeMap<Dot, ReceivedWrite>,
+    received: HashTable<ReceivedWrite>,
     /// The IDs of recently received writes with their arrival times, oldest first. Used to evict old items
     /// from `received`.
     eviction_order: VecDeque<(Instant, Dot)>,
@@ -49,6 +51,7 @@ pub(super) struct Rumors {
 
 #[derive(Debug, Clone)]
 struct ReceivedWrite {
+    dot: Dot,
     /// Whether the write has arrived in a rumor. If `false`, only anti-entropy repair has delivered the
     /// write, so its rumor must still be forwarded when it arrives.
     has_arrived_in_rumor: bool,
@@ -64,40 +67,59 @@ struct Predecessors {
     superseded_prerequisites: Vec<Dot>,
 }
 
+/// Fibonacci hashing. The upper half is folded in, because a 32-bit target uses only the lower one.
+fn hash_of(dot: Dot) -> u64 {
+    let number = u64::from(dot.writer) << 32 | u64::from(dot.sequence);
+    let product = number.wrapping_mul(0x9e37_79b9_7f4a_7c15);
+    product ^ (product >> 32)
+}
+
 impl Rumors {
-    /// Records a write that arrived in a rumor or a repair batch, and evicts old records.
-    fn record_received(&mut self, dot: Dot, received: ReceivedWrite, limits: &Limits, now: Instant) {
-        if self.received.insert(dot, received).is_none() {
+    fn received_write(&self, dot: Dot) -> Option<&ReceivedWrite> {
+        self.received.find(hash_of(dot), |write| write.dot == dot)
+    }
+
+    /// Records a write that arrived in a rumor or a repair batch, applies `update` to its record, and evicts old records.
+    fn record_received(
+        &mut self,
+        dot: Dot,
+        update: impl FnOnce(&mut ReceivedWrite),
+        limits: &Limits,
+        now: Instant,
+    ) {
+        let entry = self.received.entry(hash_of(dot), |write| write.dot == dot, |write| hash_of(write.dot));
+        if let Entry::Vacant(_) = entry {
             self.eviction_order.push_back((now, dot));
         }
+        update(
+            entry.or_insert(ReceivedWrite { dot, has_arrived_in_rumor: false, predecessors: None }).get_mut(),
+        );
+        self.evict_old_records(limits, now);
+    }
+
+    fn evict_old_records(&mut self, limits: &Limits, now: Instant) {
         while let Some((at, oldest)) = self.eviction_order.front().copied()
             && (now.since(at) > DEDUPLICATION_WINDOW || self.eviction_order.len() > limits.heard as usize)
         {
             self.eviction_order.pop_front();
-            self.received.remove(&oldest);
+            if let Ok(entry) = self.received.find_entry(hash_of(oldest), |write| write.dot == oldest) {
+                entry.remove();
+            }
+        }
+        if self.received.len() < self.received.capacity() / 8 {
+            self.received.shrink_to_fit(|write| hash_of(write.dot));
         }
     }
 
     pub(super) fn record_repaired_write(&mut self, dot: Dot, limits: &Limits, now: Instant) {
-        if !self.received.contains_key(&dot) {
-            self.record_received(
-                dot,
-                ReceivedWrite { has_arrived_in_rumor: false, predecessors: None },
-                limits,
-                now,
-            );
+        if self.received_write(dot).is_none() {
+            self.record_received(dot, |_| {}, limits, now);
         }
     }
 
     fn note_rumor(&mut self, rumor: &Rumor, limits: &Limits, now: Instant) {
         for dot in &rumor.superseded_skippable {
-            let before = self.received.get(dot).and_then(|received| received.predecessors.clone());
-            self.record_received(
-                *dot,
-                ReceivedWrite { has_arrived_in_rumor: true, predecessors: before },
-                limits,
-                now,
-            );
+            self.record_received(*dot, |received| received.has_arrived_in_rumor = true, limits, now);
         }
         let before = if rumor.is_history_unordered {
             None
@@ -110,12 +132,11 @@ impl Rumors {
             }))
         };
         for write in &rumor.writes {
-            self.record_received(
-                write.dot,
-                ReceivedWrite { has_arrived_in_rumor: true, predecessors: before.clone() },
-                limits,
-                now,
-            );
+            let update = |received: &mut ReceivedWrite| {
+                received.has_arrived_in_rumor = true;
+                received.predecessors = before.clone();
+            };
+            self.record_received(write.dot, update, limits, now);
         }
     }
 
@@ -124,7 +145,8 @@ impl Rumors {
     /// this, one lost rumor would block all later rumors for a frequently written key.
     fn add_predecessors(&self, rumor: &mut Rumor, limits: &Limits) {
         let [last] = rumor.superseded_prerequisites[..] else { return };
-        let Some(chain) = self.received.get(&last).and_then(|received| received.predecessors.as_ref()) else {
+        let Some(chain) = self.received_write(last).and_then(|received| received.predecessors.as_ref())
+        else {
             return;
         };
         rumor.superseded_skippable =
@@ -199,7 +221,7 @@ impl Store {
             delta.restrict_to_writer(only);
         }
         let mut merged = Merged::default();
-        let mut news = Vec::new();
+        let mut news = Vec::with_capacity(delta.rumors.len());
         self.rumors.work_spent_on_message = 0;
         for rumor in delta.rumors {
             if self.should_forward(&rumor) {
@@ -221,7 +243,7 @@ impl Store {
     /// A rumor is forwarded even if it cannot be applied yet. It is also forwarded if anti-entropy repair has
     /// just delivered the same write, because downstream nodes still need the rumor.
     fn should_forward(&self, rumor: &Rumor) -> bool {
-        rumor.writes.iter().any(|write| match self.rumors.received.get(&write.dot) {
+        rumor.writes.iter().any(|write| match self.rumors.received_write(write.dot) {
             Some(received) => !received.has_arrived_in_rumor,
             None => !self.context.contains(write.dot, &rumor.entry_key),
         })

@@ -45,7 +45,7 @@ pub(super) struct UnsavedChanges {
 
 impl UnsavedChanges {
     pub(super) fn note_entry_changed(&mut self, place: &Place) {
-        if self.was_ever_saved_or_loaded && !self.entry_keys.contains(place) {
+        if self.was_ever_saved_or_loaded {
             self.entry_keys.insert(place.clone());
         }
     }

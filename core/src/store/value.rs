@@ -65,6 +65,9 @@ impl Value {
     /// Creates a JSON value from unparsed text. Unlike [`json`](Self::json), this preserves all digits of
     /// numbers that would otherwise lose precision.
     pub fn raw(value: &RawValue) -> Result<Self, InvalidValue> {
+        if value.get().len() <= VALUE_BYTES_MAX && is_unescaped_string(value.get()) {
+            return Ok(Self::Json(value.get().into()));
+        }
         // A `RawValue` is valid JSON, so only the nesting or a number can exceed the parser's limits. The parser reports
         // the cause only as text.
         let parsed = match serde_json::from_str(value.get()) {
@@ -138,6 +141,7 @@ impl Value {
     /// Like [`to_json`](Self::to_json), but returns JSON text in which numbers keep all of their digits.
     pub fn to_raw(&self) -> Box<RawValue> {
         let kept = match self {
+            Self::Json(text) if is_unescaped_string(text) => RawValue::from_string(text.to_string()).ok(),
             Self::Json(text) => serde_json::from_str::<serde_json::Value>(text)
                 .is_ok_and(|value| is_within_depth(&value, VALUE_DEPTH_MAX))
                 .then(|| RawValue::from_string(text.to_string()).ok())
@@ -159,6 +163,11 @@ impl Value {
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
+}
+
+/// Returns `true` for a JSON string without escapes. It is in canonical form, and cannot exceed the parser's limits.
+fn is_unescaped_string(json: &str) -> bool {
+    json.starts_with('"') && !json.contains('\\')
 }
 
 /// Returns `true` if arrays and objects are nested at most `depth` levels deep.

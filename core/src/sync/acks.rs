@@ -82,6 +82,15 @@ pub(crate) struct AckWait {
     pub(crate) reselect_peers_at: Instant,
 }
 
+impl AckWait {
+    fn has_same_goal(&self, other: &Self) -> bool {
+        self.required_sequence == other.required_sequence
+            && self.dependency_revision == other.dependency_revision
+            && self.requested_acks == other.requested_acks
+            && self.acknowledgers == other.acknowledgers
+    }
+}
+
 /// The sequence numbers that have been exchanged with a peer from which acknowledgements are wanted.
 #[derive(Debug, Clone, Default)]
 struct PeerAcks {
@@ -167,7 +176,7 @@ impl AckWaits {
         let sequence = prefix.last_sequence;
         self.dependencies.update(dependencies);
         let revision = self.dependencies.revision();
-        self.waits.push(AckWait {
+        let mut wait = AckWait {
             id,
             required_sequence: sequence,
             dependency_revision: revision,
@@ -176,7 +185,16 @@ impl AckWaits {
             acknowledgers,
             started_at: now,
             reselect_peers_at: now,
-        });
+        };
+        // Concurrent clients often wait for the same writes, and can share one selection of peers.
+        if let Some(previous) = self.waits.last()
+            && previous.has_same_goal(&wait)
+            && previous.acks_to_finish == count
+            && now.since(previous.started_at) < SLOW_AFTER
+        {
+            wait.reselect_peers_at = previous.reselect_peers_at;
+        }
+        self.waits.push(wait);
         id
     }
 

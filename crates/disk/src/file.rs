@@ -12,10 +12,9 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 /// The version of the state file's format. It must change when the store's records or the tables change.
 const FORMAT: u32 = 1;
 
-/// Size of redb's page cache, in bytes. A small cache is enough, because a running node serves reads from its
-/// in-memory store and not from the file. A large cache would also dominate the memory use of an empty node,
-/// which is about 9 MB.
-const CACHE_BYTES: usize = 1024 * 1024;
+/// Maximum size of redb's page cache, in bytes. A node serves reads from memory, but a commit must read each page that it
+/// changes. This size holds the pages of 10,000 small keys, and still suits a container with 128 MiB.
+const CACHE_BYTES: usize = 4 * 1024 * 1024;
 
 const RECORDS: TableDefinition<'_, &[u8], &[u8]> = TableDefinition::new("records");
 const ABOUT: TableDefinition<'_, &str, &[u8]> = TableDefinition::new("about");

@@ -35,6 +35,7 @@ struct State {
     /// Probability that a sync does nothing, in parts per million.
     lazy_ppm: u32,
     set_aside: u32,
+    bytes_read: usize,
 }
 
 impl FaultyDisk {
@@ -48,6 +49,7 @@ impl FaultyDisk {
             space: usize::MAX,
             lazy_ppm: 0,
             set_aside: 0,
+            bytes_read: 0,
         };
         Self(Arc::new(Mutex::new(state)))
     }
@@ -63,6 +65,10 @@ impl FaultyDisk {
 
     pub(crate) fn limit_space(&self, space: usize) {
         self.state().space = space;
+    }
+
+    pub(crate) fn bytes_read(&self) -> usize {
+        self.state().bytes_read
     }
 
     pub(crate) fn len(&self) -> usize {
@@ -161,7 +167,8 @@ impl StorageBackend for FaultyDisk {
     }
 
     fn read(&self, offset: u64, out: &mut [u8]) -> Result<(), BackendError> {
-        let state = self.state();
+        let mut state = self.state();
+        state.bytes_read += out.len();
         let offset = offset as usize;
         let bytes =
             state.file.get(offset..offset + out.len()).ok_or(io::Error::from(ErrorKind::UnexpectedEof))?;

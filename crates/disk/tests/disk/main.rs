@@ -2,6 +2,7 @@
 //! The simulated disk is used both for one node (`faults`) and for simulated clusters (`cluster`).
 
 mod cluster;
+mod cost;
 mod faults;
 mod folder;
 mod faulty_disk;
