@@ -12,7 +12,6 @@ use super::codes::{CODE_PREFIX, LoginCodes};
 use super::problem::Failure;
 use super::refusal::Refusal;
 use super::requests::Tunnelled;
-use super::upgrade::WebSocketUpgrade;
 use crate::clock;
 use crate::net::address::{GOSSIP_PATH, OBSERVE_PATH};
 use crate::read::ReadInterrupted;
@@ -174,10 +173,11 @@ impl Authenticator {
     }
 
     /// Returns the name in the badge that a browser client presents, if the badge is valid.
-    pub(super) fn browser_client_name(&self, upgrade: &WebSocketUpgrade) -> Option<NodeId> {
-        upgrade
-            .offered_protocols()
-            .find_map(|word| badge::verify_browser_credential(word, self.proofs.as_deref()))
+    pub(super) fn browser_client_name<'a>(
+        &self,
+        mut protocols: impl Iterator<Item = &'a str>,
+    ) -> Option<NodeId> {
+        protocols.find_map(|word| badge::verify_browser_credential(word, self.proofs.as_deref()))
     }
 
     fn authenticate_in_keyed_cluster(

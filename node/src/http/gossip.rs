@@ -66,7 +66,8 @@ async fn gossip(
              this node and pass it with --tls-cert and --tls-key";
         return Err(problem(StatusCode::FORBIDDEN, "no-certificate", "Certificate required", detail));
     }
-    let browser_peer = if is_browser_client { authenticator.browser_client_name(&upgrade) } else { None };
+    let browser_peer =
+        if is_browser_client { authenticator.browser_client_name(upgrade.offered_protocols()) } else { None };
     let mut answer = upgrade.open(socket_config(is_browser_client), async move |mut socket| {
         if is_browser_client && browser_peer.is_none() {
             // A browser exposes a close reason to the page, but not the body of a failed handshake.

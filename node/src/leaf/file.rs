@@ -78,7 +78,7 @@ impl LeafFile {
         }
         if mode & 0o004 != 0 {
             let path = path.display();
-            warn!("the leaf file {path} is readable by all users; run `chmod o-r {path}`");
+            warn!(target: "rumormill_node::leaf::file", "the leaf file {path} is readable by all users; run `chmod o-r {path}`");
         }
         Ok(file)
     }
