@@ -26,6 +26,7 @@ pub mod shards;
 pub mod rate_limit;
 pub mod history;
 mod bundle;
+mod spread;
 pub mod chunks;
 pub mod rollouts;
 pub mod deploy;

@@ -5,10 +5,9 @@ use crate::history::purge::carry_over_purge_marks;
 use crate::leaves::registers::carry_over_removals;
 use crate::rebuild::OldDataCopy;
 use crate::reserved::{OnDiscard, distinct_rules};
-use crate::tokens::{carry_over_revocations, protect_revocations};
+use crate::tokens::carry_over_revocations;
 use rumormill_api::held::{Decision, HeldView, ReplacedValues};
 use rumormill_core::{Address, Instant, Store};
-use std::convert::Infallible;
 
 impl Agent {
     /// Joins the cluster of these seeds at an operator's request.
@@ -46,10 +45,6 @@ impl Agent {
     }
 
     pub(super) fn on_store_replaced(&mut self, previous: Store, now: Instant) {
-        let Ok(()) = self.engine.write(now, |store| {
-            protect_revocations(store, now);
-            Ok::<_, Infallible>(((), Default::default()))
-        });
         if let Some(history) = &self.history {
             history.on_store_replaced(self.engine.state());
         }

@@ -9,6 +9,7 @@ use super::halt::{freed_places, is_lifted, limited_bundle, rejected_version};
 use super::inventory::Inventory;
 use super::registers::StoredReport;
 use crate::bundle::Bundle;
+use crate::spread::StartOrder;
 use rumormill_api::inventory::{AdmissionView, MachineHealth, MachineState};
 use rumormill_api::reports::{Admission, MachineReport, PlaceStage};
 use rumormill_core::sort::sort;
@@ -86,8 +87,7 @@ pub(crate) struct Admissions(BTreeMap<Key, Offers>);
 impl Position {
     /// `machine` is the name of a leaf, or the register of a member's report. The order is therefore that of the spread.
     pub(crate) fn new(machine: &str, report: &MachineReport, version: &str) -> Self {
-        let seed = hash::part(version, &[]);
-        Self { machine: hash::part(machine, &[seed]), consumer: consumer_id(report) }
+        Self { machine: StartOrder::of_version(version).sort_key(machine), consumer: consumer_id(report) }
     }
 
     fn of(stored: &StoredReport, version: &str) -> Self {

@@ -3,17 +3,16 @@
 use super::health::LeafHealth;
 use super::registers::StoredReport;
 use crate::bundle::Bundle;
+use crate::spread::{StartOrder, position_ppm};
 use crate::tokens::Scope;
 use rumormill_api::inventory::MachineState;
 use rumormill_core::store::Key;
-use rumormill_core::{NodeId, Store, hash, record};
+use rumormill_core::{NodeId, Store, record};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
 
 /// The number of a key's reports above which an inventory lists only some of each group.
 const LISTED_MAX: usize = 200;
-
-const MILLION: u64 = 1_000_000;
 
 #[derive(Debug, Default)]
 pub(crate) struct Fleet {
@@ -155,8 +154,8 @@ impl Fleet {
     /// Returns the rank of a leaf among those that report `key`, in millionths of their number. Each version has another order.
     pub(crate) fn spread_position_ppm(&mut self, leaf: &NodeId, key: &Key, version: &str) -> Option<u32> {
         let reports = self.keys.get_mut(key.as_str())?;
-        let seed = hash::part(version, &[]);
-        let hash_of = |leaf: &NodeId| hash::part(leaf.as_str(), &[seed]);
+        let order = StartOrder::of_version(version);
+        let hash_of = |leaf: &NodeId| order.sort_key(leaf.as_str());
         // A few more leaves hardly move the positions, so the sort is repeated only after a larger change.
         let count = reports.count;
         reports.spread.take_if(|spread| {
@@ -169,7 +168,7 @@ impl Fleet {
             Spread { version: version.to_owned(), sorted_hashes }
         });
         let rank = sorted_hashes.partition_point(|other| *other < hash_of(leaf));
-        Some((rank as u64 * MILLION / sorted_hashes.len().max(rank + 1) as u64) as u32)
+        Some(position_ppm(rank, sorted_hashes.len()))
     }
 
     fn add(&mut self, position: usize, stored: &Arc<StoredReport>) {

@@ -8,6 +8,7 @@ use super::inventory::Inventory;
 use super::registers::StoredReport;
 use crate::bundle::Bundle;
 use crate::reserved::{Family, apply_write};
+use crate::spread::{StartOrder, position_ppm};
 use rumormill_api::inventory::{HaltView, MachineState};
 use rumormill_api::reports::{Evidence, MachineReport};
 use rumormill_core::rollout::Write;
@@ -16,8 +17,6 @@ use rumormill_core::store::{Key, Value};
 use rumormill_core::{Engine, Instant, NodeId, Store, hash};
 use serde_json::json;
 use std::collections::BTreeSet;
-
-const MILLION: u64 = 1_000_000;
 
 /// The halt of a key's present bundle.
 pub(crate) struct Halt {
@@ -63,12 +62,12 @@ impl Inventory<'_> {
 
     /// Returns the rank of a report among the members' reports of `key`, in millionths of their number. Each version has another order.
     fn spread_position_ppm(&self, register: &Key, key: &Key, version: &str) -> Option<u32> {
-        let seed = hash::part(version, &[]);
+        let order = StartOrder::of_version(version);
         let mut machines: Vec<&StoredReport> = self.reports_of(key).map(|(stored, _)| stored).collect();
         machines.retain(|stored| stored.leaf.is_none());
-        machines.sort_by_cached_key(|stored| hash::part(stored.register.as_str(), &[seed]));
+        machines.sort_by_cached_key(|stored| order.sort_key(stored.register.as_str()));
         let rank = machines.iter().position(|stored| stored.register == *register)?;
-        Some((rank as u64 * MILLION / machines.len() as u64) as u32)
+        Some(position_ppm(rank, machines.len()))
     }
 }
 

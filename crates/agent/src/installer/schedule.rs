@@ -9,6 +9,7 @@ use super::state::{Installer, is_service_failure};
 use super::trial::{Before, TrialKind};
 use super::turn::{Schedule, Turn};
 use super::work::{Job, Purpose};
+use crate::spread;
 use rumormill_api::inventory::MachineCause;
 use rumormill_api::reports::{Admission, TrialPhase};
 use rumormill_core::{Duration, Instant, hash};
@@ -21,8 +22,6 @@ const UNHEALTHY_DELAY: Duration = Duration::from_secs(5);
 
 /// The delay before rejected data is tried again while the service is unhealthy.
 const DATA_RETRY_DELAY: Duration = Duration::from_secs(30);
-
-const MILLION: u64 = 1_000_000;
 
 impl Installer {
     /// Starts a job that needs no turn, or asks for a turn, or releases it.
@@ -177,7 +176,7 @@ impl Installer {
             _ => change.bundle.fields.spread_ms,
         };
         let delay_ms = match self.node.evidence.spread_position_ppm {
-            Some(position_ppm) if change.data.is_none() => spread_ms * u64::from(position_ppm) / MILLION,
+            Some(position_ppm) if change.data.is_none() => spread::delay_ms(position_ppm, spread_ms),
             _ => hash::part(&change.bundle.version, &[self.config.seed]) % (spread_ms + 1),
         };
         Duration::from_millis(delay_ms)

@@ -14,6 +14,7 @@ use super::replaced::list_replaced;
 use super::transfer::{self, Download};
 use crate::deploy::dial_back;
 use crate::leaves::registers::known_hubs;
+use crate::tokens::protect_revocations;
 use crate::write::is_active_member;
 use bytes::Bytes;
 use rumormill_api::held::{Decision, HeldView, ReplacedValues};
@@ -381,7 +382,8 @@ impl EpochGuard {
     }
 
     fn finish_download(&mut self, engine: &mut Engine<Store>, now: Instant) {
-        let Download { epoch, store, .. } = self.download.take().expect("the caller has found the download");
+        let Download { epoch, mut store, .. } =
+            self.download.take().expect("the caller has found the download");
         // A peer may have kept frames with the old data.
         for id in self.links.ids() {
             self.links.close(
@@ -391,6 +393,7 @@ impl EpochGuard {
                 now,
             );
         }
+        protect_revocations(&mut store, now);
         self.replaced_store = Some(engine.replace_store(store, now));
         warn!(target: LOG_TARGET, node = %engine.id(), "replaced this node's old data with that of the rebuilt cluster, as an operator has decided");
         self.enter(epoch, engine, now);

@@ -14,5 +14,6 @@ mod command_lock;
 pub(crate) mod connect;
 pub(crate) mod runner;
 pub(crate) mod terminal;
+pub(crate) mod bundles;
 pub(crate) mod chunks;
 pub(crate) mod threads;

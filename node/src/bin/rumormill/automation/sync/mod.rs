@@ -37,9 +37,7 @@ pub(crate) async fn run(args: &SyncArgs) -> anyhow::Result<()> {
     let path = reported_path(releases.layout.path());
     let config = InstallerConfig { key: args.key.clone(), service, path, seed: rand::random() };
     let state = SharedState::new(Installer::new(config, stored, Instant::ZERO));
-    let mut worker = Worker::new(releases, &state, args)?;
-    // The first report must not hide an edit that was made while no process was running.
-    worker.inspect_files().await;
+    let worker = Worker::start(releases, &state, args).await?;
     let poller = Poller::new(&args.target);
     let (polled, worked) = tokio::join!(poll_until_stopped(&poller, &state, args), worker.run());
     poller.sign_off(&state).await;

@@ -9,15 +9,14 @@ use super::releases::Releases;
 use super::templates::BundleRenderer;
 use crate::args::SyncArgs;
 use crate::automation::render::pins::Pins;
+use crate::support::bundles::fetch_bundle;
 use crate::support::connect::{client, explain_client_error, wait_for_sync};
 use crate::support::runner::{CommandRunner, Supervisor};
 use anyhow::{Context, bail, ensure};
 use rumormill_agent::deploy::Bundle;
 use rumormill_agent::installer::{Release, StoredReleases};
-use rumormill_api::exact::EntryView;
 use rumormill_api::inventory::MachineCause;
 use rumormill_node::archive::Contents;
-use rumormill_node::client::key_path;
 use std::collections::BTreeSet;
 use std::future::pending;
 use std::sync::Arc;
@@ -39,7 +38,7 @@ pub(super) async fn install(
         "{} has files that passed a trial, and --once would replace them without one; run `sync` without --once",
         args.directory.display()
     );
-    let release = Release { number: stored.last_number + 1, bundle: fetch_bundle(args).await? };
+    let release = Release { number: stored.last_number + 1, bundle: wait_for_bundle(args).await? };
     let Release { number, bundle } = &release;
     let contents =
         fetch_contents(bundle, Fetcher::new(&args.key, &args.target, Arc::clone(releases))).await?;
@@ -59,14 +58,12 @@ pub(super) async fn install(
     releases.remove_all_but(&[*number])
 }
 
-async fn fetch_bundle(args: &SyncArgs) -> anyhow::Result<Bundle> {
+async fn wait_for_bundle(args: &SyncArgs) -> anyhow::Result<Bundle> {
     let SyncArgs { key, target, .. } = args;
     let client = client(target)?;
     wait_for_sync(&client, "install the bundle", false).await?;
-    let entry: EntryView =
-        client.get(&format!("keys/{}", key_path(key))).await.map_err(explain_client_error)?;
-    Bundle::parse(entry.value.0.get())
-        .with_context(|| format!("the value of '{key}' is not a bundle in a known format"))
+    let bundle = fetch_bundle(key, &client).await.map_err(explain_client_error)?;
+    bundle.with_context(|| format!("the value of '{key}' is not a bundle in a known format"))
 }
 
 /// Waits for the chunks that are still on their way to the node.

@@ -175,8 +175,12 @@ impl CompiledBundle {
             self.contents
                 .with_outputs(outputs.iter().map(|(path, text)| (path.clone(), replace(text))).collect())
         };
-        let mut checksum = with_checksum(CHECKSUM_PLACEHOLDER)?.digest();
+        let mut contents = with_checksum(CHECKSUM_PLACEHOLDER)?;
+        let mut checksum = contents.digest();
         checksum.truncate(CHECKSUM_PLACEHOLDER.len());
-        Ok(Output { contents: with_checksum(&checksum)?, checksum })
+        if outputs.values().any(|text| text.contains(CHECKSUM_PLACEHOLDER)) {
+            contents = with_checksum(&checksum)?;
+        }
+        Ok(Output { contents, checksum })
     }
 }

@@ -43,14 +43,14 @@ pub(super) struct Worker<'a> {
 }
 
 impl<'a> Worker<'a> {
-    pub(super) fn new(
+    pub(super) async fn start(
         releases: Releases,
         state: &'a SharedState,
         args: &'a SyncArgs,
     ) -> anyhow::Result<Self> {
         let runner = CommandRunner::new(Some(&releases.journal_file()), Some(args.command_timeout_ms))?;
         let releases = Arc::new(releases);
-        Ok(Self {
+        let mut worker = Self {
             args,
             state,
             runner,
@@ -62,7 +62,10 @@ impl<'a> Worker<'a> {
             compared_release: None,
             due_step: None,
             _hangups: Hangups::new()?,
-        })
+        };
+        // The first report must not hide an edit that was made while no process was running.
+        worker.upkeep.inspect_files().await;
+        Ok(worker)
     }
 
     /// Runs until the process stops, and has restored the good release.
@@ -98,10 +101,6 @@ impl<'a> Worker<'a> {
                 self.upkeep.after_switch().await;
             }
         }
-    }
-
-    pub(super) async fn inspect_files(&mut self) {
-        self.upkeep.inspect_files().await;
     }
 
     fn notice_stop_signal(&mut self) {

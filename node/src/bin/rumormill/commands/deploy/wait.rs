@@ -3,11 +3,11 @@
 use super::status::{deployment_path, describe_admission, format_count};
 use crate::args::{DeployApplyArgs, Quorum};
 use crate::automation::subscription::{log_outage, log_recovery};
-use rumormill_agent::deploy::{Bundle, transfer_limit};
-use rumormill_api::exact::EntryView;
+use crate::support::bundles::fetch_bundle;
+use rumormill_agent::deploy::transfer_limit;
 use rumormill_api::inventory::{AdmissionView, DeploymentView, MachineCause, MachineState, MachineView};
 use rumormill_api::shell::operand;
-use rumormill_node::client::{Client, ClientError, key_path};
+use rumormill_node::client::{Client, ClientError};
 use std::time::{Duration, Instant};
 use tokio::time::sleep;
 
@@ -123,14 +123,8 @@ pub(super) fn has_failed_with(version: &str, machine: &MachineView) -> bool {
     machine.state == MachineState::Failing && is_caused_by_files && has_seen_version
 }
 
-/// Returns `None` if the key has no bundle, or if the request fails.
-async fn fetch_bundle(key: &str, client: &Client) -> Option<Bundle> {
-    let entry: EntryView = client.get(&format!("keys/{}", key_path(key))).await.ok()?;
-    Bundle::parse(entry.value.0.get())
-}
-
 async fn default_limit(key: &str, chunk_bytes: u64, client: &Client) -> Option<Duration> {
-    let bundle = fetch_bundle(key, client).await?;
+    let bundle = fetch_bundle(key, client).await.ok()??;
     let limit = transfer_limit(chunk_bytes) + bundle.trial_limit();
     Some(Duration::from_millis(bundle.start_limit().as_millis() + limit.as_millis()))
 }
