@@ -19,64 +19,44 @@
 //! | `guard_hooks` | the calls with which the agent holds back old data |
 //! | `compat`, `instantiate` | released methods that wrap newer ones, shorter debug builds |
 
-mod acks;
-mod challenge;
+mod membership;
+mod replication;
+mod connections;
 mod commands;
 mod compat;
-mod comparison_pause;
-mod congestion;
-mod leave;
-mod detect;
-mod digest_patches;
 mod dispatch;
-mod dissemination;
-mod down_members;
 mod deadline;
 pub mod event;
-mod exchange;
-mod grown_batches;
 mod guard_hooks;
-mod handshake;
-mod hub;
-mod instances;
 #[cfg(all(debug_assertions, not(test)))]
 mod instantiate;
 mod introspection;
 mod io;
-mod links;
-mod members;
-mod merge;
-mod name_conflict;
 mod notice;
-mod outbound_only;
-mod readiness;
-mod redial;
 mod rounds;
 mod save;
 mod send;
-mod services;
 mod settings;
 mod stats;
 mod status;
-mod undiallable;
 
 #[cfg_attr(not(semver_checks), doc(hidden))]
 pub use crate::membership::detector::Suspicion;
 pub use crate::sync::acks::{ACKS_TIMEOUT, AckEvent, AckId};
 pub use crate::sync::first_sync::{ALONE_MIN, SyncState, SyncStatus};
+pub use connections::hub::{OUTBOUND_PEERS_MAX, OutboundPeer};
+#[cfg_attr(not(semver_checks), doc(hidden))]
+pub use connections::links::PASSING_LINKS;
+pub use connections::outbound_only::{HEARTBEAT_MAX, redials_without_backoff};
 #[cfg_attr(not(semver_checks), doc(hidden))]
 pub use deadline::{Due, Watchdog};
-pub use hub::{OUTBOUND_PEERS_MAX, OutboundPeer};
 #[cfg_attr(not(semver_checks), doc(hidden))]
 pub use introspection::{Backlog, PendingProbe};
 pub use io::{Input, LinkFailure, Output};
-pub use leave::{HANDOVER_MAX, LEAVE_GRACE, LeaveError};
-#[cfg_attr(not(semver_checks), doc(hidden))]
-pub use links::PASSING_LINKS;
-pub use members::ForgetError;
+pub use membership::leave::{HANDOVER_MAX, LEAVE_GRACE, LeaveError};
+pub use membership::members::ForgetError;
 pub use notice::Notice;
-pub use outbound_only::{HEARTBEAT_MAX, redials_without_backoff};
-pub use readiness::Readiness;
+pub use replication::readiness::Readiness;
 pub use stats::{Stats, Tally};
 
 use crate::broadcast::Broadcast;
@@ -95,9 +75,9 @@ use crate::transport::seeds::Seeds;
 use crate::wire::{CloseCode, Message, Refusal, Report};
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
-use leave::{HandoffTarget, Lifecycle};
-use merge::ClusterMergeDetection;
-use name_conflict::NameClaimant;
+use membership::leave::{HandoffTarget, Lifecycle};
+use membership::merge::ClusterMergeDetection;
+use membership::name_conflict::NameClaimant;
 
 /// The protocol state of one node.
 ///
@@ -137,10 +117,10 @@ pub struct Engine<S: State> {
     broadcast: Broadcast<S>,
     seeds: Seeds,
     /// Set if this node is outbound-only.
-    uplinks: Option<outbound_only::Uplinks>,
-    comparison_pause: comparison_pause::ComparisonPause,
-    hub: hub::Hub,
-    failed_dials: Map<NodeId, undiallable::FailedDials>,
+    uplinks: Option<connections::outbound_only::Uplinks>,
+    comparison_pause: replication::comparison_pause::ComparisonPause,
+    hub: connections::hub::Hub,
+    failed_dials: Map<NodeId, membership::undiallable::FailedDials>,
     /// Down members that a peer lists as alive, each with the round from which a peer is asked to probe it.
     disputed_death_probe_rounds: Map<NodeId, u64>,
     cluster_merge_detection: ClusterMergeDetection,
@@ -154,7 +134,7 @@ pub struct Engine<S: State> {
     last_blind_refutation_at: Instant,
     /// The lost member that the current round is trying to reach.
     probed_lost_member: Option<NodeId>,
-    last_down_records_response: Option<down_members::DownRecordsResponse>,
+    last_down_records_response: Option<membership::down_members::DownRecordsResponse>,
     status_reports: BTreeMap<NodeId, (Instant, Report)>,
     /// The latest time that the driver has supplied.
     now: Instant,
@@ -228,8 +208,8 @@ impl<S: State> Engine<S> {
             broadcast: Broadcast::new(now),
             seeds: Seeds::default(),
             uplinks: None,
-            comparison_pause: comparison_pause::ComparisonPause::default(),
-            hub: hub::Hub::default(),
+            comparison_pause: replication::comparison_pause::ComparisonPause::default(),
+            hub: connections::hub::Hub::default(),
             failed_dials: Map::default(),
             disputed_death_probe_rounds: Map::default(),
             cluster_merge_detection: ClusterMergeDetection::default(),

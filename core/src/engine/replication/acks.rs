@@ -4,9 +4,9 @@
 //! directly. A request travels with the next rumor to that peer, or alone if none is pending. The wait selects
 //! more peers if the responses are late.
 
-use super::send::OutgoingMessage;
-use super::{Engine, Lifecycle, Notice};
 use crate::config::AckLimit;
+use crate::engine::send::OutgoingMessage;
+use crate::engine::{Engine, Lifecycle, Notice};
 use crate::id::{NodeId, Writer};
 use crate::membership::{Member, Status};
 use crate::sort::sort;
@@ -103,7 +103,12 @@ impl<S: State> Engine<S> {
     }
 
     /// Handles the request and the acknowledgement in a frame's extensions.
-    pub(super) fn on_ack_extensions(&mut self, from: &NodeId, extensions: &Extensions, now: Instant) {
+    pub(in crate::engine) fn on_ack_extensions(
+        &mut self,
+        from: &NodeId,
+        extensions: &Extensions,
+        now: Instant,
+    ) {
         if let Some(request) = extensions.ack_request {
             self.ack_requests.on_request(from, request, extensions.ack_dependencies.clone(), now);
         }
@@ -121,7 +126,7 @@ impl<S: State> Engine<S> {
     }
 
     /// Queues the requests that are due, and ends the waits that are complete.
-    pub(super) fn advance_ack_waits(&mut self, now: Instant) {
+    pub(in crate::engine) fn advance_ack_waits(&mut self, now: Instant) {
         if self.ack_waits.waits.is_empty() {
             return;
         }
@@ -157,7 +162,7 @@ impl<S: State> Engine<S> {
     }
 
     /// Ends and reports the waits that are complete, or all waits if `all` is set.
-    pub(super) fn finish_ack_waits(&mut self, all: bool, now: Instant) {
+    pub(in crate::engine) fn finish_ack_waits(&mut self, all: bool, now: Instant) {
         let members = self.membership.list();
         let is_outbound_only = |id: &NodeId| members.member(id).is_some_and(Member::is_outbound_only);
         for event in self.ack_waits.finish(all, is_outbound_only, now) {
@@ -215,7 +220,7 @@ impl<S: State> Engine<S> {
     /// Returns `true` if the pending updates and the pending request may be sent to `peer` without a token.
     ///
     /// The peer's responses limit the rate of such messages, because only one can be unacknowledged.
-    pub(super) fn is_exempt_from_limiter(&self, peer: &NodeId) -> bool {
+    pub(in crate::engine) fn is_exempt_from_limiter(&self, peer: &NodeId) -> bool {
         self.outboxes.get(peer).is_some_and(|outbox| outbox.is_ack_request_pending)
             && self.ack_limit.is_exempt_from_limiter(&self.config.tuning)
             && self.ack_waits.is_ready_for_request(peer)
@@ -223,7 +228,7 @@ impl<S: State> Engine<S> {
 
     /// Adds the pending request for `peer` to a message's extensions. The driver queries the peer for any part of
     /// the request that the peer would ignore.
-    pub(super) fn attach_ack_request(&mut self, peer: &NodeId, extensions: &mut Extensions) {
+    pub(in crate::engine) fn attach_ack_request(&mut self, peer: &NodeId, extensions: &mut Extensions) {
         let Some(request) = self.ack_waits.take_request(peer) else { return };
         if self.links.supports(peer, wire::ACKS) {
             extensions.ack_request = Some(request);
@@ -242,7 +247,7 @@ impl<S: State> Engine<S> {
     }
 
     /// Acknowledges the requested writes that have arrived, and starts anti-entropy for those that are late.
-    pub(super) fn respond_to_ack_requests(&mut self, now: Instant) {
+    pub(in crate::engine) fn respond_to_ack_requests(&mut self, now: Instant) {
         for (peer, mut request) in core::mem::take(&mut self.ack_requests.0) {
             // A leaving node is about to discard its copy.
             if self.lifecycle != Lifecycle::Running {

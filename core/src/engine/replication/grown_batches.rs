@@ -4,8 +4,8 @@
 //! other peers for that time. The receiver then receives neither responses nor suspicions of itself, and TCP may stop its own messages
 //! too. It refutes blindly, and the sender vouches for it. A receiver that loses power during a batch is detected that much later.
 
-use super::{Engine, Lifecycle};
 use crate::config::BatchSize;
+use crate::engine::{Engine, Lifecycle};
 use crate::id::{LinkId, NodeId};
 use crate::state::State;
 use crate::time::{Duration, Instant};
@@ -22,7 +22,7 @@ const BLOCKED_AFTER: Duration = Duration::from_secs(2);
 
 impl<S: State> Engine<S> {
     /// Returns the size to which the next repair batch for the peer may grow, or 0 if it may not.
-    pub(super) fn grown_batch_bytes(&self, peer: &NodeId) -> usize {
+    pub(in crate::engine) fn grown_batch_bytes(&self, peer: &NodeId) -> usize {
         let Some(link) = self.links.preferred(peer).and_then(|id| self.links.get(id)) else { return 0 };
         // JSON multiplies the size of a batch.
         let is_accepted = self.links.supports(peer, wire::GROWN_BATCHES) && link.codec == Codec::Postcard;
@@ -35,7 +35,7 @@ impl<S: State> Engine<S> {
 
     /// If the slow frame on the link `id` blocks all other links, restarts this node's probes and suspicions, and refutes the
     /// suspicions that it cannot receive.
-    pub(super) fn protect_against_blocked_downlink(&mut self, id: LinkId, now: Instant) {
+    pub(in crate::engine) fn protect_against_blocked_downlink(&mut self, id: LinkId, now: Instant) {
         // The hubs of an outbound-only node ask each other, and one of them is the sender.
         if self.batch_size == BatchSize::Fixed || self.is_client() || self.lifecycle != Lifecycle::Running {
             return;

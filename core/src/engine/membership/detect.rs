@@ -2,8 +2,8 @@
 //! timeouts into suspicions and `Down` records. `membership::partners` selects the members to probe in each
 //! round.
 
-use super::{Engine, Lifecycle};
 use crate::config::INDIRECT_PROBES_MAX;
+use crate::engine::{Engine, Lifecycle};
 use crate::id::{Incarnation, NodeId};
 use crate::membership::detector::DetectorAction;
 use crate::membership::member::{ACCUSERS_MAX, Member, Status};
@@ -18,7 +18,7 @@ use alloc::vec::Vec;
 
 impl<S: State> Engine<S> {
     /// Performs the failure detector's steps that are due.
-    pub(super) fn run_failure_detector(&mut self, now: Instant) {
+    pub(in crate::engine) fn run_failure_detector(&mut self, now: Instant) {
         self.postpone_detection_on_congested_links(now);
         for id in self.membership.take_refusing_members_to_redial(now) {
             self.dial(DialTarget::Peer(id), now);
@@ -63,7 +63,7 @@ impl<S: State> Engine<S> {
     }
 
     /// Records that a timer fired `late`.
-    pub(super) fn record_timer_delay(&mut self, late: Duration, now: Instant) {
+    pub(in crate::engine) fn record_timer_delay(&mut self, late: Duration, now: Instant) {
         let members = self.membership.list().prober_count();
         self.membership.detector.load.record_timer_delay(late, members, self.config.tuning.probe_us);
         self.membership.detector.on_late_timer(late, &self.config.tuning, now);
@@ -73,20 +73,20 @@ impl<S: State> Engine<S> {
     ///
     /// A node that knows only its seed would use the shortest timeout, because no member could confirm a suspicion. If
     /// that node is overloaded, the seed is probably busy with many others.
-    pub(super) fn cluster_size_for_suspicion(&self) -> u32 {
+    pub(in crate::engine) fn cluster_size_for_suspicion(&self) -> u32 {
         let known = self.membership.list().prober_count();
         if self.is_overloaded() { known.max(ACCUSERS_MAX as u32 + 1) } else { known }
     }
 
     /// Returns when the next failure detection step is due.
-    pub(super) fn detection_deadline(&self) -> Option<Instant> {
+    pub(in crate::engine) fn detection_deadline(&self) -> Option<Instant> {
         let active = self.cluster_size_for_suspicion();
         let answers = self.membership.detector.deadline(&self.config.tuning, active);
         answers.into_iter().chain(self.membership.refused_redial_deadline()).min()
     }
 
     /// Handles a refused connection to a member, which suggests that its process has exited.
-    pub(super) fn on_refused_dial(&mut self, id: &NodeId, now: Instant) {
+    pub(in crate::engine) fn on_refused_dial(&mut self, id: &NodeId, now: Instant) {
         let is_linked = self.links.preferred(id).is_some();
         if is_linked
             || self.lifecycle != Lifecycle::Running
@@ -134,7 +134,7 @@ impl<S: State> Engine<S> {
     ///
     /// A leaving node does not send the record, because two leaving nodes would exchange their records
     /// forever.
-    pub(super) fn on_message_from(&mut self, peer: &NodeId, incarnation: Incarnation) {
+    pub(in crate::engine) fn on_message_from(&mut self, peer: &NodeId, incarnation: Incarnation) {
         self.resolve_probe(peer);
         let was_suspected = self.membership.list().member(peer).is_some_and(|record| {
             matches!(record.status, Status::Suspect | Status::Down | Status::Left)
@@ -146,7 +146,7 @@ impl<S: State> Engine<S> {
     }
 
     /// Records that the peer is alive, and notifies the nodes that requested an indirect probe of it.
-    pub(super) fn resolve_probe(&mut self, peer: &NodeId) {
+    pub(in crate::engine) fn resolve_probe(&mut self, peer: &NodeId) {
         self.membership.on_probe_response(peer);
         if self.membership.detector.may_be_marked_down_by_peers(&self.config.tuning, self.now) {
             self.membership.mark_all_deaths_unconfirmed();
@@ -158,7 +158,12 @@ impl<S: State> Engine<S> {
     }
 
     /// Handles a request to probe `target` on behalf of `from`.
-    pub(super) fn on_indirect_probe_request(&mut self, from: &NodeId, target: NodeId, now: Instant) {
+    pub(in crate::engine) fn on_indirect_probe_request(
+        &mut self,
+        from: &NodeId,
+        target: NodeId,
+        now: Instant,
+    ) {
         // A probe on a congested link would wait behind the data that shows that the target is alive.
         let is_delayed = self.links.flow(&target).is_some_and(|flow| self.delays_responses(flow, now));
         let is_alive = target == self.config.id || is_delayed;
@@ -175,7 +180,7 @@ impl<S: State> Engine<S> {
     }
 
     /// Handles the result of an indirect probe.
-    pub(super) fn on_indirect_probe_reply(&mut self, from: &NodeId, target: &NodeId, heard: bool) {
+    pub(in crate::engine) fn on_indirect_probe_reply(&mut self, from: &NodeId, target: &NodeId, heard: bool) {
         if heard && from == target {
             self.reject_name_claimant(target);
         }
@@ -190,7 +195,7 @@ impl<S: State> Engine<S> {
 
     /// Notifies and probes a newly suspected member if it is connected, so that the suspicion is quickly
     /// refuted or confirmed.
-    pub(super) fn notify_and_probe_suspect(&mut self, id: &NodeId) {
+    pub(in crate::engine) fn notify_and_probe_suspect(&mut self, id: &NodeId) {
         if self.links.preferred(id).is_some() && !self.skips_suspect_notification(id) {
             self.outbox(id).member_records.insert(id.clone(), Cause::Correction);
             self.outbox(id)
@@ -207,7 +212,7 @@ impl<S: State> Engine<S> {
 
     /// Suspects a member, or confirms an existing suspicion. A client node never does so, because it reaches
     /// the cluster only through its relay.
-    pub(super) fn suspect_member(&mut self, id: &NodeId) {
+    pub(in crate::engine) fn suspect_member(&mut self, id: &NodeId) {
         if self.is_client() {
             return;
         }
@@ -247,7 +252,7 @@ impl<S: State> Engine<S> {
     }
 
     /// Probes a member to verify a report that it is down.
-    pub(super) fn probe_reported_down_member(&mut self, update: Member) {
+    pub(in crate::engine) fn probe_reported_down_member(&mut self, update: Member) {
         self.outbox(&update.id)
             .queue_summary(PendingSummary { includes_state_hash: false, cause: Cause::Silence });
         self.membership.begin_death_verification(update, self.now);

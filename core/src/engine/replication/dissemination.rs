@@ -3,11 +3,11 @@
 //! Some peers receive a write itself, and others only an announcement of its ID. This module queues those
 //! messages and dials the neighbours. The [`Router`] selects the recipients.
 
-use super::{Engine, Lifecycle};
 use crate::broadcast::AssignedRange;
 use crate::broadcast::router::{Peers, Router, Targets};
 use crate::broadcast::throttle::ThrottleInputs;
 use crate::config::Mode;
+use crate::engine::{Engine, Lifecycle};
 use crate::id::NodeId;
 use crate::ordered::Map;
 use crate::state::{Part, State, WriteId};
@@ -43,7 +43,7 @@ impl Peers for Links {
 
 impl<S: State> Engine<S> {
     /// Returns the view that selects this node's broadcast targets and neighbours.
-    pub(super) fn router(&self) -> Router<'_, S> {
+    pub(in crate::engine) fn router(&self) -> Router<'_, S> {
         let Self { broadcast, config, links, now, .. } = self;
         Router {
             broadcast,
@@ -56,18 +56,18 @@ impl<S: State> Engine<S> {
     }
 
     /// Returns the inputs of the topology throttle.
-    pub(super) fn throttle_inputs(&self) -> ThrottleInputs {
+    pub(in crate::engine) fn throttle_inputs(&self) -> ThrottleInputs {
         self.router().throttle_inputs()
     }
 
     /// Returns `true` if broadcasts are waiting for rate limiter tokens. Anti-entropy then overtakes rumors
     /// that are merely delayed, and announcing those writes would use the tokens that the rumors need.
-    pub(super) fn is_broadcast_rate_limited(&self) -> bool {
+    pub(in crate::engine) fn is_broadcast_rate_limited(&self) -> bool {
         self.router().delivers_over_single_path() && self.outboxes.next_token_at().is_some()
     }
 
     /// Broadcasts new writes up to the member `until`, or to all members if that is `None`.
-    pub(super) fn broadcast_new_writes(
+    pub(in crate::engine) fn broadcast_new_writes(
         &mut self,
         news: Option<Part<S::Delta>>,
         until: Option<&NodeId>,
@@ -100,7 +100,7 @@ impl<S: State> Engine<S> {
 
     /// Routes around a peer whose last link has failed: reassigns its forwarding ranges, and starts
     /// anti-entropy with any neighbour that replaces it.
-    pub(super) fn route_around(&mut self, lost: &NodeId, now: Instant) {
+    pub(in crate::engine) fn route_around(&mut self, lost: &NodeId, now: Instant) {
         for (news, until) in self.broadcast.reclaim_ranges(lost, now) {
             self.send_update(news, self.router().replacement_targets(lost, &until), now);
         }
@@ -116,7 +116,7 @@ impl<S: State> Engine<S> {
     }
 
     /// Announces writes that arrived through anti-entropy, and checks whether their rumors were lost.
-    pub(super) fn on_writes_repaired(&mut self, writes: &[WriteId], from: &NodeId, now: Instant) {
+    pub(in crate::engine) fn on_writes_repaired(&mut self, writes: &[WriteId], from: &NodeId, now: Instant) {
         if writes.is_empty() || !self.config.tuning.strategy.is_eager() {
             return;
         }
@@ -131,7 +131,7 @@ impl<S: State> Engine<S> {
     }
 
     /// Notifies the connected peers if a rumor was lost.
-    pub(super) fn report_rumor_loss(&mut self, now: Instant) {
+    pub(in crate::engine) fn report_rumor_loss(&mut self, now: Instant) {
         if self.broadcast.recent_writes.take_rumor_loss_to_report(self.config.tuning.interval_us, now)
             && !self.is_broadcast_rate_limited()
         {
@@ -142,7 +142,7 @@ impl<S: State> Engine<S> {
     }
 
     /// Handles an announcement, and requests the writes if they are missing.
-    pub(super) fn on_announce(&mut self, from: &NodeId, writes: &[WriteId], now: Instant) {
+    pub(in crate::engine) fn on_announce(&mut self, from: &NodeId, writes: &[WriteId], now: Instant) {
         let Some(peer) = self.broadcast.on_announce(from, writes, &self.config.tuning, now) else { return };
         if self.postpone_comparison_if_paused(&peer) {
             return;
@@ -158,7 +158,7 @@ impl<S: State> Engine<S> {
     }
 
     /// Sends the announced writes that a peer has requested.
-    pub(super) fn on_graft(&mut self, from: &NodeId, writes: &[WriteId], now: Instant) {
+    pub(in crate::engine) fn on_graft(&mut self, from: &NodeId, writes: &[WriteId], now: Instant) {
         let (requested, is_all) = self.broadcast.on_graft(from, writes, now);
         let outbox = self.outbox(from);
         for news in &requested {
@@ -170,7 +170,7 @@ impl<S: State> Engine<S> {
     }
 
     /// Sends the announcements that are due, and requests announced writes that have not arrived.
-    pub(super) fn send_due_announcements_and_grafts(&mut self, now: Instant) {
+    pub(in crate::engine) fn send_due_announcements_and_grafts(&mut self, now: Instant) {
         let writes = self.broadcast.recent_writes.take_due_announcements(now);
         if !writes.is_empty() && !self.is_broadcast_rate_limited() {
             for target in self.router().announcement_targets() {
@@ -187,13 +187,13 @@ impl<S: State> Engine<S> {
 
     /// Switches to a new strategy, and starts anti-entropy with the new neighbours. Otherwise the `tree`
     /// strategy, which has no periodic anti-entropy, would lose writes that were still being broadcast.
-    pub(super) fn on_strategy_changed(&mut self) {
+    pub(in crate::engine) fn on_strategy_changed(&mut self) {
         self.broadcast.reset_for_strategy(&self.config, self.membership.list());
         self.sync_with_neighbours(None);
     }
 
     /// Starts an anti-entropy exchange with each neighbour except `from`.
-    pub(super) fn sync_with_neighbours(&mut self, from: Option<&NodeId>) {
+    pub(in crate::engine) fn sync_with_neighbours(&mut self, from: Option<&NodeId>) {
         for target in self.router().neighbours() {
             if Some(&target) != from {
                 self.outbox(&target)
@@ -207,7 +207,7 @@ impl<S: State> Engine<S> {
     /// Many changes at once mean that this node was behind, so its peers probably have the records already.
     /// The connected recipients are then asked to compare member lists instead.
     /// `patchable` is described at `Outbox::queue_members`.
-    pub(super) fn broadcast_members(
+    pub(in crate::engine) fn broadcast_members(
         &mut self,
         ids: &[NodeId],
         patchable: &Map<NodeId, u64>,
@@ -231,7 +231,7 @@ impl<S: State> Engine<S> {
     }
 
     /// Dials the neighbours that are not connected.
-    pub(super) fn dial_neighbours(&mut self, now: Instant) {
+    pub(in crate::engine) fn dial_neighbours(&mut self, now: Instant) {
         if self.lifecycle != Lifecycle::Running {
             return;
         }
@@ -250,7 +250,7 @@ impl<S: State> Engine<S> {
     }
 
     /// Dials the current neighbours and records the current children.
-    pub(super) fn dial_neighbours_and_record_children(&mut self, now: Instant) {
+    pub(in crate::engine) fn dial_neighbours_and_record_children(&mut self, now: Instant) {
         let children = self.router().tree_targets(None);
         self.broadcast.throttle.on_neighbours_dialled(children, now);
         self.dial_neighbours(now);

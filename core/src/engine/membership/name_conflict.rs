@@ -4,9 +4,9 @@
 //! regardless of which node started first. Otherwise the joining node is admitted. `membership::refutation`
 //! handles conflicts between two existing members, for example after a partition.
 
-use super::Engine;
-use super::send::OutgoingMessage;
 use crate::base::record::Record;
+use crate::engine::Engine;
+use crate::engine::send::OutgoingMessage;
 use crate::id::{LinkId, NodeId};
 use crate::membership::member::{Member, Status};
 use crate::state::State;
@@ -21,7 +21,7 @@ const FRAMES_MAX: usize = 16;
 
 /// A joining node whose handshake is suspended.
 #[derive(Debug, Clone)]
-pub(super) struct NameClaimant {
+pub(in crate::engine) struct NameClaimant {
     link: LinkId,
     hello: Hello,
     hello_size_bytes: usize,
@@ -33,7 +33,7 @@ pub(super) struct NameClaimant {
 
 impl<S: State> Engine<S> {
     /// Returns `true` if the handshake must wait because a member has the same name, and probes that member.
-    pub(super) fn suspend_hello_on_name_conflict(
+    pub(in crate::engine) fn suspend_hello_on_name_conflict(
         &mut self,
         link: LinkId,
         hello: &Hello,
@@ -73,14 +73,14 @@ impl<S: State> Engine<S> {
     }
 
     /// Buffers a frame from a waiting node. Returns `false` if the link is not waiting or the buffer is full.
-    pub(super) fn buffer_name_claimant_frame(&mut self, link: LinkId, frame: &Bytes) -> bool {
+    pub(in crate::engine) fn buffer_name_claimant_frame(&mut self, link: LinkId, frame: &Bytes) -> bool {
         let claimant = self.name_claimants.iter_mut().find(|claimant| claimant.link == link);
         let claimant = claimant.filter(|claimant| claimant.buffered_frames.len() < FRAMES_MAX);
         claimant.map(|claimant| claimant.buffered_frames.push(frame.clone())).is_some()
     }
 
     /// Rejects any node that is waiting for this name, because the member has responded.
-    pub(super) fn reject_name_claimant(&mut self, name: &NodeId) {
+    pub(in crate::engine) fn reject_name_claimant(&mut self, name: &NodeId) {
         for claimant in self.take_name_claimants(name) {
             let records =
                 self.membership.list().member(name).map(|member| Record(self.to_member_update(member)));
@@ -92,7 +92,7 @@ impl<S: State> Engine<S> {
     }
 
     /// Admits any node that is waiting for this name, because the member is unreachable.
-    pub(super) fn admit_name_claimant(&mut self, name: &NodeId) {
+    pub(in crate::engine) fn admit_name_claimant(&mut self, name: &NodeId) {
         let mut claimants = self.take_name_claimants(name);
         claimants.retain(|claimant| self.links.get(claimant.link).is_some());
         // The others wait again if they are from another process than the first.
@@ -114,12 +114,12 @@ impl<S: State> Engine<S> {
     }
 
     /// Returns when the next waiting node is admitted.
-    pub(super) fn name_claimants_deadline(&self) -> Option<Instant> {
+    pub(in crate::engine) fn name_claimants_deadline(&self) -> Option<Instant> {
         self.name_claimants.iter().map(|claimant| claimant.admit_at).min()
     }
 
     /// Admits the nodes whose wait has expired.
-    pub(super) fn admit_overdue_name_claimants(&mut self, now: Instant) {
+    pub(in crate::engine) fn admit_overdue_name_claimants(&mut self, now: Instant) {
         while let Some(due) = self.name_claimants.iter().find(|claimant| now >= claimant.admit_at) {
             self.admit_name_claimant(&due.hello.node.clone());
         }

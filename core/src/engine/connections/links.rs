@@ -3,8 +3,8 @@
 //! The [link table](crate::transport::links) decides which link to use or close. The `handshake` module
 //! handles the first message, and `exchange` handles all later ones.
 
-use super::{Engine, Lifecycle, Output};
 use crate::engine::event::Event;
+use crate::engine::{Engine, Lifecycle, Output};
 use crate::id::{LinkId, NodeId};
 use crate::membership::DIAL_INTERVAL;
 use crate::membership::member::Member;
@@ -33,7 +33,7 @@ const REFUSED_ROUNDS: u64 = 8;
 impl<S: State> Engine<S> {
     /// Dials the target unless it has no address, is being dialled already or is in backoff. Returns `false`
     /// if the link limit prevents the dial.
-    pub(super) fn dial(&mut self, target: DialTarget, now: Instant) -> bool {
+    pub(in crate::engine) fn dial(&mut self, target: DialTarget, now: Instant) -> bool {
         let address = match &target {
             DialTarget::Seed(address) => Some(address.clone()),
             DialTarget::Peer(_) if self.dials_only_seeds() => None,
@@ -80,7 +80,7 @@ impl<S: State> Engine<S> {
     /// that do not lead to an active member.
     ///
     /// If all nodes restart during a partition, the seeds are the only way for the two sides to reconnect.
-    pub(super) fn dial_seeds(&mut self, now: Instant) {
+    pub(in crate::engine) fn dial_seeds(&mut self, now: Instant) {
         let alone = if self.is_client() {
             self.links.peers().is_empty()
         } else {
@@ -101,7 +101,7 @@ impl<S: State> Engine<S> {
         }
     }
 
-    pub(super) fn on_link_up(&mut self, id: LinkId, codec: Codec, now: Instant) {
+    pub(in crate::engine) fn on_link_up(&mut self, id: LinkId, codec: Codec, now: Instant) {
         if let LinkId::Accepted(_) = id {
             if self.is_outbound_only() {
                 let refusal =
@@ -130,7 +130,13 @@ impl<S: State> Engine<S> {
     }
 
     /// Accepts a link from a browser client.
-    pub(super) fn on_browser_client_up(&mut self, id: LinkId, codec: Codec, name: NodeId, now: Instant) {
+    pub(in crate::engine) fn on_browser_client_up(
+        &mut self,
+        id: LinkId,
+        codec: Codec,
+        name: NodeId,
+        now: Instant,
+    ) {
         if self.links.browser_link_count() >= self.total_links_max() {
             return self.reject_link(id, "too many browser clients; connect to another node");
         }
@@ -147,12 +153,12 @@ impl<S: State> Engine<S> {
 
     /// Returns the limit on all links, including incoming ones. It is twice the limit for dialling, which
     /// leaves room for this node's broadcast parents and for peers that chose it at random.
-    pub(super) fn total_links_max(&self) -> u32 {
+    pub(in crate::engine) fn total_links_max(&self) -> u32 {
         self.config.tuning.links_max.saturating_mul(2)
     }
 
     /// Handles a link that broke, could not be established, or was closed by the peer with `code`.
-    pub(super) fn on_link_down(
+    pub(in crate::engine) fn on_link_down(
         &mut self,
         id: LinkId,
         code: Option<CloseCode>,
@@ -305,7 +311,7 @@ impl<S: State> Engine<S> {
         }
     }
 
-    pub(super) fn on_frame_received(&mut self, id: LinkId, frame: &Bytes, now: Instant) {
+    pub(in crate::engine) fn on_frame_received(&mut self, id: LinkId, frame: &Bytes, now: Instant) {
         self.links.on_received(id, now);
         if self.buffer_name_claimant_frame(id, frame) {
             return;
@@ -357,7 +363,7 @@ impl<S: State> Engine<S> {
         }
     }
 
-    pub(super) fn on_frame_written(&mut self, id: LinkId) {
+    pub(in crate::engine) fn on_frame_written(&mut self, id: LinkId) {
         self.links.on_written(id);
         if let Some(peer) = self.links.get(id).and_then(|link| link.peer())
             && self.outboxes.get(peer).is_some_and(|outbox| !outbox.is_empty())
@@ -368,7 +374,7 @@ impl<S: State> Engine<S> {
 
     /// Passes a frame to the driver, and counts and traces it. Closes the link instead if the peer is not
     /// reading.
-    pub(super) fn send_frame(
+    pub(in crate::engine) fn send_frame(
         &mut self,
         id: LinkId,
         to: Option<&NodeId>,
@@ -389,7 +395,7 @@ impl<S: State> Engine<S> {
     }
 
     /// Closes a link, and reports the reason to the peer and in an event.
-    pub(super) fn close(&mut self, id: LinkId, refusal: Refusal) {
+    pub(in crate::engine) fn close(&mut self, id: LinkId, refusal: Refusal) {
         let Some(link) = self.links.remove(id) else { return };
         let peer = link.peer_or_target().cloned();
         self.stats.count_closed(refusal.code);
@@ -409,7 +415,7 @@ impl<S: State> Engine<S> {
     }
 
     /// Closes the links to a member that is down.
-    pub(super) fn close_links_to_down_member(&mut self, peer: &NodeId) {
+    pub(in crate::engine) fn close_links_to_down_member(&mut self, peer: &NodeId) {
         for link in self.links.established_to(peer).to_vec() {
             self.probe_peers_after_link_break();
             self.close(link, Refusal::new(CloseCode::Silent, "the peer is unresponsive"));
@@ -417,7 +423,7 @@ impl<S: State> Engine<S> {
     }
 
     /// Closes idle links that are not needed, and links whose handshake has timed out.
-    pub(super) fn close_unused_links(&mut self, now: Instant) {
+    pub(in crate::engine) fn close_unused_links(&mut self, now: Instant) {
         self.links.expire_backoffs(now);
         let link_idle = self.config.tuning.link_idle_us;
         let router = self.router();

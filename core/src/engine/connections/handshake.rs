@@ -2,11 +2,11 @@
 //!
 //! Name conflicts are resolved in `name_conflict` and `membership::refutation`.
 
-use super::event::Event;
-use super::send::OutgoingMessage;
-use super::{Engine, Lifecycle};
 use crate::base::record::Record;
 use crate::config::BatchSize;
+use crate::engine::event::Event;
+use crate::engine::send::OutgoingMessage;
+use crate::engine::{Engine, Lifecycle};
 use crate::id::{Incarnation, LinkId, NodeId};
 use crate::membership::member::{AHEAD_MAX, Member, Status};
 use crate::membership::{OUTBOUND_ONLY_TAG, Tags};
@@ -22,7 +22,7 @@ const INTRODUCED: u32 = 32;
 
 impl<S: State> Engine<S> {
     /// Sends this node's `Hello` on a link, unless it has been sent already.
-    pub(super) fn send_hello(&mut self, id: LinkId) {
+    pub(in crate::engine) fn send_hello(&mut self, id: LinkId) {
         if !self.links.mark_hello_sent(id) {
             return;
         }
@@ -64,7 +64,12 @@ impl<S: State> Engine<S> {
         self.send_frame(id, to.as_ref(), greeting, wire::encode_hello(&hello, codec));
     }
 
-    pub(super) fn on_hello(&mut self, id: LinkId, hello: Hello, bytes: usize) -> Result<(), Refusal> {
+    pub(in crate::engine) fn on_hello(
+        &mut self,
+        id: LinkId,
+        hello: Hello,
+        bytes: usize,
+    ) -> Result<(), Refusal> {
         let own = self.membership.own().clone();
         let target = self.links.get(id).and_then(|link| link.target.clone());
         self.check_intended_endpoints(target.as_ref(), &hello)?;
@@ -192,7 +197,7 @@ impl<S: State> Engine<S> {
     }
 
     /// Sends a random sample of members to a joining node, so that it can connect to them instead.
-    pub(super) fn send_member_sample(&mut self, link: LinkId, peer: &NodeId) {
+    pub(in crate::engine) fn send_member_sample(&mut self, link: LinkId, peer: &NodeId) {
         let drawn = self.rng.sample(self.membership.list().tree_count(), INTRODUCED).into_iter();
         let others =
             drawn.filter_map(|at| Some(Record(self.to_member_update(self.membership.list().tree_at(at)?))));
@@ -226,7 +231,7 @@ impl<S: State> Engine<S> {
     }
 
     /// Makes the peer this node's relay, if this node is a light client and has no connected relay.
-    pub(super) fn adopt_relay_if_needed(&mut self, peer: &NodeId) {
+    pub(in crate::engine) fn adopt_relay_if_needed(&mut self, peer: &NodeId) {
         let own = self.membership.own().clone();
         let has_relay = own.relay.as_ref().is_some_and(|relay| self.links.preferred(relay).is_some());
         let is_active_client = self.lifecycle == Lifecycle::Running && self.is_light_client();
@@ -238,7 +243,7 @@ impl<S: State> Engine<S> {
     }
 
     /// Announces the peer as this node's relay.
-    pub(super) fn set_relay(&mut self, peer: &NodeId) {
+    pub(in crate::engine) fn set_relay(&mut self, peer: &NodeId) {
         let own = self.membership.own();
         let incarnation = Incarnation(own.incarnation.0 + u64::from(own.relay.is_some()));
         self.merge_and_broadcast_member(

@@ -7,9 +7,9 @@
 //! These records only fill gaps: they never mark an active member as down, and they are not broadcast. That makes it
 //! safe to include the records that the sender doubts because it was partitioned. The receiver doubts them too.
 
-use super::send::OutgoingMessage;
-use super::{Engine, Lifecycle};
 use crate::base::record::Record;
+use crate::engine::send::OutgoingMessage;
+use crate::engine::{Engine, Lifecycle};
 use crate::id::NodeId;
 use crate::membership::{Member, Status};
 use crate::sort::sort_by;
@@ -27,7 +27,7 @@ const REPEAT_ROUNDS: u64 = 8;
 
 /// A node's latest response to a differing hash.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct DownRecordsResponse {
+pub(in crate::engine) struct DownRecordsResponse {
     sent_in_round: u64,
     /// The peer's hash.
     peer_down_members_hash: u32,
@@ -35,7 +35,7 @@ pub(super) struct DownRecordsResponse {
 
 impl<S: State> Engine<S> {
     /// Handles the hash of the `Down` records of a peer that lists the same active members as this node.
-    pub(super) fn on_down_members_hash(&mut self, from: &NodeId, hash: u32) {
+    pub(in crate::engine) fn on_down_members_hash(&mut self, from: &NodeId, hash: u32) {
         let ours = self.membership.list().down_members_hash();
         // No round selects an outbound-only peer, so it sees this node's hash only in a response.
         let needs_summary = hash != 0 && self.links.is_outbound_only(from);
@@ -61,7 +61,12 @@ impl<S: State> Engine<S> {
     }
 
     /// Merges the records with which a peer has responded to this node's hash.
-    pub(super) fn on_down_records(&mut self, from: &NodeId, updates: &[&MemberUpdate], doubted: &[NodeId]) {
+    pub(in crate::engine) fn on_down_records(
+        &mut self,
+        from: &NodeId,
+        updates: &[&MemberUpdate],
+        doubted: &[NodeId],
+    ) {
         if !self.exchanges_down_records(from) {
             return;
         }
@@ -77,7 +82,7 @@ impl<S: State> Engine<S> {
         }
     }
 
-    pub(super) fn exchanges_down_records(&self, peer: &NodeId) -> bool {
+    pub(in crate::engine) fn exchanges_down_records(&self, peer: &NodeId) -> bool {
         self.lifecycle == Lifecycle::Running
             && !self.is_light_client()
             && !self.links.is_browser_client(peer)

@@ -1,8 +1,8 @@
 //! Publishes this node's tags and service instances, and reports the instances of all members. An instance is
 //! down if its node is. This follows Riak Core's node watcher.
 
-use super::{Engine, Notice};
 use crate::engine::event::Event;
+use crate::engine::{Engine, Notice};
 use crate::id::NodeId;
 use crate::membership::CheckResult;
 use crate::membership::instance::Instance;
@@ -135,14 +135,14 @@ impl<S: State> Engine<S> {
     }
 
     /// Runs the timers of this node's instances.
-    pub(super) fn expire_services(&mut self, now: Instant) {
+    pub(in crate::engine) fn expire_services(&mut self, now: Instant) {
         if self.membership.metadata.expire(now) {
             self.broadcast_metadata();
         }
     }
 
     /// Stores a new version of this node's metadata in its record and its list, and broadcasts it.
-    pub(super) fn broadcast_metadata(&mut self) {
+    pub(in crate::engine) fn broadcast_metadata(&mut self) {
         let own = self.membership.own().clone();
         let metadata = self.membership.metadata.build_next_version(own.generation);
         let id = own.id.clone();
@@ -162,7 +162,7 @@ impl<S: State> Engine<S> {
     }
 
     /// Stores a newer list of a member, and emits an event for each instance that changed.
-    pub(super) fn store_instance_list(&mut self, member: &Member, list: InstanceList) {
+    pub(in crate::engine) fn store_instance_list(&mut self, member: &Member, list: InstanceList) {
         if self.node_checks(member) != list.node_checks {
             self.queue_notice(Notice::NodeChecksChanged { node: member.id.clone() });
         }
@@ -173,7 +173,7 @@ impl<S: State> Engine<S> {
     }
 
     /// Emits an event for each instance that changed with a member's record.
-    pub(super) fn emit_instance_changes(&mut self, before: Option<&Member>, after: &Member) {
+    pub(in crate::engine) fn emit_instance_changes(&mut self, before: Option<&Member>, after: &Member) {
         let old = before.map(|before| self.instance_lists.instances(before)).unwrap_or_default();
         self.instance_lists.on_member_record_changed(after);
         let new = self.instance_lists.instances(after);

@@ -21,7 +21,7 @@
 //! If `a` fails instead, `c` tries other members. If none is left or the deadline passes, `c` leaves anyway
 //! and `left_behind` remains 1.
 
-use super::Engine;
+use crate::engine::Engine;
 use crate::id::NodeId;
 use crate::membership::member::{Member, Status};
 use crate::ordered::Set;
@@ -58,7 +58,7 @@ pub struct LeaveError;
 
 /// The node's lifecycle state.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Lifecycle {
+pub(in crate::engine) enum Lifecycle {
     Running,
     /// No remaining member is known to have all of this node's data yet.
     HandingOff(Handoff),
@@ -71,14 +71,14 @@ pub(super) enum Lifecycle {
 
 /// The member that is receiving the handoff, and its latest digest.
 #[derive(Debug, Clone)]
-pub(super) struct HandoffTarget<D> {
+pub(in crate::engine) struct HandoffTarget<D> {
     id: NodeId,
     digest: D,
 }
 
 /// The progress of a handoff.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(super) struct Handoff {
+pub(in crate::engine) struct Handoff {
     /// When the handoff ends regardless of progress.
     hard_deadline: Instant,
     /// When the handoff ends unless there is further progress.
@@ -96,7 +96,7 @@ pub(super) struct Handoff {
 
 impl Lifecycle {
     /// Returns when the next step of the leave is due.
-    pub(super) fn deadline(&self) -> Option<Instant> {
+    pub(in crate::engine) fn deadline(&self) -> Option<Instant> {
         match self {
             Self::Running | Self::Stopped => None,
             Self::HandingOff(handoff) => {
@@ -156,7 +156,7 @@ impl<S: State> Engine<S> {
     }
 
     /// Announces the leave on a new link, because the peer may not know of it yet.
-    pub(super) fn announce_leave(&mut self, peer: &NodeId, now: Instant) {
+    pub(in crate::engine) fn announce_leave(&mut self, peer: &NodeId, now: Instant) {
         if matches!(self.lifecycle, Lifecycle::Running | Lifecycle::Stopped) {
             return;
         }
@@ -247,7 +247,7 @@ impl<S: State> Engine<S> {
     }
 
     /// Replaces a handoff target that has rejected the link, has failed or is leaving too.
-    pub(super) fn on_handoff_target_lost(&mut self, peer: &NodeId, now: Instant) {
+    pub(in crate::engine) fn on_handoff_target_lost(&mut self, peer: &NodeId, now: Instant) {
         if let Lifecycle::HandingOff(handoff) = &mut self.lifecycle
             && handoff.targets.remove(peer)
         {
@@ -258,7 +258,7 @@ impl<S: State> Engine<S> {
     }
 
     /// Records that a peer has answered a status request.
-    pub(super) fn mark_handoff_target_responsive(&mut self, by: &NodeId) {
+    pub(in crate::engine) fn mark_handoff_target_responsive(&mut self, by: &NodeId) {
         if let Lifecycle::HandingOff(handoff) = &mut self.lifecycle
             && handoff.targets.contains(by)
         {
@@ -267,7 +267,7 @@ impl<S: State> Engine<S> {
     }
 
     /// Records that a peer has all of this node's data. Completes the handoff if the peer is a live target.
-    pub(super) fn on_handoff_complete(&mut self, by: &NodeId, now: Instant) {
+    pub(in crate::engine) fn on_handoff_complete(&mut self, by: &NodeId, now: Instant) {
         if let Lifecycle::HandingOff(handoff) = &self.lifecycle
             && handoff.responsive_targets.contains(by)
             && self.can_accept_handoff(by)
@@ -277,7 +277,7 @@ impl<S: State> Engine<S> {
     }
 
     /// Records that a peer is about to receive data that it is missing, which extends the handoff.
-    pub(super) fn on_handoff_progress(&mut self, by: &NodeId, theirs: &S::Digest, now: Instant) {
+    pub(in crate::engine) fn on_handoff_progress(&mut self, by: &NodeId, theirs: &S::Digest, now: Instant) {
         let can_accept_handoff = self.can_accept_handoff(by);
         if let Lifecycle::HandingOff(handoff) = &mut self.lifecycle
             && handoff.responsive_targets.contains(by)
@@ -290,7 +290,7 @@ impl<S: State> Engine<S> {
     }
 
     /// Hands off a write that was made during the leave, since there are no more gossip rounds.
-    pub(super) fn hand_off_late_write(&mut self) {
+    pub(in crate::engine) fn hand_off_late_write(&mut self) {
         if self.lifecycle == Lifecycle::Running {
             return;
         }
@@ -300,7 +300,7 @@ impl<S: State> Engine<S> {
     }
 
     /// Performs the step of the leave that is due.
-    pub(super) fn advance_leave(&mut self, now: Instant) {
+    pub(in crate::engine) fn advance_leave(&mut self, now: Instant) {
         let receiving = self.links.peers_by_flow(&|flow| flow.is_congested(now) && flow.is_receipt_late(now));
         if let Lifecycle::HandingOff(handoff) = &mut self.lifecycle
             && receiving.iter().any(|peer| handoff.targets.contains(peer))

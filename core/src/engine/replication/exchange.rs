@@ -3,11 +3,11 @@
 //!
 //! Most responses are queued in the peer's outbox, and `send` transmits them.
 
-use super::{Engine, Lifecycle, MessageOf};
 use crate::base::record::Record;
 use crate::broadcast::NEWS_MAX;
 use crate::config::Mode;
 use crate::engine::event::Event;
+use crate::engine::{Engine, Lifecycle, MessageOf};
 use crate::hash::StateHash;
 use crate::id::{LinkId, NodeId, Writer};
 use crate::membership::list::{MEMBERS_MAX, is_valid_bucket_count};
@@ -30,7 +30,7 @@ impl<S: State> Engine<S> {
     ///
     /// If all earlier links broke before this frame, this node's machine may have been restored from a
     /// snapshot. Its recent writes are then reconciled by anti-entropy instead of being broadcast.
-    pub(super) fn on_peer_activity(&mut self, link: LinkId, peer: &NodeId, now: Instant) {
+    pub(in crate::engine) fn on_peer_activity(&mut self, link: LinkId, peer: &NodeId, now: Instant) {
         if self.links.is_browser_client(peer) {
             return;
         }
@@ -43,7 +43,7 @@ impl<S: State> Engine<S> {
     }
 
     /// Handles a frame from an established peer.
-    pub(super) fn on_frame(
+    pub(in crate::engine) fn on_frame(
         &mut self,
         from: &NodeId,
         (frame, extensions): (Frame<S::Digest, S::Delta>, Extensions),
@@ -96,7 +96,7 @@ impl<S: State> Engine<S> {
             // Insert the event before the outputs that the message caused, so that the trace is in causal
             // order.
             let event = Event::Received { from: from.clone(), number, kind, bytes: bytes as u32, news };
-            self.outputs.insert(before, super::Output::Event(event));
+            self.outputs.insert(before, crate::engine::Output::Event(event));
         }
         Ok(())
     }
@@ -223,7 +223,7 @@ impl<S: State> Engine<S> {
 
     /// Requests the data that was discarded after the process was suspended. The request waits until
     /// discarding has ended, because the response would otherwise be discarded too.
-    pub(super) fn request_data_discarded_on_resume(&mut self, now: Instant) {
+    pub(in crate::engine) fn request_data_discarded_on_resume(&mut self, now: Instant) {
         if now >= self.frames_may_be_stale_until {
             for peer in core::mem::take(&mut self.peers_with_discarded_data) {
                 self.outbox(&peer)

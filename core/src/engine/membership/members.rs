@@ -1,8 +1,8 @@
 //! Applies member records and their consequences for links, outboxes and the broadcast topology, including
 //! records about this node. The merge rules are in [`membership`](crate::membership).
 
-use super::{Engine, Lifecycle};
 use crate::engine::event::Event;
+use crate::engine::{Engine, Lifecycle};
 use crate::id::{Address, Incarnation, NodeId};
 use crate::membership::list::News;
 use crate::membership::{DeathReportVerdict, InactiveAction, LEAVING_MAX, Member, OwnRecordVerdict, Status};
@@ -61,7 +61,11 @@ impl<S: State> Engine<S> {
     }
 
     /// Merges a member record and broadcasts it if it is new. Returns `true` if it was.
-    pub(super) fn merge_and_broadcast_member(&mut self, record: Member, from: Option<&NodeId>) -> bool {
+    pub(in crate::engine) fn merge_and_broadcast_member(
+        &mut self,
+        record: Member,
+        from: Option<&NodeId>,
+    ) -> bool {
         let id = record.id.clone();
         if !self.merge_member(record) {
             return false;
@@ -71,7 +75,7 @@ impl<S: State> Engine<S> {
     }
 
     /// Merges a member record without broadcasting it. Returns `true` if it should be forwarded.
-    pub(super) fn merge_member(&mut self, record: Member) -> bool {
+    pub(in crate::engine) fn merge_member(&mut self, record: Member) -> bool {
         if let Some(gone) = self.membership.eviction_candidate(&record) {
             self.purge_member(&gone);
         }
@@ -109,7 +113,7 @@ impl<S: State> Engine<S> {
     }
 
     /// Returns a member's record in the form in which it is sent.
-    pub(super) fn to_member_update(&self, member: &Member) -> MemberUpdate {
+    pub(in crate::engine) fn to_member_update(&self, member: &Member) -> MemberUpdate {
         let inactive_for = self.membership.inactive_for(&member.id, self.now);
         MemberUpdate {
             member: member.clone(),
@@ -122,7 +126,11 @@ impl<S: State> Engine<S> {
     /// List comparison ignores members that are gone. If this node has a newer `Left` record than the
     /// sender's `Down` or `Left` record, it therefore replies with a correction. It does not reply to an
     /// equal record, which would cause an endless exchange.
-    pub(super) fn on_member_update(&mut self, update: &MemberUpdate, from: &NodeId) -> Option<NodeId> {
+    pub(in crate::engine) fn on_member_update(
+        &mut self,
+        update: &MemberUpdate,
+        from: &NodeId,
+    ) -> Option<NodeId> {
         if self.on_purged_member_record(update, from) {
             return None;
         }
@@ -215,7 +223,7 @@ impl<S: State> Engine<S> {
     }
 
     /// Completes overdue departures, and purges members that have been gone for `forget_us`.
-    pub(super) fn purge_inactive_members(&mut self, now: Instant) {
+    pub(in crate::engine) fn purge_inactive_members(&mut self, now: Instant) {
         for due in self.membership.actions_due_for_inactive_members(&self.config.tuning, now) {
             match due {
                 InactiveAction::Left(record) => drop(self.merge_and_broadcast_member(record, None)),
@@ -239,7 +247,7 @@ impl<S: State> Engine<S> {
     }
 
     /// Handles a received record about this node. Returns `true` if it was refuted.
-    pub(super) fn on_own_record(&mut self, record: Member) -> bool {
+    pub(in crate::engine) fn on_own_record(&mut self, record: Member) -> bool {
         let own = self.membership.own();
         if !self.is_admitted_to_cluster && record.address != own.address {
             self.name_conflict_address.clone_from(&record.address);
@@ -271,7 +279,7 @@ impl<S: State> Engine<S> {
 
     /// Replies to a suspicion of this node with its refutation. Strategies without eager broadcast need this,
     /// because the refutation could otherwise reach the peer after its timer has expired.
-    pub(super) fn refute_suspicion(&mut self, record: &Member, from: &NodeId) {
+    pub(in crate::engine) fn refute_suspicion(&mut self, record: &Member, from: &NodeId) {
         let is_refuted =
             record.status == Status::Suspect && self.membership.own().incarnation > record.incarnation;
         if is_refuted && self.lifecycle == Lifecycle::Running && !self.config.tuning.strategy.is_eager() {
@@ -281,7 +289,7 @@ impl<S: State> Engine<S> {
 
     /// Handles a handshake with this node's own name, from this node itself or from another live node.
     /// Returns the reason for closing the link.
-    pub(super) fn on_own_name_hello(&mut self, greeting: Member, features: u64) -> Refusal {
+    pub(in crate::engine) fn on_own_name_hello(&mut self, greeting: Member, features: u64) -> Refusal {
         let own = self.membership.own().clone();
         if greeting.generation == own.generation && greeting.address == own.address {
             if own.status == Status::Joining && self.seeds.are_all_self() {
@@ -309,7 +317,7 @@ impl<S: State> Engine<S> {
         Refusal::new(CloseCode::NameTaken, reason)
     }
 
-    pub(super) fn give_up_name(&mut self, incarnation: Incarnation, address: Option<Address>) {
+    pub(in crate::engine) fn give_up_name(&mut self, incarnation: Incarnation, address: Option<Address>) {
         self.emit(Event::NameTaken { incarnation, address, kept: false });
         // A peer would take `NameTaken` to refer to its own name.
         self.stop(CloseCode::GoingAway, "the node is stopping, because another node has its name");

@@ -3,7 +3,7 @@
 //! Broadcasts then have gaps. This node and its peers therefore also announce each write on all of their links, and a
 //! node that fetches an announced write announces it in turn. That is slower than a broadcast, so the driver is notified.
 
-use super::{Engine, Notice};
+use crate::engine::{Engine, Notice};
 use crate::id::{Generation, NodeId};
 use crate::membership::Status;
 use crate::state::State;
@@ -25,7 +25,7 @@ const REPORT_ROUNDS: u64 = 16;
 
 /// The dials of one member that have failed since it last had a link.
 #[derive(Debug, Clone)]
-pub(super) struct FailedDials {
+pub(in crate::engine) struct FailedDials {
     member_generation: Generation,
     first_at: Instant,
     last_at: Instant,
@@ -40,7 +40,7 @@ impl<S: State> Engine<S> {
     }
 
     /// Records that a dial failed, or reached another node.
-    pub(super) fn on_failed_dial(&mut self, id: &NodeId, now: Instant) {
+    pub(in crate::engine) fn on_failed_dial(&mut self, id: &NodeId, now: Instant) {
         let Some(member) = self.membership.list().member(id) else { return };
         if self.is_client() || self.is_overloaded() || member.status != Status::Alive {
             return;
@@ -59,7 +59,7 @@ impl<S: State> Engine<S> {
 
     /// Asks a peer to probe a member that it lists as alive and this node as down, if dialling the member has not
     /// resolved that dispute.
-    pub(super) fn verify_death_through_peer(&mut self, id: &NodeId, peer: &NodeId) {
+    pub(in crate::engine) fn verify_death_through_peer(&mut self, id: &NodeId, peer: &NodeId) {
         let round = self.stats.rounds;
         let next_round =
             self.disputed_death_probe_rounds.or_insert_with(id.clone(), || round + DISPUTE_ROUNDS);
@@ -70,14 +70,14 @@ impl<S: State> Engine<S> {
     }
 
     /// Handles a successful indirect probe. If the member's failure is disputed, the next report revives it.
-    pub(super) fn settle_disputed_death(&mut self, id: &NodeId) {
+    pub(in crate::engine) fn settle_disputed_death(&mut self, id: &NodeId) {
         if self.disputed_death_probe_rounds.remove(id).is_some() {
             self.membership.mark_death_unconfirmed(id);
         }
     }
 
     /// Updates the set of undiallable members. Called once per round.
-    pub(super) fn update_undiallable_members(&mut self, now: Instant) {
+    pub(in crate::engine) fn update_undiallable_members(&mut self, now: Instant) {
         self.disputed_death_probe_rounds
             .retain(|id, _| self.membership.list().status(id) == Some(Status::Down));
         let is_first_report = self.undiallable_members().next().is_none();
@@ -115,7 +115,7 @@ impl<S: State> Engine<S> {
     }
 
     /// Announces all writes until a few reports have failed to arrive.
-    pub(super) fn start_announcing_all_writes(&mut self) {
+    pub(in crate::engine) fn start_announcing_all_writes(&mut self) {
         if !self.is_client() {
             self.broadcast.may_miss_members_until =
                 self.now + self.config.tuning.interval_us * (3 * REPORT_ROUNDS);

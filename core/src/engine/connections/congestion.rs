@@ -1,9 +1,9 @@
 //! Connects [flow control](crate::transport::flow) to the protocol: exchanges receipts, suspends the timeouts that wait
 //! behind data on a congested link, and prevents a second transfer of data that is in flight.
 
-use super::Engine;
-use super::send::OutgoingMessage;
 use crate::config::BatchSize;
+use crate::engine::Engine;
+use crate::engine::send::OutgoingMessage;
 use crate::id::{LinkId, NodeId};
 use crate::state::State;
 use crate::sync::PendingSummary;
@@ -35,7 +35,7 @@ impl<S: State> Engine<S> {
     }
 
     /// Updates flow control with a received frame. A receipt precedes any other response to that frame.
-    pub(super) fn update_flow(
+    pub(in crate::engine) fn update_flow(
         &mut self,
         id: LinkId,
         peer: &NodeId,
@@ -66,7 +66,7 @@ impl<S: State> Engine<S> {
     }
 
     /// Requests late receipts again, in case they were lost.
-    pub(super) fn request_late_receipts(&mut self, now: Instant) {
+    pub(in crate::engine) fn request_late_receipts(&mut self, now: Instant) {
         for peer in self.links.peers_by_flow(&|flow| flow.is_receipt_late(now)) {
             self.outbox(&peer)
                 .queue_summary(PendingSummary { includes_state_hash: false, cause: Cause::Missed });
@@ -74,7 +74,7 @@ impl<S: State> Engine<S> {
     }
 
     /// Restarts the probes and suspicions of the peers whose response may be queued behind data.
-    pub(super) fn postpone_detection_on_congested_links(&mut self, now: Instant) {
+    pub(in crate::engine) fn postpone_detection_on_congested_links(&mut self, now: Instant) {
         let mut peers = self.links.peers_by_flow(&|flow| self.delays_responses(flow, now));
         if !peers.is_empty() {
             // The links of an outbound-only node share its uplink.
@@ -86,7 +86,7 @@ impl<S: State> Engine<S> {
     }
 
     /// Returns `true` if data on a link explains why its peer does not respond.
-    pub(super) fn delays_responses(&self, flow: &Flow, now: Instant) -> bool {
+    pub(in crate::engine) fn delays_responses(&self, flow: &Flow, now: Instant) -> bool {
         // TCP's acknowledgements wait behind a batch too, so its receiver may be unable even to send a receipt.
         flow.is_congested(now) || (self.batch_size == BatchSize::Growing && flow.may_be_blocked_by_batch(now))
     }
@@ -95,13 +95,13 @@ impl<S: State> Engine<S> {
         self.links.flow(peer).is_some_and(|flow| flow.is_congested(self.now))
     }
 
-    pub(super) fn has_batch_in_flight(&self, peer: &NodeId) -> bool {
+    pub(in crate::engine) fn has_batch_in_flight(&self, peer: &NodeId) -> bool {
         self.links.flow(peer).is_some_and(Flow::has_batch_in_flight)
     }
 
     /// Returns `true` if the peer is this node's second hub, and a transfer through the first is in progress. Anti-entropy
     /// with both would send the same writes over the uplink twice.
-    pub(super) fn must_yield_to_relay(&self, peer: &NodeId) -> bool {
+    pub(in crate::engine) fn must_yield_to_relay(&self, peer: &NodeId) -> bool {
         let [relay, standby] = self.connected_hubs() else { return false };
         peer == standby && (self.is_congested(relay) || self.has_batch_in_flight(relay))
     }

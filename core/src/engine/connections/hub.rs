@@ -4,7 +4,7 @@
 //! the loss of one link causes no suspicion.
 
 use super::outbound_only::HEARTBEAT_MAX;
-use super::{Engine, Notice};
+use crate::engine::{Engine, Notice};
 use crate::id::{LinkId, NodeId};
 use crate::membership::{Member, Status};
 use crate::ordered::Map;
@@ -53,18 +53,18 @@ struct Site {
 
 /// The state of a node as a hub.
 #[derive(Debug, Clone)]
-pub(super) struct Hub {
+pub(in crate::engine) struct Hub {
     outbound_only_peers_max: u32,
     sites: Map<NodeId, Site>,
     /// When a large rumor last paused the repair of sites.
     repairs_paused_at: Option<Instant>,
     /// When `check_outbound_only_members` is next due. `None` while no such member is active.
-    pub(super) next_liveness_check_at: Option<Instant>,
+    pub(in crate::engine) next_liveness_check_at: Option<Instant>,
 }
 
 impl Hub {
     /// Records a sent or received frame.
-    pub(super) fn on_frame(&mut self, kind: MessageKind, bytes: usize, now: Instant) {
+    pub(in crate::engine) fn on_frame(&mut self, kind: MessageKind, bytes: usize, now: Instant) {
         let is_large_rumor = kind == MessageKind::Rumor && bytes as u64 >= LARGE_BATCH_BYTES;
         if is_large_rumor && self.repairs_paused_at.is_none_or(|at| now >= at + RUMOR_PAUSE_INTERVAL) {
             self.repairs_paused_at = Some(now);
@@ -105,7 +105,7 @@ impl<S: State> Engine<S> {
         })
     }
 
-    pub(super) fn on_site_details(&mut self, peer: &NodeId, mut details: SiteDetails) {
+    pub(in crate::engine) fn on_site_details(&mut self, peer: &NodeId, mut details: SiteDetails) {
         if self.links.is_outbound_only(peer) {
             details.version =
                 details.version.chars().filter(char::is_ascii_graphic).take(VERSION_CHARS_MAX).collect();
@@ -114,7 +114,7 @@ impl<S: State> Engine<S> {
     }
 
     /// Returns `true` if the digest of a site may have crossed a large rumor, which a repair batch would then repeat.
-    pub(super) fn may_await_large_rumor(&self, peer: &NodeId) -> bool {
+    pub(in crate::engine) fn may_await_large_rumor(&self, peer: &NodeId) -> bool {
         let is_paused = self.hub.repairs_paused_at.is_some_and(|at| self.now < at + RUMOR_TRANSIT_TIME);
         is_paused && self.links.is_outbound_only(peer)
     }
@@ -126,7 +126,11 @@ impl<S: State> Engine<S> {
     }
 
     /// Makes room for the new link of an outbound-only peer, or refers the peer to other members.
-    pub(super) fn admit_outbound_only(&mut self, link: LinkId, peer: &NodeId) -> Result<(), Refusal> {
+    pub(in crate::engine) fn admit_outbound_only(
+        &mut self,
+        link: LinkId,
+        peer: &NodeId,
+    ) -> Result<(), Refusal> {
         // The peer dials only if it has no link, so an earlier one was lost without notice.
         for earlier in self.links.established_to(peer).to_vec() {
             self.close(earlier, Refusal::new(CloseCode::Superseded, "a newer link replaces this one"));
@@ -149,14 +153,14 @@ impl<S: State> Engine<S> {
     }
 
     /// Starts the periodic check when the first outbound-only member appears.
-    pub(super) fn start_outbound_only_checks(&mut self, member: &Member) {
+    pub(in crate::engine) fn start_outbound_only_checks(&mut self, member: &Member) {
         if member.is_outbound_only() && !self.is_client() {
             self.hub.next_liveness_check_at.get_or_insert(self.now + self.config.tuning.probe_us);
         }
     }
 
     /// Probes the outbound-only members that this node is responsible for and has not heard from.
-    pub(super) fn check_outbound_only_members(&mut self, now: Instant) {
+    pub(in crate::engine) fn check_outbound_only_members(&mut self, now: Instant) {
         if self.hub.next_liveness_check_at.take_if(|at| now >= *at).is_none() {
             return;
         }
@@ -186,7 +190,7 @@ impl<S: State> Engine<S> {
     }
 
     /// Starts a probe of an outbound-only member, and dials its hubs for the indirect probe.
-    pub(super) fn probe_outbound_only(&mut self, id: &NodeId) {
+    pub(in crate::engine) fn probe_outbound_only(&mut self, id: &NodeId) {
         self.outbox(id).queue_summary(PendingSummary { includes_state_hash: false, cause: Cause::Silence });
         for hub in self.membership.list().member(id).map(Member::hubs).unwrap_or_default() {
             if hub != self.config.id
@@ -209,7 +213,7 @@ impl<S: State> Engine<S> {
     }
 
     /// Returns the connected outbound-only peers that also have a link to `hub`.
-    pub(super) fn peers_linked_to_hub(&self, hub: &NodeId) -> Vec<NodeId> {
+    pub(in crate::engine) fn peers_linked_to_hub(&self, hub: &NodeId) -> Vec<NodeId> {
         let members = self.membership.list();
         let mut peers = self.router().active_peers();
         peers.retain(|peer| members.member(peer).is_some_and(|member| member.hubs().contains(hub)));

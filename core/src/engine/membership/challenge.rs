@@ -5,8 +5,8 @@
 //! that the member must exceed. The peer broadcasts the suspicion. A running member refutes it, and a stopped member
 //! never becomes active on this node.
 
-use super::{Engine, Lifecycle};
 use crate::base::record::Record;
+use crate::engine::{Engine, Lifecycle};
 use crate::id::{Incarnation, NodeId};
 use crate::membership::{Member, Status};
 use crate::state::State;
@@ -17,7 +17,7 @@ use core::cmp::Ordering;
 impl<S: State> Engine<S> {
     /// Responds with a suspicion if this node cannot accept a peer's report that a member is alive. If the rate limiter
     /// denies that, the next comparison of the member lists repeats the report.
-    pub(super) fn challenge_outdated_report(&mut self, reported: &Member, from: &NodeId) {
+    pub(in crate::engine) fn challenge_outdated_report(&mut self, reported: &Member, from: &NodeId) {
         if reported.status != Status::Alive || self.lifecycle != Lifecycle::Running {
             return;
         }

@@ -4,9 +4,9 @@
 //! record from the patched list. Peers that do not support lists receive the record instead. A node that has a
 //! record without the matching list requests the difference.
 
-use super::send::OutgoingMessage;
-use super::{Engine, Lifecycle};
 use crate::base::record::Record;
+use crate::engine::send::OutgoingMessage;
+use crate::engine::{Engine, Lifecycle};
 use crate::id::{LinkId, NodeId};
 use crate::membership::instance_list::{InstanceList, InstancePatch, version_has_instance_list};
 use crate::membership::member::AHEAD_MAX;
@@ -23,7 +23,7 @@ use alloc::vec::Vec;
 impl<S: State> Engine<S> {
     /// Handles a peer's handshake. A peer that is not synced receives the versions that it must reach. They
     /// precede all anti-entropy messages on the link, so that peer cannot become ready before it has them.
-    pub(super) fn start_instance_sync(&mut self, link: LinkId, peer: &Member, features: u64) {
+    pub(in crate::engine) fn start_instance_sync(&mut self, link: LinkId, peer: &Member, features: u64) {
         // The peer may have been restarted with another release.
         self.instance_lists.peers_with_list_support.remove(&peer.id);
         if self.is_light_client() || peer.is_light_client() {
@@ -52,7 +52,7 @@ impl<S: State> Engine<S> {
     ///
     /// Adds the members that a patch has changed to `fresh`. Returns those for which a patch can be forwarded
     /// instead of the record, each with its previous version.
-    pub(super) fn on_instance_sync(
+    pub(in crate::engine) fn on_instance_sync(
         &mut self,
         from: &NodeId,
         records: &[Record<MemberUpdate>],
@@ -179,7 +179,7 @@ impl<S: State> Engine<S> {
 
     /// Requests the lists that are still missing from a random peer that supports lists. Now and then, and
     /// always if there is no such peer, it requests them from the members themselves.
-    pub(super) fn retry_instance_lists(&mut self) {
+    pub(in crate::engine) fn retry_instance_lists(&mut self) {
         let is_due = self.instance_lists.on_round(|peer| self.links.preferred(peer).is_some());
         if !is_due || self.is_light_client() {
             return;
@@ -193,7 +193,7 @@ impl<S: State> Engine<S> {
 
     /// Takes the next patches and requests from a peer's outbox. Removes the members whose record a patch
     /// replaces from `records`. Returns `None` if there is nothing to send.
-    pub(super) fn next_instance_sync(
+    pub(in crate::engine) fn next_instance_sync(
         &mut self,
         peer: &NodeId,
         records: &mut BTreeMap<NodeId, Cause>,
@@ -252,7 +252,7 @@ impl<S: State> Engine<S> {
 
     /// Returns the extension for a message with these records. A record that summarises a list always gets
     /// one, which shows the peer that it can request the list from this node.
-    pub(super) fn attach_instance_sync(
+    pub(in crate::engine) fn attach_instance_sync(
         &self,
         peer: &NodeId,
         sync: Option<InstanceSync>,

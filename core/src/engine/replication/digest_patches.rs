@@ -3,10 +3,10 @@
 //! During a deployment, every site is a recent writer, so a digest lists the whole fleet. Consecutive digests differ mainly in
 //! sequence numbers, which are a small part of each entry.
 
-use super::Engine;
 use super::comparison_pause::LARGE_DIGEST_BYTES;
-use super::notice::{ENCODING_ADVICE, Notice};
-use super::send::OutgoingMessage;
+use crate::engine::Engine;
+use crate::engine::notice::{ENCODING_ADVICE, Notice};
+use crate::engine::send::OutgoingMessage;
 use crate::id::{LinkId, NodeId};
 use crate::state::State;
 use crate::wire::{
@@ -19,7 +19,7 @@ type Decoded<S> = Option<Extended<<S as State>::Digest, <S as State>::Delta>>;
 
 impl<S: State> Engine<S> {
     /// Returns the frame to send in place of the latest frame, which is a digest.
-    pub(super) fn patch_digest(&mut self, id: LinkId, digest: Bytes) -> Bytes {
+    pub(in crate::engine) fn patch_digest(&mut self, id: LinkId, digest: Bytes) -> Bytes {
         let is_outbound_only = self.is_outbound_only();
         let Some(link) = self.links.get_mut(id) else { return digest };
         let is_accepted = link.accepts_digest_patches() && link.codec == Codec::Postcard;
@@ -36,7 +36,7 @@ impl<S: State> Engine<S> {
     }
 
     /// Decodes a frame from an established peer. If it carries a patch, returns the digest instead.
-    pub(super) fn decode_frame(
+    pub(in crate::engine) fn decode_frame(
         &mut self,
         id: LinkId,
         peer: &NodeId,

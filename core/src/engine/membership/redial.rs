@@ -7,8 +7,8 @@
 //! age is `PURGED`. A peer that knows that the member has left replies with a `Left` record, which ends the
 //! attempts. Versions before 0.2 ignore both records as too old.
 
-use super::Engine;
 use crate::base::record::Record;
+use crate::engine::Engine;
 use crate::id::{Incarnation, NodeId};
 use crate::membership::{Member, Status};
 use crate::state::State;
@@ -28,7 +28,7 @@ impl<S: State> Engine<S> {
     }
 
     /// Dials at most one purged member. Called once per round.
-    pub(super) fn redial_purged_member(&mut self, now: Instant) {
+    pub(in crate::engine) fn redial_purged_member(&mut self, now: Instant) {
         let active = self.membership.list().prober_count();
         let due = self.membership.redials.take_due(&self.config.tuning, active, &mut self.rng, now);
         let Some(member) = due else { return };
@@ -47,7 +47,11 @@ impl<S: State> Engine<S> {
 
     /// Applies a received record to the redial list. Returns `true` if the record must not be merged,
     /// because it is a query or a reply about a purged member.
-    pub(super) fn on_purged_member_record(&mut self, update: &MemberUpdate, from: &NodeId) -> bool {
+    pub(in crate::engine) fn on_purged_member_record(
+        &mut self,
+        update: &MemberUpdate,
+        from: &NodeId,
+    ) -> bool {
         let member = &update.member;
         let is_purged = update.gone_s == PURGED;
         if member.status == Status::Left {

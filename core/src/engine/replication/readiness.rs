@@ -1,6 +1,6 @@
 //! Connects the first sync (`sync::first_sync`) to the engine, and reports readiness to drivers.
 
-use super::{Engine, Notice};
+use crate::engine::{Engine, Notice};
 use crate::id::{Address, NodeId};
 use crate::membership::Status;
 use crate::state::State;
@@ -81,7 +81,7 @@ impl<S: State> Engine<S> {
         is_incomplete
     }
 
-    pub(super) fn update_first_sync_state(&mut self) {
+    pub(in crate::engine) fn update_first_sync_state(&mut self) {
         if self.sync_status().state == SyncState::Synced && !self.state.has_deficit() {
             return;
         }
@@ -127,13 +127,17 @@ impl<S: State> Engine<S> {
         others.any(|member| member.address.as_ref() == Some(address))
     }
 
-    pub(super) fn first_sync_flag(&self) -> SyncFlag {
+    pub(in crate::engine) fn first_sync_flag(&self) -> SyncFlag {
         self.first_sync.flag_to_send(self.state.has_deficit())
     }
 
     /// Describes the sender of a message for the first sync. Returns `None` for a browser client, which may
     /// forward only its own writes.
-    pub(super) fn to_first_sync_peer<'a>(&self, id: &'a NodeId, flag: SyncFlag) -> Option<SyncPeer<'a>> {
+    pub(in crate::engine) fn to_first_sync_peer<'a>(
+        &self,
+        id: &'a NodeId,
+        flag: SyncFlag,
+    ) -> Option<SyncPeer<'a>> {
         if self.links.is_browser_client(id) {
             return None;
         }
@@ -150,7 +154,7 @@ impl<S: State> Engine<S> {
     }
 
     /// Records that the store contains everything that the peer has.
-    pub(super) fn on_caught_up_with_peer(&mut self, id: &NodeId, flag: SyncFlag) {
+    pub(in crate::engine) fn on_caught_up_with_peer(&mut self, id: &NodeId, flag: SyncFlag) {
         if let Some(peer) = self.to_first_sync_peer(id, flag) {
             self.caught_up_at = Some(self.now);
             self.first_sync.on_caught_up_with_peer(peer, self.state.version().writes);
@@ -158,12 +162,12 @@ impl<S: State> Engine<S> {
     }
 
     /// Returns `true` if the store has reached the state of a peer at least once.
-    pub(super) fn has_caught_up(&self) -> bool {
+    pub(in crate::engine) fn has_caught_up(&self) -> bool {
         self.first_sync.has_compared_with_peer() && !self.state.has_deficit()
     }
 
     /// Returns `true` if the store is missing at most one repair batch, as far as this node knows.
-    pub(super) fn is_up_to_date(&self) -> bool {
+    pub(in crate::engine) fn is_up_to_date(&self) -> bool {
         self.has_caught_up() && self.repair().is_none()
     }
 }

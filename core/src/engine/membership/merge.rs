@@ -15,8 +15,8 @@
 //!   restarts.
 //! - The node is still joining. Its origin then leaves out the writes that it has accepted since it started.
 
-use super::send::OutgoingMessage;
-use super::{Engine, Notice};
+use crate::engine::send::OutgoingMessage;
+use crate::engine::{Engine, Notice};
 use crate::hash;
 use crate::id::{Address, LinkId, NodeId};
 use crate::membership::{Member, Status};
@@ -40,11 +40,11 @@ const REPORTED_MAX: usize = 8;
 
 /// The state of merge detection. None of it is saved.
 #[derive(Debug, Clone, Default)]
-pub(super) struct ClusterMergeDetection {
+pub(in crate::engine) struct ClusterMergeDetection {
     started_at: Instant,
     was_started_with_seeds: bool,
     /// Addresses of the members that the previous generation of this node knew.
-    pub(super) addresses_before_restart: Vec<Address>,
+    pub(in crate::engine) addresses_before_restart: Vec<Address>,
     /// The origin of this node's data: hashes of the oldest writers' names, from this node's store and from
     /// peers. The latest additions come last.
     oldest_writer_hashes: Vec<u32>,
@@ -67,21 +67,21 @@ fn insert_most_recent(list: &mut Vec<u32>, item: u32, max: usize) -> bool {
 
 impl<S: State> Engine<S> {
     /// Records which cluster the initial data came from, for example if the store was loaded from disk.
-    pub(super) fn start_cluster_merge_detection(&mut self) {
+    pub(in crate::engine) fn start_cluster_merge_detection(&mut self) {
         self.cluster_merge_detection.started_at = self.now;
         self.cluster_merge_detection.was_started_with_seeds = !self.config.join.is_empty();
         self.add_store_writers_to_origin();
     }
 
     /// Forgets the origin of data that has been replaced.
-    pub(super) fn restart_cluster_origin(&mut self) {
+    pub(in crate::engine) fn restart_cluster_origin(&mut self) {
         self.cluster_merge_detection.oldest_writer_hashes.clear();
         self.add_store_writers_to_origin();
     }
 
     /// Updates the origin (the hashes of the oldest writers) from the store, unless this node is
     /// still joining.
-    pub(super) fn update_cluster_origin(&mut self) {
+    pub(in crate::engine) fn update_cluster_origin(&mut self) {
         let members = self.membership.list();
         let is_member =
             |address: &Address| members.iter().any(|member| member.address.as_ref() == Some(address));
@@ -111,7 +111,7 @@ impl<S: State> Engine<S> {
     ///
     /// A known peer that is joining also receives it, because it may have restarted without its data and with
     /// an additional join address.
-    pub(super) fn send_cluster_origin(&mut self, link: LinkId, peer: &Member, features: u64) {
+    pub(in crate::engine) fn send_cluster_origin(&mut self, link: LinkId, peer: &Member, features: u64) {
         if features & wire::ORIGINS == 0 || self.is_light_client() || peer.is_light_client() {
             return;
         }
@@ -140,7 +140,7 @@ impl<S: State> Engine<S> {
     }
 
     /// Handles the origin or the merge report in a frame's extensions, if there is one.
-    pub(super) fn on_cluster_merge_extensions(
+    pub(in crate::engine) fn on_cluster_merge_extensions(
         &mut self,
         link: LinkId,
         from: &NodeId,

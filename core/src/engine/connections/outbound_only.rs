@@ -7,10 +7,10 @@
 //! The node probes only its hubs, and takes the status of all other members from them. Without a hub it knows nothing
 //! about the members, so it marks them as down until it has one again.
 
-use super::send::OutgoingMessage;
-use super::{Engine, Lifecycle, Notice, SyncState};
 use crate::base::record::Record;
 use crate::config::{ConfigError, EngineConfig};
+use crate::engine::send::OutgoingMessage;
+use crate::engine::{Engine, Lifecycle, Notice, SyncState};
 use crate::hash::StateHash;
 use crate::id::{Generation, NODE_ID_BYTES_MAX, NodeId};
 use crate::membership::{DIAL_INTERVAL, InvalidMetadata, Member, Metadata, OUTBOUND_ONLY_TAG, Status, Tags};
@@ -54,7 +54,7 @@ pub fn redials_without_backoff(was_established: bool, isolation: Option<Duration
 
 /// The state of an outbound-only node.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Uplinks {
+pub(in crate::engine) struct Uplinks {
     /// The connected hubs.
     connected_hubs: Vec<NodeId>,
     /// The hubs that were lost most recently, oldest first.
@@ -68,7 +68,7 @@ pub(super) struct Uplinks {
     /// When the node next tries a random member, if it lacks a hub.
     next_hub_search_at: Instant,
     /// When `check_uplinks` is next due.
-    pub(super) next_hub_check_at: Instant,
+    pub(in crate::engine) next_hub_check_at: Instant,
     started_at: Instant,
     dials_only_seeds: bool,
     /// The interval at which the idle node probes each hub. Zero unless the link is metered.
@@ -130,13 +130,13 @@ impl<S: State> Engine<S> {
         }
     }
 
-    pub(super) fn dials_only_seeds(&self) -> bool {
+    pub(in crate::engine) fn dials_only_seeds(&self) -> bool {
         self.uplinks.as_ref().is_some_and(|uplinks| uplinks.dials_only_seeds)
     }
 
     /// Returns `true` if a link may have failed only because a reverse proxy is reloading. A backoff would then keep this node
     /// without a hub until it marks all members as down.
-    pub(super) fn may_be_proxy_reload(&self, link: &Link) -> bool {
+    pub(in crate::engine) fn may_be_proxy_reload(&self, link: &Link) -> bool {
         let Some(uplinks) = self.uplinks.as_ref().filter(|uplinks| uplinks.dials_only_seeds) else {
             return false;
         };
@@ -145,7 +145,7 @@ impl<S: State> Engine<S> {
         redials_without_backoff(link.peer().is_some(), isolation)
     }
 
-    pub(super) fn send_site_details(&mut self, hub: &NodeId) {
+    pub(in crate::engine) fn send_site_details(&mut self, hub: &NodeId) {
         if let Some(uplinks) = &self.uplinks
             && let Some(link) = self.links.preferred(hub)
             && self.links.supports(hub, wire::RECEIPTS)
@@ -161,7 +161,7 @@ impl<S: State> Engine<S> {
     }
 
     /// Starts the exchange of a round. The hubs take turns, so that the rounds probe both links.
-    pub(super) fn sync_with_next_hub(&mut self, now: Instant) {
+    pub(in crate::engine) fn sync_with_next_hub(&mut self, now: Instant) {
         let is_synced = self.sync_status().state == SyncState::Synced && self.repair().is_none();
         let hash = self.state.version().hash;
         let Some(uplinks) = &mut self.uplinks else { return };
@@ -188,7 +188,7 @@ impl<S: State> Engine<S> {
     }
 
     /// Probes the second hub when the response of one is late, because a router loses both connections together.
-    pub(super) fn probe_other_hub(&mut self, late: &NodeId) {
+    pub(in crate::engine) fn probe_other_hub(&mut self, late: &NodeId) {
         let Some(other) = self.connected_hubs().iter().find(|hub| *hub != late).cloned() else { return };
         let is_probed = self.pending_probes().any(|probe| *probe.id == other);
         if !is_probed {
@@ -198,12 +198,12 @@ impl<S: State> Engine<S> {
     }
 
     /// Returns this node's connected hubs.
-    pub(super) fn connected_hubs(&self) -> &[NodeId] {
+    pub(in crate::engine) fn connected_hubs(&self) -> &[NodeId] {
         self.uplinks.as_ref().map_or(&[], |uplinks| &uplinks.connected_hubs)
     }
 
     /// Adds the reserved tag if this node is outbound-only. Fails if the other tags leave no room for its longest value.
-    pub(super) fn add_hubs_tag(&self, tags: &mut Tags) -> Result<(), InvalidMetadata> {
+    pub(in crate::engine) fn add_hubs_tag(&self, tags: &mut Tags) -> Result<(), InvalidMetadata> {
         if !self.is_outbound_only() {
             return Ok(());
         }
@@ -221,7 +221,11 @@ impl<S: State> Engine<S> {
 
     /// Checks the `Hello` of a peer before this node sends its own. A 0.1 or 0.2 node that has seen this node's `Hello`
     /// would suspect it when the link closes.
-    pub(super) fn check_peer_can_be_hub(&mut self, peer: &Member, features: u64) -> Result<(), Refusal> {
+    pub(in crate::engine) fn check_peer_can_be_hub(
+        &mut self,
+        peer: &Member,
+        features: u64,
+    ) -> Result<(), Refusal> {
         let Some(uplinks) = &mut self.uplinks else { return Ok(()) };
         if features & wire::HUB == 0 {
             uplinks.members_without_hub_support.insert(peer.id.clone(), peer.generation);
@@ -236,7 +240,12 @@ impl<S: State> Engine<S> {
     }
 
     /// Handles a member that has no room for another outbound-only peer.
-    pub(super) fn on_full_hub(&mut self, hub: &NodeId, target: Option<&DialTarget>, reason: String) {
+    pub(in crate::engine) fn on_full_hub(
+        &mut self,
+        hub: &NodeId,
+        target: Option<&DialTarget>,
+        reason: String,
+    ) {
         let until = self.now + self.config.tuning.probe_us * FULL_HUB_PERIODS;
         self.links.back_off(hub, until);
         if let Some(DialTarget::Seed(address)) = target {
@@ -246,7 +255,7 @@ impl<S: State> Engine<S> {
     }
 
     /// Chooses the hubs and the relay among the connected peers, and announces a change.
-    pub(super) fn update_hubs(&mut self) {
+    pub(in crate::engine) fn update_hubs(&mut self) {
         let Some(uplinks) = &mut self.uplinks else { return };
         if self.lifecycle != Lifecycle::Running {
             return;
@@ -290,7 +299,7 @@ impl<S: State> Engine<S> {
     }
 
     /// Probes silent hubs, and looks for replacements of lost ones.
-    pub(super) fn check_uplinks(&mut self, now: Instant) {
+    pub(in crate::engine) fn check_uplinks(&mut self, now: Instant) {
         let tuning = self.membership.detector.load_adjusted_tuning(&self.config.tuning);
         let Some(uplinks) = self.uplinks.as_mut().filter(|uplinks| now >= uplinks.next_hub_check_at) else {
             return;
@@ -376,7 +385,7 @@ impl<S: State> Engine<S> {
 
     /// Returns `true` if the member may be marked as down only because this node was isolated. Such a member is not
     /// purged, so that the node can still dial it and accepts a report that it is alive.
-    pub(super) fn awaits_report_from_hub(&self, id: &NodeId) -> bool {
+    pub(in crate::engine) fn awaits_report_from_hub(&self, id: &NodeId) -> bool {
         let Some(uplinks) = &self.uplinks else { return false };
         let was_isolated =
             uplinks.connected_hubs.is_empty() || self.now.since(uplinks.last_isolated_at) < LIST_EXCHANGE_MAX;
