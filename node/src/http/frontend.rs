@@ -2,14 +2,14 @@
 
 #![cfg_attr(not(feature = "consul"), allow(dead_code, reason = "only the Consul adapter has its own port"))]
 
-use super::access::AccessRules;
-use super::admission::{Admission, ConnectionLimits};
-use super::authentication::{Authenticator, KeySource};
-use super::guard::{AccessGuard, DenialReason};
+use super::auth::access::AccessRules;
+use super::auth::admission::{Admission, ConnectionLimits};
+use super::auth::authentication::{Authenticator, KeySource};
+use super::auth::guard::{AccessGuard, DenialReason};
+use super::auth::refusal::Refusal;
 use super::page;
 use super::policy::AllowedClients;
 use super::problem::Failure;
-use super::refusal::Refusal;
 use super::server;
 use crate::handle::NodeHandle;
 use crate::runtime::gate::SyncRequirement;
@@ -26,7 +26,7 @@ use std::net::{Ipv4Addr, SocketAddr};
 use tokio::net::{TcpListener, TcpSocket, lookup_host};
 use tokio::sync::watch;
 
-pub(crate) use super::authorization::{AffectedKeys, Permissions};
+pub(crate) use super::auth::authorization::{AffectedKeys, Permissions};
 
 /// The parts of a node's HTTP server that an adapter shares.
 #[derive(Debug)]

@@ -3,7 +3,7 @@
 //! The handler passes the socket to the driver, and the engine decides whether to keep the link. If a CA is
 //! configured, a node must present a certificate that the CA signed. A browser client must present a badge.
 
-use super::authentication::Authenticator;
+use super::auth::authentication::Authenticator;
 use super::policy::{AllowedClients, RoutePolicy, ScopeRule};
 use super::problem::{Failure, problem};
 use super::routes::Routes;

@@ -10,82 +10,41 @@
 //! Each connection limit is a `quota`, which has a reserve for other tokens. `backpressure` keeps the server from reading pages
 //! ahead of the socket.
 
+mod auth;
 mod policy;
 mod routes;
-mod guard;
-mod middleware;
-mod api;
-mod codes;
-mod condition;
-mod config;
-mod demo;
-mod authentication;
+pub(crate) mod api;
 pub(crate) mod frontend;
 mod fragments;
 mod gossip;
-mod held;
 mod leaf_socket;
-mod leaves;
-mod history_common;
-mod history;
-mod revisions;
-mod rollouts;
-mod inventory;
-mod chunks;
-#[cfg(feature = "deploy")]
-mod deploy;
-mod authorization;
-mod keys;
-mod cluster;
-#[cfg(feature = "dns")]
-mod dns;
-mod sse;
-mod metrics;
-mod normalize;
 mod observe;
-pub(crate) mod peers;
-mod openapi;
-mod origin;
-mod access;
-mod refusal;
-mod refusal_page;
 mod page;
 mod problem;
-mod prometheus;
-mod readiness;
 mod requests;
 mod room;
-mod listing;
-mod pending_queries;
 mod server;
-mod admission;
-mod backpressure;
 pub(crate) mod quota;
-mod service_query;
-mod services;
-mod trace;
-mod tunnel;
 mod upgrade;
-mod watch;
 
 #[doc(hidden)]
-pub use demo::{DemoControls, DemoRequest};
-pub use keys::PAGE_MAX;
+pub use api::demo::{DemoControls, DemoRequest};
+pub use api::keys::PAGE_MAX;
+pub use auth::origin::{HostName, InvalidOrigin, Origin};
+#[doc(hidden)]
+pub use auth::refusal_page::{TUNNEL_URL, tunnel_command};
 pub use observe::{OBSERVERS_MAX, REQUEST_BYTES_MAX};
-pub use origin::{HostName, InvalidOrigin, Origin};
 #[doc(hidden)]
 pub use page::export_dashboard;
-#[doc(hidden)]
-pub use refusal_page::{TUNNEL_URL, tunnel_command};
 pub use room::Room;
 
-pub(crate) use access::AccessRules;
-pub(crate) use authentication::{Authenticator, KeySource};
+#[cfg(feature = "consul")]
+pub(crate) use api::services::requester;
+pub(crate) use auth::access::AccessRules;
+pub(crate) use auth::authentication::{Authenticator, KeySource};
 pub(crate) use page::DashboardFiles;
 pub(crate) use server::serve;
 pub use server::{CONNECTIONS_MAX, STRANGERS_MAX};
-#[cfg(feature = "consul")]
-pub(crate) use services::requester;
 
 use crate::handle::NodeHandle;
 use crate::runtime::driver::Acceptor;
@@ -96,7 +55,6 @@ use axum::http::{Method, StatusCode, Uri};
 use axum::middleware::from_fn_with_state;
 use axum::response::{IntoResponse, Response};
 use axum::{Extension, Router};
-use middleware::Middleware;
 use policy::{RoutePolicy, ScopeRule};
 use problem::problem;
 use requests::RequestMetrics;
@@ -104,6 +62,7 @@ use routes::RouteTable;
 use rumormill_api::{Protection, Role};
 use rumormill_core::NodeId;
 use server::App;
+use server::middleware::Middleware;
 use std::sync::Arc;
 
 /// Returns the router with all routes of a node.
@@ -117,20 +76,20 @@ pub(crate) fn router(
     demo_controls: Option<DemoControls>,
 ) -> App {
     let requests = RequestMetrics::new();
-    let metrics = metrics::metrics.layer((Extension(requests.clone()), Extension(adapter_metrics)));
-    let (handlers, table) = openapi::with_openapi_route(api::routes)
+    let metrics = api::metrics::metrics.layer((Extension(requests.clone()), Extension(adapter_metrics)));
+    let (handlers, table) = api::openapi::with_openapi_route(api::routes)
         .get(
             "/metrics",
             metrics,
             RoutePolicy::new(Role::Metrics, ScopeRule::Refused, SyncRequirement::Nothing),
         )
         .get("/healthz", api::healthz, RoutePolicy::PROBE)
-        .get("/readyz", readiness::readyz, RoutePolicy::PROBE)
-        .merge(demo::routes(demo_controls))
+        .get("/readyz", api::readiness::readyz, RoutePolicy::PROBE)
+        .merge(api::demo::routes(demo_controls))
         .merge(observe::routes())
         .merge(gossip::routes(node.0.acceptor.clone(), node.is_leaf()))
         .merge(leaf_socket::routes())
-        .merge(tunnel::routes(has_tunnel))
+        .merge(server::tunnel::routes(has_tunnel))
         .into_parts();
     let table = Arc::new(table);
     let state = Middleware {
@@ -146,7 +105,7 @@ pub(crate) fn router(
         .with_state(node)
         .fallback(async move |request| fallback(page, name, &table, request).await)
         .method_not_allowed_fallback(method_not_allowed)
-        .layer(from_fn_with_state(Arc::new(state), middleware::handle));
+        .layer(from_fn_with_state(Arc::new(state), server::middleware::handle));
     App { router, routes }
 }
 
@@ -165,7 +124,7 @@ pub(crate) fn gossip_only_router(acceptor: Acceptor) -> Router {
         node: None,
         request_metrics: RequestMetrics::new(),
     };
-    handlers.fallback(nothing).layer(from_fn_with_state(Arc::new(state), middleware::handle))
+    handlers.fallback(nothing).layer(from_fn_with_state(Arc::new(state), server::middleware::handle))
 }
 
 async fn fallback(page: DashboardFiles, node: NodeId, routes: &RouteTable, request: Request) -> Response {

@@ -4,7 +4,7 @@
 //! sockets, and it has no other routes. The token in that path is known only to the room, so it grants no
 //! access to a node's own port and expires with the room.
 
-use super::authentication::Authenticator;
+use super::auth::authentication::Authenticator;
 use super::page::{self, DashboardFiles};
 use super::{gossip, server};
 use crate::handle::{NodeHandle, Stopped};

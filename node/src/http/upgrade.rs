@@ -1,7 +1,7 @@
 //! The server side of the WebSocket handshake (RFC 6455, section 4.2), including subprotocol negotiation and
 //! helpful errors for plain HTTP requests. It is independent of the protocol that runs on the socket.
 
-use super::authorization::Permissions;
+use super::auth::authorization::Permissions;
 use super::problem::{Failure, problem};
 use super::requests::RemoteAddr;
 use crate::net::link::CLOSE_TIMEOUT;

@@ -9,7 +9,7 @@ mod observer;
 mod requests;
 
 use crate::handle::NodeHandle;
-use crate::http::authentication::Authenticator;
+use crate::http::auth::authentication::Authenticator;
 use crate::http::policy::{RoutePolicy, ScopeRule};
 use crate::http::problem::{Failure, problem};
 use crate::http::quota::Quota;

@@ -2,12 +2,12 @@
 
 use super::close_reason::CloseReason;
 use crate::handle::NodeHandle;
-use crate::http::authentication::Authenticator;
-use crate::http::authorization::Permissions;
+use crate::http::api::pending_queries::{PendingQueries, QueryResult};
+use crate::http::api::trace;
+use crate::http::auth::authentication::Authenticator;
+use crate::http::auth::authorization::Permissions;
 use crate::http::fragments::send_in_fragments;
-use crate::http::pending_queries::{PendingQueries, QueryResult};
 use crate::http::quota::Permit;
-use crate::http::trace;
 use crate::http::upgrade::{Socket, close};
 use crate::net::address::is_loopback;
 use crate::observability::subscription::Subscription;

@@ -3,9 +3,9 @@
 use super::close_reason::CloseReason;
 use super::observer::Observer;
 use crate::handle::NodeHandle;
-use crate::http::authorization::AffectedKeys;
-use crate::http::keys::entry_of_kind;
-use crate::http::peers;
+use crate::http::api::keys::entry_of_kind;
+use crate::http::api::peers;
+use crate::http::auth::authorization::AffectedKeys;
 use crate::http::policy::AllowedClients;
 use crate::read::ScopedReader;
 use crate::write::Condition;

@@ -1,0 +1,326 @@
+//! The steps that apply to every request on the node's port: the route's policy, the connection limit, the request
+//! timeout, metrics, and the CORS and security headers.
+
+use super::normalize::is_preflight;
+use crate::client;
+use crate::handle::NodeHandle;
+use crate::http::auth::access::{AccessRules, ClientKind};
+use crate::http::auth::admission::Admission;
+use crate::http::auth::authentication::Authenticator;
+use crate::http::auth::authorization::{AffectedKeys, Permissions};
+use crate::http::auth::guard::{AccessDecision, AccessGuard, DenialReason};
+use crate::http::auth::refusal::Refusal;
+use crate::http::auth::refusal_page::refusal_page;
+use crate::http::page;
+use crate::http::policy::{AllowedClients, RoutePolicy, ScopeRule};
+use crate::http::problem::{BODY_BYTES_MAX, Failure, connection_limit_response, over_budget_error, problem};
+use crate::http::requests::{RemoteAddr, RequestMetrics, Tunnelled};
+use crate::http::routes::{API_BASE, RouteTable};
+use crate::net::user_agent::USER_AGENT;
+use crate::observability::log;
+use crate::read::admit_response;
+use crate::runtime::gate::SyncRequirement;
+use crate::trust::{Invalidated, KEY};
+use axum::body::{Body, HttpBody};
+use axum::extract::{DefaultBodyLimit, FromRequestParts, RawPathParams, Request, State};
+use axum::http::request::Parts;
+use axum::http::{Extensions, HeaderMap, HeaderValue, StatusCode, header};
+use axum::middleware::Next;
+use axum::response::{IntoResponse, Response};
+use futures_util::{StreamExt, stream};
+use std::future::poll_fn;
+use std::pin::pin;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::task::{Poll, ready};
+use std::time::{Duration, Instant};
+use tokio::time::timeout;
+
+/// Time limit from the start of a request until its response starts, including reading the request body. It
+/// must exceed the time that the slowest handlers wait for other nodes.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(15);
+
+/// The response headers that cross-origin pages may read.
+const EXPOSED: HeaderValue = HeaderValue::from_static("etag, retry-after, rumormill-acks");
+
+/// How long a browser may cache a CORS preflight response, in seconds. Each request is still checked.
+const PREFLIGHT_AGE_S: HeaderValue = HeaderValue::from_static("600");
+
+/// The state that the requests of a listener share.
+#[derive(Debug)]
+pub(in crate::http) struct Middleware {
+    pub(in crate::http) routes: Arc<RouteTable>,
+    pub(in crate::http) access: AccessRules,
+    pub(in crate::http) authenticator: Authenticator,
+    /// `None` for a node that serves only gossip.
+    pub(in crate::http) node: Option<NodeHandle>,
+    pub(in crate::http) request_metrics: RequestMetrics,
+}
+
+/// Handles a request that has been routed.
+pub(in crate::http) async fn handle(
+    State(state): State<Arc<Middleware>>,
+    request: Request,
+    next: Next,
+) -> Response {
+    let started = Instant::now();
+    let method = request.method().clone();
+    let uri = request.uri().clone();
+    let remote = request.extensions().get::<RemoteAddr>().map(|remote| remote.0);
+
+    let (mut head, body) = request.into_parts();
+    let policy = state.routes.policy(&head);
+    let decision = state.decide_access(&mut head, policy).await;
+    // A separate layer for each of these would add allocations to every request.
+    head.extensions.insert(state.authenticator.clone());
+    let mut request = Request::from_parts(head, body);
+    DefaultBodyLimit::max(BODY_BYTES_MAX).apply(&mut request);
+    let mut response = match decision {
+        Ok(decision) => state.respond_to_caller(decision, request, next).await,
+        Err(refusal) => state.respond_to_refused(refusal, policy, request, next).await,
+    };
+    add_common_headers(&mut response);
+    state.request_metrics.record(remote, &method, &uri, response.status(), started.elapsed());
+    response
+}
+
+impl Middleware {
+    async fn decide_access(
+        &self,
+        request: &mut Parts,
+        policy: RoutePolicy,
+    ) -> Result<AccessDecision, Refusal> {
+        let key;
+        let reach = match policy.scope {
+            ScopeRule::Filtered => AffectedKeys::Filtered,
+            ScopeRule::Refused => AffectedKeys::Unlimited,
+            ScopeRule::PathKey => {
+                key = path_key(request).await;
+                key.as_deref().map_or(AffectedKeys::Unlimited, AffectedKeys::Key)
+            }
+        };
+        let sync = if is_preflight(&request.method, &request.headers) {
+            SyncRequirement::Nothing
+        } else {
+            policy.sync
+        };
+        let guard = AccessGuard {
+            access: &self.access,
+            authenticator: &self.authenticator,
+            node: self.node.as_ref(),
+        };
+        guard.admit(request, policy.clients, reach, sync).await
+    }
+
+    /// Responds to a client that has been identified.
+    async fn respond_to_caller(&self, decision: AccessDecision, request: Request, next: Next) -> Response {
+        let AccessDecision { client, denial } = decision;
+        let is_browser = matches!(client.client_kind, ClientKind::Page(_));
+        let mut response = if is_browser && is_preflight(request.method(), request.headers()) {
+            preflight_response(request.headers())
+        } else {
+            self.serve(client.permissions, denial, request, next).await
+        };
+        if let Some(proof) = client.server_key_proof {
+            response.headers_mut().insert(KEY, proof);
+        }
+        if let ClientKind::Page(origin) = client.client_kind {
+            allow_origin(&mut response, origin);
+        }
+        response
+    }
+
+    /// Responds to a client whose credential, origin or host name was rejected.
+    async fn respond_to_refused(
+        &self,
+        refusal: Refusal,
+        policy: RoutePolicy,
+        request: Request,
+        next: Next,
+    ) -> Response {
+        let origin = request.headers().get(header::ORIGIN).cloned();
+        let node = self.node.as_ref().map(NodeHandle::id);
+        if refusal == Refusal::Key {
+            let remote = request.extensions().get().map(|RemoteAddr(remote)| remote.ip());
+            let forwarded_for =
+                request.extensions().get::<Tunnelled>().and_then(|tunnelled| tunnelled.forwarded_for);
+            log::key_rejected(node, remote, forwarded_for);
+        } else if policy.clients != AllowedClients::Any {
+            self.access.log_refusal_once(&refusal, node);
+        }
+        let mut response = if policy.clients == AllowedClients::Any {
+            self.serve(Permissions::NOTHING, None, request, next).await
+        } else if let Some(page) = refusal_page(&refusal, &request) {
+            page
+        } else {
+            self.reject(refusal.clone().into())
+        };
+        // A browser client may read why its credential was rejected.
+        if refusal.is_credential_error()
+            && let Some(origin) = origin
+        {
+            allow_origin(&mut response, origin);
+        }
+        response
+    }
+
+    /// Runs the route's handler, unless there is a reason to reject the request.
+    async fn serve(
+        &self,
+        permissions: Permissions,
+        denial: Option<DenialReason>,
+        request: Request,
+        next: Next,
+    ) -> Response {
+        if let Some(DenialReason::Forbidden(failure)) = denial {
+            return self.reject(failure);
+        }
+        if let Some(failure) = wrong_node_error(request.headers(), self.node.as_ref()) {
+            return self.reject(failure);
+        }
+        if let Some(DenialReason::Unavailable(error)) = denial {
+            return self.reject(error.into());
+        }
+        if permissions.credential.is_some() && !admit_connection(request.extensions(), &permissions) {
+            return connection_limit_response();
+        }
+        let credential = permissions.credential.clone();
+        let is_api_read = request.method().is_safe() && request.uri().path().starts_with(API_BASE);
+        let response = match run_handler(permissions, request, next).await {
+            Ok(response) => response,
+            Err(reason) => return self.reject(reason.into()),
+        };
+        match &self.node {
+            Some(node) if is_api_read => {
+                let admitted = admit_response(response, credential.as_ref(), node).await;
+                admitted.unwrap_or_else(|error| self.reject(over_budget_error(error)))
+            }
+            _ => response,
+        }
+    }
+
+    fn reject(&self, failure: Failure) -> Response {
+        failure.with_cluster(self.authenticator.cluster()).into_response()
+    }
+}
+
+/// Runs the route's handler. Fails if the credential becomes invalid during a read, or before the body of a write has
+/// arrived. A write that has started is never cancelled.
+///
+/// The connection's task waits for the invalidation and then polls this future, so a request needs no watcher of its own.
+async fn run_handler(
+    permissions: Permissions,
+    mut request: Request,
+    next: Next,
+) -> Result<Response, Invalidated> {
+    let admission = request.extensions().get::<Admission>().expect("the server adds the admission").clone();
+    let has_credential = permissions.credential.is_some();
+    let is_read = request.method().is_safe();
+    request.extensions_mut().insert(permissions);
+    let has_arrived = track_body_completion(request.body_mut());
+    let check_credential = || {
+        let is_started_write = !is_read && has_arrived.load(Ordering::Relaxed);
+        if has_credential && !is_started_write { admission.check_credential() } else { Ok(()) }
+    };
+    let mut handler = pin!(timeout(REQUEST_TIMEOUT, next.run(request)));
+    let outcome = poll_fn(|cx| match check_credential() {
+        Ok(()) => handler.as_mut().poll(cx).map(Ok),
+        Err(reason) => Poll::Ready(Err(reason)),
+    });
+    let response = outcome.await?.unwrap_or_else(|_| timeout_response(has_arrived.load(Ordering::Relaxed)));
+    if is_read {
+        check_credential()?;
+    }
+    Ok(response)
+}
+
+/// Returns the route's path parameter. The handler receives the same decoded parameter, so the two cannot disagree
+/// about the key.
+async fn path_key(request: &mut Parts) -> Option<String> {
+    let parameters = RawPathParams::from_request_parts(request, &()).await.ok()?;
+    let (_, key) = parameters.iter().next()?;
+    Some(key.to_owned())
+}
+
+fn allow_origin(response: &mut Response, origin: HeaderValue) {
+    let headers = response.headers_mut();
+    headers.insert(header::ACCESS_CONTROL_ALLOW_ORIGIN, origin);
+    headers.insert(header::ACCESS_CONTROL_EXPOSE_HEADERS, EXPOSED);
+}
+
+fn add_common_headers(response: &mut Response) {
+    let status = response.status();
+    let headers = response.headers_mut();
+    if status == StatusCode::UNAUTHORIZED {
+        headers.insert(header::WWW_AUTHENTICATE, HeaderValue::from_static("Bearer realm=\"rumormill\""));
+    }
+    if status == StatusCode::UPGRADE_REQUIRED {
+        headers.insert(header::UPGRADE, HeaderValue::from_static("websocket"));
+        headers.insert(header::SEC_WEBSOCKET_VERSION, HeaderValue::from_static("13"));
+    }
+    // Responses reflect current state, so disable heuristic caching.
+    headers.entry(header::CACHE_CONTROL).or_insert(HeaderValue::from_static("no-cache"));
+    headers.insert(header::SERVER, USER_AGENT);
+    page::add_security_headers(headers);
+    headers.append(header::VARY, HeaderValue::from_static("origin"));
+}
+
+/// Admits the connection of an authenticated client. Returns `false` if the connection limit is reached.
+fn admit_connection(extensions: &Extensions, permissions: &Permissions) -> bool {
+    let Some(admission) = extensions.get::<Admission>() else { return true };
+    admission.admit(permissions)
+}
+
+/// Responds to a request that has timed out. If its body was incomplete, the status is 408, which clients may retry.
+/// Otherwise it is 504, because the operation may have taken effect.
+fn timeout_response(has_body_arrived: bool) -> Response {
+    let (status, what) = match has_body_arrived {
+        false => (StatusCode::REQUEST_TIMEOUT, "timed out receiving the request"),
+        true => (
+            StatusCode::GATEWAY_TIMEOUT,
+            "the request timed out but may still take effect; check before you retry",
+        ),
+    };
+    let detail = format!("{what} (more than {} s)", REQUEST_TIMEOUT.as_secs());
+    problem(status, "too-slow", "Request timed out", detail).into_response()
+}
+
+/// Wraps a request body, and returns a flag that is set once the body has been received completely.
+fn track_body_completion(body: &mut Body) -> Arc<AtomicBool> {
+    let is_complete = Arc::new(AtomicBool::new(body.is_end_stream()));
+    if body.is_end_stream() {
+        return is_complete;
+    }
+    let noted = is_complete.clone();
+    let mut chunks = std::mem::take(body).into_data_stream();
+    *body = Body::from_stream(stream::poll_fn(move |cx| {
+        let next = ready!(chunks.poll_next_unpin(cx));
+        noted.store(next.is_none() || chunks.is_end_stream(), Ordering::Relaxed);
+        Poll::Ready(next)
+    }));
+    is_complete
+}
+
+/// Returns an error if the request names another node, for example one that previously had this address.
+fn wrong_node_error(headers: &HeaderMap, node: Option<&NodeHandle>) -> Option<Failure> {
+    let meant = headers.get(client::NODE)?;
+    let own = node?.id();
+    let detail = format!("this is '{own}', not '{}'", String::from_utf8_lossy(meant.as_bytes()));
+    let is_other = meant.as_bytes() != own.as_str().as_bytes();
+    is_other.then(|| problem(StatusCode::MISDIRECTED_REQUEST, "misdirected", "Misdirected request", detail))
+}
+
+/// Responds to a CORS preflight. An allowed origin may use any method and header.
+fn preflight_response(request: &HeaderMap) -> Response {
+    let mut response = StatusCode::NO_CONTENT.into_response();
+    for (requested, allowed) in [
+        (header::ACCESS_CONTROL_REQUEST_METHOD, header::ACCESS_CONTROL_ALLOW_METHODS),
+        (header::ACCESS_CONTROL_REQUEST_HEADERS, header::ACCESS_CONTROL_ALLOW_HEADERS),
+    ] {
+        if let Some(requested) = request.get(requested) {
+            response.headers_mut().insert(allowed, requested.clone());
+        }
+    }
+    response.headers_mut().insert(header::ACCESS_CONTROL_MAX_AGE, PREFLIGHT_AGE_S);
+    response
+}
