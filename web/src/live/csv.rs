@@ -1,6 +1,6 @@
 //! Exports the traffic chart as CSV.
 
-use crate::live::model::rates::Rates;
+use crate::live::model::sources::rates::Rates;
 use crate::ui::csv::line;
 
 /// Formats a live node's traffic rates as CSV, with one row per second. The last row is for the Unix time
@@ -31,8 +31,8 @@ fn rate_cells(rates: Rates) -> [String; 6] {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::live::model::members::MemberCounts;
-    use crate::live::model::members::{Health, MemberRow, SyncStatus};
+    use crate::live::model::nodes_tab::members::MemberCounts;
+    use crate::live::model::nodes_tab::members::{Health, MemberRow, SyncStatus};
     use crate::live::tabs::nodes::MEMBER_FIELDS;
     use crate::ui::csv::table;
     use rumormill_core::NodeId;

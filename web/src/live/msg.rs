@@ -1,7 +1,7 @@
 //! The messages of the `Live` component.
 
 use super::member::tab::WorkerEvent;
-use super::model::changes::Undo;
+use super::model::keys_tab::changes::Undo;
 use super::model::link::Link;
 use super::model::shortcuts::Shortcut;
 use super::session::SessionEvent;

@@ -3,9 +3,9 @@
 use super::api::Api;
 use super::dial::token::Claims;
 use super::model::link::Link;
-use super::model::members::MemberRow;
+use super::model::nodes_tab::members::MemberRow;
+use super::model::overview_tab::summary::Summary;
 use super::model::state::View;
-use super::model::summary::Summary;
 use super::msg::Msg;
 use super::session::Model;
 use rumormill_api::Role;

@@ -4,7 +4,8 @@
 use super::component::{ActionError, Live, Sharing};
 use super::csv::traffic;
 use super::model::link::Tab;
-use super::model::{fleet, members};
+use super::model::nodes_tab::members;
+use super::model::overview_tab::fleet;
 use super::msg::Msg;
 use super::screen::Screen;
 use super::session::clock_ms;

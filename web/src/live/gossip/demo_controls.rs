@@ -1,8 +1,8 @@
 //! The buttons of a demo. They need no confirmation, and write only the keys of their topics.
 
-use crate::live::model::gossip::is_reachable;
+use crate::live::model::sources::gossip::is_reachable;
+use crate::live::model::sources::write_route::strategy_title;
 use crate::live::model::state::View;
-use crate::live::model::write_route::strategy_title;
 use crate::live::msg::Msg;
 use crate::live::screen::Screen;
 use crate::ui::{Button, ButtonKind};

@@ -4,7 +4,7 @@ use crate::draw::layout::{Point, Segment};
 use crate::draw::nodes::{State, WriteState};
 use crate::draw::picture::{Area, Picture};
 use crate::draw::shapes::{Color, Ink};
-use crate::live::model::write_route::{HOP_MS, Measurement, Stop, milliseconds};
+use crate::live::model::sources::write_route::{HOP_MS, Measurement, Stop, milliseconds};
 use rumormill_core::NodeId;
 
 const RADIUS_MAX: f32 = 21.0;

@@ -4,7 +4,7 @@ use super::drawing::Drawing;
 use super::route_picture;
 use crate::browser::page;
 use crate::draw::picture::Picture;
-use crate::live::model::write_route::Measurement;
+use crate::live::model::sources::write_route::Measurement;
 use crate::live::panel::cells::key_link;
 use crate::live::screen::Screen;
 use crate::live::session::clock_ms;

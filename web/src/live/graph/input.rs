@@ -7,10 +7,10 @@ use crate::draw::shapes::{Color, Ink, Layer, Shapes, layer};
 use crate::draw::uplinks::Uplinks;
 use crate::draw::{broadcast_tree::BroadcastTree, figure::Cluster, layout::Layout, nodes};
 use crate::format::natural_order;
-use crate::live::model::flash::{Flash, TRAVEL_MS};
-use crate::live::model::members::{Health, MemberRow};
+use crate::live::model::nodes_tab::members::{Health, MemberRow};
+use crate::live::model::nodes_tab::zones;
+use crate::live::model::sources::flash::{Flash, TRAVEL_MS};
 use crate::live::model::state::View;
-use crate::live::model::zones;
 use rumormill_core::{NodeId, sort::sort};
 
 /// Duration of the ring that marks the arrival of a write, in milliseconds.

@@ -4,10 +4,10 @@ use crate::draw::layout::Point;
 use crate::draw::{figure::Figure, views::ViewKind};
 use crate::live::fixtures::{id, member, own, snapshot, status, writer};
 use crate::live::graph::symbols::{self, Fill};
-use crate::live::model::events::WriteId;
-use crate::live::model::members::rows;
-use crate::live::model::propagation::Propagation;
-use crate::live::model::queries::Report;
+use crate::live::model::nodes_tab::members::rows;
+use crate::live::model::sources::events::WriteId;
+use crate::live::model::sources::propagation::Propagation;
+use crate::live::model::sources::queries::Report;
 use rumormill_api::{ArrivalView, MemberView};
 use rumormill_core::{Status, Strategy};
 

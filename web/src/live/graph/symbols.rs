@@ -6,9 +6,9 @@ use crate::draw::shapes::{Color, Ink, Layer, Shapes, layer};
 use crate::draw::symbols::to_svg;
 use crate::draw::uplinks::Uplinks;
 use crate::live::model::labels::Severity;
-use crate::live::model::members::{Health, MemberRow};
-use crate::live::model::replicas::Replica;
-use crate::live::model::summary::Summary;
+use crate::live::model::nodes_tab::members::{Health, MemberRow};
+use crate::live::model::overview_tab::summary::Summary;
+use crate::live::model::sources::replicas::Replica;
 use yew::prelude::*;
 
 /// The centre of a symbol in a legend or a table.

@@ -1,10 +1,10 @@
 //! Connects the model to the simulated nodes of the demo, and compares its account of the past with the actions.
 
 use super::labels::Severity;
-use super::queries::{Demand, Outgoing, WithFacts};
+use super::overview_tab::summary::groups;
+use super::overview_tab::{recorded_incidents, timeline};
+use super::sources::queries::{Demand, Outgoing, WithFacts};
 use super::state::View;
-use super::summary::groups;
-use super::{recorded_incidents, timeline};
 use rumormill_api::causes::Group;
 use rumormill_api::demo::{DOMAIN, PageMessage, ServerEvent, shop::bad_config};
 use rumormill_api::rollouts::{RolloutState, RolloutView};

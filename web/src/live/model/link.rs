@@ -1,7 +1,7 @@
 //! Parses and formats Live's URL query, which names the connected node, the tab and the selection.
 
 use crate::draw::views::ViewKind;
-use crate::live::model::changes::Filter;
+use crate::live::model::keys_tab::changes::Filter;
 use crate::route::{Route, Section, decode, encode, value};
 use rumormill_api::demo::gossip::Topic;
 use rumormill_core::NodeId;

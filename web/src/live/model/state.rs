@@ -1,12 +1,12 @@
 //! The dashboard's view of a cluster through one node, as a pure reducer over that node's messages. It reads
 //! no clock. Unknown data stays unknown, and stale data keeps its age.
 
-use crate::live::model::events::EventLog;
-use crate::live::model::flash::{Flash, flashes};
-use crate::live::model::gossip::Surroundings;
-use crate::live::model::queries::{Cluster, Demand, IDS_FROM, Outgoing, Queries};
-use crate::live::model::rates::RateSeries;
-use crate::live::model::requests::Requests;
+use crate::live::model::sources::events::EventLog;
+use crate::live::model::sources::flash::{Flash, flashes};
+use crate::live::model::sources::gossip::Surroundings;
+use crate::live::model::sources::queries::{Cluster, Demand, IDS_FROM, Outgoing, Queries};
+use crate::live::model::sources::rates::RateSeries;
+use crate::live::model::sources::requests::Requests;
 use rumormill_api::demo::{DemoKind, TAG};
 use rumormill_api::exact::{EntryView, Reply, ServerMessage};
 use rumormill_api::{FactList, Gone, InstanceView, MemberView, StatusView};

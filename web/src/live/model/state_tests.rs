@@ -1,6 +1,6 @@
 use super::*;
 use crate::live::fixtures::{entry, id, member, own, record, snapshot, status, update};
-use crate::live::model::requests::Outcome;
+use crate::live::model::sources::requests::Outcome;
 use rumormill_api::Totals;
 use rumormill_api::exact::Command;
 use rumormill_core::{Generation, MessageKind};

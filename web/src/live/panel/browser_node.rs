@@ -4,7 +4,7 @@ use crate::format::{bytes, counted};
 use crate::live::graph::symbols::health_label;
 use crate::live::member::protocol::MemberStatus;
 use crate::live::member::tab::BrowserNode;
-use crate::live::model::members::Health;
+use crate::live::model::nodes_tab::members::Health;
 use crate::live::msg::Msg;
 use crate::live::screen::Screen;
 use crate::ui::{Button, Check, Panel};

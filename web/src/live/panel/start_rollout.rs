@@ -1,7 +1,7 @@
 //! The dialog that previews and starts a rollout.
 
 use crate::live::api::{parse, segment};
-use crate::live::model::rollout_form::RolloutForm;
+use crate::live::model::keys_tab::rollout_form::RolloutForm;
 use crate::live::model::services;
 use crate::live::model::values::shown_key;
 use crate::live::panel::cells::note;

@@ -3,7 +3,7 @@
 use crate::draw::chart::DataPoint;
 use crate::draw::line_chart::{ChartData, LineChart, Series};
 use crate::format::{amount, bytes};
-use crate::live::model::rates::{Rates, SECONDS_MAX};
+use crate::live::model::sources::rates::{Rates, SECONDS_MAX};
 use crate::live::model::state::View;
 use crate::ui::Panel;
 use std::rc::Rc;

@@ -2,8 +2,8 @@
 
 use crate::format::{counted, when};
 use crate::live::api::{Api, parse, segment, use_get};
-use crate::live::model::changes::{Undo, abort_warning, aborted_keys, replaced};
-use crate::live::model::rollouts::unconfirmed_abort_warning;
+use crate::live::model::keys_tab::changes::{Undo, abort_warning, aborted_keys, replaced};
+use crate::live::model::sources::rollouts::unconfirmed_abort_warning;
 use crate::live::model::values::shown_key;
 use crate::live::msg::Msg;
 use crate::live::panel::cells::{note, some_of};

@@ -1,6 +1,6 @@
 //! Renders the waves of a rollout, with the state of each participant.
 
-use crate::live::model::rollouts::participant_label;
+use crate::live::model::sources::rollouts::participant_label;
 use crate::live::panel::cells::chip;
 use crate::ui::Tone;
 use rumormill_api::rollouts::{ParticipantState, ParticipantView, RolloutState, RolloutView};

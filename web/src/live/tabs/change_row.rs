@@ -1,7 +1,7 @@
 //! One row of a list of key changes: a single change with its diff, or a burst. Both can be undone.
 
 use crate::format::counted;
-use crate::live::model::changes::{Undo, common_prefix, replaced};
+use crate::live::model::keys_tab::changes::{Undo, common_prefix, replaced};
 use crate::live::model::values::{array_elements, is_sensitive, shown_key};
 use crate::live::msg::{Modal, Msg};
 use crate::live::panel::cells::{self, key_link, note};

@@ -3,7 +3,7 @@
 use super::change_row::{Rows, use_rows};
 use crate::format::{counted, when};
 use crate::live::api::use_get;
-use crate::live::model::changes::{Filter, bursts};
+use crate::live::model::keys_tab::changes::{Filter, bursts};
 use crate::live::model::link::Link;
 use crate::live::model::values::{escape_direction, shown_key};
 use crate::live::panel::cells::{more, note};

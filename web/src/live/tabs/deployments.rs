@@ -2,9 +2,9 @@
 
 use crate::format::{age, counted};
 use crate::live::api::{segment, use_get};
-use crate::live::model::inventory::{by_revision, revision_label};
 use crate::live::model::link::Tab;
-use crate::live::model::remedy::Remedy;
+use crate::live::model::overview_tab::remedy::Remedy;
+use crate::live::model::sources::inventory::{by_revision, revision_label};
 use crate::live::model::values::{escape_direction, shown_key};
 use crate::live::panel::cells::{self, chip, key_link, more, node_link, note, period, some_of};
 use crate::live::panel::command::ShellCommand;

@@ -2,12 +2,12 @@
 //! latest requests.
 
 use crate::browser::element;
-use crate::live::model::draft::{Draft, Operation, hint, is_like_json};
+use crate::live::model::keys_tab::draft::{Draft, Operation, hint, is_like_json};
+use crate::live::model::keys_tab::text_format::Format;
 use crate::live::model::link::Tab;
-use crate::live::model::requests::{Outcome, WriteRequest};
 use crate::live::model::shortcuts::KEY_FIELD_ID;
+use crate::live::model::sources::requests::{Outcome, WriteRequest};
 use crate::live::model::state::View;
-use crate::live::model::text_format::Format;
 use crate::live::model::values::{shown_key, summary_text};
 use crate::live::msg::Msg;
 use crate::live::panel::cells::{self, first_line};

@@ -4,7 +4,7 @@ use super::deployments::{admission, remedy};
 use super::leaves::search_link;
 use crate::draw::views::ViewKind;
 use crate::format::{counted, group};
-use crate::live::model::fleet::{self, Condition, Finding, Grouping, Tile, TileGroup};
+use crate::live::model::overview_tab::fleet::{self, Condition, Finding, Grouping, Tile, TileGroup};
 use crate::live::model::values::{escape_direction, shown_key};
 use crate::live::panel::cells::{more, node_link, note};
 use crate::live::screen::{Screen, ScreenProps};

@@ -3,7 +3,7 @@
 use super::filters::search_field;
 use crate::browser::page;
 use crate::format::{counted, group};
-use crate::live::model::key_tree::{self, Item, Line};
+use crate::live::model::keys_tab::key_tree::{self, Item, Line};
 use crate::live::model::link::{Link, Tab};
 use crate::live::model::search::Search;
 use crate::live::model::values::{searchable, shown_key};

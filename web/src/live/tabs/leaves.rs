@@ -2,8 +2,8 @@
 
 use crate::format::age;
 use crate::live::api::{segment, use_get};
-use crate::live::model::fleet::{Condition, LeafRow};
 use crate::live::model::link::{Link, Tab};
+use crate::live::model::overview_tab::fleet::{Condition, LeafRow};
 use crate::live::model::services::Counts;
 use crate::live::model::values::shown_key;
 use crate::live::panel::cells::{self, chip, node_link, note};

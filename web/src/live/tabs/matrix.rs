@@ -4,8 +4,8 @@
 
 use crate::format::{counted, listed, natural_order};
 use crate::live::graph::symbols::health_label;
-use crate::live::model::members::Health;
-use crate::live::model::queries::Report;
+use crate::live::model::nodes_tab::members::Health;
+use crate::live::model::sources::queries::Report;
 use crate::live::screen::Screen;
 use rumormill_core::ordered::Set;
 use rumormill_core::{NodeId, sort::sort_by};

@@ -4,7 +4,7 @@ use super::{incidents, nodes, services};
 use crate::format::{age, bytes, group, span};
 use crate::live::api::segment;
 use crate::live::model::link::Tab;
-use crate::live::model::members::{Health, MemberCounts, MemberRow};
+use crate::live::model::nodes_tab::members::{Health, MemberCounts, MemberRow};
 use crate::live::model::state::View;
 use crate::live::msg::Msg;
 use crate::live::panel::cells::note;

@@ -3,9 +3,9 @@
 use super::leaves::{self, use_leaf_pages};
 use crate::format::{age, counted, natural_order};
 use crate::live::graph::symbols::{Fill, labelled};
-use crate::live::model::fleet::{Condition, leaf_rows};
 use crate::live::model::labels;
-use crate::live::model::members::{Health, MemberRow, SyncStatus};
+use crate::live::model::nodes_tab::members::{Health, MemberRow, SyncStatus};
+use crate::live::model::overview_tab::fleet::{Condition, leaf_rows};
 use crate::live::model::search::Search;
 use crate::live::msg::{Modal, Msg};
 use crate::live::panel::cells::{self, node_link, note};

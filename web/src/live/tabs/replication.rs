@@ -3,8 +3,8 @@
 use crate::draw::views::ViewKind;
 use crate::live::graph::symbols::{health_label, labelled};
 use crate::live::model::link::Link;
-use crate::live::model::members::{Health, MemberRow};
-use crate::live::model::replicas::Replica;
+use crate::live::model::nodes_tab::members::{Health, MemberRow};
+use crate::live::model::sources::replicas::Replica;
 use crate::live::panel::cells::{self, node_link, note};
 use crate::live::screen::Screen;
 use crate::ui::Panel;

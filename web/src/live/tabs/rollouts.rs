@@ -3,7 +3,7 @@
 use crate::format::age;
 use crate::live::api::{Api, segment, use_get};
 use crate::live::model::link::Tab;
-use crate::live::model::rollouts::failure_summary;
+use crate::live::model::sources::rollouts::failure_summary;
 use crate::live::model::values::escape_direction;
 use crate::live::msg::{Modal, Msg};
 use crate::live::panel::cells::{self, key_link, note, service_link};

@@ -2,9 +2,9 @@
 
 use crate::format::{age, counted, when};
 use crate::live::api::use_get;
-use crate::live::model::events::Category;
 use crate::live::model::link::Tab;
-use crate::live::model::timeline::{self, Bar, Lane, MINUTE_US, Pin, PinKind, Subject, Window};
+use crate::live::model::overview_tab::timeline::{self, Bar, Lane, MINUTE_US, Pin, PinKind, Subject, Window};
+use crate::live::model::sources::events::Category;
 use crate::live::model::values::escape_direction;
 use crate::live::msg::Msg;
 use crate::live::panel::cells::{more, note};

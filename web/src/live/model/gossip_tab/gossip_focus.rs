@@ -1,7 +1,7 @@
 //! Derives the content of the Gossip tab from its link.
 
-use crate::live::model::gossip::Focus;
 use crate::live::model::link::Link;
+use crate::live::model::sources::gossip::Focus;
 use crate::live::model::state::View;
 use rumormill_api::demo::gossip::Topic;
 

@@ -1,13 +1,13 @@
 //! Tests the model of the Gossip tab, against the simulated nodes of the demo where five nodes suffice.
 
-use super::demo_tests::Dashboard;
-use super::gossip::{Focus, QUERIED_MAX};
-use super::members;
-use super::queries::{Demand, Outgoing};
 use super::sampled_nodes::{Condition, SampledNode};
-use super::state::View;
 use crate::draw::nodes::WriteState;
 use crate::live::fixtures::{change, id, member, own, snapshot, status};
+use crate::live::model::demo_tests::Dashboard;
+use crate::live::model::nodes_tab::members;
+use crate::live::model::sources::gossip::{Focus, QUERIED_MAX};
+use crate::live::model::sources::queries::{Demand, Outgoing};
+use crate::live::model::state::View;
 use rumormill_api::ArrivalView;
 use rumormill_api::demo::gossip::{CONFIG_KEY, COUNTER_KEY};
 use rumormill_api::exact::{Command, Reply, Request, ServerMessage};

@@ -1,8 +1,8 @@
 //! Selects the incidents that a recording of Live carries, so that Replay lists what Live did.
 
 use crate::live::model::labels::Severity;
+use crate::live::model::overview_tab::summary::groups;
 use crate::live::model::state::View;
-use crate::live::model::summary::groups;
 use crate::live::model::values::shown_key;
 use crate::protocol::recording_summary::Incident;
 use rumormill_api::causes::{Cause, Group};

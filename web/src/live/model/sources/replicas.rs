@@ -7,10 +7,10 @@ use std::collections::BTreeMap;
 
 /// Time for which a response stays valid while later queries fail, in milliseconds (a few polls). A busy node
 /// rejects some queries, which implies nothing about the queried member.
-pub(super) const VALID_FOR_MS: u64 = 5_000;
+pub(in crate::live::model) const VALID_FOR_MS: u64 = 5_000;
 
 /// The version of each kind of value stored under a key.
-pub(super) type Versions = BTreeMap<Kind, String>;
+pub(in crate::live::model) type Versions = BTreeMap<Kind, String>;
 
 /// A member's copy of the key, compared with the connected node's.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -34,7 +34,7 @@ impl Replica {
 pub struct Replicas {
     pub key: String,
     /// Each member's latest versions, and their arrival time in milliseconds on the browser's clock.
-    pub(super) responses: Map<NodeId, (u64, Versions)>,
+    pub(in crate::live::model) responses: Map<NodeId, (u64, Versions)>,
     /// Time of the key's latest change on the connected node, in milliseconds on the browser's clock.
     pub changed_ms: u64,
 }

@@ -1,9 +1,9 @@
 //! The fleet: one tile for each machine, grouped by revision or by zone.
 
 use crate::format::{counted, natural_order};
-use crate::live::model::inventory::{revision_label, runs_deployed_version};
-use crate::live::model::members::{Health, MemberRow, SyncStatus};
-use crate::live::model::remedy::Remedy;
+use crate::live::model::nodes_tab::members::{Health, MemberRow, SyncStatus};
+use crate::live::model::overview_tab::remedy::Remedy;
+use crate::live::model::sources::inventory::{revision_label, runs_deployed_version};
 use crate::live::model::state::View;
 use crate::live::model::values::shown_key;
 use rumormill_api::causes::untimed;
@@ -331,8 +331,8 @@ fn node_findings(view: &View, node: &str, row: Option<&MemberRow>) -> Vec<Findin
 mod tests {
     use super::*;
     use crate::live::fixtures::{drifted_inventory, instance, member, own, snapshot, status};
-    use crate::live::model::members::rows;
-    use crate::live::model::summary::Summary;
+    use crate::live::model::nodes_tab::members::rows;
+    use crate::live::model::overview_tab::summary::Summary;
     use rumormill_core::{Health as Check, Status};
 
     /// Returns a view in which n3 is down, the shop fails on n2, n4 and n5 have drifted, and n10 is no longer a member.

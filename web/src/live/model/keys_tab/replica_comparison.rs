@@ -1,6 +1,6 @@
 //! Compares the members' versions of the selected key with the connected node's.
 
-use super::replicas::{Replica, Replicas, Versions};
+use crate::live::model::sources::replicas::{Replica, Replicas, Versions};
 use crate::live::model::state::View;
 use rumormill_api::MemberView;
 use rumormill_core::Status;
@@ -43,7 +43,7 @@ impl Replicas {
 mod tests {
     use super::*;
     use crate::live::fixtures::{id, member, own, reported, snapshot, status};
-    use crate::live::model::replicas::VALID_FOR_MS;
+    use crate::live::model::sources::replicas::VALID_FOR_MS;
     use rumormill_core::Kind;
 
     /// Returns a view with the key `k`, whose version is an empty string. Only `b` has seen the same writes.

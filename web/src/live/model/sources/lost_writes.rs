@@ -13,36 +13,36 @@ use std::collections::VecDeque;
 const WRITES_MAX: usize = 1_000;
 
 #[derive(Debug, Clone)]
-pub(super) struct Write {
-    pub(super) sequence: u32,
-    pub(super) key: String,
+pub(in crate::live::model) struct Write {
+    pub(in crate::live::model) sequence: u32,
+    pub(in crate::live::model) key: String,
     /// The time of the write, in microseconds on the writer's clock.
-    pub(super) at_us: u64,
+    pub(in crate::live::model) at_us: u64,
     /// The key's entry when the dashboard disconnected from the writer.
-    pub(super) entry: Option<EntryView>,
+    pub(in crate::live::model) entry: Option<EntryView>,
 }
 
 #[derive(Debug, Clone, Default)]
-pub(super) struct Tracked {
+pub(in crate::live::model) struct Tracked {
     /// The latest write to each key, oldest first.
-    pub(super) writes: VecDeque<Write>,
+    pub(in crate::live::model) writes: VecDeque<Write>,
     /// Whether the dashboard has disconnected from the writer.
     is_former: bool,
     /// The sequence number up to which the connected node has all writes, and the time since which it has been
     /// missing some, in milliseconds on the browser's clock.
-    pub(super) received: Option<ReceivedWrites>,
+    pub(in crate::live::model) received: Option<ReceivedWrites>,
 }
 
 /// The number of a writer's writes on the connected node, and the time of its first response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct ReceivedWrites {
-    pub(super) count: u32,
-    pub(super) since_ms: u64,
+pub(in crate::live::model) struct ReceivedWrites {
+    pub(in crate::live::model) count: u32,
+    pub(in crate::live::model) since_ms: u64,
 }
 
 /// The writes of the nodes to which the dashboard has been connected.
 #[derive(Debug, Clone, Default)]
-pub struct LostWrites(pub(super) Map<Writer, Tracked>);
+pub struct LostWrites(pub(in crate::live::model) Map<Writer, Tracked>);
 
 impl LostWrites {
     /// Records the connected node's own writes among `facts`.

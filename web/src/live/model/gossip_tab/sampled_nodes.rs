@@ -2,8 +2,8 @@
 
 use crate::draw::nodes::WriteState;
 use crate::draw::shapes::Color;
-use crate::live::model::gossip::GossipState;
-use crate::live::model::members::{Health, MemberRow};
+use crate::live::model::nodes_tab::members::{Health, MemberRow};
+use crate::live::model::sources::gossip::GossipState;
 use crate::live::model::values::{is_sensitive, summary_text};
 use rumormill_api::sample::{Sample, SampledEntry, SampledValue};
 use rumormill_core::{LimiterConfig, NodeId, Status};

@@ -2,7 +2,7 @@
 
 use crate::format::counted;
 use crate::live::model::labels::{Severity, short};
-use crate::live::model::members::{Health, MemberRow, SyncStatus};
+use crate::live::model::nodes_tab::members::{Health, MemberRow, SyncStatus};
 use crate::live::model::services::Counts;
 use crate::live::model::state::View;
 use crate::live::model::values::shown_key;
@@ -223,8 +223,8 @@ mod tests {
     use crate::live::fixtures::{
         drifted_inventory, failed_rollouts, id, instance, member, own, reported, snapshot, status,
     };
-    use crate::live::model::members::rows;
-    use crate::live::model::queries::Report;
+    use crate::live::model::nodes_tab::members::rows;
+    use crate::live::model::sources::queries::Report;
     use rumormill_api::{InstanceView, MemberView};
     use rumormill_core::{Health as Check, Status};
 

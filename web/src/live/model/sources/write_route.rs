@@ -1,7 +1,7 @@
 //! Measures the route of one write through the members that the Gossip tab queries, and times its replay.
 
 use crate::format::{counted, group};
-use crate::live::model::propagation::Propagation;
+use crate::live::model::sources::propagation::Propagation;
 use rumormill_core::ordered::Map;
 use rumormill_core::{NodeId, Strategy};
 

@@ -1,6 +1,6 @@
 use super::*;
 use crate::live::fixtures::{id, snapshot, status};
-use crate::live::model::incidents::is_instant;
+use crate::live::model::sources::incidents::is_instant;
 use crate::live::model::state::View;
 use rumormill_api::causes::NODE_LOST;
 use rumormill_api::{Extended, IncidentView};

@@ -1,6 +1,6 @@
 //! Filters the key changes in the history, groups them into bursts, and determines how to undo them.
 
-use super::rollouts::UNCONFIRMED_ABORT;
+use crate::live::model::sources::rollouts::UNCONFIRMED_ABORT;
 use rumormill_api::history::{RollbackView, VersionState, VersionView};
 use rumormill_core::ordered::Map;
 use rumormill_core::sort::sort_by;

@@ -1,7 +1,7 @@
 //! Describes the lost writes that still affect the connected node.
 
-use super::lost_writes::{LostWrites, Tracked, Write};
 use crate::format::{counted, listed};
+use crate::live::model::sources::lost_writes::{LostWrites, Tracked, Write};
 use crate::live::model::state::View;
 use crate::live::model::values::summary_text;
 use rumormill_core::{Status, Writer};

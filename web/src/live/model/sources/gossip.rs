@@ -1,8 +1,8 @@
 //! The state of the Gossip tab: which members it queries, their samples, and the two latest writes. `queries` sends the requests.
 
-use crate::live::model::events::{EventLog, Row};
-use crate::live::model::propagation::Propagation;
-use crate::live::model::write_route::Measurement;
+use crate::live::model::sources::events::{EventLog, Row};
+use crate::live::model::sources::propagation::Propagation;
+use crate::live::model::sources::write_route::Measurement;
 use rumormill_api::MemberView;
 use rumormill_api::demo::DemoKind;
 use rumormill_api::sample::Sample;

@@ -185,7 +185,7 @@ fn latency_estimate<'a>(
 
 /// Returns the round-trip times from each `Summary` or `Survey` that `own` sent to the peer's response, in
 /// microseconds on the clock of `own`.
-pub(super) fn round_trips<'a>(
+pub(in crate::live::model) fn round_trips<'a>(
     records: impl Iterator<Item = &'a TraceRecord>,
     own: &NodeId,
 ) -> Vec<(&'a NodeId, u64)> {

@@ -1,7 +1,7 @@
 //! The next step for a machine that has drifted or is absent.
 
-use crate::live::model::inventory::is_stalled;
 use crate::live::model::services::Counts;
+use crate::live::model::sources::inventory::is_stalled;
 use rumormill_api::InstanceView;
 use rumormill_api::inventory::{DeploymentView, MachineState, MachineView};
 use rumormill_api::shell::{operand, shell_word};

@@ -1,10 +1,10 @@
 //! The contents of the key editor, and the write that they describe. The editor performs basic validation and
 //! detects concurrent changes, and leaves the remaining checks to the node.
 
+use crate::live::model::keys_tab::text_format::Format;
 use crate::live::model::labels;
-use crate::live::model::requests::WriteRequest;
+use crate::live::model::sources::requests::WriteRequest;
 use crate::live::model::state::View;
-use crate::live::model::text_format::Format;
 use crate::live::model::values::{JsonType, array_elements, json_type, summary_text, value_from};
 use rumormill_api::exact::{Command, EntryView, Json};
 use rumormill_core::Kind;

@@ -4,8 +4,8 @@
 //! writes. Nothing is inferred: a member without a record is shown as such.
 
 use crate::format::span;
-use crate::live::model::events::WriteId;
-use crate::live::model::flash::{Flash, TRAVEL_MS};
+use crate::live::model::sources::events::WriteId;
+use crate::live::model::sources::flash::{Flash, TRAVEL_MS};
 use rumormill_api::{ArrivalRequest, ArrivalView};
 use rumormill_core::NodeId;
 use rumormill_core::ordered::Map;

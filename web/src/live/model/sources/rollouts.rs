@@ -16,7 +16,7 @@ const REFRESH_MS: u64 = 15_000;
 /// Maximum average rate at which the list is polled, in bytes per millisecond.
 const BYTES_PER_MS: u64 = 100;
 
-pub(super) const UNCONFIRMED_ABORT: &str = "No other node has confirmed the abort, so the rollout may continue and commit. Abort it on another node too.";
+pub(in crate::live::model) const UNCONFIRMED_ABORT: &str = "No other node has confirmed the abort, so the rollout may continue and commit. Abort it on another node too.";
 
 #[derive(Debug, Clone, Default)]
 pub struct Rollouts {

@@ -1,15 +1,15 @@
 //! Queries to the members, sent through the connected node. This module schedules the requests and stores the
 //! responses. It reads no clock and performs no I/O.
 
-use crate::live::model::events::EventLog;
-use crate::live::model::gossip::{Focus, GossipState, Surroundings};
-use crate::live::model::incident_log::{IncidentLog, Source};
-use crate::live::model::inventory::Inventory;
-use crate::live::model::lost_writes::LostWrites;
-use crate::live::model::propagation::Propagation;
-use crate::live::model::replay::Gathering;
-use crate::live::model::replicas::Replicas;
-use crate::live::model::rollouts::Rollouts;
+use crate::live::model::sources::events::EventLog;
+use crate::live::model::sources::gossip::{Focus, GossipState, Surroundings};
+use crate::live::model::sources::incident_log::{IncidentLog, Source};
+use crate::live::model::sources::inventory::Inventory;
+use crate::live::model::sources::lost_writes::LostWrites;
+use crate::live::model::sources::propagation::Propagation;
+use crate::live::model::sources::replay::Gathering;
+use crate::live::model::sources::replicas::Replicas;
+use crate::live::model::sources::rollouts::Rollouts;
 use rumormill_api::exact::{Command, Json, Reply, Request};
 use rumormill_api::incidents::NodeMaintenance;
 use rumormill_api::sample::SampleRequest;

@@ -4,9 +4,9 @@
 use crate::draw::nodes::State;
 use crate::format::{counted, natural_order};
 use crate::live::model::labels;
-use crate::live::model::queries::Details;
-use crate::live::model::replicas::Replica;
 use crate::live::model::services::Counts;
+use crate::live::model::sources::queries::Details;
+use crate::live::model::sources::replicas::Replica;
 use crate::live::model::state::{SeenMember, View};
 use rumormill_api::causes::is_browser_tab;
 use rumormill_api::inventory::MachineState;

@@ -1,7 +1,7 @@
 use super::*;
 use crate::live::fixtures::{id, instance, member, own, snapshot, status};
-use crate::live::model::incident_log::Source;
-use crate::live::model::summary::groups;
+use crate::live::model::overview_tab::summary::groups;
+use crate::live::model::sources::incident_log::Source;
 use rumormill_api::incidents::KEPT_MAX;
 use rumormill_api::{Extended, ExtendedIncident, IncidentExtension, IncidentView};
 use rumormill_core::{Generation, Health, Status};

@@ -3,7 +3,7 @@
 //! The connected node has no record of the time before it started, or of its own outages. The two other
 //! members with the longest uptime fill these gaps. Members that were unreachable supply the other side of a partition.
 
-use crate::live::model::incidents::{self, is_absence_of, is_ongoing};
+use crate::live::model::sources::incidents::{self, is_absence_of, is_ongoing};
 use rumormill_api::ExtendedIncident;
 use rumormill_api::causes::Record;
 use rumormill_api::incidents::KEPT_MAX;

@@ -1,6 +1,6 @@
 //! The options of a new rollout, and the request that they describe. The node validates the waves and the limits.
 
-use super::services::grouped;
+use crate::live::model::services::grouped;
 use rumormill_api::InstanceView;
 use rumormill_api::exact::Json;
 use rumormill_api::rollouts::RolloutRequest;

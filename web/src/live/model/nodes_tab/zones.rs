@@ -2,8 +2,8 @@
 
 use crate::draw::zones::Zones;
 use crate::format::{nodes, span};
-use crate::live::model::lab_copy::round_trips;
-use crate::live::model::members::{MemberRow, zone};
+use crate::live::model::nodes_tab::lab_copy::round_trips;
+use crate::live::model::nodes_tab::members::{MemberRow, zone};
 use crate::live::model::state::View;
 use crate::worker::batch::band::median;
 use rumormill_api::causes::is_browser_tab;
@@ -50,7 +50,7 @@ mod tests {
     use super::*;
     use crate::live::fixtures::{id, member, own, snapshot, status};
     use crate::live::graph::input::tree_of_strategy;
-    use crate::live::model::members::rows;
+    use crate::live::model::nodes_tab::members::rows;
     use rumormill_api::MemberView;
     use rumormill_core::{Cause, Event, Instant, MessageKind, Status, TraceEvent, TraceRecord};
 
