@@ -81,7 +81,7 @@ pub mod http;
 pub mod client;
 pub mod trust;
 #[doc(hidden)]
-pub mod leaf;
+pub mod leaf_uplink;
 #[cfg_attr(not(semver_checks), doc(hidden))]
 pub mod suggest;
 mod read;

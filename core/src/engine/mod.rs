@@ -119,7 +119,7 @@ pub struct Engine<S: State> {
     /// Set if this node is outbound-only.
     uplinks: Option<connections::outbound_only::Uplinks>,
     comparison_pause: replication::comparison_pause::ComparisonPause,
-    hub: connections::hub::Hub,
+    hub: connections::hub::SiteHub,
     failed_dials: Map<NodeId, membership::undiallable::FailedDials>,
     /// Down members that a peer lists as alive, each with the round from which a peer is asked to probe it.
     disputed_death_probe_rounds: Map<NodeId, u64>,
@@ -209,7 +209,7 @@ impl<S: State> Engine<S> {
             seeds: Seeds::default(),
             uplinks: None,
             comparison_pause: replication::comparison_pause::ComparisonPause::default(),
-            hub: connections::hub::Hub::default(),
+            hub: connections::hub::SiteHub::default(),
             failed_dials: Map::default(),
             disputed_death_probe_rounds: Map::default(),
             cluster_merge_detection: ClusterMergeDetection::default(),

@@ -6,7 +6,7 @@ use crate::http::frontend::bind;
 use crate::http::{AccessRules, DashboardFiles, HostName, Origin};
 use crate::net::address::{gossip_address, is_link_local, is_tunnel, join_address, parse_address};
 use crate::trust::Keys;
-use rumormill_agent::leaves::protocol::HEARTBEAT_INTERVAL_MAX;
+use rumormill_agent::leaf_hub::protocol::HEARTBEAT_INTERVAL_MAX;
 use rumormill_agent::write::to_engine_duration;
 use rumormill_api::Protection;
 use rumormill_core::Address;

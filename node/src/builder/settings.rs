@@ -2,7 +2,7 @@
 
 use crate::checks::policy::CheckNetwork;
 use crate::http::DemoControls;
-use crate::leaf::LeafFile;
+use crate::leaf_uplink::LeafFile;
 use crate::net::connector::Connector;
 use crate::net::faults::Faults;
 use crate::observability::log::LogControl;

@@ -1,11 +1,11 @@
 //! Performs the dials of a leaf, and carries its messages.
 
 use super::logic::StoreCaller;
-use crate::leaf::{LeafFile, dial_hub};
+use crate::leaf_uplink::{LeafFile, dial_hub};
 use crate::net::connector::Connector;
 use bytes::Bytes;
 use rumormill_agent::Stopped;
-use rumormill_agent::uplink::{ConnectionId, UplinkInput, UplinkOutput};
+use rumormill_agent::leaf_uplink::{ConnectionId, UplinkInput, UplinkOutput};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use tokio::sync::mpsc::{self, UnboundedReceiver, UnboundedSender};

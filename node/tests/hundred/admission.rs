@@ -6,13 +6,13 @@ use super::ONE_AT_A_TIME;
 use super::leaves::{KEY, client, enrol, start_node};
 use futures_util::{StreamExt, stream};
 use rumormill_agent::deploy::Bundle;
-use rumormill_agent::leaves::protocol::{
+use rumormill_agent::leaf_hub::protocol::{
     HEARTBEAT_INTERVAL, HubMessage, KeyRange, LeafMessage, LeafReport, SpreadAdvice,
 };
 use rumormill_api::inventory::{DeploymentView, MachineHealth, MachineState, MachineView};
 use rumormill_api::reports::{Admission, InstalledKey, MachineReport, Place, PlaceStage};
 use rumormill_core::record::{self, Record};
-use rumormill_node::leaf::{HubConnection, LeafFile, dial_hub};
+use rumormill_node::leaf_uplink::{HubConnection, LeafFile, dial_hub};
 use rumormill_node::{Connector, rlimit};
 use rumormill_testkit::fixture::Fixture;
 use rumormill_testkit::testing::Process;

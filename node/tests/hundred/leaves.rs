@@ -6,8 +6,10 @@ use super::ONE_AT_A_TIME;
 use futures_util::{StreamExt, stream};
 use hyper::Method;
 use rumormill_agent::deploy::Bundle;
-use rumormill_agent::leaves::protocol::{HEARTBEAT_INTERVAL, HubMessage, KeyRange, LeafMessage, LeafReport};
-use rumormill_agent::uplink::Redial;
+use rumormill_agent::leaf_hub::protocol::{
+    HEARTBEAT_INTERVAL, HubMessage, KeyRange, LeafMessage, LeafReport,
+};
+use rumormill_agent::leaf_uplink::Redial;
 use rumormill_api::inventory::MachineHealth;
 use rumormill_api::inventory::{DeploymentView, MachineState, MachineView};
 use rumormill_api::reports::{InstalledKey, MachineReport};
@@ -15,7 +17,7 @@ use rumormill_core::record::{self, Record};
 use rumormill_core::{NodeId, Value};
 use rumormill_node::builder::DEFAULT_CLUSTER;
 use rumormill_node::client::Client;
-use rumormill_node::leaf::{HubConnection, LeafFile, dial_hub};
+use rumormill_node::leaf_uplink::{HubConnection, LeafFile, dial_hub};
 use rumormill_node::{Connector, rlimit};
 use rumormill_testkit::fixture::Fixture;
 use rumormill_testkit::testing::{Process, free_ports, home, rumormill};

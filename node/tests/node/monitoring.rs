@@ -55,7 +55,7 @@ async fn metrics_of_a_leaf() -> String {
     credential.id = format!("{:016x}", 1);
     credential.key = rumormill_node::trust::Key::random().to_secret_text();
     let name = rumormill_core::NodeId::new("leaf").expect("a valid name");
-    let file = rumormill_node::leaf::LeafFile::encode(&name, credential, vec![hub.url().to_string()]);
+    let file = rumormill_node::leaf_uplink::LeafFile::encode(&name, credential, vec![hub.url().to_string()]);
     let leaf = node("leaf").leaf(file.parse().expect("a valid file")).start().await.expect("start");
     request(&leaf, "GET", "/metrics", &[], "").await.body
 }

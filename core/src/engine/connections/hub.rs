@@ -53,7 +53,7 @@ struct Site {
 
 /// The state of a node as a hub.
 #[derive(Debug, Clone)]
-pub(in crate::engine) struct Hub {
+pub(in crate::engine) struct SiteHub {
     outbound_only_peers_max: u32,
     sites: Map<NodeId, Site>,
     /// When a large rumor last paused the repair of sites.
@@ -62,7 +62,7 @@ pub(in crate::engine) struct Hub {
     pub(in crate::engine) next_liveness_check_at: Option<Instant>,
 }
 
-impl Hub {
+impl SiteHub {
     /// Records a sent or received frame.
     pub(in crate::engine) fn on_frame(&mut self, kind: MessageKind, bytes: usize, now: Instant) {
         let is_large_rumor = kind == MessageKind::Rumor && bytes as u64 >= LARGE_BATCH_BYTES;
@@ -72,7 +72,7 @@ impl Hub {
     }
 }
 
-impl Default for Hub {
+impl Default for SiteHub {
     fn default() -> Self {
         Self {
             outbound_only_peers_max: OUTBOUND_PEERS_MAX,

@@ -2,7 +2,7 @@
 
 use super::state::Agent;
 use crate::history::purge::carry_over_purge_marks;
-use crate::leaves::registers::carry_over_removals;
+use crate::leaf_hub::registers::carry_over_removals;
 use crate::rebuild::OldDataCopy;
 use crate::reserved::{OnDiscard, distinct_rules};
 use crate::tokens::carry_over_revocations;

@@ -2,11 +2,11 @@
 
 use super::output::Output;
 use super::state::Agent;
-use crate::leaves::registers::{announce_hub, known_hubs, read_fleet, update_fleet};
-use crate::leaves::{Hub, HubContext, LeafIdentity, LeafRefusal, SessionId, views};
+use crate::leaf_hub::registers::{announce_hub, known_hubs, read_fleet, update_fleet};
+use crate::leaf_hub::{HubContext, LeafHub, LeafIdentity, LeafRefusal, SessionId, views};
+use crate::leaf_uplink::{ConnectionId, Heartbeat, Uplink, UplinkInput};
 use crate::rebuild::NewerHub;
 use crate::tokens::Scope;
-use crate::uplink::{ConnectionId, Heartbeat, Uplink, UplinkInput};
 use crate::write::is_active_member;
 use rumormill_api::leaves::{LeafList, LeafRecords, UplinkView};
 use rumormill_core::engine::SyncState;
@@ -63,7 +63,7 @@ impl Agent {
         self.hub.as_mut().map_or(Duration::ZERO, |hub| hub.handle_frame(session, frame, context, now))
     }
 
-    /// Handles the end of a connection, or its silence for [`SILENCE_MAX`](crate::leaves::protocol::SILENCE_MAX).
+    /// Handles the end of a connection, or its silence for [`SILENCE_MAX`](crate::leaf_hub::protocol::SILENCE_MAX).
     pub fn close_leaf_session(&mut self, session: SessionId, now: Instant) {
         self.input_time.set(now);
         if let Some(hub) = &mut self.hub {
@@ -81,7 +81,7 @@ impl Agent {
 
     /// Returns the number of connected leaves, or `None` unless the node is a hub.
     pub fn leaf_count(&self) -> Option<usize> {
-        self.hub.as_deref().map(Hub::leaf_count)
+        self.hub.as_deref().map(LeafHub::leaf_count)
     }
 
     pub fn leaves(&self, after: &str) -> LeafList {

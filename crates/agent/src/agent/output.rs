@@ -1,10 +1,10 @@
 //! The work that an agent gives its driver.
 
-use crate::leaves::HubOutput;
+use crate::leaf_hub::HubOutput;
+use crate::leaf_uplink::UplinkOutput;
 use crate::rollouts::MarkUpdate;
 use crate::services::CheckJob;
 use crate::tokens::TokenId;
-use crate::uplink::UplinkOutput;
 use rumormill_core::TraceEvent;
 use rumormill_core::engine::Notice;
 use rumormill_core::rollout::RolloutId;

@@ -11,14 +11,14 @@ use crate::deploy::leases::ReportLeases;
 use crate::history::recorder::History;
 use crate::incidents::Incidents;
 use crate::incidents::deployments::DeploymentIncidents;
-use crate::leaves::Hub;
-use crate::leaves::registers::read_fleet;
+use crate::leaf_hub::LeafHub;
+use crate::leaf_hub::registers::read_fleet;
+use crate::leaf_uplink::Uplink;
 use crate::rebuild::{EpochGuard, OldDataCopies};
 use crate::recovery::{InputTime, Recovered};
 use crate::rollouts::local::LocalRollouts;
 use crate::services::ServiceRegistry;
 use crate::tokens::{TokenId, protect_revocations, stored_revocations};
-use crate::uplink::Uplink;
 use rumormill_core::config::BatchSize;
 use rumormill_core::{Engine, Instant, Store};
 use std::collections::{BTreeSet, VecDeque};
@@ -59,7 +59,7 @@ pub struct Agent {
     pub(crate) chunks: ChunkKeeper,
     pub(crate) fleet: Fleet,
     /// `None` unless the node has the fleet key.
-    pub(super) hub: Option<Box<Hub>>,
+    pub(super) hub: Option<Box<LeafHub>>,
     /// `None` unless the node is a leaf.
     pub(crate) uplink: Option<Box<Uplink>>,
     pub(crate) admissions: Admissions,

@@ -2,7 +2,7 @@
 
 use super::line::{BackupLine, StoredEntry};
 use crate::chunks::{ChunkHash, parse_manifest, read_chunk};
-use crate::leaves::views::list_records;
+use crate::leaf_hub::views::list_records;
 use crate::reserved::{Family, InBackup, distinct_rules, is_listed, is_reserved};
 use futures_util::{FutureExt, StreamExt, stream};
 use rumormill_api::leaves::LeafRecords;

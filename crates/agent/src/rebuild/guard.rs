@@ -13,7 +13,7 @@ use super::registers;
 use super::replaced::list_replaced;
 use super::transfer::{self, Download};
 use crate::deploy::dial_back;
-use crate::leaves::registers::known_hubs;
+use crate::leaf_hub::registers::known_hubs;
 use crate::tokens::protect_revocations;
 use crate::write::is_active_member;
 use bytes::Bytes;

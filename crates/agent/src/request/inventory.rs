@@ -9,14 +9,14 @@ use crate::deploy::slots::{Slot, find_slot};
 use crate::deploy::{halt, registers};
 use crate::error::Stopped;
 use crate::history::retention::HistoryLimits;
-use crate::leaves::LeafIdentity;
+use crate::leaf_hub::LeafIdentity;
+use crate::leaf_uplink::Uplink;
 use crate::rollouts::RolloutError;
 use crate::rollouts::turns::ConsumerName;
 use crate::services::evidence::{
     is_in_maintenance, lacks_service, request_checks, require_healthy, summarize_checks,
 };
 use crate::tokens::Scope;
-use crate::uplink::Uplink;
 use crate::write::{ChangeError, parse_client_key};
 use rumormill_api::exact::Json;
 use rumormill_api::reports::{

@@ -4,7 +4,7 @@ use super::session::{Request, Session, call};
 use crate::agent::Agent;
 use crate::deploy::registers::remove_machine;
 use crate::error::{ForgetNodeError, Stopped};
-use crate::leaves::registers::forget_hub;
+use crate::leaf_hub::registers::forget_hub;
 use crate::services::PublishError;
 use rumormill_core::engine::{ForgetError, LEAVE_GRACE};
 use rumormill_core::{Duration, Instant, NodeId, Tags};

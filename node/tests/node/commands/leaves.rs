@@ -1,9 +1,9 @@
 use super::fixture::{Fixture, Group};
 use super::{CONFIG_HOME, Process, begun, free_ports, rumormill, until, with_files};
-use rumormill_agent::leaves::protocol::{HubMessage, LeafMessage};
+use rumormill_agent::leaf_hub::protocol::{HubMessage, LeafMessage};
 use rumormill_core::record;
 use rumormill_node::Connector;
-use rumormill_node::leaf::{LeafFile, dial_hub};
+use rumormill_node::leaf_uplink::{LeafFile, dial_hub};
 use std::io::{Write, read_to_string};
 use std::net::TcpStream;
 

@@ -7,7 +7,7 @@ use crate::product::support::{address, node_id, shifted};
 use rumormill_agent::checks::{CheckTracker, Outcome};
 use rumormill_agent::commit::{BatchSelector, CommitProgress};
 use rumormill_agent::history::{self, FileRewrite, HistorySettings, RewriteResult};
-use rumormill_agent::leaves::LeafIdentity;
+use rumormill_agent::leaf_hub::LeafIdentity;
 use rumormill_agent::rollouts::{MarkUpdate, RolloutStartMarks};
 use rumormill_agent::services::network_checks_max;
 use rumormill_agent::{Agent, AgentConfig, Recovered, Savers};

@@ -6,9 +6,9 @@ use crate::product::site::Flaw;
 use crate::product::support::SECRET;
 use crate::queue::Scheduled;
 use bytes::Bytes;
-use rumormill_agent::leaves::protocol::SILENCE_MAX;
-use rumormill_agent::leaves::{HubOutput, LeafIdentity, SessionId};
-use rumormill_agent::uplink::{ConnectionId, UplinkInput, UplinkOutput};
+use rumormill_agent::leaf_hub::protocol::SILENCE_MAX;
+use rumormill_agent::leaf_hub::{HubOutput, LeafIdentity, SessionId};
+use rumormill_agent::leaf_uplink::{ConnectionId, UplinkInput, UplinkOutput};
 use rumormill_core::{Duration, Instant};
 use std::collections::{BTreeMap, VecDeque};
 

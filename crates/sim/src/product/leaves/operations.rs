@@ -7,7 +7,7 @@ use crate::product::site::{Files, Flaw};
 use crate::product::support::{BUNDLE, SECRET, SITE, key, node_id, text};
 use crate::swarm::picker::Picker;
 use rumormill_agent::backup::Backup;
-use rumormill_agent::leaves::LeafIdentity;
+use rumormill_agent::leaf_hub::LeafIdentity;
 use rumormill_agent::request::{Deploy, GrantLeaf, RemoveLeaf};
 use rumormill_agent::write::ValidatedChange;
 use rumormill_api::deployments::DeployRequest;

@@ -5,7 +5,7 @@ use super::start_deployment;
 use crate::product::cluster::{Cluster, Options, Release, Stop};
 use crate::product::site::{Files, Flaw};
 use crate::product::support::{BUNDLE, key, node_id};
-use rumormill_agent::leaves::LeafIdentity;
+use rumormill_agent::leaf_hub::LeafIdentity;
 use rumormill_agent::request::{ResumeDeployment, RollBackBundle};
 use rumormill_api::deployments::DeployRequest;
 use rumormill_api::inventory::DeploymentView;

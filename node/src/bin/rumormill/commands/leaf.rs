@@ -11,7 +11,7 @@ use rumormill_api::inventory::{DeploymentList, MachineHealth};
 use rumormill_api::leaves::{LeafGrant, LeafList, LeafRemoval, LeafView, NewLeaf};
 use rumormill_core::{NodeId, service_name};
 use rumormill_node::client::{Client, ClientError, query_value};
-use rumormill_node::leaf::LeafFile;
+use rumormill_node::leaf_uplink::LeafFile;
 use serde_json::json;
 
 pub(crate) async fn run(command: LeafCommand) -> anyhow::Result<()> {

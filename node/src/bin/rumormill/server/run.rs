@@ -20,7 +20,7 @@ use rumormill_core::Address;
 use rumormill_node::checks::reload_system_roots;
 use rumormill_node::consul::{ConsulServer, Pause};
 use rumormill_node::dns::DnsServer;
-use rumormill_node::leaf::LeafFile;
+use rumormill_node::leaf_uplink::LeafFile;
 use rumormill_node::trust::file::{self, default_path};
 use rumormill_node::trust::{KeyFileError, Keys};
 use rumormill_node::{ExitReason, FlushError, LogControl, Node, NodeBuilder, NodeHandle, Stopped};

@@ -1,4 +1,4 @@
-//! The file of a leaf, and its connection to a hub. The rules are in the agent's modules `leaves` and `uplink`.
+//! The file of a leaf, and its connection to a hub. The rules are in the agent's modules `leaf_hub` and `leaf_uplink`.
 //!
 //! This module is internal, and not covered by the compatibility promise.
 

@@ -1,4 +1,4 @@
-//! The part of a node that makes it a [leaf](crate::leaves).
+//! The part of a node that makes it a [leaf](crate::leaf_hub).
 //!
 //! The node's engine has no peers. The *uplink* keeps one connection to a hub, copies the granted registers into the local
 //! store, and sends the reports of the local consumers. All other features of the node then work unchanged.

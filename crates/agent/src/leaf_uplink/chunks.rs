@@ -2,7 +2,7 @@
 
 use crate::chunks::{ChunkHash, chunk_key, manifest_of, missing_chunks, needed_chunks, stored_chunks};
 use crate::deploy::Bundle;
-use crate::leaves::protocol::REQUEST_ITEMS_MAX;
+use crate::leaf_hub::protocol::REQUEST_ITEMS_MAX;
 use rumormill_core::store::{Key, Value};
 use rumormill_core::{Duration, Engine, Instant, Store};
 use std::collections::{BTreeMap, BTreeSet};

@@ -86,7 +86,7 @@ pub(crate) struct HubContext<'a> {
 }
 
 #[derive(Debug, Default)]
-pub(crate) struct Hub {
+pub(crate) struct LeafHub {
     sessions: BTreeMap<SessionId, Session>,
     sessions_by_name: BTreeMap<NodeId, SessionId>,
     last_session: SessionId,
@@ -133,7 +133,7 @@ impl Session {
     }
 }
 
-impl Hub {
+impl LeafHub {
     pub(crate) fn leaf_count(&self) -> usize {
         self.sessions.len()
     }

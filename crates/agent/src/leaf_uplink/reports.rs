@@ -2,7 +2,7 @@
 
 use crate::deploy::health::instance_health;
 use crate::deploy::registers::read_reports;
-use crate::leaves::protocol::{KeyAdvice, LeafMessage, LeafReport};
+use crate::leaf_hub::protocol::{KeyAdvice, LeafMessage, LeafReport};
 use rumormill_core::record::Record;
 use rumormill_core::{Duration, Engine, Instant, Store, service_name};
 

@@ -2,7 +2,7 @@
 
 use super::protocol::*;
 use super::registers::update_fleet;
-use super::{Grant, Hub, HubContext, HubOutput, LeafIdentity, LeafRefusal, SessionId};
+use super::{Grant, HubContext, HubOutput, LeafHub, LeafIdentity, LeafRefusal, SessionId};
 use crate::bundle::Bundle;
 use crate::chunks::{ChunkHash, chunk_key};
 use crate::deploy::fleet::Fleet;
@@ -40,7 +40,7 @@ const EARLIER_CHUNK: [u8; 32] = [3; 32];
 struct TestHub {
     engine: Engine<Store>,
     fleet: Fleet,
-    hub: Hub,
+    hub: LeafHub,
     changed_keys: BTreeSet<String>,
     now: Instant,
 }
@@ -69,7 +69,7 @@ impl TestHub {
                 }
             }
         }
-        Self { engine, fleet: Fleet::default(), hub: Hub::default(), changed_keys: BTreeSet::new(), now }
+        Self { engine, fleet: Fleet::default(), hub: LeafHub::default(), changed_keys: BTreeSet::new(), now }
     }
 
     fn connect(&mut self, name: &str, prefix: &str) -> SessionId {

@@ -1,4 +1,4 @@
-//! The cluster's part of leaves. [`uplink`](crate::uplink) has the part of a leaf itself.
+//! The cluster's part of leaves. [`leaf_uplink`](crate::leaf_uplink) has the part of a leaf itself.
 //!
 //! A *leaf* is a node outside the cluster. It has one connection to a *hub*, a member with the fleet key. The hub sends it the
 //! registers that its *grant* allows, and writes its reports into the cluster. The driver authenticates each connection, and
@@ -19,7 +19,7 @@ mod adviser;
 mod hub;
 pub(crate) mod views;
 
-pub(crate) use hub::{Hub, HubContext};
+pub(crate) use hub::{HubContext, LeafHub};
 pub use hub::{HubOutput, LeafRefusal, SessionId};
 pub(crate) use registers::Grant;
 pub use registers::{InvalidGrant, LeafIdentity};

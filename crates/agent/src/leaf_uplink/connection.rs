@@ -2,8 +2,8 @@
 
 use super::chunks::{ChunkQueue, ChunkRequest};
 use super::mirror::Mirror;
-use crate::leaves::Grant;
-use crate::leaves::protocol::{Entry, KeyRange, LeafMessage, REQUEST_ITEMS_MAX};
+use crate::leaf_hub::Grant;
+use crate::leaf_hub::protocol::{Entry, KeyRange, LeafMessage, REQUEST_ITEMS_MAX};
 use rumormill_core::store::{Key, Value};
 use rumormill_core::{Duration, Engine, Instant, Store};
 use std::collections::{BTreeMap, BTreeSet};

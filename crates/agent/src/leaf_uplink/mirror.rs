@@ -2,9 +2,9 @@
 //!
 //! A reserved register records the write from which each value came. It stays for a while after a delete.
 
-use crate::leaves::Grant;
-use crate::leaves::protocol::{CachedKey, Entry, HubWrite, WriteId};
-use crate::leaves::registers::write;
+use crate::leaf_hub::Grant;
+use crate::leaf_hub::protocol::{CachedKey, Entry, HubWrite, WriteId};
+use crate::leaf_hub::registers::write;
 use crate::reserved::{Family, apply_write};
 use crate::tokens::Scope;
 use rumormill_core::record::Record;

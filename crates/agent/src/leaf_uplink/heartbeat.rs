@@ -1,6 +1,6 @@
 //! Selects the interval between the messages of an idle leaf, so that it stays below the idle timeouts of proxies and routers.
 
-use crate::leaves::protocol::HEARTBEAT_INTERVAL;
+use crate::leaf_hub::protocol::HEARTBEAT_INTERVAL;
 use rumormill_core::{Duration, Instant};
 
 /// A hub throttles a leaf that reports much more often.

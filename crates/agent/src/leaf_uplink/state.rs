@@ -7,10 +7,10 @@ use super::mirror::Mirror;
 use super::redial::Redial;
 use super::reports::Reports;
 use crate::deploy::registers::read_reports;
-use crate::leaves::protocol::{
+use crate::leaf_hub::protocol::{
     HubMessage, KeyAdvice, LeafMessage, LeafReport, REPORTS_BYTES_MAX, REPORTS_MAX, RESPONSE_TIMEOUT,
 };
-use crate::leaves::{Grant, InvalidGrant};
+use crate::leaf_hub::{Grant, InvalidGrant};
 use crate::reserved::Family;
 use bytes::Bytes;
 use rumormill_api::inventory::MachineHealth;

@@ -3,7 +3,7 @@
 use crate::net::address::{InvalidAddress, parse_address};
 use crate::os::{files, small_file};
 use crate::trust::leaf::LeafCredential;
-use rumormill_agent::leaves::LeafIdentity;
+use rumormill_agent::leaf_hub::LeafIdentity;
 use rumormill_api::decode_text;
 use rumormill_api::leaves::NewLeaf;
 use rumormill_core::{Address, NodeId};
