@@ -101,8 +101,6 @@ async fn purge_history(
 }
 
 /// Purges the earlier versions of all registers under a prefix on all nodes.
-///
-/// A node of version 0.2.0 applies this purge only when it is upgraded.
 #[utoipa::path(delete, path = "/history/changes", tag = "store", params(PurgeQuery), responses(
     (status = 200, description = "This node has purged the versions", body = PrefixPurgeView),
     (status = 507, description = "The purge is in effect, but the disk write failed"),

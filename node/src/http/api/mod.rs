@@ -223,7 +223,8 @@ async fn make_code(
 #[derive(Debug, Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 struct RevokeQuery {
-    /// Report the effect on rollouts. Clients before 0.4.0 reject a response with this report.
+    /// Report the effect on rollouts.
+    // It is optional, because clients before 0.4.0 reject a response with this report.
     #[serde(default)]
     #[param(required = false)]
     rollouts: bool,

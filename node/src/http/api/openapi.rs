@@ -92,10 +92,10 @@ fn complete_document(document: &mut Value) {
             may_answer("408", "The request was not received in time");
             may_answer("421", "The request is meant for another node");
             may_answer("504", "The request timed out, but may still take effect");
-            may_answer("401", "The cluster has a key, and the request has no valid token");
+            may_answer("401", "The node has a cluster key, and the request has no valid token");
             may_answer(
                 "403",
-                "The token's role or scope is insufficient or, in a cluster without a key, the request's origin or \
+                "The token's role or scope is insufficient or, without a cluster key, the request's origin or \
                  host name is not allowed",
             );
             if takes_body {
