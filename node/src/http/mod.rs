@@ -1,14 +1,14 @@
 //! The HTTP server on the node's port: the gossip and observer WebSockets, the API, metrics and the
 //! dashboard.
 //!
-//! This file assembles the router. Each handler is declared with its `policy`, which `middleware` enforces.
+//! This file assembles the router. `server` accepts connections, `auth` decides which requests are served, and `api` has the
+//! handlers. Each handler is declared with its `policy`, which `server::middleware` enforces.
 //!
-//! If the cluster has a key, `authentication` identifies the client and `authorization` checks its role.
-//! Without a key, every local program has full access, and `origin` decides which web pages do.
+//! With a cluster key, `auth::authentication` identifies the client and `auth::authorization` checks its role.
+//! Without one, every local program has full access, and `auth::origin` decides which web pages do.
 //! Audience mode (`room`) uses a separate port, and does not relax these rules.
 //!
-//! Each connection limit is a `quota`, which has a reserve for other tokens. `backpressure` keeps the server from reading pages
-//! ahead of the socket.
+//! Each connection limit is a `quota`, which has a reserve for other tokens.
 
 mod auth;
 mod policy;

@@ -43,6 +43,7 @@ impl Machine {
         let backend = Server::backend("127.0.0.1:0");
         let [consul, traefik, prometheus] = [(); 3].map(|()| free_ports(1));
         let addresses = BTreeMap::from([
+            ("0.0.0.0:7700", own.to_owned()),
             ("10.0.0.1:7700", own.to_owned()),
             ("10.0.0.2:7700", other.to_owned()),
             ("10.0.0.1:8080", backend.address.to_string()),
