@@ -6,7 +6,7 @@ use clap::parser::ValueSource;
 use clap::{ArgMatches, Command, Error};
 
 /// Each command, with the names that users of other tools try for it.
-pub(super) const GUESSES: [(&str, &[&str]); 24] = [
+pub(super) const GUESSES: [(&str, &[&str]); 25] = [
     ("run", &["start", "agent", "serve", "server", "daemon", "up"]),
     ("run --print-config", &["config", "validate"]),
     ("leave", &["stop", "shutdown", "down"]),
@@ -16,6 +16,7 @@ pub(super) const GUESSES: [(&str, &[&str]); 24] = [
     ("forget", &["force-leave"]),
     ("dashboard", &["ui", "web", "open"]),
     ("keygen", &["init"]),
+    ("token", &["auth", "acl"]),
     ("keys", &["kv"]),
     ("get", &["read", "cat", "show"]),
     ("set", &["write"]),

@@ -40,7 +40,7 @@ pub(crate) fn run(args: KeygenArgs) -> anyhow::Result<()> {
             &path,
             &format!(
                 "Added a new cluster key to {shown}\nCopy the file to every machine in the cluster. Once all nodes have loaded it, \
-             remove the old key's line from every copy.\n"
+             reissue all tokens, and then remove the old key's line from every copy.\n"
             ),
         );
     }

@@ -47,7 +47,7 @@ pub(crate) fn run(args: TokenArgs) -> anyhow::Result<()> {
     }
     let found = key_file::find_cluster_keys(args.key.key_file.as_deref())?;
     let (_, keys) = found.context(
-        "failed to sign the token: no cluster key found; pass --key-file or run `rumormill keygen`",
+        "failed to sign the token: no cluster key found; pass --node-config, or --key-file and --cluster, or run `rumormill keygen`",
     )?;
     let token = keys.token_with(&args.cluster, &claims, args.lifetime);
     let id: TokenId = token.parse().expect("a new token has an ID");

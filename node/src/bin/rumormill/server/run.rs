@@ -125,8 +125,8 @@ pub(crate) async fn run(args: RunArgs, mut settings: Settings, log: Arc<LogHandl
     if settings.leaf.is_some() {
         warn_of_incomplete_leaf_setup(&settings, has_key);
     }
-    for seed in &settings.join {
-        warn_of_missing_port(seed);
+    for address in settings.join.iter().chain(&settings.advertise) {
+        warn_of_missing_port(address);
     }
     // With the operator's certificate, programs can send their tokens over HTTPS.
     if has_key && settings.certificate.is_none() && !serves_loopback(node.local_addr()) {

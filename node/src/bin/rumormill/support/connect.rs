@@ -67,11 +67,11 @@ pub(crate) fn connector(proxy: Option<Proxy>, ca_file: Option<&Path>) -> anyhow:
     Ok(connector)
 }
 
-/// Warns if the address of a seed implies port 80, which is rarely intended.
-pub(crate) fn warn_of_missing_port(seed: &str) {
-    let Ok(address) = join_address(seed) else { return };
+/// Warns if the address of a node implies port 80, which is rarely intended.
+pub(crate) fn warn_of_missing_port(url: &str) {
+    let Ok(address) = join_address(url) else { return };
     if address.as_str().parse::<Uri>().is_ok_and(|uri| uri.port().is_none()) {
-        warn!(target: "rumormill::join", seed, "{PORT_HINT}");
+        warn!(target: "rumormill::join", address = url, "{PORT_HINT}");
     }
 }
 
