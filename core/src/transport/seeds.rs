@@ -6,6 +6,7 @@ use crate::hash;
 use crate::id::{Address, NodeId};
 use crate::rng::Rng;
 use crate::time::{Duration, Instant};
+use crate::wire::CloseCode;
 use alloc::vec::Vec;
 
 /// Maximum delay between two attempts to dial a seed.
@@ -75,13 +76,16 @@ impl Seeds {
         }
     }
 
-    /// Ends the backoff of the latest failure no later than `at`. A backoff that is cut short does not double the next one.
-    pub(crate) fn limit_backoff(&mut self, address: &Address, at: Instant) {
+    /// Ends the backoff of the latest failure no later than `at`. A backoff that is cut short does not double the next one,
+    /// unless the link was refused, which is likely to recur.
+    pub(crate) fn limit_backoff(&mut self, address: &Address, refusal: Option<CloseCode>, at: Instant) {
         if let Some(seed) = self.find_mut(address)
             && at < seed.retry_at
         {
             seed.retry_at = at;
-            seed.failures = seed.failures.saturating_sub(1);
+            if refusal.is_none() {
+                seed.failures = seed.failures.saturating_sub(1);
+            }
         }
     }
 
@@ -189,7 +193,7 @@ mod tests {
         seeds.add(address.clone());
         for _ in 0..10 {
             seeds.on_dial_failed(&address, &tuning, &mut rng, Instant::ZERO);
-            seeds.limit_backoff(&address, Instant::ZERO);
+            seeds.limit_backoff(&address, None, Instant::ZERO);
         }
         seeds.on_dial_failed(&address, &tuning, &mut rng, Instant::ZERO);
         assert_eq!(seeds.due_for_dial(Instant::ZERO + Duration::from_secs(2)).count(), 1);

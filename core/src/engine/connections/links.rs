@@ -182,7 +182,7 @@ impl<S: State> Engine<S> {
             {
                 self.seeds.postpone(address, now + self.rng.jitter(DIAL_INTERVAL, 100));
             }
-            target => self.back_off_seed(target.as_ref(), now),
+            target => self.back_off_seed(target.as_ref(), code, now),
         }
         let peer = link.peer_or_target().cloned();
         // Dials to absent and purged members are expected to fail, so they are not counted or reported.
@@ -341,7 +341,7 @@ impl<S: State> Engine<S> {
         };
         if let Err(refusal) = outcome {
             let target = self.links.get(id).and_then(|link| link.target.clone());
-            self.back_off_seed(target.as_ref(), now);
+            self.back_off_seed(target.as_ref(), Some(refusal.code), now);
             if let (Some(DialTarget::Peer(peer)), CloseCode::Misdirected | CloseCode::Cluster) =
                 (&target, refusal.code)
             {
@@ -354,11 +354,11 @@ impl<S: State> Engine<S> {
     }
 
     /// Starts the backoff of a seed whose link failed.
-    fn back_off_seed(&mut self, target: Option<&DialTarget>, now: Instant) {
+    fn back_off_seed(&mut self, target: Option<&DialTarget>, refusal: Option<CloseCode>, now: Instant) {
         if let Some(DialTarget::Seed(address)) = target {
             self.seeds.on_dial_failed(address, &self.config.tuning, &mut self.rng, now);
             if let Some(at) = self.first_sync.final_dials_at() {
-                self.seeds.limit_backoff(address, at);
+                self.seeds.limit_backoff(address, refusal, at);
             }
         }
     }
