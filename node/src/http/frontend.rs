@@ -78,9 +78,7 @@ impl HttpFrontend {
             Some(DenialReason::Unavailable(error)) => return Err(Rejection::Unavailable(error)),
             None => decision.client.permissions,
         };
-        if let Some(admission) = request.extensions.get::<Admission>()
-            && !admission.admit(&permissions)
-        {
+        if !Admission::of(&request.extensions).admit(&permissions) {
             return Err(Rejection::Full);
         }
         Ok(permissions)

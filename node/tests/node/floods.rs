@@ -1,5 +1,6 @@
 //! Tests that connection floods and slow clients do not lock out other clients.
 
+use crate::connection::{Connection, request_start};
 use crate::support::{CLUSTER, LIMIT, holds, node, request, skip_seconds, until};
 use rumormill_api::Role;
 use rumormill_core::Status;
@@ -63,6 +64,32 @@ async fn incomplete_request_body_times_out() {
     let mut answer = vec![0; 12];
     timeout(LIMIT, stream.read_exact(&mut answer)).await.expect("a response in time").expect("a response");
     assert_eq!(answer, b"HTTP/1.1 408");
+}
+
+/// A proxy sends the next request, which may be another client's, on the same connection.
+#[tokio::test]
+async fn rejected_write_keeps_the_connection_or_announces_its_end() {
+    let key = Key::random();
+    let node = node("a").keys(key.clone()).start().await.expect("the node starts");
+    let token = Keys::from(key).token(CLUSTER, Role::Read, LIMIT * 10);
+    let connect = async || Connection(TcpStream::connect(node.local_addr()).await.expect("the node listens"));
+    for (path, status) in [("/api/v1/keys/k", 403), ("/api/v1/absent", 404)] {
+        let start = request_start("PUT", path, &token) + "content-length: 2\r\n";
+        let mut connection = connect().await;
+        connection.send(&format!("{start}\r\n{{}}")).await;
+        let head = connection.head().await;
+        assert_eq!(head.status(), Some(status));
+        connection.chunks(&head).await;
+        assert_eq!(connection.get("/api/v1/members", &token).await.status(), Some(200));
+
+        for unfinished in ["\r\n{", "expect: 100-continue\r\n\r\n"] {
+            let mut connection = connect().await;
+            connection.send(&format!("{start}{unfinished}")).await;
+            let head = connection.head().await;
+            assert_eq!(head.status(), Some(status));
+            assert_eq!(head.header("connection"), Some("close"));
+        }
+    }
 }
 
 /// A metrics token must not be able to lock out nodes and the CLI.

@@ -3,6 +3,7 @@
 use super::authorization::Permissions;
 use crate::http::quota::{Permit, Quota};
 use crate::trust::{Credential, Invalidated, LatestToken, invalidated};
+use axum::http::Extensions;
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use tokio::sync::{Notify, watch};
@@ -99,6 +100,11 @@ impl ConnectionPools {
 }
 
 impl Admission {
+    /// Returns the admission of a request's connection.
+    pub(in crate::http) fn of(extensions: &Extensions) -> &Self {
+        extensions.get().expect("the server adds the admission to every request")
+    }
+
     pub(in crate::http) fn latest_token(&self) -> &LatestToken {
         &self.0.latest_token
     }

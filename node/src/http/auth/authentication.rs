@@ -17,9 +17,7 @@ use crate::net::address::{GOSSIP_PATH, OBSERVE_PATH};
 use crate::read::ReadInterrupted;
 use crate::trust::tls::{ChannelBinding, FIRST_BYTE};
 use crate::trust::turns::HandshakeTurns;
-use crate::trust::{
-    BadToken, Claims, Invalidated, KEY, KeyProofs, LatestToken, ROLE, Stream, TOKEN_PREFIX, badge, file,
-};
+use crate::trust::{BadToken, Claims, Invalidated, KEY, KeyProofs, ROLE, Stream, TOKEN_PREFIX, badge, file};
 use axum::http::request::Parts;
 use axum::http::{Extensions, HeaderValue, header};
 use rumormill_api::Protection;
@@ -224,8 +222,7 @@ impl Authenticator {
         };
         let is_new = fresh.is_some();
         let token = fresh.unwrap_or_else(|| presented.to_owned());
-        let without_connection = LatestToken::default();
-        let latest = request.extensions.get().map_or(&without_connection, Admission::latest_token);
+        let latest = Admission::of(&request.extensions).latest_token();
         let (Claims { role, name, scope, staged_service, can_roll_back }, credential) =
             proofs.verify_token(&token, node, latest, SystemTime::now).map_err(Refusal::Token)?;
         Ok(Permissions {

@@ -2,6 +2,7 @@
 //! timeout, metrics, and the CORS and security headers.
 
 use super::normalize::is_preflight;
+use super::request_body::RequestBody;
 use crate::client;
 use crate::handle::NodeHandle;
 use crate::http::auth::access::{AccessRules, ClientKind};
@@ -21,18 +22,15 @@ use crate::observability::log;
 use crate::read::admit_response;
 use crate::runtime::gate::SyncRequirement;
 use crate::trust::{Invalidated, KEY};
-use axum::body::{Body, HttpBody};
 use axum::extract::{DefaultBodyLimit, FromRequestParts, RawPathParams, Request, State};
 use axum::http::request::Parts;
-use axum::http::{Extensions, HeaderMap, HeaderValue, StatusCode, header};
+use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
-use futures_util::{StreamExt, stream};
 use std::future::poll_fn;
 use std::pin::pin;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::task::{Poll, ready};
+use std::task::Poll;
 use std::time::{Duration, Instant};
 use tokio::time::timeout;
 
@@ -181,7 +179,7 @@ impl Middleware {
         if let Some(DenialReason::Unavailable(error)) = denial {
             return self.reject(error.into());
         }
-        if permissions.credential.is_some() && !admit_connection(request.extensions(), &permissions) {
+        if permissions.credential.is_some() && !Admission::of(request.extensions()).admit(&permissions) {
             return connection_limit_response();
         }
         let credential = permissions.credential.clone();
@@ -213,13 +211,14 @@ async fn run_handler(
     mut request: Request,
     next: Next,
 ) -> Result<Response, Invalidated> {
-    let admission = request.extensions().get::<Admission>().expect("the server adds the admission").clone();
+    let admission = Admission::of(request.extensions()).clone();
     let has_credential = permissions.credential.is_some();
     let is_read = request.method().is_safe();
     request.extensions_mut().insert(permissions);
-    let has_arrived = track_body_completion(request.body_mut());
+    let body = request.extensions().get::<RequestBody>().cloned();
+    let has_arrived = || body.as_ref().is_none_or(RequestBody::is_complete);
     let check_credential = || {
-        let is_started_write = !is_read && has_arrived.load(Ordering::Relaxed);
+        let is_started_write = !is_read && has_arrived();
         if has_credential && !is_started_write { admission.check_credential() } else { Ok(()) }
     };
     let mut handler = pin!(timeout(REQUEST_TIMEOUT, next.run(request)));
@@ -227,7 +226,7 @@ async fn run_handler(
         Ok(()) => handler.as_mut().poll(cx).map(Ok),
         Err(reason) => Poll::Ready(Err(reason)),
     });
-    let response = outcome.await?.unwrap_or_else(|_| timeout_response(has_arrived.load(Ordering::Relaxed)));
+    let response = outcome.await?.unwrap_or_else(|_| timeout_response(has_arrived()));
     if is_read {
         check_credential()?;
     }
@@ -265,12 +264,6 @@ fn add_common_headers(response: &mut Response) {
     headers.append(header::VARY, HeaderValue::from_static("origin"));
 }
 
-/// Admits the connection of an authenticated client. Returns `false` if the connection limit is reached.
-fn admit_connection(extensions: &Extensions, permissions: &Permissions) -> bool {
-    let Some(admission) = extensions.get::<Admission>() else { return true };
-    admission.admit(permissions)
-}
-
 /// Responds to a request that has timed out. If its body was incomplete, the status is 408, which clients may retry.
 /// Otherwise it is 504, because the operation may have taken effect.
 fn timeout_response(has_body_arrived: bool) -> Response {
@@ -283,22 +276,6 @@ fn timeout_response(has_body_arrived: bool) -> Response {
     };
     let detail = format!("{what} (more than {} s)", REQUEST_TIMEOUT.as_secs());
     problem(status, "too-slow", "Request timed out", detail).into_response()
-}
-
-/// Wraps a request body, and returns a flag that is set once the body has been received completely.
-fn track_body_completion(body: &mut Body) -> Arc<AtomicBool> {
-    let is_complete = Arc::new(AtomicBool::new(body.is_end_stream()));
-    if body.is_end_stream() {
-        return is_complete;
-    }
-    let noted = is_complete.clone();
-    let mut chunks = std::mem::take(body).into_data_stream();
-    *body = Body::from_stream(stream::poll_fn(move |cx| {
-        let next = ready!(chunks.poll_next_unpin(cx));
-        noted.store(next.is_none() || chunks.is_end_stream(), Ordering::Relaxed);
-        Poll::Ready(next)
-    }));
-    is_complete
 }
 
 /// Returns an error if the request names another node, for example one that previously had this address.

@@ -7,6 +7,7 @@
 pub(super) mod backpressure;
 pub(super) mod middleware;
 pub(super) mod normalize;
+mod request_body;
 pub(super) mod tunnel;
 
 use super::auth::admission::{Admission, ConnectionLimits, ConnectionPools};
@@ -27,6 +28,7 @@ use hyper::body::Incoming;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
 use normalize::normalize;
+use request_body::RequestBody;
 use std::convert::Infallible;
 use std::future::Future;
 use std::net::SocketAddr;
@@ -224,11 +226,15 @@ async fn serve_connection(
         if let Some(routes) = &app.routes {
             normalize(routes, &mut request);
         }
+        let (request, request_body) = RequestBody::track(request);
         let response = app.router.clone().call(request);
         let backlog = backlog.clone();
         async move {
             let _running = running;
-            let Ok(response) = response.await;
+            let Ok(mut response) = response.await;
+            if let Some(request_body) = request_body {
+                request_body.finish(&mut response).await;
+            }
             Ok::<_, Infallible>(response.map(|body| BackpressureBody { body, backlog }))
         }
     });
