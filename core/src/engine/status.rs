@@ -2,6 +2,7 @@
 
 use super::{Engine, Lifecycle, Stats};
 use crate::id::NodeId;
+use crate::membership::Member;
 use crate::ordered::Set;
 use crate::state::State;
 use crate::time::{Duration, Instant};
@@ -17,6 +18,11 @@ impl<S: State> Engine<S> {
     /// Returns the peers that have an established link.
     pub fn linked_peers(&self) -> Set<NodeId> {
         self.links.peers()
+    }
+
+    /// Returns the members that have an established link.
+    pub(crate) fn linked_members(&self) -> impl Iterator<Item = &Member> {
+        self.links.peers_with_features().filter_map(|(peer, _)| self.members().member(peer))
     }
 
     pub(crate) fn is_linked_to(&self, peer: &NodeId) -> bool {

@@ -48,14 +48,21 @@ pub fn running_generation(engine: &Engine<Store>, node: &NodeId) -> Option<Gener
     }
 }
 
+/// The inventory calls this for each machine, so a site looks only at its links, and not at all members.
 fn is_connected(engine: &Engine<Store>) -> bool {
-    let mut active = other_nodes(engine).filter(|member| member.status.is_active());
-    active.any(|member| {
-        let is_probed = !engine.is_outbound_only() && !member.is_outbound_only();
-        is_probed || engine.is_linked_to(&member.id)
-    })
+    let mut linked = engine.linked_members().filter(|member| is_other_node(member, engine));
+    if linked.any(|member| member.status.is_active()) {
+        return true;
+    }
+    // An outbound-only node probes only its hubs, and only they probe it.
+    !engine.is_outbound_only()
+        && other_nodes(engine).any(|member| member.status.is_active() && !member.is_outbound_only())
+}
+
+fn is_other_node(member: &Member, engine: &Engine<Store>) -> bool {
+    member.id != *engine.id() && !member.is_light_client()
 }
 
 fn other_nodes(engine: &Engine<Store>) -> impl Iterator<Item = &Member> {
-    engine.members().iter().filter(|member| member.id != *engine.id() && !member.is_light_client())
+    engine.members().iter().filter(|member| is_other_node(member, engine))
 }

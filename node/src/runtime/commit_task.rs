@@ -125,6 +125,8 @@ impl CommitTask {
         let mut rewriting = None;
         let mut reported_fault = None;
         let mut selector = BatchSelector::default();
+        // The contacts of the latest commit, if it succeeded without a stall.
+        let mut saved_contacts = None;
         loop {
             let is_refused = progress.borrow().write_error.is_some();
             if is_refused {
@@ -149,6 +151,13 @@ impl CommitTask {
             });
             let Ok((changes, contacts, instances, next_selector)) = pending.await else { break };
             selector = next_selector;
+            let batch = batches_taken.load(Ordering::SeqCst);
+            if changes.is_empty() && instances.is_none() && saved_contacts.as_ref() == Some(&contacts) {
+                // Waking a thread in each interval would be much of an idle node's work.
+                progress.send_modify(|progress| progress.on_committed(batch, false));
+                continue;
+            }
+            saved_contacts = Some(contacts.clone());
             let has_changes = !changes.store.is_empty();
             let saver = saver.clone();
             let mut committed = scheduling.spawn_blocking(move || {
@@ -174,6 +183,9 @@ impl CommitTask {
             // The runtime is shutting down.
             let Ok((back, rewrite, outcome)) = committed else { return };
             (disk, saved, copies) = back;
+            if is_stalled || outcome.is_err() {
+                saved_contacts = None;
+            }
             if let Some(rewrite) = rewrite {
                 let results = history_rewrites.clone();
                 rewriting = Some(scheduling.spawn_blocking(move || results.send_replace(rewrite.run())));
@@ -183,7 +195,6 @@ impl CommitTask {
                     if is_refused {
                         info!(target: "rumormill_node::disk", %node, "disk writes succeed again");
                     }
-                    let batch = batches_taken.load(Ordering::SeqCst);
                     progress.send_modify(|progress| progress.on_committed(batch, has_changes));
                 }
                 Err(CommitError::Refused(why)) => {
@@ -301,6 +312,29 @@ mod tests {
         assert_eq!(disk.view().commits, 2);
         node.shutdown().await;
         std::fs::remove_dir_all(&directory).expect("remove the data directory");
+    }
+
+    #[test]
+    fn commit_without_changes_needs_no_thread() {
+        let mut runtime = tokio::runtime::Builder::new_current_thread();
+        runtime.enable_all().max_blocking_threads(1);
+        runtime.build().expect("a runtime").block_on(async {
+            let directory = std::env::temp_dir().join(format!("rumormill-idle-{}", std::process::id()));
+            // The history would save a checkpoint each second.
+            let builder = Node::builder().listen("127.0.0.1:0").data_dir(&directory).history_bytes_max(0);
+            let node = builder.start().await.expect("start");
+            node.set("k", 1).await.expect("set");
+            node.flush().await.expect("flush");
+
+            let (release, released) = std::sync::mpsc::channel::<()>();
+            tokio::task::spawn_blocking(move || released.recv());
+            let disk = node.disk().expect("a data directory");
+            let flushed = timeout(Duration::from_secs(30), disk.flush_batch(disk.next_batch())).await;
+            flushed.expect("the commit does not wait for the only thread").expect("flush");
+            drop(release);
+            node.shutdown().await;
+            std::fs::remove_dir_all(&directory).expect("remove the data directory");
+        });
     }
 
     #[tokio::test]

@@ -37,6 +37,13 @@ pub struct UncommittedChanges {
     pub old_data_copies: Vec<OldDataCopy>,
 }
 
+impl UncommittedChanges {
+    pub fn is_empty(&self) -> bool {
+        let Self { store, history, old_data_copies } = self;
+        store.is_empty() && history.as_ref().is_none_or(HistoryBatch::is_empty) && old_data_copies.is_empty()
+    }
+}
+
 impl Agent {
     /// Handles an event of a link, or the passing of the deadline.
     pub fn handle(&mut self, input: Input, now: Instant) {

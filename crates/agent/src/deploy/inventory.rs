@@ -8,7 +8,7 @@ use crate::history::format_time;
 use crate::rollouts::turns::OLD_FILES_ADVICE;
 use crate::tokens::Scope;
 use rumormill_api::inventory::{
-    DeploymentList, DeploymentView, MachineCause, MachineHealth, MachineState, MachineView,
+    AdmissionView, DeploymentList, DeploymentView, MachineCause, MachineHealth, MachineState, MachineView,
 };
 use rumormill_api::reports::{InstalledKey, MachineReport};
 use rumormill_core::rollout::{ValueVersion, running_generation};
@@ -116,7 +116,7 @@ impl<'a> Inventory<'a> {
             waiting_detail =
                 Some(format!("the deployment is halted: {}", halt.describe(&bundle.fields.revision)));
         } else if let Some(bundle) = &present.bundle {
-            view.admission = self.places(key, bundle).and_then(|places| places.view());
+            view.admission = self.admission(key, bundle);
         }
         for (stored, installed, similar) in self.counted_reports_of(key) {
             let mut machine = self.machine(stored, installed, present);
@@ -145,6 +145,20 @@ impl<'a> Inventory<'a> {
         }
         sort_by(&mut view.machines, |a, b| a.node.cmp(&b.node).then_with(|| a.path.cmp(&b.path)));
         view
+    }
+
+    /// Describes the machines that wait for a place, if there are any.
+    pub(crate) fn admission(&self, key: &Key, bundle: &Bundle) -> Option<AdmissionView> {
+        self.places(key, bundle)?.view()
+    }
+
+    /// Returns the key's view if a machine has drifted. Every node asks this throughout a deployment, so the view is built only then.
+    pub(crate) fn view_if_drifted(&self, key: &Key, present: &PresentValue) -> Option<DeploymentView> {
+        let has_drift = self.reports_of(key).any(|(stored, installed)| {
+            let may_have_drifted = is_drift(stored.report.state, true);
+            may_have_drifted && self.machine(stored, installed, present).is_drift
+        });
+        has_drift.then(|| self.view(key, present))
     }
 
     /// Returns the reports of all members, and at least one of each kind that leaves have.
@@ -235,12 +249,7 @@ impl<'a> Inventory<'a> {
         machine.health = self.machine_health(stored);
         let is_unhealthy = machine.health.is_some_and(|health| health != MachineHealth::Up);
         machine.is_confirmed = machine.is_online && machine.state == MachineState::Current && !is_unhealthy;
-        machine.is_drift = match machine.state {
-            MachineState::Rejected | MachineState::Failing | MachineState::Modified => true,
-            // A machine that shuts down may stop its consumer first.
-            MachineState::NoConsumer => machine.is_online,
-            _ => false,
-        };
+        machine.is_drift = is_drift(machine.state, machine.is_online);
         let awaits_health = matches!(machine.cause, None | Some(MachineCause::Health));
         let lacks_service = awaits_health && machine.is_online && machine.health.is_none();
         machine.detail = match (machine.state, &present.bundle) {
@@ -293,6 +302,15 @@ impl PresentValue {
         let Some(version) = version else { return self.stamp_us.is_none() };
         self.bundle.as_ref().is_some_and(|bundle| bundle.version == version)
             || self.stamp_us.is_some_and(|stamp_us| version.parse() == Ok(stamp_us))
+    }
+}
+
+fn is_drift(state: MachineState, is_online: bool) -> bool {
+    match state {
+        MachineState::Rejected | MachineState::Failing | MachineState::Modified => true,
+        // A machine that shuts down may stop its consumer first.
+        MachineState::NoConsumer => is_online,
+        _ => false,
     }
 }
 

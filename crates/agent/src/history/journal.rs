@@ -30,6 +30,13 @@ pub struct HistoryBatch {
     pub(super) removal_count_at_snapshot: Option<u64>,
 }
 
+impl HistoryBatch {
+    /// Returns `true` if the batch neither changes the file nor starts a rewrite.
+    pub(crate) fn is_empty(&self) -> bool {
+        matches!(self.records, UnsavedRecords::Unchanged) && self.removal_count_at_snapshot.is_none()
+    }
+}
+
 #[derive(Debug, Default)]
 pub(super) struct HistoryJournal {
     /// `None` if there is no file to which records could be appended.

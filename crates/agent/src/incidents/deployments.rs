@@ -5,7 +5,7 @@ use crate::deploy::health::ServiceOnLeaves;
 use crate::deploy::inventory::{Inventory, PresentValue};
 use crate::reserved::Family;
 use rumormill_api::incidents::DeploymentIncident;
-use rumormill_api::inventory::{DeploymentView, abbreviate};
+use rumormill_api::inventory::{AdmissionView, abbreviate};
 use rumormill_api::shell::operand;
 use rumormill_core::sort::sort_by;
 use rumormill_core::store::Key;
@@ -188,9 +188,10 @@ fn find_outage(service: &ServiceOnLeaves<'_>, fleet: &Fleet) -> Option<(Subject,
 /// Returns the present incidents of a key, each with the time of the report that has caused it.
 fn find_incidents(key: &Key, inventory: &Inventory<'_>, store: &Store) -> Vec<(Subject, OpenIncident)> {
     let value = PresentValue::read(key, store);
-    let view = inventory.view(key, &value);
     let mut found = Vec::new();
-    if let Some(mut present) = DeploymentIncident::of_drift(&view) {
+    if let Some(view) = inventory.view_if_drifted(key, &value)
+        && let Some(mut present) = DeploymentIncident::of_drift(&view)
+    {
         present.detail = view.describe_drift();
         let mut worst = present.clone();
         worst.title = format!("{key} had drifted: {}", view.count_drift());
@@ -208,9 +209,8 @@ fn find_incidents(key: &Key, inventory: &Inventory<'_>, store: &Store) -> Vec<(S
             },
         ));
     }
-    if let Some(bundle) = &value.bundle
-        && let Some(halt) = inventory.halt(key, bundle)
-    {
+    let Some(bundle) = &value.bundle else { return found };
+    if let Some(halt) = inventory.halt(key, bundle) {
         let cause = halt.describe(&bundle.fields.revision);
         let mut present = DeploymentIncident::default();
         present.key = key.to_string();
@@ -234,21 +234,23 @@ fn find_incidents(key: &Key, inventory: &Inventory<'_>, store: &Store) -> Vec<(S
                 unnamed_count: 0,
             },
         ));
+    } else if let Some(admission) = inventory.admission(key, bundle)
+        && admission.is_stalled
+    {
+        found.push(stall_incident(key, admission));
     }
-    found.extend(find_stall(&view));
     found
 }
 
-fn find_stall(view: &DeploymentView) -> Option<(Subject, OpenIncident)> {
-    let admission = view.admission.as_ref().filter(|admission| admission.is_stalled)?;
+fn stall_incident(key: &Key, admission: AdmissionView) -> (Subject, OpenIncident) {
     let mut present = DeploymentIncident::default();
-    present.key.clone_from(&view.key);
+    present.key = key.to_string();
     present.kind = DeploymentIncident::STALL.to_owned();
-    present.detail.clone_from(&admission.detail);
+    present.detail = admission.detail;
     let mut worst = present.clone();
-    worst.title = format!("{} had stalled", view.key);
-    present.title = format!("{} has stalled", view.key);
-    let subject = Subject { name: view.key.clone(), kind: DeploymentIncident::STALL };
+    worst.title = format!("{key} had stalled");
+    present.title = format!("{key} has stalled");
+    let subject = Subject { name: key.to_string(), kind: DeploymentIncident::STALL };
     // No report marks the time at which a machine went silent.
-    Some((subject, OpenIncident { since_us: u64::MAX, present, worst, worst_count: 0, unnamed_count: 0 }))
+    (subject, OpenIncident { since_us: u64::MAX, present, worst, worst_count: 0, unnamed_count: 0 })
 }
