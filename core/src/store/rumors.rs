@@ -10,6 +10,7 @@ use super::entry_key::Place;
 use super::limits::Limits;
 use super::write::{Content, Dot, NEVER, WireWrite, Write};
 use super::{Merged, Store};
+use crate::hash;
 use crate::id::Writer;
 use crate::ordered::Map;
 use crate::state::{InvalidDelta, Part, WriteId};
@@ -67,11 +68,8 @@ struct Predecessors {
     superseded_prerequisites: Vec<Dot>,
 }
 
-/// Fibonacci hashing. The upper half is folded in, because a 32-bit target uses only the lower one.
 fn hash_of(dot: Dot) -> u64 {
-    let number = u64::from(dot.writer) << 32 | u64::from(dot.sequence);
-    let product = number.wrapping_mul(0x9e37_79b9_7f4a_7c15);
-    product ^ (product >> 32)
+    hash::chain(dot.writer.into(), dot.sequence.into())
 }
 
 impl Rumors {

@@ -38,8 +38,10 @@ pub enum InvalidValue {
     /// The value is nested more deeply than [`VALUE_DEPTH_MAX`].
     #[error("a value may nest at most {VALUE_DEPTH_MAX} lists and objects")]
     TooDeep,
-    /// The value contains a number outside the range of an `f64`.
-    #[error("a number in the value is too large; write it as a string")]
+    /// The value contains a number outside the range of an `f64`, or an escape that is not a Unicode character.
+    #[error(
+        "a number in the value is too large, or a string has an unpaired surrogate; write large numbers as strings"
+    )]
     TooLarge,
 }
 
@@ -68,7 +70,7 @@ impl Value {
         if value.get().len() <= VALUE_BYTES_MAX && is_unescaped_string(value.get()) {
             return Ok(Self::Json(value.get().into()));
         }
-        // A `RawValue` is valid JSON, so only the nesting or a number can exceed the parser's limits. The parser reports
+        // A `RawValue` is valid JSON, so the parser can reject only the nesting, a number or a surrogate. It reports
         // the cause only as text.
         let parsed = match serde_json::from_str(value.get()) {
             Ok(parsed) => parsed,
@@ -249,6 +251,20 @@ mod tests {
     fn nested(depth: usize) -> serde_json::Value {
         (1..depth)
             .fold(serde_json::Value::Array([].into()), |inner, _| serde_json::Value::Array([inner].into()))
+    }
+
+    #[test]
+    fn raw_string_equals_the_parsed_string_with_and_without_escapes() {
+        let longest = "x".repeat(VALUE_BYTES_MAX - 2);
+        let too_long = longest.clone() + "x";
+        for content in ["", "1e999", "é/\u{7f}\u{2028}", r"\u00e9\/", r"a\nb", &longest, &too_long] {
+            let text = [" \"", content, "\" "].concat();
+            let parsed = serde_json::from_str(&text).expect("valid JSON");
+            let raw = RawValue::from_string(text).expect("valid JSON");
+            assert_eq!(Value::raw(&raw), Value::json(&parsed));
+        }
+        let unterminated = Value::Json("\"a".into());
+        assert_eq!(unterminated.to_raw().get(), r#""\"a""#);
     }
 
     #[test]
