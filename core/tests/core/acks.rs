@@ -6,7 +6,7 @@ use rumormill_core::engine::{ACKS_TIMEOUT, AckEvent, AckId};
 use rumormill_core::rng::Rng;
 use rumormill_core::store::Key;
 use rumormill_core::{
-    Duration, Engine, EngineConfig, Instant, LimiterConfig, Store, Strategy, Tuning, Value,
+    Duration, Engine, EngineConfig, Generation, Instant, LimiterConfig, Store, Strategy, Tuning, Value,
 };
 
 fn key(name: &str) -> Key {
@@ -254,4 +254,47 @@ fn acknowledgements_never_exceed_the_copies_under_random_faults() {
         assert_eq!(waits, [], "seed {seed}: every wait ends");
     }
     assert!(acknowledged > 1_000, "{acknowledged}");
+}
+
+/// A deployment's trial fails after 30 s without an acknowledgement, and only anti-entropy can supply a lost write.
+#[test]
+#[ignore = "second tier"]
+fn hub_of_many_distant_sites_soon_acknowledges_their_lost_writes() {
+    assert_eq!(count_sites_without_ack(Duration::ZERO), 0);
+    // After a minute, digests cover the idle writers only by hashes.
+    assert_eq!(count_sites_without_ack(Duration::from_secs(75)), 0);
+}
+
+/// Makes each of 100 sites lose a write, and returns the number that still have no acknowledgement after five attempts.
+fn count_sites_without_ack(idle_time: Duration) -> usize {
+    let mut net = Net::joined(&["hub"], Tuning::default());
+    let sites: Vec<String> = (0..100).map(|number| format!("site{number:03}")).collect();
+    for (seed, name) in (0..).zip(&sites) {
+        let store = Store::new(id(name), Generation(1));
+        let site = Engine::outbound_only(config(name, &["hub"], Tuning::default()), store, seed, net.now);
+        net.engines.insert(id(name), site.expect("a valid configuration"));
+        net.command(name, |engine, now| set(engine, name, now));
+    }
+    net.run_until("the sites converge", Net::agree);
+    net.run(idle_time);
+    net.latency = Duration::from_millis(125);
+    net.run(Duration::from_secs(3));
+    for name in &sites {
+        net.cut(&[name], &["hub"]);
+        net.command(name, |engine, now| set(engine, &format!("{name}/lost"), now));
+    }
+    net.cuts.clear();
+
+    let mut waiting = sites;
+    for _ in 0..5 {
+        for name in &waiting {
+            net.command(name, |engine, now| engine.request_acks(1, now));
+        }
+        net.run(ACKS_TIMEOUT);
+        waiting.retain(|name| {
+            let result = net.command(name, |engine, _| engine.poll_ack());
+            !matches!(result, Some(AckEvent::Done { acks: 1, .. }))
+        });
+    }
+    waiting.len()
 }

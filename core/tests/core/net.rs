@@ -64,6 +64,10 @@ pub(crate) struct Net<S: State = Store> {
     pub(crate) rejected: BTreeSet<(NodeId, NodeId)>,
     /// Nodes that use only the wire features of version 0.1.0.
     pub(crate) nodes_on_0_1: BTreeSet<NodeId>,
+    /// The time that a frame takes. Dials and closes take none.
+    pub(crate) latency: Duration,
+    /// The frames in flight, with their arrival times and receivers.
+    frames_in_flight: VecDeque<(Instant, NodeId, Input)>,
     links: BTreeMap<End, End>,
     /// The frames sent on each open link whose other end is controlled by the test.
     pub(crate) heard: BTreeMap<End, Vec<Bytes>>,
@@ -142,6 +146,8 @@ impl<S: State> Net<S> {
             refused: BTreeSet::new(),
             rejected: BTreeSet::new(),
             nodes_on_0_1: BTreeSet::new(),
+            latency: Duration::ZERO,
+            frames_in_flight: VecDeque::new(),
             links: BTreeMap::new(),
             heard: BTreeMap::new(),
             accepted: 0,
@@ -243,7 +249,8 @@ impl<S: State> Net<S> {
     pub(crate) fn run(&mut self, span: Duration) {
         let end = self.now + span;
         loop {
-            let next = self.engines.values().filter_map(Engine::deadline).min();
+            let next_arrival = self.frames_in_flight.front().map(|(arrives_at, ..)| *arrives_at);
+            let next = self.engines.values().filter_map(Engine::deadline).chain(next_arrival).min();
             let Some(at) = next.filter(|at| *at <= end) else { break };
             self.now = self.now.max(at);
             while let Some((_, (node, link))) =
@@ -252,6 +259,11 @@ impl<S: State> Net<S> {
                 let failed =
                     Input::LinkFailed { link, failure: LinkFailure::NoAnswer, reason: "no response".into() };
                 self.queue.push_back((node, failed));
+            }
+            while let Some((_, node, frame)) =
+                self.frames_in_flight.pop_front_if(|(arrives_at, ..)| *arrives_at <= at)
+            {
+                self.queue.push_back((node, frame));
             }
             let due: Vec<NodeId> = self
                 .engines
@@ -308,7 +320,7 @@ impl<S: State> Net<S> {
                     if let Some((peer, link)) = peer
                         && !self.cuts.contains(&(id.clone(), peer.clone()))
                     {
-                        self.queue.push_back((peer, Input::Received { link, frame }));
+                        self.transmit(peer, Input::Received { link, frame });
                     }
                 }
                 Output::Close { link, refusal } => {
@@ -320,6 +332,14 @@ impl<S: State> Net<S> {
                 }
                 Output::Event(event) => self.events.push(NodeEvent { node: id.clone(), event }),
             }
+        }
+    }
+
+    fn transmit(&mut self, receiver: NodeId, frame: Input) {
+        if self.latency.is_zero() {
+            self.queue.push_back((receiver, frame));
+        } else {
+            self.frames_in_flight.push_back((self.now + self.latency, receiver, frame));
         }
     }
 

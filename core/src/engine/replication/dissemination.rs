@@ -148,9 +148,11 @@ impl<S: State> Engine<S> {
             return;
         }
         if self.router().delivers_over_single_path() && self.is_up_to_date() {
+            // A site pauses after a comparison, so this one must also offer its own writes.
+            let mode = if self.is_outbound_only() { Mode::PushPull } else { Mode::Push };
             // An announcement names few writes. Receiving those writes twice is cheaper than waiting for a
             // repair batch that may be lost.
-            self.outbox(&peer).pending_digest_mode.get_or_insert(Mode::Push);
+            self.outbox(&peer).pending_digest_mode.get_or_insert(mode);
         } else {
             self.outbox(&peer)
                 .queue_summary(PendingSummary { includes_state_hash: true, cause: Cause::Missed });

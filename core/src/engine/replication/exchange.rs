@@ -259,7 +259,7 @@ impl<S: State> Engine<S> {
         if !is_leaving && self.postpone_comparison_if_paused(from) {
             return self.send_control(from, Message::Deferred, Cause::Answer);
         }
-        if !is_leaving && (!self.repairs.may_begin(from, now) || self.repairs.awaits_batch(from, now)) {
+        if !is_leaving && (!self.may_start_repair_from(from, now) || self.repairs.awaits_batch(from, now)) {
             self.repairs.defer(from, Some(hash));
             return self.send_control(from, Message::Deferred, Cause::Answer);
         }
@@ -276,10 +276,14 @@ impl<S: State> Engine<S> {
         }
     }
 
-    /// Returns `true` if a repair from this peer may start now. A leaving peer has priority, because it
-    /// cannot wait.
+    /// Returns `true` if a repair from this peer may start now.
+    ///
+    /// A leaving peer cannot wait for its turn. Sites need no turns while this node is up to date: each then sends little besides
+    /// its own writes, and hundreds of turns would take minutes.
     fn may_start_repair_from(&self, peer: &NodeId, now: Instant) -> bool {
-        self.membership.list().status(peer) == Some(Status::Leaving) || self.repairs.may_begin(peer, now)
+        let is_leaving = self.membership.list().status(peer) == Some(Status::Leaving);
+        let is_site = self.links.is_outbound_only(peer);
+        is_leaving || (is_site && self.is_up_to_date()) || self.repairs.may_begin(peer, now)
     }
 
     fn on_digest(&mut self, from: &NodeId, flag: SyncFlag, theirs: S::Digest, mode: Mode, now: Instant) {

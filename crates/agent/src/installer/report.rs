@@ -89,7 +89,7 @@ impl Installer {
         progress.failures_count_from_us = self.rollout_failures_count_from_us();
         let reach = match trial {
             _ if progress.phase == TrialPhase::Waiting => Reach::needed_before_trial(&self.node.evidence),
-            Some(trial) => trial.needed_reach(),
+            Some(trial) => trial.needed_reach(&self.node.evidence),
             None => self.verdict.needed_reach(),
         };
         progress.needs_dial = reach.outgoing;

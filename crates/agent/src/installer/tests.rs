@@ -259,6 +259,21 @@ fn machine_that_could_not_connect_before_needs_no_new_connection() {
 }
 
 #[test]
+fn trial_that_awaits_its_acknowledgement_does_not_repeat_a_successful_dial() {
+    let mut state = machine(1);
+    let bundle = BUNDLE.replace("old", "new");
+    let mut dials_while_confirming = Vec::new();
+    for second in 0..600 {
+        run(&mut state, &bundle, second..second + 1, |evidence, _| evidence.is_acknowledged = false);
+        let body = state.report_body();
+        if body.report.needs_ack {
+            dials_while_confirming.push(body.trial.unwrap().needs_dial);
+        }
+    }
+    assert_eq!(dials_while_confirming[1..20], [false; 19]);
+}
+
+#[test]
 fn outages_of_the_hub_use_no_attempt() {
     let mut state = machine(0);
     let outage_ends_us = std::cell::Cell::new(0);

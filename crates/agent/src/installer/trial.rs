@@ -158,9 +158,12 @@ impl Trial {
         }
     }
 
-    /// Returns the directions in which the node must test new connections.
-    pub(super) fn needed_reach(&self) -> Reach {
-        if matches!(self.stage, Stage::Confirming { .. }) { self.before.reach } else { Reach::default() }
+    /// Returns the directions in which the node must still test new connections.
+    pub(super) fn needed_reach(&self, evidence: &Evidence) -> Reach {
+        match self.stage {
+            Stage::Confirming { since_us, .. } => self.before.reach.unconfirmed(evidence, since_us),
+            _ => Reach::default(),
+        }
     }
 
     /// Fails if a time limit has expired.
