@@ -6,6 +6,7 @@
 use anyhow::{Context, Result, ensure};
 use rumormill_api::inventory::{DeploymentView, MachineView};
 use rumormill_testkit::{Binary, Process, Running, consecutive_ports, loopback, nginx, stdout_of};
+use rustix::process::{Pid, setpriority_process};
 use serde_json::{Value, json};
 use std::fs::{self, File};
 use std::path::PathBuf;
@@ -36,8 +37,17 @@ pub(crate) struct Fleet {
     deploy_token: String,
 }
 
+/// The CPU priority of the processes of sites.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum SitePriority {
+    Normal,
+    /// For fleets that saturate the machine. A hub would otherwise get no more CPU time than each of its hundreds of sites.
+    Lowest,
+}
+
 pub(crate) struct Site {
     pub(crate) machine: Machine,
+    priority: SitePriority,
     token: String,
     /// `sync` and the node, or nothing while the site is offline.
     processes: Vec<Running>,
@@ -58,6 +68,7 @@ impl Fleet {
         hub_binary: &Binary,
         binary: &Binary,
         site_count: u16,
+        priority: SitePriority,
         common: &Value,
     ) -> Result<Self> {
         let first_port = consecutive_ports(site_count + 3);
@@ -84,7 +95,12 @@ impl Fleet {
             let check = json!({"http": format!("http://{}/healthz", loopback(port)), "interval_ms": 5_000});
             settings["services"] = json!([{"name": "shop", "check": check}]);
             let machine = Machine::new(binary, &format!("site{number:03}"), port, &settings)?;
-            fleet.sites.push(Site { machine, token: token.trim().to_owned(), processes: Vec::new() });
+            fleet.sites.push(Site {
+                machine,
+                priority,
+                token: token.trim().to_owned(),
+                processes: Vec::new(),
+            });
         }
         boot(&mut fleet.sites)?;
         fleet.wait_until_all_confirm("one")?;
@@ -129,7 +145,7 @@ impl Fleet {
 /// Starts the processes of the sites, and waits until their nodes are ready.
 pub(crate) fn boot(sites: &mut [Site]) -> Result<()> {
     for batch in sites.chunks_mut(BATCH_SIZE) {
-        let nodes = batch.iter().map(|site| site.machine.spawn_node(&[])).collect::<Result<Vec<_>>>()?;
+        let nodes = batch.iter().map(Site::spawn_node).collect::<Result<Vec<_>>>()?;
         for (site, mut node) in batch.iter_mut().zip(nodes) {
             node.wait_until_ready()?;
             site.start_sync(node)?;
@@ -149,6 +165,19 @@ pub(crate) fn wait_for_fleet(what: &str, mut condition: impl FnMut() -> Result<b
 }
 
 impl Site {
+    fn spawn_node(&self) -> Result<Process> {
+        let node = self.machine.spawn_node(&[])?;
+        self.apply_priority(&node.running)?;
+        Ok(node)
+    }
+
+    fn apply_priority(&self, process: &Running) -> Result<()> {
+        if self.priority == SitePriority::Lowest {
+            setpriority_process(Some(Pid::from_child(&process.0)), 19)?;
+        }
+        Ok(())
+    }
+
     fn start_sync(&mut self, node: Process) -> Result<()> {
         let log = File::options().append(true).create(true).open(self.machine.directory.join("sync.log"))?;
         let mut command = self.machine.command_with_token(&self.token);
@@ -164,7 +193,9 @@ impl Site {
             "true",
         ]);
         let sync = command.stdout(log.try_clone()?).stderr(log).spawn().context("failed to start sync")?;
-        self.processes = vec![Running(sync), node.running];
+        let sync = Running(sync);
+        self.apply_priority(&sync)?;
+        self.processes = vec![sync, node.running];
         Ok(())
     }
 

@@ -1,7 +1,7 @@
 //! Measures the time of `deploy apply --wait 100%`, and the gossip traffic of the sites meanwhile.
 
 use super::table::Table;
-use crate::fleet::Fleet;
+use crate::fleet::{Fleet, SitePriority};
 use anyhow::{Context, Result, ensure};
 use rumormill_testkit::{Binary, http};
 use serde_json::json;
@@ -41,7 +41,7 @@ pub(crate) fn run(program: &Path, sizes: &[u16], quick: bool) -> Result<Table> {
 fn measure(binary: &Binary, sites: u16, quick: bool) -> Result<[String; 5]> {
     binary.run("keygen")?;
     let token = binary.run("token --role metrics")?;
-    let fleet = Fleet::start(binary, binary, sites, &json!({}))?;
+    let fleet = Fleet::start(binary, binary, sites, SitePriority::Lowest, &json!({}))?;
     eprintln!("{sites} sites are ready");
     thread::sleep(SETTLING_TIME);
     let idle_per_second = measure_idle_rate(&fleet, &token)?;

@@ -1,6 +1,6 @@
 //! Deploys to 50 current sites through released hubs, while ten of the sites are offline.
 
-use crate::fleet::{Fleet, boot, wait_for_fleet};
+use crate::fleet::{Fleet, SitePriority, boot, wait_for_fleet};
 use anyhow::{Context, Result, ensure};
 use rumormill_api::inventory::MachineView;
 use rumormill_testkit::Binary;
@@ -12,7 +12,13 @@ const SITES: u16 = 50;
 const OFFLINE: usize = 10;
 
 pub(crate) fn released_hubs_relay_deployments(released: &Binary, current: &Binary) -> Result<String> {
-    let mut fleet = Fleet::start(released, current, SITES, &json!({"forget_ms": 30_000, "drain_ms": 0}))?;
+    let mut fleet = Fleet::start(
+        released,
+        current,
+        SITES,
+        SitePriority::Normal,
+        &json!({"forget_ms": 30_000, "drain_ms": 0}),
+    )?;
     for site in &mut fleet.sites[..OFFLINE / 2] {
         site.crash();
     }
