@@ -73,12 +73,12 @@ async fn rejected_write_keeps_the_connection_or_announces_its_end() {
     let node = node("a").keys(key.clone()).start().await.expect("the node starts");
     let token = Keys::from(key).token(CLUSTER, Role::Read, LIMIT * 10);
     let connect = async || Connection(TcpStream::connect(node.local_addr()).await.expect("the node listens"));
-    for (path, status) in [("/api/v1/keys/k", 403), ("/api/v1/absent", 404)] {
+    for path in ["/api/v1/keys/k", "/api/v1/absent"] {
         let start = request_start("PUT", path, &token) + "content-length: 2\r\n";
         let mut connection = connect().await;
         connection.send(&format!("{start}\r\n{{}}")).await;
         let head = connection.head().await;
-        assert_eq!(head.status(), Some(status));
+        assert_eq!(head.status(), Some(403));
         connection.chunks(&head).await;
         assert_eq!(connection.get("/api/v1/members", &token).await.status(), Some(200));
 
@@ -86,7 +86,7 @@ async fn rejected_write_keeps_the_connection_or_announces_its_end() {
             let mut connection = connect().await;
             connection.send(&format!("{start}{unfinished}")).await;
             let head = connection.head().await;
-            assert_eq!(head.status(), Some(status));
+            assert_eq!(head.status(), Some(403));
             assert_eq!(head.header("connection"), Some("close"));
         }
     }
