@@ -6,7 +6,7 @@ use rumormill_core::engine::{ACKS_TIMEOUT, AckEvent, AckId};
 use rumormill_core::rng::Rng;
 use rumormill_core::store::Key;
 use rumormill_core::{
-    Duration, Engine, EngineConfig, Generation, Instant, LimiterConfig, Store, Strategy, Tuning, Value,
+    Duration, Engine, EngineConfig, Instant, LimiterConfig, Store, Strategy, Tuning, Value,
 };
 
 fn key(name: &str) -> Key {
@@ -269,10 +269,8 @@ fn hub_of_many_distant_sites_soon_acknowledges_their_lost_writes() {
 fn count_sites_without_ack(idle_time: Duration) -> usize {
     let mut net = Net::joined(&["hub"], Tuning::default());
     let sites: Vec<String> = (0..100).map(|number| format!("site{number:03}")).collect();
-    for (seed, name) in (0..).zip(&sites) {
-        let store = Store::new(id(name), Generation(1));
-        let site = Engine::outbound_only(config(name, &["hub"], Tuning::default()), store, seed, net.now);
-        net.engines.insert(id(name), site.expect("a valid configuration"));
+    for name in &sites {
+        net.start_site(name, "hub");
         net.command(name, |engine, now| set(engine, name, now));
     }
     net.run_until("the sites converge", Net::agree);

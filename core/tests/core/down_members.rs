@@ -1,7 +1,7 @@
 //! Nodes agree about the members that are down, and about their instances.
 
 use crate::net::{Net, config, id};
-use rumormill_core::{Duration, Engine, Event, Input, Instance, MessageKind, Service, Status, Store, Tuning};
+use rumormill_core::{Duration, Event, Instance, MessageKind, Service, Status, Tuning};
 
 /// Registers an instance that does not fit in a member record, kills its node, and waits for the detection.
 fn register_and_kill(net: &mut Net, name: &str) {
@@ -97,11 +97,7 @@ fn cluster_with_a_site() -> Net {
     let mut net = Net::joined(&["hub"], Tuning::default());
     net.nodes_on_0_1.insert(id("old"));
     net.start(config("old", &["hub"], Tuning::default()), 1);
-    let config = config("site", &["hub"], Tuning::default());
-    let store = Store::new(id("site"), config.generation);
-    let site = Engine::outbound_only(config, store, 3, net.now).expect("a valid configuration");
-    net.engines.insert(id("site"), site);
-    net.hand("site", Input::Timeout);
+    net.start_site("site", "hub");
     net.run(Duration::from_secs(15));
     assert_eq!(status_of_site(&net, "old"), Some(Status::Alive));
     net

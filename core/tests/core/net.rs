@@ -98,6 +98,16 @@ impl Net<Store> {
         self.add(config, store);
     }
 
+    /// Starts an outbound-only node that joins `hub`.
+    pub(crate) fn start_site(&mut self, name: &str, hub: &str) {
+        let config = config(name, &[hub], Tuning::default());
+        let store = Store::new(id(name), config.generation);
+        let seed = self.engines.len() as u64;
+        let site = Engine::outbound_only(config, store, seed, self.now).expect("a valid configuration");
+        self.engines.insert(id(name), site);
+        self.hand(name, Input::Timeout);
+    }
+
     /// Returns a snapshot of a node: its engine and its links.
     pub(crate) fn copy(&self, name: &str) -> (Engine<Store>, Vec<LinkId>) {
         (self.engines[&id(name)].clone(), self.links_of(name))

@@ -3,9 +3,7 @@
 use crate::net::{LinkClose, Net, address, config, id};
 use rumormill_core::engine::ForgetError;
 use rumormill_core::store::Key;
-use rumormill_core::{
-    CloseCode, Duration, Engine, EngineConfig, Event, Generation, Status, Store, Tuning, Value,
-};
+use rumormill_core::{CloseCode, Duration, EngineConfig, Event, Generation, Status, Store, Tuning, Value};
 
 const MINUTE: Duration = Duration::from_secs(60);
 
@@ -151,9 +149,7 @@ fn restarted_first_node_is_dialled_although_many_departed_members_do_not_respond
 #[test]
 fn site_behind_a_reloading_proxy_reconnects_before_it_marks_members_as_down() {
     let mut net = Net::joined(&["hub"], Tuning::default());
-    let store = Store::new(id("site"), Generation(1));
-    let site = Engine::outbound_only(config("site", &["hub"], Tuning::default()), store, 1, net.now);
-    net.engines.insert(id("site"), site.expect("a valid configuration"));
+    net.start_site("site", "hub");
     net.command("site", |engine, _| engine.set_dials_only_seeds(true));
     for outage_ms in (0..2_500).step_by(125) {
         net.run(Duration::from_secs(10));
