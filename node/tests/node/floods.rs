@@ -25,7 +25,9 @@ async fn flood(target: SocketAddr, payload: &'static [u8], open: Arc<AtomicUsize
     }
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+/// The test uses one thread. With two, the flood could continue while the operating system pauses the client's thread, and the
+/// node would correctly evict the client as an idle connection.
+#[tokio::test]
 async fn idle_connection_flood_does_not_block_clients() {
     rlimit::raise_limit();
     let key = Key::random();

@@ -273,3 +273,14 @@ pub(crate) async fn skip_seconds(seconds: u64) {
     tokio::time::advance(time::Duration::from_secs(seconds)).await;
     tokio::time::resume();
 }
+
+/// Runs `work`, which must not sleep, while tokio's clock stands still. However slow the machine is, no HTTP timeout expires meanwhile.
+pub(crate) async fn with_stopped_clock<T>(work: impl Future<Output = T>) -> T {
+    // Tokio advances a paused clock whenever it is idle, unless a blocking task is running.
+    let (_unfinished, finished) = std::sync::mpsc::channel::<()>();
+    tokio::task::spawn_blocking(move || finished.recv_timeout(LIMIT));
+    tokio::time::pause();
+    let result = work.await;
+    tokio::time::resume();
+    result
+}

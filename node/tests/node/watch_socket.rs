@@ -1,7 +1,9 @@
 //! Tests of the watches over WebSocket.
 
 use crate::connection::{Connection, Server};
-use crate::support::{CLUSTER, Client as Socket, check_problem, metric, node, request, skip_seconds, until};
+use crate::support::{
+    CLUSTER, Client as Socket, check_problem, metric, node, request, skip_seconds, until, with_stopped_clock,
+};
 use crate::trust::scopes::{INSIDE, populate, scoped_token};
 use futures_util::StreamExt;
 use rumormill_api::Role;
@@ -200,17 +202,21 @@ async fn clients_that_never_read_share_a_budget_and_a_library_watch_loses_nothin
     for _ in 0..CLIENTS {
         sockets.push(open(&node, "watch").await);
     }
-    until("the sockets' buffers to fill", async || {
+    let fill_buffers = async || {
         for number in 0..20 {
             node.set(&format!("large/{number}"), "x".repeat(60_000)).await.expect("set");
         }
         (metric(&node, "rumormill_followers_behind").await >= 20).then_some(())
+    };
+    // Only the budget may disconnect clients, and not the time limit for a blocked write.
+    until("the sockets' buffers to fill", async || with_stopped_clock(fill_buffers()).await).await;
+    let mut library = node.watch("small/").await.expect("a watch");
+    with_stopped_clock(async {
+        for number in 0..KEYS {
+            node.set(&format!("small/{number}"), 1).await.expect("set");
+        }
     })
     .await;
-    let mut library = node.watch("small/").await.expect("a watch");
-    for number in 0..KEYS {
-        node.set(&format!("small/{number}"), 1).await.expect("set");
-    }
     until("the slowest clients to be dropped", async || {
         (metric(&node, "rumormill_followers").await <= 11).then_some(())
     })
