@@ -6,6 +6,7 @@
 
 #[cfg(target_os = "linux")]
 mod leaves;
+#[cfg(target_os = "linux")]
 mod admission;
 
 use rumormill_core::{NodeId, Status};
