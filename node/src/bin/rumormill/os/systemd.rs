@@ -10,7 +10,7 @@ pub(crate) fn notify_ready() {
 }
 
 /// Sets the text that `systemctl status` shows.
-#[cfg_attr(not(unix), expect(unused_variables))]
+#[cfg_attr(not(unix), expect(unused_variables, reason = "systemd exists only on Unix"))]
 pub(crate) fn notify_status(text: &str) {
     #[cfg(unix)]
     send_notification(NotifyState::Status(text));

@@ -220,6 +220,7 @@ fn token_command_rejects_invalid_names_and_scopes() {
     fails(&["token", "--prefix", "rumormill:"], 2, &["--prefix", "reserved"]);
 }
 
+#[cfg(unix)]
 #[test]
 fn token_is_revoked_by_the_printed_id_and_not_by_its_name() {
     let fixture = Fixture::new("revoke-name", "");
