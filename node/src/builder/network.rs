@@ -5,13 +5,13 @@ use super::settings::{DEFAULT_LISTEN, NodeBuilder};
 use crate::http::frontend::bind;
 use crate::http::{AccessRules, DashboardFiles, HostName, Origin};
 use crate::net::address::{gossip_address, is_link_local, is_tunnel, join_address, parse_address};
+use crate::os::sockets::ExclusiveListener;
 use crate::trust::Keys;
 use rumormill_agent::leaf_hub::protocol::HEARTBEAT_INTERVAL_MAX;
 use rumormill_agent::write::to_engine_duration;
 use rumormill_api::Protection;
 use rumormill_core::Address;
 use std::net::SocketAddr;
-use tokio::net::TcpListener;
 use tracing::warn;
 
 /// The parsed settings for a node's port.
@@ -32,7 +32,7 @@ pub(super) struct Location {
 
 /// A port that is bound but not served yet.
 pub(super) struct BoundEndpoint {
-    pub(super) listener: TcpListener,
+    pub(super) listener: ExclusiveListener,
     pub(super) location: Location,
     /// The join addresses, whose host names have not been resolved.
     pub(super) seeds: Vec<Address>,

@@ -52,6 +52,7 @@ mod metrics;
 
 use crate::handle::NodeHandle;
 use crate::http::frontend::{self, HttpFrontend};
+use crate::os::sockets::ExclusiveListener;
 use axum::Router;
 use blocking::BlockingQueries;
 use context::ConsulContext;
@@ -60,7 +61,6 @@ use metrics::Metrics;
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
-use tokio::net::TcpListener;
 use tokio::sync::watch;
 use tracing::info;
 
@@ -74,7 +74,7 @@ const CONNECTIONS_MAX: usize = 2_560;
 /// [`NodeBuilder::start_with_consul`](crate::NodeBuilder::start_with_consul).
 #[derive(Debug)]
 pub struct ConsulServer {
-    listener: TcpListener,
+    listener: ExclusiveListener,
     local_addr: SocketAddr,
     datacenter: String,
     allows_cas: bool,

@@ -12,6 +12,7 @@ use super::policy::AllowedClients;
 use super::problem::Failure;
 use super::server;
 use crate::handle::NodeHandle;
+use crate::os::sockets::ExclusiveListener;
 use crate::runtime::gate::SyncRequirement;
 use crate::write::ChangeError;
 use axum::Router;
@@ -88,7 +89,7 @@ impl HttpFrontend {
     pub(crate) async fn serve(
         &self,
         node: &NodeHandle,
-        listener: TcpListener,
+        listener: ExclusiveListener,
         router: Router,
         connections: usize,
     ) {
@@ -104,13 +105,14 @@ impl HttpFrontend {
 }
 
 /// Binds the address. IPv4 is preferred, because that is where clients look for `localhost`.
-pub(crate) async fn bind(listen: &str) -> io::Result<TcpListener> {
+pub(crate) async fn bind(listen: &str) -> io::Result<ExclusiveListener> {
     let mut places: Vec<SocketAddr> = lookup_host(listen).await?.collect();
     places.sort_by_key(SocketAddr::is_ipv6);
     if TcpSocket::new_v6().is_err() {
         places = places.into_iter().map(without_ipv6_wildcard).collect();
     }
-    TcpListener::bind(&places[..]).await
+    let socket = TcpListener::bind(&places[..]).await?;
+    Ok(ExclusiveListener::new(socket))
 }
 
 /// Replaces `[::]` with `0.0.0.0`, so that it also means all addresses on a system without IPv6.

@@ -71,6 +71,8 @@ impl Room {
             .fallback(get(file))
             .layer(Extension(authenticator));
         let (open, closed) = oneshot::channel();
+        // The caller may share its socket with another process, so it does not become an `ExclusiveListener`.
+        let listener = Box::new(listener);
         tokio::spawn(server::serve(listener, router, None, async { closed.await.unwrap_or(()) }));
         Ok(Self { token, _close_on_drop: open })
     }

@@ -1,10 +1,43 @@
-//! Socket options and limits.
+//! Socket options and limits, and a listener that releases its port.
 
-use tokio::net::TcpStream;
+use std::net::Shutdown;
+use std::ops::Deref;
+use tokio::net::{TcpListener, TcpStream};
 
 /// A datagram size that fits in the MTU of Linux's loopback interface, or in the default limit of other systems.
 #[cfg(feature = "dns")]
 pub(crate) const LOOPBACK_DATAGRAM_BYTES_MAX: u16 = if cfg!(target_os = "linux") { 65_000 } else { 8_192 };
+
+/// A listener whose port is free as soon as it has been dropped.
+///
+/// Closing the socket is not enough. A child process that another thread is starting has a copy of every socket until it
+/// has loaded its own program.
+#[derive(Debug)]
+pub(crate) struct ExclusiveListener {
+    socket: TcpListener,
+}
+
+impl ExclusiveListener {
+    /// Wraps a socket that is not intentionally shared with another process.
+    pub(crate) fn new(socket: TcpListener) -> Self {
+        Self { socket }
+    }
+}
+
+impl Deref for ExclusiveListener {
+    type Target = TcpListener;
+
+    fn deref(&self) -> &TcpListener {
+        &self.socket
+    }
+}
+
+impl Drop for ExclusiveListener {
+    fn drop(&mut self) {
+        // On Linux, this stops all copies from listening. Other systems reject the call for a listener.
+        let _ = socket2::SockRef::from(&self.socket).shutdown(Shutdown::Both);
+    }
+}
 
 /// Limits the data that the kernel queues for a client that does not read. By default it queues several megabytes, which
 /// count towards a container's memory. Data in flight is not limited, so fast connections keep their throughput.

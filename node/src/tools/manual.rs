@@ -8,6 +8,7 @@ use crate::clock::Clock;
 use crate::handle::Stopped;
 use crate::http;
 use crate::net::address::gossip_address;
+use crate::os::sockets::ExclusiveListener;
 use crate::runtime::driver::{Driver, DriverHandle, Logic};
 use rumormill_core::config::INTERVAL_MAX;
 use rumormill_core::state::text::TextTooLong;
@@ -153,7 +154,8 @@ impl ManualCluster {
             let done = serving.clone();
             tokio::spawn(async move {
                 let router = http::gossip_only_router(acceptor);
-                http::serve(socket, router, None, async move { stop.stop_requested().await }).await;
+                let listener = ExclusiveListener::new(socket);
+                http::serve(listener, router, None, async move { stop.stop_requested().await }).await;
                 done.close();
             });
             nodes.push(ManualNode { id, local_addr: local, caller, server_exit: serving });

@@ -1,7 +1,8 @@
 //! Finds free ports on loopback. A test that restarts a server, or relies on a closed port, must use these instead of port 0.
 
-use std::net::{Ipv4Addr, TcpListener};
+use std::net::Ipv4Addr;
 use std::sync::atomic::{AtomicU32, Ordering};
+use tokio::net::TcpSocket;
 
 /// The ports are below the ephemeral range (from 32768 on Linux and 49152 elsewhere), where an outgoing connection
 /// could take one at any time.
@@ -35,6 +36,10 @@ pub fn loopback(port: u16) -> String {
     format!("127.0.0.1:{port}")
 }
 
+/// Binds the port without listening. A child process that another thread is starting would keep a listener open for a moment.
 fn is_free(port: u16) -> bool {
-    TcpListener::bind((Ipv4Addr::LOCALHOST, port)).is_ok()
+    let socket = TcpSocket::new_v4().expect("create a socket");
+    // On Windows, this option would allow a port that is in use.
+    socket.set_reuseaddr(cfg!(unix)).expect("set a socket option");
+    socket.bind((Ipv4Addr::LOCALHOST, port).into()).is_ok()
 }

@@ -32,6 +32,7 @@ use request_body::RequestBody;
 use std::convert::Infallible;
 use std::future::Future;
 use std::net::SocketAddr;
+use std::ops::Deref;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::net::{TcpListener, TcpStream};
@@ -114,7 +115,7 @@ pub(super) struct TunnelQueue(pub(super) mpsc::Sender<NewConnection>);
 /// Serves connections until `stop` resolves, then drains the requests in progress. TLS is available only if
 /// `key_source` is given.
 pub(crate) async fn serve(
-    listener: TcpListener,
+    listener: impl Deref<Target = TcpListener>,
     app: impl Into<App>,
     key_source: Option<KeySource>,
     stop: impl Future<Output = ()>,
@@ -136,7 +137,7 @@ fn open_files_max() -> usize {
 /// Like [`serve`], but with the given limits.
 pub(super) async fn serve_with_limits(
     limits: ConnectionLimits,
-    listener: TcpListener,
+    listener: impl Deref<Target = TcpListener>,
     app: impl Into<App>,
     key_source: Option<KeySource>,
     stop: impl Future<Output = ()>,

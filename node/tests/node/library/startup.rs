@@ -103,3 +103,20 @@ async fn default_never_replaces_the_value_on_one_thread() {
 async fn default_never_replaces_the_value_on_several_threads() {
     restart_200_times_and_write_the_default().await;
 }
+
+/// A new child process shares its parent's sockets until it has loaded its own program.
+#[cfg(target_os = "linux")]
+#[tokio::test]
+async fn shutdown_releases_the_port_while_the_program_starts_processes() {
+    let address = free_ports(1);
+    let spawner = std::thread::spawn(|| {
+        for _ in 0..200 {
+            std::process::Command::new("true").status().expect("the command runs");
+        }
+    });
+    while !spawner.is_finished() {
+        let node = node("a").listen(&address).start().await.expect("the port is free again");
+        node.shutdown().await;
+    }
+    spawner.join().expect("all commands have run");
+}
