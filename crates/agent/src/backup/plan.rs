@@ -17,7 +17,7 @@ use std::collections::BTreeSet;
 /// Maximum size of the values in one step. It is a quarter of the limit on a request body, and more than one value.
 const BATCH_BYTES_MAX: usize = 128 << 10;
 
-/// The amount by which a TTL can exceed its limit because the client's clock is behind. One day covers any time zone.
+/// The largest expected difference between the clocks of a client and a node. One day covers any time zone.
 const CLOCK_ERROR_MS_MAX: u64 = 24 * 3_600 * 1_000;
 
 /// The outcome of restoring one key. Of the outcomes for a key's kinds, the last in this list counts.
@@ -156,7 +156,8 @@ impl KeyPlan {
 
     /// Plans a kind that the key already has.
     fn update(&mut self, wanted: &Wanted, current: &StoredEntry, condition: Condition, overwrites: bool) {
-        if wanted.is_equal_to(current) {
+        let must_replace_ttl = overwrites && !wanted.has_expiry_of(current);
+        if wanted.has_value_of(current) && !must_replace_ttl {
             return self.add(RestoreOutcome::Unchanged, Vec::new());
         }
         if overwrites {
@@ -172,11 +173,26 @@ impl Wanted {
         stored.iter().find(|entry| entry.kind == self.line.kind)
     }
 
-    fn is_equal_to(&self, current: &StoredEntry) -> bool {
+    fn has_value_of(&self, current: &StoredEntry) -> bool {
         if current.binary != self.line.binary {
             return false;
         }
         current.value == self.line.value || canonical_text(&current.value) == canonical_text(&self.line.value)
+    }
+
+    /// A restore sends a TTL, which the node adds to its own clock. A repeated restore therefore finds only a similar time.
+    fn has_expiry_of(&self, current: &StoredEntry) -> bool {
+        // A line that was written by hand can have a TTL for a kind that cannot expire.
+        if self.line.kind != Kind::Register {
+            return true;
+        }
+        match (self.line.expires_us, current.expires_us) {
+            (Some(wanted_us), Some(current_us)) => {
+                wanted_us.abs_diff(current_us) / 1_000 <= CLOCK_ERROR_MS_MAX
+            }
+            (None, None) => true,
+            _ => false,
+        }
     }
 
     /// Returns the elements of a set, the values of a multi-value register, or the sum of a counter.

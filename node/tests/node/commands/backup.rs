@@ -53,3 +53,32 @@ async fn typed_value_survives_a_backup() {
     });
     assert_eq!(target.get_as("value").await.expect("the same type"), Some(written));
 }
+
+#[test]
+fn overwrite_restores_the_ttl_of_an_unchanged_value() {
+    let node = Process::start("a", "127.0.0.1:0", &[]);
+    let run = |arguments: &[&str]| succeeds(&[arguments, &["--url", &node.url]].concat());
+    let directory = data_directory("backup-ttl");
+    std::fs::create_dir_all(&directory).expect("create the directory");
+    let file = directory.join("all.jsonl").display().to_string();
+    run(&["set", "permanent", "1"]);
+    run(&["set", "shortened", "1", "--ttl", "30d"]);
+    run(&["set", "temporary", "1", "--ttl", "30d"]);
+    run(&["backup", "--output", &file]);
+    run(&["set", "permanent", "1", "--ttl", "1h"]);
+    run(&["set", "shortened", "1", "--ttl", "1h"]);
+    run(&["set", "temporary", "1"]);
+
+    let changed = run(&["backup"]);
+    run(&["restore", &file]);
+    assert_eq!(run(&["backup"]), changed, "only --overwrite changes existing keys");
+
+    let report = run(&["restore", &file, "--overwrite"]);
+    assert!(report.contains("3 replaced"), "{report}");
+    let restored = run(&["backup"]);
+    let has_ttl: Vec<bool> = restored.lines().map(|line| line.contains("expires_us")).collect();
+    assert_eq!(has_ttl, [false, true, true]);
+
+    let report = run(&["restore", &file, "--overwrite"]);
+    assert!(report.contains("3 unchanged"), "{report}");
+}

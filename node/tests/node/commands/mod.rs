@@ -16,7 +16,7 @@ mod node_config;
 mod deploy;
 /// Persistence, including recovery after all nodes are killed.
 mod disk;
-/// Backups of large values.
+/// Backups of large, typed and expiring values.
 mod backup;
 /// The files and the reports of `backup` and `restore`.
 #[cfg(unix)]

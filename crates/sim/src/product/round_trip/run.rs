@@ -119,15 +119,7 @@ fn restore_and_compare(backup: &Backup, source: &Cluster, target: &mut Cluster, 
     converge(target);
     for node in target.running() {
         let restored = contents(target, node);
-        for (key, mut expected) in contents(source, 0) {
-            // A register that already has its value keeps its own TTL.
-            if overwrites
-                && let Content::Register { has_ttl, .. } = &mut expected[0]
-                && let Content::Register { has_ttl: kept, .. } = restored[&key][0]
-                && !report.replaced.contains(key.as_str())
-            {
-                *has_ttl = kept;
-            }
+        for (key, expected) in contents(source, 0) {
             assert!(
                 restored.get(&key) == Some(&expected),
                 "{key} differs on n{node}; overwrites: {overwrites}"
