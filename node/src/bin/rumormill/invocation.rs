@@ -22,7 +22,7 @@ pub(crate) fn parse() -> anyhow::Result<Args> {
     let mut program = without_empty_variables(Args::command());
     let mut matches = match program.try_get_matches_from_mut(env::args_os()) {
         Ok(matches) => matches,
-        Err(error) => mistakes::suggest_command(error, &program, &words).exit(),
+        Err(error) => mistakes::add_suggestion(error, &program, &words).exit(),
     };
     let (command, options) = selected_command(&program, &matches);
     if let Err(error) = mistakes::require_units(command, options, &words) {

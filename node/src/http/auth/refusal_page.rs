@@ -54,6 +54,7 @@ pre {{ padding: 0.75rem; background: #8882; white-space: pre-wrap; overflow-wrap
 <pre>{command}</pre>
 <p>Then sign in from a second terminal:</p>
 <pre>rumormill dashboard --url {TUNNEL_URL}</pre>
+<p>Add the <code>--cluster</code> and <code>--key-file</code> options that your other commands use.</p>
 <p>Reason: {reason}.</p>
 </main>
 </html>

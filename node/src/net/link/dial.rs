@@ -228,8 +228,9 @@ Error::Http(response) if has_key && has_passed_http_proxy(&response) => TERMINAT
             if has_key && response.status() == StatusCode::UNAUTHORIZED {
                 "the peer was started without a key; restart it with this cluster's key file (--key-file)"
             } else if has_key {
-                "no key matched on the peer; use the same key file and the same cluster name on all nodes, and \
-                 update this node's file if the key has been rotated"
+                "no key matched on the peer, so its cluster name or its cluster key differs from this node's; to find \
+                 out which, run `rumormill members --url PEER` with this node's --cluster and --key-file. If the key \
+                 has been rotated, update this node's key file"
             } else {
                 "the peer requires a cluster key; start this node with the same key file (--key-file)"
             }

@@ -35,6 +35,19 @@ fn commands_take_their_defaults_from_the_node_configuration() {
 }
 
 #[test]
+fn node_without_a_configuration_file_warns_that_it_ignores_the_variable() {
+    let fixture = named_cluster("node-config-ignored");
+    // The address is in use, so the node exits.
+    let run = format!("RUMORMILL_NODE_CONFIG=local.yaml rumormill run --listen {}", fixture.node.listen());
+    let log_of = |command: &str| fixture.run(&format!("{command} 2>&1 || true"));
+    let log = log_of(&run);
+    assert!(log.contains("add --config FILE"), "{log}");
+    let log = log_of(&format!("{run} --config node.yaml"));
+    assert!(log.contains("in use"), "{log}");
+    assert!(!log.contains("add --config FILE"), "{log}");
+}
+
+#[test]
 fn insecure_setting_applies_only_to_its_own_node() {
     let settings = "insecure: true\nkey_file: missing\n";
     let fixture = Fixture::new("node-config-insecure", settings);

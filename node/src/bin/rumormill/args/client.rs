@@ -157,7 +157,7 @@ pub(crate) enum ClientCommand {
                       details. It contains no stored values or secrets."
     )]
     Report(TargetNode),
-    /// Make a node leave its cluster gracefully
+    /// Make a node leave its cluster gracefully, and exit
     #[command(after_help = "Examples:\n  rumormill leave --url http://10.0.0.2:7700")]
     Leave(TargetNode),
     /// Make a node join the cluster of another node

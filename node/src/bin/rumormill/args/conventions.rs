@@ -1,6 +1,6 @@
 //! Tests that all commands follow the same conventions.
 
-use super::mistakes::{GUESSES, suggest_command};
+use super::mistakes::{GUESSES, add_suggestion};
 use super::{Args, NODE_CONFIG};
 use clap::error::ErrorKind;
 use clap::{Arg, Command, CommandFactory};
@@ -21,13 +21,43 @@ fn every_guess_suggests_a_command_that_exists() {
         let help = program.try_get_matches_from_mut(line.split(' ')).expect_err("help or the version");
         assert!(matches!(help.kind(), ErrorKind::DisplayHelp | ErrorKind::DisplayVersion), "{help}");
         for guess in guesses {
-            let words: Vec<String> = format!("rumormill {guess}").split(' ').map(str::to_owned).collect();
-            let error = program.try_get_matches_from_mut(&words).expect_err(guess);
-            let message = suggest_command(error, &program, &words[1..]).to_string();
+            let message = usage_error(&mut program, guess);
             assert!(message.contains(&format!("`rumormill {command}`")), "{message}");
             assert_eq!(message.matches("tip:").count(), 1, "{message}");
         }
     }
+}
+
+#[test]
+fn guessed_option_suggests_only_an_option_of_the_same_command() {
+    let mut program = Args::command();
+    for (arguments, option) in [
+        ("members --config node.yaml", "--node-config"),
+        ("run --node-config node.yaml", "--config"),
+        ("service ls -o json", "--json"),
+        ("get color --host=a", "--url"),
+        ("token --role read --ttl 1h", "--for"),
+    ] {
+        let message = usage_error(&mut program, arguments);
+        assert!(message.contains(&format!("did you mean `{option}`?")), "{message}");
+        assert_eq!(message.matches("tip:").count(), 1, "{message}");
+    }
+    let message = usage_error(&mut program, "members --ttl 1h");
+    assert!(!message.contains("--for"), "{message}");
+}
+
+#[test]
+fn restart_does_not_suggest_restore() {
+    let message = usage_error(&mut Args::command(), "restart");
+    assert!(message.contains("`rumormill run`"), "{message}");
+    assert!(!message.contains("restore"), "{message}");
+}
+
+/// Returns the message that the program prints for these invalid arguments.
+fn usage_error(program: &mut Command, arguments: &str) -> String {
+    let words: Vec<String> = format!("rumormill {arguments}").split(' ').map(str::to_owned).collect();
+    let error = program.try_get_matches_from_mut(&words).expect_err(arguments);
+    add_suggestion(error, program, &words[1..]).to_string()
 }
 
 /// Checks a command and its subcommands. `path` is its full name.

@@ -34,20 +34,60 @@ pub(super) const GUESSES: [(&str, &[&str]); 25] = [
     ("rollout start", &["rollout apply", "rollout create"]),
 ];
 
-/// Replaces clap's suggestion, which is based on spelling, if the unknown command is a known guess. `words` are the arguments.
-pub(crate) fn suggest_command(mut error: Error, program: &Command, words: &[String]) -> Error {
-    let Some(ContextValue::String(unknown)) = error.get(ContextKind::InvalidSubcommand) else { return error };
-    let mut earlier_words = words.iter().take_while(|word| *word != unknown);
-    let guess = match earlier_words.find(|word| program.find_subcommand(word).is_some()) {
-        Some(group) => format!("{group} {unknown}"),
-        None => unknown.clone(),
-    };
-    if let Some((command, _)) = GUESSES.iter().find(|(_, guesses)| guesses.contains(&guess.as_str())) {
-        let tip = format!("did you mean `rumormill {command}`?");
+/// Each long option, with the spellings that users of other tools try for it.
+const OPTION_GUESSES: [(&str, &[&str]); 5] = [
+    ("node-config", &["--config"]),
+    ("config", &["--node-config"]),
+    ("json", &["-o", "--output", "--format"]),
+    ("url", &["--addr", "--address", "--endpoint", "--host", "--server"]),
+    ("for", &["--ttl", "--expires"]),
+];
+
+/// No command restarts a node, and by its spelling clap would suggest `restore`, which writes data.
+const RESTART_TIP: &str =
+    "stop the node with SIGTERM, and then start it with `rumormill run`, or use its service manager";
+
+/// Replaces clap's suggestion, which is based on spelling, if the unknown command or option is a known guess. `words` are the
+/// arguments.
+pub(crate) fn add_suggestion(mut error: Error, program: &Command, words: &[String]) -> Error {
+    let tip =
+        match (error.kind(), error.get(ContextKind::InvalidSubcommand), error.get(ContextKind::InvalidArg)) {
+            (_, Some(ContextValue::String(unknown)), _) => command_tip(unknown, program, words),
+            (ErrorKind::UnknownArgument, _, Some(ContextValue::String(unknown))) => {
+                option_tip(unknown, program, words)
+            }
+            _ => None,
+        };
+    if let Some(tip) = tip {
         error.remove(ContextKind::SuggestedSubcommand);
+        error.remove(ContextKind::SuggestedArg);
         error.insert(ContextKind::Suggested, ContextValue::StyledStrs(vec![tip.into()]));
     }
     error
+}
+
+fn command_tip(unknown: &str, program: &Command, words: &[String]) -> Option<String> {
+    let mut earlier_words = words.iter().take_while(|word| *word != unknown);
+    let guess = match earlier_words.find(|word| program.find_subcommand(word).is_some()) {
+        Some(group) => format!("{group} {unknown}"),
+        None => unknown.to_owned(),
+    };
+    if guess == "restart" {
+        return Some(RESTART_TIP.to_owned());
+    }
+    let (command, _) = GUESSES.iter().find(|(_, guesses)| guesses.contains(&guess.as_str()))?;
+    Some(format!("did you mean `rumormill {command}`?"))
+}
+
+/// Suggests an option only if the selected command has it.
+fn option_tip(unknown: &str, program: &Command, words: &[String]) -> Option<String> {
+    let (option, _) = OPTION_GUESSES.iter().find(|(_, guesses)| guesses.contains(&unknown))?;
+    let mut command = program;
+    for word in words {
+        command = command.find_subcommand(word).unwrap_or(command);
+    }
+    let has_option = command.get_arguments().any(|argument| argument.get_long() == Some(option));
+    has_option.then(|| format!("did you mean `--{option}`?"))
 }
 
 /// Rejects a bare number after an alias such as `--ttl`. It would mean milliseconds, although most tools take seconds.

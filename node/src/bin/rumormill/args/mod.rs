@@ -33,7 +33,7 @@ pub(crate) use leaf::{LeafCommand, LeafGrantArgs};
 pub(crate) use rollout::{RolloutCommand, RolloutStartArgs};
 pub(crate) use service::ServiceCommand;
 pub(crate) use sync::*;
-pub(crate) use target::{NODE_CONFIG, TargetNode};
+pub(crate) use target::{NODE_CONFIG, NODE_CONFIG_VARIABLE, TargetNode};
 pub(crate) use token::TokenArgs;
 
 use clap::{Args as ClapArgs, Parser, Subcommand, ValueEnum};

@@ -9,6 +9,9 @@ use std::path::PathBuf;
 /// The ID of `--node-config`.
 pub(crate) const NODE_CONFIG: &str = "node_config";
 
+/// The environment variable of `--node-config`.
+pub(crate) const NODE_CONFIG_VARIABLE: &str = "RUMORMILL_NODE_CONFIG";
+
 /// Connection and output options shared by the client commands.
 #[derive(Debug, Clone, ClapArgs)]
 #[command(arg = node_config_option())]
@@ -40,7 +43,7 @@ pub(super) fn node_config_option() -> Arg {
     Arg::new(NODE_CONFIG)
         .long("node-config")
         .value_name("FILE")
-        .env("RUMORMILL_NODE_CONFIG")
+        .env(NODE_CONFIG_VARIABLE)
         .value_parser(parse::path_value_parser())
         .help(
             "A node's configuration file, from which to take its address, cluster name and cluster key file. Other \

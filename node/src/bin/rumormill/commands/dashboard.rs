@@ -93,7 +93,8 @@ async fn refuses_browsers(client: &Client) -> bool {
 fn tunnel_advice(url: &str, command: &str) -> String {
     format!(
         "The node refuses browsers at {url}. The link below works through this tunnel:\n\n  {command}\n\n\
-         If the link expires first, repeat this command. For access without a tunnel, see docs/operate/security.md.\n"
+         The link works once, within a minute; repeat this command for a new one.\n\
+         For access without a tunnel, see docs/operate/security.md.\n"
     )
 }
 

@@ -3,6 +3,7 @@
 
 use super::keys::{self, AllowedValues, ConfigKey, all_keys};
 use super::{InvalidConfig, Paths};
+use crate::args::NODE_CONFIG_VARIABLE;
 use crate::args::{LogFormat, RunArgs};
 use crate::automation::exec;
 use crate::support::input;
@@ -16,8 +17,7 @@ use std::path::{Path, PathBuf};
 pub(crate) const PREFIX: &str = "RUMORMILL_";
 
 /// Variables with that prefix that are not configuration keys.
-const ELSEWHERE: [&str; 4] =
-    ["RUMORMILL_CONFIG", "RUMORMILL_NODE_CONFIG", "RUMORMILL_URL", "RUMORMILL_TOKEN"];
+const ELSEWHERE: [&str; 4] = ["RUMORMILL_CONFIG", NODE_CONFIG_VARIABLE, "RUMORMILL_URL", "RUMORMILL_TOKEN"];
 
 /// The values of one source.
 #[derive(Debug, Clone, Default)]

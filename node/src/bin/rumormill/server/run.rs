@@ -6,7 +6,7 @@
 
 use super::checks::DeclaredInstances;
 use super::start_error;
-use crate::args::RunArgs;
+use crate::args::{NODE_CONFIG_VARIABLE, RunArgs};
 use crate::config::{self, Settings, all_keys};
 use crate::os::signals::{self, Termination};
 use crate::os::systemd;
@@ -36,6 +36,7 @@ use tracing::{error, info, warn};
 const FIRST_CHECKS_WAIT: Duration = Duration::from_secs(5);
 
 pub(crate) async fn run(args: RunArgs, mut settings: Settings, log: Arc<LogHandle>) -> anyhow::Result<()> {
+    warn_of_ignored_node_config(&args);
     let mut builder = Node::builder()
         .cluster(&settings.cluster)
         .listen(&settings.listen)
@@ -195,6 +196,18 @@ pub(crate) async fn run(args: RunArgs, mut settings: Settings, log: Arc<LogHandl
 fn serves_loopback(listen: SocketAddr) -> bool {
     let ip = listen.ip().to_canonical();
     ip.is_loopback() || ip.is_unspecified()
+}
+
+/// An operator who has set the variable for other commands may expect the node to read that file too.
+fn warn_of_ignored_node_config(args: &RunArgs) {
+    let is_set = std::env::var_os(NODE_CONFIG_VARIABLE).is_some_and(|path| !path.is_empty());
+    // The nodes of a demo have no configuration file.
+    if is_set && args.config.is_none() && !args.until_stdin_ends {
+        warn!(
+            target: "rumormill::run",
+            "this node has no configuration file, because only other commands read {NODE_CONFIG_VARIABLE}; to start it with that file, add --config FILE"
+        );
+    }
 }
 
 fn warn_of_incomplete_leaf_setup(settings: &Settings, has_key: bool) {
