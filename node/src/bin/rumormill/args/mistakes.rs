@@ -47,8 +47,9 @@ const OPTION_GUESSES: [(&str, &[&str]); 5] = [
 const RESTART_TIP: &str =
     "stop the node with SIGTERM, and then start it with `rumormill run`, or use its service manager";
 
-/// Replaces clap's suggestion, which is based on spelling, if the unknown command or option is a known guess. `words` are the
-/// arguments.
+/// Replaces clap's suggestion, which is based on spelling, if the unknown command or option is a known guess.
+///
+/// `words` contains the program's arguments.
 pub(crate) fn add_suggestion(mut error: Error, program: &Command, words: &[String]) -> Error {
     let tip =
         match (error.kind(), error.get(ContextKind::InvalidSubcommand), error.get(ContextKind::InvalidArg)) {

@@ -3,8 +3,7 @@
 
 use super::keys::{self, AllowedValues, ConfigKey, all_keys};
 use super::{InvalidConfig, Paths};
-use crate::args::NODE_CONFIG_VARIABLE;
-use crate::args::{LogFormat, RunArgs};
+use crate::args::{LogFormat, NODE_CONFIG_VARIABLE, RunArgs};
 use crate::automation::exec;
 use crate::support::input;
 use config::{FileFormat, Format, Map, Source, Value, ValueKind};

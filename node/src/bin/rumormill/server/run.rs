@@ -198,7 +198,7 @@ fn serves_loopback(listen: SocketAddr) -> bool {
     ip.is_loopback() || ip.is_unspecified()
 }
 
-/// An operator who has set the variable for other commands may expect the node to read that file too.
+/// Warns if the variable of `--node-config` is set and the node has no configuration file. Only other commands read that variable.
 fn warn_of_ignored_node_config(args: &RunArgs) {
     let is_set = std::env::var_os(NODE_CONFIG_VARIABLE).is_some_and(|path| !path.is_empty());
     // The nodes of a demo have no configuration file.
