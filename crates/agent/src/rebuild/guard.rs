@@ -54,6 +54,8 @@ pub(crate) struct EpochGuard {
     /// The latest refusal by a side whose restore an operator has dismissed.
     dismissed_hold: Option<Hold>,
     deliberate_join: Option<DeliberateJoin>,
+    /// The time of this process's first round.
+    started_at: Option<Instant>,
 }
 
 impl EpochGuard {
@@ -211,8 +213,9 @@ impl EpochGuard {
                 }
             }
         }
+        let started_at = *self.started_at.get_or_insert(now);
         if self.epoch.is_some() && self.hold.is_none() {
-            registers::remove_own_record(engine, now);
+            registers::remove_own_record(started_at, engine, now);
         }
     }
 

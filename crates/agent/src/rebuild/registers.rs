@@ -67,13 +67,21 @@ pub(super) fn is_held(node: &NodeId, store: &Store) -> bool {
 }
 
 /// Removes this node from the list, unless the record is that of another running process with the same name.
-pub(super) fn remove_own_record(engine: &mut Engine<Store>, now: Instant) {
+///
+/// A record that is older than this process may describe its predecessor. So may one from the first seconds of this process,
+/// because the predecessor's last report can still have been in transit. Both are removed. If they did describe a running
+/// process, that process reports again within seconds, and its new record stays.
+pub(super) fn remove_own_record(started_at: Instant, engine: &mut Engine<Store>, now: Instant) {
     let key = Family::HeldNode.key(engine.id());
     let own = engine.config().generation;
+    let wall_time = engine.state().unix(now);
+    // Waiting until those first seconds have passed keeps a running process's record from being removed again and again.
+    let reports_arrived_at = started_at + CONTACT_TIMEOUT;
+    let outdated_until = if now > reports_arrived_at { reports_arrived_at } else { started_at };
     let is_own = engine.state().get(&key).any(|reading| match reading {
-        Reading::Register { value, stamp, .. } => {
-            let has_restarted_since = stamp.0 / 1_000 <= own.0;
-            has_restarted_since || parse::<HeldRecord>(value).is_some_and(|record| record.generation == own)
+        Reading::Register { value, expires, .. } => {
+            let is_outdated = !is_younger_than(now.since(outdated_until), expires, wall_time);
+            is_outdated || parse::<HeldRecord>(value).is_some_and(|record| record.generation == own)
         }
         _ => false,
     });
@@ -130,4 +138,43 @@ fn encode(value: &impl Serialize) -> Value {
 fn parse<T: DeserializeOwned>(value: &Value) -> Option<T> {
     let Value::Json(text) = value else { return None };
     serde_json::from_str(text).ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use rumormill_core::{EngineConfig, Generation};
+
+    /// Another process with this node's name is held, and reports every four seconds.
+    #[test]
+    fn record_of_a_running_process_with_the_same_name_is_removed_only_once() {
+        let name = NodeId::new("a").expect("a valid name");
+        let started_at = Instant::from_micros(1_000_000);
+        let config = EngineConfig { generation: Generation(2), ..EngineConfig::new("test", name.clone()) };
+        let store = Store::new(name.clone(), Generation(2));
+        let mut engine = Engine::new(config, store, 1, started_at).expect("a valid configuration");
+        let record = HeldRecord {
+            generation: Generation(1),
+            address: None,
+            entries: 1,
+            members: 1,
+            has_disk: true,
+            has_dismissed: false,
+        };
+
+        let mut removal_count = 0;
+        for second in 1..120 {
+            let now = started_at + Duration::from_secs(second);
+            if second % 4 == 1 {
+                record_held(&name, &record, &mut engine, now);
+            }
+            let was_listed = is_held(&name, engine.state());
+            remove_own_record(started_at, &mut engine, now);
+            if was_listed && !is_held(&name, engine.state()) {
+                removal_count += 1;
+            }
+        }
+        assert_eq!(removal_count, 1);
+        assert!(is_held(&name, engine.state()));
+    }
 }

@@ -5,6 +5,7 @@ mod rollbacks;
 mod determinism;
 mod diagnosis;
 mod clocks;
+mod holds;
 mod connections;
 mod leaves;
 mod admission;
