@@ -104,6 +104,12 @@ impl LeafObserver {
         self.latest_grants.remove(&leaf);
     }
 
+    /// Forgets the deleted keys outside a leaf's grant. A withdrawal ends S3 for a key, but causes no change that
+    /// [`check_key`](Self::check_key) would see if the key has no value.
+    pub(crate) fn forget_withdrawn_keys(&mut self, leaf: usize, is_granted: impl Fn(&Key) -> bool) {
+        self.latest.retain(|(node, key), (_, is_present)| *node != leaf || *is_present || is_granted(key));
+    }
+
     /// `is_granted` is `true` if the key is in the grant that the leaf has received last.
     pub(crate) fn check_key(&mut self, leaf: usize, key: &Key, is_granted: bool, store: &Store) {
         assert!(!key.as_str().contains(SECRET), "S1: n{leaf} has {key}");

@@ -167,8 +167,10 @@ impl Cluster {
         if let Some(grant) = process.agent.uplink_view().and_then(|view| view.grant) {
             self.leaf_observer.check_grant(node, &grant);
         }
-        let is_granted = process.agent.mirrored_scope().is_some_and(|scope| scope.contains(key.as_str()));
-        self.leaf_observer.check_key(node, key, is_granted, process.agent.engine().state());
+        let scope = process.agent.mirrored_scope();
+        let is_granted = |key: &Key| scope.is_some_and(|scope| scope.contains(key.as_str()));
+        self.leaf_observer.check_key(node, key, is_granted(key), process.agent.engine().state());
+        self.leaf_observer.forget_withdrawn_keys(node, is_granted);
     }
 
     pub(super) fn observe_store(&mut self, node: usize) {

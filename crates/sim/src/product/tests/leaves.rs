@@ -117,3 +117,10 @@ fn restore_admits_the_successor_of_a_leaf_that_it_removes() {
     }
     assert_eq!(cluster.agent(0).leaves("").leaves.len(), LEAVES.len());
 }
+
+/// In this run, a value expires on a leaf. Its prefix is then withdrawn, and granted again by a hub that has an earlier value.
+#[test]
+fn leaf_starts_with_the_values_of_its_hub_after_a_prefix_is_granted_again() {
+    let outcome = crate::product::leaves::run_seed(4772, false);
+    assert!(outcome.counts["grant changed"] >= 2, "the seed no longer grants a prefix again");
+}
