@@ -133,13 +133,12 @@ impl NodeBuilder {
         Ok(engine)
     }
 
-    /// Spawns the driver and the tasks that serve it. The channel of `server_exit` closes when the HTTP servers exit.
+    /// Spawns the driver and the tasks that serve it.
     pub(super) fn spawn_driver(
         &self,
         prepared: PreparedAgent,
         location: &Location,
         proofs: Option<Arc<KeyProofs>>,
-        server_exit: watch::Receiver<()>,
         environment: Environment,
     ) -> NodeHandle {
         let Environment { clock, scheduling, link_opener } = environment;
@@ -195,7 +194,7 @@ impl NodeBuilder {
             dashboard_dir: self.dashboard_dir.clone(),
             exit_reason: driver.exit_reason.subscribe(),
             has_been_ready: driver.logic.gate.subscribe(),
-            server_exit,
+            shutdown_guards: Default::default(),
             disk,
             log: self.log.clone(),
             reserved_instance_ids: Default::default(),

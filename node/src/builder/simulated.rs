@@ -19,7 +19,6 @@ use rumormill_disk::CommitError;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use tokio::sync::watch;
 
 /// A data directory in memory. Clones share their contents.
 #[derive(Debug, Clone, Default)]
@@ -58,8 +57,7 @@ impl NodeBuilder {
         let seeds: Vec<Address> = seeds.iter().copied().map(gossip_address).collect();
         let expects_peers = !seeds.is_empty();
         let prepared = self.prepare_agent(storage, seeds, expects_peers, &location, clock)?;
-        let (_, server_exit) = watch::channel(());
-        Ok(self.spawn_driver(prepared, &location, None, server_exit, environment))
+        Ok(self.spawn_driver(prepared, &location, None, environment))
     }
 
     pub(crate) fn accepts_links(&self) -> bool {

@@ -22,7 +22,6 @@ use rumormill_api::Protection;
 use rumormill_core::{Address, Writer};
 use std::net::SocketAddr;
 use std::sync::Arc;
-use tokio::sync::watch;
 
 impl NodeBuilder {
     /// Binds the port and starts the node on the current tokio runtime. The node runs until
@@ -104,10 +103,8 @@ impl NodeBuilder {
             }
         }
 
-        let (serving, server_exit) = watch::channel(());
         let environment = Environment { clock, scheduling: Scheduling::Fair, link_opener: None };
-        let handle =
-            self.spawn_driver(prepared, &endpoint.location, proofs.clone(), server_exit, environment);
+        let handle = self.spawn_driver(prepared, &endpoint.location, proofs.clone(), environment);
         if !seed_names.is_empty() {
             tokio::spawn(discovery::refresh_seeds_periodically(seed_names, look_up, handle.0.caller.clone()));
         }
@@ -120,17 +117,16 @@ impl NodeBuilder {
                 shutdown_requested(handle.clone()),
             ));
         }
-        let frontend = self.spawn_server(endpoint, &handle, proofs, serving);
+        let frontend = self.spawn_server(endpoint, &handle, proofs);
         Ok((handle, frontend))
     }
 
-    /// Spawns the HTTP server, which drops `serving` when it exits.
+    /// Spawns the HTTP server.
     fn spawn_server(
         &self,
         endpoint: BoundEndpoint,
         handle: &NodeHandle,
         proofs: Option<Arc<KeyProofs>>,
-        serving: watch::Sender<()>,
     ) -> HttpFrontend {
         let BoundEndpoint { listener, location, access, dashboard, .. } = endpoint;
         let protection = location.protection;
@@ -147,7 +143,7 @@ impl NodeBuilder {
             authenticator: authenticator.clone(),
             keys: key_source.clone(),
             metrics: Registry::new(),
-            _shutdown_guard: serving.clone(),
+            _shutdown_guard: handle.shutdown_guard(),
         };
         let router = http::router(
             handle.clone(),
@@ -159,9 +155,10 @@ impl NodeBuilder {
             self.demo_controls.clone(),
         );
         let stopped = shutdown_requested(handle.clone());
+        let shutdown_guard = handle.shutdown_guard();
         tokio::spawn(async move {
             http::serve(listener, router, key_source, stopped).await;
-            drop(serving);
+            drop(shutdown_guard);
         });
         frontend
     }

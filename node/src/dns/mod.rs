@@ -9,6 +9,7 @@ mod udp;
 mod zone;
 
 use crate::handle::{NodeHandle, Stopped};
+use crate::os::sockets::ExclusiveListener;
 use message::Transport;
 use rumormill_api::DnsView;
 use std::collections::VecDeque;
@@ -47,7 +48,7 @@ const STARTUP_WAIT: Duration = Duration::from_secs(2);
 #[derive(Debug)]
 pub struct DnsServer {
     udp: udp::Socket,
-    tcp: TcpListener,
+    tcp: ExclusiveListener,
     local_addr: SocketAddr,
     domains: Vec<Domain>,
     datacenter: String,
@@ -60,7 +61,7 @@ impl DnsServer {
     /// # Errors
     /// Fails if the port is in use or the address is not local.
     pub async fn bind(listen: &str) -> io::Result<Self> {
-        let tcp = TcpListener::bind(listen).await?;
+        let tcp = ExclusiveListener::new(TcpListener::bind(listen).await?);
         let local = tcp.local_addr()?;
         Ok(Self {
             udp: udp::Socket::bind(local).await?,
@@ -96,6 +97,7 @@ impl DnsServer {
     /// # Errors
     /// Fails if the node has stopped.
     pub async fn start(self, node: &NodeHandle, ttl_s: u32) -> Result<(), Stopped> {
+        let shutdown_guard = node.shutdown_guard();
         let changes = node.call_driver(|driver| driver.logic.events.watch_cluster()).await?;
         let responder = Arc::new(DnsResponder {
             node: node.clone(),
@@ -120,6 +122,9 @@ impl DnsServer {
                 () = serve_tcp(&self.tcp, &responder) => {}
                 () = responder.node.shutdown_requested() => {}
             }
+            drop(self.udp);
+            drop(self.tcp);
+            drop(shutdown_guard);
         });
         Ok(())
     }

@@ -11,12 +11,18 @@ use rumormill_agent::write::to_engine_duration;
 use rumormill_api::ExtendedStatus;
 use rumormill_core::engine::SyncState;
 use std::time::Duration;
-use tokio::sync::oneshot;
+use tokio::sync::{oneshot, watch};
 use tokio::time::sleep;
 
 /// Default time limit for a graceful leave. It is half of the 10 s that service managers commonly allow for
 /// shutdown.
 const LEAVE_MAX: Duration = Duration::from_secs(5);
+
+/// Makes [`NodeHandle::shutdown`] wait until it is dropped. A server drops its guard after it has closed its sockets.
+#[derive(Debug)]
+pub(crate) struct ShutdownGuard {
+    _receiver: watch::Receiver<()>,
+}
 
 impl NodeHandle {
     /// Waits until the node is ready: its first sync is complete, or has made no progress for the
@@ -135,7 +141,7 @@ impl NodeHandle {
         ended.ok().and_then(|ended| ended.clone()).unwrap_or(ExitReason::Failed)
     }
 
-    /// Stops the node, closes its links and releases its port.
+    /// Stops the node, closes its links and releases its ports.
     ///
     /// Call [`NodeHandle::leave`] first for a graceful exit. Otherwise peers mark the node as down and keep
     /// trying to reconnect.
@@ -146,8 +152,7 @@ impl NodeHandle {
         }
         self.0.caller.stop();
         self.0.caller.exited().await;
-        // The sender never sends. It is dropped when the server exits.
-        let _ = self.0.server_exit.clone().changed().await;
+        self.0.shutdown_guards.closed().await;
         if let Some(disk) = &self.0.disk {
             disk.closed().await;
         }
@@ -191,6 +196,10 @@ impl NodeHandle {
     /// Resolves when a shutdown has been requested.
     pub(crate) async fn shutdown_requested(&self) {
         self.0.caller.stop_requested().await;
+    }
+
+    pub(crate) fn shutdown_guard(&self) -> ShutdownGuard {
+        ShutdownGuard { _receiver: self.0.shutdown_guards.subscribe() }
     }
 
     pub(crate) fn has_been_ready(&self) -> bool {

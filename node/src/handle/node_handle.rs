@@ -74,7 +74,8 @@ pub(crate) struct NodeShared {
     pub(crate) exit_reason: watch::Receiver<Option<ExitReason>>,
     /// `true` once the node has been ready.
     pub(crate) has_been_ready: watch::Receiver<bool>,
-    pub(crate) server_exit: watch::Receiver<()>,
+    /// Each [`ShutdownGuard`](super::ShutdownGuard) contains a receiver.
+    pub(crate) shutdown_guards: watch::Sender<()>,
     pub(crate) disk: Option<CommitHandle>,
     pub(crate) log: Option<Arc<dyn LogControl>>,
     /// IDs of the service instances that the HTTP API must not change.

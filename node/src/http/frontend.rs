@@ -11,7 +11,7 @@ use super::page;
 use super::policy::AllowedClients;
 use super::problem::Failure;
 use super::server;
-use crate::handle::NodeHandle;
+use crate::handle::{NodeHandle, ShutdownGuard};
 use crate::os::sockets::ExclusiveListener;
 use crate::runtime::gate::SyncRequirement;
 use crate::write::ChangeError;
@@ -25,7 +25,6 @@ use rumormill_api::Role;
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
 use tokio::net::{TcpListener, TcpSocket, lookup_host};
-use tokio::sync::watch;
 
 pub(crate) use super::auth::authorization::{AffectedKeys, Permissions};
 
@@ -37,8 +36,7 @@ pub(crate) struct HttpFrontend {
     pub(crate) keys: Option<KeySource>,
     /// Metrics that the node appends to `/metrics`.
     pub(crate) metrics: Registry,
-    /// A shutdown waits until this is dropped.
-    pub(crate) _shutdown_guard: watch::Sender<()>,
+    pub(crate) _shutdown_guard: ShutdownGuard,
 }
 
 /// The reason that a request was not admitted.

@@ -1,11 +1,14 @@
 use crate::support::node;
+use rumormill_node::dns::DnsServer;
 use rumormill_node::testing::Cluster;
 use rumormill_node::trust::{Key, Keys};
 use rumormill_node::{ChangeError, ClusterKeyError, Condition, Node};
 use rumormill_testkit::testing::free_ports;
 use serde_json::json;
+use std::time::Duration;
 use tokio::net::TcpSocket;
-use tokio::time::Instant;
+use tokio::runtime::{self, Runtime};
+use tokio::time::{Instant, timeout};
 
 #[tokio::test(start_paused = true)]
 async fn first_instance_returns_its_keys_immediately_and_waits_for_a_condition() {
@@ -119,4 +122,22 @@ async fn shutdown_releases_the_port_while_the_program_starts_processes() {
         node.shutdown().await;
     }
     spawner.join().expect("all commands have run");
+}
+
+#[cfg(target_os = "linux")]
+#[test]
+fn shutdown_waits_until_the_dns_server_has_closed_its_sockets() {
+    let node_runtime = Runtime::new().expect("a runtime");
+    // This runtime runs its tasks only during `block_on`, so the test controls when the DNS server can exit.
+    let dns_runtime = runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
+    let address = free_ports(1);
+    let node = node_runtime.block_on(node("a").start()).expect("the node starts");
+    let server = dns_runtime.block_on(DnsServer::bind(&address)).expect("a free port");
+    dns_runtime.block_on(server.start(&node, 0)).expect("the node is running");
+
+    let early = node_runtime.block_on(async { timeout(Duration::from_millis(200), node.shutdown()).await });
+    assert!(early.is_err(), "the shutdown has finished although the DNS server is running");
+
+    dns_runtime.block_on(node.shutdown());
+    std::net::TcpListener::bind(&address).expect("the port is free again");
 }
