@@ -281,6 +281,11 @@ mod tests {
             include_str!("../../../tests/released/0.5.0/scoped-token"),
             1_798_858_592,
         );
+        assert_released_token(
+            include_str!("../../../tests/released/0.6.0/test-cluster-key"),
+            include_str!("../../../tests/released/0.6.0/scoped-token"),
+            1_799_056_121,
+        );
     }
 
     fn assert_released_token(key_file: &str, token: &str, created_s: u64) {

@@ -12,21 +12,22 @@ use std::path::PathBuf;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 /// Each release, with the numbers of live and expired keys in its backup.
-const RELEASES: [(&str, u64, u64); 6] = [
+const RELEASES: [(&str, u64, u64); 7] = [
     ("0.1.0", 8, 1),
     ("0.1.1", 11, 0),
     ("0.2.0", 15, 1),
     ("0.3.0", 15, 1),
     ("0.4.0", 15, 1),
     ("0.5.0", 15, 0),
+    ("0.6.0", 15, 1),
 ];
 
 /// The releases that have a configuration, a template and a state file of `watch`.
 #[cfg(unix)]
-const CONFIGURED: [&str; 5] = ["0.1.1", "0.2.0", "0.3.0", "0.4.0", "0.5.0"];
+const CONFIGURED: [&str; 6] = ["0.1.1", "0.2.0", "0.3.0", "0.4.0", "0.5.0", "0.6.0"];
 
 /// The releases that have a history and saved instances.
-const WITH_HISTORY: [&str; 4] = ["0.2.0", "0.3.0", "0.4.0", "0.5.0"];
+const WITH_HISTORY: [&str; 5] = ["0.2.0", "0.3.0", "0.4.0", "0.5.0", "0.6.0"];
 
 /// The data directories list a peer at this address. A node that advertises it does not dial it.
 pub(super) const PEER: &str = "http://127.0.0.1:7791";

@@ -11,10 +11,12 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::PathBuf;
 use std::time::Duration;
 
-const FIXTURES: &str = "0.5.0/fleet";
+/// The releases that have leaves.
+const RELEASES: [&str; 2] = ["0.5.0", "0.6.0"];
 
 /// A copy of the released files for one test.
 struct Fleet {
+    version: &'static str,
     test: &'static str,
     /// It contains the sources `marked` and `large`, and the link `live` of the leaf's `sync`.
     directory: PathBuf,
@@ -22,22 +24,23 @@ struct Fleet {
 }
 
 impl Fleet {
-    fn unpack(test: &'static str) -> Self {
-        let fleet =
-            Self { test, directory: empty_directory(&format!("fleet-{test}")), hub_address: free_ports(1) };
-        let archive = fixture(&format!("{FIXTURES}/directories.tar.gz"));
+    fn unpack(version: &'static str, test: &'static str) -> Self {
+        let directory = empty_directory(&format!("fleet-{test}-{version}"));
+        let fleet = Self { version, test, directory, hub_address: free_ports(1) };
+        let archive = fixture(&format!("{version}/fleet/directories.tar.gz"));
         // The directory is the root of a repository, so that this project's ignore rules do not apply.
         fleet.run(&format!("mkdir .git; tar -xpzf '{archive}'"));
         fleet
     }
 
     fn data(&self, node: &str) -> PathBuf {
-        data_directory(&format!("{FIXTURES}/{node}"), self.test)
+        data_directory(&format!("{}/fleet/{node}", self.version), self.test)
     }
 
     /// Returns the path of a private copy of a file, in which this test's hub replaces the released one.
     fn secret_file(&self, name: &str) -> String {
-        let content = fs::read_to_string(fixture(&format!("{FIXTURES}/{name}"))).expect("the file exists");
+        let released = fixture(&format!("{}/fleet/{name}", self.version));
+        let content = fs::read_to_string(released).expect("the file exists");
         let path = self.directory.join(name);
         fs::write(&path, content.replace("127.0.0.1:7790", &self.hub_address))
             .expect("failed to write the file");
@@ -89,113 +92,138 @@ impl Fleet {
     }
 }
 
-fn released(file: &str) -> Value {
-    json_fixture(&format!("{FIXTURES}/{file}"))
+fn released(version: &str, file: &str) -> Value {
+    json_fixture(&format!("{version}/fleet/{file}"))
 }
 
 /// Asserts that the hub has the released keys, chunks, grants and removals.
-fn assert_has_released_backup(hub: &Process) {
+fn assert_has_released_backup(version: &str, hub: &Process) {
     let printed = until("the hub to serve a backup", || {
         let result = output(&["backup", "--url", &hub.url]);
         result.status.success().then(|| text(&result.stdout))
     });
     let lines: Vec<Value> =
         printed.lines().map(|line| serde_json::from_str(line).expect("each line is JSON")).collect();
-    assert_has_released_fields(&json!(lines), &json!(backup(FIXTURES)));
+    assert_has_released_fields(&json!(lines), &json!(backup(&format!("{version}/fleet"))));
 }
 
 #[test]
 fn hub_serves_bundles_that_match_their_sources() {
-    let fleet = Fleet::unpack("bundles");
-    let hub = fleet.start_hub();
-    assert_has_released_backup(&hub);
-    fleet.assert_serves_bundles(&hub);
-    for name in ["marked", "large"] {
-        fleet.run(&format!(
-            "rumormill deploy diff shop/{name} {name} --private secret --literal other.j2 --url {}",
-            hub.url
-        ));
+    for version in RELEASES {
+        let fleet = Fleet::unpack(version, "bundles");
+        let hub = fleet.start_hub();
+        assert_has_released_backup(version, &hub);
+        fleet.assert_serves_bundles(&hub);
+        for name in ["marked", "large"] {
+            fleet.run(&format!(
+                "rumormill deploy diff shop/{name} {name} --private secret --literal other.j2 --url {}",
+                hub.url
+            ));
+        }
     }
 }
 
 #[test]
 fn hub_keeps_the_grant_and_the_report_of_an_offline_leaf() {
-    let hub = Fleet::unpack("reports").start_hub();
-    let leaves = hub.request(&["leaf", "list"]);
-    for field in ["name", "id", "grant"] {
-        assert_eq!(leaves["leaves"][0][field], released("leaves.json")["leaves"][0][field], "{field}");
-    }
-    let current = hub.request(&["deploy", "status", "shop/large"]);
-    let inventory = released("inventory.json");
-    assert_eq!(current["version"], inventory["version"]);
-    for field in ["node", "service", "path", "state", "version", "revision", "is_leaf"] {
-        assert_eq!(current["machines"][0][field], inventory["machines"][0][field], "{field}");
+    for version in RELEASES {
+        let hub = Fleet::unpack(version, "reports").start_hub();
+        let leaves = hub.request(&["leaf", "list"]);
+        for field in ["name", "id", "grant"] {
+            assert_eq!(
+                leaves["leaves"][0][field],
+                released(version, "leaves.json")["leaves"][0][field],
+                "{field}"
+            );
+        }
+        let current = hub.request(&["deploy", "status", "shop/large"]);
+        let inventory = released(version, "inventory.json");
+        assert_eq!(current["version"], inventory["version"]);
+        for field in ["node", "service", "path", "state", "version", "revision", "is_leaf"] {
+            assert_eq!(current["machines"][0][field], inventory["machines"][0][field], "{field}");
+        }
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn rollback_finds_the_chunks_of_the_first_revision() {
-    let fleet = Fleet::unpack("rollback");
-    // Unlike the binary, the library accepts a retention period that the fixture never outlives.
-    let century = Duration::from_secs(100 * 365 * 24 * 3_600);
-    let builder = Node::builder().name("keeper").listen("127.0.0.1:0").history_retention(century);
-    let node = builder.data_dir(fleet.data("hub")).start().await.expect("the node starts");
-    fleet.run(&format!("rumormill deploy rollback shop/large --yes --insecure --url {}", node.url()));
-    fleet.run(&format!("rumormill sync shop/large first --once --insecure --url {}", node.url()));
-    assert_eq!(fleet.read("first/state"), "one\n");
+    for version in RELEASES {
+        let fleet = Fleet::unpack(version, "rollback");
+        // Unlike the binary, the library accepts a retention period that the fixture never outlives.
+        let century = Duration::from_secs(100 * 365 * 24 * 3_600);
+        let builder = Node::builder().name("keeper").listen("127.0.0.1:0").history_retention(century);
+        let node = builder.data_dir(fleet.data("hub")).start().await.expect("the node starts");
+        fleet.run(&format!("rumormill deploy rollback shop/large --yes --insecure --url {}", node.url()));
+        fleet.run(&format!("rumormill sync shop/large first --once --insecure --url {}", node.url()));
+        assert_eq!(fleet.read("first/state"), "one\n");
+    }
 }
 
 #[test]
 fn epoch_holds_back_a_node_with_older_data() {
-    let hub = Fleet::unpack("epoch").start_hub();
-    assert_eq!(hub.request(&["held"])["restored_us"], released("held.json")["restored_us"]);
-    let data = data_directory("0.4.0", "epoch");
-    let _old = Process::start_with_data("old", "127.0.0.1:0", &data, &["--adopt-data", "--join", &hub.url]);
-    until("the hub to hold back the node", || {
-        (hub.request(&["held"])["nodes"][0]["node"] == "old").then_some(())
-    });
-    assert_has_released_backup(&hub);
+    for version in RELEASES {
+        let hub = Fleet::unpack(version, "epoch").start_hub();
+        assert_eq!(hub.request(&["held"])["restored_us"], released(version, "held.json")["restored_us"]);
+        let data = data_directory("0.4.0", "epoch");
+        let _old =
+            Process::start_with_data("old", "127.0.0.1:0", &data, &["--adopt-data", "--join", &hub.url]);
+        until("the hub to hold back the node", || {
+            (hub.request(&["held"])["nodes"][0]["node"] == "old").then_some(())
+        });
+        assert_has_released_backup(version, &hub);
+    }
 }
 
 #[test]
 fn leaf_serves_its_bundles_without_a_hub() {
-    let fleet = Fleet::unpack("offline");
-    fleet.assert_serves_bundles(&fleet.start_leaf());
+    for version in RELEASES {
+        let fleet = Fleet::unpack(version, "offline");
+        fleet.assert_serves_bundles(&fleet.start_leaf());
+    }
 }
 
 #[test]
 fn leaf_reconnects_and_sync_continues_in_its_directory() {
-    let fleet = Fleet::unpack("reconnect");
-    let hub = fleet.start_hub();
-    let leaf = fleet.start_leaf();
-    assert_eq!(fleet.read("live/color"), "blue\n");
-    hub.request(&["set", "shop/color", "red"]);
-    let script = format!("exec rumormill sync shop/large live --service shop --url {}", leaf.url);
-    let _sync = Group::spawn(shell_command().args(["-c", &script]).current_dir(&fleet.directory))
-        .expect("failed to start `sync`");
-    until("the leaf to render the new value", || (fleet.read("live/color") == "red\n").then_some(()));
+    for version in RELEASES {
+        let fleet = Fleet::unpack(version, "reconnect");
+        let hub = fleet.start_hub();
+        let leaf = fleet.start_leaf();
+        assert_eq!(fleet.read("live/color"), "blue\n");
+        hub.request(&["set", "shop/color", "red"]);
+        let script = format!("exec rumormill sync shop/large live --service shop --url {}", leaf.url);
+        let _sync = Group::spawn(shell_command().args(["-c", &script]).current_dir(&fleet.directory))
+            .expect("failed to start `sync`");
+        until("the leaf to render the new value", || (fleet.read("live/color") == "red\n").then_some(()));
+    }
 }
 
 #[test]
 fn removed_leaf_stays_removed() {
-    let fleet = Fleet::unpack("removed");
-    let _hub = fleet.start_hub();
-    let file = fleet.secret_file("removed.leaf");
-    let leaf =
-        Process::start_with_data("removed", "127.0.0.1:0", &fleet.directory.join("data"), &["--leaf", &file]);
-    until("the hub to reject the leaf", || {
-        let status = output(&["status", "--url", &leaf.url]);
-        text(&status.stdout).contains("the leaf has been removed").then_some(())
-    });
+    for version in RELEASES {
+        let fleet = Fleet::unpack(version, "removed");
+        let _hub = fleet.start_hub();
+        let file = fleet.secret_file("removed.leaf");
+        let leaf = Process::start_with_data(
+            "removed",
+            "127.0.0.1:0",
+            &fleet.directory.join("data"),
+            &["--leaf", &file],
+        );
+        until("the hub to reject the leaf", || {
+            let status = output(&["status", "--url", &leaf.url]);
+            text(&status.stdout).contains("the leaf has been removed").then_some(())
+        });
+    }
 }
 
 #[test]
 fn backup_restores_chunks_and_leaves() {
-    let fleet = Fleet::unpack("backup");
-    let key = fleet.secret_file("test-fleet-key");
-    let hub = Process::start("new", &fleet.hub_address, &["--fleet-key-file", &key]);
-    let restored = hub.request(&["restore", &fixture(&format!("{FIXTURES}/backup.jsonl"))]);
-    assert_eq!(restored["admitted_leaves"], json!(["till"]));
-    assert_has_released_backup(&hub);
-    fleet.assert_serves_bundles(&hub);
+    for version in RELEASES {
+        let fleet = Fleet::unpack(version, "backup");
+        let key = fleet.secret_file("test-fleet-key");
+        let hub = Process::start("new", &fleet.hub_address, &["--fleet-key-file", &key]);
+        let restored = hub.request(&["restore", &fixture(&format!("{version}/fleet/backup.jsonl"))]);
+        assert_eq!(restored["admitted_leaves"], json!(["till"]));
+        assert_has_released_backup(version, &hub);
+        fleet.assert_serves_bundles(&hub);
+    }
 }

@@ -9,11 +9,16 @@ mod data;
 /// The files of a machine that lost power during the trial of a bundle.
 #[cfg(unix)]
 mod deployments;
+/// Both sides of a dismissed hold.
+mod dismissal;
 /// The files of a restored hub and its leaf.
 #[cfg(unix)]
 mod fleet;
 /// Rate counts and shared values.
 mod library;
+/// The places of deployments with a limit on failures, and the health of a leaf.
+#[cfg(unix)]
+mod places;
 /// The files of a machine that lost power during a rollout.
 mod rollouts;
 
