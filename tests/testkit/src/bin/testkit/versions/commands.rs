@@ -1,6 +1,8 @@
 //! Compares the exit codes and JSON fields of client commands between versions.
 
-use super::nodes::{Node, is_before_0_2, is_before_0_3, is_before_0_4, is_before_0_5, is_first_release};
+use super::nodes::{
+    Node, is_before_0_2, is_before_0_3, is_before_0_4, is_before_0_5, is_before_0_6, is_first_release,
+};
 use anyhow::{Context, ensure};
 use rumormill_testkit::{Binary, Running, wait_for};
 use serde_json::Value;
@@ -77,7 +79,7 @@ const SINCE_0_4_0: [&str; 8] = [
     "del site",
 ];
 
-/// Commands that were added in 0.5.0. They need a fleet key, and run last because a leaf adds a random key to backups.
+/// Commands that were added in 0.5.0. They need a fleet key, and run after `backup` because a leaf adds a random key to backups.
 const SINCE_0_5_0: [&str; 14] = [
     "deploy apply marked DIRECTORY --service shop --create --private site.conf --yes",
     "deploy apply marked DIRECTORY --service shop --no-canaries --max-failures 2 --yes",
@@ -93,6 +95,24 @@ const SINCE_0_5_0: [&str; 14] = [
     "held",
     "held hold",
     "forget --down-for 1h",
+];
+
+/// Commands, flags and aliases that were added in 0.6.0. They run last.
+const SINCE_0_6_0: [&str; 14] = [
+    "set pause 1 --ttl 1h",
+    "backup pause --output BACKUP",
+    "del --prefix pause -y",
+    "restore BACKUP --import",
+    "ls pause",
+    "service add cart --port 8080",
+    "service ls",
+    "service rm cart",
+    "rollout ls",
+    "deploy ls",
+    "deploy abort marked",
+    "leaf ls",
+    "held list",
+    "held dismiss",
 ];
 
 /// Fields whose values are deterministic.
@@ -138,6 +158,9 @@ pub(crate) fn run_all(released: &Binary, client: &Binary, nodes: &Binary) -> any
     commands.extend(COMMANDS);
     if !is_before_0_5(released)? {
         commands.extend(SINCE_0_5_0);
+    }
+    if !is_before_0_6(released)? {
+        commands.extend(SINCE_0_6_0);
     }
     for command in commands {
         let words = command.replace("OTHER", other.url()).replace("TOKEN", token.trim());

@@ -33,6 +33,11 @@ pub(crate) fn is_before_0_5(binary: &Binary) -> anyhow::Result<bool> {
     Ok(is_before_0_4(binary)? || binary.version()?.starts_with("0.4."))
 }
 
+/// Returns `true` for a version that has no places, cannot dismiss a hold, and lacks aliases such as `ls`.
+pub(crate) fn is_before_0_6(binary: &Binary) -> anyhow::Result<bool> {
+    Ok(is_before_0_5(binary)? || binary.version()?.starts_with("0.5."))
+}
+
 /// A running node and its binary.
 #[derive(Debug)]
 pub(crate) struct Node {
