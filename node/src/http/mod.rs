@@ -15,6 +15,7 @@ mod policy;
 mod routes;
 pub(crate) mod api;
 pub(crate) mod frontend;
+mod content_type;
 mod fragments;
 mod gossip;
 mod leaf_socket;

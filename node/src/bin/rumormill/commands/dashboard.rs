@@ -3,6 +3,7 @@
 //! If the cluster has a key, the link contains a single-use login code issued by the node.
 
 use crate::args::DashboardArgs;
+use crate::os::browser::open_in_browser;
 use crate::support::connect::{self, print_json};
 use crate::support::exit::ExitError;
 use crate::support::output::print;
@@ -17,7 +18,6 @@ use serde::de::IgnoredAny;
 use serde_json::json;
 use std::io::{IsTerminal, stdout};
 use std::path::Path;
-use std::process::{Command, Stdio};
 use std::time::Duration;
 
 pub(crate) async fn run(args: DashboardArgs) -> anyhow::Result<()> {
@@ -96,14 +96,6 @@ fn tunnel_advice(url: &str, command: &str) -> String {
          The link works once, within a minute; repeat this command for a new one.\n\
          For access without a tunnel, see docs/operate/security.md.\n"
     )
-}
-
-/// Opens `url` in the default browser. Returns `false` if the system's launcher cannot be started.
-pub(crate) fn open_in_browser(url: &str) -> bool {
-    let (program, arguments) = crate::os::browser_launcher();
-    let mut command = Command::new(program);
-    command.args(arguments).arg(url).stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
-    command.spawn().is_ok()
 }
 
 fn export(directory: &Path, is_json: bool) -> anyhow::Result<()> {

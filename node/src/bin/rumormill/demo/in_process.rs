@@ -5,7 +5,7 @@ use super::{actions, audience, scenarios};
 use crate::args::{DemoArgs, Scenario};
 use crate::commands::dashboard;
 use crate::config;
-use crate::os::signals;
+use crate::os::{browser::open_in_browser, signals};
 use crate::support::connect;
 use crate::support::exit::ExitError;
 use crate::support::{key_file, output};
@@ -169,7 +169,7 @@ pub(crate) async fn announce_dashboard(
     println!("Ctrl-C stops the demo.");
     // Flush so that a reader on a pipe sees the output immediately.
     let _ = stdout().flush();
-    if !args.no_open && stdout().is_terminal() && !dashboard::open_in_browser(&link().await?) {
+    if !args.no_open && stdout().is_terminal() && !open_in_browser(&link().await?) {
         println!("Failed to start a browser. Open the link manually.");
     }
     Ok(())

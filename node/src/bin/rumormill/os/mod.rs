@@ -1,5 +1,6 @@
 //! All code of the binary that differs between operating systems.
 
+pub(crate) mod browser;
 pub(crate) mod command_line;
 pub(crate) mod file_limit;
 pub(crate) mod files;
@@ -26,12 +27,3 @@ pub(crate) fn supervise_if_pid_1() -> Option<std::process::ExitCode> {
 /// Does nothing. Without `/proc`, the command cannot be distinguished from a process that has reused its ID.
 #[cfg(not(target_os = "linux"))]
 pub(crate) async fn kill_leftover_command(_lock: &std::path::Path, _grace: std::time::Duration) {}
-
-/// Returns the program that opens a URL in the default browser, and the arguments that precede the URL.
-pub(crate) fn browser_launcher() -> (&'static str, &'static [&'static str]) {
-    match std::env::consts::OS {
-        "macos" => ("open", &[]),
-        "windows" => ("cmd", &["/C", "start"]),
-        _ => ("xdg-open", &[]),
-    }
-}
