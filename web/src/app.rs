@@ -168,6 +168,13 @@ impl Component for App {
                         </Notice>
                     </div>
                 }
+                if self.is_visible(Section::Start) && page::awaits_real_nodes() {
+                    <div class="building">
+                        <Notice tone={Tone::Still} title="Real nodes are being built" testid="building">
+                            <p>{ "The terminal shows their link when they are ready. Until then, clusters run in this tab." }</p>
+                        </Notice>
+                    </div>
+                }
                 { self.load_status() }
                 if self.is_dragging {
                     <div class="drop-here" data-testid="drop-here"><p>{ "Drop a recording or a scenario file to open it" }</p></div>

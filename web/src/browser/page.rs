@@ -27,6 +27,12 @@ pub fn is_embedded() -> bool {
     window().location().search().is_ok_and(|search| search == "?embed")
 }
 
+/// Returns `true` if `cargo xtask demo` serves the dashboard while it builds real nodes. It indicates this with the URL query
+/// `?building`.
+pub fn awaits_real_nodes() -> bool {
+    window().location().search().is_ok_and(|search| search == "?building")
+}
+
 /// Returns the current URL with its hash replaced.
 pub fn address_with(hash: &str) -> String {
     let address = window().location().href().unwrap_or_default();

@@ -60,7 +60,7 @@ mod tests {
     const RELEASED: &str = include_str!("../../../tests/released/0.1.0/scenario.yaml");
 
     #[test]
-    fn saved_scenario_opens_unless_edited() {
+    fn released_or_saved_scenario_opens_unless_edited() {
         let (comments, scenario) =
             RELEASED.split_at(RELEASED.find("acts:").expect("the scenario has actions"));
         for file in [RELEASED.to_owned(), write(comments, scenario)] {
