@@ -6,7 +6,7 @@ use serde_json::Value;
 
 /// Every workspace package, with the workspace packages that it may depend on. This covers normal, dev and
 /// build dependencies on all targets. Unlisted dependencies and unlisted packages are errors.
-const ALLOWED: [(&str, &[&str]); 12] = [
+const ALLOWED: [(&str, &[&str]); 13] = [
     // The engine has no workspace dependencies, even in its tests.
     ("rumormill-core", &[]),
     // `sim` is used only by tests that run whole clusters on faulty disks.
@@ -41,6 +41,7 @@ const ALLOWED: [(&str, &[&str]); 12] = [
     // Runs any version of the binary, so it must not depend on `node`.
     ("rumormill-testkit", &["rumormill-core", "rumormill-api"]),
     ("xtask", &[]),
+    ("xtask-launcher", &["rumormill-page"]),
 ];
 
 /// Checks the output of `cargo metadata --no-deps`. The error lists every forbidden dependency.
