@@ -7,7 +7,7 @@ use std::path::PathBuf;
 #[derive(Debug, PartialEq, Eq, Parser)]
 #[command(bin_name = "cargo xtask")]
 pub(crate) enum Command {
-    /// Build the binary and start a five-node cluster with the dashboard
+    /// Build the binary and start a five-node cluster with the dashboard. During a long build, run a cluster in the browser
     #[command(disable_help_flag = true)]
     Demo {
         /// Arguments for `rumormill demo`, for example: --nodes 3 --no-open
@@ -24,7 +24,7 @@ pub(crate) enum Command {
     Verify,
     /// Run every check that a release must pass
     ///
-    /// Runs `verify` and the remaining test groups at their nightly size, as well as `released`, `interop` and `platforms`.
+    /// Runs `verify` and the remaining test groups at their nightly size, as well as `released --all`, `interop` and `platforms`.
     VerifyRelease,
     /// Format the code and apply Clippy's suggestions
     Fix,
@@ -52,11 +52,16 @@ pub(crate) enum Command {
         #[arg(value_name = "ARGS", trailing_var_arg = true, allow_hyphen_values = true)]
         arguments: Vec<String>,
     },
-    /// Check compatibility with every release
+    /// Check compatibility with the releases
     ///
-    /// Covers mixed-version clusters and commands, stored data, examples and the Rust API. The first run
-    /// builds the releases and cargo-semver-checks.
-    Released,
+    /// Checks the interface lists and stored files of every release, runs mixed clusters with the oldest and the latest,
+    /// and compares the Rust API and the examples with the latest. The first run builds those releases and
+    /// cargo-semver-checks.
+    Released {
+        /// Run every check with every release
+        #[arg(long)]
+        all: bool,
+    },
     /// Test the Consul-compatible API with Consul, Traefik and Prometheus (a few minutes)
     ///
     /// Programs that are not on PATH are installed from conda-forge, which needs micromamba. VictoriaMetrics
@@ -88,6 +93,9 @@ pub(crate) enum Command {
     ///
     /// If GitHub is unreachable, set TOOLS_MIRROR to the URL of a mirror.
     Setup,
+    /// Build the binary for `demo`. Only the launcher runs this command.
+    #[command(hide = true)]
+    BuildDemo,
     /// Post-process the bundle. Only Trunk runs this command.
     #[command(hide = true)]
     FinishPage,
@@ -103,7 +111,7 @@ pub(crate) enum Group {
     Native,
     /// The second tier of the node and the agent: endurance, long timers and the limits of size
     Heavy,
-    /// Both tiers of all other packages, including the swarms, with an optimised engine and simulator
+    /// The remaining tests of all other packages, including the swarms, with an optimised engine and simulator
     Optimized,
     /// Tests of the binary that need nginx, OpenSSL, namespaces or root
     System,
@@ -143,7 +151,9 @@ mod tests {
     fn valid_commands_are_parsed() {
         let node = || "http://10.0.0.1:80".to_owned();
         for (line, expected) in [
-            ("released", Command::Released),
+            ("released", Command::Released { all: false }),
+            ("released --all", Command::Released { all: true }),
+            ("build-demo", Command::BuildDemo),
             ("platforms", Command::Platforms),
             ("verify-release", Command::VerifyRelease),
             ("interop", Command::Interop),

@@ -1,59 +1,69 @@
-//! Builds the web bundle into `dist/` with Trunk, unless its inputs are unchanged.
+//! Builds the web bundle with Trunk, unless its inputs are unchanged.
 
 use crate::{
-    finish::{self, COMPRESSED},
-    inputs, process,
+    bundle_size, finish, inputs, process,
     project::Project,
     tools::{self, Need, Tools},
 };
-use anyhow::{Context, Result, ensure};
-use std::{
-    env, fs,
-    path::{Path, PathBuf},
-    process::Command,
-};
+use anyhow::{Context, Result};
+use std::{env, fs, path::PathBuf, process::Command};
 
-/// Maximum size of the files that the Lab or Live needs before it is usable, in bytes after Brotli compression.
-///
-/// Much of the size is monomorphised code. To save space, `core` has its own sort and small maps
-/// (`base::sort`, `base::ordered`), the JSON wire format is a feature that the dashboard does not enable, and
-/// the simulator's presets are code instead of files.
-const SECTION_BYTES_MAX: u64 = 950_000;
-
-/// Maximum size of the module for Replay and the browser node.
-///
-/// This limit and the next two are 15 % above a measured size. They detect accidents, such as a large new dependency. If a
-/// feature needs more, raise them instead of changing its design.
-const JOBS_BYTES_MAX: u64 = 400_000;
-
-/// Maximum size of the module for the demo.
-const DEMO_BYTES_MAX: u64 = 645_000;
-
-/// Maximum size of all files, which the binary embeds.
-const TOTAL_BYTES_MAX: u64 = 2_560_000;
-
-/// The packages that have WebAssembly binaries, and their cargo profiles.
+/// The packages that have WebAssembly binaries, and their cargo profiles in a release build.
 const PACKAGES: [(&str, &str); 2] = [("rumormill-web", "wasm"), ("rumormill-demo", "wasm-demo")];
 
-/// Builds only the dashboard.
-pub(crate) fn run(project: &Project) -> Result<()> {
-    build(project, &[Need::Bundle]).map(drop)
+const QUICK_PROFILE: &str = "wasm-quick";
+
+/// A kind of bundle.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Build {
+    /// The bundle that users get, in `dist/`.
+    Release,
+    /// A larger bundle for tests, without LTO and wasm-opt, and with light compression.
+    Quick,
 }
 
-/// Installs the tools for `needs` and concurrently builds the dashboard.
-pub(crate) fn build(project: &Project, needs: &[Need]) -> Result<Tools> {
-    let tools = tools::ensure_while(project, needs, || precompile(project))?;
-    ensure(project, &tools)?;
+impl Build {
+    pub(crate) fn directory(self, project: &Project) -> PathBuf {
+        match self {
+            Self::Release => project.dist(),
+            Self::Quick => project.target().join("dashboard-quick"),
+        }
+    }
+
+    fn stamp_file(self, project: &Project) -> PathBuf {
+        match self {
+            Self::Release => project.tools().join("bundle.stamp"),
+            Self::Quick => project.tools().join("bundle.quick.stamp"),
+        }
+    }
+}
+
+/// Builds only the dashboard, into `dist/`.
+pub(crate) fn run(project: &Project) -> Result<()> {
+    build(project, Build::Release, &[])?;
+    bundle_size::print(&project.dist())
+}
+
+/// Builds the dashboard, and concurrently installs its tools and those for `other_needs`.
+pub(crate) fn build(project: &Project, build: Build, other_needs: &[Need]) -> Result<Tools> {
+    let mut needs = other_needs.to_vec();
+    needs.push(Need::Bundle);
+    if build == Build::Release {
+        needs.push(Need::Optimizer);
+    }
+    let tools = tools::ensure_while(project, &needs, || precompile(project, build))?;
+    ensure(project, build, &tools)?;
     Ok(tools)
 }
 
 /// Compiles the WebAssembly binaries before `trunk build` needs them. This requires only cargo, so it can run
 /// while the other tools are being installed.
-fn precompile(project: &Project) -> Result<()> {
-    if is_up_to_date(project) {
+fn precompile(project: &Project, build: Build) -> Result<()> {
+    if is_up_to_date(project, build) {
         return Ok(());
     }
-    for (package, profile) in PACKAGES {
+    for (package, release_profile) in PACKAGES {
+        let profile = if build == Build::Release { release_profile } else { QUICK_PROFILE };
         let mut command = project.cargo();
         command.args(["build", "--locked", "--package", package, "--bins"]);
         command.args(["--target", "wasm32-unknown-unknown", "--profile", profile]);
@@ -63,9 +73,9 @@ fn precompile(project: &Project) -> Result<()> {
     Ok(())
 }
 
-/// Builds the bundle into `dist/` unless it is up to date. Concurrent commands are serialised by a file lock.
-pub(crate) fn ensure(project: &Project, tools: &Tools) -> Result<()> {
-    let with = tools.wasm_opt.as_deref().unwrap_or("no wasm-opt");
+/// Builds the bundle unless it is up to date. Concurrent commands are serialised by a file lock.
+fn ensure(project: &Project, build: Build, tools: &Tools) -> Result<()> {
+    let with = tools.wasm_opt.as_deref().unwrap_or("no wasm-opt from npm");
     fs::create_dir_all(project.tools())?;
     let lock = fs::File::create(project.tools().join("bundle.lock"))?;
     if lock.try_lock().is_err() {
@@ -75,18 +85,19 @@ pub(crate) fn ensure(project: &Project, tools: &Tools) -> Result<()> {
     // Hash the inputs before the build, so that a file that changes during the build makes the
     // result outdated.
     let inputs = inputs(project)?;
-    if !is_fresh(project, &inputs, with) {
-        let mut command = trunk(project, tools);
-        command.args(["build", "--locked", "--release"]);
-        remap_source_paths(&mut command);
-        process::run_step("bundling the dashboard", &mut command)?;
-        fs::write(stamp_file(project), stamp_content(project, &inputs, with)?)
-            .context("failed to write the bundle's stamp file")?;
+    if is_fresh(project, build, &inputs, with) {
+        return Ok(());
     }
-    for Part { name, bytes, .. } in parts(&project.dist())? {
-        eprintln!("  bundle: {} KB with brotli for {name}", bytes / 1_000);
-    }
-    Ok(())
+    let mut command = trunk(project, tools);
+    command.args(["build", "--locked", "--dist"]).arg(build.directory(project));
+    match build {
+        Build::Release => command.arg("--release"),
+        Build::Quick => command.args(["--cargo-profile", QUICK_PROFILE]).env(finish::QUICK_BUILD, "1"),
+    };
+    remap_source_paths(&mut command);
+    process::run_step("bundling the dashboard", &mut command)?;
+    fs::write(build.stamp_file(project), stamp_content(project, build, &inputs, with)?)
+        .context("failed to write the bundle's stamp file")
 }
 
 /// Strips machine-specific directories from the source paths that panic messages embed. The paths of the workspace's own
@@ -115,23 +126,19 @@ pub(crate) fn trunk(project: &Project, tools: &Tools) -> Command {
     command
 }
 
-/// Returns `true` if `dist/` was built from the current sources.
-pub(crate) fn is_up_to_date(project: &Project) -> bool {
-    inputs(project).is_ok_and(|inputs| is_fresh(project, &inputs, ""))
+/// Returns `true` if the bundle was built from the current sources.
+pub(crate) fn is_up_to_date(project: &Project, build: Build) -> bool {
+    inputs(project).is_ok_and(|inputs| is_fresh(project, build, &inputs, ""))
 }
 
-/// Returns `true` if `dist/` was built from `inputs` with the wasm-opt version `with`. An empty `with`
+/// Returns `true` if the bundle was built from `inputs` with the wasm-opt version `with`. An empty `with`
 /// matches any version.
-fn is_fresh(project: &Project, inputs: &str, with: &str) -> bool {
-    let Ok(noted) = fs::read_to_string(stamp_file(project)) else {
+fn is_fresh(project: &Project, build: Build, inputs: &str, with: &str) -> bool {
+    let Ok(noted) = fs::read_to_string(build.stamp_file(project)) else {
         return false;
     };
     let with = if with.is_empty() { noted.lines().last().unwrap_or_default() } else { with };
-    stamp_content(project, inputs, with).is_ok_and(|now| now == noted)
-}
-
-fn stamp_file(project: &Project) -> PathBuf {
-    project.tools().join("bundle.stamp")
+    stamp_content(project, build, inputs, with).is_ok_and(|now| now == noted)
 }
 
 /// Returns a fingerprint of the current inputs and compiler.
@@ -140,77 +147,10 @@ fn inputs(project: &Project) -> Result<String> {
     Ok(inputs::fingerprint(project.root())? + &compiler)
 }
 
-/// Returns the content of the stamp file, which records how `dist/` was built. It changes with the sources, and if
-/// another program modifies `dist/`.
-fn stamp_content(project: &Project, inputs: &str, with: &str) -> Result<String> {
-    let outputs = inputs::digest(&project.dist(), project.root())?;
+/// Returns the content of the stamp file, which records how the bundle was built. It changes with the sources, and if
+/// another program modifies the bundle.
+fn stamp_content(project: &Project, build: Build, inputs: &str, with: &str) -> Result<String> {
+    let directory = build.directory(project);
+    let outputs = inputs::digest(&directory, &directory)?;
     Ok(format!("{inputs}\n{outputs}\n{with}"))
-}
-
-/// Prints the size of each file, and fails if a total exceeds its limit.
-pub(crate) fn check_size(project: &Project) -> Result<()> {
-    for path in finish::files(&project.dist())? {
-        eprintln!("  {:>9} bytes with brotli  {}", sent_bytes(&path)?, path.display());
-    }
-    for Part { name, bytes, bytes_max } in parts(&project.dist())? {
-        ensure!(bytes <= bytes_max, "{name} takes {bytes} bytes with brotli; the limit is {bytes_max}");
-    }
-    Ok(())
-}
-
-/// A set of files that has a size limit.
-struct Part {
-    name: &'static str,
-    /// The number of bytes that a server with Brotli support sends.
-    bytes: u64,
-    bytes_max: u64,
-}
-
-/// Measures the parts of the dashboard. The Lab and Live each include the shell: all files that belong to no other module.
-fn parts(dist: &Path) -> Result<[Part; 5]> {
-    let mut modules = [0; finish::ON_DEMAND.len()];
-    let mut shell = 0;
-    for path in finish::files(dist)? {
-        match finish::ON_DEMAND.iter().position(|module| finish::belongs_to(&path, module)) {
-            Some(index) => modules[index] += sent_bytes(&path)?,
-            None => shell += sent_bytes(&path)?,
-        }
-    }
-    let [lab, live, jobs, demo] = modules;
-    let total = shell + lab + live + jobs + demo;
-    Ok([
-        Part { name: "the Lab", bytes: shell + lab, bytes_max: SECTION_BYTES_MAX },
-        Part { name: "Live", bytes: shell + live, bytes_max: SECTION_BYTES_MAX },
-        Part { name: "Replay and the browser node", bytes: jobs, bytes_max: JOBS_BYTES_MAX },
-        Part { name: "the demo", bytes: demo, bytes_max: DEMO_BYTES_MAX },
-        Part { name: "the whole dashboard", bytes: total, bytes_max: TOTAL_BYTES_MAX },
-    ])
-}
-
-fn sent_bytes(path: &Path) -> Result<u64> {
-    let sent = fs::metadata(finish::with_suffix(path, COMPRESSED[0])).or_else(|_| fs::metadata(path));
-    Ok(sent.with_context(|| format!("cannot read {}", path.display()))?.len())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn shell_counts_towards_both_sections_and_once_towards_the_total() {
-        let folder = env::temp_dir().join(format!("rumormill-xtask-parts-{}", std::process::id()));
-        fs::create_dir_all(&folder).unwrap();
-        for (name, bytes) in [
-            ("rumormill-lab.js", 1),
-            ("lab-1f_bg.wasm", 99),
-            ("lab-1f_bg.wasm.br", 20),
-            ("live-1f.js", 300),
-            ("jobs-worker-1f.js", 4_000),
-            ("demo-1f.js", 50_000),
-        ] {
-            fs::write(folder.join(name), vec![0; bytes]).unwrap();
-        }
-        assert_eq!(parts(&folder).unwrap().map(|part| part.bytes), [21, 301, 4_000, 50_000, 54_321]);
-        fs::remove_dir_all(&folder).unwrap();
-    }
 }

@@ -1,6 +1,10 @@
-//! Records the duration and result of each step of a command, and the numbers and durations of its tests.
+//! Records the duration, CPU time and result of each step of a command, and the numbers and durations of its tests.
 
-use crate::{process::lock, test_times::TestTime};
+use crate::{
+    cpu_time::{self, Measured},
+    process::lock,
+    test_times::TestTime,
+};
 use anyhow::{Context, Result, ensure};
 use std::{
     cmp::Reverse,
@@ -24,6 +28,7 @@ const SLOWEST_TESTS: usize = 10;
 /// The checks of one command. They may run on several threads.
 pub(crate) struct Checks {
     started: Instant,
+    machine_cpu_time_at_start: Duration,
     /// The checks in the order in which they ended.
     outcomes: Mutex<Vec<Outcome>>,
     tests: Mutex<TestCounts>,
@@ -34,6 +39,7 @@ pub(crate) struct Checks {
 struct Outcome {
     name: String,
     elapsed: Duration,
+    cpu_time: Duration,
     error: Option<anyhow::Error>,
 }
 
@@ -53,6 +59,7 @@ impl Default for Checks {
     fn default() -> Self {
         Self {
             started: Instant::now(),
+            machine_cpu_time_at_start: cpu_time::of_machine(),
             outcomes: Mutex::default(),
             tests: Mutex::default(),
             test_times: Mutex::default(),
@@ -65,12 +72,18 @@ impl Checks {
     pub(crate) fn run<T>(&self, name: &str, check: impl FnOnce() -> Result<T>) -> Option<T> {
         eprintln!("\n== {name}");
         let started = Instant::now();
-        let (value, error) = match check() {
+        let Measured { result, cpu_time } = cpu_time::measure(check);
+        let (value, error) = match result {
             Ok(value) => (Some(value), None),
             Err(error) => (None, Some(error)),
         };
         eprintln!("== {name}: {}", if error.is_none() { "ok" } else { "FAILED" });
-        lock(&self.outcomes).push(Outcome { name: name.to_owned(), elapsed: started.elapsed(), error });
+        lock(&self.outcomes).push(Outcome {
+            name: name.to_owned(),
+            elapsed: started.elapsed(),
+            cpu_time,
+            error,
+        });
         value
     }
 
@@ -132,15 +145,8 @@ impl Checks {
             eprintln!("\n== slowest tests (tests overlap)");
             eprint!("{}", test_times.iter().take(SLOWEST_TESTS).map(format_line).collect::<String>());
         }
-        eprintln!("\n== summary (steps may overlap)");
-        for Outcome { name, elapsed, error } in outcomes.iter() {
-            eprintln!(
-                "  {name:<20} {:>12}  {}",
-                format_duration(*elapsed),
-                if error.is_none() { "ok" } else { "FAILED" }
-            );
-        }
-        eprintln!("  {:<20} {:>12}", "total", format_duration(self.started.elapsed()));
+        let machine_cpu_time = cpu_time::of_machine().saturating_sub(self.machine_cpu_time_at_start);
+        eprint!("\n{}", summary(&outcomes, self.started.elapsed(), machine_cpu_time));
         tests.skipped.iter().for_each(|line| eprintln!("{line}"));
         if *tests != TestCounts::default() {
             eprintln!("{} passed, {} failed, {} skipped", tests.passed, tests.failed, tests.skipped.len());
@@ -150,6 +156,25 @@ impl Checks {
         ensure!(failed.is_empty(), "failed: {}{hint}", failed.join(", "));
         Ok(())
     }
+}
+
+/// Returns a table of the steps. Their CPU times add up, while their elapsed times overlap and depend on their priorities.
+fn summary(outcomes: &[Outcome], elapsed: Duration, machine_cpu_time: Duration) -> String {
+    let row = |name: &str, elapsed: &str, cpu_time: Duration, result: &str| {
+        let cpu_time = if cpu_time::IS_MEASURED { format_duration(cpu_time) } else { "-".to_owned() };
+        let row = format!("  {name:<28} {elapsed:>12} {cpu_time:>12}  {result}");
+        format!("{}\n", row.trim_end())
+    };
+    let mut table =
+        format!("{:<30} {:>12} {:>12}\n", "== summary (steps may overlap)", "elapsed", "CPU time");
+    for Outcome { name, elapsed, cpu_time, error } in outcomes {
+        let result = if error.is_none() { "ok" } else { "FAILED" };
+        table += &row(name, &format_duration(*elapsed), *cpu_time, result);
+    }
+    // This includes processes that have outlived their parents, as those of a browser do.
+    let steps_cpu_time: Duration = outcomes.iter().map(|outcome| outcome.cpu_time).sum();
+    table += &row("other processes", "", machine_cpu_time.saturating_sub(steps_cpu_time), "");
+    table + &row("total", &format_duration(elapsed), machine_cpu_time.max(steps_cpu_time), "")
 }
 
 fn format_line(time: &TestTime) -> String {
@@ -186,6 +211,18 @@ mod tests {
         assert_eq!(format_duration(Duration::from_millis(1_240)), "1.2 s");
         assert_eq!(format_duration(Duration::from_secs(42)), "42 s");
         assert_eq!(format_duration(Duration::from_secs(125)), "2 min 05 s");
+    }
+
+    #[cfg(target_os = "linux")]
+    #[test]
+    fn summary_shows_the_cpu_time_of_each_step_and_the_remainder() {
+        let seconds = Duration::from_secs;
+        let outcomes =
+            [Outcome { name: "docs".into(), elapsed: seconds(50), cpu_time: seconds(20), error: None }];
+        let table = summary(&outcomes, seconds(55), seconds(35));
+        let rows: Vec<String> =
+            table.lines().map(|row| row.split_whitespace().collect::<Vec<_>>().join(" ")).collect();
+        assert_eq!(rows[1..], ["docs 50 s 20 s ok", "other processes 15 s", "total 55 s 35 s"]);
     }
 
     #[test]

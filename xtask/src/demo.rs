@@ -1,23 +1,40 @@
-//! Builds the binary and the dashboard, and runs `rumormill demo`.
+//! `cargo xtask demo`. The package `xtask-launcher` runs [`build`], serves the dashboard in the meantime, and then runs [`run`].
 
-use crate::{bundle, page, process, project::Project};
+use crate::{
+    bundle::{self, Build},
+    page, process, programs,
+    project::Project,
+};
 use anyhow::Result;
-use std::{path::PathBuf, process::Command};
+use std::{
+    io::{IsTerminal, stderr},
+    process::Command,
+};
 
 /// The environment variable that sets the directory from which the node serves the dashboard.
-pub(crate) const PAGE: &str = "RUMORMILL_PAGE";
+const PAGE: &str = "RUMORMILL_PAGE";
 
-const PROFILE: &str = "demo";
+/// The options with which cargo shows only errors and a progress bar. Cargo needs a fixed width for that.
+const ONLY_PROGRESS: [&str; 3] =
+    ["--quiet", "--config=term.progress.when='always'", "--config=term.progress.width=78"];
 
-/// Compiles the binary without the simulator, and executes `rumormill demo`. It serves the embedded dashboard unless
-/// `dist/` is up to date.
+/// Builds the binary as `cargo test` does, so that the tests reuse it.
+pub(crate) fn build(project: &Project) -> Result<()> {
+    // The cluster in the browser must run smoothly in the meantime.
+    process::lower_priority(10);
+    let mut command = programs::binary_command(project);
+    if stderr().is_terminal() {
+        // A line for each package would scroll the link to the first page out of view.
+        command.args(ONLY_PROGRESS);
+    }
+    process::run(&mut command)
+}
+
+/// Executes `rumormill demo`. It serves the embedded dashboard unless `dist/` is up to date.
 pub(crate) fn run(project: &Project, arguments: &[String]) -> Result<()> {
-    let mut build = project.cargo();
-    build.args(["build", "--locked", "--profile", PROFILE, "--package", "rumormill-node"]);
-    process::run(build.args(["--no-default-features", "--features", "cli,dashboard"]))?;
-    let mut command = Command::new(program(project, PROFILE));
+    let mut command = Command::new(programs::binary_path(project));
     command.arg("demo");
-    if bundle::is_up_to_date(project) {
+    if bundle::is_up_to_date(project, Build::Release) {
         command.env(PAGE, project.dist());
     } else if let Err(why) = page::check(project) {
         eprintln!("  {why:#}; run `cargo xtask bundle` to build the current one");
@@ -32,18 +49,4 @@ pub(crate) fn run(project: &Project, arguments: &[String]) -> Result<()> {
         command.args(["--scenario", scenario]);
     }
     process::exec(command.args(arguments))
-}
-
-/// Compiles the `rumormill` binary with the dev profile.
-pub(crate) fn compile_node(project: &Project) -> Result<()> {
-    process::run(project.cargo().args(["build", "--locked", "--bin", "rumormill"]))
-}
-
-/// Returns the path of the debug build of `rumormill`.
-pub(crate) fn node_program(project: &Project) -> PathBuf {
-    program(project, "debug")
-}
-
-fn program(project: &Project, directory: &str) -> PathBuf {
-    project.target().join(directory).join(format!("rumormill{}", std::env::consts::EXE_SUFFIX))
 }

@@ -3,7 +3,10 @@
 //! In the workspace, an example can use the node's own dependencies, and the features that its tests enable. This check
 //! therefore copies the documentation's examples into a crate outside the workspace, and runs them there.
 
-use crate::{finish, process, project::Project};
+use crate::{
+    finish, process,
+    project::{self, Project},
+};
 use anyhow::{Result, ensure};
 use std::{fs, path::Path, process::Command};
 
@@ -53,7 +56,7 @@ pub(crate) fn check(project: &Project) -> Result<()> {
     write_dependent(project.root(), &directory)?;
     process::run(test_command(project, &directory).arg("--lib"))?;
     process::run(test_command(project, &directory).arg("--doc"))?;
-    if std::env::var_os("RUMORMILL_NIGHTLY").is_some() {
+    if project::is_nightly() {
         process::run(
             test_command(project, &directory).args(["--features=preserve_order", "--test=data_model"]),
         )?;

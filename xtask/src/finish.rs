@@ -1,5 +1,5 @@
 //! Trunk's post-build hook (see `Trunk.toml`). It writes the scripts that start the dashboard's WebAssembly
-//! modules as Web Workers. In release builds it also concatenates the style sheets and writes precompressed
+//! modules as Web Workers. In release builds and quick builds, it also concatenates the style sheets and writes precompressed
 //! copies of all files.
 
 use crate::imports;
@@ -20,6 +20,13 @@ pub(crate) const ON_DEMAND: [&str; 4] = ["lab", "live", "jobs", "demo"];
 /// The extensions of the Brotli and gzip copies.
 pub(crate) const COMPRESSED: [&str; 2] = ["br", "gz"];
 
+/// The environment variable that marks a quick build. It is processed like a release build, but with faster compression.
+pub(crate) const QUICK_BUILD: &str = "XTASK_QUICK_BUILD";
+
+/// Brotli's highest quality.
+const RELEASE_QUALITY: i32 = 11;
+const QUICK_QUALITY: i32 = 4;
+
 /// Processes Trunk's staging directory.
 pub(crate) fn run() -> Result<()> {
     let variable = |name| {
@@ -29,12 +36,13 @@ pub(crate) fn run() -> Result<()> {
     for module in ON_DEMAND {
         write_worker(&folder, module)?;
     }
-    if variable("TRUNK_PROFILE")? == "release" {
+    let is_quick = env::var_os(QUICK_BUILD).is_some();
+    if is_quick || variable("TRUNK_PROFILE")? == "release" {
         join_styles(&folder)?;
         for module in ON_DEMAND.into_iter().chain(["page"]) {
             imports::shorten(files(&folder)?.into_iter().filter(|path| belongs_to(path, module)))?;
         }
-        compress_all(&folder)?;
+        compress_all(&folder, if is_quick { QUICK_QUALITY } else { RELEASE_QUALITY })?;
     }
     Ok(())
 }
@@ -110,13 +118,14 @@ fn join_styles(folder: &Path) -> Result<()> {
 }
 
 /// Writes compressed copies of every file for which compression saves space.
-fn compress_all(folder: &Path) -> Result<()> {
-    files(folder)?.iter().try_for_each(|path| compress(path))
+fn compress_all(folder: &Path, brotli_quality: i32) -> Result<()> {
+    files(folder)?.iter().try_for_each(|path| compress(path, brotli_quality))
 }
 
-fn compress(path: &Path) -> Result<()> {
+fn compress(path: &Path, brotli_quality: i32) -> Result<()> {
     let bytes = fs::read(path)?;
-    let parameters = brotli::enc::BrotliEncoderParams { quality: 11, lgwin: 24, ..Default::default() };
+    let parameters =
+        brotli::enc::BrotliEncoderParams { quality: brotli_quality, lgwin: 24, ..Default::default() };
     let mut by_brotli = Vec::new();
     brotli::BrotliCompress(&mut bytes.as_slice(), &mut by_brotli, &parameters)?;
     let mut by_gzip = GzEncoder::new(Vec::new(), Compression::best());
@@ -208,7 +217,7 @@ mod tests {
     fn only_compressible_files_get_compressed_copies() {
         let folder = sample_bundle();
         fs::write(folder.join("short.txt"), "x").unwrap();
-        compress_all(&folder).unwrap();
+        compress_all(&folder, RELEASE_QUALITY).unwrap();
         for ending in COMPRESSED {
             let copy = with_suffix(&folder.join("lab_bg.wasm"), ending);
             assert!(fs::metadata(copy).unwrap().len() < 100);

@@ -6,14 +6,17 @@
 
 use crate::{
     args::Group,
-    bundle,
+    bundle::Build,
+    bundle_size,
     checks::Checks,
-    demo, process, programs,
-    project::Project,
+    process,
+    programs::{self, TestProgram},
+    project::{self, Project},
     test_times::Stopwatch,
+    tested_dashboard::TestedDashboard,
     tools::{self, Need, Tools, targets},
 };
-use anyhow::{Result, bail};
+use anyhow::{Result, bail, ensure};
 use std::{
     env,
     path::Path,
@@ -33,8 +36,8 @@ const SECOND_TIER_THREADS: usize = 4;
 /// time out.
 const BROWSER_THREADS: usize = 2;
 
-/// The arguments that select the tests of [`Group::Wasm`].
-const WASM_TRACES: [&str; 5] = ["--package=rumormill-sim", "--lib", "--test", "sim", "determinism"];
+/// The arguments that select the test programs of [`Group::Wasm`].
+const WASM_PROGRAMS: [&str; 4] = ["--package=rumormill-sim", "--lib", "--test", "sim"];
 
 /// The arguments that select the tests of [`Group::WasmCore`]. They can fail on wasm32 alone, which has a 32-bit
 /// `usize` and less memory.
@@ -64,16 +67,20 @@ pub(crate) fn run_with(
         (Group::Clients, Need::Clients),
         (Group::Wasm, Need::WasmTests),
         (Group::WasmCore, Need::WasmTests),
-        (Group::Browser, Need::Bundle),
         (Group::Browser, Need::Browser),
     ];
     let needs: Vec<Need> = needs.into_iter().filter(|(group, _)| has(*group)).map(|(_, need)| need).collect();
     let tools = OnceLock::new();
     let e2e = OnceLock::new();
     let needs_e2e = has(Group::System) || has(Group::Clients) || has(Group::Browser);
-    let prepare = || match has(Group::Browser) {
-        true => bundle::build(project, &needs),
-        false => tools::ensure(project, &needs),
+    let dashboard = OnceLock::new();
+    let prepare = || {
+        if !has(Group::Browser) {
+            return tools::ensure(project, &needs);
+        }
+        let (tools, prepared) = TestedDashboard::prepare(project, &needs)?;
+        dashboard.get_or_init(|| prepared);
+        Ok(tools)
     };
     thread::scope(|scope| {
         scope.spawn(|| {
@@ -86,10 +93,10 @@ pub(crate) fn run_with(
                 e2e.get_or_init(|| checks.run("end-to-end build", || programs::build_e2e(project)));
             }
             process::lower_priority(19);
-            if has(Group::Optimized) {
-                let mut command = programs::optimized_command(project);
-                command.args(["--", "--include-ignored"]);
-                checks.run("optimized tests", || run_tests(checks, command, SECOND_TIER_THREADS, || ()));
+            if has(Group::Optimized)
+                && let Some(programs) = checks.run("optimized build", || programs::build_optimized(project))
+            {
+                checks.run("optimized tests", || run_remaining_tests(checks, &programs));
             }
         });
         // Cargo runs one build at a time for each profile. A background build must therefore wait until
@@ -102,18 +109,20 @@ pub(crate) fn run_with(
             background();
             if has(Group::Swarm) {
                 checks.run("swarm tests", || {
-                    run_tests(checks, swarm_command(project), SECOND_TIER_THREADS, || ())
+                    run_tests(checks, swarm_command(project), SECOND_TIER_THREADS, |_| ())
                 });
             }
             let Some(tools) = tools.wait() else { return };
             if has(Group::Wasm) {
-                checks.run("wasm traces", || {
-                    run_tests(checks, wasm_command(project, tools, &WASM_TRACES), 1, || ())
-                });
+                // The other tests of determinism compare two runs on one target, which the native tests do too.
+                let filter = if project::is_nightly() { "determinism" } else { "trace_hashes_are_the_same" };
+                let mut command = wasm_command(project, tools, &WASM_PROGRAMS);
+                command.arg(filter);
+                checks.run("wasm traces", || run_each(checks, [command], 1));
             }
             if has(Group::WasmCore) {
                 checks.run("wasm core tests", || {
-                    run_tests(checks, wasm_command(project, tools, &WASM_CORE), 1, || ())
+                    run_tests(checks, wasm_command(project, tools, &WASM_CORE), 1, |_| ())
                 });
             }
         });
@@ -125,21 +134,22 @@ pub(crate) fn run_with(
             if let Some(built) = checks.run("test build", || programs::build_unoptimized(project)) {
                 test_programs = built;
                 has_binary = true;
+                checks.run("demo shares the test build", || programs::check_shared_binary(project));
             }
         } else if needs_e2e {
             has_binary = checks.run("binary", || programs::build_binary(project)).is_some();
         }
         if has(Group::Native) {
             checks.run("cargo test", || {
-                run_tests(checks, programs::plain_command(project), configured_threads(), || hold = None)
+                run_tests(checks, programs::plain_command(project), configured_threads(), |_| hold = None)
             });
         }
         if has(Group::Hundred) {
-            checks.run("hundred tests", || run_tests(checks, hundred_command(project), 1, || ()));
+            checks.run("hundred tests", || run_tests(checks, hundred_command(project), 1, |_| ()));
         }
         drop(hold);
         if has(Group::Heavy) {
-            checks.run("heavy tests", || run_ignored_tests(checks, &test_programs));
+            checks.run("heavy tests", || run_remaining_tests(checks, &test_programs));
         }
         if needs_e2e
             && has_binary
@@ -148,18 +158,21 @@ pub(crate) fn run_with(
         {
             if has(Group::System) {
                 checks.run("system tests", || {
-                    run_tests(checks, e2e_command(project, tools, &e2e.system), SYSTEM_THREADS, || ())
+                    run_tests(checks, e2e_command(project, tools, &e2e.system), SYSTEM_THREADS, |_| ())
                 });
             }
             if has(Group::Clients) {
                 let mut command = e2e_command(project, tools, &e2e.consul);
                 command.arg("libraries::");
-                checks.run("client tests", || run_tests(checks, command, SYSTEM_THREADS, || ()));
+                checks.run("client tests", || run_tests(checks, command, SYSTEM_THREADS, |_| ()));
             }
-            if has(Group::Browser) {
-                checks.run("browser tests", || {
-                    run_tests(checks, e2e_command(project, tools, &e2e.browser), BROWSER_THREADS, || ())
-                });
+            if let Some(dashboard) = dashboard.get() {
+                let mut command = e2e_command(project, tools, &e2e.browser);
+                dashboard.select_for(&mut command);
+                checks.run("browser tests", || run_tests(checks, command, BROWSER_THREADS, |_| ()));
+                if dashboard.build == Build::Release {
+                    checks.run("dashboard size", || bundle_size::check(&dashboard.directory));
+                }
             }
         }
     });
@@ -175,19 +188,29 @@ fn configured_threads() -> usize {
     configured.unwrap_or_else(|| thread::available_parallelism().map_or(1, usize::from))
 }
 
-/// Runs the tests of `programs` that `cargo test` leaves to the second tier.
-fn run_ignored_tests(checks: &Checks, programs: &[programs::TestProgram]) -> Result<()> {
+/// Runs the tests of `programs` that a plain `cargo test` omits.
+fn run_remaining_tests(checks: &Checks, programs: &[TestProgram]) -> Result<()> {
+    run_each(checks, programs.iter().map(TestProgram::remaining_tests), SECOND_TIER_THREADS)
+}
+
+/// Runs test commands one after another. A failed command does not prevent the others from running. Fails if the commands
+/// select no test, because a filter would otherwise stop working unnoticed when its tests are renamed.
+pub(crate) fn run_each(
+    checks: &Checks,
+    commands: impl IntoIterator<Item = Command>,
+    threads: usize,
+) -> Result<()> {
     let mut errors = Vec::new();
-    for program in programs {
-        let mut command = Command::new(&program.path);
-        command.current_dir(&program.package_directory).arg("--ignored");
-        if let Err(error) = run_tests(checks, command, SECOND_TIER_THREADS, || ()) {
+    let mut has_passed_test = false;
+    for command in commands {
+        eprintln!("  running {}", command.get_program().display());
+        let on_line = |line: &str| has_passed_test |= line.ends_with(" ... ok");
+        if let Err(error) = run_tests(checks, command, threads, on_line) {
             errors.push(format!("{error:#}"));
         }
     }
-    if !errors.is_empty() {
-        bail!("{}", errors.join("\n"));
-    }
+    ensure!(errors.is_empty(), "{}", errors.join("\n"));
+    ensure!(has_passed_test, "no test was selected");
     Ok(())
 }
 
@@ -202,17 +225,17 @@ pub(crate) fn e2e_command(project: &Project, tools: &Tools, program: &Path) -> C
     command
 }
 
-/// Runs a test command and shows its output. Calls `on_output` for each line that the tests print.
+/// Runs a test command and shows its output. Calls `on_line` for each line that the tests print.
 pub(crate) fn run_tests(
     checks: &Checks,
     mut command: Command,
     threads: usize,
-    mut on_output: impl FnMut(),
+    mut on_line: impl FnMut(&str),
 ) -> Result<()> {
     command.env("RUST_TEST_THREADS", threads.to_string());
     let mut stopwatch = Stopwatch::new(threads);
     let outcome = process::run_and_read_output(&mut command, |line| {
-        on_output();
+        on_line(line);
         checks.count_tests(line);
         checks.add_test_times(stopwatch.handle_line(line, Instant::now()));
     })?;
@@ -262,11 +285,11 @@ fn wasm_command(project: &Project, tools: &Tools, tests: &[&str]) -> Command {
 }
 
 /// Passes the locations of the binary, the bundle and the tools to the end-to-end tests.
-pub(crate) fn set_browser_environment(project: &Project, tools: &Tools, command: &mut Command) {
+fn set_browser_environment(project: &Project, tools: &Tools, command: &mut Command) {
     let mut set = |name: &str, path: &Path| {
         command.env(name, path);
     };
-    set("E2E_BIN", &demo::node_program(project));
+    set("E2E_BIN", &programs::binary_path(project));
     set("E2E_DIST", &project.dist());
     set("E2E_SCREENSHOTS", &project.target().join("screenshots"));
     if let Some(axe) = &tools.axe {

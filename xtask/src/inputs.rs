@@ -5,7 +5,7 @@ use anyhow::{Context, Result};
 use sha2::{Digest, Sha256};
 use std::{fs, path::Path};
 
-const INPUTS: [&str; 11] = [
+const INPUTS: [&str; 12] = [
     "Cargo.toml",
     "Cargo.lock",
     "Trunk.toml",
@@ -17,6 +17,7 @@ const INPUTS: [&str; 11] = [
     "crates/sim",
     "web",
     "xtask/src/finish.rs",
+    "xtask/src/imports.rs",
 ];
 
 /// The names of directories and files within the inputs that never affect the dashboard.

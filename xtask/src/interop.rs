@@ -27,10 +27,10 @@ pub(crate) fn run(project: &Project) -> Result<()> {
     for (name, threads, filter) in [("clients", THREADS, &["--skip", TIMING][..]), ("timing", 1, &[TIMING])] {
         let mut command = groups::e2e_command(project, &tools, &programs.consul);
         command.args(filter);
-        checks.run(name, || groups::run_tests(&checks, isolated(&command), threads, || ()));
+        checks.run(name, || groups::run_tests(&checks, isolated(&command), threads, |_| ()));
     }
     let mut command = groups::e2e_command(project, &tools, &programs.system);
     command.arg("traefik").env("RUMORMILL_INTEROP", "1");
-    checks.run("deployment to Traefik", || groups::run_tests(&checks, command, 1, || ()));
+    checks.run("deployment to Traefik", || groups::run_tests(&checks, command, 1, |_| ()));
     checks.finish()
 }

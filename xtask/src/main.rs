@@ -5,8 +5,10 @@ mod args;
 mod dependencies;
 mod bench;
 mod bundle;
+mod bundle_size;
 mod cache;
 mod checks;
+mod cpu_time;
 #[cfg(test)]
 mod cycles;
 mod demo;
@@ -32,6 +34,7 @@ mod soak;
 mod standalone;
 mod tables;
 mod test_times;
+mod tested_dashboard;
 mod testkit;
 mod tools;
 mod verify;
@@ -56,6 +59,7 @@ fn main() -> ExitCode {
 fn run(command: Command) -> anyhow::Result<()> {
     let project = Project::find;
     match command {
+        Command::BuildDemo => demo::build(&project()?),
         Command::FinishPage => finish::run(),
         Command::PackCache { archive } => cache::pack(&project()?, &archive),
         Command::Setup => tools::ensure(&project()?, &tools::Need::ALL).map(drop),
@@ -76,7 +80,7 @@ fn run(command: Command) -> anyhow::Result<()> {
         Command::Platforms => platforms::run(&project()?),
         Command::Smoke => smoke::run(&project()?),
         Command::Screenshots => screenshots::run(&project()?),
-        Command::Released => released::run(&project()?),
+        Command::Released { all } => released::run(&project()?, all),
         Command::Tables { names } => tables::run(&project()?, &names),
     }
 }

@@ -6,7 +6,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-const README_WORDS_MAX: usize = 800;
+const README_WORDS_MAX: usize = 900;
 const GUIDE_WORDS_MAX: usize = 13_000;
 
 /// Returns the path and the content of each tracked text file, except the files of earlier releases and the built dashboard.

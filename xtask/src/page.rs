@@ -2,20 +2,24 @@
 //! dashboard. It is regenerated after a series of changes, not for every commit.
 
 use crate::{
-    bundle,
+    bundle, bundle_size,
     finish::{self, COMPRESSED},
     inputs,
     project::Project,
     standalone,
 };
 use anyhow::{Context, Result, ensure};
-use std::{fs, path::PathBuf};
+use std::{
+    fs,
+    path::{Path, PathBuf},
+};
 
-/// Builds the dashboard and replaces the prebuilt copy.
+/// Builds the dashboard, and replaces the prebuilt copy unless the new one exceeds a size limit.
 pub(crate) fn renew(project: &Project) -> Result<()> {
     let fingerprint = inputs::fingerprint(project.root())?;
     bundle::run(project)?;
     let from = project.dist();
+    bundle_size::check(&from)?;
     let to = folder(project).join("files");
     if to.exists() {
         fs::remove_dir_all(&to)?;
@@ -31,6 +35,26 @@ pub(crate) fn renew(project: &Project) -> Result<()> {
         fs::copy(path, copy)?;
     }
     fs::write(fingerprint_file(project), fingerprint)?;
+    Ok(())
+}
+
+/// Replaces `directory` with the files of the prebuilt copy, both compressed and uncompressed, as in `dist/`.
+pub(crate) fn unpack(project: &Project, directory: &Path) -> Result<()> {
+    if directory.exists() {
+        fs::remove_dir_all(directory)?;
+    }
+    let from = folder(project).join("files");
+    for path in finish::all_files(&from)? {
+        let content = fs::read(&path)?;
+        let copy = directory.join(path.strip_prefix(&from)?);
+        fs::create_dir_all(copy.parent().expect("the path has a parent"))?;
+        fs::write(&copy, &content)?;
+        if copy.extension().is_some_and(|extension| extension == COMPRESSED[0]) {
+            let mut plain = fs::File::create(copy.with_extension(""))?;
+            brotli::BrotliDecompress(&mut content.as_slice(), &mut plain)
+                .with_context(|| format!("failed to decompress {}", path.display()))?;
+        }
+    }
     Ok(())
 }
 

@@ -4,9 +4,8 @@
 
 use crate::{
     checks::Checks,
-    demo,
     isolation::{self, isolated},
-    process,
+    process, programs,
     project::Project,
     testkit,
     tools::{self, targets},
@@ -44,7 +43,7 @@ pub(crate) fn run(project: &Project) -> Result<()> {
 
 /// Runs Clippy on the code that `cargo test` and `cargo xtask demo` compile.
 fn lint(project: &Project, target: &str, zig: &Path) -> Result<()> {
-    for selection in ["--all-targets", "--package=xtask"] {
+    for selection in ["--all-targets", "--package=xtask", "--package=xtask-launcher"] {
         let mut command = cross_cargo(project, "clippy", target);
         command.env("ZIG", zig).env("CC_aarch64_apple_darwin", supporting_file(project, "macos-cc"));
         command.env("AR_aarch64_apple_darwin", "ar");
@@ -60,17 +59,10 @@ fn run_mixed_cluster(project: &Project) -> Result<()> {
     process::run(compiler.arg("-o").arg(windows.with_file_name("bcryptprimitives.dll")))?;
     let arm64 = build_binary(project, ARM64)?;
     let armv7 = build_binary(project, ARMV7)?;
-    // The example selects the same dependencies as in the build of `testkit`.
-    process::run(project.cargo().args([
-        "build",
-        "--locked",
-        "--workspace",
-        "--bin=rumormill",
-        "--example=tcp",
-    ]))?;
+    programs::build_binary(project)?;
 
     let mut command = testkit::debug_build(project)?;
-    command.arg("platforms").args([demo::node_program(project), windows, arm64, armv7]);
+    command.arg("platforms").args([programs::binary_path(project), windows, arm64, armv7]);
     process::run(&mut isolated(&command))
 }
 

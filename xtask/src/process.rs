@@ -1,13 +1,14 @@
 //! Runs child processes with their output shown. Failed commands are not retried.
 
-use anyhow::{Context, Result, bail};
+use crate::cpu_time;
+use anyhow::{Context, Result, ensure};
 use std::{
     collections::VecDeque,
     env,
     ffi::OsStr,
     io::{BufRead, BufReader, IsTerminal, Read, Write, stderr, stdout},
     path::{Path, PathBuf},
-    process::{Command, Stdio},
+    process::{Child, Command, ExitStatus, Stdio},
     sync::{Mutex, MutexGuard, PoisonError},
     thread,
 };
@@ -29,11 +30,30 @@ pub(crate) fn run_step(description: &str, command: &mut Command) -> Result<()> {
 
 /// Runs a command with its output shown, and returns an error if it fails.
 pub(crate) fn run(command: &mut Command) -> Result<()> {
-    let shown = describe(command);
-    let status = command.status().with_context(|| format!("cannot start `{shown}`"))?;
-    if !status.success() {
-        bail!("`{shown}` failed ({status})");
-    }
+    let mut child = spawn(command)?;
+    require_success(command, &mut child)
+}
+
+/// Runs a command with its standard error shown, and returns its standard output. Returns an error if it fails.
+pub(crate) fn run_and_capture(command: &mut Command) -> Result<Vec<u8>> {
+    let mut child = spawn(command.stdout(Stdio::piped()))?;
+    let mut output = Vec::new();
+    child.stdout.take().expect("stdout is piped").read_to_end(&mut output)?;
+    require_success(command, &mut child)?;
+    Ok(output)
+}
+
+fn spawn(command: &mut Command) -> Result<Child> {
+    command.spawn().with_context(|| format!("cannot start `{}`", describe(command)))
+}
+
+fn wait(command: &Command, child: &mut Child) -> Result<ExitStatus> {
+    cpu_time::wait(child).with_context(|| format!("failed to wait for `{}`", describe(command)))
+}
+
+fn require_success(command: &Command, child: &mut Child) -> Result<()> {
+    let status = wait(command, child)?;
+    ensure!(status.success(), "`{}` failed ({status})", describe(command));
     Ok(())
 }
 
@@ -47,7 +67,6 @@ pub(crate) struct Outcome {
 
 /// Runs cargo or a test program with its output shown, and also passes each line of its standard output to `on_line`.
 pub(crate) fn run_and_read_output(command: &mut Command, mut on_line: impl FnMut(&str)) -> Result<Outcome> {
-    let shown = describe(command);
     let is_unset = |name| env::var_os(name).is_none();
     if stderr().is_terminal()
         && is_unset("CARGO_TERM_COLOR")
@@ -57,11 +76,7 @@ pub(crate) fn run_and_read_output(command: &mut Command, mut on_line: impl FnMut
         // Cargo cannot detect the terminal through the pipe.
         command.env("CARGO_TERM_COLOR", "always");
     }
-    let mut child = command
-        .stdout(Stdio::piped())
-        .stderr(Stdio::piped())
-        .spawn()
-        .with_context(|| format!("cannot start `{shown}`"))?;
+    let mut child = spawn(command.stdout(Stdio::piped()).stderr(Stdio::piped()))?;
     let out = child.stdout.take().expect("stdout is piped");
     let err = child.stderr.take().expect("stderr is piped");
     let excerpts = Mutex::new(Excerpts::default());
@@ -81,7 +96,7 @@ pub(crate) fn run_and_read_output(command: &mut Command, mut on_line: impl FnMut
         }
         anyhow::Ok(())
     })?;
-    let succeeded = child.wait().with_context(|| format!("failed to wait for `{shown}`"))?.success();
+    let succeeded = wait(command, &mut child)?.success();
     let Excerpts { recent_lines, kept_lines, panic_lines, .. } =
         excerpts.into_inner().unwrap_or_else(PoisonError::into_inner);
     // A test program that was not started by cargo lists its failures last.

@@ -75,6 +75,11 @@ impl Project {
     }
 }
 
+/// Returns `true` in the nightly run, which repeats checks in their more expensive forms.
+pub(crate) fn is_nightly() -> bool {
+    env::var_os("RUMORMILL_NIGHTLY").is_some()
+}
+
 fn cargo() -> PathBuf {
     env::var_os("CARGO").map_or_else(|| PathBuf::from("cargo"), PathBuf::from)
 }

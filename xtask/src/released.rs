@@ -1,7 +1,8 @@
-//! `cargo xtask released`: checks the working tree for compatibility with every release.
+//! `cargo xtask released`: checks the working tree for compatibility with the releases.
 //!
-//! The sources of each release are extracted from the git history into `target/released/`. Three checks run against them:
-//! mixed-version clusters and commands, the release's examples, and cargo-semver-checks.
+//! The tests of the interface lists and the stored files cover every release. Three further checks need a release's sources,
+//! which are extracted from the git history into `target/released/`: mixed-version clusters and commands, the release's
+//! examples, and cargo-semver-checks. [`plan`] selects the releases for those.
 //!
 //! All builds except those of cargo-semver-checks share the project's build directory, so third-party dependencies are
 //! compiled only once. Cargo identifies a workspace package by its name, relative path and version. Every source tree that
@@ -9,7 +10,7 @@
 
 mod inline;
 
-use crate::{checks::Checks, demo, finish, process, project::Project, testkit, tools};
+use crate::{checks::Checks, finish, groups, process, programs, project::Project, testkit, tools};
 use anyhow::{Context, Result, ensure};
 use std::{
     collections::{BTreeMap, HashSet},
@@ -28,7 +29,7 @@ struct Release {
     allowed_lints: &'static [&'static str],
 }
 
-const RELEASES: [Release; 6] = [
+const RELEASES: [Release; 7] = [
     // 0.1.1 added variants to enums of 0.1.0, as its changelog entry says.
     Release {
         version: "0.1.0",
@@ -40,6 +41,7 @@ const RELEASES: [Release; 6] = [
     Release { version: "0.3.0", commit: "145eb03b89a815b89126e8cdc2d2dd552956e9b7", allowed_lints: &[] },
     Release { version: "0.4.0", commit: "1efb3b10af4a84e86e85964aff08b0a92afa0584", allowed_lints: &[] },
     Release { version: "0.5.0", commit: "a8262dd874f787f514a67c5bae09498c329762fb", allowed_lints: &[] },
+    Release { version: "0.6.0", commit: "7c6d63093acf5352ca715e0e7a9b5e0220e513f4", allowed_lints: &[] },
 ];
 
 /// The workspace version of the working tree.
@@ -54,39 +56,97 @@ const LIBRARIES: [(&str, &str); 5] = [
     ("node", "node"),
 ];
 
-/// Runs every check against every release. A failed check does not prevent the others from running.
-pub(crate) fn run(project: &Project) -> Result<()> {
+/// Number of concurrent tests of the stored files. Most of them start a node.
+const STORED_FILE_THREADS: usize = 4;
+
+/// A release that runs in mixed clusters.
+struct Comparison {
+    release: &'static Release,
+    /// Whether its Rust API and its examples are checked too.
+    includes_api: bool,
+}
+
+/// Returns the comparisons with every release if `all` is set, and otherwise those with the latest and the oldest.
+///
+/// Each release was compared with its predecessor, so the latest has every released Rust item. The oldest has the most different
+/// behaviour on the network. The latest is first, because it is the most likely to reveal a break.
+fn plan(all: bool) -> Vec<Comparison> {
+    if all {
+        return RELEASES.iter().rev().map(|release| Comparison { release, includes_api: true }).collect();
+    }
+    let [oldest, .., latest] = &RELEASES;
+    vec![
+        Comparison { release: latest, includes_api: true },
+        Comparison { release: oldest, includes_api: false },
+    ]
+}
+
+/// Runs the checks. A failed check does not prevent the others from running.
+pub(crate) fn run(project: &Project, all: bool) -> Result<()> {
     ensure!(
         RELEASES.iter().all(|release| release.version != CURRENT),
         "version {CURRENT} is already released; increase the workspace version in Cargo.toml"
     );
     let checks = Checks::default();
-    // The latest release has the most interfaces, so it is the most likely to reveal a break.
-    for release in RELEASES.iter().rev() {
-        let version = release.version;
-        let source = release.extract(project)?;
-        let copy = copy_project(project, release)?;
-        checks.run(&format!("{version} examples"), || check_examples(project, &source, &copy));
-        thread::scope(|scope| {
-            // cargo-semver-checks uses the time in which the clusters wait for timers.
-            scope.spawn(|| {
-                process::lower_priority(5);
-                checks.run(&format!("{version} Rust API"), || check_rust_api(project, &source, &copy));
-            });
-            checks.run(&format!("{version} binary"), || {
-                let released = release.build(project, &source)?;
-                check_mixed_versions(project, &released)?;
-                if version >= "0.4.0" { check_relay(project, &released) } else { Ok(()) }
-            });
-        });
+    let comparisons = plan(all);
+    // Both threads read these sources, so they must be complete first.
+    for comparison in &comparisons {
+        comparison.release.extract(project)?;
     }
+    thread::scope(|scope| {
+        // These checks use the time in which the clusters wait for timers.
+        scope.spawn(|| {
+            process::lower_priority(5);
+            for comparison in comparisons.iter().filter(|comparison| comparison.includes_api) {
+                check_libraries(project, &checks, comparison.release);
+            }
+        });
+        checks.run("interface lists, stored files", || check_fixtures(project, &checks));
+        for Comparison { release, .. } in &comparisons {
+            let version = release.version;
+            if let Some(binary) = checks.run(&format!("{version} binary"), || release.binary(project)) {
+                checks.run(&format!("{version} mixed clusters"), || {
+                    check_mixed_versions(project, &binary)?;
+                    if version >= "0.4.0" { check_relay(project, &checks, &binary) } else { Ok(()) }
+                });
+            }
+        }
+    });
     checks.finish()
 }
 
+/// Runs the tests that read `tests/released/`, in the builds that `verify` uses. Their names contain `released`.
+fn check_fixtures(project: &Project, checks: &Checks) -> Result<()> {
+    let mut programs = programs::build_unoptimized(project)?;
+    programs.extend(programs::build_optimized(project)?);
+    let mut commands = Vec::new();
+    for program in programs {
+        let mut command = program.command();
+        command.args(["released", "--include-ignored"]);
+        commands.push(command);
+    }
+    groups::run_each(checks, commands, STORED_FILE_THREADS)
+}
+
+/// Checks the examples and the Rust API of a release against the current libraries.
+fn check_libraries(project: &Project, checks: &Checks, release: &Release) {
+    let version = release.version;
+    let source = release.source(project);
+    let Some(copy) = checks.run(&format!("{version} working copy"), || copy_project(project, release)) else {
+        return;
+    };
+    checks.run(&format!("{version} Rust API"), || check_rust_api(project, &source, &copy));
+    checks.run(&format!("{version} examples"), || check_examples(project, &source, &copy));
+}
+
 impl Release {
-    /// Extracts the sources of the release and returns their directory.
-    fn extract(&self, project: &Project) -> Result<PathBuf> {
-        let to = directory(project).join(self.version).join("source");
+    fn source(&self, project: &Project) -> PathBuf {
+        directory(project).join(self.version).join("source")
+    }
+
+    /// Extracts the sources of the release to [`Self::source`].
+    fn extract(&self, project: &Project) -> Result<()> {
+        let to = self.source(project);
         fs::create_dir_all(&to)?;
         let mut git = Command::new("git");
         git.args(["archive", self.commit]).current_dir(project.root());
@@ -99,14 +159,32 @@ impl Release {
             "failed to extract release {}; if this is a shallow clone, run `git fetch --unshallow`",
             self.version
         );
-        Ok(to)
+        Ok(())
+    }
+
+    /// Returns the path of the release's `rumormill` binary. It is built only once for each commit, because a newer compiler or
+    /// another profile does not change its behaviour.
+    fn binary(&self, project: &Project) -> Result<PathBuf> {
+        let cached =
+            directory(project).join("binaries").join(self.commit).join(format!("rumormill{EXE_SUFFIX}"));
+        if !cached.is_file() {
+            let built = self.build(project)?;
+            fs::create_dir_all(cached.parent().expect("the path has a parent"))?;
+            // An interrupted copy must not pass for a binary.
+            let partial = cached.with_extension("partial");
+            fs::copy(built, &partial)?;
+            fs::rename(partial, &cached)?;
+        }
+        Ok(cached)
     }
 
     /// Builds the release's `rumormill` binary without optimisation and returns its path.
-    fn build(&self, project: &Project, source: &Path) -> Result<PathBuf> {
+    fn build(&self, project: &Project) -> Result<PathBuf> {
+        let source = self.source(project);
         let target = directory(project).join(self.version).join("target");
-        let mut cargo = cargo_with_shared_build(project, source, &target)?;
-        build_binary_and_example(&mut cargo);
+        let mut cargo = cargo_with_shared_build(project, &source, &target)?;
+        // With `--workspace` and an example, dependencies get the same features as in the build of `testkit`.
+        cargo.args(["build", "--locked", "--workspace", "--bin", "rumormill", "--example", "shared_config"]);
         // Dependencies are reused only if their profile is the same as in the project's own builds.
         let profile = source.with_file_name("profile.toml");
         fs::write(&profile, dev_profile(&fs::read_to_string(project.root().join("Cargo.toml"))?))?;
@@ -161,33 +239,21 @@ fn cargo_with_shared_build(project: &Project, root: &Path, target: &Path) -> Res
     Ok(cargo)
 }
 
-/// Adds the arguments that build the binary and one example. With `--workspace` and an example, dependencies get the same
-/// features as in [`check_relay`] and the build of `testkit`, which then reuse them.
-fn build_binary_and_example(cargo: &mut Command) -> &mut Command {
-    cargo.args(["build", "--locked", "--workspace", "--bin", "rumormill", "--example", "shared_config"])
-}
-
 /// Runs `testkit versions` with the released binary and the current one.
 fn check_mixed_versions(project: &Project, released: &Path) -> Result<()> {
     // The check of deployments needs OpenSSL and the configuration of nginx.
     tools::ensure(project, &[tools::Need::System])?;
-    process::run(build_binary_and_example(&mut project.cargo()))?;
-    let current = demo::node_program(project);
+    programs::build_binary(project)?;
+    let current = programs::binary_path(project);
     process::run(testkit::debug_build(project)?.arg("versions").arg(released).arg(current))
 }
 
 /// Runs the test in which the released binary relays an application's own type.
-fn check_relay(project: &Project, released: &Path) -> Result<()> {
-    let mut command = project.cargo();
-    command.args([
-        "test",
-        "--locked",
-        "--workspace",
-        "--test",
-        "node",
-        "library::shared::set_converges_through_a_relay",
-    ]);
-    process::run(command.env("TEST_RELAY_BINARY", released))
+fn check_relay(project: &Project, checks: &Checks, released: &Path) -> Result<()> {
+    let mut command = programs::plain_command(project);
+    command.args(["--test=node", "library::shared::set_converges_through_a_relay"]);
+    command.env("TEST_RELAY_BINARY", released);
+    groups::run_each(checks, [command], 1)
 }
 
 /// Copies the working tree for the comparison with `release` and returns the directory of the copy.
@@ -298,6 +364,18 @@ mod tests {
         };
         let allowing = RELEASES.iter().filter(|release| allows(release)).map(|release| release.version);
         assert_eq!(allowing.collect::<Vec<_>>(), ["0.1.0"]);
+    }
+
+    #[test]
+    fn only_the_full_comparison_grows_with_the_releases() {
+        let versions = |all| -> Vec<(&str, bool)> {
+            plan(all).iter().map(|comparison| (comparison.release.version, comparison.includes_api)).collect()
+        };
+        let latest = RELEASES.last().unwrap().version;
+        assert_eq!(versions(false), [(latest, true), ("0.1.0", false)]);
+        for release in &RELEASES {
+            assert!(versions(true).contains(&(release.version, true)), "{}", release.version);
+        }
     }
 
     #[test]

@@ -1,10 +1,15 @@
 //! `cargo xtask screenshots`, which runs `tests/e2e/tests/screenshots`.
 
-use crate::{bundle, groups, process, programs, project::Project, tools::Need};
+use crate::{
+    bundle::{self, Build},
+    groups, process, programs,
+    project::Project,
+    tools::Need,
+};
 use anyhow::Result;
 
 pub(crate) fn run(project: &Project) -> Result<()> {
-    let tools = bundle::build(project, &[Need::Bundle, Need::Browser])?;
+    let tools = bundle::build(project, Build::Release, &[Need::Browser])?;
     programs::build_binary(project)?;
     let programs = programs::build_e2e(project)?;
     let mut command = groups::e2e_command(project, &tools, &programs.screenshots);

@@ -1,7 +1,7 @@
 //! `cargo xtask smoke`, which runs the smoke test in `tests/e2e/tests/smoke`.
 
 use crate::{
-    bundle,
+    bundle::{self, Build},
     checks::Checks,
     groups,
     isolation::{self, isolated},
@@ -13,7 +13,7 @@ use anyhow::Result;
 
 pub(crate) fn run(project: &Project) -> Result<()> {
     isolation::check()?;
-    let tools = bundle::build(project, &[Need::Bundle, Need::Smoke])?;
+    let tools = bundle::build(project, Build::Release, &[Need::Smoke])?;
     programs::build_binary(project)?;
     let programs = programs::build_e2e(project)?;
     let mut command = groups::e2e_command(project, &tools, &programs.smoke);
@@ -21,6 +21,6 @@ pub(crate) fn run(project: &Project) -> Result<()> {
         command.env("E2E_FIREFOX", firefox);
     }
     let checks = Checks::default();
-    checks.run("smoke", || groups::run_tests(&checks, isolated(&command), 1, || ()));
+    checks.run("smoke", || groups::run_tests(&checks, isolated(&command), 1, |_| ()));
     checks.finish()
 }

@@ -5,7 +5,6 @@
 
 use crate::{
     args::Group,
-    bundle,
     checks::{Checks, FORMAT, LINTS},
     dependencies, embedded, groups, process, programs,
     project::Project,
@@ -32,7 +31,6 @@ pub(crate) fn run(project: &Project) -> Result<()> {
         checks.run("builds without std", || check_no_std(project));
         checks.run("embedded library", || embedded::check(project));
     });
-    checks.run("dashboard size", || bundle::check_size(project));
     checks.run("working tree", || {
         ensure!(git_status(project)? == before, "the checks modified the working tree; see `git status`");
         Ok(())

@@ -10,10 +10,6 @@ use anyhow::Result;
 /// The port of the development server.
 const PORT: &str = "7780";
 
-/// The sources whose changes trigger a rebuild.
-const WATCHED: [&str; 7] =
-    ["index.html", "web", "crates/demo", "crates/agent", "crates/api", "core", "crates/sim"];
-
 /// Serves the dashboard until interrupted. `node` is used only in the printed link to the Live view.
 pub(crate) fn run(project: &Project, node: &str) -> Result<()> {
     let tools = tools::ensure(project, &[Need::Bundle])?;
@@ -25,5 +21,5 @@ pub(crate) fn run(project: &Project, node: &str) -> Result<()> {
     command.args(["serve", "--offline", "--address", "127.0.0.1", "--port", PORT, "--dist"]);
     // Nodes serve `dist/`, so the development build goes to a separate directory.
     command.arg(project.tools().join("serve"));
-    process::run(command.args(WATCHED.iter().flat_map(|path| ["--watch", path])))
+    process::run(&mut command)
 }

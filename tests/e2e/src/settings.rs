@@ -25,6 +25,11 @@ pub fn dist() -> PathBuf {
     from_env("E2E_DIST").unwrap_or_else(|| root().join("dist"))
 }
 
+/// Returns `true` if `E2E_QUICK_BUILD` is set, which means that the bundle is not optimised for size.
+pub fn is_quick_build() -> bool {
+    from_env("E2E_QUICK_BUILD").is_some()
+}
+
 /// Returns the directory for screenshots: `E2E_SCREENSHOTS`, or `screenshots/` in cargo's target directory.
 pub fn screenshots() -> PathBuf {
     from_env("E2E_SCREENSHOTS").unwrap_or_else(|| target_directory().join("screenshots"))

@@ -7,7 +7,7 @@ use super::{
     release::{Release, VERSION, last_commit, read},
 };
 use crate::{
-    demo, process,
+    process, programs,
     project::{PACKAGE_PROFILE, Project},
     tools,
 };
@@ -29,9 +29,9 @@ impl Packager {
     /// build of the binary.
     pub(super) fn new(project: &Project) -> Result<Self> {
         let cargo_deb = tools::cargo_deb(project)?;
-        demo::compile_node(project)?;
+        programs::build_binary(project)?;
         let rumormill = |arguments: &[&str]| {
-            let output = process::stdout_of(demo::node_program(project), arguments);
+            let output = process::stdout_of(programs::binary_path(project), arguments);
             output.map(|text| text + "\n").with_context(|| format!("failed to run rumormill {arguments:?}"))
         };
         let source = |path| read(&project.root().join(path));

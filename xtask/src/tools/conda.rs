@@ -13,6 +13,14 @@ pub(super) const GECKODRIVER: (&str, &str) = ("geckodriver", "0.37.1");
 
 pub(super) const CARGO_DENY: (&str, &str) = ("cargo-deny", "0.19.0");
 
+/// The newest Trunk that builds with the workspace's `rust-version`. Trunk 0.22 needs a newer compiler.
+pub(super) const TRUNK: (&str, &str) = ("trunk", "0.21.14");
+
+/// Returns `true` if micromamba is on `path`.
+pub(super) fn is_available(path: &OsStr) -> bool {
+    process::find("micromamba", Some(path)).is_some()
+}
+
 fn prefix(project: &Project, program: &str) -> PathBuf {
     project.tools().join("conda").join(program)
 }
@@ -21,7 +29,7 @@ fn prefix(project: &Project, program: &str) -> PathBuf {
 pub(super) fn directories(project: &Project) -> impl Iterator<Item = PathBuf> {
     INTEROP
         .into_iter()
-        .chain([GECKODRIVER, CARGO_DENY])
+        .chain([GECKODRIVER, CARGO_DENY, TRUNK])
         .map(|(program, _)| prefix(project, program).join("bin"))
 }
 

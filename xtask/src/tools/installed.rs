@@ -1,9 +1,9 @@
 //! Installs Trunk, wasm-bindgen and cargo subcommands.
 //!
 //! A suitable version of Trunk or wasm-bindgen on `PATH` is reused. Otherwise the official archive is
-//! downloaded, and if that fails, `cargo install` builds the tool from source.
+//! downloaded. If that fails, Trunk comes from conda-forge, and as a last resort `cargo install` builds the tool from source.
 
-use super::archives::Archive;
+use super::{archives::Archive, conda};
 use crate::{process, project::Project};
 use anyhow::{Context, Result, bail, ensure};
 use std::{
@@ -13,8 +13,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-/// The newest Trunk that builds with the workspace's `rust-version`. Trunk 0.22 needs a newer compiler.
-const TRUNK_VERSION: &str = "0.21.14";
+const TRUNK_VERSION: &str = conda::TRUNK.1;
 
 /// This tool reads rustdoc's JSON output, so a newer Rust toolchain may need a newer version.
 const SEMVER_CHECKS_VERSION: &str = "0.51.0";
@@ -50,7 +49,17 @@ pub(super) fn trunk(project: &Project, path: &OsStr) -> Result<()> {
         package: &["trunk", "--version", TRUNK_VERSION, "--locked", "--no-default-features"],
         root: &root(project, found.is_some())?,
     };
-    tool.install(project)
+    if tool.download(project) {
+        return Ok(());
+    }
+    // The user's version would precede that of conda-forge on `path`.
+    if found.is_none() && conda::is_available(path) {
+        match conda::ensure(project, path, &[conda::TRUNK]) {
+            Ok(()) => return Ok(()),
+            Err(why) => eprintln!("  {why:#}"),
+        }
+    }
+    tool.build(project)
 }
 
 /// Installs wasm-bindgen unless the exact version in the lock file is on `path`.
@@ -64,10 +73,10 @@ pub(super) fn bindgen(project: &Project, path: &OsStr) -> Result<()> {
         program: "wasm-bindgen",
         version: &wanted,
         // Without `--locked`, because the tool's lock file lists a version that was removed from the index.
-        package: &["wasm-bindgen-cli", "--version", &wanted, "--no-default-features"],
+        package: &["wasm-bindgen-cli", "--version", &wanted, "--no-default-features", "--bin=wasm-bindgen"],
         root: &root(project, found.is_some())?,
     };
-    tool.install(project)
+    if tool.download(project) { Ok(()) } else { tool.build(project) }
 }
 
 /// Installs cargo-semver-checks if necessary and returns its path. Only `cargo xtask released` needs it.
@@ -114,7 +123,8 @@ pub(super) fn cargo_home() -> Result<PathBuf> {
 }
 
 impl Tool<'_> {
-    fn install(&self, project: &Project) -> Result<()> {
+    /// Installs the program from its official archive. If that fails, prints the reason and returns `false`.
+    fn download(&self, project: &Project) -> bool {
         let name = format!("{} {}", self.program, self.version);
         eprintln!("  downloading {name}");
         let server = env::var(MIRROR).unwrap_or_else(|_| "https://github.com".to_owned());
@@ -123,9 +133,9 @@ impl Tool<'_> {
             .and_then(|archive| self.install_from_archive(&archive, &folder));
         // A failed cleanup only wastes disk space.
         let _ = fs::remove_dir_all(&folder);
-        let Err(why) = fetched else { return Ok(()) };
+        let Err(why) = fetched else { return true };
         eprintln!("  failed to install {name} from its archive: {why:#}");
-        self.build(project)
+        false
     }
 
     /// Installs the program from an archive, which is downloaded to `folder`.

@@ -20,7 +20,11 @@ pub(crate) use browser::Browser;
 pub(crate) use installed::{cargo_deb, semver_checks};
 pub(crate) use need::Need;
 
-use crate::{process, project::Project};
+use crate::{
+    cpu_time::{self, Measured},
+    process,
+    project::Project,
+};
 use anyhow::{Context, Result};
 use python::{GRPCIO, MATURIN, PY_CONSUL, PYTHON_CONSUL2, WASMTIME};
 use std::{
@@ -42,7 +46,7 @@ const CONFIGURATION_PACKAGES: [&str; 3] = ["fail2ban", "modsecurity-crs", "freer
 #[derive(Debug)]
 pub(crate) struct Tools {
     path: OsString,
-    /// The version of wasm-opt, or `None` if it could not be installed.
+    /// The version of wasm-opt. Set only for [`Need::Optimizer`], and only if it could be installed.
     pub(crate) wasm_opt: Option<String>,
     /// The browser and its WebDriver server. Set only for [`Need::Browser`].
     pub(crate) browser: Option<Browser>,
@@ -80,9 +84,10 @@ pub(crate) fn ensure_while(
     targets::ensure(needs)?;
     let bundle = needs.contains(&Need::Bundle);
     let (trunk, bindgen, packaged, done) = thread::scope(|scope| {
-        let trunk = scope.spawn(|| if bundle { installed::trunk(project, &path) } else { Ok(()) });
-        let bindgen = scope.spawn(|| if bundle { installed::bindgen(project, &path) } else { Ok(()) });
-        let packaged = scope.spawn(|| packages(project, &path, needs));
+        let trunk = spawn_measured(scope, || if bundle { installed::trunk(project, &path) } else { Ok(()) });
+        let bindgen =
+            spawn_measured(scope, || if bundle { installed::bindgen(project, &path) } else { Ok(()) });
+        let packaged = spawn_measured(scope, || packages(project, &path, needs));
         let done = meanwhile();
         (join_thread(trunk), join_thread(bindgen), join_thread(packaged), done)
     });
@@ -95,11 +100,11 @@ pub(crate) fn ensure_while(
 
 fn packages(project: &Project, path: &OsStr, needs: &[Need]) -> Result<Tools> {
     let has = |name| process::find(name, Some(path)).is_some();
-    let bundle = needs.contains(&Need::Bundle);
+    let needs_optimizer = needs.contains(&Need::Optimizer);
     let mut wanted = Vec::new();
     let browser = needs.contains(&Need::Browser);
     let has_clients = needs.contains(&Need::Clients);
-    let lacks_package = (bundle && optimizer::installed(project).is_none())
+    let lacks_package = (needs_optimizer && optimizer::installed(project).is_none())
         || (browser && npm::AXE.installed(project).is_none())
         || (has_clients && npm::CONSUL.installed(project).is_none());
     if lacks_package && !has("npm") {
@@ -167,7 +172,7 @@ fn packages(project: &Project, path: &OsStr, needs: &[Need]) -> Result<Tools> {
     wanted.sort_unstable();
     wanted.dedup();
     apt::install(path, &wanted)?;
-    let wasm_opt = if bundle { optimizer::ensure(project, path)? } else { None };
+    let wasm_opt = if needs_optimizer { optimizer::ensure(project, path)? } else { None };
     let wasmtime = wasm_tests.then(|| WASMTIME.ensure(project, path)).transpose()?;
     let axe = browser.then(|| npm::AXE.ensure(project, path)).transpose()?;
     let axe = axe.map(|modules| modules.join("axe-core").join("axe.min.js"));
@@ -204,7 +209,7 @@ pub(crate) fn maturin(project: &Project) -> Result<(PathBuf, OsString)> {
 /// Returns the path of cargo-deny. If it is missing, it comes from conda-forge, or without micromamba from source.
 pub(crate) fn cargo_deny(project: &Project) -> Result<PathBuf> {
     let path = search_path(project)?;
-    if process::find("micromamba", Some(&path)).is_some() {
+    if conda::is_available(&path) {
         conda::ensure(project, &path, &[conda::CARGO_DENY])?;
     }
     let (program, version) = conda::CARGO_DENY;
@@ -226,7 +231,14 @@ fn search_path(project: &Project) -> Result<OsString> {
     env::join_paths(folders).context("a tool directory's name is not valid in PATH")
 }
 
-/// Returns the result of a thread, and propagates its panic.
-pub(crate) fn join_thread<T>(handle: thread::ScopedJoinHandle<'_, Result<T>>) -> Result<T> {
-    handle.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+fn spawn_measured<'scope, T: Send + 'scope>(
+    scope: &'scope thread::Scope<'scope, '_>,
+    work: impl FnOnce() -> T + Send + 'scope,
+) -> thread::ScopedJoinHandle<'scope, Measured<T>> {
+    scope.spawn(|| cpu_time::measure(work))
+}
+
+/// Returns the result of a thread, adopts its CPU time, and propagates its panic.
+fn join_thread<T>(handle: thread::ScopedJoinHandle<'_, Measured<T>>) -> T {
+    handle.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)).adopt()
 }

@@ -5,6 +5,8 @@
 pub(crate) enum Need {
     /// Building the web bundle.
     Bundle,
+    /// Optimising the web bundle for size.
+    Optimizer,
     /// Running unit tests as WebAssembly.
     WasmTests,
     /// Running browser tests.
@@ -23,6 +25,13 @@ pub(crate) enum Need {
 
 impl Need {
     /// The needs of `cargo xtask verify`.
-    pub(crate) const ALL: [Self; 6] =
-        [Self::Bundle, Self::WasmTests, Self::Browser, Self::Bare, Self::System, Self::Clients];
+    pub(crate) const ALL: [Self; 7] = [
+        Self::Bundle,
+        Self::Optimizer,
+        Self::WasmTests,
+        Self::Browser,
+        Self::Bare,
+        Self::System,
+        Self::Clients,
+    ];
 }

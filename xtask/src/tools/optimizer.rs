@@ -1,5 +1,5 @@
-//! Installs wasm-opt from the npm package `binaryen`. Without npm, the build prints a notice and continues
-//! without it.
+//! Installs wasm-opt from the npm package `binaryen`. Without npm, Trunk uses the wasm-opt on `PATH`, or downloads its
+//! own default version.
 
 use crate::{process, project::Project};
 use anyhow::Result;
@@ -24,7 +24,7 @@ pub(super) fn ensure(project: &Project, path: &OsStr) -> Result<Option<String>> 
     }
     let Some(npm) = process::find("npm", Some(path)) else {
         eprintln!(
-            "  wasm-opt: skipped because npm is missing; the dashboard will be about 1.6 times as large",
+            "  wasm-opt: cannot install version {VERSION} without npm; Trunk will use the one on PATH, or download an older one",
         );
         return Ok(None);
     };

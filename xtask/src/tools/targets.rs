@@ -18,7 +18,7 @@ pub(crate) fn ensure(needs: &[Need]) -> Result<()> {
         Need::Bundle => Some(BROWSER),
         Need::WasmTests => Some(TESTS),
         Need::Bare => Some(BARE),
-        Need::Browser | Need::System | Need::Clients | Need::Interop | Need::Smoke => None,
+        Need::Optimizer | Need::Browser | Need::System | Need::Clients | Need::Interop | Need::Smoke => None,
     });
     add(&wanted.collect::<Vec<_>>())
 }

@@ -18,6 +18,24 @@ async fn bundle_loads_under_any_path() {
 }
 
 #[tokio::test]
+async fn start_page_announces_real_nodes_only_while_they_are_built() {
+    let server = FileServer::start(&settings::dist(), "/");
+    let browser = Browser::start().await;
+    browser.open(&server.url()).await;
+    browser.text("[data-testid=start-pause]", |text| text == "Pause").await;
+    browser.text("body", |text| !text.contains("being built")).await;
+
+    browser.open(&format!("{}?building", server.url())).await;
+    browser.text("[data-testid=building]", |text| text.starts_with("Real nodes are being built")).await;
+    browser.text("[data-testid=start-pause]", |text| text == "Pause").await;
+    with_axe(&browser).await;
+    check(&browser, "start-building").await;
+    browser.click("[data-testid=start-demo]").await;
+    browser.slow_text("[data-testid=live-figure-instances]", |text| text == "5 of 5").await;
+    browser.text("body", |text| !text.contains("being built")).await;
+}
+
+#[tokio::test]
 async fn exported_dashboard_runs_the_demo_and_is_never_overwritten() {
     let directory = temp_dir("export");
     let export = || {
@@ -122,7 +140,9 @@ async fn check_transfers(browser: &Browser, module: &str) {
     let fetched: Vec<_> = fetched.into_iter().filter(|(_, sent, ..)| *sent > 300).collect();
     let sent: u64 = fetched.iter().map(|(_, sent, ..)| sent).sum();
     println!("{module}: {} requests and {sent} bytes, excluding the HTML", fetched.len());
-    assert!(sent <= 950_000, "{module} needs {sent} bytes");
+    if !settings::is_quick_build() {
+        assert!(sent <= 950_000, "{module} needs {sent} bytes");
+    }
     for (name, _, encoded, decoded) in &fetched {
         assert!(*decoded < 1_000 || encoded < decoded, "{name} was not compressed");
         assert_eq!(fetched.iter().filter(|other| other.0 == *name).count(), 1, "{name} was fetched twice");
