@@ -1,5 +1,5 @@
 # Runs the tests that take too long for every push: endurance tests at their full size, fresh seeds, 100 nodes in a release
-# build, and the engine's tests under WASI.
+# build, the dashboard's release build with its size limits, and the tests of the engine and of determinism under WASI.
 name: Nightly
 on:
   schedule:
@@ -12,13 +12,13 @@ permissions:
 jobs:
   test:
     runs-on: ubuntu-latest
-    timeout-minutes: 120
+    timeout-minutes: 180
     env:
       RUMORMILL_NIGHTLY: "1"
     strategy:
       fail-fast: false
       matrix:
-        group: [native, heavy, optimized, browser, hundred, swarm, wasm-core]
+        group: [native, heavy, optimized, browser, hundred, swarm, wasm, wasm-core]
     steps:
       - uses: actions/checkout@v7
         with:
@@ -30,6 +30,7 @@ jobs:
       - uses: Swatinem/rust-cache@v2
         with:
           key: ${{ matrix.group }}
+          cache-on-failure: true
       # rust-cache keeps empty directories here, which would pass for installed tools.
       - run: rm -rf target/tools
       - run: cargo xtask test ${{ matrix.group }}

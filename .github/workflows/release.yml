@@ -26,7 +26,8 @@ jobs:
     timeout-minutes: 300
     # As root on Debian, xtask installs the browser, the cross-compilers and the emulators. See system.yml for the options.
     container:
-      image: rust:1-bookworm
+      # The lints need the Rust version that Cargo.toml declares.
+      image: rust:1.95-bookworm
       options: --privileged --init --shm-size 2g
     env:
       CARGO_INCREMENTAL: "0"
@@ -39,7 +40,7 @@ jobs:
       # The checkout belongs to the runner's user.
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: rustup component add clippy rustfmt
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none
       - run: cargo xtask verify-release
@@ -47,7 +48,7 @@ jobs:
   make:
     needs: [ci, advisories, verify]
     runs-on: ubuntu-latest
-    timeout-minutes: 60
+    timeout-minutes: 180
     permissions:
       contents: write
     steps:
