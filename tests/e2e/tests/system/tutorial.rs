@@ -30,7 +30,8 @@ struct Query {
 pub(crate) fn readme_and_tutorial_print_the_documented_output() {
     in_namespace("tutorial::readme_and_tutorial_print_the_documented_output", || {
         run("ip link set lo up");
-        let [_tasks, _installation, example] = scripts(README);
+        let [_tasks, path_line, _installation, example] = scripts(README);
+        check_path_line(path_line);
         let (tutorial, queries) = page_script(TUTORIAL);
         check_script(&format!("{{\n{example}}} > readme.out\n{tutorial}"), queries);
         assert_eq!(read("readme.out"), "color = blue\nblue\n");
@@ -47,6 +48,16 @@ pub(crate) fn gossip_on_real_nodes_prints_the_documented_output() {
         }
         check_script(&script, queries);
     });
+}
+
+/// Checks that the line makes the demo's binary available in any directory, and that an installed binary takes precedence.
+fn check_path_line(line: &str) {
+    run("mkdir -p clone/target/debug installed; ln -s \"$(command -v rumormill)\" clone/target/debug");
+    let find_binary = format!("PATH=$PWD/installed; cd clone; {line}cd /; command -v rumormill");
+    assert!(run(&find_binary).ends_with("/clone/target/debug/rumormill\n"));
+    run("ln -s \"$(command -v rumormill)\" installed");
+    assert!(run(&find_binary).ends_with("/installed/rumormill\n"));
+    run("rm -r clone installed");
 }
 
 fn check_script(script: &str, queries: Vec<Query>) {
