@@ -7,6 +7,7 @@ use crate::{
 };
 use anyhow::Result;
 use std::{
+    fs::File,
     io::{IsTerminal, stderr},
     process::Command,
 };
@@ -14,20 +15,29 @@ use std::{
 /// The environment variable that sets the directory from which the node serves the dashboard.
 const PAGE: &str = "RUMORMILL_PAGE";
 
-/// The options with which cargo shows only errors and a progress bar. Cargo needs a fixed width for that.
-const ONLY_PROGRESS: [&str; 3] =
-    ["--quiet", "--config=term.progress.when='always'", "--config=term.progress.width=78"];
+/// The width of the progress bar if that of the terminal is unknown.
+const DEFAULT_COLUMNS: u16 = 80;
 
 /// Builds the binary as `cargo test` does, so that the tests reuse it.
 pub(crate) fn build(project: &Project) -> Result<()> {
+    process::end_with_parent();
     // The cluster in the browser must run smoothly in the meantime.
     process::lower_priority(10);
     let mut command = programs::binary_command(project);
-    if stderr().is_terminal() {
-        // A line for each package would scroll the link to the first page out of view.
-        command.args(ONLY_PROGRESS);
+    // A line for each package would scroll the link to the first page out of view. However, `--quiet` would also hide that cargo
+    // waits for another build.
+    if stderr().is_terminal() && !is_other_build_running(project) {
+        // With `--quiet`, cargo shows a progress bar only if it has a fixed width.
+        let width = process::terminal_columns().unwrap_or(DEFAULT_COLUMNS);
+        command.args(["--quiet", "--config=term.progress.when='always'"]);
+        command.arg(format!("--config=term.progress.width={width}"));
     }
-    process::run(&mut command)
+    process::exec(&mut command)
+}
+
+fn is_other_build_running(project: &Project) -> bool {
+    let lock = File::open(project.target().join("debug").join(".cargo-lock"));
+    lock.is_ok_and(|lock| lock.try_lock().is_err())
 }
 
 /// Executes `rumormill demo`. It serves the embedded dashboard unless `dist/` is up to date.

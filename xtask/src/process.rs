@@ -198,6 +198,24 @@ pub(crate) fn lower_priority(_nice: i32) {
     let _ = rustix::process::setpriority_process(None, _nice);
 }
 
+/// Makes this process, and a program that replaces it, receive SIGTERM when its parent exits. Only Linux supports that.
+pub(crate) fn end_with_parent() {
+    // This fails only for an invalid signal.
+    #[cfg(target_os = "linux")]
+    let _ = rustix::process::set_parent_process_death_signal(Some(rustix::process::Signal::TERM));
+}
+
+/// Returns the width of the terminal on standard error, if it is known.
+pub(crate) fn terminal_columns() -> Option<u16> {
+    #[cfg(target_os = "linux")]
+    if let Ok(size) = rustix::termios::tcgetwinsize(stderr())
+        && size.ws_col > 0
+    {
+        return Some(size.ws_col);
+    }
+    None
+}
+
 /// Returns the standard output of a program without trailing whitespace, or `None` if it is missing or fails.
 pub(crate) fn stdout_of(program: impl AsRef<OsStr>, arguments: &[&str]) -> Option<String> {
     let output = Command::new(program).args(arguments).stderr(Stdio::null()).output().ok()?;

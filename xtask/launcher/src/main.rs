@@ -13,7 +13,7 @@ mod server;
 use std::{
     env,
     ffi::OsString,
-    io::{self, IsTerminal, stdout},
+    io::{self, IsTerminal, Write, stdout},
     net::{Ipv4Addr, TcpListener},
     process::{Command, ExitCode, ExitStatus},
     sync::mpsc,
@@ -84,12 +84,17 @@ fn show_first_page(opens_browser: bool) -> io::Result<()> {
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
     let url = format!("http://{}/?building", listener.local_addr()?);
     os::serve_until_exit(listener)?;
-    println!("Real nodes are being built, which takes a few minutes the first time.");
-    println!("Until they start, you can run a cluster in the browser: {url}");
+    print_line("Real nodes are being built, which takes a few minutes the first time.");
+    print_line(&format!("Until they start, you can run a cluster in the browser: {url}"));
     if opens_browser && !browser::open_in_browser(&url) {
-        println!("Failed to start a browser. Open the link manually.");
+        print_line("Failed to start a browser. Open the link manually.");
     }
     Ok(())
+}
+
+/// Prints a line. Unlike `println!`, this does not panic if the reader of a pipe has exited.
+fn print_line(line: &str) {
+    let _ = writeln!(stdout(), "{line}");
 }
 
 /// Returns the command that compiles and runs `xtask`.

@@ -8,7 +8,10 @@ use std::{
     fs::{self, File},
     io::{self, Read, Write},
     net::TcpStream,
-    os::unix::{fs::symlink, process::CommandExt},
+    os::{
+        fd::OwnedFd,
+        unix::{fs::symlink, process::CommandExt},
+    },
     path::{Path, PathBuf},
     process::{Child, Command, ExitStatus},
     thread,
@@ -197,6 +200,19 @@ fn no_browser_opens_with_no_open_or_without_a_terminal() {
         assert!(run.wait().success());
         assert_eq!(run.read("opened"), "");
     }
+}
+
+#[test]
+fn closed_output_does_not_stop_the_command() {
+    let (reader, writer) = io::pipe().unwrap();
+    drop(reader);
+    let mut command = Command::new(LAUNCHER);
+    command.env("XTASK_FIRST_PAGE_DELAY_S", "0");
+    let mut run = Run::spawn(command, create_directory("closed"), "demo", OwnedFd::from(writer).into());
+    run.wait_for_text("commands", "build-demo\n");
+    run.end("build-demo", 0);
+    run.end("demo", 0);
+    assert!(run.wait().success());
 }
 
 #[test]
