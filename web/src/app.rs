@@ -38,6 +38,8 @@ pub struct App {
     theme: Theme,
     /// Whether to warn that the browser's local storage is unavailable.
     warns_no_storage: bool,
+    /// Whether the start page says that real nodes are being built.
+    announces_build: bool,
     system_is_dark: bool,
     _hash_listener: crate::browser::Listener,
     _dark_listener: Option<crate::browser::Listener>,
@@ -71,6 +73,8 @@ pub enum Msg {
     Dragged(Dragged),
     /// The user dismissed the warning that local storage is unavailable.
     Unstored,
+    /// The user dismissed the notice that real nodes are being built.
+    DismissBuild,
 }
 
 impl Component for App {
@@ -92,6 +96,7 @@ impl Component for App {
             lab_input: None,
             theme,
             warns_no_storage: !page::can_store(),
+            announces_build: page::awaits_real_nodes(),
             system_is_dark: page::matches(page::DARK),
             _hash_listener: page::on_hash_change(move |hash| on_hash.emit(hash)),
             _dark_listener: page::on_media_change(page::DARK, move |dark| on_dark.emit(dark)),
@@ -124,6 +129,7 @@ impl Component for App {
             Msg::Loaded(module, outcome) => return self.on_loaded(module, outcome),
             Msg::Hash(hash) => self.navigate(&credentials::take_from_url(hash)),
             Msg::Unstored => self.warns_no_storage = false,
+            Msg::DismissBuild => self.announces_build = false,
             Msg::SystemDark(dark) => self.system_is_dark = dark,
             Msg::NextTheme => {
                 self.theme = self.theme.next();
@@ -168,10 +174,11 @@ impl Component for App {
                         </Notice>
                     </div>
                 }
-                if self.is_visible(Section::Start) && page::awaits_real_nodes() {
+                if self.is_visible(Section::Start) && self.announces_build {
                     <div class="building">
-                        <Notice tone={Tone::Still} title="Real nodes are being built" testid="building">
-                            <p>{ "The terminal shows their link when they are ready. Until then, clusters run in this tab." }</p>
+                        <Notice tone={Tone::Still} title="Real nodes are being built" testid="building"
+                            onclose={ctx.link().callback(|()| Msg::DismissBuild)}>
+                            <p>{ "Only the terminal shows the progress, and then their link. This tab runs simulated clusters until you stop the command." }</p>
                         </Notice>
                     </div>
                 }

@@ -33,6 +33,10 @@ async fn start_page_announces_real_nodes_only_while_they_are_built() {
     browser.click("[data-testid=start-demo]").await;
     browser.slow_text("[data-testid=live-figure-instances]", |text| text == "5 of 5").await;
     browser.text("body", |text| !text.contains("being built")).await;
+
+    browser.click("[data-testid=place-start]").await;
+    browser.click("[data-testid=building-close]").await;
+    browser.text("body", |text| !text.contains("being built")).await;
 }
 
 #[tokio::test]
