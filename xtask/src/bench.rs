@@ -13,7 +13,7 @@ use crate::{
     testkit,
     tools::{self, Need},
 };
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result};
 use clap::ValueEnum;
 use results::{Measurement, Results, Table};
 use std::{
@@ -129,13 +129,10 @@ fn run_testkit(project: &Project, section: Section, binary: &Path, quick: bool) 
     if quick {
         command.arg("--quick");
     }
-    let output = command.stderr(Stdio::inherit()).output().context("failed to run testkit")?;
-    ensure!(
-        output.status.success(),
-        "the benchmark `{}` failed; its recorded result is unchanged",
-        section.name()
-    );
-    results::parse_table(&serde_json::from_slice(&output.stdout)?)
+    let output = process::run_and_capture(command.stdin(Stdio::null())).with_context(|| {
+        format!("the benchmark `{}` failed; its recorded result is unchanged", section.name())
+    })?;
+    results::parse_table(&serde_json::from_slice(&output)?)
 }
 
 fn source_version(project: &Project) -> String {
