@@ -171,8 +171,8 @@ fn summary(outcomes: &[Outcome], elapsed: Duration, machine_cpu_time: Duration) 
         let result = if error.is_none() { "ok" } else { "FAILED" };
         table += &row(name, &format_duration(*elapsed), *cpu_time, result);
     }
-    // This includes processes that have outlived their parents, as those of a browser do.
     let steps_cpu_time: Duration = outcomes.iter().map(|outcome| outcome.cpu_time).sum();
+    // This includes processes that have outlived their parents, as those of a browser do.
     table += &row("other processes", "", machine_cpu_time.saturating_sub(steps_cpu_time), "");
     table + &row("total", &format_duration(elapsed), machine_cpu_time.max(steps_cpu_time), "")
 }

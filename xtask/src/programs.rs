@@ -89,7 +89,7 @@ pub(crate) fn build_unoptimized(project: &Project) -> Result<Vec<TestProgram>> {
 
 /// Builds and returns the test programs of all other packages, except the [`E2ePrograms`].
 pub(crate) fn build_optimized(project: &Project) -> Result<Vec<TestProgram>> {
-    // This omits examples and documentation tests, which `cargo test` covers.
+    // This omits the documentation tests and the examples without tests, which `cargo test` covers.
     build_programs(project, optimized_command(project).arg("--tests"))
 }
 

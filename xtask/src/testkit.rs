@@ -6,7 +6,7 @@ use std::process::Command;
 
 /// Builds the program without optimisation, and returns a command that runs it.
 pub(crate) fn debug_build(project: &Project) -> Result<Command> {
-    // With `--workspace` and any example, dependencies get the same features as in the callers' other builds, and are reused.
+    // With `--workspace` and any example, dependencies get the same features as in the builds of the releases, and are reused.
     process::run(project.cargo().args([
         "build",
         "--locked",
