@@ -15,6 +15,9 @@ use std::{
 /// The environment variable that sets the directory from which the node serves the dashboard.
 const PAGE: &str = "RUMORMILL_PAGE";
 
+/// The number of nodes in the default demo. They fill a binary tree of four levels.
+const NODE_COUNT: &str = "15";
+
 /// The width of the progress bar if that of the terminal is unknown.
 const DEFAULT_COLUMNS: u16 = 80;
 
@@ -50,13 +53,9 @@ pub(crate) fn run(project: &Project, arguments: &[String]) -> Result<()> {
         eprintln!("  {why:#}; run `cargo xtask bundle` to build the current one");
     }
     let has = |flag: &str| arguments.iter().any(|argument| argument.split('=').next() == Some(flag));
-    if !has("--nodes") {
-        command.args(["--nodes", "5"]);
-    }
-    if !["--scenario", "--manual", "--room"].into_iter().any(has) {
-        // The shop always has five nodes in one process.
-        let scenario = if has("--nodes") || has("--processes") { "sample" } else { "shop" };
-        command.args(["--scenario", scenario]);
+    // The scenarios and the other modes keep their own number of nodes.
+    if !["--nodes", "--scenario", "--manual", "--room", "--processes"].into_iter().any(has) {
+        command.args(["--nodes", NODE_COUNT]);
     }
     process::exec(command.args(arguments))
 }

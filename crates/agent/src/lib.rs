@@ -44,6 +44,7 @@ pub mod seeds;
 pub mod revisions;
 pub mod request;
 pub mod observe;
+pub mod demo;
 #[cfg(any(test, feature = "imitation"))]
 mod imitation;
 

@@ -11,8 +11,7 @@ use rumormill_core::store::{
 use rumormill_core::{Engine, Instant, Kind, Status};
 use std::time::Duration;
 
-/// Number of random bits in the number of a writer. The remaining bits are the generation of its node.
-pub const WRITER_RANDOM_BITS: u32 = 15;
+pub use rumormill_api::sample::WRITER_RANDOM_BITS;
 
 /// Maximum TTL: one year.
 pub const TTL_MAX: Duration = Duration::from_secs(365 * 24 * 3_600);

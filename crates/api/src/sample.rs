@@ -1,11 +1,21 @@
 //! The request with which the dashboard's Gossip tab reads one member. This module is internal, and can change in any version.
 
+use crate::demo::gossip::DemoStatus;
 use crate::exact::Json;
-use rumormill_core::{LimiterConfig, NodeId, Status, Strategy};
+use rumormill_core::{LimiterConfig, MessageKind, NodeId, Status, Strategy, Writer};
 use serde::{Deserialize, Serialize};
 
 /// Maximum length of a value's JSON text in a sample, in bytes. The dashboard polls many members, and shows only one line.
 pub const VALUE_BYTES_MAX: usize = 1_024;
+
+/// Maximum number of messages in a sample. The writer of one write in a cluster of 24 nodes sends fewer.
+pub const MESSAGES_MAX: usize = 32;
+
+/// Maximum number of changes of the key in a sample.
+pub const CHANGES_MAX: usize = 16;
+
+/// Number of random bits in the number of a writer. The remaining bits are the generation of its node.
+pub const WRITER_RANDOM_BITS: u32 = 15;
 
 /// A request on `/observe`, whose reply is a [`Sample`]. Nodes before version 0.6.0 reject it, but can be sampled.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -19,6 +29,17 @@ pub struct SampleRequest {
     pub key: Option<String>,
     /// The node to look up in the member's member list.
     pub subject: Option<NodeId>,
+    /// Requests the member's [`Activity`] after this position, which makes the member trace its messages for ten seconds.
+    /// Nodes before version 0.7.0 reject this field.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub after: Option<Cursor>,
+}
+
+/// A position in a member's trace and in its facts. They use different clocks. The default precedes all records.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Cursor {
+    pub trace_us: u64,
+    pub facts_us: u64,
 }
 
 /// The state of one member at one time.
@@ -34,6 +55,52 @@ pub struct Sample {
     pub entry: Option<SampledEntry>,
     /// `None` if the member does not know the subject.
     pub subject_status: Option<Status>,
+    /// `None` unless the request has a cursor.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub activity: Option<Activity>,
+    /// Present if the member is the observed node, and belongs to a demo that runs in one process.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub demo: Option<DemoStatus>,
+}
+
+/// What a member has done since the previous sample.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Activity {
+    /// The time of the sample on the member's clock, in microseconds since the Unix epoch. It is zero for a member of 0.1.0.
+    pub at_us: u64,
+    /// The cursor for the next request.
+    pub cursor: Cursor,
+    /// The newest messages that the member has sent, oldest first.
+    pub messages: Vec<SentMessage>,
+    /// Whether the member has sent more than [`MESSAGES_MAX`] messages.
+    pub is_truncated: bool,
+    /// The newest changes of the key, oldest first.
+    pub changes: Vec<KeyChange>,
+}
+
+/// A trace record of a sent message.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SentMessage {
+    pub at_us: u64,
+    pub to: NodeId,
+    pub kind: MessageKind,
+}
+
+/// A fact about a change of the key.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct KeyChange {
+    pub at_us: u64,
+    /// The peer that sent the change, or `None` if the member made it.
+    pub from: Option<NodeId>,
+    /// `None` if the value has expired.
+    pub write: Option<WriteId>,
+}
+
+/// Identifies a write by its writer and its sequence number.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct WriteId {
+    pub writer: Writer,
+    pub sequence: u32,
 }
 
 /// The entry that a read of the key returns.

@@ -1,23 +1,71 @@
 //! The effects of the demo's actions on the simulated machines.
 
-use crate::handle::{Failure, NodeHandle};
+use crate::handle::{Failure, NodeHandle, SharedCluster, until};
 use crate::node::Node;
+use crate::text::node_id;
 use rumormill_agent::convert;
+use rumormill_agent::demo::{DemoError, Director, Machines, STEP_INTERVAL};
 use rumormill_agent::request::{Session, StartRollout};
-use rumormill_agent::write::{ChangeError, ValidatedChange, to_store_value};
+use rumormill_agent::write::{ChangeError, ValidatedChange, to_engine_duration, to_store_value};
 use rumormill_api::demo::Action;
-use rumormill_api::demo::gossip::Effect;
+use rumormill_api::demo::gossip::{ActionArguments, DemoStatus};
 use rumormill_api::demo::shop::{
     CHECK_INTERVAL_MS, CONFIG_KEY, MACHINE_COUNT, RECOVERY_TIMEOUT, SplitWrite, bad_config, bad_rollout,
     good_config, split_writes,
 };
 use rumormill_api::exact::Json;
-use rumormill_core::{Health, Tuning};
+use rumormill_core::{Health, NodeId, Tuning};
 use serde_json::Value;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-/// Performs an action that `node` has received.
-pub(crate) async fn perform(action: Action, node: &NodeHandle) -> Result<(), Failure> {
+/// An action that waits for its turn. The driver performs one at a time, as the native demo does.
+pub(crate) struct PendingAction {
+    action: Action,
+    arguments: ActionArguments,
+    node: NodeHandle,
+    outcome: Arc<OnceLock<Result<(), String>>>,
+}
+
+/// Requests an action that `node` has received, and waits for its outcome.
+pub(crate) async fn request(
+    action: Action,
+    arguments: ActionArguments,
+    node: &NodeHandle,
+) -> Result<(), Failure> {
+    let outcome = Arc::new(OnceLock::new());
+    let pending = PendingAction { action, arguments, node: node.clone(), outcome: Arc::clone(&outcome) };
+    node.cluster.lock().actions.push_back(pending);
+    Ok(until(|| outcome.get().cloned()).await?)
+}
+
+/// Performs the requested actions, and advances the running experiment between them.
+pub(crate) async fn serve(mut cluster: SharedCluster) {
+    let mut director = Director::default();
+    loop {
+        let next_step_at = cluster.lock().now + to_engine_duration(STEP_INTERVAL);
+        let wait_for_work = || {
+            let mut cluster = cluster.lock();
+            let is_step_due = director.is_running() && cluster.now >= next_step_at;
+            let pending = cluster.actions.pop_front();
+            (pending.is_some() || is_step_due).then_some(pending)
+        };
+        let Some(pending) = until(wait_for_work).await else {
+            director.advance(&mut cluster).await;
+            continue;
+        };
+        let outcome = perform(&mut director, &pending).await;
+        director.publish(&mut cluster).await;
+        pending.outcome.get_or_init(|| outcome.map_err(|error| error.to_string()));
+    }
+}
+
+async fn perform(director: &mut Director, pending: &PendingAction) -> Result<(), Failure> {
+    let PendingAction { action, arguments, node, .. } = pending;
+    let mut cluster = node.cluster.clone();
+    if action.belongs_to_shop() {
+        director.interrupt(&mut cluster).await;
+    }
     match action {
         Action::Push => set(node, CONFIG_KEY, bad_config()).await?,
         Action::RollOut => {
@@ -28,29 +76,44 @@ pub(crate) async fn perform(action: Action, node: &NodeHandle) -> Result<(), Fai
         Action::Split => split(node).await?,
         Action::Crash => {
             for index in (0..MACHINE_COUNT).filter(|index| *index != node.index) {
-                node.cluster.lock().stop(index);
+                cluster.lock().stop(index);
             }
         }
-        Action::Count | Action::Compete | Action::CrashOne => perform_topic_action(action, node).await?,
         Action::Reset => reset(node).await?,
+        _ => director.perform(&mut cluster, *action, arguments.clone(), node.index).await?,
     }
     Ok(())
 }
 
-async fn perform_topic_action(action: Action, own: &NodeHandle) -> Result<(), Failure> {
-    let cluster = &own.cluster;
-    let others = cluster.lock().nodes.keys().copied().filter(|index| *index != own.index).collect();
-    let effects = cluster.lock().planner.plan(action, own.index, others)?;
-    for effect in effects {
-        match effect {
-            Effect::Increment { node, key } => {
-                cluster.node(node)?.write(key, ValidatedChange::Increment(1)).await?;
-            }
-            Effect::Set { node, key, value } => set(&cluster.node(node)?, key, value.into()).await?,
-            Effect::Crash { node } => cluster.lock().stop(node),
-        }
+impl Machines for SharedCluster {
+    fn names(&self) -> Vec<NodeId> {
+        (0..MACHINE_COUNT).map(node_id).collect()
     }
-    Ok(())
+
+    fn session(&self, index: usize) -> Option<impl Session + use<>> {
+        self.node(index).ok()
+    }
+
+    async fn crash(&mut self, index: usize) {
+        self.lock().stop(index);
+    }
+
+    async fn restart(&mut self, index: usize, _seed: usize) -> Result<(), DemoError> {
+        self.lock().start_node(index);
+        Ok(())
+    }
+
+    fn set_split(&mut self, is_split: bool) {
+        self.lock().set_split(is_split);
+    }
+
+    fn is_split(&self) -> bool {
+        self.lock().stage.is_split
+    }
+
+    fn publish(&mut self, status: DemoStatus) {
+        self.lock().status = status;
+    }
 }
 
 async fn split(node: &NodeHandle) -> Result<(), Failure> {

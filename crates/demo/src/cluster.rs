@@ -1,14 +1,16 @@
 //! The event loop, which passes inputs to the nodes and performs their outputs. All nodes share one clock.
 
+use crate::actions::PendingAction;
 use crate::network::{End, Network};
 use crate::node::{Node, address};
 use rumormill_agent::Stopped;
 use rumormill_api::demo::ServerEvent;
-use rumormill_api::demo::gossip::Planner;
+use rumormill_api::demo::gossip::DemoStatus;
 use rumormill_api::demo::shop::{MACHINE_COUNT, OUTBOUND_ONLY};
 use rumormill_api::demo::stage::StageView;
 use rumormill_core::ordered::Map;
 use rumormill_core::{Address, Duration, Input, Instant, Output};
+use std::collections::VecDeque;
 
 /// The duration of one input. It gives every change its own time.
 const STEP: Duration = Duration::from_micros(1);
@@ -20,7 +22,8 @@ pub(crate) struct Cluster {
     pub(crate) nodes: Map<usize, Node>,
     pub(crate) network: Network,
     pub(crate) split_count: u32,
-    pub(crate) planner: Planner,
+    pub(crate) actions: VecDeque<PendingAction>,
+    pub(crate) status: DemoStatus,
     pub(crate) stage: StageView,
     /// The events for the page, with the IDs of their sockets and requests.
     pub(crate) events: Vec<(u64, ServerEvent)>,
@@ -30,13 +33,17 @@ impl Cluster {
     pub(crate) fn start_missing_nodes(&mut self) {
         for index in 0..MACHINE_COUNT {
             if !self.nodes.contains_key(&index) {
-                // A generation is a time in milliseconds, and must differ from the previous one.
-                self.now = self.now + Duration::from_millis(1);
-                let node = Node::start(index, self.hub_addresses(index), self.now);
-                self.nodes.insert(index, node);
-                self.perform_outputs(index);
+                self.start_node(index);
             }
         }
+    }
+
+    pub(crate) fn start_node(&mut self, index: usize) {
+        // A generation is a time in milliseconds, and must differ from the previous one.
+        self.now = self.now + Duration::from_millis(1);
+        let node = Node::start(index, self.hub_addresses(index), self.now);
+        self.nodes.insert(index, node);
+        self.perform_outputs(index);
     }
 
     /// Returns the addresses of the other running nodes that accept links.

@@ -25,7 +25,10 @@ pub(crate) async fn respond(node: &NodeHandle, frame: &str) -> serde_json::Resul
     }
     if let Ok(request) = serde_json::from_str::<SampleRequest>(frame) {
         let result = async {
-            observe::take_sample(&QueriedMember::new(node, node.machine(&request.member)?), &request).await
+            let member = QueriedMember::new(node, node.machine(&request.member)?);
+            let mut sample = observe::take_sample(&member, &request).await?;
+            sample.demo = member.is_local.then(|| node.cluster.lock().status.clone());
+            Ok(observe::to_json(&sample))
         };
         return Ok(ServerMessage::Answer { id: request.id, reply: observe::to_reply(result.await) });
     }

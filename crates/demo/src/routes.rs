@@ -9,6 +9,7 @@ use rumormill_agent::request::{
 };
 use rumormill_agent::tokens::Scope;
 use rumormill_agent::write::ValidatedChange;
+use rumormill_api::demo::gossip::ActionArguments;
 use rumormill_api::demo::{Action, DemoKind, DemoView};
 use rumormill_core::store::Key;
 use rumormill_core::{Duration, NodeId};
@@ -49,7 +50,7 @@ pub(crate) async fn respond(
             encode(&node.request(AbortRollout { key: key.into(), id: parameter(query, "id") }).await?)
         }
         _ => {
-            perform(node, method, &segments).await?;
+            perform(node, method, &segments, query).await?;
             String::new()
         }
     })
@@ -77,11 +78,15 @@ fn read(node: &NodeHandle, segments: &[&str], query: &str) -> Result<String, Fai
     })?
 }
 
-async fn perform(node: &NodeHandle, method: &str, segments: &[&str]) -> Result<(), Failure> {
+async fn perform(node: &NodeHandle, method: &str, segments: &[&str], query: &str) -> Result<(), Failure> {
     match (method, segments) {
         ("POST", ["demo", id]) => {
             let action = Action::ALL.into_iter().find(|action| action.id() == *id);
-            actions::perform(action.ok_or(NO_SUCH_ROUTE)?, node).await
+            let arguments = ActionArguments {
+                node: parameter(query, "node").map(|name| NodeId::new(&name)).transpose()?,
+                strategy: parameter(query, "strategy").map(|name| name.parse()).transpose()?,
+            };
+            actions::request(action.ok_or(NO_SUCH_ROUTE)?, arguments, node).await
         }
         ("POST", ["leave"]) => leave(node).await,
         ("POST", ["members", name, "leave"]) => leave(&node.member(&NodeId::new(name)?)?).await,

@@ -5,6 +5,7 @@ use crate::observer::Observer;
 use crate::text::{self, encode};
 use crate::{actions, commands, routes, shop};
 use rumormill_agent::observe::{SURVEY_INTERVAL, SURVEYED};
+use rumormill_api::demo::gossip::ActionArguments;
 use rumormill_api::demo::shop::MACHINE_COUNT;
 use rumormill_api::demo::stage::SAMPLE_INTERVAL_MS;
 use rumormill_api::demo::{Action, PageMessage, ServerEvent};
@@ -55,8 +56,10 @@ impl Server {
             server.spawn(shop::supervise(server.cluster.clone(), index));
         }
         server.spawn(async move {
-            actions::perform(Action::Reset, &first).await.expect("a new cluster has no faults")
+            let reset = actions::request(Action::Reset, ActionArguments::default(), &first);
+            reset.await.expect("a new cluster has no faults")
         });
+        server.spawn(actions::serve(server.cluster.clone()));
         server.advance(WARM_UP);
         server
     }

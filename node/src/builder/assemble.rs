@@ -8,7 +8,7 @@ use super::settings::{
 use super::storage::{DataFiles, LOG_TARGET, Storage};
 use crate::checks::policy::CheckPolicy;
 use crate::clock::Clock;
-use crate::handle::{NodeHandle, NodeShared, acks};
+use crate::handle::{DemoKnowledge, NodeHandle, NodeShared, acks};
 use crate::net::address::is_tunnel;
 use crate::net::link::LinkOpener;
 use crate::os::{cgroup, rlimit};
@@ -182,7 +182,10 @@ impl NodeBuilder {
             advertised_address: location.advertised_address.clone(),
             local_addr: location.local_addr,
             zone_tag: self.zone_tag_name().to_owned(),
-            unlisted_urls: self.demo_controls.iter().flat_map(|demo| demo.unlisted_urls.clone()).collect(),
+            demo: self
+                .demo_controls
+                .as_ref()
+                .map(|demo| DemoKnowledge { urls: demo.urls.clone(), status: demo.status.subscribe() }),
             requires_seed: self.is_seed_required() || self.leaf.is_some(),
             started_at: tokio::time::Instant::now(),
             fleet_keys: self.fleet_keys.clone().map(|keys| FleetKeys::new(keys, self.cluster_name())),

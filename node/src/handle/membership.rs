@@ -113,11 +113,16 @@ impl NodeHandle {
         let known =
             self.call_driver(move |driver| (member_address(driver.engine(), &id), driver.proofs.clone()));
         let (address, proofs) = known.await?;
-        let client = match self.0.unlisted_urls.get(at) {
+        let client = match self.url_in_same_process(at) {
             Some(url) => Client::new(url)?,
             None => Client::of_member(address.map_err(MemberRequestError::NoAddress)?.as_str())?,
         };
         Ok(client.meant_for(at).with_proofs(proofs, role))
+    }
+
+    /// Returns the URL of a member that runs in this process. Only a demo knows any.
+    pub(crate) fn url_in_same_process(&self, member: &NodeId) -> Option<&String> {
+        self.0.demo.as_ref()?.urls.get(member)
     }
 
     /// Removes a member that is permanently down from the member lists of all nodes.

@@ -28,5 +28,5 @@ pub use startup::ClusterKeyError;
 
 pub(crate) use lifecycle::ShutdownGuard;
 pub(crate) use membership::MemberRequestError;
-pub(crate) use node_handle::NodeShared;
+pub(crate) use node_handle::{DemoKnowledge, NodeShared};
 pub(crate) use rumormill_agent::request::ENTRIES_PER_CALL;

@@ -11,6 +11,7 @@ use crate::runtime::rate_limits::RateLimits;
 use crate::trust::Scope;
 use crate::trust::leaf::FleetKeys;
 use rumormill_agent::{Agent, Stopped};
+use rumormill_api::demo::gossip::DemoStatus;
 use rumormill_core::{Address, Instant, NodeId};
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -50,14 +51,22 @@ pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(20);
 #[derive(Debug, Clone)]
 pub struct NodeHandle(pub(crate) Arc<NodeShared>, Option<Arc<str>>);
 
+/// What the program that runs a demo tells its nodes.
+#[derive(Debug)]
+pub(crate) struct DemoKnowledge {
+    /// The URLs of all nodes in this process. The member list lacks those of outbound-only nodes.
+    pub(crate) urls: BTreeMap<NodeId, String>,
+    pub(crate) status: watch::Receiver<DemoStatus>,
+}
+
 #[derive(Debug)]
 pub(crate) struct NodeShared {
     pub(crate) id: NodeId,
     pub(crate) advertised_address: Address,
     pub(crate) local_addr: SocketAddr,
     pub(crate) zone_tag: String,
-    /// The URLs of members that have no address. Only a demo knows any.
-    pub(crate) unlisted_urls: BTreeMap<NodeId, String>,
+    /// `None` unless the node belongs to a demo that runs in one process.
+    pub(crate) demo: Option<DemoKnowledge>,
     pub(crate) requires_seed: bool,
     pub(crate) started_at: tokio::time::Instant,
     /// `None` unless the node is a hub.

@@ -25,7 +25,11 @@ impl NodeHandle {
         &self,
         request: R,
     ) -> impl Future<Output = Result<R::Response, R::Error>> + Send + use<R> {
-        request.run(NodeSession { node: self.clone(), last_batch: None })
+        request.run(self.session())
+    }
+
+    pub(crate) fn session(&self) -> impl Session + use<> {
+        NodeSession { node: self.clone(), last_batch: None }
     }
 
     /// Like [`request`](Self::request), but its flush waits only for the commit batch that contains its changes.
@@ -40,7 +44,7 @@ impl NodeHandle {
 
     /// Waits briefly for the gate. Fails with [`ChangeError::NotReady`] or [`ChangeError::Stopped`].
     pub(crate) async fn require_ready(&self) -> Result<(), ChangeError> {
-        request::require_ready(&NodeSession { node: self.clone(), last_batch: None }).await
+        request::require_ready(&self.session()).await
     }
 }
 

@@ -87,6 +87,7 @@ pub(crate) fn router(
         .get("/healthz", api::healthz, RoutePolicy::PROBE)
         .get("/readyz", api::readiness::readyz, RoutePolicy::PROBE)
         .merge(api::demo::routes(demo_controls))
+        .merge(api::peers::routes())
         .merge(observe::routes())
         .merge(gossip::routes(node.0.acceptor.clone(), node.is_leaf()))
         .merge(leaf_socket::routes())

@@ -1,6 +1,7 @@
 //! Removes the keys outside a scope from the status, the statistics, the incidents and the trace.
 
 use crate::trust::Scope;
+use rumormill_api::sample::Sample;
 use rumormill_api::{
     ExtendedIncidentList, ExtendedStatus, FactList, MinuteList, StatusView, SyncView, exact,
 };
@@ -85,6 +86,12 @@ impl Redact for Vec<TraceRecord> {
             }
             _ => true,
         });
+    }
+}
+
+impl Redact for Sample {
+    fn redact(&mut self, _: &Scope) {
+        // A sample describes only the requested key, which the scope contains.
     }
 }
 

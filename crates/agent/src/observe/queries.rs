@@ -118,7 +118,7 @@ pub async fn evaluate(
 /// Reports when, and from which peer, a member applied a write.
 ///
 /// # Errors
-/// Fails if the member does not respond, or does not record facts.
+/// Fails if the member does not respond, does not record facts, or has discarded the fact.
 pub async fn find_write_arrival(
     source: &impl QuerySource,
     request: &ArrivalRequest,
@@ -128,6 +128,9 @@ pub async fn find_write_arrival(
     let Some(facts) = source.replication_facts(filter).await? else {
         return Err(QueryError(format!("the version of {at} does not record applied writes")));
     };
+    if facts.records.is_empty() && facts.evicted_us.is_some() && has_applied(source, request).await? {
+        return Err(QueryError(format!("{at} has the write, but has discarded the record of its arrival")));
+    }
     let ClockOffsetEstimate { peer_ahead_us: ahead_us, error_bound_us: within_us } =
         source.clock_offset().await?;
     let first = facts.records.into_iter().next();
@@ -137,6 +140,11 @@ pub async fn find_write_arrival(
         _ => None,
     });
     Ok(to_json(&ArrivalView { at_us, from, ahead_us, within_us }))
+}
+
+async fn has_applied(source: &impl QuerySource, request: &ArrivalRequest) -> Result<bool, QueryError> {
+    let seen = source.seen_sequence(request.writer.clone()).await?;
+    Ok(seen.writes >= request.sequence)
 }
 
 /// Finds the first change of a key in `records` at or after `after_us`, which is a time on the observed

@@ -1,17 +1,20 @@
-//! Reads a member's value of a key and the state of its rate limiter, from routes that every version has.
+//! Reads a member's value of a key, the state of its rate limiter and its latest messages, from routes that every version has.
 
-use super::queries::to_json;
+use super::facts::FactFilter;
 use super::source::{QueryError, QuerySource};
 use crate::convert::Entry;
-use rumormill_api::exact::Json;
-use rumormill_api::sample::{Sample, SampleRequest, SampledEntry, SampledValue, VALUE_BYTES_MAX};
-use rumormill_core::store::Key;
+use rumormill_api::sample::{
+    Activity, CHANGES_MAX, Cursor, KeyChange, MESSAGES_MAX, Sample, SampleRequest, SampledEntry,
+    SampledValue, SentMessage, VALUE_BYTES_MAX, WriteId,
+};
+use rumormill_core::store::{Fact, FactRecord, Key};
+use rumormill_core::{Event, TraceEvent, TraceRecord};
 
 /// Returns the reply to `request`. The caller checks that the observer may read the key.
 ///
 /// # Errors
 /// Fails if the key is invalid, or the member does not respond.
-pub async fn take_sample(source: &impl QuerySource, request: &SampleRequest) -> Result<Json, QueryError> {
+pub async fn take_sample(source: &impl QuerySource, request: &SampleRequest) -> Result<Sample, QueryError> {
     let status = source.status().await?.base;
     let mut sample = Sample {
         strategy: status.tuning.strategy,
@@ -20,6 +23,8 @@ pub async fn take_sample(source: &impl QuerySource, request: &SampleRequest) -> 
         deferred: status.totals.throttled,
         entry: None,
         subject_status: None,
+        activity: None,
+        demo: None,
     };
     if let Some(key) = &request.key {
         let key = Key::new(key).map_err(|error| QueryError(error.to_string()))?;
@@ -30,7 +35,61 @@ pub async fn take_sample(source: &impl QuerySource, request: &SampleRequest) -> 
         sample.subject_status =
             members.iter().find(|member| member.id == *subject).map(|member| member.status);
     }
-    Ok(to_json(&sample))
+    if let Some(cursor) = request.after {
+        sample.activity = Some(read_activity(source, request.key.as_deref(), cursor, status.at_us).await?);
+    }
+    Ok(sample)
+}
+
+async fn read_activity(
+    source: &impl QuerySource,
+    key: Option<&str>,
+    after: Cursor,
+    at_us: u64,
+) -> Result<Activity, QueryError> {
+    let mut cursor = after;
+    let records = source.trace(Some(after.trace_us)).await?;
+    if let Some(newest) = records.last() {
+        cursor.trace_us = newest.at.as_micros();
+    }
+    let new_records = records.iter().rev().take_while(|record| record.at.as_micros() > after.trace_us);
+    let mut messages: Vec<SentMessage> =
+        new_records.filter_map(to_sent_message).take(MESSAGES_MAX + 1).collect();
+    // The first sample finds the messages of earlier observers, which need not have been frequent.
+    let is_truncated = messages.len() > MESSAGES_MAX && after.trace_us > 0;
+    messages.truncate(MESSAGES_MAX);
+    messages.reverse();
+
+    let mut changes = Vec::new();
+    if let Some(key) = key {
+        let filter = FactFilter { after_us: Some(after.facts_us), ..FactFilter::default() };
+        let facts = source.replication_facts(filter).await?.unwrap_or_default().records;
+        if let Some(newest) = facts.last() {
+            cursor.facts_us = newest.at.as_micros();
+        }
+        changes =
+            facts.iter().rev().filter_map(|record| to_key_change(record, key)).take(CHANGES_MAX).collect();
+        changes.reverse();
+    }
+    Ok(Activity { at_us, cursor, messages, is_truncated, changes })
+}
+
+fn to_sent_message(record: &TraceRecord) -> Option<SentMessage> {
+    let TraceEvent::Node(Event::Sent { to: Some(to), kind, .. }) = &record.event else { return None };
+    // The traffic that dashboards cause would make an idle cluster look busy.
+    if kind.is_for_observers() {
+        return None;
+    }
+    Some(SentMessage { at_us: record.at.as_micros(), to: to.clone(), kind: *kind })
+}
+
+fn to_key_change(record: &FactRecord, wanted: &str) -> Option<KeyChange> {
+    let Fact::Changed { key, write, from, .. } = &record.fact else { return None };
+    if key.as_str() != wanted {
+        return None;
+    }
+    let write = write.clone().map(|(writer, sequence)| WriteId { writer, sequence });
+    Some(KeyChange { at_us: record.at.as_micros(), from: from.clone(), write })
 }
 
 fn to_sampled_entry(entry: Entry) -> SampledEntry {

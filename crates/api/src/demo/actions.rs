@@ -2,46 +2,81 @@
 
 use super::shop::{CONFIG_KEY, SERVICE, WARM_UP_S, bad_config};
 use super::views::{ActionView, DemoKind, DemoView, Endpoints};
+use serde::{Deserialize, Serialize};
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
 pub enum Action {
     Push,
     RollOut,
-    Split,
+    /// Crashes all other machines of the shop.
     Crash,
+    /// One node writes with one strategy.
+    Write,
+    /// One node writes once with each strategy.
+    Race,
+    /// One node writes faster than a small token bucket allows.
+    Burst,
     /// Every running node increments the counter.
     Count,
-    /// Two nodes write different values to one key.
+    /// Two nodes write different values to one key while the network is split.
     Compete,
+    /// One node crashes, and the news spreads by random gossip.
     CrashOne,
+    Split,
+    Heal,
+    /// One node crashes, and no setting changes.
+    Stop,
+    Restart,
     /// Ends all faults, and restores the gossip settings.
     Reset,
 }
 
 impl Action {
-    pub const ALL: [Self; 8] = [
+    /// All actions. Those that need the shop come first.
+    pub const ALL: [Self; 14] = [
         Self::Push,
         Self::RollOut,
-        Self::Split,
         Self::Crash,
+        Self::Write,
+        Self::Race,
+        Self::Burst,
         Self::Count,
         Self::Compete,
         Self::CrashOne,
+        Self::Split,
+        Self::Heal,
+        Self::Stop,
+        Self::Restart,
         Self::Reset,
     ];
+
+    const SHOP_ONLY_COUNT: usize = 3;
 
     /// Returns the last segment of the action's route.
     pub fn id(self) -> &'static str {
         match self {
             Self::Push => "push",
             Self::RollOut => "roll-out",
-            Self::Split => "split",
             Self::Crash => "crash",
+            Self::Write => "write",
+            Self::Race => "race",
+            Self::Burst => "burst",
             Self::Count => "count",
             Self::Compete => "compete",
             Self::CrashOne => "crash-one",
+            Self::Split => "split",
+            Self::Heal => "heal",
+            Self::Stop => "stop",
+            Self::Restart => "restart",
             Self::Reset => "reset",
         }
+    }
+
+    /// Returns `true` if the shop performs the action itself, after it has ended the running experiment. Its split and its reset
+    /// also write keys.
+    pub fn belongs_to_shop(self) -> bool {
+        matches!(self, Self::Push | Self::RollOut | Self::Crash | Self::Split | Self::Reset)
     }
 
     /// Describes the action for the dashboard of a node. `url` is set unless commands reach that node by default.
@@ -52,7 +87,7 @@ impl Action {
             Self::RollOut => Some(format!(
                 "rollout start {CONFIG_KEY} '{value}' --service {SERVICE} --warm-up {WARM_UP_S}s"
             )),
-            Self::Split | Self::Crash | Self::Count | Self::Compete | Self::CrashOne | Self::Reset => None,
+            _ => None,
         };
         ActionView { id: self.id().to_owned(), command: arguments.map(|arguments| command(&arguments, url)) }
     }
@@ -63,7 +98,7 @@ impl DemoKind {
     pub fn actions(self) -> &'static [Action] {
         match self {
             Self::Shop => &Action::ALL,
-            Self::InProcess => &[Action::Count, Action::Compete, Action::CrashOne, Action::Reset],
+            Self::InProcess => &Action::ALL[Action::SHOP_ONLY_COUNT..],
             Self::Processes => &[],
         }
     }

@@ -1,6 +1,9 @@
-//! The topics of the Gossip tab, and the effects of their actions. Every driver of a demo performs the same effects.
+//! The topics of the Gossip tab, and the state of the experiments that a demo runs for them.
 
 use super::actions::Action;
+use crate::sample::WriteId;
+use rumormill_core::{NodeId, Strategy};
+use serde::{Deserialize, Serialize};
 
 /// An idea that the Gossip tab shows on the nodes of a demo.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -38,6 +41,25 @@ impl Topic {
         }
     }
 
+    /// Returns the topic that an experiment illustrates, or `None` if the action is not an experiment.
+    pub fn of(action: Action) -> Option<Self> {
+        match action {
+            Action::Write | Action::Race => Some(Self::Spread),
+            Action::Burst => Some(Self::Bucket),
+            Action::Count => Some(Self::Counter),
+            Action::Compete => Some(Self::Config),
+            Action::CrashOne => Some(Self::Health),
+            Action::Push
+            | Action::RollOut
+            | Action::Crash
+            | Action::Split
+            | Action::Heal
+            | Action::Stop
+            | Action::Restart
+            | Action::Reset => None,
+        }
+    }
+
     /// Returns the dashboard's route to the topic, without `#`.
     pub fn route(self) -> String {
         format!("/live?topic={}", self.as_str())
@@ -49,74 +71,61 @@ pub const BURST_KEY: &str = "demo/burst";
 pub const COUNTER_KEY: &str = "demo/hits";
 pub const CONFIG_KEY: &str = "demo/mode";
 
-/// One operation on one node.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Effect<Node> {
-    Increment { node: Node, key: &'static str },
-    Set { node: Node, key: &'static str, value: String },
-    Crash { node: Node },
+/// The number of writes in a burst.
+pub const BURST_WRITES: u64 = 9;
+
+/// The values that compete for [`CONFIG_KEY`].
+pub const FIRST_VALUE: &str = "A";
+pub const LAST_VALUE: &str = "B";
+
+/// The strategies that the tab compares, in display order.
+pub const STRATEGIES: [Strategy; 3] = [Strategy::Random, Strategy::Tree, Strategy::Hybrid];
+
+/// The query parameters of `POST demo/{action}`.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct ActionArguments {
+    /// The node that writes, crashes or restarts.
+    pub node: Option<NodeId>,
+    /// The strategy of [`Action::Write`].
+    pub strategy: Option<Strategy>,
 }
 
-/// Plans the actions of the topics.
-#[derive(Debug, Default)]
-pub struct Planner {
-    /// The number of times that two writes have competed. It makes their values differ from the previous ones.
-    contest_count: u32,
+/// What the program that runs a demo knows, and its nodes do not.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DemoStatus {
+    /// The nodes on the smaller side of the split. Empty unless the network is split.
+    pub far_side: Vec<NodeId>,
+    /// The nodes that are not running. The one that stopped last is at the end.
+    pub stopped: Vec<NodeId>,
+    /// The latest experiment.
+    pub experiment: Option<Experiment>,
 }
 
-impl Planner {
-    /// Returns the effects of an action in order, or none if it belongs to no topic. `own` is the node that has received it,
-    /// and `others` are the other running nodes.
-    ///
-    /// # Errors
-    /// Fails if the action needs a second node.
-    pub fn plan<Node: Clone>(
-        &mut self,
-        action: Action,
-        own: Node,
-        others: Vec<Node>,
-    ) -> Result<Vec<Effect<Node>>, TooFewNodes> {
-        let last = others.last().cloned().ok_or(TooFewNodes);
-        Ok(match action {
-            Action::Count => {
-                let nodes = others.into_iter().chain([own]);
-                nodes.map(|node| Effect::Increment { node, key: COUNTER_KEY }).collect()
-            }
-            Action::Compete => {
-                self.contest_count += 1;
-                let number = self.contest_count;
-                vec![
-                    Effect::Set { node: own, key: CONFIG_KEY, value: format!("A{number}") },
-                    Effect::Set { node: last?, key: CONFIG_KEY, value: format!("B{number}") },
-                ]
-            }
-            // The shop's last node is outbound-only, so only its hubs would probe it.
-            Action::CrashOne => vec![Effect::Crash { node: others.into_iter().next().ok_or(TooFewNodes)? }],
-            Action::Push | Action::RollOut | Action::Split | Action::Crash | Action::Reset => Vec::new(),
-        })
-    }
+/// An action that changes the nodes' settings while it runs.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Experiment {
+    pub action: Action,
+    /// Counts the experiments of the demo, from one.
+    pub number: u32,
+    pub is_running: bool,
+    /// The end of the preparations, in microseconds since the Unix epoch.
+    pub started_us: Option<u64>,
+    /// The value that the topic's key has before the experiment, if it is a counter.
+    pub initial_sum: Option<i64>,
+    /// The number of writes that the experiment makes.
+    pub write_count: u64,
+    /// The writes that have spread, or are spreading, with one strategy.
+    pub writes: Vec<StrategyWrite>,
 }
 
-/// The error of an action that needs a second running node.
-#[derive(Debug, PartialEq, Eq)]
-pub struct TooFewNodes;
-
-impl std::fmt::Display for TooFewNodes {
-    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        formatter.write_str("only one node is running; reset the demo, or start it with more nodes")
-    }
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StrategyWrite {
+    pub strategy: Strategy,
+    pub write: WriteId,
 }
 
-impl std::error::Error for TooFewNodes {}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn node_that_serves_the_dashboard_never_crashes() {
-        let mut planner = Planner::default();
-        assert_eq!(planner.plan(Action::CrashOne, 0, vec![2, 3]), Ok(vec![Effect::Crash { node: 2 }]));
-        assert_eq!(planner.plan(Action::CrashOne, 0, Vec::new()), Err(TooFewNodes));
-    }
+/// Returns the number of nodes on the larger side of a split, which are the first ones.
+pub const fn larger_side(node_count: usize) -> usize {
+    node_count.div_ceil(2)
 }

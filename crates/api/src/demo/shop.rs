@@ -17,7 +17,7 @@ pub const MACHINE_COUNT: usize = 5;
 pub const OUTBOUND_ONLY: usize = MACHINE_COUNT - 1;
 
 /// The number of machines on the larger side of a split.
-pub const LARGER_SIDE: usize = 3;
+pub const LARGER_SIDE: usize = super::gossip::larger_side(MACHINE_COUNT);
 
 /// The keys that the first machine of each side writes during a split.
 pub const SPLIT_KEYS: [&str; 2] = ["split/n1", "split/n4"];

@@ -2,13 +2,15 @@
 
 use crate::handle::{NodeHandle, Stopped};
 use crate::http::policy::{RoutePolicy, ScopeRule};
-use crate::http::problem::{Failure, PathParams, problem};
+use crate::http::problem::{Failure, PathParams, QueryString, problem};
 use crate::http::routes::Routes;
 use crate::runtime::gate::SyncRequirement;
 use axum::Json;
 use axum::extract::State;
 use axum::http::{Method, StatusCode};
+use rumormill_agent::request::Session;
 use rumormill_api::Role;
+use rumormill_api::demo::gossip::{ActionArguments, DemoStatus};
 use rumormill_api::demo::stage::StageView;
 use rumormill_api::demo::{Action, DemoKind, DemoView};
 use rumormill_api::exact::Json as JsonText;
@@ -24,14 +26,20 @@ use tokio::sync::{mpsc, oneshot, watch};
 pub struct DemoControls {
     pub kind: DemoKind,
     pub view: DemoView,
-    /// The URLs of the demo's outbound-only nodes, which the member list lacks.
-    pub unlisted_urls: BTreeMap<NodeId, String>,
+    /// The URLs of all nodes of the demo.
+    pub urls: BTreeMap<NodeId, String>,
+    pub status: watch::Sender<DemoStatus>,
     pub requests: mpsc::Sender<DemoRequest>,
     /// The state of the shop's machines, which they share.
     pub stage: watch::Sender<StageView>,
 }
 
 impl DemoControls {
+    /// Returns the access with which the demo runs its experiments on a node.
+    pub fn session(node: &NodeHandle) -> impl Session + use<> {
+        node.session()
+    }
+
     /// Records the state of the machine `index` on the stage. `staged` is the value that its shop has from a rollout.
     ///
     /// # Errors
@@ -55,6 +63,7 @@ impl DemoControls {
 #[derive(Debug)]
 pub struct DemoRequest {
     pub action: Action,
+    pub arguments: ActionArguments,
     /// The node that has received the request.
     pub node: NodeHandle,
     /// Receives the outcome, whose error is shown to the user with its causes.
@@ -66,22 +75,28 @@ pub(in crate::http) fn routes(controls: Option<DemoControls>) -> Routes {
     let view = Json(controls.view.clone());
     let stage = controls.stage.clone();
     let read_stage = async move || Json(stage.borrow().clone());
-    let act = async move |State(node): State<NodeHandle>, PathParams(id): PathParams<String>| {
-        perform(&controls, &id, node).await
-    };
+    let act =
+        async move |State(node): State<NodeHandle>,
+                    PathParams(id): PathParams<String>,
+                    QueryString(arguments)| { perform(&controls, &id, arguments, node).await };
     let policy = |role| RoutePolicy::new(role, ScopeRule::Refused, SyncRequirement::Nothing);
     let routes = Routes::new().get("/api/v1/demo", async move || view, policy(Role::Read));
     let routes = routes.get("/api/v1/demo/stage", read_stage, policy(Role::Read));
     routes.route(Method::POST, "/api/v1/demo/{action}", act, policy(Role::Admin))
 }
 
-async fn perform(controls: &DemoControls, id: &str, node: NodeHandle) -> Result<StatusCode, Failure> {
+async fn perform(
+    controls: &DemoControls,
+    id: &str,
+    arguments: ActionArguments,
+    node: NodeHandle,
+) -> Result<StatusCode, Failure> {
     let Some(&action) = controls.kind.actions().iter().find(|action| action.id() == id) else {
         let detail = format!("the demo has no action '{id}'; see GET /api/v1/demo");
         return Err(problem(StatusCode::NOT_FOUND, "no-such-route", "No such route", detail));
     };
     let (response, outcome) = oneshot::channel();
-    controls.requests.send(DemoRequest { action, node, response }).await.map_err(|_| Stopped)?;
+    controls.requests.send(DemoRequest { action, arguments, node, response }).await.map_err(|_| Stopped)?;
     match outcome.await.map_err(|_| Stopped)? {
         Ok(()) => Ok(StatusCode::NO_CONTENT),
         Err(error) => {

@@ -2,6 +2,7 @@
 
 use super::close_reason::CloseReason;
 use crate::handle::NodeHandle;
+use crate::http::api::peers::MemberCache;
 use crate::http::api::pending_queries::{PendingQueries, QueryResult};
 use crate::http::api::trace;
 use crate::http::auth::authentication::Authenticator;
@@ -106,6 +107,7 @@ pub(super) struct Observer {
     /// The time of the oldest unanswered ping.
     unanswered_ping_at: Option<Instant>,
     pub(super) queries: PendingQueries,
+    pub(super) member_cache: MemberCache,
 }
 
 /// The part of a snapshot or an update that describes the node and the cluster.
@@ -148,6 +150,7 @@ impl Observer {
             last_update_sent_at: Instant::now(),
             unanswered_ping_at: None,
             queries: PendingQueries::new(reader),
+            member_cache: MemberCache::default(),
         })
     }
 

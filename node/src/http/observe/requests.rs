@@ -93,7 +93,8 @@ impl Observer {
         }
         let at = request.at.clone();
         let reader = self.reader.clone();
-        self.queries.spawn(id, &at, |_| peers::query_write_arrival(reader, request));
+        let cache = self.member_cache.clone();
+        self.queries.spawn(id, &at, |_| peers::query_write_arrival(reader, cache, request));
         Ok(())
     }
 
@@ -110,7 +111,8 @@ impl Observer {
         }
         let member = request.member.clone();
         let reader = self.reader.clone();
-        self.queries.spawn(id, &member, |_| peers::sample_member(reader, request));
+        let cache = self.member_cache.clone();
+        self.queries.spawn(id, &member, |_| peers::sample_member(reader, cache, request));
         Ok(())
     }
 

@@ -1,66 +1,94 @@
-//! Performs the actions of the Gossip tab on nodes in this process.
+//! Receives the dashboard's actions, and performs them on nodes in this process.
 
 use super::cluster::DemoCluster;
+use rumormill_agent::demo::{DemoError, Director, Machines, STEP_INTERVAL};
+use rumormill_agent::request::Session;
 use rumormill_api::demo::Action;
-use rumormill_api::demo::gossip::{Effect, Planner};
-use rumormill_node::NodeHandle;
-use rumormill_node::http::DemoRequest;
+use rumormill_api::demo::gossip::{DemoStatus, larger_side};
+use rumormill_node::http::{DemoControls, DemoRequest};
+use rumormill_node::{NodeHandle, NodeId};
 use tokio::sync::mpsc;
+use tokio::time::timeout;
 
 /// Serves the actions of a demo without a shop.
 pub(super) async fn serve(cluster: &mut DemoCluster, mut requests: mpsc::Receiver<DemoRequest>) {
-    let mut planner = Planner::default();
-    while let Some(DemoRequest { action, node, response }) = requests.recv().await {
-        let outcome = match action {
-            Action::Reset => reset(cluster, &node).await,
-            _ => perform(action, &node, &cluster.nodes, &mut planner).await,
-        };
+    let mut director = Director::default();
+    while let Some(request) = next_request(&mut requests, &mut director, cluster).await {
+        let DemoRequest { action, arguments, node, response } = request;
+        let own = cluster.index_of(&node);
+        let mut outcome = director.perform(cluster, action, arguments, own).await.map_err(Into::into);
+        if action == Action::Reset && outcome.is_ok() {
+            outcome = restore_tuning(cluster).await.map_err(Into::into);
+        }
         // The client may have disconnected.
-        let _ = response.send(outcome.map_err(Into::into));
+        let _ = response.send(outcome);
     }
 }
 
-/// Performs the action of a topic, which `own` has received.
-pub(super) async fn perform(
-    action: Action,
-    own: &NodeHandle,
-    nodes: &[NodeHandle],
-    planner: &mut Planner,
-) -> anyhow::Result<()> {
-    let mut others = Vec::new();
-    for node in nodes {
-        if node.id() != own.id() && is_running(node).await {
-            others.push(node);
+/// Waits for the next action, and advances the running experiment in the meantime.
+pub(super) async fn next_request(
+    requests: &mut mpsc::Receiver<DemoRequest>,
+    director: &mut Director,
+    machines: &mut impl Machines,
+) -> Option<DemoRequest> {
+    while director.is_running() {
+        match timeout(STEP_INTERVAL, requests.recv()).await {
+            Ok(request) => return request,
+            Err(_) => director.advance(machines).await,
         }
     }
-    for effect in planner.plan(action, own, others)? {
-        match effect {
-            Effect::Increment { node, key } => {
-                node.increment(key, 1).await?;
-            }
-            Effect::Set { node, key, value } => {
-                node.set(key, value).await?;
-            }
-            Effect::Crash { node } => node.shutdown().await,
-        }
-    }
-    Ok(())
+    requests.recv().await
 }
 
 pub(super) async fn is_running(node: &NodeHandle) -> bool {
     node.tuning().await.is_ok()
 }
 
-/// Restores the settings of the running nodes, and restarts the others.
-async fn reset(cluster: &mut DemoCluster, own: &NodeHandle) -> anyhow::Result<()> {
-    let seed =
-        cluster.nodes.iter().position(|node| node.id() == own.id()).expect("the node belongs to the demo");
-    for index in 0..cluster.nodes.len() {
-        if is_running(&cluster.nodes[index]).await {
-            cluster.nodes[index].tune(cluster.tuning).await?;
-        } else {
-            cluster.nodes[index] = cluster.start_node(index, seed).await?;
-        }
+/// Undoes the changes of settings that users have made.
+async fn restore_tuning(cluster: &DemoCluster) -> anyhow::Result<()> {
+    for node in &cluster.nodes {
+        node.tune(cluster.tuning).await?;
     }
     Ok(())
+}
+
+impl Machines for DemoCluster {
+    fn names(&self) -> Vec<NodeId> {
+        self.specs.iter().map(|spec| spec.id()).collect()
+    }
+
+    fn session(&self, index: usize) -> Option<impl Session + use<>> {
+        self.nodes.get(index).map(DemoControls::session)
+    }
+
+    async fn crash(&mut self, index: usize) {
+        self.nodes[index].shutdown().await;
+    }
+
+    async fn restart(&mut self, index: usize, seed: usize) -> Result<(), DemoError> {
+        let node = self.start_node(index, seed).await;
+        self.nodes[index] = node.map_err(|error| DemoError::Restart(error.into()))?;
+        Ok(())
+    }
+
+    fn set_split(&mut self, is_split: bool) {
+        self.is_split = is_split;
+        if is_split {
+            let names = self.names();
+            let (larger, smaller) = names.split_at(larger_side(names.len()));
+            self.network.cut(larger, smaller);
+        } else {
+            self.network.heal();
+        }
+    }
+
+    fn is_split(&self) -> bool {
+        self.is_split
+    }
+
+    fn publish(&mut self, status: DemoStatus) {
+        if let Some(controls) = &self.controls {
+            controls.status.send_replace(status);
+        }
+    }
 }

@@ -193,8 +193,7 @@ impl BenchCluster {
             .transpose()?
             .flatten();
         let (key_file, keys) = found.unzip();
-        let mut stage =
-            DemoCluster { specs: Vec::new(), tuning, pages, keys, nodes: Vec::new(), controls: None };
+        let mut stage = DemoCluster::new(Vec::new(), tuning, pages, keys);
         for at in 0..count {
             let port = if args.process_per_node { node_port(args, at)? } else { 0 };
             let spec = NodeSpec { name: name(at), listen: SocketAddr::new(args.listen.ip(), port) };

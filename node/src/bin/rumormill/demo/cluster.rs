@@ -3,13 +3,15 @@
 
 use crate::config::DashboardSettings;
 use crate::server::start_error;
-use rumormill_core::Tuning;
+use rumormill_api::demo::{DemoKind, DemoView};
+use rumormill_core::{NodeId, Tuning};
 use rumormill_node::builder::DEFAULT_CLUSTER;
 use rumormill_node::client::{Client, ClientError};
-use rumormill_node::http::DemoControls;
+use rumormill_node::http::{DemoControls, DemoRequest};
 use rumormill_node::trust::Keys;
-use rumormill_node::{Node, NodeBuilder, NodeHandle};
+use rumormill_node::{Faults, Node, NodeBuilder, NodeHandle};
 use std::net::SocketAddr;
+use tokio::sync::{mpsc, watch};
 
 /// The name and listen address of a demo node.
 #[derive(Debug, Clone)]
@@ -19,6 +21,10 @@ pub(crate) struct NodeSpec {
 }
 
 impl NodeSpec {
+    pub(super) fn id(&self) -> NodeId {
+        NodeId::new(&self.name).expect("a demo generates valid names")
+    }
+
     pub(crate) fn url(&self) -> String {
         format!("http://{}", self.listen)
     }
@@ -36,9 +42,42 @@ pub(crate) struct DemoCluster {
     pub(crate) nodes: Vec<NodeHandle>,
     /// The controls that [`DemoCluster::start_node`] gives to each node.
     pub(crate) controls: Option<DemoControls>,
+    /// The network of the nodes that have controls.
+    pub(super) network: Faults,
+    pub(super) is_split: bool,
 }
 
 impl DemoCluster {
+    /// Returns a cluster whose nodes have not started.
+    pub(super) fn new(
+        specs: Vec<NodeSpec>,
+        tuning: Tuning,
+        pages: DashboardSettings,
+        keys: Option<Keys>,
+    ) -> Self {
+        let network = Faults::new();
+        Self { specs, tuning, pages, keys, nodes: Vec::new(), controls: None, network, is_split: false }
+    }
+
+    /// Lets the dashboard control the nodes that start later. Returns the receiver of its actions.
+    pub(super) fn add_controls(&mut self, kind: DemoKind) -> mpsc::Receiver<DemoRequest> {
+        let (sender, requests) = mpsc::channel(1);
+        self.controls = Some(DemoControls {
+            kind,
+            view: DemoView::new(kind, None, None),
+            urls: self.specs.iter().map(|spec| (spec.id(), spec.url())).collect(),
+            status: watch::Sender::default(),
+            requests: sender,
+            stage: watch::Sender::default(),
+        });
+        requests
+    }
+
+    pub(super) fn index_of(&self, node: &NodeHandle) -> usize {
+        let index = self.specs.iter().position(|spec| spec.name == node.id().as_str());
+        index.expect("the node belongs to the demo")
+    }
+
     pub(crate) fn clients(&self) -> Result<Vec<Client>, ClientError> {
         self.specs.iter().map(|spec| client(spec, self.keys.as_ref())).collect()
     }
@@ -51,7 +90,7 @@ impl DemoCluster {
             builder = builder.join(self.specs[through].url());
         }
         if let Some(controls) = &self.controls {
-            builder = builder.demo_controls(controls.clone());
+            builder = builder.demo_controls(controls.clone()).faults(self.network.clone());
         }
         let node = builder.start().await.map_err(start_error::explain)?;
         tokio::spawn(stop_after_leave(node.clone()));

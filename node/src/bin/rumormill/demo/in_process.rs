@@ -10,29 +10,21 @@ use crate::support::connect;
 use crate::support::exit::ExitError;
 use crate::support::{key_file, output};
 use rumormill_api::Role;
-use rumormill_api::demo::{DemoKind, DemoView};
+use rumormill_api::demo::DemoKind;
 use rumormill_node::NodeHandle;
-use rumormill_node::http::{DemoControls, DemoRequest};
+use rumormill_node::http::DemoRequest;
 use rumormill_node::trust::Keys;
-use std::collections::BTreeMap;
 use std::io::{IsTerminal, Write, stdout};
 use std::net::SocketAddr;
 use std::time::Duration;
-use tokio::sync::{mpsc, watch};
+use tokio::sync::mpsc;
 
 /// Lifetime of the login code in the printed dashboard link.
 const LINK_LIFETIME: Duration = Duration::from_secs(3_600);
 
 pub(crate) async fn run(args: DemoArgs) -> anyhow::Result<()> {
     let mut cluster = configure(&args)?;
-    let (sender, requests) = mpsc::channel(1);
-    cluster.controls = Some(DemoControls {
-        kind: DemoKind::InProcess,
-        view: DemoView::new(DemoKind::InProcess, None, None),
-        unlisted_urls: BTreeMap::new(),
-        requests: sender,
-        stage: watch::Sender::default(),
-    });
+    let requests = cluster.add_controls(DemoKind::InProcess);
     for at in 0..cluster.specs.len() {
         match cluster.start_node(at, 0).await {
             Ok(node) => cluster.nodes.push(node),
@@ -65,7 +57,7 @@ pub(super) fn configure(args: &DemoArgs) -> anyhow::Result<DemoCluster> {
     let specs = node_specs(args)?;
     let tuning = args.tuning.to_tuning()?;
     let keys = key_file::keys_for_demo(&args.key, args.insecure)?.map(|(_, keys)| keys);
-    Ok(DemoCluster { specs, tuning, pages, keys, nodes: Vec::new(), controls: None })
+    Ok(DemoCluster::new(specs, tuning, pages, keys))
 }
 
 /// Runs the scenario, if any, and then serves the dashboard's actions. They wait for the scenario, which a crash could fail.
@@ -148,11 +140,7 @@ pub(crate) async fn announce_dashboard(
     let link = async || {
         let code = dashboard::create_login_code(&client, Role::Admin, None, Some(LINK_LIFETIME)).await;
         let code = code.map_err(connect::explain_client_error)?;
-        anyhow::Ok(dashboard::format_link(
-            client.url(),
-            code.as_deref(),
-            args.scenario.and_then(scenarios::topic),
-        ))
+        anyhow::Ok(dashboard::format_link(client.url(), code.as_deref(), scenarios::topic(args.scenario)))
     };
     println!("\nDashboard: {}", link().await?);
     if keys.is_some() {

@@ -61,7 +61,7 @@ pub(crate) async fn run(args: DemoArgs, log: LogArgs) -> anyhow::Result<()> {
     }
     let tuning = args.tuning.to_tuning()?;
     let pages = DashboardSettings::default();
-    let mut stage = DemoCluster { specs, tuning, pages, keys, nodes: Vec::new(), controls: None };
+    let mut stage = DemoCluster::new(specs, tuning, pages, keys);
     let signal = signals::wait_for_termination();
     let play = play_and_keep_running(args.scenario, &mut stage, None);
     tokio::pin!(signal, play);

@@ -58,8 +58,9 @@ impl Watchers {
     }
 }
 
-/// Returns the topic of the Gossip tab that shows a scenario.
-pub(super) fn topic(scenario: Scenario) -> Option<Topic> {
+/// Returns the topic of the Gossip tab that a demo opens, or `None` if it opens Overview.
+pub(super) fn topic(scenario: Option<Scenario>) -> Option<Topic> {
+    let Some(scenario) = scenario else { return Some(Topic::Spread) };
     match scenario {
         Scenario::Counter => Some(Topic::Counter),
         Scenario::Config => Some(Topic::Config),

@@ -6,16 +6,19 @@
 
 mod source;
 mod clock;
+mod cache;
+mod sample;
 
+pub(in crate::http) use cache::MemberCache;
+pub(in crate::http) use sample::{routes, sample_member};
 pub(crate) use source::local_seen_sequence;
 
 use super::pending_queries::ReplySlot;
 use crate::handle::{MemberRequestError, NodeHandle};
 use crate::read::ScopedReader;
 use hyper::Method;
-use rumormill_agent::observe::{evaluate, find_write_arrival, take_sample, to_json, to_reply};
+use rumormill_agent::observe::{evaluate, find_write_arrival, to_json, to_reply};
 use rumormill_api::exact::Reply;
-use rumormill_api::sample::SampleRequest;
 use rumormill_api::{ArrivalRequest, ExtendedStatus, PeerQuery, Role};
 use rumormill_core::NodeId;
 use serde_json::{Map, Value};
@@ -51,19 +54,14 @@ pub(in crate::http) async fn configure_member(
 }
 
 /// Reports when, and from which peer, a member applied a write.
-pub(in crate::http) async fn query_write_arrival(reader: ScopedReader, request: ArrivalRequest) -> Reply {
+pub(in crate::http) async fn query_write_arrival(
+    reader: ScopedReader,
+    cache: MemberCache,
+    request: ArrivalRequest,
+) -> Reply {
     let result = async {
-        let source = QueriedMember::new(&reader, &request.at, Role::Read).await?;
+        let source = QueriedMember::cached(&reader, &request.at, &cache).await?;
         find_write_arrival(&source, &request).await
-    };
-    to_reply(result.await)
-}
-
-/// Reads a member's value of a key, and the state of its rate limiter.
-pub(in crate::http) async fn sample_member(reader: ScopedReader, request: SampleRequest) -> Reply {
-    let result = async {
-        let source = QueriedMember::new(&reader, &request.member, Role::Read).await?;
-        take_sample(&source, &request).await
     };
     to_reply(result.await)
 }

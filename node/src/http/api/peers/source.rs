@@ -3,8 +3,9 @@
 //! A member receives the observer's role but not its scope, which a node before 0.2.0 would ignore. Each response that can
 //! describe keys therefore passes through the observer's reader.
 
+use super::cache::{CachedMember, MemberCache};
 use super::clock;
-use crate::client::{Client, query_value};
+use crate::client::query_value;
 use crate::handle::{NodeHandle, Stopped};
 use crate::http::api::config;
 use crate::http::api::trace;
@@ -38,31 +39,96 @@ pub(super) struct QueriedMember<'a> {
     peer: Option<Peer<'a>>,
 }
 
-struct Peer<'a> {
+pub(super) struct Peer<'a> {
     id: &'a NodeId,
-    client: Client,
+    member: CachedMember,
+    cache: MemberCache,
 }
 
 impl Peer<'_> {
+    pub(super) fn lacks_sample_route(&self) -> bool {
+        self.member.lacks_sample_route
+    }
+
+    /// Returns `None` if the member's version does not have the route.
+    pub(super) async fn get_if_supported<T: DeserializeOwned>(
+        &self,
+        path: &str,
+    ) -> Result<Option<T>, QueryError> {
+        let request = async {
+            match self.member.client.get(path).await {
+                Err(error) if error.status() == Some(StatusCode::NOT_FOUND) => Ok(None),
+                response => response.map(Some),
+            }
+        };
+        self.await_response(request).await
+    }
+
     async fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T, QueryError> {
-        with_query_timeout(self.id, self.client.get(path)).await
+        self.await_response(self.member.client.get(path)).await
+    }
+
+    async fn await_response<T, E: ToString>(
+        &self,
+        request: impl Future<Output = Result<T, E>>,
+    ) -> Result<T, QueryError> {
+        let error = match timeout(QUERY_TIMEOUT, request).await {
+            Ok(Ok(response)) => return Ok(response),
+            Ok(Err(error)) => error.to_string(),
+            Err(_) => format!("{} did not respond within {} s", self.id, QUERY_TIMEOUT.as_secs()),
+        };
+        self.cache.remove(self.id);
+        Err(QueryError(error))
     }
 }
 
 impl<'a> QueriedMember<'a> {
+    pub(super) fn local(reader: &'a ScopedReader) -> Self {
+        Self { reader, peer: None }
+    }
+
+    /// Returns a member for a single query, which reads its clock afresh.
     pub(super) async fn new(
         reader: &'a ScopedReader,
         id: &'a NodeId,
         role: Role,
     ) -> Result<Self, QueryError> {
+        Self::open(reader, id, role, MemberCache::default()).await
+    }
+
+    /// Returns a member for a query that the observer repeats. The query has the read role.
+    pub(super) async fn cached(
+        reader: &'a ScopedReader,
+        id: &'a NodeId,
+        cache: &MemberCache,
+    ) -> Result<Self, QueryError> {
+        Self::open(reader, id, Role::Read, cache.clone()).await
+    }
+
+    async fn open(
+        reader: &'a ScopedReader,
+        id: &'a NodeId,
+        role: Role,
+        cache: MemberCache,
+    ) -> Result<Self, QueryError> {
         if id == reader.node().id() {
-            return Ok(Self { reader, peer: None });
+            return Ok(Self::local(reader));
         }
-        let client =
-            reader.node().member_client(id, role).await.map_err(|error| QueryError(error.to_string()))?;
-        // A query makes several requests. A handshake for each would also widen the error of a clock comparison.
-        let client = client.reusing_connections();
-        Ok(Self { reader, peer: Some(Peer { id, client }) })
+        let member = match cache.get(id) {
+            Some(member) => member,
+            None => {
+                let client = reader.node().member_client(id, role).await;
+                let client = client.map_err(|error| QueryError(error.to_string()))?;
+                // A handshake for each request would also widen the error of a clock comparison.
+                cache.insert(id, client.reusing_connections())
+            }
+        };
+        Ok(Self { reader, peer: Some(Peer { id, member, cache }) })
+    }
+
+    /// Returns `None` if the member is this node.
+    pub(super) fn peer(&self) -> Option<&Peer<'a>> {
+        self.peer.as_ref()
     }
 
     /// Changes the member's settings, and returns the result.
@@ -71,7 +137,8 @@ impl<'a> QueriedMember<'a> {
         changes: Map<String, Value>,
     ) -> Result<Map<String, Value>, QueryError> {
         if let Some(peer) = &self.peer {
-            return with_query_timeout(peer.id, peer.client.send(Method::PATCH, "config", Some(&changes)))
+            return peer
+                .await_response(peer.member.client.send(Method::PATCH, "config", Some(&changes)))
                 .await;
         }
         let settings = config::configure(self.reader.node(), changes).await;
@@ -109,13 +176,8 @@ impl QuerySource for QueriedMember<'_> {
         let Some(peer) = &self.peer else {
             return Ok(Some(trace::matching_facts(self.reader, filter).await?));
         };
-        let request = async {
-            match peer.client.get(&format!("trace/facts?{}", to_query_string(&filter))).await {
-                Err(error) if error.status() == Some(StatusCode::NOT_FOUND) => Ok(None),
-                facts => facts.map(Some),
-            }
-        };
-        let Some(facts) = with_query_timeout(peer.id, request).await? else { return Ok(None) };
+        let path = format!("trace/facts?{}", to_query_string(&filter));
+        let Some(facts) = peer.get_if_supported(&path).await? else { return Ok(None) };
         Ok(Some(self.reader.redact(facts)?))
     }
 
@@ -172,13 +234,17 @@ impl QuerySource for QueriedMember<'_> {
     }
 
     async fn clock_offset(&self) -> Result<ClockOffsetEstimate, QueryError> {
-        match &self.peer {
-            Some(peer) => {
-                with_query_timeout(peer.id, clock::estimate_clock_offset(self.reader.node(), &peer.client))
-                    .await
-            }
-            None => Ok(ClockOffsetEstimate::SAME_CLOCK),
+        let Some(peer) = &self.peer else { return Ok(ClockOffsetEstimate::SAME_CLOCK) };
+        let node = self.reader.node();
+        if node.url_in_same_process(peer.id).is_some() {
+            return Ok(ClockOffsetEstimate::SAME_CLOCK);
         }
+        if let Some(clock) = peer.member.clock() {
+            return Ok(clock);
+        }
+        let clock = peer.await_response(clock::estimate_clock_offset(node, &peer.member.client)).await?;
+        peer.cache.record_clock(peer.id, clock);
+        Ok(clock)
     }
 }
 
@@ -190,16 +256,6 @@ pub(crate) async fn local_seen_sequence(
 ) -> Result<SeenView, Stopped> {
     let requested = Writer { node: writer, generation: run };
     node.call_agent(move |agent, _| seen_sequence(agent.engine().state(), &requested)).await
-}
-
-async fn with_query_timeout<T, E: ToString>(
-    at: &NodeId,
-    request: impl Future<Output = Result<T, E>>,
-) -> Result<T, QueryError> {
-    let Ok(response) = timeout(QUERY_TIMEOUT, request).await else {
-        return Err(QueryError(format!("{at} did not respond within {} s", QUERY_TIMEOUT.as_secs())));
-    };
-    response.map_err(|error| QueryError(error.to_string()))
 }
 
 /// Returns the query string that sends a filter to a peer.

@@ -5,41 +5,30 @@ use crate::demo::actions;
 use crate::demo::cluster::{DemoCluster, client};
 use anyhow::Context;
 use futures_util::future::join_all;
+use rumormill_agent::demo::{DemoError, Director, Machines};
+use rumormill_agent::request::Session;
 use rumormill_api::demo::Action;
-use rumormill_api::demo::gossip::Planner;
+use rumormill_api::demo::gossip::{ActionArguments, DemoStatus};
 use rumormill_api::demo::shop::{
-    CONFIG_KEY, LARGER_SIDE, MACHINE_COUNT, OUTBOUND_ONLY, RECOVERY_TIMEOUT, SplitWrite, bad_config,
-    bad_rollout, good_config, split_writes,
+    CONFIG_KEY, MACHINE_COUNT, OUTBOUND_ONLY, RECOVERY_TIMEOUT, SplitWrite, bad_config, bad_rollout,
+    good_config, split_writes,
 };
-use rumormill_api::demo::stage::StageView;
-use rumormill_node::http::DemoRequest;
-use rumormill_node::{Faults, Health, NodeHandle, NodeId};
+use rumormill_node::http::DemoControls;
+use rumormill_node::{Health, NodeHandle, NodeId};
 use std::collections::BTreeMap;
-use tokio::sync::{mpsc, watch};
 use tokio::time::{sleep, timeout};
 
 pub(super) struct Fleet {
     pub(super) cluster: DemoCluster,
     /// The running machines, by the index of their node.
     machines: BTreeMap<usize, Machine>,
-    network: Faults,
-    requests: mpsc::Sender<DemoRequest>,
-    stage: watch::Sender<StageView>,
     split_count: u32,
-    planner: Planner,
 }
 
 impl Fleet {
-    pub(super) fn new(cluster: DemoCluster, requests: mpsc::Sender<DemoRequest>) -> Self {
-        Self {
-            cluster,
-            machines: BTreeMap::new(),
-            network: Faults::new(),
-            requests,
-            stage: watch::Sender::default(),
-            split_count: 0,
-            planner: Planner::default(),
-        }
+    /// The cluster must have controls.
+    pub(super) fn new(cluster: DemoCluster) -> Self {
+        Self { cluster, machines: BTreeMap::new(), split_count: 0 }
     }
 
     pub(super) async fn start(&mut self) -> anyhow::Result<()> {
@@ -57,8 +46,17 @@ impl Fleet {
     }
 
     /// Performs an action that `node` has received.
-    pub(super) async fn perform(&mut self, action: Action, node: &NodeHandle) -> anyhow::Result<()> {
+    pub(super) async fn perform(
+        &mut self,
+        director: &mut Director,
+        action: Action,
+        arguments: ActionArguments,
+        node: &NodeHandle,
+    ) -> anyhow::Result<()> {
         self.remove_stopped_machines().await;
+        if action.belongs_to_shop() {
+            director.interrupt(self).await;
+        }
         match action {
             Action::Push => {
                 node.set(CONFIG_KEY, bad_config()).await?;
@@ -70,12 +68,11 @@ impl Fleet {
                 self.crash_all_except(Some(node.id())).await;
                 Ok(())
             }
-            Action::Count | Action::Compete | Action::CrashOne => {
-                let nodes: Vec<NodeHandle> =
-                    self.machines.values().map(|machine| machine.node.clone()).collect();
-                actions::perform(action, node, &nodes, &mut self.planner).await
-            }
             Action::Reset => self.reset(node).await,
+            _ => {
+                let own = self.cluster.index_of(node);
+                Ok(director.perform(self, action, arguments, own).await?)
+            }
         }
     }
 
@@ -107,10 +104,7 @@ impl Fleet {
         if self.machines.len() < MACHINE_COUNT {
             self.reset(node).await?;
         }
-        let names: Vec<NodeId> = self.machines.values().map(|machine| machine.node.id().clone()).collect();
-        let (larger, smaller) = names.split_at(LARGER_SIDE);
-        self.network.cut(larger, smaller);
-        self.stage.send_modify(|stage| stage.set_split(true));
+        self.set_split(true);
         // The links close on their own tasks, and must not carry the writes.
         sleep(POLL_INTERVAL).await;
         self.split_count += 1;
@@ -124,8 +118,7 @@ impl Fleet {
         for machine in self.machines.values() {
             machine.node.tune(self.cluster.tuning).await?;
         }
-        self.network.heal();
-        self.stage.send_modify(|stage| stage.set_split(false));
+        self.set_split(false);
         // The write also ends a running rollout, and the incident of a failed one.
         node.set(CONFIG_KEY, good_config()).await?;
         self.start_missing_machines().await?;
@@ -156,30 +149,60 @@ impl Fleet {
     }
 
     async fn start_missing_machines(&mut self) -> anyhow::Result<()> {
-        for (index, spec) in self.cluster.specs.iter().enumerate() {
-            if self.machines.contains_key(&index) {
-                continue;
+        for index in 0..MACHINE_COUNT {
+            if !self.machines.contains_key(&index) {
+                self.start_machine(index).await?;
             }
-            let mut builder = self
-                .cluster
-                .builder(index)
-                .faults(self.network.clone())
-                .outbound_only(index == OUTBOUND_ONLY);
-            for (_, hub) in self.machines.range(..OUTBOUND_ONLY) {
-                builder = builder.join(hub.node.url());
-            }
-            let client = client(spec, self.cluster.keys.as_ref())?;
-            let machine = Machine::start(
-                index,
-                builder,
-                client,
-                self.requests.clone(),
-                self.stage.clone(),
-                &self.cluster.specs[OUTBOUND_ONLY],
-            )
-            .await?;
-            self.machines.insert(index, machine);
         }
         Ok(())
+    }
+
+    async fn start_machine(&mut self, index: usize) -> anyhow::Result<()> {
+        let builder = self.cluster.builder(index).faults(self.cluster.network.clone());
+        let mut builder = builder.outbound_only(index == OUTBOUND_ONLY);
+        for (_, hub) in self.machines.range(..OUTBOUND_ONLY) {
+            builder = builder.join(hub.node.url());
+        }
+        let client = client(&self.cluster.specs[index], self.cluster.keys.as_ref())?;
+        let machine = Machine::start(index, builder, client, self.controls().clone()).await?;
+        self.machines.insert(index, machine);
+        Ok(())
+    }
+
+    fn controls(&self) -> &DemoControls {
+        self.cluster.controls.as_ref().expect("the shop has controls")
+    }
+}
+
+impl Machines for Fleet {
+    fn names(&self) -> Vec<NodeId> {
+        self.cluster.names()
+    }
+
+    fn session(&self, index: usize) -> Option<impl Session + use<>> {
+        self.machines.get(&index).map(|machine| DemoControls::session(&machine.node))
+    }
+
+    async fn crash(&mut self, index: usize) {
+        if let Some(machine) = self.machines.remove(&index) {
+            machine.crash().await;
+        }
+    }
+
+    async fn restart(&mut self, index: usize, _seed: usize) -> Result<(), DemoError> {
+        self.start_machine(index).await.map_err(|error| DemoError::Restart(error.into()))
+    }
+
+    fn set_split(&mut self, is_split: bool) {
+        self.cluster.set_split(is_split);
+        self.controls().stage.send_modify(|stage| stage.set_split(is_split));
+    }
+
+    fn is_split(&self) -> bool {
+        self.cluster.is_split
+    }
+
+    fn publish(&mut self, status: DemoStatus) {
+        self.cluster.publish(status);
     }
 }

@@ -2,23 +2,22 @@
 
 use super::website::Website;
 use crate::config::services::{ConfiguredCheck, ConfiguredInstance, Probe};
-use crate::demo::cluster::{NodeSpec, stop_after_leave};
+use crate::demo::cluster::stop_after_leave;
 use crate::server::checks::DeclaredInstances;
 use crate::server::start_error;
 use rumormill_api::demo::shop::{CHECK_INTERVAL_MS, CONFIG_KEY, SERVICE};
-use rumormill_api::demo::stage::{SAMPLE_INTERVAL_MS, StageView};
+use rumormill_api::demo::stage::SAMPLE_INTERVAL_MS;
 use rumormill_api::demo::{DemoKind, DemoView, Endpoints};
 use rumormill_node::builder::DEFAULT_LISTEN;
 use rumormill_node::checks::{HttpTarget, Schedule, Target};
 use rumormill_node::client::Client;
 use rumormill_node::consul::ConsulServer;
 use rumormill_node::dns::DnsServer;
-use rumormill_node::http::{DemoControls, DemoRequest};
-use rumormill_node::{Instance, NodeBuilder, NodeHandle, NodeId, Service};
+use rumormill_node::http::DemoControls;
+use rumormill_node::{Instance, NodeBuilder, NodeHandle, Service};
 use std::net::SocketAddr;
 use std::time::Duration;
 use tokio::net::TcpListener;
-use tokio::sync::{mpsc, watch};
 use tokio::task::JoinHandle;
 use tokio::time::sleep;
 
@@ -40,9 +39,7 @@ impl Machine {
         index: usize,
         builder: NodeBuilder,
         client: Client,
-        requests: mpsc::Sender<DemoRequest>,
-        stage: watch::Sender<StageView>,
-        outbound_only: &NodeSpec,
+        controls: DemoControls,
     ) -> anyhow::Result<Self> {
         let listener = TcpListener::bind(FREE_PORT).await?;
         let shop_address = listener.local_addr()?;
@@ -53,13 +50,8 @@ impl Machine {
             dns_port: dns.local_addr().port(),
         };
         let url = if client.url().ends_with(DEFAULT_LISTEN) { None } else { Some(client.url()) };
-        let controls = DemoControls {
-            kind: DemoKind::Shop,
-            view: DemoView::new(DemoKind::Shop, url, Some(endpoints.clone())),
-            unlisted_urls: [(NodeId::new(&outbound_only.name)?, outbound_only.url())].into(),
-            requests,
-            stage,
-        };
+        let view = DemoView::new(DemoKind::Shop, url, Some(endpoints.clone()));
+        let controls = DemoControls { view, ..controls };
         let builder = builder.demo_controls(controls.clone());
         let node = builder.start_with_consul(consul).await.map_err(start_error::explain)?;
         dns.start(&node, 0).await?;

@@ -1,0 +1,70 @@
+//! Takes the samples of the Gossip tab. A member takes its own sample, so that one short response replaces several long ones.
+
+use super::cache::MemberCache;
+use super::source::QueriedMember;
+use crate::client::query_value;
+use crate::http::policy::{RoutePolicy, ScopeRule};
+use crate::http::problem::{Failure, QueryString, problem};
+use crate::http::routes::Routes;
+use crate::read::ScopedReader;
+use crate::runtime::gate::SyncRequirement;
+use axum::Json;
+use hyper::StatusCode;
+use rumormill_agent::observe::{QueryError, take_sample, to_json, to_reply};
+use rumormill_api::Role;
+use rumormill_api::exact::Reply;
+use rumormill_api::sample::{Sample, SampleRequest};
+use serde::Deserialize;
+
+/// Returns the route through which one node samples another. It is internal, and can change in any version.
+pub(in crate::http) fn routes() -> Routes {
+    let policy = RoutePolicy::new(Role::Read, ScopeRule::Refused, SyncRequirement::Revocations);
+    Routes::new().get("/api/v1/trace/sample", sample_own_node, policy)
+}
+
+#[derive(Debug, Deserialize)]
+struct SampleQuery {
+    /// A [`SampleRequest`] in JSON.
+    request: String,
+}
+
+async fn sample_own_node(
+    reader: ScopedReader,
+    QueryString(query): QueryString<SampleQuery>,
+) -> Result<Json<Sample>, Failure> {
+    let reject = |detail: String| problem(StatusCode::BAD_REQUEST, "invalid-query", "Invalid query", detail);
+    let request = serde_json::from_str(&query.request).map_err(|error| reject(error.to_string()))?;
+    let sample = take_sample(&QueriedMember::local(&reader), &request).await;
+    sample.map(Json).map_err(|error| reject(error.to_string()))
+}
+
+/// Reads a member for an observer that may read the request's key.
+pub(in crate::http) async fn sample_member(
+    reader: ScopedReader,
+    cache: MemberCache,
+    request: SampleRequest,
+) -> Reply {
+    let sample = read_sample(&reader, &cache, &request).await;
+    to_reply(sample.map(|sample| to_json(&sample)))
+}
+
+async fn read_sample(
+    reader: &ScopedReader,
+    cache: &MemberCache,
+    request: &SampleRequest,
+) -> Result<Sample, QueryError> {
+    let source = QueriedMember::cached(reader, &request.member, cache).await?;
+    let Some(peer) = source.peer() else {
+        let mut sample = take_sample(&source, request).await?;
+        sample.demo = reader.node().0.demo.as_ref().map(|demo| demo.status.borrow().clone());
+        return Ok(sample);
+    };
+    if !peer.lacks_sample_route() {
+        let path = format!("trace/sample?request={}", query_value(to_json(request).0.get()));
+        if let Some(sample) = peer.get_if_supported(&path).await? {
+            return Ok(reader.redact(sample)?);
+        }
+        cache.record_missing_sample_route(&request.member);
+    }
+    take_sample(&source, request).await
+}
