@@ -13,6 +13,8 @@ pub struct Palette {
     pub left: &'static str,
     pub healthy: &'static str,
     pub has_write: &'static str,
+    /// A write that competes with the one in `has_write`.
+    pub rival: &'static str,
     pub fresh_soft: &'static str,
     pub control_message: &'static str,
     pub focus: &'static str,
@@ -21,34 +23,36 @@ pub struct Palette {
 
 pub const LIGHT: Palette = Palette {
     background: "#ffffff",
-    muted: "#545d69",
-    line: "#d5dbe3",
+    muted: "#565e6b",
+    line: "#e1e4e9",
     alive: "#5b6470",
     suspect: "#b25e00",
     down: "#b42318",
     left: "#8a8f98",
     healthy: "#007a5a",
-    has_write: "#0072b2",
-    fresh_soft: "#0072b21f",
+    has_write: "#0a6cff",
+    rival: "#0b8177",
+    fresh_soft: "#0a6cff1f",
     control_message: "#8c97a6",
-    focus: "#15191f",
-    band: "#7b4bb7",
+    focus: "#12151a",
+    band: "#7c3aed",
 };
 
 pub const DARK: Palette = Palette {
-    background: "#151b23",
-    muted: "#9ca7b3",
-    line: "#2b3542",
+    background: "#11151d",
+    muted: "#9ca6b6",
+    line: "#262e3b",
     alive: "#9aa4b2",
     suspect: "#f0e442",
     down: "#f97066",
     left: "#8b949e",
     healthy: "#34d399",
-    has_write: "#56b4e9",
-    fresh_soft: "#56b4e926",
+    has_write: "#4da3ff",
+    rival: "#2dd4bf",
+    fresh_soft: "#4da3ff26",
     control_message: "#66727f",
-    focus: "#e6edf3",
-    band: "#cba6f7",
+    focus: "#edf1f7",
+    band: "#b794ff",
 };
 
 impl Palette {

@@ -18,8 +18,8 @@ const RECORD: &str = "const context = CanvasRenderingContext2D.prototype;
     record('fill', (it) => it.canvas.painted.discs.push(...it.radii.map((radius) => [it.fillStyle, radius])));
     record('fillText', (it, text) => it.canvas.painted.texts.push(text));";
 
-const WRITE: &str = "#0072b2";
-const TOKEN: &str = "#7b4bb7";
+const WRITE: &str = "#0a6cff";
+const TOKEN: &str = "#7c3aed";
 
 /// A radius between those of the smallest node and of the points of a chart, in pixels.
 const NODE_RADIUS_MIN: f64 = 6.0;
