@@ -19,7 +19,7 @@ use super::panel::status;
 use super::panel::undo::{abort_dialog, undo_dialog};
 use super::screen::Screen;
 use super::session::clock_ms;
-use super::stage::{Stage, is_shop};
+use super::shop::{Shop, is_shop};
 use super::tabs::{
     events::EventsTab, keys::KeysTab, node::NodePage, nodes::NodesTab, overview, services::ServicesTab,
     topology,
@@ -113,7 +113,7 @@ impl Live {
         let props = || Rc::clone(screen);
         match self.link.tab {
             Tab::Overview => {
-                html! { <>if is_shop(screen) { <Stage screen={props()} /> }{ overview::overview(screen) }</> }
+                html! { <>if is_shop(screen) { <Shop screen={props()} /> }{ overview::overview(screen) }</> }
             }
             Tab::Nodes if self.link.member.is_some() => html! { <NodePage screen={props()} /> },
             Tab::Nodes => {

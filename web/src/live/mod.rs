@@ -2,7 +2,7 @@
 //! node).
 //!
 //! `dial` decides how to connect, `model` holds the known state, and `session` joins the two. `component` owns
-//! the session and builds a `screen` for each render, from which `layout`, `tabs`, `stage`, `gossip`, `panel` and `graph` render
+//! the session and builds a `screen` for each render, from which `layout`, `tabs`, `shop`, `gossip`, `panel` and `graph` render
 //! the page. `member` runs the tab itself as a member.
 
 pub mod dial;
@@ -11,7 +11,7 @@ mod graph;
 pub mod member;
 pub mod model;
 mod panel;
-mod stage;
+mod shop;
 mod tabs;
 
 mod actions;

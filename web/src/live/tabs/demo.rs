@@ -4,7 +4,7 @@ use crate::live::api::use_get;
 use crate::live::panel::cells::note;
 use crate::live::panel::command::ShellCommand;
 use crate::live::screen::{Screen, ScreenProps};
-use crate::live::stage::is_shop;
+use crate::live::shop::is_shop;
 use rumormill_api::demo::{DemoView, Endpoints};
 use rumormill_core::service_name;
 use yew::prelude::*;

@@ -16,7 +16,7 @@ use crate::live::msg::Msg;
 use crate::live::panel::cells::{self, more, node_link, note, service_link, tone};
 use crate::live::panel::join_hint::join_hint;
 use crate::live::screen::Screen;
-use crate::live::stage::is_shop;
+use crate::live::shop::is_shop;
 use crate::ui::{Button, ButtonKind, Panel, Tone};
 use rumormill_api::causes::Group;
 use rumormill_api::incidents::DeploymentIncident;

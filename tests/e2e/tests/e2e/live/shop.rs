@@ -44,7 +44,7 @@ async fn visitor_breaks_and_repairs_native_nodes() {
     wait_for_step(&browser, "repaired").await;
     assert_eq!(shop_statuses(&cluster).await, [200; 5]);
     wait_for_shops(&browser, 5).await;
-    wait_for_script(&browser, "return document.activeElement.id", json!("stage-guide")).await;
+    wait_for_script(&browser, "return document.activeElement.id", json!("shop-guide")).await;
 
     browser.click("[data-testid=live-overview-services] li a").await;
     wait_for_text(&browser, "live-demo", &["shop.service.rumormill", "/v1/health/service/shop"]).await;
@@ -191,7 +191,7 @@ async fn open_start_screen() -> (Browser, FileServer) {
 
 /// Runs the steps that native and simulated nodes must both pass. `name` begins the names of the screenshots.
 ///
-/// The stage has a route of its own, so the other parts of Live are an independent source for what the nodes contain.
+/// The shop has a route of its own, so the other parts of Live are an independent source for what the nodes contain.
 async fn break_and_repair(browser: &Browser, name: &str) {
     wait_for_shops(browser, 5).await;
     wait_for_step(browser, "start").await;
@@ -308,13 +308,13 @@ async fn writes_on_both_sides_of_a_split_converge(browser: &Browser, name: &str)
     open_tab(browser, "overview").await;
 }
 
-/// Clicks an action, and waits until the stage has reached `step`.
+/// Clicks an action, and waits until the shop has reached `step`.
 async fn act(browser: &Browser, id: &str, step: &str) {
     browser.click(&format!("[data-testid=demo-{id}]:not([aria-disabled])")).await;
     wait_for_step(browser, step).await;
 }
 
-/// Waits until the stage is at rest at `step`, and checks that it has one primary button.
+/// Waits until the shop is at rest at `step`, and checks that it has one primary button.
 async fn wait_for_step(browser: &Browser, step: &str) {
     wait_for_element(browser, &format!("[data-testid=stage][data-step={step}][data-busy=false]")).await;
     assert_eq!(count(browser, "[data-testid=stage] .button-primary").await, 1);
@@ -329,7 +329,7 @@ async fn outage_seconds(browser: &Browser, testid: &str, down_count: u64) -> f64
     let prefix = format!("{down_count} of 5 down for ");
     let caption = wait_for_text(browser, testid, &[&prefix]).await;
     let bars = format!(
-        "return [...document.querySelectorAll('[data-testid={testid}] .stage-lanes span')].filter((bar) => bar.offsetWidth > 0).length"
+        "return [...document.querySelectorAll('[data-testid={testid}] .shop-lanes span')].filter((bar) => bar.offsetWidth > 0).length"
     );
     assert_eq!(browser.script(&bars, vec![]).await, down_count);
     let (_, duration) = caption.split_once(&prefix).expect("the caption has the prefix");

@@ -14,7 +14,7 @@ pub(super) fn comparison(scene: &Scene) -> Html {
     let durations = scene.direct_write.iter().chain(&scene.rollout).flatten();
     let scale_us = durations.copied().fold(SCALE_MIN_US, u64::max);
     html! {
-        <div class="stage-comparison">
+        <div class="shop-comparison">
             if let Some(outage) = &scene.direct_write { { figure("Direct write", "stage-direct-write", outage, scale_us) } }
             if let Some(outage) = &scene.rollout { { figure("Rollout", "stage-rollout", outage, scale_us) } }
         </div>
@@ -34,7 +34,7 @@ fn figure(title: &'static str, testid: &'static str, outage: &Outage, scale_us: 
                 <b>{ title }</b>{ " " }
                 <span class="num">{ format!("{down_count} of {MACHINE_COUNT} down for {}", age(longest_us / 1_000)) }</span>
             </figcaption>
-            <div class="stage-lanes" aria-hidden="true">{ for outage.iter().enumerate().map(lane) }</div>
+            <div class="shop-lanes" aria-hidden="true">{ for outage.iter().enumerate().map(lane) }</div>
         </figure>
     }
 }

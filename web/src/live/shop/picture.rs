@@ -1,4 +1,4 @@
-//! Renders the machines, their links and the writes between them. `stage.css` animates all changes of position.
+//! Renders the machines, their links and the writes between them. `shop.css` animates all changes of position.
 
 use super::playback::{Hop, Machine, Scene};
 use crate::live::model::values::escape_direction;
@@ -40,14 +40,14 @@ pub(super) fn picture(scene: &Scene) -> Html {
     let machines =
         scene.machines.iter().enumerate().map(|(index, state)| machine(index, state, places[index]));
     html! {
-        <div class="stage-picture" data-split={scene.is_split.to_string()} data-testid="stage-picture">
-            <svg class="stage-links" viewBox="0 0 100 100" preserveAspectRatio="none" aria-hidden="true">
-                <path class="stage-gap" d="M62 0l-3 14 5 12-5 13 5 11-5 13 5 12-5 12 3 13" />
+        <div class="shop-picture" data-split={scene.is_split.to_string()} data-testid="stage-picture">
+            <svg class="shop-links" viewBox="0 0 100 100" preserveAspectRatio="none" aria-hidden="true">
+                <path class="shop-gap" d="M62 0l-3 14 5 12-5 13 5 11-5 13 5 12-5 12 3 13" />
                 { for links }
             </svg>
             <ul aria-label="Machines">{ for machines }</ul>
             <div aria-hidden="true">{ for scene.hops.iter().map(|hop| write(hop, places)) }</div>
-            if !scene.hops.is_empty() { <p class="stage-slow" data-testid="stage-slow">{ "Slow motion" }</p> }
+            if !scene.hops.is_empty() { <p class="shop-slow" data-testid="stage-slow">{ "Slow motion" }</p> }
         </div>
     }
 }
@@ -90,22 +90,22 @@ fn machine(index: usize, machine: &Machine, (x, y): (i32, i32)) -> Html {
     let staged = view.shop.as_ref().and_then(|shop| shop.staged.as_deref());
     let value = |slot: usize| {
         let Some(value) = &view.values[slot] else { return Html::default() };
-        html! { <b class="stage-value" data-slot={slot.to_string()} title={format!("{} = {}", KEYS[slot], value.json)}>{ escape_direction(&value.label) }</b> }
+        html! { <b class="shop-value" data-slot={slot.to_string()} title={format!("{} = {}", KEYS[slot], value.json)}>{ escape_direction(&value.label) }</b> }
     };
     html! {
-        <li class="stage-machine" style={format!("--x:{x}%;--y:{y}%")} data-state={look.state} data-testid="stage-machine">
-            <p class="stage-name"><b>{ name(index) }</b>{ " " }<span>{ look.word }</span></p>
-            <div class="stage-shop">
-                <svg class="stage-mark" viewBox="0 0 16 16" aria-hidden="true"><path d={look.mark} /></svg>
+        <li class="shop-machine" style={format!("--x:{x}%;--y:{y}%")} data-state={look.state} data-testid="stage-machine">
+            <p class="shop-name"><b>{ name(index) }</b>{ " " }<span>{ look.word }</span></p>
+            <div class="shop-front">
+                <svg class="shop-mark" viewBox="0 0 16 16" aria-hidden="true"><path d={look.mark} /></svg>
                 <p>{ page }</p>
             </div>
-            <p class="stage-store">
+            <p class="shop-store">
                 <span>{ "pool_size" }</span>
                 { value(0) }
-                if let Some(label) = staged { <b class="stage-value" data-slot="staged">{ escape_direction(label) }</b> }
+                if let Some(label) = staged { <b class="shop-value" data-slot="staged">{ escape_direction(label) }</b> }
             </p>
-            <p class="stage-extras">{ value(1) }{ value(2) }</p>
-            if staged.is_some() { <p class="stage-canary">{ "canary" }</p> }
+            <p class="shop-extras">{ value(1) }{ value(2) }</p>
+            if staged.is_some() { <p class="shop-canary">{ "canary" }</p> }
         </li>
     }
 }
@@ -118,7 +118,7 @@ fn write(hop: &Hop, places: &[(i32, i32)]) -> Html {
     };
     let is_harmful = hop.shop.as_ref().is_some_and(|shop| !shop.is_up);
     html! {
-        <b key={format!("{} {} {}", hop.to, hop.slot, hop.value.stamp_us)} class="stage-value stage-write"
+        <b key={format!("{} {} {}", hop.to, hop.slot, hop.value.stamp_us)} class="shop-value shop-write"
             style={format!("--x:{x}%;--y:{y}%;--from-x:{from_x}%;--from-y:{from_y}%")}
             data-slot={hop.slot.to_string()} data-harmful={is_harmful.to_string()}
             data-from={hop.from.map(name)} data-to={name(hop.to)} data-testid="stage-write">

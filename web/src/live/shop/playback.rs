@@ -7,7 +7,7 @@ use super::tour::{Caption, Step};
 use rumormill_api::demo::shop::MACHINE_COUNT;
 use rumormill_api::demo::stage::{KEYS, MachineView, Outage, ShopView, StageView, ValueView};
 
-/// The time that the scene takes for one hop. `stage.css` moves a write in slightly less.
+/// The time that the scene takes for one hop. `shop.css` moves a write in slightly less.
 pub(super) const HOP_MS: u64 = 1_000;
 
 /// The age at which a sample counts as unknown.
@@ -22,7 +22,7 @@ const EFFECT_TIMEOUT_MS: u64 = 3_000;
 /// The time in which the machines move apart. The writes of both sides follow the split within it.
 const SPLIT_MS: u64 = 700;
 
-/// Everything that the stage draws.
+/// Everything that the shop draws.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(super) struct Scene {
     pub machines: [Machine; MACHINE_COUNT],

@@ -1,4 +1,4 @@
-//! Polls the state of the machines, and renders the stage with its buttons.
+//! Polls the state of the machines, and renders the shop with its buttons.
 
 use super::comparison::comparison;
 use super::picture::picture;
@@ -18,13 +18,13 @@ use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 use yew::prelude::*;
 
-/// The interval at which the stage polls the node and advances its scene, in milliseconds.
+/// The interval at which the shop polls the node and advances its scene, in milliseconds.
 const TICK_MS: u32 = 200;
 
 /// Time after which an unanswered poll is repeated, in milliseconds.
 const POLL_TIMEOUT_MS: u64 = 10_000;
 
-const GUIDE_ID: &str = "stage-guide";
+const GUIDE_ID: &str = "shop-guide";
 
 #[derive(PartialEq)]
 enum Request {
@@ -45,9 +45,9 @@ pub(in crate::live) fn is_shop(screen: &Screen) -> bool {
     screen.view().demo_kind() == Some(DemoKind::Shop)
 }
 
-/// Renders the stage. The connected node must belong to the demo.
+/// Renders the shop. The connected node must belong to the demo.
 #[component]
-pub(in crate::live) fn Stage(ScreenProps { screen }: &ScreenProps) -> Html {
+pub(in crate::live) fn Shop(ScreenProps { screen }: &ScreenProps) -> Html {
     let response = use_get::<DemoView>(screen.api.clone(), "demo".to_owned(), 0);
     let demo = response.as_deref().and_then(|response| response.as_ref().ok());
     let playback = use_mut_ref(Playback::default);
@@ -107,20 +107,20 @@ pub(in crate::live) fn Stage(ScreenProps { screen }: &ScreenProps) -> Html {
     let text = if is_reverted { REVERTED } else { &scene.caption.text };
     let is_read_only = screen.api.is_some() && screen.admin_api().is_none();
     html! {
-        <section class="panel stage" aria-label="Demo" data-step={step.as_str()} data-busy={(scene.is_busy || is_pending).to_string()} data-testid="stage">
+        <section class="panel shop" aria-label="Demo" data-step={step.as_str()} data-busy={(scene.is_busy || is_pending).to_string()} data-testid="stage">
             { picture(&scene) }
-            <div class="stage-guide" id={GUIDE_ID} tabindex="-1">
-                <ol class="stage-chapters">{ for CHAPTERS.iter().enumerate().map(chapter) }</ol>
-                <div class="stage-caption" role="status" data-testid="stage-caption">
+            <div class="shop-guide" id={GUIDE_ID} tabindex="-1">
+                <ol class="shop-chapters">{ for CHAPTERS.iter().enumerate().map(chapter) }</ol>
+                <div class="shop-caption" role="status" data-testid="stage-caption">
                     <h2>{ &scene.caption.title }</h2>
                     <p>{ text }</p>
-                    if let Request::Failed(error) = &*request { <p class="stage-error">{ format!("The action failed: {error}") }</p> }
+                    if let Request::Failed(error) = &*request { <p class="shop-error">{ format!("The action failed: {error}") }</p> }
                     if is_read_only { <p class="muted">{ "The buttons need the admin role." }</p> }
                 </div>
-                <div class="stage-next">{ button(offer, ButtonKind::Primary) }</div>
+                <div class="shop-next">{ button(offer, ButtonKind::Primary) }</div>
                 { comparison(&scene) }
             </div>
-            <div class="stage-foot">
+            <div class="shop-foot">
                 <div class="buttons">{ for others.into_iter().map(|other| button(other, ButtonKind::Quiet)) }</div>
                 <a class="live-more" href={screen.link.to(Tab::Gossip).href()} data-testid="stage-to-gossip">{ "See how gossip spreads a write" }</a>
                 if let Some(text) = demo.and_then(|demo| command(demo, offer.operation)) { <ShellCommand {text} testid="demo-command" /> }
@@ -165,7 +165,7 @@ impl Player {
     }
 }
 
-/// Moves the focus to the stage if the end of the outage has removed the focused element. The incident below the stage has a
+/// Moves the focus to the shop if the end of the outage has removed the focused element. The incident below the shop has a
 /// button for the undo too.
 #[hook]
 fn use_focus_recovery(step: Step) {

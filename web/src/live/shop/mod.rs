@@ -1,4 +1,4 @@
-//! The stage of the shop demo: a picture of its five machines, and one button that leads a visitor through it.
+//! The shop demo: a picture of its five machines, and one button that leads a visitor through it.
 //!
 //! `playback` turns the samples of the machines into a scene, and `tour` has the steps and their texts. Neither depends on a
 //! browser. `component` polls the node, and renders the scene with `picture` and `comparison`.
@@ -11,4 +11,4 @@ mod component;
 #[cfg(test)]
 mod tests;
 
-pub(super) use component::{Stage, is_shop};
+pub(super) use component::{Shop, is_shop};
