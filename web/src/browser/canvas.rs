@@ -126,7 +126,7 @@ impl Canvas {
     ) {
         self.context.set_global_alpha(1.0);
         self.context.set_fill_style_str(color);
-        self.context.set_font(&[font, " system-ui, sans-serif"].concat());
+        self.context.set_font(&[font, " Inter, system-ui, sans-serif"].concat());
         self.context.set_text_baseline("middle");
         self.context.set_text_align(align);
         for (x, y, text) in words {

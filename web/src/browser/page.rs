@@ -251,6 +251,11 @@ fn key_name(key: &str, code: &str, has_shift: bool) -> String {
     if has_shift { letter.to_uppercase() } else { letter.to_lowercase() }
 }
 
+/// Returns `true` if the page is in a background tab or a minimised window.
+pub fn is_hidden() -> bool {
+    window().document().is_some_and(|document| document.hidden())
+}
+
 fn select(css: &str) -> Option<Element> {
     window().document()?.query_selector(css).ok()?
 }

@@ -64,28 +64,37 @@ fn paint(canvas: &mut Canvas, layers: &[Layer], palette: &Palette) {
     canvas.clear();
     for layer in layers.iter().filter(|layer| !layer.shapes.is_empty()) {
         let color = color(palette, layer.color);
-        if let Shapes::Labels(anchor, labels) = &layer.shapes {
-            let align = match anchor {
-                Anchor::Start => "left",
-                Anchor::Middle => "center",
-                Anchor::End => "right",
-            };
-            let words = labels.iter().map(|Label { at, text }| (at.x, at.y, text.as_str()));
-            canvas.words(words, "11px", align, color);
-            continue;
+        match &layer.shapes {
+            Shapes::Labels(anchor, labels) => write(canvas, labels, "11px", *anchor, color),
+            Shapes::SizedLabels(height, anchor, labels) => {
+                write(canvas, labels, &format!("{}px", height.round() as u32), *anchor, color);
+            }
+            Shapes::Text(height, label) => {
+                let font = format!("600 {}px", height.round() as u32);
+                write(canvas, std::slice::from_ref(label), &font, Anchor::Middle, color);
+            }
+            _ => outline_or_fill(canvas, layer, color),
         }
-        if let Shapes::Text(height, Label { at, text }) = &layer.shapes {
-            let font = format!("600 {}px", height.round() as u32);
-            canvas.words([(at.x, at.y, text.as_str())].into_iter(), &font, "center", color);
-            continue;
-        }
-        canvas.begin_path();
-        trace(canvas, &layer.shapes);
-        match layer.ink {
-            Ink::Fill => canvas.fill(color, layer.alpha),
-            Ink::Stroke(width) => canvas.stroke(color, layer.alpha, width, 0.0),
-            Ink::Dashed(width) => canvas.stroke(color, layer.alpha, width, width * 2.5),
-        }
+    }
+}
+
+fn write(canvas: &Canvas, labels: &[Label], font: &str, anchor: Anchor, color: &str) {
+    let align = match anchor {
+        Anchor::Start => "left",
+        Anchor::Middle => "center",
+        Anchor::End => "right",
+    };
+    let words = labels.iter().map(|Label { at, text }| (at.x, at.y, text.as_str()));
+    canvas.words(words, font, align, color);
+}
+
+fn outline_or_fill(canvas: &mut Canvas, layer: &Layer, color: &str) {
+    canvas.begin_path();
+    trace(canvas, &layer.shapes);
+    match layer.ink {
+        Ink::Fill => canvas.fill(color, layer.alpha),
+        Ink::Stroke(width) => canvas.stroke(color, layer.alpha, width, 0.0),
+        Ink::Dashed(width) => canvas.stroke(color, layer.alpha, width, width * 2.5),
     }
 }
 
@@ -133,7 +142,7 @@ fn trace(canvas: &Canvas, shapes: &Shapes) {
                 canvas.rect(from.x, from.y, to.x - from.x, to.y - from.y);
             }
         }
-        Shapes::Labels(..) | Shapes::Text(..) => {}
+        Shapes::Labels(..) | Shapes::SizedLabels(..) | Shapes::Text(..) => {}
     }
 }
 
@@ -148,6 +157,7 @@ fn color(palette: &Palette, color: Color) -> &'static str {
         Color::Left => palette.left,
         Color::Healthy => palette.healthy,
         Color::Fresh => palette.has_write,
+        Color::Rival => palette.rival,
         Color::FreshSoft => palette.fresh_soft,
         Color::ControlMessage => palette.control_message,
         Color::Focus => palette.focus,

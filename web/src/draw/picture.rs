@@ -1,4 +1,4 @@
-//! The shapes from which the cards and Live's Gossip tab compose their pictures.
+//! The shapes from which the cards compose their pictures.
 
 use crate::browser::canvas::Size;
 use crate::draw::layout::{Point, Segment};
@@ -250,7 +250,7 @@ impl Picture {
     }
 }
 
-pub fn describe_opinion(subject: &str, status: Status) -> String {
+fn describe_opinion(subject: &str, status: Status) -> String {
     let verb = if status == Status::Left { "has" } else { "is" };
     format!("{subject} {verb} {}", status.as_str())
 }

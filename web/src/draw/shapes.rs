@@ -19,6 +19,8 @@ pub enum Color {
     Healthy,
     /// The colour for nodes and messages that have the latest write.
     Fresh,
+    /// The colour for a write that competes with the latest one.
+    Rival,
     /// The fill colour under the curve that shows how many nodes have a write.
     FreshSoft,
     /// The colour for messages that carry no writes.
@@ -68,6 +70,8 @@ pub enum Shapes {
     Boxes(Vec<(Point, Point)>),
     /// Labels with a common alignment.
     Labels(Anchor, Vec<Label>),
+    /// Labels with a common alignment, and with this height in pixels.
+    SizedLabels(f32, Anchor, Vec<Label>),
     /// A centred, bold label with this height in pixels.
     Text(f32, Label),
 }
@@ -105,7 +109,7 @@ impl Shapes {
             Self::Lines(lines) => lines.is_empty(),
             Self::Path(points) | Self::Area(points) => points.is_empty(),
             Self::Boxes(boxes) => boxes.is_empty(),
-            Self::Labels(_, labels) => labels.is_empty(),
+            Self::Labels(_, labels) | Self::SizedLabels(_, _, labels) => labels.is_empty(),
             Self::Text(_, label) => label.text.is_empty(),
         }
     }

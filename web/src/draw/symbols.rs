@@ -91,6 +91,7 @@ fn path(layer: &Layer) -> Html {
     let color = match layer.color {
         Color::Healthy => "var(--healthy)",
         Color::Fresh => "var(--write)",
+        Color::Rival => "var(--rival)",
         Color::Token => "var(--token)",
         Color::Ground => "var(--surface)",
         Color::ControlMessage => "var(--talk)",
@@ -144,7 +145,11 @@ fn outline(shapes: &Shapes) -> String {
                 add(format_args!("M{} {}H{}V{}H{}z", from.x, from.y, to.x, to.y, from.x));
             }
         }
-        Shapes::Path(_) | Shapes::Area(_) | Shapes::Labels(..) | Shapes::Text(..) => {}
+        Shapes::Path(_)
+        | Shapes::Area(_)
+        | Shapes::Labels(..)
+        | Shapes::SizedLabels(..)
+        | Shapes::Text(..) => {}
     }
     path
 }

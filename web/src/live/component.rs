@@ -9,7 +9,6 @@ use super::model::gossip_tab::gossip_focus;
 use super::model::link::{Link, Tab};
 use super::model::nodes_tab::lab_copy;
 use super::model::nodes_tab::members;
-use super::model::overview_tab::fleet;
 use super::model::overview_tab::summary::partition_warning;
 use super::model::shortcuts;
 use super::model::sources::queries::Demand;
@@ -364,14 +363,13 @@ impl Live {
         if !self.is_active {
             return false;
         }
-        let demand = demand(&self.link, &self.session.model.borrow());
-        let was_measuring = self.is_measuring();
-        self.session.poll(demand);
-        if self.is_measuring() != was_measuring {
-            // The replay of a route starts when its measurement ends.
-            return true;
+        let mut demand = demand(&self.link, &self.session.model.borrow());
+        if page::is_hidden() {
+            // Samples make the members trace their messages.
+            demand.gossip = None;
         }
-        let shows_samples = demand.gossip.is_some();
+        self.session.poll(demand);
+        let shows_samples = demand.gossip.is_some_and(|focus| focus.takes_samples);
         if self.is_partition_dismissed {
             // A later partition gets a new notice.
             let rows = members::rows(&self.session.model.borrow(), now_ms);
@@ -385,10 +383,6 @@ impl Live {
         let changed_ms = self.session.model.borrow().changed_ms.max(self.acted_ms);
         let is_busy = shows_samples || now_ms < changed_ms + BUSY_MS || !self.session.connection().is_live();
         now_ms >= self.rendered_ms + if self.is_dirty && is_busy { RENDER_MIN_MS } else { RENDER_MAX_MS }
-    }
-
-    fn is_measuring(&self) -> bool {
-        self.session.model.borrow().queries.gossip.is_measuring()
     }
 
     fn has_pending_write(&self) -> bool {
@@ -471,17 +465,12 @@ impl Live {
 /// Returns the data that the tab in `link` needs from the members.
 fn demand<'a>(link: &'a Link, view: &View) -> Demand<'a> {
     let key = link.key.as_deref();
+    let gossip = gossip_focus::focus(link, view);
     match link.tab {
-        Tab::Overview => {
-            Demand { reports: true, propagation: !fleet::needs_tiles(view), ..Demand::default() }
-        }
+        Tab::Overview => Demand { reports: true, gossip, ..Demand::default() },
+        // The hint for a single node needs that node's report.
         Tab::Gossip if link.view.is_none() => {
-            // The hint for a single node needs that node's report.
-            Demand {
-                reports: view.members.len() == 1,
-                gossip: Some(gossip_focus::focus(link, view)),
-                ..Demand::default()
-            }
+            Demand { reports: view.members.len() == 1, gossip, ..Demand::default() }
         }
         Tab::Gossip => {
             Demand { reports: true, propagation: link.view != Some(ViewKind::Matrix), key, gossip: None }

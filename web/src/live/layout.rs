@@ -2,7 +2,7 @@
 
 use super::component::{ActionError, CONTENT_ID, FailoverNotice, Live};
 use super::dial::token::Claims;
-use super::gossip::gossip_tab;
+use super::gossip::GossipTab;
 use super::model::labels::Severity;
 use super::model::link::Tab;
 use super::model::nodes_tab::members;
@@ -129,7 +129,7 @@ impl Live {
             Tab::Events => html! { <EventsTab screen={props()} /> },
             Tab::Gossip => match self.link.view {
                 Some(view) => topology::topology(screen, view),
-                None => gossip_tab(screen),
+                None => html! { <GossipTab screen={props()} /> },
             },
         }
     }

@@ -12,7 +12,7 @@ use rumormill_api::demo::gossip::{
 };
 use rumormill_api::sample::WriteId;
 use rumormill_core::store::{Fact, Key};
-use rumormill_core::{Instant, Status, Strategy, Tuning};
+use rumormill_core::{Instant, State, Status, Strategy, Tuning};
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
@@ -69,7 +69,8 @@ impl Director {
             }
             experiment => {
                 let far_side_start = larger_side(machines.names().len());
-                let nodes = Participants { chosen, running: &running, far_side_start };
+                let is_named = arguments.node.is_some();
+                let nodes = Participants { chosen, is_named, running: &running, far_side_start };
                 let strategy = arguments.strategy.unwrap_or(Strategy::Random);
                 self.start(machines, experiment, strategy, &nodes).await?;
             }
@@ -187,7 +188,10 @@ impl Director {
     async fn has_ended(&self, machines: &impl Machines, wait: Wait) -> bool {
         match wait {
             Wait::Pause { ms } => self.waited_ms >= ms,
-            Wait::Agreement { key } => have_same_value(machines, key).await,
+            Wait::Agreement { key } => {
+                agree_on(machines, move |agent| Some(read_entry(agent, key)?.version)).await
+            }
+            Wait::SameWrites => agree_on(machines, |agent| agent.engine().state().version().hash).await,
             Wait::Down { node } => is_marked_as_down(machines, node).await,
         }
     }
@@ -314,14 +318,19 @@ async fn set_split(machines: &mut impl Machines, is_split: bool) {
     }
 }
 
-async fn have_same_value(machines: &impl Machines, key: &'static str) -> bool {
-    let mut version_by_side = BTreeMap::new();
+/// Returns `true` if `read` gives the same result on all running nodes of each side.
+async fn agree_on<T: PartialEq + Send + 'static>(
+    machines: &impl Machines,
+    read: impl Fn(&Agent) -> T + Copy + Send + 'static,
+) -> bool {
+    let mut result_by_side = BTreeMap::new();
     for index in 0..machines.names().len() {
-        let read = move |agent: &mut Agent, _| Some(read_entry(agent, key)?.version);
-        let Ok(version) = call(machines, index, read).await else { continue };
-        if *version_by_side.entry(is_cut_off(machines, index)).or_insert_with(|| version.clone()) != version {
+        let Ok(result) = call(machines, index, move |agent, _| read(agent)).await else { continue };
+        let side = is_cut_off(machines, index);
+        if result_by_side.get(&side).is_some_and(|previous| *previous != result) {
             return false;
         }
+        result_by_side.insert(side, result);
     }
     true
 }

@@ -18,12 +18,14 @@ const RARE_ROUNDS: Duration = Duration::from_secs(30);
 /// Time in which the nodes adapt to new settings or to a split, in milliseconds.
 const SETTLING_MS: u64 = 300;
 
-/// Time between two writes of an experiment, in milliseconds. It shows their order.
-const WRITE_SPACING_MS: u64 = 100;
-const COMPETITOR_DELAY_MS: u64 = 1_000;
+/// Time in which the last frequent round ends, in milliseconds.
+const LAST_ROUND_MS: u64 = 1_100;
+
+/// Time between the competing writes, in milliseconds. It shows their order.
+const COMPETITOR_DELAY_MS: u64 = 1_200;
 
 /// Time for which an intermediate state stays on the screen, in milliseconds.
-const HOLD_MS: u64 = 3_000;
+const HOLD_MS: u64 = 3_500;
 
 #[derive(Debug, Clone)]
 pub(super) enum Step {
@@ -57,6 +59,8 @@ pub(super) enum Wait {
     Agreement {
         key: &'static str,
     },
+    /// The running nodes on each side of the split have the same writes. Different increments can give equal sums.
+    SameWrites,
     /// Every running node has marked this node as down.
     Down {
         node: usize,
@@ -67,15 +71,22 @@ pub(super) enum Wait {
 pub(super) enum Settings {
     /// This strategy, with the default token bucket.
     Strategy(Strategy),
-    SmallBucket,
+    /// The tree without rounds, so that only writes cost tokens.
+    QuietTree(LimiterConfig),
+    /// Random gossip, in which a suspicion ends after a few seconds.
+    ShortSuspicion,
 }
 
 impl Settings {
     pub(super) fn apply_to(self, tuning: Tuning) -> Tuning {
         match self {
             Self::Strategy(strategy) => Tuning { strategy, limiter: LimiterConfig::default(), ..tuning },
-            Self::SmallBucket => {
-                Tuning { strategy: Strategy::Tree, limiter: SMALL_BUCKET, interval_us: RARE_ROUNDS, ..tuning }
+            Self::QuietTree(limiter) => {
+                Tuning { strategy: Strategy::Tree, limiter, interval_us: RARE_ROUNDS, ..tuning }
+            }
+            Self::ShortSuspicion => {
+                let random = Self::Strategy(Strategy::Random).apply_to(tuning);
+                Tuning { suspicion_mult: 3, suspicion_max_mult: 1, ..random }
             }
         }
     }
@@ -86,6 +97,8 @@ impl Settings {
 pub(super) struct Participants<'a> {
     /// The node that writes or crashes.
     pub(super) chosen: usize,
+    /// Whether the action has named that node.
+    pub(super) is_named: bool,
     pub(super) running: &'a [usize],
     /// The index of the first node on the smaller side of a split.
     pub(super) far_side_start: usize,
@@ -115,14 +128,15 @@ pub(super) fn steps(
         Action::Burst => steps = burst(chosen),
         Action::Count => {
             steps.extend([Step::Configure(Settings::Strategy(Strategy::Random)), Step::Begin]);
-            for &node in nodes.running {
+            let writers = if nodes.is_named { &[chosen] } else { nodes.running };
+            for &node in writers {
                 steps.push(Step::Write { node, key: COUNTER_KEY, change: ValidatedChange::Increment(1) });
             }
-            steps.push(agreement(COUNTER_KEY));
+            steps.push(Step::Wait(Wait::SameWrites));
         }
         Action::Compete => steps = compete(nodes)?,
         Action::CrashOne => steps.extend([
-            Step::Configure(Settings::Strategy(Strategy::Random)),
+            Step::Configure(Settings::ShortSuspicion),
             Step::Begin,
             Step::Crash { node: chosen },
             Step::Wait(Wait::Down { node: chosen }),
@@ -147,14 +161,13 @@ fn burst(node: usize) -> Vec<Step> {
         Step::Configure(Settings::Strategy(Strategy::Hybrid)),
         set(node, BURST_KEY, 0.into()),
         agreement(BURST_KEY),
-        Step::Configure(Settings::SmallBucket),
+        Step::Configure(Settings::QuietTree(LimiterConfig::default())),
+        pause(LAST_ROUND_MS),
+        Step::Configure(Settings::QuietTree(SMALL_BUCKET)),
         Step::Begin,
-        // The full buckets are shown first.
-        pause(COMPETITOR_DELAY_MS),
+        pause(SETTLING_MS),
     ];
-    for value in 1..=BURST_WRITES {
-        steps.extend([set(node, BURST_KEY, value.into()), pause(WRITE_SPACING_MS)]);
-    }
+    steps.extend((1..=BURST_WRITES).map(|value| set(node, BURST_KEY, value.into())));
     steps.extend([agreement(BURST_KEY), pause(HOLD_MS)]);
     steps
 }

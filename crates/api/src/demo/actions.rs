@@ -17,7 +17,7 @@ pub enum Action {
     Race,
     /// One node writes faster than a small token bucket allows.
     Burst,
-    /// Every running node increments the counter.
+    /// The named node, or else every running node, increments the counter.
     Count,
     /// Two nodes write different values to one key while the network is split.
     Compete,

@@ -32,18 +32,22 @@ pub(super) fn ClusterControls(ScreenProps { screen }: &ScreenProps) -> Html {
         Msg::Open(Link { key: (!key.is_empty()).then_some(key), ..link.clone() })
     });
     html! {
-        <div class="gossip-controls">
-            <label for="gossip-key">{ "Key" }</label>
-            <input class="input" id="gossip-key" placeholder="The latest one written" value={(*typed).clone()} {oninput} {onchange}
-                autocomplete="off" spellcheck="false" data-testid="gossip-key" />
-            if screen.can_write {
-                <Button label="Write…" kind={ButtonKind::Primary} testid="gossip-write" onclick={set_writing(true)} />
-            }
-            if screen.admin_api().is_some() {
-                <Button label="Change settings…" testid="gossip-configure" onclick={screen.send(|| Msg::Modal(Some(Modal::Configure)))} />
-            }
+        <>
+            <div class="field">
+                <label class="field-label" for="gossip-key">{ "Key" }</label>
+                <input class="input" id="gossip-key" placeholder="The latest one written" value={(*typed).clone()} {oninput} {onchange}
+                    autocomplete="off" spellcheck="false" data-testid="gossip-key" />
+            </div>
+            <div class="buttons">
+                if screen.can_write {
+                    <Button label="Write…" kind={ButtonKind::Primary} testid="gossip-write" onclick={set_writing(true)} />
+                }
+                if screen.admin_api().is_some() {
+                    <Button label="Change settings…" testid="gossip-configure" onclick={screen.send(|| Msg::Modal(Some(Modal::Configure)))} />
+                }
+            </div>
             if *is_writing { <WriteDialog screen={Rc::clone(screen)} onclose={set_writing(false)} /> }
-        </div>
+        </>
     }
 }
 

@@ -1,12 +1,14 @@
-//! The Gossip tab, which draws the pictures of the cards from the responses of real nodes. It sends no write and changes no
-//! setting until the user acts.
+//! The Gossip tab, which puts real nodes on the stage. Outside a demo, it sends no write and changes no setting until the user
+//! confirms that.
 
-mod drawing;
-mod route_picture;
-mod routes;
-mod tiles;
+mod director;
+mod node_menu;
+mod race_view;
 mod demo_controls;
+mod process_controls;
 mod cluster_controls;
+mod overview_stage;
 mod tab;
 
-pub(super) use tab::gossip_tab;
+pub(super) use overview_stage::OverviewStage;
+pub(super) use tab::GossipTab;

@@ -1,71 +1,160 @@
 //! The layout of the tab, its texts and its errors.
 
 use super::cluster_controls::ClusterControls;
-use super::demo_controls::DemoControls;
-use super::routes::routes;
-use super::tiles::tiles;
-use crate::draw::nodes::{State, WriteState};
-use crate::draw::shapes::{Color, Ink};
-use crate::draw::symbols::{Symbol, legend};
-use crate::live::model::gossip_tab::gossip_focus::{focus, topic};
+use super::demo_controls::{fault_controls, topic_controls};
+use super::director::{can_direct, request};
+use super::node_menu::node_menu;
+use super::process_controls::process_controls;
+use super::race_view::race_view;
+use crate::draw::stage::Stage;
+use crate::draw::views::ViewKind;
+use crate::live::model::gossip_tab::gossip_focus::topic;
+use crate::live::model::gossip_tab::race::Race;
+use crate::live::model::gossip_tab::scenes::{Subject, gossip_scene};
 use crate::live::model::sources::requests::Outcome;
 use crate::live::model::state::View;
-use crate::live::panel::cells::key_link;
 use crate::live::panel::join_hint::join_hint;
-use crate::live::screen::Screen;
-use crate::live::tabs::topology::view_selector;
-use rumormill_api::demo::gossip::Topic;
+use crate::live::screen::{Screen, ScreenProps};
+use crate::live::session::clock_ms;
+use crate::ui::{Button, ButtonKind};
+use rumormill_api::demo::gossip::{ActionArguments, Topic};
+use rumormill_api::demo::{Action, DemoKind};
+use rumormill_core::{Status, Strategy};
 use std::rc::Rc;
 use yew::prelude::*;
 
-pub(in crate::live) fn gossip_tab(screen: &Rc<Screen>) -> Html {
+#[component]
+pub(in crate::live) fn GossipTab(ScreenProps { screen }: &ScreenProps) -> Html {
     let view = screen.view();
     let shown = topic(&screen.link, &view);
-    let shows_routes = focus(&screen.link, &view).shows_routes;
-    let topic_link = |topic: Topic| {
+    let strategy = use_state_eq(|| initial_strategy(&view));
+    let closed_race = use_state_eq(|| None);
+    use_first_write(screen, shown, *strategy);
+    let race = view.queries.gossip.experiment().filter(|experiment| {
+        shown == Some(Topic::Spread)
+            && experiment.action == Action::Race
+            && *closed_race != Some(experiment.number)
+    });
+    let picture = match race {
+        Some(experiment) => {
+            let number = experiment.number;
+            race_view(
+                &Race::new(&view.queries.gossip),
+                Callback::from(move |()| closed_race.set(Some(number))),
+            )
+        }
+        None => stage(screen, shown, *strategy),
+    };
+    let set_strategy = strategy.setter();
+    let on_strategy = Callback::from(move |selected| set_strategy.set(selected));
+    let is_in_one_process = matches!(view.demo_kind(), Some(DemoKind::Shop | DemoKind::InProcess));
+    let item = |topic: Topic| {
+        if shown != Some(topic) {
+            return closed_topic(screen, topic);
+        }
+        let controls = if is_in_one_process {
+            topic_controls(screen, topic, *strategy, on_strategy.clone())
+        } else {
+            process_controls(screen, topic)
+        };
         html! {
-            <a href={screen.link.to_topic(topic).href()} aria-current={(shown == Some(topic)).then_some("page")}
-                data-testid={format!("gossip-topic-{}", topic.as_str())}>{ title(topic) }</a>
+            <li class="gossip-open" aria-current="true" data-testid={format!("gossip-topic-{}", topic.as_str())}>
+                <h2>{ title(topic) }</h2>
+                <p data-testid="gossip-explanation">{ explanation(topic, is_in_one_process) }</p>
+                { controls }
+                if screen.api.is_some() && screen.admin_api().is_none() {
+                    <p>{ "Experiments and faults need the admin role." }</p>
+                }
+            </li>
         }
     };
     html! {
-        <section class="panel gossip" aria-label="Gossip" data-testid="gossip">
-            <header class="panel-head">
-                if view.demo_kind().is_some() {
-                    <h2 class="sr-only">{ "Gossip" }</h2>
-                    <nav class="gossip-topics" aria-label="Topics">{ for Topic::ALL.map(topic_link) }</nav>
-                } else {
-                    <h2 class="panel-title">{ "How writes spread" }</h2>
+        <section class="gossip" aria-label="Gossip" data-testid="gossip">
+            { picture }
+            <div class="gossip-side">
+                if shown.is_none() {
+                    <div class="gossip-open">
+                        <h2>{ "How writes spread" }</h2>
+                        <p>{ "Each dot is a message that a node has sent. The trail shows from which peer each node first received the latest write." }</p>
+                        <ClusterControls screen={Rc::clone(screen)} />
+                    </div>
                 }
-                { view_selector(screen, None) }
-            </header>
-            <div class="gossip-body">
-                if let Some((kind, topic)) = view.demo_kind().zip(shown) {
-                    <p class="muted" data-testid="gossip-explanation">{ explanation(topic) }</p>
-                    <DemoControls screen={Rc::clone(screen)} {kind} {topic} />
-                } else {
-                    <ClusterControls screen={Rc::clone(screen)} />
+                if view.demo_kind().is_some() {
+                    <ol class="gossip-topics" aria-label="Topics">{ for Topic::ALL.map(item) }</ol>
                 }
                 if let Some(text) = error(&view) { <p class="field-error" role="alert" data-testid="gossip-error">{ text }</p> }
+                if let Some(text) = limitation(&view) { <p class="muted" data-testid="gossip-limitation">{ text }</p> }
                 { join_hint(screen) }
-                if shows_routes { { routes(screen) } }
-                <div class="gossip-heading">
-                    if let Some(key) = &view.queries.gossip.key {
-                        <h3>{ "Each node’s own value of " }{ key_link(screen, key) }</h3>
-                    } else {
-                        <h3>{ "Nodes" }</h3>
-                    }
-                    { symbols(&view, shows_routes) }
+                <div class="gossip-foot">
+                    { fault_controls(screen) }
+                    <a class="live-more" href={screen.link.to_graph(ViewKind::Ring).href()} data-testid="live-to-topology">{ "More views" }</a>
                 </div>
-                { tiles(screen, shows_routes) }
             </div>
         </section>
     }
 }
 
+fn stage(screen: &Rc<Screen>, topic: Option<Topic>, strategy: Strategy) -> Html {
+    let shown = Rc::clone(screen);
+    let scene = Callback::from(move |moment| {
+        let subject = match (topic, &shown.link.key) {
+            (Some(topic), _) => Subject::Topic(topic),
+            (None, Some(key)) => Subject::Key(key),
+            (None, None) => Subject::LatestWrite,
+        };
+        gossip_scene(&shown.view(), &shown.rows, subject, moment)
+    });
+    let model = Rc::clone(&screen.model);
+    let replay = Callback::from(move |()| {
+        if let Some(route) = &mut model.borrow_mut().queries.gossip.latest {
+            route.restart_replay(clock_ms());
+        }
+    });
+    let view = screen.view();
+    let route = view.queries.gossip.latest.as_ref();
+    let can_replay =
+        topic.is_none_or(|topic| topic == Topic::Spread) && route.is_some_and(|route| route.stops.len() > 1);
+    html! {
+        <Stage {scene} menu={node_menu(screen, strategy)} canvas={screen.canvas.clone()} is_active={screen.is_active} is_dark={screen.is_dark}>
+            if can_replay { <Button label="Replay" kind={ButtonKind::Quiet} testid="stage-replay" onclick={replay} /> }
+        </Stage>
+    }
+}
+
+/// Returns the strategy with which the demo was started. In place of the default, random gossip shows the idea best.
+fn initial_strategy(view: &View) -> Strategy {
+    match view.status.as_ref().map(|status| status.tuning.strategy) {
+        Some(Strategy::Tree) => Strategy::Tree,
+        _ => Strategy::Random,
+    }
+}
+
+/// Plays one write in a demo that has not run an experiment yet, once all its nodes have joined.
+#[hook]
+fn use_first_write(screen: &Screen, topic: Option<Topic>, strategy: Strategy) {
+    let has_played = use_mut_ref(|| false);
+    let view = screen.view();
+    let state = &view.queries.gossip;
+    let is_unused = state.experiment().is_none() && state.latest.is_none();
+    let has_formed = view.members().all(|member| member.status != Status::Joining);
+    let is_due = topic == Some(Topic::Spread) && can_direct(screen) && is_unused && has_formed;
+    let write = request(screen, Action::Write, ActionArguments { node: None, strategy: Some(strategy) });
+    use_effect_with(is_due, move |is_due| {
+        if *is_due && !has_played.replace(true) {
+            write.emit(());
+        }
+    });
+}
+
+fn closed_topic(screen: &Screen, topic: Topic) -> Html {
+    html! {
+        <li><a href={screen.link.to_topic(topic).href()} data-testid={format!("gossip-topic-{}", topic.as_str())}>{ title(topic) }</a></li>
+    }
+}
+
 fn title(topic: Topic) -> &'static str {
     match topic {
-        Topic::Spread => "Strategies",
+        Topic::Spread => "Spread a write",
         Topic::Bucket => "Token bucket",
         Topic::Counter => "Counter",
         Topic::Config => "Configuration",
@@ -73,43 +162,39 @@ fn title(topic: Topic) -> &'static str {
     }
 }
 
-fn explanation(topic: Topic) -> &'static str {
+fn explanation(topic: Topic, is_in_one_process: bool) -> &'static str {
     match topic {
+        Topic::Spread if is_in_one_process => {
+            "There is no leader. Click any node to write there, and watch how the others find out."
+        }
         Topic::Spread => "Select a strategy and write. Then select another one, and write again.",
         Topic::Bucket => {
-            "Each message costs a token. Give the writer a small bucket: its sends wait, but the last value reaches every node."
+            "Each message costs a token. A node without tokens waits, and then sends all its writes in one message."
         }
         Topic::Counter => {
-            "All nodes count without coordination. With random gossip or a split, their sums differ before they add up."
+            "All nodes count without coordination. Their sums differ at first, and then add up."
         }
-        Topic::Config => {
-            "Two nodes set the same key, and the later write wins. With random gossip or a split, both values are visible first."
+        Topic::Config if is_in_one_process => {
+            "Two nodes set the same key while the network is split. When it heals, the later write wins everywhere."
         }
+        Topic::Config => "Any node can set the key, and the latest write wins everywhere.",
         Topic::Health => {
             "Each node forms its own view of a failed peer: it suspects the peer, and then marks it as down."
         }
     }
 }
 
-fn symbols(view: &View, shows_routes: bool) -> Html {
-    let state = &view.queries.gossip;
-    let has_key = state.key.is_some();
-    let mut stops = state.latest.iter().chain(&state.previous).flat_map(|measurement| measurement.stops());
-    legend(
-        "live-legend",
-        &[
-            (has_key, Symbol::Node(State::Alive, WriteState::Has), "has the latest write"),
-            (has_key, Symbol::Node(State::Alive, WriteState::Lacks), "may lack it"),
-            (!has_key, Symbol::Circle(Color::Healthy, Ink::Fill), "running"),
-            (true, Symbol::Node(State::Alive, WriteState::Unknown), "unknown"),
-            (true, Symbol::Circle(Color::Token, Ink::Fill), "tokens"),
-            (
-                shows_routes && stops.any(|stop| stop.is_indirect),
-                Symbol::Arrow(Color::Fresh, Ink::Dashed(1.0)),
-                "through unknown nodes",
-            ),
-        ],
-    )
+/// Says what the connected node's version cannot show.
+fn limitation(view: &View) -> Option<&'static str> {
+    if !view.supports_samples() {
+        Some(
+            "Values and tokens need a connected node of version 0.6 or newer, and the messages of other nodes need 0.7.",
+        )
+    } else if !view.supports_activity() {
+        Some("The messages of other nodes need a connected node of version 0.7 or newer.")
+    } else {
+        None
+    }
 }
 
 /// Describes the failure of the latest write to the key, of the connected node's sample, or of the latest change of settings.
@@ -125,10 +210,10 @@ fn error(view: &View) -> Option<String> {
         }
         _ => {}
     }
+    if let Some(reason) = &state.key_error {
+        return Some(format!("Failed to read the key: {reason}"));
+    }
     if let Some(Err(reason)) = state.readings.get(view.node()?) {
-        if !view.supports_samples() {
-            return Some("Values and tokens need a connected node of version 0.6 or newer.".to_owned());
-        }
         return Some(format!("Failed to read the nodes: {reason}"));
     }
     view.queries.config_results.iter().find_map(|(member, result)| match result {

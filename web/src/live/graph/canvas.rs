@@ -6,10 +6,10 @@ use super::input::{self, MESH_MAX, PULSE_MS};
 use super::symbols::{self, Fill};
 use crate::browser::time::{Frames, now_ms};
 use crate::browser::{Listener, canvas::place_of, page};
+use crate::draw::keys::step;
 use crate::draw::layout::Edge;
 use crate::draw::nodes::WriteState;
 use crate::draw::{figure::Figure, layout::Point, painter::Painter, scene::Scene, views::ViewKind};
-use crate::live::model::link::Tab;
 use crate::live::model::nodes_tab::members::MemberRow;
 use crate::live::model::nodes_tab::zones;
 use crate::live::model::sources::flash::{Flash, TRAVEL_MS};
@@ -150,7 +150,7 @@ impl Component for Graph {
                     }) }
                 </canvas>
                 <p class="live-graph-selection" aria-hidden="true">{ selected.map(|at| describe(&screen.rows[at as usize])) }</p>
-                { symbols::legend(&screen.rows, &self.fills, &input::uplinks(&screen.rows), data, lines, shows_other_messages(screen)) }
+                { symbols::legend(&screen.rows, &self.fills, &input::uplinks(&screen.rows), data, lines) }
             </div>
         }
     }
@@ -176,20 +176,12 @@ impl Graph {
         if *kind == ViewKind::Zones {
             cluster.zones = zones::groups(&view, &screen.rows);
         }
-        // Overview has no space for round-trip times, and a few scattered names would only hide nodes.
-        let is_compact = *kind == ViewKind::Zones && screen.link.tab == Tab::Overview;
-        if is_compact {
-            cluster.zones.titles.iter_mut().for_each(|[_, below]| below.clear());
-        }
         self.connections.clone_from(&cluster.connections);
         if screen.rows.len() > MESH_MAX {
             cluster.connections.clear();
         }
         self.fills = screen.rows.iter().map(|row| fill(row, screen, *kind)).collect();
         self.figure.update(*kind, cluster, self.painter.size());
-        if is_compact && self.figure.node_labels.len() < screen.rows.len() * 3 / 4 {
-            self.figure.node_labels.clear();
-        }
         self.is_changed = true;
     }
 
@@ -199,8 +191,7 @@ impl Graph {
         }
         let screen = &props.screen;
         let now_ms = now_ms();
-        let is_shown = |flash: &Flash| flash.is_payload || shows_other_messages(screen);
-        self.flashes.extend(screen.model.borrow_mut().flashes.drain(..).filter(is_shown));
+        self.flashes.extend(screen.model.borrow_mut().flashes.drain(..));
         self.flashes.retain(|flash| {
             now_ms <= flash.departs_ms + TRAVEL_MS + if flash.is_payload { PULSE_MS } else { 0.0 }
         });
@@ -230,11 +221,6 @@ impl Graph {
     }
 }
 
-/// Returns `true` if the graph animates the connected node's probes. Overview stays open for hours, and must be still when idle.
-fn shows_other_messages(screen: &Screen) -> bool {
-    screen.link.tab == Tab::Gossip
-}
-
 fn fill(row: &MemberRow, screen: &Screen, kind: ViewKind) -> Fill {
     let view = screen.view();
     if kind != ViewKind::Propagation {
@@ -257,45 +243,4 @@ fn describe(row: &MemberRow) -> String {
     parts.extend((row.instances.total() > 0).then(|| row.instances.to_string()));
     parts.extend(row.warning.clone());
     parts.join(", ")
-}
-
-/// Returns the selection after a key press: `None` if the key has no effect, and `Some(None)` if it clears
-/// the selection. `stride` is the number of members per row.
-fn step(key: &str, selected: Option<u32>, count: u32, stride: u32) -> Option<Option<u32>> {
-    let last = count.checked_sub(1)?;
-    let to = match (key, selected) {
-        ("ArrowDown", Some(at)) if stride > 1 => (at + stride <= last).then_some(at + stride)?,
-        ("ArrowUp", Some(at)) if stride > 1 => at.checked_sub(stride)?,
-        ("ArrowRight" | "ArrowDown", Some(at)) if at < last => at + 1,
-        ("ArrowRight" | "ArrowDown", _) | ("Home", _) => 0,
-        ("ArrowLeft" | "ArrowUp", Some(at)) if at > 0 => at - 1,
-        ("ArrowLeft" | "ArrowUp", _) | ("End", _) => last,
-        ("Escape", Some(_)) => return Some(None),
-        _ => return None,
-    };
-    Some(Some(to))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn arrow_keys_move_the_selection_and_escape_clears_it() {
-        assert_eq!(step("ArrowRight", None, 3, 1), Some(Some(0)));
-        assert_eq!(step("ArrowRight", Some(2), 3, 1), Some(Some(0)));
-        assert_eq!(step("ArrowLeft", Some(0), 3, 1), Some(Some(2)));
-        assert_eq!(step("End", None, 3, 1), Some(Some(2)));
-        assert_eq!(step("Escape", Some(1), 3, 1), Some(None));
-        assert_eq!(step("Escape", None, 3, 1), None);
-        assert_eq!(step("a", Some(1), 3, 1), None);
-        assert_eq!(step("Home", None, 0, 1), None);
-        let in_rows = |key, at| step(key, Some(at), 7, 3);
-        assert_eq!([in_rows("ArrowDown", 1), in_rows("ArrowUp", 4)], [Some(Some(4)), Some(Some(1))]);
-        assert_eq!(
-            [in_rows("ArrowDown", 5), in_rows("ArrowUp", 2)],
-            [None, None],
-            "the selection does not move past the first or last row"
-        );
-    }
 }

@@ -122,7 +122,8 @@ fn only_alive_members_are_filled_and_problems_are_not_green() {
 fn write_travels_and_then_pulses_at_its_receiver() {
     let view = alive(&["b"]);
     let layout = figure(&view, ViewKind::Ring, Size::new(400.0, 300.0)).layout;
-    let flash = |from| [Flash { from: id(from), to: id("a"), is_payload: true, departs_ms: 100.0 }];
+    let flash =
+        |from| [Flash { from: id(from), to: id("a"), is_payload: true, departs_ms: 100.0, recorded_us: 0 }];
     let drawn = |from, is_still, now_ms| messages(&layout, &rows(&view, 0), &flash(from), is_still, now_ms);
     let times = [99.0, 100.0, 101.0 + TRAVEL_MS, 101.0 + TRAVEL_MS + PULSE_MS];
     assert_eq!(times.map(|now_ms| circles(&drawn("b", false, now_ms), Color::Fresh)), [0, 1, 1, 0]);

@@ -100,7 +100,6 @@ pub(super) fn legend(
     uplinks: &Uplinks,
     data: Option<[&'static str; 2]>,
     lines: Option<&'static str>,
-    shows_other_messages: bool,
 ) -> Html {
     let alive = |fill, label| (member_symbol(Health::Alive, fill), label);
     let mut entries: Vec<_> = match data {
@@ -139,8 +138,7 @@ pub(super) fn legend(
     entries.extend(outlines.map(|(_, symbol, label)| (symbol.html(), label)));
     let line = Shapes::Lines(vec![Segment::new(Point::new(1.0, 8.0), Point::new(15.0, 8.0))]);
     entries.extend(lines.map(|label| (to_svg(&[layer(Color::Left, 1.0, Ink::Stroke(1.0), line)]), label)));
-    let other = shows_other_messages.then_some((false, "other message of the connected node"));
-    for (is_payload, label) in [(true, "write")].into_iter().chain(other) {
+    for (is_payload, label) in [(true, "write"), (false, "other message of the connected node")] {
         let message = Message { from: CENTRE, to: CENTRE, progress: 1.0, is_payload, is_lost: false };
         entries.push((to_svg(&nodes::messages([message].into_iter(), 7.0, true)), label));
     }

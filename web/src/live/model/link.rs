@@ -39,7 +39,7 @@ pub struct Link {
     /// The connected node's address, not yet validated.
     pub node: Option<String>,
     pub tab: Tab,
-    /// The graph that the Gossip tab shows instead of routes and values.
+    /// The graph that the Gossip tab shows instead of the stage.
     pub view: Option<ViewKind>,
     /// The topic of the Gossip tab, if the cluster is a demo.
     pub topic: Topic,

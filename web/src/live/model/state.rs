@@ -22,6 +22,9 @@ const WRITE_COUNTS_MAX: usize = 1_200;
 /// Maximum number of messages queued for animation. More would obscure the graph.
 const FLASHES_MAX: usize = 600;
 
+/// Time after its departure at which no picture shows a message any more, in milliseconds.
+const FLASH_LIFETIME_MS: f64 = 2_000.0;
+
 /// Delay before the hops of a write are animated, in milliseconds. The graph starts to move at its next render.
 const HOP_DELAY_MS: u64 = 350;
 
@@ -88,8 +91,10 @@ impl View {
             }
             ServerMessage::Trace { records, dropped } => {
                 let mut messages = flashes(&records, now_ms);
-                messages.retain(|message| !self.is_drawn_as_hop(message));
-                self.animate(messages);
+                messages.retain(|message| {
+                    !self.is_drawn_as_hop(message) && !self.queries.gossip.is_traced(&message.from)
+                });
+                self.animate(messages, now_ms);
                 if !records.iter().all(is_routine) {
                     self.changed_ms = now_ms;
                 }
@@ -105,8 +110,10 @@ impl View {
                 self.remove_purged_members();
                 if let Some(propagation) = &mut self.queries.propagation {
                     let hops = propagation.take_hops(now_ms + HOP_DELAY_MS);
-                    self.animate(hops);
+                    self.animate(hops, now_ms);
                 }
+                let messages = self.queries.gossip.take_messages();
+                self.animate(messages, now_ms);
             }
             ServerMessage::Answer { id, reply } => {
                 match (&reply, self.requests.key_of(id)) {
@@ -171,6 +178,7 @@ impl View {
             demo: self.demo_kind(),
             events: &self.events,
             clock_us: self.node_clock_us(now_ms),
+            has_activity: self.supports_activity(),
         }
     }
 
@@ -238,6 +246,12 @@ impl View {
         let is_older =
             |status: &StatusView| ["0.4.", "0.5."].iter().any(|old| status.version.starts_with(old));
         self.supports_diagnosis() && !self.status.as_deref().is_some_and(is_older)
+    }
+
+    /// Returns `true` if the connected node's version adds the members' messages to their samples.
+    pub fn supports_activity(&self) -> bool {
+        self.supports_samples()
+            && !self.status.as_ref().is_some_and(|status| status.version.starts_with("0.6."))
     }
 
     /// Returns all members, sorted by name.
@@ -384,8 +398,9 @@ impl View {
         message.is_payload && is_queryable && self.has_facts()
     }
 
-    fn animate(&mut self, flashes: Vec<Flash>) {
+    fn animate(&mut self, flashes: Vec<Flash>, now_ms: u64) {
         self.flashes.extend(flashes);
+        self.flashes.retain(|flash| flash.departs_ms + FLASH_LIFETIME_MS > now_ms as f64);
         self.flashes.drain(..self.flashes.len().saturating_sub(FLASHES_MAX));
     }
 

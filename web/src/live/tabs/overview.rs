@@ -1,19 +1,19 @@
-//! The Overview tab: the open incidents by impact, the timeline, the headline figures, and the graph or the fleet.
+//! The Overview tab: the open incidents by impact, the stage, the timeline, the fleet and the services.
 
 use super::fleet::Fleet;
 use super::timeline::Timeline;
 use super::{deployments, incidents, leaves, rollouts};
-use crate::draw::views::ViewKind;
 use crate::format::{counted, group};
-use crate::live::graph::canvas::Graph;
-use crate::live::model::labels::Severity;
+use crate::live::gossip::OverviewStage;
+use crate::live::model::gossip_tab::gossip_focus::has_stage_in_overview;
+use crate::live::model::labels::{Severity, short};
 use crate::live::model::link::Tab;
 use crate::live::model::nodes_tab::members::{MemberRow, SyncStatus};
-use crate::live::model::nodes_tab::zones;
 use crate::live::model::overview_tab::fleet;
 use crate::live::model::services;
+use crate::live::model::sources::events::{Category, Row};
 use crate::live::msg::Msg;
-use crate::live::panel::cells::{self, more, node_link, note, service_link, tone};
+use crate::live::panel::cells::{self, key_link, more, node_link, note, service_link, tone};
 use crate::live::panel::join_hint::join_hint;
 use crate::live::screen::Screen;
 use crate::live::shop::is_shop;
@@ -21,58 +21,49 @@ use crate::ui::{Button, ButtonKind, Panel, Tone};
 use rumormill_api::causes::Group;
 use rumormill_api::incidents::DeploymentIncident;
 use rumormill_api::rollouts::RolloutState;
+use std::collections::BTreeSet;
 use std::rc::Rc;
 use yew::prelude::*;
 
 /// Maximum number of items in each list. The other tabs list all of them.
 const ITEMS_MAX: usize = 6;
 
+/// The number of recent changes in which the list of keys is found.
+const CHANGES_SEARCHED: usize = 50;
+
 /// Maximum number of open incidents, and of resolved ones.
 const OPEN_MAX: usize = 4;
 const RESOLVED_MAX: usize = 3;
 
-/// Maximum number of nodes that are drawn as a ring. More are drawn as a disc, which needs less space.
-const RING_MAX: usize = 40;
-
 pub(in crate::live) fn overview(screen: &Rc<Screen>) -> Html {
     let needs_tiles = fleet::needs_tiles(&screen.view());
-    let has_small_graph = !needs_tiles && (!screen.summary.problems.is_empty() || is_shop(screen));
+    let has_stage = has_stage_in_overview(&screen.view());
+    let has_picture = has_stage || is_shop(screen);
     html! {
         <div class="live-overview">
             <div class="live-overview-main">
-                { headline(screen) }
+                { headline(screen, has_picture) }
                 { rollouts::panel(screen, "Running rollouts", &|rollout| rollout.state == RolloutState::Running) }
+                if has_stage { <OverviewStage screen={Rc::clone(screen)} /> }
                 <Timeline screen={Rc::clone(screen)} />
-                if !needs_tiles {
-                    { deployments::panel(screen, ITEMS_MAX) }
-                    if has_small_graph { { service_list(screen) } } else { { graph(screen) } }
-                }
+                if !needs_tiles { { deployments::panel(screen, ITEMS_MAX) } }
                 { resolved(screen) }
             </div>
             <div class="live-overview-side">
-                { figures(screen) }
+                { figures(screen, has_stage) }
                 if needs_tiles { <Fleet screen={Rc::clone(screen)} /> }
-                if has_small_graph && !is_shop(screen) { { graph(screen) } }
                 { join_hint(screen) }
                 { sample_offer(screen) }
                 { leaves::services(screen, ITEMS_MAX) }
-                if !has_small_graph { { service_list(screen) } }
+                { service_list(screen) }
+                if has_stage { { latest_changes(screen) } }
             </div>
         </div>
     }
 }
 
-fn graph(screen: &Rc<Screen>) -> Html {
-    let has_discs = zones::are_several(&screen.view()) || screen.rows.len() > RING_MAX;
-    html! {
-        <section class="panel live-overview-graph" aria-label="Cluster graph">
-            <a class="live-more" href={screen.link.to_graph(ViewKind::Ring).href()} data-testid="live-to-topology">{ "More views" }</a>
-            <Graph screen={Rc::clone(screen)} view={if has_discs { ViewKind::Zones } else { ViewKind::Ring }} />
-        </section>
-    }
-}
-
-fn figures(screen: &Screen) -> Html {
+/// Renders the figures that the rest of the tab does not state.
+fn figures(screen: &Screen, has_stage: bool) -> Html {
     let summary = &screen.summary;
     let figure = |tab: Tab, name: &'static str, label: &'static str, value: String, tone: Tone| {
         html! {
@@ -93,14 +84,53 @@ fn figures(screen: &Screen) -> Html {
         if known == summary.nodes_up { "running nodes in sync" } else { "checked nodes in sync" };
     let sync_tone =
         if lags { Tone::Warn } else { good_if(summary.nodes_in_sync == summary.nodes_up, Tone::Still) };
+    let mut figures = Vec::new();
+    let shows_nodes = !has_stage && !summary.problems.is_empty();
+    if shows_nodes {
+        let nodes_tone = tone(summary.nodes_severity(), Tone::Good);
+        figures.push(figure(
+            Tab::Nodes,
+            "nodes",
+            "nodes up",
+            of(summary.nodes_up, summary.nodes),
+            nodes_tone,
+        ));
+        figures.push(figure(Tab::Nodes, "sync", sync_label, of(summary.nodes_in_sync, known), sync_tone));
+    }
+    if instances.total() > 0 {
+        let passing = of(instances.passing, instances.total());
+        let instances_tone = tone(summary.services_severity(), Tone::Good);
+        figures.push(figure(Tab::Services, "instances", "instances passing", passing, instances_tone));
+    }
+    if summary.failure_count() > 0 {
+        let label = if summary.failure_count() == 1 { "open incident" } else { "open incidents" };
+        figures.push(figure(
+            Tab::Events,
+            "incidents",
+            label,
+            open,
+            tone(summary.worst_severity(), Tone::Good),
+        ));
+    }
+    html! { if !figures.is_empty() { <div class="panel live-figures">{ for figures }</div> } }
+}
+
+/// Renders the keys that have changed last, each with its latest writer.
+fn latest_changes(screen: &Screen) -> Html {
+    let view = screen.view();
+    let mut rows = view.events.newest(CHANGES_SEARCHED, &|row| row.category == Category::Keys);
+    let mut keys = BTreeSet::new();
+    rows.retain(|row| keys.insert(row.subject.clone()));
+    let item = |row: &Rc<Row>| {
+        let writer = row.node.as_ref().map(|node| format!(" on {}", short(node)));
+        html! { <li>{ key_link(screen, &row.subject) }<span class="muted">{ cells::time(screen, row.at_us) }{ writer }</span></li> }
+    };
     html! {
-        <div class="panel live-figures">
-            { figure(Tab::Nodes, "nodes", "nodes up", of(summary.nodes_up, summary.nodes), tone(summary.nodes_severity(), Tone::Good)) }
-            { figure(Tab::Services, "instances", "instances passing", of(instances.passing, instances.total()),
-                tone(summary.services_severity(), good_if(instances.total() > 0, Tone::Still))) }
-            { figure(Tab::Nodes, "sync", sync_label, of(summary.nodes_in_sync, known), sync_tone) }
-            { figure(Tab::Events, "incidents", if open == "1" { "open incident" } else { "open incidents" }, open, tone(summary.worst_severity(), Tone::Good)) }
-        </div>
+        if !rows.is_empty() {
+            <Panel title="Latest changes" testid="live-overview-changes" actions={more("All events", &screen.link.to(Tab::Events))}>
+                <ul class="live-list live-pairs">{ for rows.iter().take(ITEMS_MAX).map(item) }</ul>
+            </Panel>
+        }
     }
 }
 
@@ -118,14 +148,17 @@ pub(super) fn sample_offer(screen: &Screen) -> Html {
     }
 }
 
-/// Renders the open incidents and the nodes' warnings, or states that there are none.
-fn headline(screen: &Rc<Screen>) -> Html {
+/// Renders the open incidents and the nodes' warnings, or states that there are none. A picture states that itself.
+fn headline(screen: &Rc<Screen>, has_picture: bool) -> Html {
     let summary = &screen.summary;
     let hidden = summary.open().count().saturating_sub(OPEN_MAX)
         + summary.failed_rollouts.saturating_sub(OPEN_MAX)
         + summary.failed_deployments.saturating_sub(OPEN_MAX);
     let warnings = screen.rows.iter().filter_map(|row| warning(screen, row)).take(ITEMS_MAX);
     let severity = summary.problems.first().map(|problem| problem.severity.as_str());
+    if has_picture && severity.is_none() && summary.open().next().is_none() {
+        return Html::default();
+    }
     html! {
         <section class="panel live-headline" data-severity={severity} aria-label="Open incidents" data-testid="live-open-incidents">
             if severity.is_some() {
@@ -167,7 +200,7 @@ fn last_incident(screen: &Screen) -> Html {
         {
             note("The Events tab lists a rollout that failed earlier.")
         }
-        None => note("No earlier incident is recorded."),
+        None => Html::default(),
     }
 }
 

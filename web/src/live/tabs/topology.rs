@@ -15,15 +15,15 @@ use crate::ui::{Button, Choice, Select};
 use std::rc::Rc;
 use yew::prelude::*;
 
-/// The views that the selector lists first, after the routes and values.
+/// The views that the selector lists first, after the stage.
 const COMMON: [ViewKind; 2] = [ViewKind::Ring, ViewKind::Propagation];
 
 /// Renders the selector for the views of the Gossip tab.
-pub(in crate::live) fn view_selector(screen: &Screen, shown: Option<ViewKind>) -> Html {
+fn view_selector(screen: &Screen, shown: ViewKind) -> Html {
     let has_tree = tree_of_strategy(&screen.view()).is_some();
     let others = ViewKind::all()
         .filter(|kind| kind.is_live() && !COMMON.contains(kind) && (has_tree || *kind != ViewKind::Tree));
-    let mut options = vec![Choice::new("", "Routes and values")];
+    let mut options = vec![Choice::new("", "Stage")];
     options.extend(COMMON.into_iter().chain(others).map(|kind| Choice::new(kind.as_str(), kind.title())));
     let link = screen.link.clone();
     let onchange = screen
@@ -32,7 +32,7 @@ pub(in crate::live) fn view_selector(screen: &Screen, shown: Option<ViewKind>) -
     html! {
         <>
             <label class="sr-only" for={VIEW_ID}>{ "View" }</label>
-            <Select testid={VIEW_ID} id={VIEW_ID} value={shown.map_or("", ViewKind::as_str)} {options} common_count={COMMON.len() + 1} {onchange} />
+            <Select testid={VIEW_ID} id={VIEW_ID} value={shown.as_str()} {options} common_count={COMMON.len() + 1} {onchange} />
         </>
     }
 }
@@ -45,7 +45,7 @@ pub(in crate::live) fn topology(screen: &Rc<Screen>, requested: ViewKind) -> Htm
         <section class="panel live-topology" aria-label="Topology" data-testid="live-topology">
             <header class="panel-head">
                 <p class="live-caption" data-testid="live-caption">{ caption(screen, kind) }</p>
-                { view_selector(screen, Some(kind)) }
+                { view_selector(screen, kind) }
                 <Button label="Open in the simulator" title="Simulate a copy of this cluster" testid="live-lab-copy" onclick={screen.send(|| Msg::OpenInLab)} />
             </header>
             if kind == ViewKind::Matrix { { matrix(screen) } } else { <Graph screen={Rc::clone(screen)} view={kind} /> }

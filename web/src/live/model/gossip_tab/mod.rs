@@ -1,6 +1,13 @@
-//! The content of the Gossip tab.
+//! The content of the stage, in the Gossip tab and in Overview.
+//!
+//! `cast` has what all scenes share. `route_scene`, `value_scene` and `health_scene` each add one subject to it.
 
 pub mod gossip_focus;
+mod cast;
+mod route_scene;
+mod value_scene;
+mod health_scene;
+pub mod race;
+pub mod scenes;
 #[cfg(test)]
 mod gossip_tests;
-pub mod sampled_nodes;

@@ -12,7 +12,7 @@ use rumormill_api::leaves::LeafView;
 use rumormill_core::ordered::Map;
 use rumormill_core::sort::sort_by;
 
-/// Maximum number of machines that Overview draws as a graph.
+/// Maximum number of machines that Overview shows without tiles.
 const GRAPH_MAX: usize = 12;
 
 /// Maximum number of failing instances that the causes of a tile name.
@@ -127,7 +127,7 @@ pub struct Finding {
     pub service: Option<String>,
 }
 
-/// Returns `true` if a graph of the machines would be unreadable, or would omit leaves.
+/// Returns `true` if the stage would say too little about the machines, or would omit leaves.
 pub fn needs_tiles(view: &View) -> bool {
     if view.queries.inventory.all_machines().any(|machine| machine.is_leaf) {
         return true;

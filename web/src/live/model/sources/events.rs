@@ -5,9 +5,10 @@
 
 use crate::live::model::labels::Severity;
 use rumormill_api::causes::untimed;
+pub use rumormill_api::sample::WriteId;
 use rumormill_core::sort::sort_by;
 use rumormill_core::store::{ChangeCause, Fact, FactRecord, RESERVED_PREFIX};
-use rumormill_core::{Event, Health, Kind, NodeId, Status, TraceEvent, TraceRecord, Writer};
+use rumormill_core::{Event, Health, Kind, NodeId, Status, TraceEvent, TraceRecord};
 use std::{collections::VecDeque, rc::Rc};
 
 /// Maximum number of rows per category.
@@ -48,13 +49,6 @@ pub struct Row {
     pub detail: String,
     /// The writer and the sequence number of the write that changed a key, if known.
     pub write: Option<WriteId>,
-}
-
-/// Identifies a write by its writer and its sequence number.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct WriteId {
-    pub writer: Writer,
-    pub sequence: u32,
 }
 
 impl Row {

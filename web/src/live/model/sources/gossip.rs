@@ -1,16 +1,29 @@
-//! The state of the Gossip tab: which members it queries, their samples, and the two latest writes. `queries` sends the requests.
+//! The data of the stage: which members it queries, their samples, and the writes that it follows. `queries` sends the requests.
 
-use crate::live::model::sources::events::{EventLog, Row};
+use crate::live::model::sources::events::{EventLog, WriteId};
+use crate::live::model::sources::flash::{Flash, LATENCY_MS, sampled_flashes};
+use crate::live::model::sources::key_history::KeyHistory;
 use crate::live::model::sources::propagation::Propagation;
+use crate::live::model::sources::reading::Reading;
 use crate::live::model::sources::write_route::Measurement;
 use rumormill_api::MemberView;
-use rumormill_api::demo::DemoKind;
-use rumormill_api::sample::Sample;
+use rumormill_api::demo::gossip::{DemoStatus, Experiment, SPREAD_KEY, StrategyWrite};
+use rumormill_api::demo::{Action, DemoKind};
+use rumormill_api::sample::{Sample, SampleRequest};
 use rumormill_core::ordered::Map;
 use rumormill_core::{NodeId, Status, Strategy};
 
 /// Maximum number of members that are queried in addition to the selected one.
 pub const QUERIED_MAX: usize = 24;
+
+/// The interval at which each member is queried, in milliseconds.
+const INTERVAL_MS: u64 = 400;
+
+/// That interval during a flood of messages, when the nodes need their time for the writes.
+const FLOOD_INTERVAL_MS: u64 = 2_000;
+
+/// Time for which a flood is assumed to continue after a sample has shown it, in milliseconds.
+const FLOOD_MS: u64 = 3_000;
 
 /// Time without an update after which the samples are outdated, in milliseconds. A hidden tab is not updated.
 const GAP_MAX_MS: u64 = 5_000;
@@ -19,16 +32,18 @@ const GAP_MAX_MS: u64 = 5_000;
 /// write does both at once.
 const SELECTION_US: u64 = 2_000_000;
 
-/// Time for which a member counts as throttled after it has deferred a send, in milliseconds.
-const THROTTLED_FOR_MS: u64 = 6_000;
+/// Time for which a complete route stays on the stage although there are newer writes, in milliseconds.
+const HOLD_MS: u64 = 1_500;
 
-/// The selection that the tab shows.
+/// The selection that the stage shows.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Focus<'a> {
-    /// Without a key, the routes follow the latest write to any key.
+    /// Without a key, the route follows the latest write to any key.
     pub key: Option<&'a str>,
     pub member: Option<&'a NodeId>,
     pub shows_routes: bool,
+    /// Whether to sample the members, which makes them trace their messages.
+    pub takes_samples: bool,
 }
 
 /// The connected node's view of the cluster.
@@ -40,33 +55,38 @@ pub struct Surroundings<'a> {
     pub events: &'a EventLog,
     /// The time on the connected node's clock, in microseconds.
     pub clock_us: u64,
+    /// Whether the connected node's version reports the messages of its members.
+    pub has_activity: bool,
 }
 
-/// A member's latest sample.
-#[derive(Debug, Clone, PartialEq)]
-pub struct Reading {
-    pub sample: Sample,
-    /// The time at which the number of deferred sends last grew, in milliseconds on the browser's clock.
-    deferred_ms: Option<u64>,
-}
-
-impl Reading {
-    pub fn is_throttled(&self, now_ms: u64) -> bool {
-        self.deferred_ms.is_some_and(|at_ms| now_ms < at_ms + THROTTLED_FOR_MS)
-    }
+/// Identifies one of the routes that are measured.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum RouteSlot {
+    Latest,
+    Race(usize),
 }
 
 #[derive(Debug, Clone, Default)]
 pub struct GossipState {
-    /// The members that are sampled.
+    /// The members that are queried.
     pub members: Vec<NodeId>,
     /// The key whose values are sampled.
     pub key: Option<String>,
-    /// The node of which each member's view is sampled: the first that is in doubt, or else the selected one.
+    /// The node of which each member's view is sampled: one that has failed, or else the selected one.
     pub subject: Option<NodeId>,
     pub readings: Map<NodeId, Result<Reading, String>>,
+    pub history: KeyHistory,
+    /// The connected node's refusal to read the key. The samples then continue without it.
+    pub key_error: Option<String>,
+    /// `None` unless the cluster is a demo in one process.
+    pub demo: Option<DemoStatus>,
     pub latest: Option<Measurement>,
-    pub previous: Option<Measurement>,
+    /// The routes of the demo's latest experiment, if that is a race.
+    pub race: Vec<Measurement>,
+    has_activity: bool,
+    flood_until_ms: u64,
+    /// The messages in the samples that have arrived since the last call of [`GossipState::take_messages`].
+    new_messages: Vec<Flash>,
     /// The key of the latest focus.
     selected_key: Option<String>,
     /// The time from which writes count as observed, in microseconds on the connected node's clock.
@@ -74,68 +94,141 @@ pub struct GossipState {
     updated_ms: Option<u64>,
 }
 
+/// The kinds of pending queries that no longer apply.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Outdated {
+    pub samples: bool,
+    pub routes: bool,
+}
+
 impl GossipState {
-    /// Follows the selection and the writes. Returns `true` if the pending queries no longer apply.
-    pub fn update(&mut self, cluster: &Surroundings<'_>, focus: Focus<'_>, now_ms: u64) -> bool {
+    /// Follows the selection and the writes.
+    pub fn update(&mut self, cluster: &Surroundings<'_>, focus: Focus<'_>, now_ms: u64) -> Outdated {
         let is_resumed = self.updated_ms.replace(now_ms).is_none_or(|at_ms| now_ms > at_ms + GAP_MAX_MS);
-        if is_resumed || self.selected_key.as_deref() != focus.key {
+        let has_new_focus = self.selected_key.as_deref() != focus.key;
+        if is_resumed || has_new_focus {
             self.selected_key = focus.key.map(str::to_owned);
             self.observed_since_us = cluster.clock_us.saturating_sub(SELECTION_US);
-        }
-        let has_new_write = focus.shows_routes && self.follow_writes(cluster, focus, now_ms);
-        let write =
-            if focus.shows_routes { self.latest.as_ref().map(|latest| &latest.propagation) } else { None };
-        self.members = queried_members(cluster, write.map(|write| &write.write.writer.node), focus.member);
-        self.readings.retain(|member, _| self.members.contains(member));
-
-        let key = focus.key.or(write.map(|write| write.key.as_str()));
-        let has_new_key = self.key.as_deref() != key;
-        if is_resumed || has_new_key {
-            self.key = key.map(str::to_owned);
+            self.history = KeyHistory::default();
             self.readings.clear();
         }
-        let doubted =
-            cluster.members.iter().find(|member| matches!(member.status, Status::Suspect | Status::Down));
-        let subject = doubted.map(|member| &member.id).or(focus.member);
-        let has_new_subject = self.subject.as_ref() != subject;
-        if has_new_subject {
-            self.subject = subject.cloned();
+        self.has_activity = cluster.has_activity;
+        let has_new_write = focus.shows_routes && self.follow_writes(cluster, focus, now_ms);
+        let has_new_race = focus.shows_routes && self.follow_race(now_ms);
+        let route = if focus.shows_routes { self.latest.as_ref() } else { None };
+        self.members = queried_members(cluster, route.map(Measurement::writer), focus.member);
+        self.readings.retain(|member, _| focus.takes_samples && self.members.contains(member));
+
+        let key = focus.key.or(route.map(|route| route.propagation.key.as_str()));
+        let has_new_key = self.key.as_deref() != key;
+        if has_new_key {
+            self.key = key.map(str::to_owned);
+            self.key_error = None;
+            self.history = KeyHistory::default();
             for reading in self.readings.values_mut().flatten() {
-                reading.sample.subject_status = None;
+                reading.sample.entry = None;
             }
         }
-        is_resumed || has_new_write || has_new_key || has_new_subject
+        let has_new_subject = self.select_subject(cluster, focus);
+        self.advance_routes(cluster, now_ms);
+        Outdated {
+            samples: is_resumed || has_new_focus || has_new_key || has_new_subject,
+            routes: has_new_write || has_new_race,
+        }
     }
 
-    /// Discards the samples, because the tab was closed or the connection has ended.
+    /// Discards the samples, because the stage is hidden or the connection has ended.
     pub fn interrupt(&mut self) {
         self.updated_ms = None;
         self.members.clear();
         self.readings.clear();
+        self.demo = None;
+    }
+
+    /// Returns the interval at which each member is queried, in milliseconds.
+    pub fn interval_ms(&self, now_ms: u64) -> u64 {
+        if self.is_flooded(now_ms) { FLOOD_INTERVAL_MS } else { INTERVAL_MS }
+    }
+
+    /// Returns `true` if members send more messages than their samples contain.
+    pub fn is_flooded(&self, now_ms: u64) -> bool {
+        now_ms < self.flood_until_ms
+    }
+
+    pub fn sample_request(&self, id: u64, member: NodeId) -> SampleRequest {
+        let cursor = self.reading(&member).and_then(|reading| reading.cursor);
+        SampleRequest {
+            id,
+            member,
+            key: if self.key_error.is_none() { self.key.clone() } else { None },
+            subject: self.subject.clone(),
+            after: self.has_activity.then(|| cursor.unwrap_or_default()),
+        }
     }
 
     pub fn on_sample(&mut self, member: NodeId, response: Result<Sample, String>, now_ms: u64) {
-        if let Ok(sample) = &response
-            && let Some(latest) = &mut self.latest
-            && latest.members.contains(&member)
-            && !latest.down.contains(&member)
+        let mut sample = match response {
+            Ok(sample) => sample,
+            Err(error) => {
+                // The connected node is queried first, and fails only if it refuses the request.
+                if self.members.first() == Some(&member) && self.key.is_some() {
+                    self.key_error.get_or_insert_with(|| error.clone());
+                }
+                self.history.forget(&member);
+                self.readings.insert(member, Err(error));
+                return;
+            }
+        };
+        if let Some(demo) = sample.demo.take() {
+            self.demo = Some(demo);
+        }
+        if let Some(latest) = &mut self.latest
+            && !latest.unreachable.contains(&member)
             && let Some(strategies) = &mut latest.strategies
         {
             strategies.or_insert_with(member.clone(), || sample.strategy);
         }
-        let reading = response.map(|sample| {
-            let deferred_ms = match self.reading(&member) {
-                Some(before) if sample.deferred > before.sample.deferred => Some(now_ms),
-                Some(before) => before.deferred_ms,
-                None => None,
-            };
-            Reading { sample, deferred_ms }
-        });
-        self.readings.insert(member, reading);
+        let activity = sample.activity.take();
+        if let Some(activity) = &activity {
+            if activity.is_truncated {
+                self.flood_until_ms = now_ms + FLOOD_MS;
+            }
+            self.new_messages.extend(sampled_flashes(&member, activity, self.interval_ms(now_ms), now_ms));
+        }
+        let shown_ms = now_ms + INTERVAL_MS + LATENCY_MS as u64;
+        if self.key_error.is_none() {
+            self.history.record(&member, sample.entry.as_ref(), activity.as_ref(), shown_ms);
+        }
+        let cursor = activity.map(|activity| activity.cursor);
+        let reading = Reading::new(self.reading(&member), sample, cursor, shown_ms);
+        self.readings.insert(member, Ok(reading));
+    }
+
+    pub fn take_messages(&mut self) -> Vec<Flash> {
+        std::mem::take(&mut self.new_messages)
     }
 
     pub fn reading(&self, member: &NodeId) -> Option<&Reading> {
         self.readings.get(member)?.as_ref().ok()
+    }
+
+    /// Returns `true` if the samples report the messages that this member sends.
+    pub fn is_traced(&self, member: &NodeId) -> bool {
+        self.reading(member).is_some_and(|reading| reading.cursor.is_some())
+    }
+
+    pub fn experiment(&self) -> Option<&Experiment> {
+        self.demo.as_ref()?.experiment.as_ref()
+    }
+
+    /// Returns `true` if the demo reports that a member is not running.
+    pub fn is_stopped(&self, member: &NodeId) -> bool {
+        self.demo.as_ref().is_some_and(|demo| demo.stopped.contains(member))
+    }
+
+    /// Returns `true` if the demo's split separates two members.
+    pub fn are_separated(&self, one: &NodeId, other: &NodeId) -> bool {
+        self.demo.as_ref().is_some_and(|demo| demo.far_side.contains(one) != demo.far_side.contains(other))
     }
 
     /// Returns the strategy that all responding members use.
@@ -146,65 +239,158 @@ impl GossipState {
     }
 
     pub fn is_measuring(&self) -> bool {
-        self.latest.as_ref().is_some_and(|latest| latest.ended_ms.is_none())
+        self.latest.as_ref().is_some_and(|latest| !latest.has_ended)
     }
 
-    /// Starts to measure the latest write, unless the one before it still needs the picture. Returns `true` if it has started.
-    fn follow_writes(&mut self, cluster: &Surroundings<'_>, focus: Focus<'_>, now_ms: u64) -> bool {
-        for measurement in [&mut self.latest, &mut self.previous] {
-            measurement
-                .take_if(|measurement| focus.key.is_some_and(|key| key != measurement.propagation.key));
+    /// Returns the routes that are measured.
+    pub fn routes(&self) -> impl Iterator<Item = (RouteSlot, &Measurement)> {
+        let race = self.race.iter().enumerate().map(|(index, route)| (RouteSlot::Race(index), route));
+        self.latest.iter().map(|route| (RouteSlot::Latest, route)).chain(race)
+    }
+
+    pub fn route_mut(&mut self, slot: RouteSlot) -> Option<&mut Measurement> {
+        match slot {
+            RouteSlot::Latest => self.latest.as_mut(),
+            RouteSlot::Race(index) => self.race.get_mut(index),
         }
-        if let Some(latest) = &mut self.latest {
-            latest.advance(now_ms);
-            // In a demo the visitor makes the writes. Elsewhere, frequent writes would cut every replay short.
-            if latest.ended_ms.is_none()
-                || (cluster.demo.is_none() && latest.replay_position_ms(now_ms).is_some())
-            {
+    }
+
+    /// Returns `true` if the subject has changed.
+    fn select_subject(&mut self, cluster: &Surroundings<'_>, focus: Focus<'_>) -> bool {
+        let stopped = self.demo.as_ref().and_then(|demo| demo.stopped.last());
+        let doubted =
+            cluster.members.iter().find(|member| matches!(member.status, Status::Suspect | Status::Down));
+        let subject = stopped.or(doubted.map(|member| &member.id)).or(focus.member);
+        if self.subject.as_ref() == subject {
+            return false;
+        }
+        self.subject = subject.cloned();
+        for reading in self.readings.values_mut().flatten() {
+            reading.sample.subject_status = None;
+        }
+        true
+    }
+
+    /// Starts to measure the latest write, unless the one before it still needs the stage. Returns `true` if it has started.
+    fn follow_writes(&mut self, cluster: &Surroundings<'_>, focus: Focus<'_>, now_ms: u64) -> bool {
+        self.latest.take_if(|latest| focus.key.is_some_and(|key| key != latest.propagation.key));
+        let Some(NewestWrite { key, write, at_us }) = self.newest_write(cluster, focus) else { return false };
+        if let Some(latest) = &self.latest {
+            // The visitor's write must not wait. Other frequent writes would cut every replay short.
+            let is_visitors = self.announced_strategy(write).is_some();
+            if latest.propagation.write == *write || !(is_visitors || latest.is_over(HOLD_MS, now_ms)) {
                 return false;
             }
         }
-        let Some(Row { at_us, subject: key, write: Some(write), .. }) =
-            cluster.events.latest_change(focus.key)
-        else {
-            return false;
-        };
-        if self.latest.as_ref().is_some_and(|latest| latest.propagation.write == *write) {
-            return false;
-        }
-        let down = cluster.members.iter().filter(|member| member.status == Status::Down);
-        self.previous = self.latest.replace(Measurement {
-            propagation: Propagation::new(key.clone(), write.clone(), false, now_ms),
-            members: queried_members(cluster, Some(&write.writer.node), focus.member),
-            down: down.map(|member| member.id.clone()).collect(),
-            member_count: cluster.members.len(),
-            strategies: (*at_us >= self.observed_since_us).then(Map::new),
-            ended_ms: None,
-        });
+        let propagation = Propagation::new(key.to_owned(), write.clone(), false, now_ms);
+        self.latest = Some(Measurement::new(propagation, at_us >= self.observed_since_us));
         true
+    }
+
+    fn newest_write<'a>(
+        &'a self,
+        cluster: &'a Surroundings<'_>,
+        focus: Focus<'a>,
+    ) -> Option<NewestWrite<'a>> {
+        let received = cluster.events.latest_change(focus.key).and_then(|row| {
+            Some(NewestWrite { key: &row.subject, write: row.write.as_ref()?, at_us: row.at_us })
+        });
+        // The connected node learns of a write late under random gossip, and never across a split. Only the nodes of a demo
+        // share a clock.
+        let sampled = focus.key.zip(self.history.latest_write()).and_then(|(key, change)| {
+            Some(NewestWrite { key, write: change.write.as_ref()?, at_us: change.at_us })
+        });
+        match (received, sampled) {
+            (Some(received), Some(sampled))
+                if cluster.demo.is_some() && self.is_newer(&sampled, &received) =>
+            {
+                Some(sampled)
+            }
+            (received, sampled) => received.or(sampled),
+        }
+    }
+
+    /// Compares the times at which two writes were made, as far as the samples show them.
+    fn is_newer(&self, sampled: &NewestWrite<'_>, received: &NewestWrite<'_>) -> bool {
+        let mut changes = self.history.changes().iter();
+        let first_change = changes.find(|change| change.write.as_ref() == Some(received.write));
+        sampled.at_us >= first_change.map_or(received.at_us, |change| change.at_us.min(received.at_us))
+    }
+
+    /// Measures the writes of a race. Returns `true` if it has discarded or added one.
+    fn follow_race(&mut self, now_ms: u64) -> bool {
+        let Some(demo) = &self.demo else { return false };
+        let writes = match &demo.experiment {
+            Some(experiment) if experiment.action == Action::Race => &experiment.writes[..],
+            _ => &[],
+        };
+        let is_same =
+            |(route, announced): &(&Measurement, &StrategyWrite)| route.propagation.write == announced.write;
+        let kept = self.race.iter().zip(writes).take_while(is_same).count();
+        let has_changed = kept != self.race.len() || kept != writes.len();
+        self.race.truncate(kept);
+        for announced in &writes[kept..] {
+            let propagation = Propagation::new(SPREAD_KEY.to_owned(), announced.write.clone(), false, now_ms);
+            self.race.push(Measurement::new(propagation, true));
+        }
+        has_changed
+    }
+
+    fn announced_strategy(&self, write: &WriteId) -> Option<Strategy> {
+        let announced = self.experiment()?.writes.iter().find(|announced| announced.write == *write);
+        announced.map(|announced| announced.strategy)
+    }
+
+    fn advance_routes(&mut self, cluster: &Surroundings<'_>, now_ms: u64) {
+        let mut latest = self.latest.take();
+        let mut race = std::mem::take(&mut self.race);
+        for route in latest.iter_mut().chain(&mut race) {
+            let is_unreachable = |member: &&&MemberView| {
+                let is_down = member.status == Status::Down && self.reading(&member.id).is_none();
+                is_down || self.is_stopped(&member.id) || self.are_separated(route.writer(), &member.id)
+            };
+            let unreachable = cluster.members.iter().filter(is_unreachable).map(|member| member.id.clone());
+            route.unreachable = unreachable.collect();
+            route.members.clone_from(&self.members);
+            route.announced_strategy =
+                route.announced_strategy.or(self.announced_strategy(&route.propagation.write));
+            route.propagation.note_generations(&cluster.members);
+            route.advance(now_ms);
+        }
+        self.latest = latest;
+        self.race = race;
     }
 }
 
-/// Returns `true` if the connected node may be able to send a request to `member`. The shop reaches all its machines, even
-/// across a split.
+#[derive(Debug, Clone, Copy)]
+struct NewestWrite<'a> {
+    key: &'a str,
+    write: &'a WriteId,
+    /// The time at which a node applied the write, in microseconds.
+    at_us: u64,
+}
+
+/// Returns `true` if the connected node may be able to send a request to `member`. A demo in one process reaches all its
+/// nodes, even across a split.
 pub fn is_reachable(member: &MemberView, demo: Option<DemoKind>) -> bool {
     match demo {
         _ if member.is_self => true,
-        Some(DemoKind::Shop) => member.address.is_some() || member.is_outbound_only(),
+        Some(DemoKind::Shop | DemoKind::InProcess) => member.address.is_some() || member.is_outbound_only(),
         _ => member.address.is_some() && member.status != Status::Down,
     }
 }
 
-/// Selects the connected node, the writer and the first other members, and adds the selected one.
+/// Selects the connected node, the writer and the first other members, in this order, and adds the selected one.
 fn queried_members(
     cluster: &Surroundings<'_>,
     writer: Option<&NodeId>,
     selected: Option<&NodeId>,
 ) -> Vec<NodeId> {
-    let reachable = cluster.members.iter().filter(|member| is_reachable(member, cluster.demo));
-    let (essential, others): (Vec<&MemberView>, Vec<&MemberView>) =
-        reachable.partition(|member| member.is_self || Some(&member.id) == writer);
-    let ranked = essential.into_iter().chain(others).map(|member| &member.id).enumerate();
+    let mut reachable: Vec<&MemberView> =
+        cluster.members.iter().copied().filter(|member| is_reachable(member, cluster.demo)).collect();
+    let rank = |member: &MemberView| (!member.is_self, Some(&member.id) != writer);
+    rumormill_core::sort::sort_by(&mut reachable, |a, b| rank(a).cmp(&rank(b)));
+    let ranked = reachable.into_iter().map(|member| &member.id).enumerate();
     ranked
         .filter(|(rank, id)| *rank < QUERIED_MAX || Some(*id) == selected)
         .map(|(_, id)| id.clone())

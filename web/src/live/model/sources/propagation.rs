@@ -6,9 +6,10 @@
 use crate::format::span;
 use crate::live::model::sources::events::WriteId;
 use crate::live::model::sources::flash::{Flash, TRAVEL_MS};
-use rumormill_api::{ArrivalRequest, ArrivalView};
-use rumormill_core::NodeId;
+use rumormill_api::sample::WRITER_RANDOM_BITS;
+use rumormill_api::{ArrivalRequest, ArrivalView, MemberView};
 use rumormill_core::ordered::Map;
+use rumormill_core::{Generation, NodeId};
 
 /// Time for which a member without a record of the write is polled, in milliseconds.
 const POLLED_FOR_MS: u64 = 60_000;
@@ -22,6 +23,8 @@ pub struct Arrival {
     pub error_us: u64,
     /// The peer that sent the write. `None` on the writer, and if the write was loaded from disk.
     pub from: Option<NodeId>,
+    /// The time on the member's own clock, in microseconds.
+    pub recorded_us: u64,
 }
 
 #[derive(Debug, Clone, PartialEq)]
@@ -33,6 +36,8 @@ pub struct Propagation {
     pub since_ms: u64,
     /// Each member's response: its arrival, `None` if it has no record of the write, or an error.
     pub responses: Map<NodeId, Result<Option<Arrival>, String>>,
+    /// Each member's generation, which is its start time in milliseconds.
+    generations: Map<NodeId, Generation>,
     /// The time at which the animation reaches each member. `None` if the write is too old to animate.
     animated: Option<Map<NodeId, f64>>,
 }
@@ -41,7 +46,17 @@ impl Propagation {
     /// Starts to track a write. Its hops are animated if it `is_recent`.
     pub fn new(key: String, write: WriteId, is_recent: bool, now_ms: u64) -> Self {
         let animated = is_recent.then(|| Map::from_iter([(write.writer.node.clone(), now_ms as f64)]));
-        Self { key, write, since_ms: now_ms, responses: Map::new(), animated }
+        Self { key, write, since_ms: now_ms, responses: Map::new(), generations: Map::new(), animated }
+    }
+
+    /// Records when the members have started. Call this whenever they may have changed.
+    pub fn note_generations(&mut self, members: &[&MemberView]) {
+        for member in members {
+            // The record of a member's earlier run stays valid.
+            if self.arrival(&member.id).is_none() || !self.generations.contains_key(&member.id) {
+                self.generations.insert(member.id.clone(), member.generation);
+            }
+        }
     }
 
     /// Returns `true` if `member` should be queried.
@@ -58,10 +73,12 @@ impl Propagation {
             // An offset within the measurement error could place the arrival before the write.
             let ahead_us =
                 ahead_us.filter(|ahead_us| ahead_us.unsigned_abs() > within_us).unwrap_or_default();
+            let recorded_us = at_us?;
             Some(Arrival {
-                at_us: at_us?.saturating_add_signed(ahead_us.saturating_neg()),
+                at_us: recorded_us.saturating_add_signed(ahead_us.saturating_neg()),
                 error_us: within_us,
                 from,
+                recorded_us,
             })
         });
         self.responses.insert(member, arrival);
@@ -71,9 +88,32 @@ impl Propagation {
         self.responses.get(member)?.as_ref().ok()?.as_ref()
     }
 
+    /// Returns `true` if the member has started after the write, and has received it with all other data. That arrival says
+    /// nothing about the speed of gossip.
+    pub fn has_joined_later(&self, member: &NodeId) -> bool {
+        let (Some(arrival), Some(generation)) = (self.arrival(member), self.generations.get(member)) else {
+            return false;
+        };
+        if *member == self.write.writer.node {
+            let number = self.write.writer.generation.0;
+            return number != generation.0 && number >> WRITER_RANDOM_BITS != generation.0;
+        }
+        let Some(uptime_us) = arrival.recorded_us.checked_sub(generation.0.saturating_mul(1_000)) else {
+            return false;
+        };
+        // If the writer has restarted or is down, the earliest arrival is the best estimate of the write's time.
+        let arrivals = self.responses.values().flatten().flatten();
+        let written_us = arrivals.map(|arrival| arrival.at_us).min().unwrap_or(0);
+        arrival.at_us.saturating_sub(uptime_us) > written_us
+    }
+
     /// Returns the time from the write to its arrival on `member`, and the maximum error, in microseconds.
     pub fn delay_us(&self, member: &NodeId) -> Option<(u64, u64)> {
-        let written = self.arrival(&self.write.writer.node)?;
+        let writer = &self.write.writer.node;
+        if self.has_joined_later(writer) || self.has_joined_later(member) {
+            return None;
+        }
+        let written = self.arrival(writer)?;
         let arrived = self.arrival(member)?;
         Some((arrived.at_us.saturating_sub(written.at_us), written.error_us + arrived.error_us))
     }
@@ -82,6 +122,7 @@ impl Propagation {
     pub fn describe(&self, member: &NodeId) -> String {
         let from = match self.responses.get(member) {
             _ if *member == self.write.writer.node => return "written here".to_owned(),
+            _ if self.has_joined_later(member) => return "joined later".to_owned(),
             Some(Ok(Some(arrival))) => &arrival.from,
             Some(Ok(None)) => return "no record".to_owned(),
             Some(Err(why)) => return format!("unknown: {why}"),
@@ -93,7 +134,7 @@ impl Propagation {
                 format!("from {from} within {}", span(delay_us + error_us))
             }
             Some((delay_us, error_us)) => {
-                format!("from {from} after {} ± {}", span(delay_us), span(error_us))
+                format!("from {from} after {}", span_with_error(delay_us, error_us))
             }
             None => format!("from {from}"),
         }
@@ -108,9 +149,16 @@ impl Propagation {
                 if animated.contains_key(to) {
                     return None;
                 }
-                let from = response.as_ref().ok()?.as_ref()?.from.clone()?;
+                let arrival = response.as_ref().ok()?.as_ref()?;
+                let from = arrival.from.clone()?;
                 let departs_ms = animated.get(&from)?.max(now_ms as f64);
-                Some(Flash { from, to: to.clone(), is_payload: true, departs_ms })
+                Some(Flash {
+                    from,
+                    to: to.clone(),
+                    is_payload: true,
+                    departs_ms,
+                    recorded_us: arrival.recorded_us,
+                })
             };
         while let Some(hop) = self.responses.iter().find_map(|response| is_waiting(animated, response)) {
             animated.insert(hop.to.clone(), hop.departs_ms + TRAVEL_MS);
@@ -120,10 +168,16 @@ impl Propagation {
     }
 }
 
+/// Formats a duration, with its error if that is at least a twentieth of it. Both are in microseconds.
+pub fn span_with_error(us: u64, error_us: u64) -> String {
+    if error_us == 0 || error_us < us / 20 { span(us) } else { format!("{} ± {}", span(us), span(error_us)) }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::live::fixtures::{id, writer};
+    use crate::live::fixtures::{id, member, writer};
+    use rumormill_core::{Status, Writer};
 
     fn arrived(at_us: u64, from: Option<&str>, ahead_us: i64) -> Result<ArrivalView, String> {
         Ok(ArrivalView { at_us: Some(at_us), from: from.map(id), ahead_us: Some(ahead_us), within_us: 10 })
@@ -141,6 +195,23 @@ mod tests {
             ["b", "c"].map(|name| propagation.delay_us(&id(name))),
             [Some((500, 20)), Some((200, 20))]
         );
+    }
+
+    #[test]
+    fn first_sync_after_a_join_or_a_restart_has_no_delay() {
+        let measure = |writer_started_ms: u64| {
+            let writer = Writer { node: id("a"), generation: Generation(1 << WRITER_RANDOM_BITS | 9) };
+            let mut propagation = Propagation::new("k".into(), WriteId { writer, sequence: 1 }, false, 0);
+            let members = [("a", writer_started_ms), ("b", 2), ("c", 50_000)]
+                .map(|(name, ms)| MemberView { generation: Generation(ms), ..member(name, Status::Alive) });
+            propagation.note_generations(&members.each_ref());
+            propagation.record(id("a"), arrived(9_000.max(writer_started_ms * 1_000), None, 0));
+            propagation.record(id("b"), arrived(9_500, Some("a"), 0));
+            propagation.record(id("c"), arrived(50_020_000, Some("b"), 0));
+            ["b", "c"].map(|name| propagation.describe(&id(name)))
+        };
+        assert_eq!(measure(1), ["from a after 500 µs", "joined later"]);
+        assert_eq!(measure(60_000), ["from a", "joined later"]);
     }
 
     #[test]

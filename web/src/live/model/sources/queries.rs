@@ -2,7 +2,7 @@
 //! responses. It reads no clock and performs no I/O.
 
 use crate::live::model::sources::events::EventLog;
-use crate::live::model::sources::gossip::{Focus, GossipState, Surroundings};
+use crate::live::model::sources::gossip::{Focus, GossipState, RouteSlot, Surroundings};
 use crate::live::model::sources::incident_log::{IncidentLog, Source};
 use crate::live::model::sources::inventory::Inventory;
 use crate::live::model::sources::lost_writes::LostWrites;
@@ -46,14 +46,10 @@ const TIMEOUT_MS: u64 = 6_000;
 const PER_MEMBER_MS: u64 = 150;
 
 /// Maximum number of pending polls. The node allows 64 per dashboard, and the user's requests need the rest.
-const PENDING_MAX: usize = 16;
+const PENDING_MAX: usize = 32;
 
 /// Maximum number of pending requests while a configuration change is being sent.
 const PENDING_WITH_CHANGES_MAX: usize = 48;
-
-/// Minimum polling interval of the Gossip tab, and the interval for each member that it queries, in milliseconds.
-const SAMPLE_MS: u64 = 500;
-const SAMPLE_PER_MEMBER_MS: u64 = 80;
 
 /// Maximum age of a write whose propagation is animated, in microseconds.
 const ANIMATED_FOR_US: u64 = 5_000_000;
@@ -67,7 +63,7 @@ pub struct Demand<'a> {
     pub propagation: bool,
     /// The key whose versions are queried.
     pub key: Option<&'a str>,
-    /// The selection of the Gossip tab, which queries only some members.
+    /// The selection of the stage, which queries only some members.
     pub gossip: Option<Focus<'a>>,
 }
 
@@ -151,8 +147,8 @@ enum Query {
     Versions(NodeId),
     Arrival(NodeId),
     Sample(NodeId),
-    /// The arrival of the write that the Gossip tab measures.
-    Stop(NodeId),
+    /// The arrival of a write whose route the stage shows.
+    Stop(RouteSlot, NodeId),
     Trace(NodeId),
     Configure(NodeId),
 }
@@ -243,7 +239,7 @@ impl Queries {
             );
         }
         if let Some(focus) = demand.gossip {
-            due.extend(self.gossip_queries(focus, now_ms));
+            due.extend(self.gossip_queries(focus, cluster.has_facts, now_ms));
         }
         if demand.reports {
             due.extend(ids().map(|id| (Query::Report(id), sweep_ms.max(REPORT_MS))));
@@ -266,29 +262,37 @@ impl Queries {
         requests
     }
 
-    /// Updates the state of the Gossip tab. Call this before [`Queries::due`].
+    /// Updates the state of the stage. Call this before [`Queries::due`].
     pub fn focus(&mut self, cluster: &Surroundings<'_>, focus: Focus<'_>, now_ms: u64) {
-        if self.gossip.update(cluster, focus, now_ms) {
-            self.abandon(&|query| matches!(query, Query::Sample(_) | Query::Stop(_)));
-        }
+        let outdated = self.gossip.update(cluster, focus, now_ms);
+        self.abandon(&|query| match query {
+            Query::Sample(_) => outdated.samples,
+            Query::Stop(..) => outdated.routes,
+            _ => false,
+        });
     }
 
-    /// Returns the queries of the Gossip tab, each with its polling interval in milliseconds.
-    fn gossip_queries(&self, focus: Focus<'_>, now_ms: u64) -> Vec<(Query, u64)> {
+    /// Returns the queries of the stage, each with its polling interval in milliseconds.
+    fn gossip_queries(&self, focus: Focus<'_>, has_facts: bool, now_ms: u64) -> Vec<(Query, u64)> {
         let members = &self.gossip.members;
-        let mut queries: Vec<Query> = members.iter().cloned().map(Query::Sample).collect();
-        if focus.shows_routes
-            && let Some(latest) = &self.gossip.latest
-        {
-            let awaited = members.iter().filter(|member| {
-                latest.members.contains(member) && latest.propagation.is_due(member, now_ms)
-            });
-            queries.extend(awaited.cloned().map(Query::Stop));
+        let interval_ms = self.gossip.interval_ms(now_ms);
+        let mut queries = Vec::new();
+        if focus.takes_samples {
+            queries.extend(members.iter().map(|member| (Query::Sample(member.clone()), interval_ms)));
+        }
+        for (slot, route) in self.gossip.routes().filter(|_| focus.shows_routes && has_facts) {
+            // The routes of a race must not include arrivals under the next strategy.
+            if route.has_ended && slot != RouteSlot::Latest {
+                continue;
+            }
+            let interval_ms = if route.has_ended { REPORT_MS } else { interval_ms };
+            let awaited = members.iter().filter(|member| route.propagation.is_due(member, now_ms));
+            queries.extend(awaited.map(|member| (Query::Stop(slot, member.clone()), interval_ms)));
         }
         // Slow members must not keep the later queries from their turn.
-        rumormill_core::sort::sort_by(&mut queries, |a, b| self.sent_ms.get(a).cmp(&self.sent_ms.get(b)));
-        let interval_ms = SAMPLE_MS.max(members.len() as u64 * SAMPLE_PER_MEMBER_MS);
-        queries.into_iter().map(|query| (query, interval_ms)).collect()
+        let sent_ms = |(query, _): &(Query, u64)| self.sent_ms.get(query);
+        rumormill_core::sort::sort_by(&mut queries, |a, b| sent_ms(a).cmp(&sent_ms(b)));
+        queries
     }
 
     /// Updates the key whose versions are queried, and the write whose propagation is queried. A write is
@@ -309,6 +313,9 @@ impl Queries {
                 Propagation::new(row.subject.clone(), write.clone(), is_recent, now_ms)
             });
             self.abandon(&|query| matches!(query, Query::Arrival(_)));
+        }
+        if let Some(propagation) = &mut self.propagation {
+            propagation.note_generations(&cluster.members);
         }
     }
 
@@ -403,9 +410,9 @@ impl Queries {
                 }
             }
             Query::Sample(member) => self.gossip.on_sample(member, parse(value), now_ms),
-            Query::Stop(member) => {
-                if let Some(latest) = &mut self.gossip.latest {
-                    latest.propagation.record(member, parse(value));
+            Query::Stop(slot, member) => {
+                if let Some(route) = self.gossip.route_mut(slot) {
+                    route.propagation.record(member, parse(value));
                 }
             }
             Query::Trace(member) => {
@@ -457,14 +464,10 @@ impl Queries {
             Query::Arrival(member) => {
                 return Some(Outgoing::Arrival(self.propagation.as_ref()?.request(id, member)));
             }
-            Query::Stop(member) => {
-                return Some(Outgoing::Arrival(self.gossip.latest.as_ref()?.propagation.request(id, member)));
+            Query::Stop(slot, member) => {
+                return Some(Outgoing::Arrival(self.gossip.route_mut(slot)?.propagation.request(id, member)));
             }
-            Query::Sample(member) => {
-                let key = self.gossip.key.clone();
-                let subject = self.gossip.subject.clone();
-                return Some(Outgoing::Sample(SampleRequest { id, member, key, subject }));
-            }
+            Query::Sample(member) => return Some(Outgoing::Sample(self.gossip.sample_request(id, member))),
             Query::Configure(_) => return None,
         };
         Some(Outgoing::Command(Request { id, command: Command::Query { at, query } }))

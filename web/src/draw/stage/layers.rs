@@ -1,0 +1,187 @@
+//! Turns a scene into shapes. Later layers cover earlier ones.
+
+use super::ring::Ring;
+use super::scene::{Dot, Look, Scene, StageNode, Tokens, Trail};
+use crate::draw::layout::Point;
+use crate::draw::shapes::{Color, Ink, Label, Layer, Shapes, layer};
+use std::f32::consts::{FRAC_PI_2, TAU};
+
+/// How far a path bends towards the centre of the ring, from 0 to 1.
+const BEND: f32 = 0.45;
+
+/// The number of straight pieces in a curve.
+const PIECES: u32 = 20;
+
+/// The length of a message's tail, as a fraction of its path.
+const TAIL: f32 = 0.2;
+
+/// Maximum number of tokens around a node. In a larger bucket, each represents an equal share.
+const TOKENS_MAX: u32 = 8;
+
+/// Maximum number of writes that are drawn in a queue.
+const QUEUE_MAX: u32 = 9;
+
+/// The radius below which a node has no space for a label, in pixels.
+const LABELLED_RADIUS_MIN: f32 = 7.0;
+
+pub(super) fn layers(scene: &Scene, ring: &Ring, selected: Option<usize>) -> Vec<Layer> {
+    let mut layers = Vec::new();
+    layers.extend(scene.split_before.map(|first| partition(ring, first)));
+    for dot in scene.dots.iter().filter(|dot| dot.color.is_none()) {
+        layers.extend(message(ring, dot));
+    }
+    layers.extend(scene.trails.iter().map(|trail| line(ring, trail)));
+    for dot in scene.dots.iter().filter(|dot| dot.color.is_some()) {
+        layers.extend(message(ring, dot));
+    }
+    for (index, node) in scene.nodes.iter().enumerate() {
+        draw_node(&mut layers, ring, index, node);
+    }
+    if let Some(&at) = selected.and_then(|index| ring.places.get(index)) {
+        layers.push(circle(Color::Focus, 1.0, Ink::Stroke(2.0), at, ring.node_radius + 4.0));
+    }
+    layers
+}
+
+/// Returns the shapes of a node without its label. The legend uses them too.
+pub(super) fn body(look: Look, at: Point, radius: f32) -> Vec<Layer> {
+    let width = (radius * 0.09).clamp(1.0, 2.0);
+    let outline = |color, alpha, ink| circle(color, alpha, ink, at, radius - width / 2.0);
+    match look {
+        Look::Hollow => vec![outline(Color::Left, 1.0, Ink::Stroke(width))],
+        Look::Filled(color) => vec![circle(color, 1.0, Ink::Fill, at, radius)],
+        Look::Outlined(color) => {
+            vec![circle(color, 0.12, Ink::Fill, at, radius), outline(color, 1.0, Ink::Stroke(width))]
+        }
+        Look::Suspect => {
+            vec![layer(Color::Suspect, 1.0, Ink::Stroke(width * 1.25), Shapes::Diamonds(radius, vec![at]))]
+        }
+        Look::Down => vec![
+            outline(Color::Down, 1.0, Ink::Stroke(width)),
+            layer(Color::Down, 1.0, Ink::Stroke(width * 1.3), Shapes::Crosses(radius * 0.36, vec![at])),
+        ],
+        Look::Unknown => vec![circle(Color::Left, 1.0, Ink::Fill, at, (radius * 0.3).max(1.0))],
+    }
+}
+
+fn draw_node(layers: &mut Vec<Layer>, ring: &Ring, index: usize, node: &StageNode) {
+    let at = ring.places[index];
+    let radius = ring.node_radius;
+    if let (Some(progress), Look::Filled(color) | Look::Outlined(color)) = (node.ripple, node.look) {
+        layers.push(circle(
+            color,
+            0.7 * (1.0 - progress),
+            Ink::Stroke(2.0),
+            at,
+            radius * (1.1 + 0.6 * progress),
+        ));
+    }
+    layers.extend(body(node.look, at, radius));
+    if !node.label.is_empty() && radius >= LABELLED_RADIUS_MIN {
+        let height = radius * (2.4 / node.label.chars().count() as f32).min(0.85);
+        let color = match node.look {
+            Look::Filled(_) => Color::Ground,
+            Look::Outlined(color) => color,
+            _ => Color::Focus,
+        };
+        let label = Label::new(Point::new(at.x, at.y + 1.0), node.label.clone());
+        layers.push(layer(color, 1.0, Ink::Fill, Shapes::Text(height, label)));
+    }
+    if let Some(tokens) = node.tokens {
+        layers.extend(token_arcs(tokens, at, radius));
+    }
+    let cell = (radius * 0.6).max(4.0);
+    let inwards = ring.angle(index as f32) + TAU / 2.0;
+    for place in 0..node.waiting_count.min(QUEUE_MAX) {
+        let center = at.offset_by_angle(inwards, radius * 1.3 + cell * (place as f32 + 1.0));
+        layers.push(circle(Color::Fresh, 1.0, Ink::Fill, center, cell * 0.36));
+    }
+    let Some(name) = &ring.names[index] else { return };
+    let text = |height, at, text: &str| {
+        let labels = vec![Label::new(at, text.to_owned())];
+        layer(Color::Muted, 1.0, Ink::Fill, Shapes::SizedLabels(height, name.anchor, labels))
+    };
+    layers.push(text(ring.font, name.at, &name.text));
+    if !node.remark.is_empty() {
+        layers.push(text(ring.font - 2.0, Point::new(name.at.x, name.at.y + ring.font * 1.15), node.remark));
+    }
+}
+
+/// Returns one arc for each place in the bucket, clockwise from the top.
+fn token_arcs(tokens: Tokens, at: Point, node_radius: f32) -> impl Iterator<Item = Layer> {
+    let count = tokens.capacity.clamp(1, TOKENS_MAX);
+    let filled = (u64::from(tokens.left) * u64::from(count)).div_ceil(tokens.capacity.max(1).into());
+    let width = (node_radius * 0.16).clamp(1.5, 4.0);
+    (0..count).map(move |slot| {
+        let point = |piece: u32| {
+            let part = slot as f32 + 0.08 + 0.84 * piece as f32 / 8.0;
+            at.offset_by_angle(TAU * part / count as f32 - FRAC_PI_2, node_radius + width * 1.3)
+        };
+        let color = if u64::from(slot) < filled { Color::Token } else { Color::Line };
+        layer(color, 1.0, Ink::Stroke(width), Shapes::Path((0..=8).map(point).collect()))
+    })
+}
+
+/// Returns two rays from the centre, which pass between the sides.
+fn partition(ring: &Ring, first: usize) -> Layer {
+    let end = |index: usize| {
+        ring.center.offset_by_angle(ring.angle(index as f32 - 0.5), ring.radius + ring.node_radius + 8.0)
+    };
+    layer(Color::Down, 0.9, Ink::Dashed(2.0), Shapes::Path(vec![end(0), ring.center, end(first)]))
+}
+
+fn line(ring: &Ring, trail: &Trail) -> Layer {
+    let points = Curve::new(ring, trail.from, trail.to).points(0.0, trail.progress, PIECES);
+    let ink = if trail.is_dashed { Ink::Dashed(1.6) } else { Ink::Stroke(1.6) };
+    layer(trail.color, 0.6, ink, Shapes::Path(points))
+}
+
+fn message(ring: &Ring, dot: &Dot) -> [Layer; 2] {
+    let curve = Curve::new(ring, dot.from, dot.to);
+    let tail = Shapes::Path(curve.points((dot.progress - TAIL).max(0.0), dot.progress, 4));
+    let at = curve.point(dot.progress);
+    match dot.color {
+        Some(color) => {
+            let radius = (ring.node_radius * 0.28).clamp(3.0, 6.5);
+            [layer(color, 0.35, Ink::Stroke(radius), tail), circle(color, 1.0, Ink::Fill, at, radius)]
+        }
+        None => [
+            layer(Color::ControlMessage, 0.22, Ink::Stroke(1.5), tail),
+            circle(Color::ControlMessage, 0.75, Ink::Fill, at, 2.2),
+        ],
+    }
+}
+
+fn circle(color: Color, alpha: f32, ink: Ink, at: Point, radius: f32) -> Layer {
+    layer(color, alpha, ink, Shapes::Circles(radius, vec![at]))
+}
+
+/// A quadratic curve from the edge of one node to the edge of another.
+struct Curve {
+    start: Point,
+    control: Point,
+    end: Point,
+}
+
+impl Curve {
+    fn new(ring: &Ring, from: usize, to: usize) -> Self {
+        let from = ring.places[from];
+        let to = ring.places[to];
+        let middle = from.toward(to, 0.5);
+        // Between neighbours, the full bend would be much longer than the gap.
+        let bend = BEND.min(from.distance(to) * 0.8 / middle.distance(ring.center).max(1.0));
+        let control = middle.toward(ring.center, bend);
+        let edge = |node: Point| {
+            node.toward(control, ((ring.node_radius + 3.0) / node.distance(control).max(1.0)).min(1.0))
+        };
+        Self { start: edge(from), control, end: edge(to) }
+    }
+
+    fn point(&self, part: f32) -> Point {
+        self.start.toward(self.control, part).toward(self.control.toward(self.end, part), part)
+    }
+
+    fn points(&self, first: f32, last: f32, pieces: u32) -> Vec<Point> {
+        (0..=pieces).map(|piece| self.point(first + (last - first) * piece as f32 / pieces as f32)).collect()
+    }
+}

@@ -1,0 +1,13 @@
+//! The stage: nodes on a ring, the messages between them, and a headline that states what is happening.
+//!
+//! A caller describes one moment as a [`Scene`], from any source. `ring` places the nodes and their names, and `layers` turns
+//! both into shapes. Only `component` depends on a browser.
+
+mod scene;
+mod names;
+mod ring;
+mod layers;
+mod component;
+
+pub use component::{MenuItem, Moment, Stage};
+pub use scene::{Dot, LegendItem, Look, Scene, StageNode, Tokens, Trail};

@@ -1,0 +1,105 @@
+//! What the stage shows at one moment. Nodes are identified by their position in [`Scene::nodes`].
+
+use crate::draw::shapes::Color;
+
+#[derive(Debug, Clone, Default, PartialEq)]
+pub struct Scene {
+    /// States what is happening, or the result.
+    pub headline: String,
+    pub detail: String,
+    /// Says how the picture differs from real time, or from all messages. It may be empty.
+    pub note: String,
+    /// Whether the headline is still changing.
+    pub is_playing: bool,
+    /// The nodes, clockwise from the top.
+    pub nodes: Vec<StageNode>,
+    pub trails: Vec<Trail>,
+    pub dots: Vec<Dot>,
+    /// The first node on the second side of a partition.
+    pub split_before: Option<usize>,
+    pub legend: Vec<LegendItem>,
+}
+
+#[derive(Debug, Clone, Default, PartialEq)]
+pub struct StageNode {
+    pub name: String,
+    pub look: Look,
+    /// A short value, which is drawn inside the node.
+    pub label: String,
+    /// A few words below the name.
+    pub remark: &'static str,
+    /// The node's state in words, without its name.
+    pub description: String,
+    pub tokens: Option<Tokens>,
+    /// The number of writes that queue in front of the node.
+    pub waiting_count: u32,
+    /// The progress of the ripple that marks an arrival, from 0 to 1.
+    pub ripple: Option<f32>,
+}
+
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum Look {
+    /// The node runs, and lacks the write.
+    #[default]
+    Hollow,
+    Filled(Color),
+    Outlined(Color),
+    Suspect,
+    Down,
+    Unknown,
+}
+
+impl Look {
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Hollow => "hollow",
+            Self::Filled(_) => "filled",
+            Self::Outlined(_) => "outlined",
+            Self::Suspect => "suspect",
+            Self::Down => "down",
+            Self::Unknown => "unknown",
+        }
+    }
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Tokens {
+    pub left: u32,
+    pub capacity: u32,
+}
+
+/// A line that stays between two nodes.
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub struct Trail {
+    pub from: usize,
+    pub to: usize,
+    pub color: Color,
+    pub is_dashed: bool,
+    /// The part that is drawn, from 0 to 1.
+    pub progress: f32,
+}
+
+/// A message on its way.
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub struct Dot {
+    pub from: usize,
+    pub to: usize,
+    /// The colour of the write that the message carries, or `None` for routine gossip.
+    pub color: Option<Color>,
+    /// The part of the way that the message has travelled, from 0 to 1.
+    pub progress: f32,
+    /// The time of the record that shows this message, in microseconds.
+    pub recorded_us: u64,
+}
+
+#[derive(Debug, Clone, PartialEq)]
+pub struct LegendItem {
+    pub look: Look,
+    pub text: String,
+}
+
+impl LegendItem {
+    pub fn new(look: Look, text: impl Into<String>) -> Self {
+        Self { look, text: text.into() }
+    }
+}

@@ -1,0 +1,145 @@
+//! The scene of one write: its replay, its lasting trail, and its result.
+
+use super::cast::{Cast, Hop, all_nodes, capitalized};
+use super::value_scene::{describe_value, label};
+use crate::draw::shapes::Color;
+use crate::draw::stage::{LegendItem, Look};
+use crate::format::{counted, span};
+use crate::live::model::labels::short;
+use crate::live::model::sources::propagation::span_with_error;
+use crate::live::model::sources::write_route::Measurement;
+use crate::live::model::values::shown_key;
+use rumormill_core::NodeId;
+
+/// Draws the route of a write. With `shows_values`, the nodes that it has reached contain their values.
+pub(super) fn draw(cast: &mut Cast<'_>, route: &Measurement, shows_values: bool) {
+    let arrival_ms = |member: &NodeId| match &route.replay {
+        Some(replay) => replay.arrivals_ms.get(member).copied(),
+        None => (member == route.writer()).then_some(route.propagation.since_ms),
+    };
+    for index in 0..cast.rows.len() {
+        if cast.is_running(index) {
+            draw_node(cast, route, index, arrival_ms(&cast.rows[index].id), shows_values);
+        }
+    }
+    for stop in &route.stops {
+        let arrival = route.propagation.arrival(&stop.node);
+        let (Some(from), Some(arrival), Some(arrival_ms)) = (&stop.sender, arrival, arrival_ms(&stop.node))
+        else {
+            continue;
+        };
+        let recorded_us = arrival.recorded_us;
+        cast.add_hop(&Hop {
+            from,
+            to: &stop.node,
+            color: Color::Fresh,
+            arrival_ms,
+            recorded_us,
+            leaves_trail: true,
+        });
+    }
+    cast.scene.is_playing = !route.is_over(0, cast.shown_ms);
+    if cast.scene.is_playing && route.replay.as_ref().is_some_and(|replay| replay.stretched_us.is_some()) {
+        cast.scene.note = match route.duration_us() {
+            Some(duration_us) if duration_us > 0 => format!("Slow motion: this took {}", span(duration_us)),
+            _ => "Slow motion".to_owned(),
+        };
+    }
+    let text = format!("write to {}", shown_key(&route.propagation.key));
+    cast.scene.legend.push(LegendItem::new(Look::Filled(Color::Fresh), text));
+}
+
+fn draw_node(
+    cast: &mut Cast<'_>,
+    route: &Measurement,
+    index: usize,
+    arrival_ms: Option<u64>,
+    shows_values: bool,
+) {
+    let member = &cast.rows[index].id;
+    let write = &route.propagation;
+    let is_reached = arrival_ms.is_some_and(|arrival_ms| arrival_ms <= cast.shown_ms);
+    let response = write.responses.get(member);
+    let is_pending = response.is_none() && !route.has_ended && route.members.contains(member);
+    if !is_reached && !is_pending && !matches!(response, Some(Ok(_))) {
+        cast.mark_unknown(index, response.and_then(|response| response.as_ref().err()));
+        return;
+    }
+    let reading = cast.state.reading(member);
+    let node = &mut cast.scene.nodes[index];
+    if is_reached {
+        node.look = Look::Filled(Color::Fresh);
+        node.description = write.describe(member);
+    } else if write.has_joined_later(member) {
+        node.look = Look::Outlined(Color::Fresh);
+        node.remark = "joined later";
+        node.description = write.describe(member);
+    } else if matches!(response, Some(Ok(Some(_)))) && route.is_over(0, cast.shown_ms) {
+        node.look = Look::Outlined(Color::Fresh);
+        node.description = write.describe(member);
+    } else {
+        node.description = "has not received the write".to_owned();
+    }
+    if let Some(reading) = reading
+        && let Some(entry) = &reading.sample.entry
+        && (is_reached || route.is_over(0, cast.shown_ms))
+    {
+        node.description += &format!("; {}", describe_value(&write.key, Some(entry)));
+        if shows_values {
+            node.label = label(&write.key, entry);
+        }
+    }
+    if let Some(arrival_ms) = arrival_ms {
+        cast.add_ripple(index, arrival_ms);
+    }
+}
+
+/// States how far the write has come, or its result.
+pub(super) fn narrate(cast: &mut Cast<'_>, route: &Measurement) {
+    let reached = cast.count(Look::Filled(Color::Fresh));
+    let checked = reached + cast.count(Look::Hollow);
+    let unknown = cast.count(Look::Unknown);
+    let noun = if unknown > 0 { "checked nodes" } else { "nodes" };
+    if cast.scene.is_playing {
+        cast.scene.headline = format!("{reached} of {checked}");
+        cast.scene.detail = format!("{noun} have the write");
+        return;
+    }
+    let extent = if reached == checked && unknown == 0 && reached > 0 {
+        capitalized(&all_nodes(reached))
+    } else {
+        format!("{reached} of {checked} {noun}")
+    };
+    cast.scene.headline = match route.duration_us() {
+        Some(duration_us) if route.stops.len() > 1 => {
+            format!("{extent} in {}", span_with_error(duration_us, route.error_us()))
+        }
+        _ if checked == 1 => format!("{extent} has the write"),
+        _ => format!("{extent} have the write"),
+    };
+    cast.scene.detail = describe_route(cast, route, unknown);
+}
+
+fn describe_route(cast: &Cast<'_>, route: &Measurement, unknown: usize) -> String {
+    let writer = short(route.writer());
+    let hops = counted(route.stops.iter().map(|stop| stop.hops).max().unwrap_or(0), "hop", "hops");
+    let bound = if route.stops.iter().any(|stop| stop.is_indirect) { "at least " } else { "" };
+    let mut parts: Vec<String> = route.strategy_title().map(str::to_owned).into_iter().collect();
+    parts.push(if route.stops.len() > 1 {
+        format!("{bound}{hops} from {writer}")
+    } else {
+        format!("written on {writer}")
+    });
+    if route.propagation.has_joined_later(route.writer()) {
+        parts.push("which has restarted since".to_owned());
+    }
+    let joined_later = cast.scene.nodes.iter().filter(|node| node.remark == "joined later").count();
+    for (count, state) in
+        [(cast.count(Look::Down), "down"), (joined_later, "joined later"), (unknown, "unknown")]
+    {
+        if count > 0 {
+            parts.push(format!("{count} {state}"));
+        }
+    }
+    capitalized(&parts.join(", "))
+}

@@ -1,0 +1,316 @@
+//! The scenes in which each node contains its own value of a key: the token bucket, the counter and the configuration.
+
+use super::cast::{Cast, Hop, all_nodes, capitalized};
+use crate::draw::shapes::Color;
+use crate::draw::stage::{LegendItem, Look};
+use crate::format::{bytes, counted, listed};
+use crate::live::model::labels::short;
+use crate::live::model::sources::key_history::Change;
+use crate::live::model::values::{is_sensitive, summary_text};
+use rumormill_api::demo::gossip::{Experiment, FIRST_VALUE, LAST_VALUE, Topic};
+use rumormill_api::sample::{SampledEntry, SampledValue};
+
+/// Maximum length of a value that is drawn inside its node, and of one in a text.
+const LABEL_CHARS_MAX: usize = 5;
+const TEXT_CHARS_MAX: usize = 40;
+
+/// Maximum number of different values that a headline lists.
+const LISTED_MAX: usize = 3;
+
+/// The nodes that show the same value.
+struct Group<'a> {
+    entry: &'a SampledEntry,
+    text: String,
+    count: usize,
+}
+
+/// The values on the stage at one moment.
+struct Values<'a> {
+    key: &'a str,
+    topic: Option<Topic>,
+    /// The demo's latest experiment, if it belongs to the topic.
+    experiment: Option<&'a Experiment>,
+    /// The change that each responding node shows, by the node's index.
+    shown: Vec<(usize, Option<&'a Change>)>,
+    groups: Vec<Group<'a>>,
+    is_playing: bool,
+}
+
+/// Draws the values of `key`, and states what is happening to them.
+pub(super) fn draw<'a>(cast: &mut Cast<'a>, key: &'a str, topic: Option<Topic>) {
+    let values = Values::read(cast, key, topic);
+    for &(index, change) in &values.shown {
+        let entry = change.and_then(|change| change.entry.as_ref());
+        let node = &mut cast.scene.nodes[index];
+        node.look = entry.map_or(Look::Hollow, |entry| values.look(entry));
+        node.label = entry.map(|entry| label(key, entry)).unwrap_or_default();
+        node.description = describe_value(key, entry);
+        if let Some(change) = change {
+            cast.add_ripple(index, change.shown_ms);
+        }
+        if topic == Some(Topic::Bucket) {
+            cast.add_tokens(index);
+        }
+    }
+    values.draw_hops(cast);
+    cast.scene.is_playing = values.is_playing;
+    let (headline, detail) = match topic {
+        _ if values.shown.is_empty() => ("Reading the nodes…".to_owned(), String::new()),
+        Some(Topic::Bucket) => values.narrate_bucket(cast),
+        Some(Topic::Counter) => values.narrate_counter(),
+        Some(Topic::Config) => values.narrate_config(cast),
+        _ => values.narrate_any(),
+    };
+    cast.scene.headline = headline;
+    cast.scene.detail = detail;
+    cast.scene.legend = values.legend();
+}
+
+impl<'a> Values<'a> {
+    fn read(cast: &mut Cast<'a>, key: &'a str, topic: Option<Topic>) -> Self {
+        let state = cast.state;
+        let experiment = state.experiment().filter(|experiment| Topic::of(experiment.action) == topic);
+        let mut shown = Vec::new();
+        let mut groups: Vec<Group<'a>> = Vec::new();
+        for index in 0..cast.rows.len() {
+            let member = &cast.rows[index].id;
+            if !cast.is_running(index) {
+                continue;
+            }
+            if state.reading(member).is_none() || state.key_error.is_some() {
+                let error = state.readings.get(member).and_then(|reading| reading.as_ref().err());
+                cast.mark_unknown(index, error.or(state.key_error.as_ref()));
+                continue;
+            }
+            let change = state.history.shown(member, cast.shown_ms);
+            shown.push((index, change));
+            let Some(entry) = change.and_then(|change| change.entry.as_ref()) else { continue };
+            match groups.iter_mut().find(|group| group.entry.version == entry.version) {
+                Some(group) => group.count += 1,
+                None => groups.push(Group { entry, text: text(key, entry), count: 1 }),
+            }
+        }
+        let is_running = experiment.is_some_and(|experiment| experiment.is_running);
+        let is_playing = is_running || state.history.is_pending(cast.shown_ms);
+        Self { key, topic, experiment, shown, groups, is_playing }
+    }
+
+    /// Returns the value that all nodes show, if they agree.
+    fn agreed(&self) -> Option<&Group<'a>> {
+        self.groups.first().filter(|group| group.count == self.shown.len())
+    }
+
+    /// Returns the number with which the latest experiment ends.
+    fn goal(&self) -> Option<i64> {
+        let experiment = self.experiment?;
+        experiment.initial_sum.unwrap_or(0).checked_add_unsigned(experiment.write_count)
+    }
+
+    fn count_with(&self, number: i64) -> usize {
+        let matching = self.groups.iter().filter(|group| to_number(group.entry) == Some(number));
+        matching.map(|group| group.count).sum()
+    }
+
+    fn look(&self, entry: &SampledEntry) -> Look {
+        let is_final = match self.topic {
+            Some(Topic::Bucket | Topic::Counter) if self.is_playing && self.goal().is_some() => {
+                to_number(entry) == self.goal()
+            }
+            // Only registers are ordered, so other kinds must be equal.
+            _ => self
+                .groups
+                .iter()
+                .all(|other| other.entry.version == entry.version || other.entry.stamp_us < entry.stamp_us),
+        };
+        match self.topic {
+            Some(Topic::Config) if !is_final => Look::Filled(Color::Rival),
+            _ if is_final => Look::Filled(self.color(entry)),
+            _ => Look::Hollow,
+        }
+    }
+
+    fn color(&self, entry: &SampledEntry) -> Color {
+        let is_first = self.topic == Some(Topic::Config) && text(self.key, entry) == FIRST_VALUE;
+        if is_first { Color::Rival } else { Color::Fresh }
+    }
+
+    /// Returns `true` if a change precedes the current experiment, or belongs to its preparations.
+    fn is_outdated(&self, change: &Change) -> bool {
+        self.experiment.is_some_and(|experiment| experiment.started_us.is_none_or(|us| change.at_us < us))
+    }
+
+    fn draw_hops(&self, cast: &mut Cast<'a>) {
+        for change in cast.state.history.changes() {
+            let (Some(from), Some(entry)) = (&change.from, &change.entry) else { continue };
+            if self.is_outdated(change) {
+                continue;
+            }
+            // Each node keeps the trail of its current value. The counter's value has many sources.
+            let is_shown =
+                self.shown.iter().any(|(_, shown)| shown.is_some_and(|shown| std::ptr::eq(shown, change)));
+            let is_current = is_shown || change.shown_ms > cast.shown_ms;
+            cast.add_hop(&Hop {
+                from,
+                to: &change.member,
+                color: self.color(entry),
+                arrival_ms: change.shown_ms,
+                recorded_us: change.at_us,
+                leaves_trail: is_current && self.topic == Some(Topic::Config),
+            });
+        }
+    }
+
+    fn legend(&self) -> Vec<LegendItem> {
+        let fresh = |text: &str| LegendItem::new(Look::Filled(Color::Fresh), text);
+        match self.topic {
+            Some(Topic::Config) => {
+                vec![LegendItem::new(Look::Filled(Color::Rival), "written first"), fresh("written last")]
+            }
+            Some(Topic::Counter) => vec![fresh("has every increment")],
+            _ => vec![fresh("has the last write")],
+        }
+    }
+
+    fn narrate_bucket(&self, cast: &mut Cast<'a>) -> (String, String) {
+        let changes = cast.state.history.changes().iter().filter(|change| !self.is_outdated(change));
+        let writer = changes.clone().rfind(|change| change.from.is_none() && change.write.is_some());
+        let writer = writer.and_then(|change| cast.index(&change.member));
+        let number_on = |index: usize| {
+            let (_, change) = self.shown.iter().find(|(other, _)| *other == index)?;
+            to_number(change.as_ref()?.entry.as_ref()?)
+        };
+        let others = self.shown.iter().filter(|(index, _)| Some(*index) != writer);
+        let furthest = others.filter_map(|(index, _)| number_on(*index)).max();
+        let written = writer.and_then(number_on);
+        let node_count = self.shown.len();
+        if let (Some(writer), Some(written), Some(furthest)) = (writer, written, furthest)
+            && written > furthest
+            && cast.scene.nodes[writer].tokens.is_some_and(|tokens| tokens.left <= 1)
+        {
+            let waiting = u32::try_from(written.abs_diff(furthest)).unwrap_or(u32::MAX);
+            cast.scene.nodes[writer].waiting_count = waiting;
+            let writes = counted(waiting as usize, "write waits", "writes wait");
+            return (
+                format!("{} is out of tokens", short(&cast.rows[writer].id)),
+                format!("{writes}, and none is lost"),
+            );
+        }
+        let Some(goal) = self.goal() else {
+            return if self.groups.is_empty() {
+                ("Each message costs a token".to_owned(), "The buckets refill over time".to_owned())
+            } else {
+                self.narrate_any()
+            };
+        };
+        let complete = self.count_with(goal);
+        if self.is_playing && (writer.is_none() || complete == 0) {
+            return ("Each node has a few tokens".to_owned(), "Each message costs one".to_owned());
+        }
+        if complete < node_count {
+            return (
+                format!("{complete} of {node_count}"),
+                format!("nodes have write {goal}, and the others wait for tokens"),
+            );
+        }
+        let deliveries = changes.filter(|change| change.from.is_some()).count();
+        let separate = goal.unsigned_abs() as usize * (node_count - 1);
+        let detail = if (1..separate).contains(&deliveries) {
+            format!("Waiting writes were combined: {deliveries} deliveries instead of {separate}")
+        } else {
+            "No write had to wait".to_owned()
+        };
+        (format!("Write {goal} reached {}", all_nodes(node_count)), detail)
+    }
+
+    fn narrate_counter(&self) -> (String, String) {
+        let node_count = self.shown.len();
+        let increments = self.experiment.map(|experiment| experiment.write_count as usize);
+        let increments = counted(increments.unwrap_or(0), "increment", "increments");
+        let goal = self.goal();
+        match self.agreed() {
+            Some(group) if goal.is_some() && to_number(group.entry) == goal => (
+                format!("The sum is {} on {}", group.text, all_nodes(node_count)),
+                format!("After {increments} without a leader, none was lost or counted twice"),
+            ),
+            _ if self.is_playing
+                && let Some(goal) = goal =>
+            {
+                (
+                    format!("{} of {node_count}", self.count_with(goal)),
+                    format!("nodes have heard of all {increments}"),
+                )
+            }
+            Some(group) => (format!("The sum is {} on {}", group.text, all_nodes(node_count)), String::new()),
+            None if self.groups.is_empty() => {
+                ("Nothing counted yet".to_owned(), "Each node keeps its own sum".to_owned())
+            }
+            None => ("The sums differ".to_owned(), self.list_groups()),
+        }
+    }
+
+    fn narrate_config(&self, cast: &Cast<'a>) -> (String, String) {
+        let is_split = cast.scene.split_before.is_some();
+        let shows = |value: &str| self.groups.iter().any(|group| group.text == value);
+        let headline = match self.agreed() {
+            Some(group) if self.experiment.is_some() && group.text == LAST_VALUE => {
+                let headline = format!("{LAST_VALUE} wins on {}", all_nodes(group.count));
+                return (headline, format!("It was written last, so it replaces {FIRST_VALUE}"));
+            }
+            None if self.groups.is_empty() && is_split => "The network is split".to_owned(),
+            None if shows(FIRST_VALUE) && shows(LAST_VALUE) && is_split => "Two values".to_owned(),
+            None if shows(FIRST_VALUE) && shows(LAST_VALUE) => "The network has healed".to_owned(),
+            None if shows(FIRST_VALUE) && is_split => format!("{FIRST_VALUE} spreads on one side"),
+            _ => return self.narrate_any(),
+        };
+        (headline, self.list_groups())
+    }
+
+    fn narrate_any(&self) -> (String, String) {
+        match (self.agreed(), self.groups.len()) {
+            (Some(group), _) => (format!("One value on {}", all_nodes(group.count)), group.text.clone()),
+            (None, 0) => ("No value yet".to_owned(), String::new()),
+            (None, 1) => ("Some nodes lack the value".to_owned(), self.list_groups()),
+            (None, count) => (format!("{count} different values"), self.list_groups()),
+        }
+    }
+
+    /// Returns a text such as "8 nodes have A and 7 have B".
+    fn list_groups(&self) -> String {
+        let describe = |(position, group): (usize, &Group<'_>)| {
+            let (one, many) = if position == 0 { ("node has", "nodes have") } else { ("has", "have") };
+            format!("{} {}", counted(group.count, one, many), group.text)
+        };
+        let mut parts: Vec<String> = self.groups.iter().take(LISTED_MAX).enumerate().map(describe).collect();
+        if self.groups.len() > LISTED_MAX {
+            parts.push("others differ".to_owned());
+        }
+        capitalized(&listed(&parts.iter().map(String::as_str).collect::<Vec<_>>()))
+    }
+}
+
+/// Returns the value if it is short and not secret, or else an empty string.
+pub(super) fn label(key: &str, entry: &SampledEntry) -> String {
+    let text = text(key, entry);
+    if text.chars().count() <= LABEL_CHARS_MAX { text } else { String::new() }
+}
+
+pub(super) fn describe_value(key: &str, entry: Option<&SampledEntry>) -> String {
+    entry.map_or_else(|| "no value".to_owned(), |entry| format!("value {}", text(key, entry)))
+}
+
+fn text(key: &str, entry: &SampledEntry) -> String {
+    let text = match &entry.value {
+        _ if is_sensitive(key) => return "••••••".to_owned(),
+        SampledValue::Json(value) => summary_text(value),
+        SampledValue::Large { bytes: count } => return bytes(*count),
+    };
+    match text.char_indices().nth(TEXT_CHARS_MAX) {
+        Some((end, _)) => format!("{}…", &text[..end]),
+        None => text,
+    }
+}
+
+fn to_number(entry: &SampledEntry) -> Option<i64> {
+    let SampledValue::Json(value) = &entry.value else { return None };
+    value.0.get().parse().ok()
+}
