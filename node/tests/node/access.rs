@@ -155,6 +155,20 @@ async fn local_member_origin_is_allowed_until_the_member_is_removed() {
 }
 
 #[tokio::test]
+async fn local_member_origin_is_allowed_after_a_graceful_leave() {
+    let nodes = cluster(2, |builder| builder).await;
+    let page = nodes[0].url();
+    nodes[0].leave().await.expect("the node is running");
+    holds(&nodes[1], nodes[0].id(), Status::Left).await;
+
+    let headers = [("origin", page.as_str())];
+    let response = request(&nodes[1], "GET", "/api/v1/status", &headers, "").await;
+    assert_eq!(response.status, 200);
+    let socket = Client::try_connect(&nodes[1], "/observe", OBSERVE_SUBPROTOCOL, &headers).await;
+    socket.expect("the dashboard can fail over").next().await;
+}
+
+#[tokio::test]
 async fn listed_origin_is_allowed() {
     let page = "https://gossip.example";
     let node = node("shown").insecure().origin(page).host("proxied.example").start().await.expect("start");

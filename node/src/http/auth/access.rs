@@ -10,7 +10,7 @@ use crate::handle::NodeHandle;
 use crate::net::address::{GOSSIP_PATH, OBSERVE_PATH};
 use axum::http::request::Parts;
 use axum::http::{HeaderName, HeaderValue, Method, Version, header};
-use rumormill_core::{Address, NodeId, Status};
+use rumormill_core::{Address, Duration, NodeId, Status};
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, PoisonError};
 use tracing::warn;
@@ -18,6 +18,10 @@ use tracing::warn;
 /// Maximum number of distinct rejections that are logged, so that a client cannot flood the log by varying
 /// its headers.
 const LOGGED_MAX: usize = 64;
+
+/// Time for which a member's origin stays allowed after the member has left. It is limited, because another program may
+/// reuse the port.
+const LEFT_ORIGIN_MAX: Duration = Duration::from_secs(60 * 60);
 
 const SEC_FETCH_SITE: HeaderName = HeaderName::from_static("sec-fetch-site");
 const SEC_FETCH_MODE: HeaderName = HeaderName::from_static("sec-fetch-mode");
@@ -180,15 +184,23 @@ async fn is_member_dashboard(origin: &Origin, nodes: impl AsyncFnOnce() -> Vec<A
         && nodes().await.iter().filter_map(|address| Origin::of_node(address.as_str())).any(is_same)
 }
 
-/// Returns the addresses of all members that have not left. Down members are included, because a dashboard
-/// outlives the node that served it and reconnects through the others.
+/// Returns the addresses of the members whose dashboards are allowed.
 pub(crate) async fn member_addresses(node: &NodeHandle) -> Vec<Address> {
-    let nodes = node.call_agent(|agent, _| {
-        let members = agent.engine().members().iter().filter(|member| member.status != Status::Left);
-        members.filter_map(|member| member.address.clone()).collect()
+    let nodes = node.call_agent(|agent, now| {
+        let engine = agent.engine();
+        let members = engine.members().iter();
+        let allowed =
+            members.filter(|member| keeps_origin(member.status, engine.inactive_for(&member.id, now)));
+        allowed.filter_map(|member| member.address.clone()).collect()
     });
     // A stopped node has no members.
     nodes.await.unwrap_or_default()
+}
+
+/// Returns `true` if the origin of a member with this status is allowed. A dashboard outlives the node that served it, and
+/// reconnects through the others.
+fn keeps_origin(status: Status, inactive_for: Duration) -> bool {
+    status != Status::Left || inactive_for < LEFT_ORIGIN_MAX
 }
 
 #[cfg(test)]
@@ -336,6 +348,13 @@ mod tests {
         for (head, expected) in cases {
             assert_eq!(verdict(&plain, head).await, expected, "{head}");
         }
+    }
+
+    #[test]
+    fn origin_expires_only_for_a_member_that_has_left() {
+        assert!(keeps_origin(Status::Left, Duration::ZERO));
+        assert!(!keeps_origin(Status::Left, LEFT_ORIGIN_MAX));
+        assert!(keeps_origin(Status::Down, LEFT_ORIGIN_MAX));
     }
 
     #[tokio::test]
