@@ -28,7 +28,8 @@ pub(crate) async fn start(program: &Path, limit: Duration) -> (Guard, u16) {
 async fn try_start(program: &Path, limit: Duration) -> Option<(Guard, u16)> {
     let mut command = Command::new(program);
     // The browser inherits the driver's environment.
-    command.arg("--port=0").env("FONTCONFIG_FILE", settings::fonts());
+    command.arg("--port=0");
+    command.env("FONTCONFIG_PATH", settings::fonts_directory()).env("FONTCONFIG_FILE", settings::fonts());
     let mut driver = Guard::start("chromedriver", &mut command);
     let port = until("chromedriver to report its port", limit, async || {
         let ended = driver.has_ended();

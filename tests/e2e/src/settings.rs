@@ -53,9 +53,14 @@ pub(crate) fn browser() -> Option<PathBuf> {
     from_env("E2E_BROWSER")
 }
 
-/// Returns the fontconfig file that selects the browser's fonts.
+/// Returns the name of the fontconfig file that selects the browser's fonts: `E2E_FONTS`, or `fonts.conf`.
 pub(crate) fn fonts() -> PathBuf {
-    root().join("tests").join("e2e").join("fonts.conf")
+    from_env("E2E_FONTS").unwrap_or_else(|| PathBuf::from("fonts.conf"))
+}
+
+/// Returns the directory of the fontconfig files.
+pub(crate) fn fonts_directory() -> PathBuf {
+    root().join("tests").join("e2e")
 }
 
 fn from_env(name: &str) -> Option<PathBuf> {

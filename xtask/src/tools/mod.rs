@@ -139,7 +139,11 @@ fn packages(project: &Project, path: &OsStr, needs: &[Need]) -> Result<Tools> {
     }
     if browser {
         wanted.extend(browser::missing_packages(path));
-        wanted.extend(fonts::missing_packages());
+        wanted.extend(fonts::TESTS.missing_package());
+    }
+    let takes_screenshots = needs.contains(&Need::Screenshots);
+    if takes_screenshots {
+        wanted.extend(fonts::MANUAL.missing_package());
     }
     if needs.contains(&Need::System) {
         for package in CONFIGURATION_PACKAGES {
@@ -172,11 +176,14 @@ fn packages(project: &Project, path: &OsStr, needs: &[Need]) -> Result<Tools> {
     wanted.sort_unstable();
     wanted.dedup();
     apt::install(path, &wanted)?;
+    if takes_screenshots {
+        fonts::MANUAL.check()?;
+    }
     let wasm_opt = if needs_optimizer { optimizer::ensure(project, path)? } else { None };
     let wasmtime = wasm_tests.then(|| WASMTIME.ensure(project, path)).transpose()?;
     let axe = browser.then(|| npm::AXE.ensure(project, path)).transpose()?;
     let axe = axe.map(|modules| modules.join("axe-core").join("axe.min.js"));
-    let browser = browser.then(|| fonts::check().and_then(|()| browser::find(path))).transpose()?;
+    let browser = browser.then(|| fonts::TESTS.check().and_then(|()| browser::find(path))).transpose()?;
     let clients = if has_clients { clients(project, path)? } else { BTreeMap::new() };
     let firefox = if needs_smoke { Some(browser::firefox(path)?) } else { None };
     Ok(Tools { path: path.to_owned(), firefox, wasm_opt, browser, axe, wasmtime, clients })

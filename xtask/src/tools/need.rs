@@ -21,6 +21,8 @@ pub(crate) enum Need {
     Interop,
     /// Running the smoke test in Firefox ESR and WebKitGTK.
     Smoke,
+    /// Taking the manual's screenshots, in addition to [`Need::Browser`].
+    Screenshots,
 }
 
 impl Need {

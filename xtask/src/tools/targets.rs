@@ -18,7 +18,13 @@ pub(crate) fn ensure(needs: &[Need]) -> Result<()> {
         Need::Bundle => Some(BROWSER),
         Need::WasmTests => Some(TESTS),
         Need::Bare => Some(BARE),
-        Need::Optimizer | Need::Browser | Need::System | Need::Clients | Need::Interop | Need::Smoke => None,
+        Need::Optimizer
+        | Need::Browser
+        | Need::System
+        | Need::Clients
+        | Need::Interop
+        | Need::Smoke
+        | Need::Screenshots => None,
     });
     add(&wanted.collect::<Vec<_>>())
 }
