@@ -12,7 +12,7 @@ use crate::{
     live::{Link, demo_address, dial::credentials},
     route::{self, Route, Section},
     theme::Theme,
-    ui::{Button, ButtonKind, IconName, Menu, Notice, Tone},
+    ui::{Button, ButtonKind, IconName, Notice, Tone, menu},
 };
 use yew::prelude::*;
 
@@ -142,13 +142,6 @@ impl Component for App {
     }
 
     fn view(&self, ctx: &Context<Self>) -> Html {
-        let (icon, theme, next) = match self.theme {
-            Theme::System => (IconName::System, "Theme: system", "Switch to the light theme"),
-            Theme::Light => (IconName::Sun, "Theme: light", "Switch to the dark theme"),
-            Theme::Dark => (IconName::Moon, "Theme: dark", "Switch to the system theme"),
-        };
-        let to_section = Callback::from(|_: MouseEvent| page::focus("place"));
-        let replay = self.last(Section::Replay).to_string();
         html! {
             <>
                 <a class="button skip" href="#place" onclick={Callback::from(skip_to_content)}>{ "Skip to content" }</a>
@@ -157,15 +150,9 @@ impl Component for App {
                         <a href={Route::to(Section::Start, "").to_string()} data-testid="place-start">{ logo() }<span>{ "Rumormill" }</span></a>
                     </h1>
                     { self.tabs() }
-                    // Changing `key` makes Yew recreate the menu, so the menu closes on every navigation.
-                    <Menu key={self.route.to_string()} label="More" id="more">
-                        <a class="way" href={story::address()} onclick={&to_section} data-testid="to-story">{ "How gossip works" }</a>
-                        <a class="way" href={self.last(Section::Compare).to_string()} onclick={&to_section} data-testid="more-compare">{ "Compare strategies" }</a>
-                        <a class="way" href={replay} onclick={&to_section} data-testid="to-replay">{ "Open a recording" }</a>
-                        <Button label={theme} {icon} kind={ButtonKind::Quiet} testid="theme-toggle" title={next}
-                            onclick={ctx.link().callback(|()| Msg::NextTheme)} />
-                    </Menu>
+                    { menu::button() }
                 </header>
+                { menu::part("shell-menu", self.menu_entries(ctx)) }
                 if self.warns_no_storage {
                     <div class="unstored">
                         <Notice tone={Tone::Still} title="Browser storage is unavailable" testid="unstored"
@@ -276,6 +263,7 @@ impl App {
     }
 
     fn go(&mut self, route: Route) {
+        menu::close();
         if self.route.section != route.section {
             page::to_top();
         }
@@ -307,11 +295,36 @@ impl App {
             self.is_visible(Section::Compare) || (self.is_visible(Section::Lab) && !has_lesson);
         html! {
             <nav class="places" aria-label="Sections">
-                { tab("demo", "Demo", demo_address(), is_demo) }
                 { section_tab(Route::to(Section::Cards, ""), is_learning) }
                 { section_tab(simulator, is_simulating) }
+                { tab("demo", "Shop", demo_address(), is_demo) }
                 { section_tab(Route::to(Section::Live, ""), self.is_visible(Section::Live) && !is_demo) }
             </nav>
+        }
+    }
+
+    /// Renders the entries that the menu has in every section.
+    fn menu_entries(&self, ctx: &Context<Self>) -> Html {
+        let (icon, theme, next) = match self.theme {
+            Theme::System => (IconName::System, "Theme: system", "Switch to the light theme"),
+            Theme::Light => (IconName::Sun, "Theme: light", "Switch to the dark theme"),
+            Theme::Dark => (IconName::Moon, "Theme: dark", "Switch to the system theme"),
+        };
+        let to_section = Callback::from(|_: MouseEvent| {
+            menu::close();
+            page::focus("place");
+        });
+        let link = |title: &'static str, href: String, testid: &'static str| {
+            html! { <a class="button button-quiet" {href} onclick={&to_section} data-testid={testid}>{ title }</a> }
+        };
+        html! {
+            <>
+                { link("How gossip works", story::address(), "to-story") }
+                { link("Compare strategies", self.last(Section::Compare).to_string(), "more-compare") }
+                { link("Open a recording", self.last(Section::Replay).to_string(), "to-replay") }
+                <Button label={theme} {icon} kind={ButtonKind::Quiet} testid="theme-toggle" title={next}
+                    onclick={ctx.link().callback(|()| Msg::NextTheme)} />
+            </>
         }
     }
 
@@ -385,7 +398,7 @@ fn logo() -> Html {
             </g>
             <circle cx="16" cy="7" r="4.5" fill="var(--accent)" />
             <circle cx="7" cy="24.5" r="4.5" fill="var(--accent)" />
-            <circle cx="25" cy="24.5" r="4.5" fill="var(--healthy)" />
+            <circle cx="25" cy="24.5" r="4.5" fill="var(--write)" />
         </svg>
     }
 }

@@ -355,6 +355,14 @@ pub fn has_element(id: &str) -> bool {
     element::<Element>(id).is_some()
 }
 
+/// Hides the popover with this `id`, if it is open.
+pub fn hide_popover(id: &str) {
+    if let Some(popover) = element::<HtmlElement>(id) {
+        // Older browsers fail if the popover is already hidden.
+        let _ = popover.hide_popover();
+    }
+}
+
 /// Returns `true` if the element with this `id` has the focus.
 pub fn has_focus(id: &str) -> bool {
     window()

@@ -14,6 +14,7 @@ use super::panel::cells::tone;
 use super::panel::configure::Configure;
 use super::panel::connect::{address_form, node_selector, welcome};
 use super::panel::help::help;
+use super::panel::menu::live_menu;
 use super::panel::sign_in::SignIn;
 use super::panel::status;
 use super::panel::undo::{abort_dialog, undo_dialog};
@@ -25,9 +26,8 @@ use super::tabs::{
     topology,
 };
 use crate::browser::{page, time::zone_minutes};
-use crate::format::{set_zone, zone};
-use crate::ui::share;
-use crate::ui::{Announcer, Button, ButtonKind, IconName, Notice, Tone};
+use crate::format::set_zone;
+use crate::ui::{Announcer, Button, Notice, Tone};
 use rumormill_api::{Protection, Role};
 use rumormill_core::Status;
 use std::rc::Rc;
@@ -44,9 +44,10 @@ impl Live {
         html! {
             <div class="live" data-testid="live" data-state={status::state_name(connection)} data-node={view.node().map(ToString::to_string)}>
                 if has_data {
-                    <div class="live-bar">{ tab_bar(&screen) }{ self.session_controls(&screen) }</div>
+                    <div class="live-bar">{ tab_bar(&screen) }{ node_selector(self.candidates(&view), &view, &screen.on) }</div>
                 }
-                { status::source_bar(connection, &screen, now_ms, self.controls(&screen)) }
+                { status::source_bar(connection, &screen, now_ms) }
+                if screen.is_active { { live_menu(self, &screen) } }
                 if has_data && (!connection.is_live() || self.is_editing_address) {
                     { address_form(self, &screen.on) }
                 }
@@ -131,37 +132,6 @@ impl Live {
                 Some(view) => topology::topology(screen, view),
                 None => gossip_tab(screen),
             },
-        }
-    }
-
-    /// Renders the buttons at the end of the status line.
-    fn controls(&self, screen: &Screen) -> Html {
-        html! {
-            <>
-                <Button label="Share" icon={IconName::Share} testid="live-share" title="Copy a link, or export data"
-                    onclick={screen.send(|| Msg::Share(share::Intent::Open))} />
-                <Button label="Help" icon={IconName::Help} icon_only=true kind={ButtonKind::Quiet} shortcut="?"
-                    testid="live-help-open" onclick={screen.send(|| Msg::Modal(Some(Modal::Help)))} />
-            </>
-        }
-    }
-
-    /// Renders the node selector, the time zone, the session's role and the button that signs out.
-    fn session_controls(&self, screen: &Screen) -> Html {
-        let view = screen.view();
-        let Claims { role, name, prefixes } = &screen.claims;
-        let name = if name.is_empty() { String::new() } else { format!("{name}, ") };
-        let scope = if prefixes.is_empty() { String::new() } else { format!(" on {}", prefixes.join(", ")) };
-        html! {
-            <div class="live-session">
-                { node_selector(self.candidates(&view), &view, &screen.on) }
-                <Button label={zone()} kind={ButtonKind::Quiet} testid="live-zone" onclick={screen.send(|| Msg::ToggleUtc)}
-                    title={if self.is_utc { "Show local times" } else { "Show times in UTC" }} />
-                if self.session.credential().is_some() {
-                    <span class="muted" data-testid="live-role">{ format!("{name}role {role}{scope}") }</span>
-                    <Button label="Sign out" kind={ButtonKind::Quiet} testid="live-sign-out" onclick={screen.send(|| Msg::SignOut)} />
-                }
-            </div>
         }
     }
 

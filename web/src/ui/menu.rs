@@ -1,28 +1,29 @@
-//! An overflow menu. The browser opens it, and closes it on Escape or an outside click.
+//! The top bar's menu. The browser opens it, and closes it on Escape or an outside click.
+//!
+//! The menu is an element of `index.html` with one part for each module that has entries, because their Yew roots must be
+//! siblings (see [`bridge`](crate::bridge)).
 
 use super::icon::{IconName, icon};
+use crate::browser::page;
 use yew::prelude::*;
 
-#[derive(Clone, Debug, PartialEq, Properties)]
-pub struct MenuProps {
-    /// The name of the menu button, for screen readers and the tooltip.
-    pub label: AttrValue,
-    /// The `id` of the menu element, which is also the `data-testid` of its button.
-    pub id: AttrValue,
-    /// The links and buttons in the menu.
-    pub children: Html,
+const MENU_ID: &str = "menu";
+
+/// Renders the button that opens the menu.
+pub fn button() -> Html {
+    html! {
+        <button type="button" class="button button-quiet button-icon" popovertarget={MENU_ID} aria-label="More" title="More" data-testid="more">
+            { icon(IconName::More) }
+        </button>
+    }
 }
 
-#[component]
-pub fn Menu(props: &MenuProps) -> Html {
-    let MenuProps { label, id, children } = props.clone();
-    html! {
-        <>
-            <button type="button" class="button button-quiet button-icon" popovertarget={id.clone()} aria-label={label.clone()}
-                title={label} data-testid={id.clone()}>
-                { icon(IconName::More) }
-            </button>
-            <div class="menu" popover="auto" {id}>{ children }</div>
-        </>
-    }
+/// Renders `entries` in the part of the menu with the HTML `id` `part_id`.
+pub fn part(part_id: &str, entries: Html) -> Html {
+    create_portal(entries, page::root(part_id))
+}
+
+/// Closes the menu. If it contains the focus, the browser returns that to the menu's button.
+pub fn close() {
+    page::hide_popover(MENU_ID);
 }

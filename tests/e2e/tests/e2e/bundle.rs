@@ -120,7 +120,9 @@ async fn missing_module_offers_a_reload_and_the_other_keeps_working() {
 #[tokio::test]
 async fn first_visit_fetches_only_its_own_module_and_each_file_once_and_compressed() {
     let cluster = Cluster::demo(1, &[]).await;
-    for (hash, status, module) in [("#/lab?story=1", "Propagating, 1 of 5", "lab"), ("", "Healthy", "live")] {
+    for (hash, status, module) in
+        [("#/lab?story=1", "Propagating, 1 of 5", "lab"), ("", "1 real node, up", "live")]
+    {
         let browser = Browser::start().await;
         browser.open(&format!("{}{hash}", cluster.url(0))).await;
         browser.text("[data-testid=status-chip]", |text| text.starts_with(status)).await;

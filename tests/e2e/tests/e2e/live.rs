@@ -178,7 +178,7 @@ async fn dashboard_writes_reach_all_nodes() {
     .await;
 
     open_tab(&browser, "nodes").await;
-    browser.text("[data-testid=status-chip]", |text| text == "Healthy · 5 nodes in sync").await;
+    browser.text("[data-testid=status-chip]", |text| text == "5 real nodes, in sync").await;
     kill(&cluster, 4).await;
     wait_for_members(&browser, "down", 1).await;
     let first = "return document.querySelector('[data-testid=live-member]').dataset.member";

@@ -126,7 +126,7 @@ async fn dashboard_contacts_only_its_server_and_the_selected_node() {
     browser.script(note, vec![]).await;
     browser.script("location.hash = arguments[0]", vec![json!(format!("#/live?node={node}"))]).await;
     browser
-        .text("[data-testid=live] [data-testid=status-chip]", |text| text == "Healthy · 3 nodes in sync")
+        .text("[data-testid=live] [data-testid=status-chip]", |text| text == "3 real nodes, in sync")
         .await;
     let mut hosts = requested_hosts().await;
     hosts.retain(|host| *host != own);
@@ -134,7 +134,7 @@ async fn dashboard_contacts_only_its_server_and_the_selected_node() {
     browser.click("[data-testid=live-tab-nodes]").await;
     browser.click("[data-testid=live-join]").await;
     browser
-        .text("[data-testid=live] [data-testid=status-chip]", |text| text == "Healthy · 4 nodes in sync")
+        .text("[data-testid=live] [data-testid=status-chip]", |text| text == "4 real nodes, in sync")
         .await;
     browser.assert_quiet_console().await;
 }

@@ -103,7 +103,9 @@ async fn sign_in(page: &Page, cluster: &Cluster) {
     page.click("[data-testid=live-connect]").await;
     page.fill("[data-testid=live-credential]", &shell("rumormill token --role admin")).await;
     page.click("[data-testid=live-sign-in-submit]").await;
+    page.click("[data-testid=more]").await;
     page.wait_for_text("[data-testid=live-role]", "admin").await;
+    page.click("[data-testid=more]").await;
 }
 
 async fn edit(page: &Page, cluster: &Cluster) {

@@ -11,25 +11,25 @@ use rumormill_core::NodeId;
 pub enum Tab {
     #[default]
     Overview,
+    Gossip,
     Nodes,
     Services,
     Keys,
     Events,
-    Gossip,
 }
 
 impl Tab {
     /// All tabs, in display order.
     pub const ALL: [Self; 6] =
-        [Self::Overview, Self::Nodes, Self::Services, Self::Keys, Self::Events, Self::Gossip];
+        [Self::Overview, Self::Gossip, Self::Nodes, Self::Services, Self::Keys, Self::Events];
 
     /// Returns the name that identifies the tab in URLs.
     pub fn as_str(self) -> &'static str {
-        ["overview", "nodes", "services", "keys", "events", "gossip"][self as usize]
+        ["overview", "gossip", "nodes", "services", "keys", "events"][self as usize]
     }
 
     pub fn title(self) -> &'static str {
-        ["Overview", "Nodes", "Services", "Key/Value", "Events", "Gossip"][self as usize]
+        ["Overview", "Gossip", "Nodes", "Services", "Key/Value", "Events"][self as usize]
     }
 }
 

@@ -63,7 +63,8 @@ mod tests {
         let check = |name: &str, expected| assert_eq!(shortcut(&key(name), true), expected, "{name}");
         check("0", None);
         check("1", Some(Shortcut::Tab(Tab::Overview)));
-        check("6", Some(Shortcut::Tab(Tab::Gossip)));
+        check("2", Some(Shortcut::Tab(Tab::Gossip)));
+        check("6", Some(Shortcut::Tab(Tab::Events)));
         check("7", None);
         check("/", Some(Shortcut::Search));
         check("w", Some(Shortcut::Write));

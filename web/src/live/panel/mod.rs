@@ -17,3 +17,4 @@ pub(super) mod undo;
 pub(super) mod start_rollout;
 pub(super) mod waves;
 pub(super) mod join_hint;
+pub(super) mod menu;

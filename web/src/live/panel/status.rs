@@ -2,7 +2,7 @@
 //! announcements for screen readers.
 
 use crate::browser::page;
-use crate::format::{age, counted};
+use crate::format::age;
 use crate::live::dial::connection::{Connection, Phase};
 use crate::live::dial::{failure::Failure, hints};
 use crate::live::panel::cells::tone;
@@ -24,20 +24,9 @@ pub(in crate::live) fn state_name(connection: &Connection) -> &'static str {
     }
 }
 
-/// Renders the status line: the cluster's name, its worst problems, and `controls`.
-pub(in crate::live) fn source_bar(
-    connection: &Connection,
-    screen: &Screen,
-    now_ms: u64,
-    controls: Html,
-) -> Html {
+/// Renders the status line: the state of the connection, or the cluster's worst problem.
+pub(in crate::live) fn source_bar(connection: &Connection, screen: &Screen, now_ms: u64) -> Html {
     let view = screen.view();
-    let facts = view.status.as_ref().map(|status| {
-        let warning =
-            if status.protection == Protection::None { " · insecure (no cluster key)" } else { "" };
-        let name = if view.is_simulated() { "Simulated" } else { &status.cluster };
-        format!("{name}{warning} · {}", counted(view.entries.len(), "key", "keys"))
-    });
     let stale =
         view.age_ms(now_ms).map(|age_ms| format!(" · data is {} old", age(age_ms))).unwrap_or_default();
     let (status, tone) = match (connection.phase(), connection.failure()) {
@@ -54,7 +43,16 @@ pub(in crate::live) fn source_bar(
         (_, Some(_)) => (format!("Reconnecting{stale}"), Tone::Warn),
         (_, None) => ("Connecting".to_owned(), Tone::Busy),
     };
-    html! { <SourceBar badge="LIVE" facts={facts.unwrap_or_default()} {status} {tone}>{ controls }</SourceBar> }
+    // A demo is disposable, so neither its name nor a missing key matters.
+    let cluster = if view.demo_kind().is_none() { view.status.as_deref() } else { None };
+    let status = match cluster {
+        Some(cluster) => format!("{}: {status}", cluster.cluster),
+        None => status,
+    };
+    let is_insecure = cluster.is_some_and(|cluster| cluster.protection == Protection::None);
+    let facts = if is_insecure { "Insecure (no cluster key)" } else { "" };
+    let badge = if view.is_simulated() { "SIM" } else { "LIVE" };
+    html! { <SourceBar {badge} {facts} {status} {tone} /> }
 }
 
 /// Renders the notice for a connection failure, if there is one, with the time until the next attempt.

@@ -36,7 +36,6 @@ async fn total_outage_is_named_first_among_older_incidents() {
         wait_for_text(&browser, "status-chip", &["auth is down"]).await;
         wait_until_in_view(&browser, &by_testid("live-incident")).await;
         wait_until_in_view(&browser, &by_testid("status-chip")).await;
-        wait_until_in_view(&browser, &by_testid("source-facts")).await;
     }
     wait_for_element(&browser, ".tone-bad > [data-testid=live-figure-instances]").await;
     wait_for_element(&browser, "[data-lane=auth] [data-kind=critical]").await;

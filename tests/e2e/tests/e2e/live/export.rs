@@ -1,8 +1,8 @@
 //! Sharing and export from the Live view.
 
 use super::page::{
-    PATIENT, Stopped, cluster_page, open_tab, pid, set_in_page, wait_for_element, wait_for_members,
-    wait_for_script, wait_for_text,
+    PATIENT, Stopped, click_in_menu, cluster_page, open_tab, pid, set_in_page, wait_for_element,
+    wait_for_members, wait_for_script, wait_for_text,
 };
 use crate::lab::page::{Downloads, click};
 use crate::page_checks::{check, with_axe};
@@ -21,7 +21,7 @@ async fn link_picture_tables_and_recording_are_exported() {
     wait_for_members(&browser, "alive", 3).await;
     click(&browser, "live-member-n2").await;
     wait_for_element(&browser, "[data-testid=live-node-heading]").await;
-    click(&browser, "live-share").await;
+    click_in_menu(&browser, "live-share").await;
     wait_for_element(&browser, "[data-testid=save-picture]:disabled").await;
     let link = "return document.querySelector('[data-testid=share-link]').value";
     let link = browser.script(link, vec![]).await;
@@ -55,7 +55,7 @@ async fn link_picture_tables_and_recording_are_exported() {
 
     open_tab(&browser, "overview").await;
     wait_for_element(&browser, "[data-testid=live-ring]").await;
-    click(&browser, "live-share").await;
+    click_in_menu(&browser, "live-share").await;
     click(&browser, "save-picture").await;
     let picture = fs::read(downloads.file(".png").await).expect("failed to read the image");
     assert!(picture.starts_with(b"\x89PNG"), "{} bytes", picture.len());
@@ -71,7 +71,7 @@ async fn incomplete_recording_names_the_missing_member_and_can_be_repeated() {
     wait_for_text(&browser, "live-figure-nodes", &["2 of 2"]).await;
     let frozen = Stopped::new(&pid(&cluster, 1).await);
     let is_in_replay = "return location.hash.startsWith('#/replay')";
-    click(&browser, "live-share").await;
+    click_in_menu(&browser, "live-share").await;
     click(&browser, "live-replay").await;
     wait_for_script(&browser, is_in_replay, json!(true)).await;
     drop(frozen);

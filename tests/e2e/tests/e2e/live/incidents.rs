@@ -76,7 +76,6 @@ async fn operator_finds_cause_and_impact_within_two_clicks() {
     browser.text(&by_testid("status-chip"), |text| text.starts_with("n3 is down")).await;
     wait_for_text(&browser, "live-figure-nodes", &["4 of 5"]).await;
     wait_for_text(&browser, "live-figure-instances", &["44 of 60"]).await;
-    wait_for_text(&browser, "source-facts", &["1,000 keys"]).await;
     let incident = format!("{} {}", by_testid("live-open-incidents"), by_testid("live-incident"));
     wait_for_row(
         &browser,
@@ -129,6 +128,7 @@ async fn operator_finds_cause_and_impact_within_two_clicks() {
     check_page(&browser, "gossip").await;
 
     open_tab(&browser, "keys").await;
+    wait_for_text(&browser, "live-keys", &["1,000 keys"]).await;
     check_page(&browser, "keys").await;
     click(&browser, "live-prefix-team-1/").await;
     click(&browser, "live-keys-more").await;

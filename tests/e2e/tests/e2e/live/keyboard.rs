@@ -49,11 +49,11 @@ async fn live_is_usable_by_keyboard_alone() {
 
     tab_to(&browser, "live-write-send").await;
     for (key, tab) in [
-        ("2", "nodes"),
-        ("3", "services"),
-        ("4", "keys"),
-        ("5", "events"),
-        ("6", "gossip"),
+        ("2", "gossip"),
+        ("3", "nodes"),
+        ("4", "services"),
+        ("5", "keys"),
+        ("6", "events"),
         ("1", "overview"),
     ] {
         press(&browser, key).await;
@@ -67,7 +67,7 @@ async fn live_is_usable_by_keyboard_alone() {
     // The graph is gone, so the focus must move to the page that replaces it.
     wait_for_focus(&browser, "live-content-area").await;
 
-    press(&browser, "5").await;
+    press(&browser, "6").await;
     wait_for_tab(&browser, "events").await;
     press(&browser, "/").await;
     wait_for_focus(&browser, "live-search").await;
@@ -84,7 +84,7 @@ async fn live_is_usable_by_keyboard_alone() {
     press(&browser, " ").await;
     press(&browser, ESCAPE).await;
     wait_until_gone(&browser, "live-help").await;
-    press(&browser, "2").await;
+    press(&browser, "3").await;
     press(&browser, "?").await;
     wait_for_element(&browser, &by_testid("live-help")).await;
     assert_eq!(
@@ -108,7 +108,7 @@ async fn live_is_usable_by_keyboard_alone() {
     wait_until_gone(&browser, "help").await;
     browser.client().back().await.expect("failed to navigate back");
     wait_for_state(&browser, "live").await;
-    press(&browser, "2").await;
+    press(&browser, "3").await;
     wait_for_element(&browser, &by_testid("live-members-table")).await;
     browser.assert_quiet_console().await;
 }

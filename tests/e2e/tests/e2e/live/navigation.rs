@@ -11,11 +11,11 @@ use serde_json::json;
 
 const TABS: [(&str, &str); 6] = [
     ("overview", "Overview"),
+    ("gossip", "Gossip"),
     ("nodes", "Nodes"),
     ("services", "Services"),
     ("keys", "Key/Value"),
     ("events", "Events"),
-    ("gossip", "Gossip"),
 ];
 
 #[tokio::test]
@@ -39,8 +39,10 @@ async fn tabs_have_urls_and_released_links_open() {
         browser.client().back().await.expect("failed to navigate back");
         wait_for_tab(&browser, tab).await;
     }
-    browser.client().forward().await.expect("failed to navigate forward");
-    wait_for_tab(&browser, "nodes").await;
+    for tab in ["gossip", "nodes"] {
+        browser.client().forward().await.expect("failed to navigate forward");
+        wait_for_tab(&browser, tab).await;
+    }
     browser.reload().await;
     wait_for_members(&browser, "alive", 3).await;
 
@@ -101,7 +103,7 @@ async fn each_link_has_one_meaning_whatever_preceded_it() {
     let follow = async |link: &str, content: &str| {
         click(&browser, link).await;
         browser.text(&by_testid(content), |text| !text.is_empty()).await;
-        assert_eq!(texts(&browser, ".places a").await, ["Demo", "Learn", "Simulator", "Live"]);
+        assert_eq!(texts(&browser, ".places a").await, ["Learn", "Simulator", "Shop", "Live"]);
     };
     follow("place-lab", "preset").await;
     follow("place-cards", "cards").await;

@@ -1,6 +1,6 @@
 //! Helpers that operate the Live view and its nodes.
 
-use crate::lab::page::{by_testid, click, set};
+use crate::lab::page::{ESCAPE, by_testid, click, press, set};
 use fantoccini::Locator;
 use rumormill_e2e::{Browser, Cluster, FileServer, settings, until};
 use serde_json::{Value, json};
@@ -84,6 +84,20 @@ pub(super) async fn wait_for_script(browser: &Browser, script: &str, wanted: Val
 /// Waits until the text of the element with this test ID contains all `parts`, and returns the text.
 pub(super) async fn wait_for_text(browser: &Browser, testid: &str, parts: &[&str]) -> String {
     browser.text(&by_testid(testid), |text| parts.iter().all(|part| text.contains(part))).await
+}
+
+/// Clicks an entry of the top bar's menu.
+pub(super) async fn click_in_menu(browser: &Browser, testid: &str) {
+    click(browser, "more").await;
+    click(browser, testid).await;
+}
+
+/// Waits until the top bar's menu describes the session with `role`.
+pub(super) async fn wait_for_role(browser: &Browser, role: &str) {
+    wait_for_element(browser, &by_testid("live-role")).await;
+    click(browser, "more").await;
+    wait_for_text(browser, "live-role", &[role]).await;
+    press(browser, ESCAPE).await;
 }
 
 /// Waits until `wanted` elements match `css`.

@@ -1,6 +1,8 @@
 //! Replay of the traces that the members of a live cluster have recorded.
 
-use super::page::{cluster_page, kill, open_tab, wait_for_all_nodes, wait_for_members, wait_for_state};
+use super::page::{
+    click_in_menu, cluster_page, kill, open_tab, wait_for_all_nodes, wait_for_members, wait_for_state,
+};
 use crate::lab::page::{by_testid, click, step, view};
 use reqwest::Method;
 use rumormill_e2e::{Browser, until};
@@ -35,7 +37,7 @@ async fn replay_shows_writes_of_crashed_node_and_back_returns_to_live() {
         .await;
     }
 
-    browser.click("[data-testid=live-share]").await;
+    click_in_menu(&browser, "live-share").await;
     browser.click("[data-testid=live-replay]").await;
     let in_replay = |name: &str| format!("[data-testid=replay] {}", by_testid(name));
     let facts = browser.text(&in_replay("recording-facts"), |text| text.contains("cluster rumormill")).await;

@@ -129,7 +129,7 @@ async fn invalid_frames_are_reported_and_data_is_kept() {
 async fn different_cluster_at_same_address_is_reported() {
     let first = MockNode::start(Behaviour { cluster: "before", ..Behaviour::default() }).await;
     let (_server, browser) = page_of(&first).await;
-    browser.text("[data-testid=source-facts]", |facts| facts.contains("before")).await;
+    browser.text("[data-testid=status-chip]", |status| status.starts_with("before: ")).await;
     let address = first.address();
     drop(first);
     wait_for_state(&browser, "waiting").await;

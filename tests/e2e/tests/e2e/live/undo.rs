@@ -1,8 +1,8 @@
 //! The path from a failure to the rollback of its cause.
 
 use super::page::{
-    PATIENT, confirm, fill, open_tab, put, register, wait_for_all_nodes, wait_for_count, wait_for_row,
-    wait_for_text,
+    PATIENT, confirm, fill, open_tab, put, register, wait_for_all_nodes, wait_for_count, wait_for_role,
+    wait_for_row, wait_for_text,
 };
 use crate::lab::page::{by_testid, click};
 use crate::page_checks::{check, with_axe};
@@ -12,7 +12,7 @@ use serde_json::json;
 async fn sign_in_as_alice(cluster: &Cluster) -> Browser {
     let browser = Browser::start().await;
     browser.open(&shell(&format!("rumormill dashboard --name alice --url {}", cluster.url(0)))).await;
-    wait_for_text(&browser, "live-role", &["alice"]).await;
+    wait_for_role(&browser, "alice").await;
     with_axe(&browser).await;
     browser
 }

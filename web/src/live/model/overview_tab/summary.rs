@@ -31,6 +31,8 @@ pub struct Summary {
     leaves_severity: Severity,
     /// The problems, worst first.
     pub problems: Vec<Problem>,
+    /// The noun for one node in the status line. In a demo, it says whether the nodes are real.
+    node_noun: &'static str,
 }
 
 /// An entry of the status line.
@@ -78,8 +80,15 @@ impl Summary {
             severity: Severity::Warning,
             text: format!("{} has a rejected check", instance.name),
         });
+        // A node that leaves stops receiving updates, so its view of the others says nothing about their health.
+        let leaving = rows.iter().find(|row| row.is_self && row.health == Health::Left);
+        let leaving = leaving.map(|own| Problem {
+            severity: Severity::Warning,
+            text: format!("{} is leaving", short(&own.id)),
+        });
         // Only the affected node knows about these problems, so they have no incident.
         let warnings = [
+            leaving,
             nodes(Severity::Warning, "with a storage problem", &|row| row.warning.is_some()),
             // A fanout of 0 disables anti-entropy and failure detection, so the other figures cannot be trusted.
             nodes(Severity::Warning, "with fanout 0", &|row| row.health.is_up() && row.fanout == Some(0)),
@@ -100,6 +109,7 @@ impl Summary {
             leaves_severity: outages.map(DeploymentIncident::severity).min().unwrap_or(Severity::Info),
             problems,
             groups,
+            node_noun: node_noun(view),
         }
     }
 
@@ -161,7 +171,18 @@ impl Summary {
             return (Severity::Info, maintenance.headline.clone());
         }
         let state = if self.nodes > 1 && self.nodes_in_sync == self.nodes { "in sync" } else { "up" };
-        (Severity::Info, format!("Healthy · {} {state}", counted(self.nodes, "node", "nodes")))
+        let nodes = counted(self.nodes, self.node_noun, &format!("{}s", self.node_noun));
+        (Severity::Info, format!("{nodes}, {state}"))
+    }
+}
+
+fn node_noun(view: &View) -> &'static str {
+    if view.is_simulated() {
+        "simulated node"
+    } else if view.demo_kind().is_some() {
+        "real node"
+    } else {
+        "node"
     }
 }
 
@@ -225,7 +246,7 @@ mod tests {
     };
     use crate::live::model::nodes_tab::members::rows;
     use crate::live::model::sources::queries::Report;
-    use rumormill_api::{InstanceView, MemberView};
+    use rumormill_api::{InstanceView, MemberView, demo};
     use rumormill_core::{Health as Check, Status};
 
     /// Returns a view of `a`, a closed browser tab, and `others`.
@@ -247,13 +268,40 @@ mod tests {
         };
         let alive = ("b", Status::Alive);
         let down = ("c", Status::Down);
-        check(&[], &[], Severity::Info, "Healthy · 1 node up");
-        check(&[alive, ("l", Status::Left)], &[Check::Up], Severity::Info, "Healthy · 2 nodes in sync");
+        check(&[], &[], Severity::Info, "1 node, up");
+        check(&[alive, ("l", Status::Left)], &[Check::Up], Severity::Info, "2 nodes, in sync");
         check(&[alive], &[Check::Up, Check::Down], Severity::Warning, "shop is failing");
         check(&[alive], &[Check::Down], Severity::Critical, "shop is down");
         check(&[("b", Status::Suspect), down], &[], Severity::Critical, "2 nodes unreachable");
         check(&[down], &[Check::Down], Severity::Critical, "shop is down · 1 more");
         check(&[("b", Status::Down), down], &[], Severity::Critical, "2 nodes unreachable");
+    }
+
+    #[test]
+    fn status_line_of_a_demo_says_whether_its_nodes_are_real() {
+        let simulated_address = format!("ws://{}/gossip", demo::FIRST_HOST);
+        for (address, expected) in [
+            ("ws://127.0.0.1:7700/gossip", "2 real nodes, in sync"),
+            (&simulated_address, "2 simulated nodes, in sync"),
+        ] {
+            let mut view = view(&[("b", Status::Alive)], vec![]);
+            let own = &mut view.members.get_mut(&id("a")).unwrap().view;
+            own.address = Some(address.to_owned());
+            own.tags = serde_json::from_value(serde_json::json!({ demo::TAG: "shop" })).unwrap();
+            assert_eq!(Summary::new(&view, &rows(&view, 1_000)).status().1, expected);
+        }
+    }
+
+    #[test]
+    fn cluster_is_not_healthy_while_the_connected_node_leaves() {
+        for status in [Status::Leaving, Status::Left] {
+            let mut view = view(&[], vec![]);
+            view.members.get_mut(&id("a")).unwrap().view.status = status;
+            assert_eq!(
+                Summary::new(&view, &rows(&view, 1_000)).status(),
+                (Severity::Warning, "a is leaving".to_owned())
+            );
+        }
     }
 
     #[test]
