@@ -135,6 +135,7 @@ pub struct Live {
     _ticks: Interval,
     _keys: Listener,
     _tabs: Option<Tabs>,
+    _sign_in_links: Listener,
 }
 
 /// A sample of the connected node's write count.
@@ -172,6 +173,7 @@ impl Component for Live {
     fn create(ctx: &Context<Self>) -> Self {
         let tick = ctx.link().callback(|()| Msg::Tick);
         let on_credentials = ctx.link().callback(|()| Msg::CredentialsChanged);
+        let on_link = on_credentials.clone();
         let mut live = Self {
             session: Session::new(ctx.link().callback(|(attempt, event)| Msg::Session(attempt, event))),
             link: Link::default(),
@@ -205,6 +207,7 @@ impl Component for Live {
             _ticks: Interval::new(TICK_MS, move || tick.emit(())),
             _keys: listen_to_keys(ctx),
             _tabs: credentials::share(move || on_credentials.emit(())),
+            _sign_in_links: credentials::on_link_opened(move || on_link.emit(())),
         };
         live.suggest_address(ctx.props().own_node.as_deref());
         live.follow(Link::parse(&ctx.props().query), ctx);

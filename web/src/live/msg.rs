@@ -57,7 +57,7 @@ pub enum Msg {
     /// Signs in to the current address with an access token or a login code.
     SignIn(String),
     SignOut,
-    /// Another tab has supplied or removed the credentials.
+    /// A sign-in link or another tab has changed the credentials.
     CredentialsChanged,
     Dismiss(Dismissal),
     /// Sends a write to the connected node or to the browser node, with an optional TTL in milliseconds.

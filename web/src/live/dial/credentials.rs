@@ -5,6 +5,7 @@
 //! members, for failover. Session storage keeps all of them until the tab is closed or the user signs out.
 
 use super::token::{CODE_FRAGMENT, credential, split_route};
+use crate::browser::Listener;
 use crate::browser::page::{self, Tabs};
 use crate::browser::shared::Shared;
 use std::cell::RefCell;
@@ -25,6 +26,9 @@ const SIGN_OUT: &str = "sign-out";
 /// credential. They are shared, because the shell stores a login code before Live is loaded.
 const LINES: Shared<String> = Shared::new("rumormill.credentials");
 
+/// Assigned whenever the shell has stored the login code of a link.
+const LINK_OPENED: Shared<()> = Shared::new("rumormill.link-opened");
+
 thread_local! {
     /// The latest badge (browser node credential) that a node issued to this tab.
     static BADGE: RefCell<Option<String>> = const { RefCell::new(None) };
@@ -38,9 +42,16 @@ pub fn take_from_url(hash: String) -> String {
     }
     if let Some((own, code)) = page::own_node().zip(credential(&hash)) {
         set(&format!("{own}/observe"), Some(code));
+        LINK_OPENED.set(&());
     }
     page::replace_hash("#");
     split_route(&hash).1.to_owned()
+}
+
+/// Calls `opened` whenever [`take_from_url`] has stored a login code. A link that differs from the page's URL only in its
+/// fragment does not reload the page.
+pub(in crate::live) fn on_link_opened(opened: impl FnMut() + 'static) -> Listener {
+    LINK_OPENED.on_change(opened)
 }
 
 /// Returns the credential for the node that has a WebSocket endpoint at `url`.

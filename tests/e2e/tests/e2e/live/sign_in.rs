@@ -3,10 +3,10 @@
 use super::CONTENT;
 use super::member::join;
 use super::page::{
-    LIMIT, MockServer, QUICK, address, confirm, connect_to, count, fill, kill, open_second_tab, open_tab,
-    put, select_key, select_node, set_in_page, submit_write, texts, wait_for_all_nodes,
-    wait_for_connected_node, wait_for_count, wait_for_element, wait_for_member_count, wait_for_outcome,
-    wait_for_script, wait_for_state, wait_for_text, wait_for_value,
+    LIMIT, MockServer, QUICK, address, click_in_menu, confirm, connect_to, count, fill, kill,
+    open_second_tab, open_tab, put, select_key, select_node, set_in_page, submit_write, texts,
+    wait_for_all_nodes, wait_for_connected_node, wait_for_count, wait_for_element, wait_for_member_count,
+    wait_for_outcome, wait_for_role, wait_for_script, wait_for_state, wait_for_text, wait_for_value,
 };
 use crate::lab::page::{by_testid, click};
 use crate::page_checks::{check, with_axe};
@@ -32,12 +32,12 @@ async fn submit(browser: &Browser, credential: &str) {
 pub(super) async fn sign_in(browser: &Browser, credential: &str, role: &str) {
     submit(browser, credential).await;
     wait_for_state(browser, "live").await;
-    wait_for_text(browser, "live-role", &[role]).await;
+    wait_for_role(browser, role).await;
     assert_url_has_no_credential(browser).await;
 }
 
 pub(super) async fn sign_out(browser: &Browser) {
-    click(browser, "live-sign-out").await;
+    click_in_menu(browser, "live-sign-out").await;
     wait_for_state(browser, "sign-in").await;
     assert_eq!(count(browser, &by_testid("live-content-area")).await, 0, "the data is no longer shown");
 }
@@ -66,7 +66,7 @@ async fn sign_in_and_unsaved_input_survive_a_change_of_module_without_storage() 
         Object.defineProperty(window, name, { get() { throw new DOMException('denied', 'SecurityError'); } });";
     browser.devtools("Page.addScriptToEvaluateOnNewDocument", json!({ "source": deny })).await;
     browser.open(&link).await;
-    wait_for_text(&browser, "live-role", &["role admin"]).await;
+    wait_for_role(&browser, "role admin").await;
     put(&cluster, 0, "color", json!("teal")).await;
     open_tab(&browser, "keys").await;
     select_key(&browser, "color").await;
@@ -79,6 +79,25 @@ async fn sign_in_and_unsaved_input_survive_a_change_of_module_without_storage() 
     wait_for_script(&browser, CONTENT, json!("unsaved")).await;
     click(&browser, "live-write-send").await;
     wait_for_all_nodes(&cluster, "keys/color", "value", json!("unsaved")).await;
+}
+
+#[tokio::test]
+async fn link_signs_in_the_tab_that_asks_for_it() {
+    let cluster = Cluster::with_key(1, &[]).await;
+    let browser = Browser::start().await;
+    browser.open(&cluster.url(0)).await;
+    wait_for_state(&browser, "sign-in").await;
+
+    let link = shell(&format!("rumormill dashboard --url {}", cluster.url(0)));
+    browser.script("window.isSamePage = true; location.href = arguments[0]", vec![json!(link)]).await;
+    wait_for_connected_node(&browser, "n1").await;
+    assert_eq!(browser.script("return window.isSamePage", vec![]).await, true, "the link reloaded the page");
+    assert_url_has_no_credential(&browser).await;
+
+    with_axe(&browser).await;
+    click(&browser, "more").await;
+    wait_for_text(&browser, "live-role", &["role admin"]).await;
+    check(&browser, "live-menu").await;
 }
 
 #[tokio::test]
@@ -161,6 +180,7 @@ async fn hints_work_for_named_cluster_and_for_rejected_origin() {
         sign_in(&browser, &shell(&hint(&browser, name).await), "role admin").await;
         let title = browser.client().title().await.expect("failed to read the title");
         assert!(title.contains("prod-eu"), "{title}");
+        wait_for_text(&browser, "status-chip", &["prod-eu: 1 node, up"]).await;
         sign_out(&browser).await;
     }
 
@@ -172,6 +192,7 @@ async fn hints_work_for_named_cluster_and_for_rejected_origin() {
     drop(node);
     let _node = Server::from_shell(&address, &command).await;
     click(&browser, "live-now").await;
+    wait_for_text(&browser, "source-facts", &["Insecure"]).await;
     wait_for_state(&browser, "live").await;
 }
 
