@@ -71,6 +71,11 @@ impl Screen {
         if self.view().supports_deployments() { self.api.clone() } else { None }
     }
 
+    /// Returns the API if the connected node can list the leaves, and the session may read that list.
+    pub(super) fn leaves_api(&self) -> Option<Api> {
+        if self.view().supports_leaves() && self.claims.prefixes.is_empty() { self.api.clone() } else { None }
+    }
+
     /// Returns a callback that stores its text in a field of the link.
     pub(super) fn filter(&self, field: fn(&mut Link) -> &mut String) -> Callback<String> {
         self.on.reform(move |text| Msg::Filter(field, text))

@@ -41,8 +41,7 @@ impl LeafPages {
 
 #[hook]
 pub(super) fn use_leaf_pages(screen: &Screen) -> LeafPages {
-    let can_list = screen.view().supports_leaves() && screen.claims.prefixes.is_empty();
-    let api = if can_list { screen.api.clone() } else { None };
+    let api = screen.leaves_api();
     let revision = screen.now_us / POLL_US;
     let first = use_get::<LeafList>(api.clone(), "leaves".to_owned(), revision);
     let mut pages = LeafPages(Vec::from_iter(first));

@@ -57,13 +57,16 @@ pub(in crate::live) fn ServicesTab(ScreenProps { screen }: &ScreenProps) -> Html
             </>
         };
     }
+    if view.instances().is_empty() && !view.queries.inventory.leaf_services.is_empty() {
+        return leaves::services(screen, ROWS_MAX);
+    }
     services.retain(|service| service.instances.iter().any(is_found));
     let rows = services.iter().take(ROWS_MAX).map(|service| service_row(screen, service)).collect();
     html! {
         <>
             { sample_offer(screen) }
             <Panel title={counted(services.len(), "service", "services")} testid="live-services" actions={field("Search services")}>
-                if view.instances().is_empty() && view.queries.inventory.leaf_services.is_empty() {
+                if view.instances().is_empty() {
                     { note("No services are registered. Add them to a node’s configuration file, or use the command rumormill service.") }
                 } else if !services.is_empty() {
                     { cells::table("Services, the least healthy first", "live-service-table", &["Service", "Health", "Failing instances", "Nodes"], rows) }

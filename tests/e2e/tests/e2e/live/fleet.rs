@@ -155,6 +155,11 @@ async fn outage_of_leaves_reaches_the_headline_the_tiles_and_the_nodes() {
     wait_for_count(&browser, ".live-tile[data-condition=failing]", 2).await;
     with_axe(&browser).await;
     check(&browser, "live-leaves-outage").await;
+    assert_eq!(count(&browser, &by_testid("join-command")).await, 0, "a hub with leaves is not alone");
+
+    open_tab(&browser, "services").await;
+    wait_for_text(&browser, "live-leaf-services", &["shop"]).await;
+    assert_eq!(count(&browser, &by_testid("live-services")).await, 0, "the members have no services to list");
 
     open_tab(&browser, "nodes").await;
     wait_for_text(&browser, "live-nodes", &["4 nodes", "failing", "never connected"]).await;
