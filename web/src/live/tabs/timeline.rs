@@ -44,7 +44,10 @@ pub(super) fn Timeline(ScreenProps { screen }: &ScreenProps) -> Html {
     let mut lanes = timeline::lanes(&view, &screen.summary.groups, screen.now_us);
     let window = match period.parse::<u64>() {
         Ok(minutes) => Window::last(minutes * MINUTE_US, screen.now_us),
-        Err(_) => Window::fitting(&lanes, &changes.pins, screen.now_us),
+        Err(_) => {
+            let fitting = Window::fitting(&lanes, &changes.pins, screen.now_us);
+            fitting.trimmed(timeline::started_us(&view), &lanes, &changes.pins)
+        }
     };
     lanes.retain(|lane| lane.subject == Subject::Nodes || lane.bars_in(window).next().is_some());
     let service_count = lanes.iter().filter(|lane| lane.subject == Subject::Service).count();

@@ -22,6 +22,9 @@ pub const MINUTE_US: u64 = 60_000_000;
 const SPAN_MIN_US: u64 = MINUTE_US;
 const SPAN_MAX_US: u64 = 60 * MINUTE_US;
 
+/// The shortest period for nodes that have just started. It leaves a second between the labels of the axis.
+const TRIMMED_SPAN_MIN_US: u64 = 3_000_000;
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum PinKind {
     Change,
@@ -64,6 +67,17 @@ impl Window {
         Self::last(span_us.clamp(SPAN_MIN_US, SPAN_MAX_US), now_us)
     }
 
+    /// Removes the part before `started_us`, unless a pin or a failure is in it.
+    pub fn trimmed(self, started_us: u64, lanes: &[Lane], pins: &[Pin]) -> Self {
+        let failures_us = lanes.iter().flat_map(|lane| lane.bars_in(self)).map(|bar| bar.since_us);
+        let pins_us = pins.iter().map(|pin| pin.at_us).filter(|at_us| *at_us >= self.start_us);
+        if failures_us.chain(pins_us).any(|at_us| at_us < started_us) {
+            return self;
+        }
+        let latest_start_us = self.end_us.saturating_sub(TRIMMED_SPAN_MIN_US);
+        Self { start_us: started_us.min(latest_start_us).max(self.start_us), ..self }
+    }
+
     pub fn span_us(self) -> u64 {
         self.end_us - self.start_us
     }
@@ -101,6 +115,13 @@ pub fn lanes(view: &View, groups: &[Group], now_us: u64) -> Vec<Lane> {
     lanes.push(node_lane(groups, recorded_since_us, now_us));
     lanes.extend(deployment_lane(view, now_us));
     lanes
+}
+
+/// Returns the start time of the oldest running node, in microseconds since the Unix epoch.
+pub fn started_us(view: &View) -> u64 {
+    // The generation of a native node is its start time in milliseconds.
+    let started_ms = view.queryable().map(|member| member.generation.0).min().unwrap_or(u64::MAX);
+    started_ms.saturating_mul(1_000)
 }
 
 pub fn rollout_pins(rollouts: &[RolloutView]) -> Vec<Pin> {
@@ -152,9 +173,7 @@ pub fn label_rows<const ROWS: usize>(pins: &[Pin], window: Window) -> Vec<Option
 /// Returns the time from which the queried nodes have recorded every incident.
 fn recorded_since_us(view: &View) -> u64 {
     let Some(evicted_until_us) = view.queries.incidents.evicted_until_us() else { return u64::MAX };
-    // The generation of a native node is its start time in milliseconds.
-    let started_ms = view.queryable().map(|member| member.generation.0).min().unwrap_or(u64::MAX);
-    started_ms.saturating_mul(1_000).max(evicted_until_us)
+    started_us(view).max(evicted_until_us)
 }
 
 fn node_lane(groups: &[Group], recorded_since_us: u64, now_us: u64) -> Lane {

@@ -105,3 +105,14 @@ fn window_without_events_fits_the_recorded_time() {
         assert_eq!(Window::fitting(&[lane], &[], NOW_US).span_us(), span * SECOND_US, "{uptime}");
     }
 }
+
+#[test]
+fn trimmed_window_starts_with_the_nodes_unless_a_change_is_older() {
+    let minute = Window::last(MINUTE_US, NOW_US);
+    for (uptime, change_age, span) in [(10, 5, 10), (1, 0, 3), (300, 5, 60), (10, 20, 60), (10, 90, 10)] {
+        let at_us = NOW_US - change_age * SECOND_US;
+        let pin = Pin { at_us, kind: PinKind::Change, key: "a".to_owned(), count: 1 };
+        let trimmed = minute.trimmed(NOW_US - uptime * SECOND_US, &[], &[pin]);
+        assert_eq!(trimmed.span_us(), span * SECOND_US, "up for {uptime} s, changed {change_age} s ago");
+    }
+}
