@@ -3,11 +3,12 @@
 use super::comparison::comparison;
 use super::picture::picture;
 use super::playback::{Playback, Scene};
-use super::tour::{CHAPTERS, CRASH, Offer, Operation, PUSH, RESET, REVERTED, ROLL_OUT, SPLIT, Step};
+use super::tour::{CHAPTERS, Offer, Operation, REVERTED, Step};
 use crate::browser::page;
 use crate::browser::time::{Interval, now_ms};
 use crate::live::api::{Api, parse, segment, use_get};
 use crate::live::model::link::Tab;
+use crate::live::msg::Msg;
 use crate::live::panel::command::ShellCommand;
 use crate::live::screen::{Screen, ScreenProps};
 use crate::ui::{Button, ButtonKind};
@@ -53,6 +54,7 @@ pub(in crate::live) fn Shop(ScreenProps { screen }: &ScreenProps) -> Html {
     let playback = use_mut_ref(Playback::default);
     let scene = use_state_eq(|| playback.borrow_mut().advance(clock_ms()));
     let request = use_state_eq(|| Request::None);
+    let is_paused = use_state(|| false);
     let player = Player { playback, set_scene: scene.setter() };
     let polled_api = if demo.is_some() { screen.api.clone() } else { None };
     use_effect_with((polled_api, screen.is_active), {
@@ -73,10 +75,15 @@ pub(in crate::live) fn Shop(ScreenProps { screen }: &ScreenProps) -> Html {
     let button = |offer: Offer, kind: ButtonKind| {
         let is_primary = kind == ButtonKind::Primary;
         let api = screen.admin_api().cloned();
-        let idle = api.is_none() || is_pending || (is_primary && scene.is_busy);
+        let navigates = offer.operation == Operation::OpenGossipTab;
+        let idle = (api.is_none() && !navigates) || is_pending || (is_primary && scene.is_busy);
+        let screen = Rc::clone(screen);
         let player = player.clone();
         let set_request = request.setter();
         let onclick = Callback::from(move |()| {
+            if navigates {
+                return screen.on.emit(Msg::Open(screen.link.to(Tab::Gossip)));
+            }
             let Some(api) = &api else { return };
             set_request.set(Request::Pending);
             let player = player.clone();
@@ -93,24 +100,30 @@ pub(in crate::live) fn Shop(ScreenProps { screen }: &ScreenProps) -> Html {
         html! { <Button key={if is_primary { "" } else { offer.testid }} label={offer.label} {kind} {idle} testid={offer.testid} {onclick} /> }
     };
     let offer = step.offer();
-    let mut others = vec![SPLIT, CRASH, RESET];
-    if scene.rollout.is_some() && step != Step::Canary {
-        others.extend([PUSH, ROLL_OUT].into_iter().filter(|other| *other != offer));
-    }
+    let others = step.other_offers(scene.rollout.is_some());
     let was_played = [scene.direct_write.is_some(), scene.direct_write.is_some(), scene.rollout.is_some()];
     let chapter = |(index, title): (usize, &&'static str)| {
-        // A visitor can skip to the last chapter.
+        // A fault from another tab skips to the last chapter.
         let is_done = index < step.chapter() && was_played[index];
         html! { <li aria-current={(index == step.chapter()).then_some("step")} data-done={is_done.to_string()}>{ *title }</li> }
     };
     let is_reverted = step == Step::Compared && !scene.is_busy && screen.summary.failed_rollouts > 0;
     let text = if is_reverted { REVERTED } else { &scene.caption.text };
     let is_read_only = screen.api.is_some() && screen.admin_api().is_none();
+    let source = if screen.view().is_simulated() {
+        "Simulated in this browser tab"
+    } else {
+        "Five real nodes on this machine"
+    };
+    let allows_motion = !page::matches(page::REDUCED_MOTION);
+    let traffic = (allows_motion && screen.is_active && !*is_paused).then(|| Rc::clone(&screen.model));
+    let legend = if allows_motion { legend(&is_paused) } else { Html::default() };
     html! {
-        <section class="panel shop" aria-label="Demo" data-step={step.as_str()} data-busy={(scene.is_busy || is_pending).to_string()} data-testid="stage">
-            { picture(&scene) }
+        <section class="panel shop" aria-label="Shop" data-step={step.as_str()} data-busy={(scene.is_busy || is_pending).to_string()} data-testid="stage">
+            { picture(&scene, traffic, legend) }
             <div class="shop-guide" id={GUIDE_ID} tabindex="-1">
                 <ol class="shop-chapters">{ for CHAPTERS.iter().enumerate().map(chapter) }</ol>
+                <p class="shop-source" data-testid="shop-source">{ source }</p>
                 <div class="shop-caption" role="status" data-testid="stage-caption">
                     <h2>{ &scene.caption.title }</h2>
                     <p>{ text }</p>
@@ -122,8 +135,12 @@ pub(in crate::live) fn Shop(ScreenProps { screen }: &ScreenProps) -> Html {
             </div>
             <div class="shop-foot">
                 <div class="buttons">{ for others.into_iter().map(|other| button(other, ButtonKind::Quiet)) }</div>
-                <a class="live-more" href={screen.link.to(Tab::Gossip).href()} data-testid="stage-to-gossip">{ "See how gossip spreads a write" }</a>
-                if let Some(text) = demo.and_then(|demo| command(demo, offer.operation)) { <ShellCommand {text} testid="demo-command" /> }
+                if let Some(text) = demo.and_then(|demo| command(demo, offer.operation)) {
+                    <details>
+                        <summary data-testid="demo-show-command">{ "The same step as a command" }</summary>
+                        <ShellCommand {text} testid="demo-command" />
+                    </details>
+                }
             </div>
         </section>
     }
@@ -180,13 +197,23 @@ fn use_focus_recovery(step: Step) {
     });
 }
 
+/// Sends the request of an operation, if it has one.
 fn send(api: &Api, operation: Operation, done: Callback<Result<String, String>>) {
     match operation {
         Operation::Demo(action) => api.send("POST", &format!("demo/{}", action.id()), None, done),
         Operation::Undo => {
             api.send("POST", &format!("rollback/keys/{}", segment(CONFIG_KEY)), Some(json!({})), done)
         }
+        Operation::OpenGossipTab => {}
     }
+}
+
+/// Renders the legend of the routine gossip, with the button that pauses it.
+fn legend(is_paused: &UseStateHandle<bool>) -> Html {
+    let label = if **is_paused { "Resume" } else { "Pause" };
+    let is_paused = is_paused.clone();
+    let onclick = Callback::from(move |()| is_paused.set(!*is_paused));
+    html! { <p class="shop-legend">{ "routine gossip" }<Button {label} kind={ButtonKind::Quiet} testid="shop-pause" {onclick} /></p> }
 }
 
 /// Returns the command that has the same effect as an operation.
@@ -194,6 +221,7 @@ fn command(demo: &DemoView, operation: Operation) -> Option<String> {
     match operation {
         Operation::Demo(action) => demo.actions.iter().find(|view| view.id == action.id())?.command.clone(),
         Operation::Undo => Some(demo.undo_command.clone()),
+        Operation::OpenGossipTab => None,
     }
 }
 

@@ -1,7 +1,9 @@
 //! Renders the machines, their links and the writes between them. `shop.css` animates all changes of position.
 
 use super::playback::{Hop, Machine, Scene};
+use super::traffic::{Lane, Traffic};
 use crate::live::model::values::escape_direction;
+use crate::live::session::Model;
 use crate::ui::{IconName, icon};
 use rumormill_api::demo::shop::MACHINE_COUNT;
 use rumormill_api::demo::stage::{KEYS, MachineView, ShopView};
@@ -29,7 +31,8 @@ const STOPPED: Look = Look { state: "stopped", word: "stopped", mark: "M8 2v6M4.
 const UNKNOWN: Look =
     Look { state: "unknown", word: "unknown", mark: "M5.2 5.5a2.8 2.8 0 1 1 2.8 2.8V10M8 13.5v.1" };
 
-pub(super) fn picture(scene: &Scene) -> Html {
+/// Renders the scene. With a `model`, also renders its routine messages. `legend` is placed in a corner.
+pub(super) fn picture(scene: &Scene, model: Option<Model>, legend: Html) -> Html {
     let places = if scene.is_split { &SPLIT_PLACES } else { &PLACES };
     let mut links = Vec::new();
     for second in 0..MACHINE_COUNT {
@@ -44,10 +47,12 @@ pub(super) fn picture(scene: &Scene) -> Html {
             <svg class="shop-links" viewBox="0 0 100 100" preserveAspectRatio="none" aria-hidden="true">
                 <path class="shop-gap" d="M62 0l-3 14 5 12-5 13 5 11-5 13 5 12-5 12 3 13" />
                 { for links }
+                if let Some(model) = model { <Traffic {model} lanes={open_lanes(scene, places)} /> }
             </svg>
             <ul aria-label="Machines">{ for machines }</ul>
             <div aria-hidden="true">{ for scene.hops.iter().map(|hop| write(hop, places)) }</div>
             if !scene.hops.is_empty() { <p class="shop-slow" data-testid="stage-slow">{ "Slow motion" }</p> }
+            { legend }
         </div>
     }
 }
@@ -56,16 +61,33 @@ pub(super) fn name(index: usize) -> String {
     format!("n{}", index + 1)
 }
 
-fn link(scene: &Scene, places: &[(i32, i32)], first: usize, second: usize) -> Html {
+/// Returns `true` if both machines list their link.
+fn is_open(scene: &Scene, first: usize, second: usize) -> bool {
     let lists = |own: usize, peer: usize| match &scene.machines[own] {
         Machine::Running(machine) => machine.links.contains(&peer),
         Machine::Stopped | Machine::Unknown => false,
     };
+    lists(first, second) && lists(second, first)
+}
+
+fn open_lanes(scene: &Scene, places: &[(i32, i32)]) -> Vec<Lane> {
+    let mut lanes = Vec::new();
+    for from in 0..MACHINE_COUNT {
+        for to in 0..MACHINE_COUNT {
+            if is_open(scene, from, to) {
+                lanes.push(Lane { from: name(from), to: name(to), start: places[from], end: places[to] });
+            }
+        }
+    }
+    lanes
+}
+
+fn link(scene: &Scene, places: &[(i32, i32)], first: usize, second: usize) -> Html {
     let carries =
         |from: usize, to: usize| scene.hops.iter().any(|hop| hop.from == Some(from) && hop.to == to);
     let state = if carries(first, second) || carries(second, first) {
         "busy"
-    } else if lists(first, second) && lists(second, first) {
+    } else if is_open(scene, first, second) {
         "open"
     } else {
         "closed"
@@ -86,7 +108,7 @@ fn machine(index: usize, machine: &Machine, (x, y): (i32, i32)) -> Html {
             None => (STARTING, &**view),
         },
     };
-    let page = view.shop.as_ref().map(|shop| escape_direction(&shop.text)).unwrap_or_default();
+    let failing = view.shop.as_ref().filter(|shop| !shop.is_up);
     let staged = view.shop.as_ref().and_then(|shop| shop.staged.as_deref());
     let value = |slot: usize| {
         let Some(value) = &view.values[slot] else { return Html::default() };
@@ -97,7 +119,7 @@ fn machine(index: usize, machine: &Machine, (x, y): (i32, i32)) -> Html {
             <p class="shop-name"><b>{ name(index) }</b>{ " " }<span>{ look.word }</span></p>
             <div class="shop-front">
                 <svg class="shop-mark" viewBox="0 0 16 16" aria-hidden="true"><path d={look.mark} /></svg>
-                <p>{ page }</p>
+                if let Some(shop) = failing { <p>{ escape_direction(&shop.text) }</p> }
             </div>
             <p class="shop-store">
                 <span>{ "pool_size" }</span>

@@ -1,7 +1,10 @@
-//! Feeds samples to the playback, and checks its scenes.
+//! Feeds samples to the playback, and checks its scenes, the tour and the routine gossip.
 
 use super::playback::{HOP_MS, Machine, Playback, STALE_MS, Scene};
 use super::tour::Step;
+use super::traffic::{Dots, Lane};
+use crate::live::fixtures::id;
+use crate::live::model::sources::flash::{Flash, TRAVEL_MS};
 use rumormill_api::demo::stage::{Arrival, Fault, MachineView, ShopView, StageView, ValueView};
 
 const NOW_US: u64 = 100_000_000;
@@ -155,4 +158,31 @@ fn bad_value_during_a_split_or_a_crash_has_its_own_step() {
     crashed.machines[1] = None;
     assert_eq!(Step::of(&split), Step::Combined);
     assert_eq!(Step::of(&crashed), Step::Combined);
+}
+
+#[test]
+fn further_faults_are_offered_from_the_last_chapter() {
+    let check = |step: Step, has_rolled_out: bool, expected: &[&str]| {
+        let offered: Vec<_> = step.other_offers(has_rolled_out).iter().map(|offer| offer.testid).collect();
+        assert_eq!(offered, expected, "{step:?}");
+    };
+    check(Step::Start, false, &[]);
+    check(Step::Broken, false, &["demo-reset"]);
+    check(Step::Canary, true, &["demo-reset"]);
+    check(Step::Compared, true, &["demo-split", "demo-crash", "demo-push", "demo-roll-out", "demo-reset"]);
+    check(Step::Start, true, &["demo-split", "demo-crash", "demo-roll-out", "demo-reset"]);
+    check(Step::Split, false, &["demo-split", "demo-crash", "demo-reset"]);
+}
+
+#[test]
+fn only_routine_messages_on_an_open_link_are_dots() {
+    let lanes = [Lane { from: "n1".to_owned(), to: "n2".to_owned(), start: (10, 20), end: (30, 60) }];
+    let routine = Flash { from: id("n1"), to: id("n2"), is_payload: false, departs_ms: 0.0 };
+    let write = Flash { is_payload: true, ..routine.clone() };
+    let unlinked = Flash { to: id("n4"), ..routine.clone() };
+    let messages = [routine, write, unlinked];
+    assert_eq!(Dots::at(messages.iter(), &lanes, TRAVEL_MS / 2.0).heads, "M20.00 40.00h.01");
+    for now_ms in [-1.0, TRAVEL_MS] {
+        assert_eq!(Dots::at(messages.iter(), &lanes, now_ms), Dots::default());
+    }
 }

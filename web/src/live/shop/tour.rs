@@ -34,6 +34,7 @@ pub(super) enum Operation {
     Demo(Action),
     /// The ordinary rollback of the shop's key.
     Undo,
+    OpenGossipTab,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -49,11 +50,11 @@ pub(super) struct Caption {
     pub text: String,
 }
 
-pub(super) const PUSH: Offer = Offer::demo("Push a bad value", "demo-push", Action::Push);
-pub(super) const ROLL_OUT: Offer = Offer::demo("Roll it out instead", "demo-roll-out", Action::RollOut);
-pub(super) const SPLIT: Offer = Offer::demo("Split the network", "demo-split", Action::Split);
-pub(super) const CRASH: Offer = Offer::demo("Crash four nodes", "demo-crash", Action::Crash);
-pub(super) const RESET: Offer = Offer::demo("Reset", "demo-reset", Action::Reset);
+const PUSH: Offer = Offer::demo("Push a bad value", "demo-push", Action::Push);
+const ROLL_OUT: Offer = Offer::demo("Roll it out instead", "demo-roll-out", Action::RollOut);
+const SPLIT: Offer = Offer::demo("Split the network", "demo-split", Action::Split);
+const CRASH: Offer = Offer::demo("Crash four nodes", "demo-crash", Action::Crash);
+const RESET: Offer = Offer::demo("Reset", "demo-reset", Action::Reset);
 
 impl Offer {
     const fn demo(label: &'static str, testid: &'static str, action: Action) -> Self {
@@ -119,6 +120,23 @@ impl Step {
         }
     }
 
+    /// Returns the buttons below the picture. The further faults appear once the tour has reached its last chapter.
+    pub(super) fn other_offers(self, has_rolled_out: bool) -> Vec<Offer> {
+        let is_exploring = self.chapter() == CHAPTERS.len() - 1 || (has_rolled_out && self != Self::Canary);
+        let mut offers = Vec::new();
+        if is_exploring {
+            offers.extend([SPLIT, CRASH]);
+        }
+        if is_exploring && has_rolled_out {
+            offers.extend([PUSH, ROLL_OUT]);
+        }
+        if is_exploring || self != Self::Start {
+            offers.push(RESET);
+        }
+        offers.retain(|offer| *offer != self.offer());
+        offers
+    }
+
     /// Returns the primary button.
     pub(super) fn offer(self) -> Offer {
         match self {
@@ -127,9 +145,13 @@ impl Step {
                 Offer { label: "Undo the change", testid: "demo-undo", operation: Operation::Undo }
             }
             Self::Repaired | Self::Canary => ROLL_OUT,
-            Self::Compared => Offer::demo("Explore: split the network", "demo-explore", Action::Split),
+            Self::Compared => Offer {
+                label: "See how gossip spreads a write",
+                testid: "stage-to-gossip",
+                operation: Operation::OpenGossipTab,
+            },
             Self::Split => Offer::demo("Heal the network", "demo-heal", Action::Reset),
-            Self::Merged => Offer::demo("Explore: crash four nodes", "demo-explore", Action::Crash),
+            Self::Merged => Offer::demo("Next: crash four nodes", "demo-explore", Action::Crash),
             Self::Crashed => Offer::demo("Restart the machines", "demo-restart", Action::Reset),
             Self::Combined => Offer::demo("Repair both faults", "demo-repair", Action::Reset),
         }

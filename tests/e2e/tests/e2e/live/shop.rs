@@ -1,9 +1,9 @@
 //! A visitor breaks and repairs the shop demo.
 
 use super::page::{
-    LIMIT, confirm, count, open_tab, put, select_key, select_node, set_in_page, view, wait_for_all_nodes,
-    wait_for_count, wait_for_element, wait_for_row, wait_for_script, wait_for_text, wait_for_value,
-    wait_until_in_view,
+    LIMIT, click_in_menu, confirm, count, open_tab, put, select_key, select_node, set_in_page, view,
+    wait_for_all_nodes, wait_for_count, wait_for_element, wait_for_row, wait_for_script, wait_for_tab,
+    wait_for_text, wait_for_value, wait_until_in_view,
 };
 use crate::lab::page::{ENTER, by_testid, click, focused, press, tab_to};
 use crate::page_checks::{check, with_axe};
@@ -31,6 +31,8 @@ async fn visitor_breaks_and_repairs_native_nodes() {
     let cluster = Cluster::with_key(5, &["--scenario", "shop"]).await;
     browser.open(&shell(&format!("rumormill dashboard --url {}", cluster.url(0)))).await;
     with_axe(&browser).await;
+    wait_for_text(&browser, "shop-source", &["Five real nodes on this machine"]).await;
+    click(&browser, "demo-show-command").await;
     let push_command = wait_for_text(&browser, "demo-command", &["rumormill set shop/config"]).await;
     break_and_repair(&browser, "demo").await;
 
@@ -63,7 +65,8 @@ async fn visitor_breaks_and_repairs_the_nodes_in_the_tab() {
     with_axe(&browser).await;
     check(&browser, "start").await;
     click(&browser, "start-demo").await;
-    wait_for_text(&browser, "source-facts", &["Simulated"]).await;
+    wait_for_text(&browser, "source-badge", &["SIM"]).await;
+    wait_for_text(&browser, "shop-source", &["Simulated"]).await;
     break_and_repair(&browser, "tab").await;
     browser.assert_quiet_console().await;
 }
@@ -75,6 +78,7 @@ async fn phone_shows_the_machines_with_the_button_and_reduced_motion_holds_a_wri
     click(&browser, "start-demo").await;
     wait_for_step(&browser, "start").await;
     wait_until_in_view(&browser, &by_testid("demo-push")).await;
+    assert_eq!(count(&browser, &by_testid("shop-dots")).await, 0);
     let record_motion = "new MutationObserver(() => {
             const write = document.querySelector('[data-testid=stage-write]');
             if (write) window.motion = getComputedStyle(write).animationName;
@@ -98,7 +102,7 @@ async fn phone_shows_the_machines_with_the_button_and_reduced_motion_holds_a_wri
 async fn every_part_of_live_works_in_the_tab() {
     let (browser, _server) = open_start_screen().await;
     click(&browser, "start-demo").await;
-    click(&browser, "stage-to-gossip").await;
+    open_tab(&browser, "gossip").await;
     view(&browser, "ring").await;
     wait_for_row(&browser, ".live-legend", &["hub", "outbound-only"]).await;
     open_tab(&browser, "overview").await;
@@ -117,7 +121,7 @@ async fn every_part_of_live_works_in_the_tab() {
     select_key(&browser, "shop/config").await;
     wait_for_text(&browser, "live-replication", &["written here", "from n2"]).await;
 
-    click(&browser, "live-share").await;
+    click_in_menu(&browser, "live-share").await;
     click(&browser, "live-replay").await;
     browser.slow_text(&by_testid("replay"), |text| text.contains("shop is down: 5 of 5 instances")).await;
     wait_for_text(&browser, "replay", &["Service failing on 5 of 5"]).await;
@@ -197,11 +201,19 @@ async fn break_and_repair(browser: &Browser, name: &str) {
     wait_for_step(browser, "start").await;
     wait_for_machines(browser, [OPEN; 5]).await;
     check(browser, &format!("{name}-start")).await;
+    routine_gossip_moves_until_it_is_paused(browser).await;
     bad_value_is_named_and_undone(browser, name).await;
     rollout_contains_the_bad_value(browser, name).await;
     // The split comes last, because it makes the failure detector cautious for minutes.
     last_node_accepts_a_write(browser).await;
     writes_on_both_sides_of_a_split_converge(browser, name).await;
+}
+
+async fn routine_gossip_moves_until_it_is_paused(browser: &Browser) {
+    wait_for_element(browser, "[data-testid=shop-dots][d^=M]").await;
+    click(browser, "shop-pause").await;
+    wait_for_count(browser, &by_testid("shop-dots"), 0).await;
+    click(browser, "shop-pause").await;
 }
 
 async fn bad_value_is_named_and_undone(browser: &Browser, name: &str) {
@@ -263,7 +275,7 @@ async fn rollout_contains_the_bad_value(browser: &Browser, name: &str) {
     press(browser, ENTER).await;
     wait_for_machines(browser, ["down 20 0", OPEN, OPEN, OPEN, OPEN]).await;
     wait_for_step(browser, "compared").await;
-    assert_eq!(focused(browser).await, "demo-explore");
+    assert_eq!(focused(browser).await, "stage-to-gossip");
     wait_for_machines(browser, [OPEN; 5]).await;
     let canary_s = outage_seconds(browser, "stage-rollout", 1).await;
     assert!(canary_s >= 3.5, "the canary failed for only {canary_s} s");
@@ -271,6 +283,9 @@ async fn rollout_contains_the_bad_value(browser: &Browser, name: &str) {
     wait_for_text(browser, "live-open-incidents", &parts).await;
     wait_for_shops(browser, 5).await;
     check(browser, &format!("{name}-rollout")).await;
+    click(browser, "stage-to-gossip").await;
+    wait_for_tab(browser, "gossip").await;
+    open_tab(browser, "overview").await;
 }
 
 async fn last_node_accepts_a_write(browser: &Browser) {
