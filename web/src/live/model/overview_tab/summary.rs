@@ -80,7 +80,7 @@ impl Summary {
             severity: Severity::Warning,
             text: format!("{} has a rejected check", instance.name),
         });
-        // A node that leaves stops receiving updates, so its view of the others says nothing about their health.
+        // A node that leaves stops receiving updates, so it cannot judge the cluster's health.
         let leaving = rows.iter().find(|row| row.is_self && row.health == Health::Left);
         let leaving = leaving.map(|own| Problem {
             severity: Severity::Warning,
@@ -296,7 +296,7 @@ mod tests {
     fn cluster_is_not_healthy_while_the_connected_node_leaves() {
         for status in [Status::Leaving, Status::Left] {
             let mut view = view(&[], vec![]);
-            view.members.get_mut(&id("a")).unwrap().view.status = status;
+            view.status.as_mut().unwrap().status = status;
             assert_eq!(
                 Summary::new(&view, &rows(&view, 1_000)).status(),
                 (Severity::Warning, "a is leaving".to_owned())
