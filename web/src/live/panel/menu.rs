@@ -6,6 +6,7 @@ use crate::live::dial::token::Claims;
 use crate::live::msg::{Modal, Msg};
 use crate::live::screen::Screen;
 use crate::ui::{Button, ButtonKind, IconName, menu, share};
+use rumormill_api::Protection;
 use yew::prelude::*;
 
 /// Renders Share, Help and the time zone. With a credential, also renders its role and the button that signs out.
@@ -17,6 +18,8 @@ pub(in crate::live) fn live_menu(live: &Live, screen: &Screen) -> Html {
         })
     };
     let has_data = screen.view().status.is_some();
+    let is_insecure =
+        screen.view().status.as_ref().is_some_and(|status| status.protection == Protection::None);
     let zone_title = if live.is_utc { "Show local times" } else { "Show times in UTC" };
     let entries = html! {
         <>
@@ -28,6 +31,7 @@ pub(in crate::live) fn live_menu(live: &Live, screen: &Screen) -> Html {
                 <Button label={format!("Time zone: {}", zone())} kind={ButtonKind::Quiet} testid="live-zone" title={zone_title}
                     onclick={screen.send(|| Msg::ToggleUtc)} />
             }
+            if is_insecure { <div class="menu-part"><p>{ "Insecure: any client that can reach this node has full access." }</p></div> }
             if has_data && live.session.credential().is_some() {
                 <div class="menu-part">
                     <p data-testid="live-role">{ describe(&screen.claims) }</p>

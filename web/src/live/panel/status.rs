@@ -43,7 +43,7 @@ pub(in crate::live) fn source_bar(connection: &Connection, screen: &Screen, now_
         (_, Some(_)) => (format!("Reconnecting{stale}"), Tone::Warn),
         (_, None) => ("Connecting".to_owned(), Tone::Busy),
     };
-    // A demo is disposable, so neither its name nor a missing key matters.
+    // A demo is disposable, so its name is omitted, and only the menu mentions a missing key.
     let cluster = if view.demo_kind().is_none() { view.status.as_deref() } else { None };
     let status = match cluster {
         Some(cluster) => format!("{}: {status}", cluster.cluster),
