@@ -60,7 +60,7 @@ impl Dashboard {
         self.start_us + self.now_ms * 1_000
     }
 
-    fn tick(&mut self) {
+    pub(super) fn tick(&mut self) {
         self.now_ms += TICK_MS;
         self.server.advance(Duration::from_millis(TICK_MS));
         for (id, event) in self.server.take_events() {

@@ -54,6 +54,11 @@ pub(super) fn Timeline(ScreenProps { screen }: &ScreenProps) -> Html {
     let hidden = lanes.drain(service_count.min(SERVICES_MAX)..service_count).count();
     let change_pins = timeline::visible_pins(changes.pins, window);
     let rollout_pins = timeline::visible_pins(timeline::rollout_pins(view.queries.rollouts.all()), window);
+    let has_incidents = !screen.summary.groups.is_empty();
+    if *period == FITTING && !has_incidents && change_pins.is_empty() && rollout_pins.is_empty() {
+        // Nothing has happened in the last hour.
+        return Html::default();
+    }
 
     let choices: Vec<_> = PERIODS.map(|(value, label)| Choice::new(value, label)).into();
     let value = (*period).clone();

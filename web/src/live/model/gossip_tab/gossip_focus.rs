@@ -34,7 +34,7 @@ pub fn focus<'a>(link: &'a Link, view: &View) -> Option<Focus<'a>> {
         Tab::Gossip if link.view.is_none() => {
             let topic = topic(link, view);
             Some(Focus {
-                key: topic.map_or(link.key.as_deref(), Topic::key),
+                key: topic.map_or(link.key.as_deref(), |topic| topic.key()),
                 member: link.member.as_ref(),
                 shows_routes: topic.is_none_or(|topic| topic == Topic::Spread),
                 takes_samples: view.supports_samples(),
