@@ -7,7 +7,7 @@ use std::path::PathBuf;
 #[derive(Debug, PartialEq, Eq, Parser)]
 #[command(bin_name = "cargo xtask")]
 pub(crate) enum Command {
-    /// Build the binary and start a five-node cluster with the dashboard. During a long build, run a cluster in the browser
+    /// Build the binary and start 15 nodes with the dashboard. During a long build, run a cluster in the browser
     #[command(disable_help_flag = true)]
     Demo {
         /// Arguments for `rumormill demo`, for example: --nodes 3 --no-open

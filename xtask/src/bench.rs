@@ -1,9 +1,10 @@
 //! Runs benchmarks, records their results in `docs/internals/benchmarks.json`, and generates the page and its chart from that file.
 //!
-//! Criterion measures the hot paths, and `testkit bench` measures everything else.
+//! Criterion measures the hot paths, a browser test the frames of the dashboard, and `testkit bench` measures everything else.
 
 mod chart;
 mod criterion;
+mod frames;
 mod page;
 mod results;
 
@@ -31,7 +32,7 @@ pub(crate) struct Options {
     /// The sections to measure [default: all]
     #[arg(value_name = "SECTION")]
     sections: Vec<Section>,
-    /// Measure this release build of `rumormill` instead of building one. `paths` always uses the sources.
+    /// Measure this release build of `rumormill` instead of building one. `paths` and `frames` always use the sources.
     #[arg(long, value_name = "PATH")]
     binary: Option<PathBuf>,
     /// Test the benchmarks at a small size, with an unoptimised load generator, and record nothing
@@ -69,6 +70,10 @@ enum Section {
     Stalls,
     /// Response times of a busy node
     Busy,
+    /// Write throughput of 24 nodes while the Gossip tab samples them
+    GossipTab,
+    /// Script time of one frame of the stage, with 24 nodes
+    Frames,
     /// CPU use of registered health checks
     Checks,
     /// Hot paths and the simulator
@@ -105,6 +110,9 @@ pub(crate) fn run(project: &Project, options: &Options) -> Result<()> {
 fn measure(project: &Project, section: Section, options: &Options) -> Result<Measurement> {
     if section == Section::Paths {
         return Measurement::taken_now(source_version(project), criterion::run(project, options.quick)?);
+    }
+    if section == Section::Frames {
+        return Measurement::taken_now(source_version(project), frames::run(project)?);
     }
     if section == Section::Deploy {
         tools::ensure(project, &[Need::System])?;

@@ -14,6 +14,12 @@ pub const MESSAGES_MAX: usize = 32;
 /// Maximum number of changes of the key in a sample.
 pub const CHANGES_MAX: usize = 16;
 
+/// The interval at which the dashboard queries each member, in milliseconds.
+pub const INTERVAL_MS: u64 = 400;
+
+/// That interval during a flood of writes, when the nodes need their time for the writes.
+pub const FLOOD_INTERVAL_MS: u64 = 2_000;
+
 /// Number of random bits in the number of a writer. The remaining bits are the generation of its node.
 pub const WRITER_RANDOM_BITS: u32 = 15;
 

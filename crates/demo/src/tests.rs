@@ -2,7 +2,7 @@
 
 use crate::Server;
 use crate::text::host;
-use rumormill_api::demo::gossip::TooFewNodes;
+use rumormill_agent::demo::DemoError;
 use rumormill_api::demo::stage::{Fault, MachineView, StageView};
 use rumormill_api::demo::{Action, PageMessage, ServerEvent};
 use rumormill_core::{Duration, Instant};
@@ -51,7 +51,7 @@ fn every_pair_of_actions_can_be_reset() {
             for line in [first, second] {
                 if let Err(error) = request(&mut server, 0, line, &json!({})) {
                     assert_eq!(first, "POST demo/crash", "{line}: {error}");
-                    assert_eq!(error, TooFewNodes.to_string());
+                    assert_eq!(error, DemoError::TooFewNodes.to_string());
                 }
                 server.advance(Duration::from_secs(pause_s));
             }

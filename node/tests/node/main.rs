@@ -50,6 +50,7 @@ mod owners;
 mod links;
 /// The dashboard's WebSocket.
 mod observe;
+mod samples;
 /// Watches over WebSocket.
 mod watch_socket;
 /// The access rules of the tunnel.

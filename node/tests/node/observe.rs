@@ -14,10 +14,10 @@ use tokio::time::timeout;
 use tokio_tungstenite::tungstenite::Message;
 
 /// An observer connection and its unread trace records.
-struct Observer(Client, VecDeque<TraceRecord>);
+pub(crate) struct Observer(Client, VecDeque<TraceRecord>);
 
 impl Observer {
-    async fn connect(node: &NodeHandle) -> Self {
+    pub(crate) async fn connect(node: &NodeHandle) -> Self {
         // Send the same origin as the node's own dashboard.
         let headers = [("origin", node.url())];
         let headers = headers.each_ref().map(|(name, value)| (*name, value.as_str()));
@@ -44,6 +44,12 @@ impl Observer {
         let request = serde_json::to_string(&Request { id, command }).expect("encodes");
         self.0.text(&request).await;
         self.reply_to(id).await
+    }
+
+    /// Sends a request that is not a command, and that has the ID 1.
+    pub(crate) async fn exchange(&mut self, request: &impl serde::Serialize) -> Reply {
+        self.0.text(&serde_json::to_string(request).expect("encodes")).await;
+        self.reply_to(1).await
     }
 
     async fn reply_to(&mut self, wanted: u64) -> Reply {

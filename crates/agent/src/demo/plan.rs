@@ -21,8 +21,8 @@ const SETTLING_MS: u64 = 300;
 /// Time in which the last frequent round ends, in milliseconds.
 const LAST_ROUND_MS: u64 = 1_100;
 
-/// Time between the competing writes, in milliseconds. It shows their order.
-const COMPETITOR_DELAY_MS: u64 = 1_200;
+/// Time between two steps whose order must be visible, in milliseconds.
+const SECOND_STEP_DELAY_MS: u64 = 1_200;
 
 /// Time for which an intermediate state stays on the screen, in milliseconds.
 const HOLD_MS: u64 = 3_500;
@@ -71,6 +71,8 @@ pub(super) enum Wait {
 pub(super) enum Settings {
     /// This strategy, with the default token bucket.
     Strategy(Strategy),
+    /// No node contacts a peer.
+    Silent,
     /// The tree without rounds, so that only writes cost tokens.
     QuietTree(LimiterConfig),
     /// Random gossip, in which a suspicion ends after a few seconds.
@@ -81,6 +83,7 @@ impl Settings {
     pub(super) fn apply_to(self, tuning: Tuning) -> Tuning {
         match self {
             Self::Strategy(strategy) => Tuning { strategy, limiter: LimiterConfig::default(), ..tuning },
+            Self::Silent => Tuning { strategy: Strategy::Random, fanout: 0, ..tuning },
             Self::QuietTree(limiter) => {
                 Tuning { strategy: Strategy::Tree, limiter, interval_us: RARE_ROUNDS, ..tuning }
             }
@@ -127,12 +130,17 @@ pub(super) fn steps(
         }
         Action::Burst => steps = burst(chosen),
         Action::Count => {
-            steps.extend([Step::Configure(Settings::Strategy(Strategy::Random)), Step::Begin]);
+            steps.extend([Step::Configure(Settings::Silent), Step::Begin]);
             let writers = if nodes.is_named { &[chosen] } else { nodes.running };
             for &node in writers {
                 steps.push(Step::Write { node, key: COUNTER_KEY, change: ValidatedChange::Increment(1) });
             }
-            steps.push(Step::Wait(Wait::SameWrites));
+            // Each node first shows its own increment.
+            steps.push(pause(SECOND_STEP_DELAY_MS));
+            steps.extend([
+                Step::Configure(Settings::Strategy(Strategy::Random)),
+                Step::Wait(Wait::SameWrites),
+            ]);
         }
         Action::Compete => steps = compete(nodes)?,
         Action::CrashOne => steps.extend([
@@ -190,7 +198,7 @@ fn compete(nodes: &Participants<'_>) -> Result<Vec<Step>, DemoError> {
         pause(SETTLING_MS),
         Step::Begin,
         set(first, CONFIG_KEY, FIRST_VALUE.into()),
-        pause(COMPETITOR_DELAY_MS),
+        pause(SECOND_STEP_DELAY_MS),
         set(competitor, CONFIG_KEY, LAST_VALUE.into()),
         agreement(CONFIG_KEY),
         pause(HOLD_MS),

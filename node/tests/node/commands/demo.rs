@@ -56,6 +56,29 @@ fn counter_scenario_converges_to_exact_sum() {
 }
 
 #[test]
+fn demo_opens_the_gossip_tab_and_rejects_unsuitable_faults() {
+    let listen = free_ports(3);
+    let (_demo, _out, lines) = start_demo(&["--nodes", "3", "--listen", &listen, "--insecure"]);
+    assert!(lines.contains(&format!("Dashboard: http://{listen}/#/live?topic=spread")), "{lines:?}");
+    for (action, status, reason) in [
+        ("stop?node=n1", 409, "n1 serves the dashboard"),
+        ("crash-one?node=n1", 409, "n1 serves the dashboard"),
+        ("stop?node=n9", 409, "n9 is not a node of this demo"),
+        ("write?strategy=fastest", 400, "fastest"),
+        ("stop?node=n3", 204, ""),
+        ("write?node=n3", 409, "n3 is not running"),
+        ("compete", 409, "one side of the split has no running node"),
+        ("restart?node=n3", 204, ""),
+        ("write?node=n3", 204, ""),
+    ] {
+        let path = format!("/api/v1/demo/{action}");
+        let response = rumormill_testkit::http::send(&listen, "POST", &path, None, "").expect("a response");
+        assert_eq!(response.status, status, "{action}: {}", response.body);
+        assert!(response.body.contains(reason), "{action}: {}", response.body);
+    }
+}
+
+#[test]
 fn sample_scenario_adds_keys_and_services_to_a_cluster_of_any_size() {
     let listen = free_ports(1);
     let (_demo, mut out, _) = start_demo(&["--nodes", "1", "--listen", &listen, "--scenario", "sample"]);

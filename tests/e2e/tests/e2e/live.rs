@@ -6,6 +6,7 @@ mod deployments;
 mod editor;
 mod export;
 mod fleet;
+mod frames;
 mod gossip;
 mod history;
 mod incidents;

@@ -16,15 +16,17 @@ const BYTES_MAX: usize = 1_000_000;
 /// Minimum number of distinct frames. With fewer, the writes jump instead of travelling.
 const FRAMES_MIN: usize = 40;
 
-const VIEWPORT: Viewport = Viewport { width: 1_000, height: 800, ..Viewport::DESKTOP };
+const VIEWPORT: Viewport = Viewport { width: 1_000, height: 680, ..Viewport::DESKTOP };
 
 /// Minimum time between two frames, which bounds the size of the file.
 const FRAME_INTERVAL: Duration = Duration::from_millis(70);
 
-/// How long the animation shows a result, a button that is about to be clicked, and the comparison at its end.
-const RESULT_TIME: Duration = Duration::from_secs(2);
-const CLICK_TIME: Duration = Duration::from_millis(600);
-const ENDING_TIME: Duration = Duration::from_secs(2);
+/// How long the animation shows a result, and a button that is about to be clicked.
+const RESULT_TIME: Duration = Duration::from_millis(1_500);
+const CLICK_TIME: Duration = Duration::from_millis(300);
+
+/// Matches the stage once it shows a complete route.
+const RESULT: &str = "[data-testid=gossip-stage][data-playing=false]:has([data-member=n15][data-from])";
 
 /// Minimum distance between two colours of the palette. Without it, the shades of a fade would displace rarer colours.
 const COLOR_DISTANCE_MIN: u32 = 12;
@@ -62,26 +64,19 @@ struct Frame {
 async fn demo() {
     let cluster = Cluster::demo(15, &[]).await;
     let browser = open(&format!("{}#/live?tab=gossip", cluster.url(0)), VIEWPORT).await;
-    wait_for(&browser, "[data-member=n15][data-condition=running]").await;
-    let measure = "const { x, y, width } = document.querySelector('.gossip-controls').getBoundingClientRect();
-        const { bottom } = document.querySelector('.gossip-routes').getBoundingClientRect();
-        return { x: Math.round(x) - 8, y: Math.round(y) - 7, width: Math.round(width) + 16, height: Math.round(bottom - y) + 14, scale: 1 }";
+    wait_for(&browser, RESULT).await;
+    let measure = "const { x, y, width, height } = document.querySelector('.gossip').getBoundingClientRect();
+        return { x: Math.round(x), y: Math.round(y), width: Math.round(width), height: Math.round(height), scale: 1 }";
     let clip = browser.script(measure, vec![]).await;
     let mut recorder = Recorder { browser, clip, shots: Vec::new() };
-    for strategy in ["gossip-random", "gossip-tree"] {
-        recorder.click(strategy).await;
-        recorder
-            .film_until(&format!("[data-testid={strategy}][aria-pressed=true]:not([aria-disabled])"))
-            .await;
-        recorder.click("gossip-write").await;
-        recorder.film_until("[data-testid=gossip-slow]").await;
-        recorder.film_until("[data-testid=gossip-latest][aria-busy=false]").await;
+    // The loop starts with the result of the first write, because some viewers show only the first frame.
+    for strategy in ["gossip-strategy-tree", "gossip-strategy-random"] {
         recorder.film_for(RESULT_TIME).await;
+        recorder.click(&format!("label:has([data-testid={strategy}])")).await;
+        recorder.click("[data-testid=gossip-write]").await;
+        recorder.film_until("[data-testid=gossip-stage][data-playing=true]").await;
+        recorder.film_until(RESULT).await;
     }
-    // The loop starts with the comparison, because some viewers show only the first frame.
-    let ending = recorder.shots.len();
-    recorder.film_for(ENDING_TIME).await;
-    recorder.shots.rotate_left(ending);
 
     let frames = to_frames(&recorder.shots);
     let bytes = encode(&frames).expect("failed to encode the animation");
@@ -93,8 +88,7 @@ async fn demo() {
 
 impl Recorder {
     /// Films a button with a highlight, and clicks it.
-    async fn click(&mut self, testid: &str) {
-        let css = format!("[data-testid={testid}]");
+    async fn click(&mut self, css: &str) {
         let set_shadow = "document.querySelector(arguments[0]).style.boxShadow = arguments[1]";
         self.browser.script(set_shadow, vec![json!(css), json!("0 0 0 6px #f5b301")]).await;
         self.film_for(CLICK_TIME).await;

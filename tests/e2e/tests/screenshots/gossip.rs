@@ -1,47 +1,60 @@
-//! The pictures of the Gossip tab, on the native nodes of the shop demo.
+//! The pictures of the Gossip tab, on native nodes.
 
 use crate::{open, save_page, wait_for};
 use rumormill_e2e::{Browser, Cluster, Viewport};
 
-const VIEWPORT: Viewport = Viewport { height: 620, ..Viewport::DESKTOP };
+const VIEWPORT: Viewport = Viewport { height: 700, ..Viewport::DESKTOP };
 
-async fn open_topic(topic: &str) -> (Cluster, Browser) {
-    let cluster = Cluster::demo(5, &["--scenario", "shop"]).await;
+async fn open_topic(topic: &str, nodes: u16, arguments: &[&str]) -> (Cluster, Browser) {
+    let cluster = Cluster::demo(nodes, arguments).await;
     let browser = open(&format!("{}#/live?topic={topic}", cluster.url(0)), VIEWPORT).await;
-    wait_for(&browser, "[data-member=n5][data-condition=running]").await;
+    wait_for(&browser, &format!("[data-member=n{nodes}]:not([data-look=unknown])")).await;
     (cluster, browser)
 }
 
 async fn press(browser: &Browser, name: &str) {
-    browser.click(&format!("[data-testid=gossip-{name}]:not([aria-disabled])")).await;
+    let css = format!("[data-testid=gossip-{name}]:not([aria-disabled])");
+    wait_for(browser, &css).await;
+    // A real click would leave the pointer on the button.
+    browser.script("document.querySelector(arguments[0]).click()", vec![css.into()]).await;
+}
+
+async fn wait_for_title(browser: &Browser, part: &str) {
+    browser.slow_text(".stage-title", |text| text.contains(part)).await;
+}
+
+#[tokio::test]
+async fn race() {
+    let (_cluster, browser) = open_topic("spread", 15, &[]).await;
+    wait_for_title(&browser, "All 15 nodes").await;
+    press(&browser, "race").await;
+    wait_for_title(&browser, "Random gossip took").await;
+    save_page(&browser, "gossip-race").await;
 }
 
 #[tokio::test]
 async fn bucket() {
-    let (_cluster, browser) = open_topic("bucket").await;
-    press(&browser, "bucket").await;
-    wait_for(&browser, "[data-testid=gossip-bucket][aria-pressed=true]").await;
-    press(&browser, "write").await;
-    wait_for(&browser, "[data-condition=throttled]").await;
+    let (_cluster, browser) = open_topic("bucket", 15, &[]).await;
+    press(&browser, "burst").await;
+    wait_for(&browser, "[data-member=n02]:is([data-label='1'], [data-label='2'])").await;
+    wait_for_title(&browser, "out of tokens").await;
     save_page(&browser, "gossip-bucket").await;
 }
 
 #[tokio::test]
 async fn health() {
-    let (_cluster, browser) = open_topic("health").await;
+    let (_cluster, browser) = open_topic("health", 5, &[]).await;
     press(&browser, "crash-one").await;
-    wait_for(&browser, "[data-condition=down]").await;
-    browser.slow_text("[data-testid=gossip]", |text| text.matches("n2 is down").count() == 4).await;
+    wait_for_title(&browser, "All 4 peers know").await;
     save_page(&browser, "gossip-health").await;
 }
 
 #[tokio::test]
 async fn partition() {
-    let (_cluster, browser) = open_topic("counter").await;
+    let (_cluster, browser) = open_topic("counter", 5, &[]).await;
     press(&browser, "split").await;
+    wait_for(&browser, "[data-testid=gossip-heal]").await;
     press(&browser, "count").await;
-    for node in ["n4", "n5"] {
-        wait_for(&browser, &format!("[data-member={node}][data-condition='cut off']")).await;
-    }
+    wait_for_title(&browser, "3 nodes have 3 and 2 have 2").await;
     save_page(&browser, "gossip-partition").await;
 }

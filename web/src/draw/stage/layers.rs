@@ -16,7 +16,7 @@ const PIECES: u32 = 20;
 const TAIL: f32 = 0.2;
 
 /// Maximum number of tokens around a node. In a larger bucket, each represents an equal share.
-const TOKENS_MAX: u32 = 8;
+const TOKENS_MAX: u32 = 4;
 
 /// Maximum number of writes that are drawn in a queue.
 const QUEUE_MAX: u32 = 9;

@@ -58,7 +58,7 @@ pub(in crate::live) fn GossipTab(ScreenProps { screen }: &ScreenProps) -> Html {
             process_controls(screen, topic)
         };
         html! {
-            <li class="gossip-open" aria-current="true" data-testid={format!("gossip-topic-{}", topic.as_str())}>
+            <li class="gossip-open" data-testid={format!("gossip-topic-{}", topic.as_str())}>
                 <h2>{ title(topic) }</h2>
                 <p data-testid="gossip-explanation">{ explanation(topic, is_in_one_process) }</p>
                 { controls }

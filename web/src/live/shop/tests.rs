@@ -177,7 +177,7 @@ fn further_faults_are_offered_from_the_last_chapter() {
 #[test]
 fn only_routine_messages_on_an_open_link_are_dots() {
     let lanes = [Lane { from: "n1".to_owned(), to: "n2".to_owned(), start: (10, 20), end: (30, 60) }];
-    let routine = Flash { from: id("n1"), to: id("n2"), is_payload: false, departs_ms: 0.0 };
+    let routine = Flash { from: id("n1"), to: id("n2"), is_payload: false, departs_ms: 0.0, recorded_us: 0 };
     let write = Flash { is_payload: true, ..routine.clone() };
     let unlinked = Flash { to: id("n4"), ..routine.clone() };
     let messages = [routine, write, unlinked];

@@ -54,7 +54,7 @@ async fn bundles_are_compared_by_file_and_faults_become_drift() {
     bundle_is_compared_and_rolled_back(&browser).await;
 
     open_tab(&browser, "overview").await;
-    wait_for_text(&browser, "live-open-incidents", &["No failures"]).await;
+    wait_for_text(&browser, "stage-headline", &["No failures"]).await;
     let faults_at = Instant::now();
     drop(third);
     fs::write(directory.join("site1/shop.conf"), "edited").unwrap();

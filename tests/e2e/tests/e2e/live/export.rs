@@ -54,7 +54,7 @@ async fn link_picture_tables_and_recording_are_exported() {
     click(&browser, "live-export-close").await;
 
     open_tab(&browser, "overview").await;
-    wait_for_element(&browser, "[data-testid=live-ring]").await;
+    wait_for_element(&browser, "[data-testid=stage-canvas]").await;
     click_in_menu(&browser, "live-share").await;
     click(&browser, "save-picture").await;
     let picture = fs::read(downloads.file(".png").await).expect("failed to read the image");
@@ -68,7 +68,7 @@ async fn incomplete_recording_names_the_missing_member_and_can_be_repeated() {
     let cluster = Cluster::demo(2, &[&["--processes"], &PATIENT[..]].concat()).await;
     let browser = Browser::start().await;
     browser.open(&cluster.url(0)).await;
-    wait_for_text(&browser, "live-figure-nodes", &["2 of 2"]).await;
+    wait_for_count(&browser, "[data-testid=stage-node][data-look=hollow]", 2).await;
     let frozen = Stopped::new(&pid(&cluster, 1).await);
     let is_in_replay = "return location.hash.startsWith('#/replay')";
     click_in_menu(&browser, "live-share").await;

@@ -146,7 +146,7 @@ async fn outage_of_leaves_reaches_the_headline_the_tiles_and_the_nodes() {
 
     let browser = Browser::start().await;
     browser.open(&run("rumormill dashboard")).await;
-    wait_for_text(&browser, "live-open-incidents", &["No failures"]).await;
+    wait_for_text(&browser, "stage-headline", &["No failures"]).await;
     run("touch down");
     wait_for_text(&browser, "live-open-incidents", &["shop is down on 2 of 2 online leaves", "critical"])
         .await;

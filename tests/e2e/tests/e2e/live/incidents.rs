@@ -74,7 +74,7 @@ async fn operator_finds_cause_and_impact_within_two_clicks() {
 
     // The first screen shows each failure with its start time, its cause and the affected services.
     browser.text(&by_testid("status-chip"), |text| text.starts_with("n3 is down")).await;
-    wait_for_text(&browser, "live-figure-nodes", &["4 of 5"]).await;
+    wait_for_text(&browser, "stage-headline", &["4 of 5"]).await;
     wait_for_text(&browser, "live-figure-instances", &["44 of 60"]).await;
     let incident = format!("{} {}", by_testid("live-open-incidents"), by_testid("live-incident"));
     wait_for_row(

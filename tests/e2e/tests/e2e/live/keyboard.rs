@@ -59,12 +59,14 @@ async fn live_is_usable_by_keyboard_alone() {
         press(&browser, key).await;
         wait_for_tab(&browser, tab).await;
     }
-    tab_to(&browser, "live-ring").await;
+    tab_to(&browser, "stage-canvas").await;
     press(&browser, RIGHT).await;
     press(&browser, RIGHT).await;
     press(&browser, ENTER).await;
+    wait_for_focus(&browser, "stage-details").await;
+    press(&browser, ENTER).await;
     wait_for_text(&browser, "live-node-heading", &["n2"]).await;
-    // The graph is gone, so the focus must move to the page that replaces it.
+    // The stage is gone, so the focus must move to the page that replaces it.
     wait_for_focus(&browser, "live-content-area").await;
 
     press(&browser, "6").await;

@@ -113,7 +113,7 @@ async fn each_link_has_one_meaning_whatever_preceded_it() {
     wait_for_state(&browser, "idle").await;
 
     connect_to(&browser, &address(&cluster, 0)).await;
-    wait_for_text(&browser, "live-figure-nodes", &["1 of 1"]).await;
+    wait_for_text(&browser, "stage-detail", &["1 of 1"]).await;
     follow("place-demo", "stage").await;
     browser.viewport(Viewport { height: 560, ..Viewport::DESKTOP }).await;
     let content = "document.getElementById('live-content-area')";
@@ -122,6 +122,6 @@ async fn each_link_has_one_meaning_whatever_preceded_it() {
     follow("live-tab-gossip", "gossip").await;
     assert_eq!(browser.script(&format!("return {content}.scrollTop"), vec![]).await, 0);
     click(&browser, "place-live").await;
-    wait_for_text(&browser, "live-figure-nodes", &["1 of 1"]).await;
+    wait_for_text(&browser, "stage-detail", &["1 of 1"]).await;
     browser.assert_quiet_console().await;
 }

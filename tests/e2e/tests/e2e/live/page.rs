@@ -182,6 +182,11 @@ pub(super) async fn select_key(browser: &Browser, key: &str) {
 
 /// Switches the Gossip tab to another view.
 pub(super) async fn view(browser: &Browser, name: &str) {
+    wait_for_element(browser, "[data-testid=live-view], [data-testid=gossip]").await;
+    if count(browser, &by_testid("gossip")).await > 0 {
+        click(browser, "live-to-topology").await;
+        wait_for_element(browser, &by_testid("live-view")).await;
+    }
     set(browser, "live-view", name).await;
     wait_for_element(browser, &by_testid(&format!("live-{name}"))).await;
 }

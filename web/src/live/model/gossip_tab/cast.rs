@@ -157,7 +157,7 @@ impl<'a> Cast<'a> {
             }
         }
         if self.state.is_flooded(self.now_ms()) {
-            self.scene.note = "Too many messages: this is a sample".to_owned();
+            self.scene.note = "Too many writes to draw: this is a sample".to_owned();
         }
         self.scene
     }

@@ -193,7 +193,10 @@ fn burst_waits_for_tokens_and_arrives() {
 fn counter_shows_partial_sums_and_both_sides_of_a_split() {
     let mut visitor = Visitor::new(Subject::Topic(Topic::Counter));
     let scenes = visitor.watch("count", 12);
-    assert_story(&scenes, &["0 of 5", "The sum is 5 on all 5 nodes. After 5 increments"]);
+    assert_story(
+        &scenes,
+        &["Each node counts for itself", "Sums from", "The sum is 5 on all 5 nodes. After 5 increments"],
+    );
     assert!(scenes.iter().any(|scene| labels(scene).iter().any(|label| ["2", "3", "4"].contains(label))));
 
     visitor.watch("split", 40);

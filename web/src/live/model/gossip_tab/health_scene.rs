@@ -9,7 +9,8 @@ use rumormill_api::demo::Action;
 use rumormill_core::Status;
 
 const SUSPECTS: Look = Look::Outlined(Color::Suspect);
-const KNOWS: Look = Look::Outlined(Color::Down);
+/// Red would suggest that the peer has failed too.
+const KNOWS: Look = Look::Outlined(Color::Alive);
 
 pub(super) fn draw(cast: &mut Cast<'_>) {
     let state = cast.state;

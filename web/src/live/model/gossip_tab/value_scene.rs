@@ -6,6 +6,7 @@ use crate::draw::stage::{LegendItem, Look};
 use crate::format::{bytes, counted, listed};
 use crate::live::model::labels::short;
 use crate::live::model::sources::key_history::Change;
+use crate::live::model::sources::write_route::HOP_MS;
 use crate::live::model::values::{is_sensitive, summary_text};
 use rumormill_api::demo::gossip::{Experiment, FIRST_VALUE, LAST_VALUE, Topic};
 use rumormill_api::sample::{SampledEntry, SampledValue};
@@ -54,6 +55,9 @@ pub(super) fn draw<'a>(cast: &mut Cast<'a>, key: &'a str, topic: Option<Topic>) 
     }
     values.draw_hops(cast);
     cast.scene.is_playing = values.is_playing;
+    if topic.is_some() && cast.state.history.is_pending(cast.shown_ms) {
+        cast.scene.note = "Messages in slow motion".to_owned();
+    }
     let (headline, detail) = match topic {
         _ if values.shown.is_empty() => ("Reading the nodes…".to_owned(), String::new()),
         Some(Topic::Bucket) => values.narrate_bucket(cast),
@@ -175,13 +179,14 @@ impl<'a> Values<'a> {
         let changes = cast.state.history.changes().iter().filter(|change| !self.is_outdated(change));
         let writer = changes.clone().rfind(|change| change.from.is_none() && change.write.is_some());
         let writer = writer.and_then(|change| cast.index(&change.member));
-        let number_on = |index: usize| {
-            let (_, change) = self.shown.iter().find(|(other, _)| *other == index)?;
-            to_number(change.as_ref()?.entry.as_ref()?)
+        let number_on = |index: usize, shown_ms: u64| {
+            to_number(cast.state.history.shown(&cast.rows[index].id, shown_ms)?.entry.as_ref()?)
         };
         let others = self.shown.iter().filter(|(index, _)| Some(*index) != writer);
-        let furthest = others.filter_map(|(index, _)| number_on(*index)).max();
-        let written = writer.and_then(number_on);
+        // A write that is on its way has left the queue.
+        let furthest =
+            others.filter_map(|(index, _)| number_on(*index, cast.shown_ms.saturating_add(HOP_MS))).max();
+        let written = writer.and_then(|index| number_on(index, cast.shown_ms));
         let node_count = self.shown.len();
         if let (Some(writer), Some(written), Some(furthest)) = (writer, written, furthest)
             && written > furthest
@@ -235,9 +240,10 @@ impl<'a> Values<'a> {
             _ if self.is_playing
                 && let Some(goal) = goal =>
             {
+                let complete = self.count_with(goal);
                 (
-                    format!("{} of {node_count}", self.count_with(goal)),
-                    format!("nodes have heard of all {increments}"),
+                    self.describe_sums(),
+                    format!("{complete} of {node_count} nodes have heard of all increments"),
                 )
             }
             Some(group) => (format!("The sum is {} on {}", group.text, all_nodes(node_count)), String::new()),
@@ -245,6 +251,14 @@ impl<'a> Values<'a> {
                 ("Nothing counted yet".to_owned(), "Each node keeps its own sum".to_owned())
             }
             None => ("The sums differ".to_owned(), self.list_groups()),
+        }
+    }
+
+    fn describe_sums(&self) -> String {
+        let sums = self.groups.iter().filter_map(|group| to_number(group.entry));
+        match (sums.clone().min(), sums.max()) {
+            (Some(least), Some(greatest)) if least < greatest => format!("Sums from {least} to {greatest}"),
+            _ => "Each node counts for itself".to_owned(),
         }
     }
 

@@ -16,6 +16,13 @@ pub const LATENCY_MS: f64 = 150.0;
 /// Maximum number of messages to animate from one batch of records. More would obscure the graph.
 const FLASHES_MAX: usize = 400;
 
+/// Maximum number of routine messages to animate from one sample. An idle member sends fewer, but a member that has just
+/// opened its links greets every peer.
+const ROUTINE_FLASHES_MAX: usize = 2;
+
+/// Maximum number of messages to animate from one sample during a flood.
+const FLOOD_FLASHES_MAX: usize = 12;
+
 /// A gossip message to animate.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Flash {
@@ -29,29 +36,38 @@ pub struct Flash {
     pub recorded_us: u64,
 }
 
-/// Returns the messages in a sample of `member`, which has arrived at `now_ms`. `interval_ms` is the time until the next sample.
+/// Returns `true` if a member sends more writes than a sample can contain. A change of membership causes only a short burst.
+pub fn is_flood(activity: &Activity) -> bool {
+    let write_count = activity.messages.iter().filter(|message| message.kind.is_payload()).count();
+    activity.is_truncated && write_count * 2 > activity.messages.len()
+}
+
+/// Returns the messages to animate from a sample of `member`, which has arrived at `now_ms`. `interval_ms` is the time until
+/// the next sample.
 pub fn sampled_flashes(member: &NodeId, activity: &Activity, interval_ms: u64, now_ms: u64) -> Vec<Flash> {
+    let flash = |message: &SentMessage, delay_ms: f64| Flash {
+        from: member.clone(),
+        to: message.to.clone(),
+        is_payload: message.kind.is_payload(),
+        departs_ms: now_ms as f64 + delay_ms,
+        recorded_us: message.at_us,
+    };
+    let newest = activity.messages.iter().rev();
+    if is_flood(activity) {
+        // The newest messages are almost simultaneous, and represent the whole interval.
+        let spacing_ms = interval_ms as f64 / FLOOD_FLASHES_MAX as f64;
+        let spread = newest.take(FLOOD_FLASHES_MAX).enumerate();
+        return spread.map(|(index, message)| flash(message, spacing_ms * index as f64)).collect();
+    }
     // A member of version 0.1.0 does not report its time.
     let sampled_us = activity.at_us.max(activity.cursor.trace_us);
-    let mut flashes = Vec::new();
-    for (index, SentMessage { at_us, to, kind }) in activity.messages.iter().enumerate() {
-        let age_ms = sampled_us.saturating_sub(*at_us) as f64 / 1_000.0;
-        let mut delay_ms = interval_ms as f64 + LATENCY_MS - age_ms;
-        if activity.is_truncated {
-            // The newest messages of a flood are almost simultaneous, and represent the whole interval.
-            delay_ms = interval_ms as f64 * index as f64 / activity.messages.len() as f64;
-        } else if is_response(*kind) {
-            delay_ms += TRAVEL_MS;
-        }
-        flashes.push(Flash {
-            from: member.clone(),
-            to: to.clone(),
-            is_payload: kind.is_payload(),
-            departs_ms: now_ms as f64 + delay_ms,
-            recorded_us: *at_us,
-        });
-    }
-    flashes
+    let delayed = |message: &SentMessage| {
+        let age_ms = sampled_us.saturating_sub(message.at_us) as f64 / 1_000.0;
+        let request_ms = if is_response(message.kind) { TRAVEL_MS } else { 0.0 };
+        flash(message, interval_ms as f64 + LATENCY_MS - age_ms + request_ms)
+    };
+    let routine = newest.filter(|message| !message.kind.is_payload() && message.kind != MessageKind::Hello);
+    routine.take(ROUTINE_FLASHES_MAX).map(delayed).collect()
 }
 
 fn is_response(kind: MessageKind) -> bool {

@@ -1,7 +1,7 @@
 //! The data of the stage: which members it queries, their samples, and the writes that it follows. `queries` sends the requests.
 
 use crate::live::model::sources::events::{EventLog, WriteId};
-use crate::live::model::sources::flash::{Flash, LATENCY_MS, sampled_flashes};
+use crate::live::model::sources::flash::{Flash, LATENCY_MS, is_flood, sampled_flashes};
 use crate::live::model::sources::key_history::KeyHistory;
 use crate::live::model::sources::propagation::Propagation;
 use crate::live::model::sources::reading::Reading;
@@ -9,18 +9,12 @@ use crate::live::model::sources::write_route::Measurement;
 use rumormill_api::MemberView;
 use rumormill_api::demo::gossip::{DemoStatus, Experiment, SPREAD_KEY, StrategyWrite};
 use rumormill_api::demo::{Action, DemoKind};
-use rumormill_api::sample::{Sample, SampleRequest};
+use rumormill_api::sample::{FLOOD_INTERVAL_MS, INTERVAL_MS, Sample, SampleRequest};
 use rumormill_core::ordered::Map;
 use rumormill_core::{NodeId, Status, Strategy};
 
 /// Maximum number of members that are queried in addition to the selected one.
 pub const QUERIED_MAX: usize = 24;
-
-/// The interval at which each member is queried, in milliseconds.
-const INTERVAL_MS: u64 = 400;
-
-/// That interval during a flood of messages, when the nodes need their time for the writes.
-const FLOOD_INTERVAL_MS: u64 = 2_000;
 
 /// Time for which a flood is assumed to continue after a sample has shown it, in milliseconds.
 const FLOOD_MS: u64 = 3_000;
@@ -150,7 +144,7 @@ impl GossipState {
         if self.is_flooded(now_ms) { FLOOD_INTERVAL_MS } else { INTERVAL_MS }
     }
 
-    /// Returns `true` if members send more messages than their samples contain.
+    /// Returns `true` if members send more writes than their samples contain.
     pub fn is_flooded(&self, now_ms: u64) -> bool {
         now_ms < self.flood_until_ms
     }
@@ -190,7 +184,7 @@ impl GossipState {
         }
         let activity = sample.activity.take();
         if let Some(activity) = &activity {
-            if activity.is_truncated {
+            if is_flood(activity) {
                 self.flood_until_ms = now_ms + FLOOD_MS;
             }
             self.new_messages.extend(sampled_flashes(&member, activity, self.interval_ms(now_ms), now_ms));
@@ -200,7 +194,8 @@ impl GossipState {
             self.history.record(&member, sample.entry.as_ref(), activity.as_ref(), shown_ms);
         }
         let cursor = activity.map(|activity| activity.cursor);
-        let reading = Reading::new(self.reading(&member), sample, cursor, shown_ms);
+        // The tokens were spent at some time since the previous sample, and must not lag behind the messages.
+        let reading = Reading::new(self.reading(&member), sample, cursor, shown_ms - INTERVAL_MS);
         self.readings.insert(member, Ok(reading));
     }
 

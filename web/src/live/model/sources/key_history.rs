@@ -4,7 +4,7 @@
 //! than on the network. Each change therefore waits until the stage has shown the changes of its sender.
 
 use crate::live::model::sources::write_route::HOP_MS;
-use rumormill_api::sample::{Activity, SampledEntry, WriteId};
+use rumormill_api::sample::{Activity, KeyChange, SampledEntry, WriteId};
 use rumormill_core::NodeId;
 use rumormill_core::ordered::Map;
 use rumormill_core::sort::sort_by;
@@ -70,6 +70,11 @@ impl KeyHistory {
             earliest_ms: shown_ms,
         };
         for (index, change) in recorded.iter().enumerate() {
+            // One message can change a counter several times.
+            let is_same_message = |next: &KeyChange| next.at_us == change.at_us && next.from == change.from;
+            if recorded.get(index + 1).is_some_and(is_same_message) {
+                continue;
+            }
             let age_ms = sampled_us.saturating_sub(change.at_us) / 1_000;
             self.changes.push(Change {
                 at_us: change.at_us,

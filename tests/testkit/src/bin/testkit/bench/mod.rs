@@ -5,6 +5,7 @@ mod busy;
 mod checks;
 mod deploy;
 mod formation;
+mod gossip_tab;
 mod memory;
 mod paired;
 mod queries;
@@ -76,6 +77,8 @@ enum Benchmark {
     Stalls,
     /// Response times of a node that serves dashboards and listings
     Busy,
+    /// Write throughput of 24 nodes while the Gossip tab samples them
+    GossipTab,
     /// CPU use of registered health checks
     Checks,
     /// Read throughput, compared with another binary
@@ -113,6 +116,7 @@ pub(crate) async fn run(options: &Options) -> Result<()> {
         Benchmark::Memory => memory::run(program, quick).await?,
         Benchmark::Stalls => stalls::run(program, quick).await?,
         Benchmark::Busy => busy::run(program, quick).await?,
+        Benchmark::GossipTab => gossip_tab::run(program, quick).await?,
         Benchmark::Checks => checks::run(program, quick).await?,
         Benchmark::Reads { other } => paired::read_rates(program, other, quick).await?,
         Benchmark::Writes { other } => paired::write_rates(program, other, quick).await?,
