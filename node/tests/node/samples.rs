@@ -1,7 +1,7 @@
 //! The queries of the Gossip tab: what they return, and how many requests they cost a member.
 
 use crate::observe::Observer;
-use crate::support::{all_read, cluster, metric, until};
+use crate::support::{all_read, cluster, metric};
 use rumormill_api::sample::{Activity, CHANGES_MAX, Cursor, MESSAGES_MAX, Sample, SampleRequest, WriteId};
 use rumormill_api::{ArrivalRequest, Reply};
 use rumormill_node::NodeHandle;
@@ -60,16 +60,17 @@ async fn repeated_query_costs_the_member_one_request() {
     let mut observer = Observer::connect(&nodes[0]).await;
     let mut activity = read_activity(&mut observer, member, Cursor::default()).await;
     let arrival = arrival_request(member, activity.changes.remove(0).write.expect("a write"));
-    // The estimate of the clock expires after a while, which a slow machine can reach during an attempt.
-    until("an attempt with a cached clock", async || {
+    // The estimate of the clock expires after a while, which a slow machine can reach during one attempt.
+    let mut request_counts = Vec::new();
+    for _ in 0..2 {
         observer.exchange(&arrival).await;
         let before = request_count(member).await;
         read_activity(&mut observer, member, activity.cursor).await;
         assert!(matches!(observer.exchange(&arrival).await, Reply::Shown(_)));
         // Reading the metrics is a request too.
-        (request_count(member).await - before == 3).then_some(())
-    })
-    .await;
+        request_counts.push(request_count(member).await - before - 1);
+    }
+    assert_eq!(request_counts.iter().min(), Some(&2), "one sample and one arrival");
 }
 
 #[tokio::test]

@@ -114,6 +114,9 @@ pub(super) fn steps(
     nodes: &Participants<'_>,
     number: u32,
 ) -> Result<Vec<Step>, DemoError> {
+    if nodes.running.len() < 2 && matches!(action, Action::Race | Action::Burst | Action::Compete) {
+        return Err(DemoError::TooFewNodes);
+    }
     let chosen = nodes.chosen;
     let mut steps = Vec::new();
     match action {
@@ -181,9 +184,6 @@ fn burst(node: usize) -> Vec<Step> {
 }
 
 fn compete(nodes: &Participants<'_>) -> Result<Vec<Step>, DemoError> {
-    if nodes.running.len() < 2 {
-        return Err(DemoError::TooFewNodes);
-    }
     let is_far = |node: usize| node >= nodes.far_side_start;
     let first = nodes.chosen;
     let competitor = nodes.running.iter().find(|node| is_far(**node) != is_far(first));

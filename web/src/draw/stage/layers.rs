@@ -60,7 +60,7 @@ pub(super) fn body(look: Look, at: Point, radius: f32) -> Vec<Layer> {
             outline(Color::Down, 1.0, Ink::Stroke(width)),
             layer(Color::Down, 1.0, Ink::Stroke(width * 1.3), Shapes::Crosses(radius * 0.36, vec![at])),
         ],
-        Look::Unknown => vec![circle(Color::Left, 1.0, Ink::Fill, at, (radius * 0.3).max(1.0))],
+        Look::Unknown => vec![circle(Color::Left, 0.8, Ink::Dashed(1.0), at, radius * 0.85)],
     }
 }
 
@@ -97,6 +97,9 @@ fn draw_node(layers: &mut Vec<Layer>, ring: &Ring, index: usize, node: &StageNod
         layers.push(circle(Color::Fresh, 1.0, Ink::Fill, center, cell * 0.36));
     }
     let Some(name) = &ring.names[index] else { return };
+    if ring.is_crowded() && node.look == Look::Unknown {
+        return;
+    }
     let text = |height, at, text: &str| {
         let labels = vec![Label::new(at, text.to_owned())];
         layer(Color::Muted, 1.0, Ink::Fill, Shapes::SizedLabels(height, name.anchor, labels))

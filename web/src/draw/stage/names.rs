@@ -6,13 +6,13 @@ const SEPARATORS: [char; 3] = ['-', '.', '_'];
 
 /// Returns the names with at most `chars_max` characters each. Node names are ASCII.
 pub(super) fn shorten(names: &[&str], chars_max: usize) -> Vec<String> {
-    let fit = |names: &[&str]| names.iter().all(|name| name.len() <= chars_max);
     let mut parts = names.to_vec();
-    if !fit(&parts) {
-        remove_common_words(&mut parts, |name| name.rsplit_once(SEPARATORS));
-    }
-    if !fit(&parts) {
-        remove_common_words(&mut parts, |name| name.split_once(SEPARATORS).map(|(word, rest)| (rest, word)));
+    remove_common_ends(&mut parts, chars_max);
+    // The long names may have more in common with each other than with the short ones.
+    let mut long_parts: Vec<&str> = parts.iter().copied().filter(|part| part.len() > chars_max).collect();
+    remove_common_ends(&mut long_parts, chars_max);
+    for (part, shortened) in parts.iter_mut().filter(|part| part.len() > chars_max).zip(long_parts) {
+        *part = shortened;
     }
     // Of all places for the ellipsis, the best one leaves the most names distinct. The middle wins a tie.
     let kept = chars_max.saturating_sub(1);
@@ -20,8 +20,22 @@ pub(super) fn shorten(names: &[&str], chars_max: usize) -> Vec<String> {
         let elided: BTreeSet<String> = parts.iter().map(|part| elide(part, *start, kept)).collect();
         (elided.len(), usize::MAX - start.abs_diff(kept / 2))
     };
-    let start = if fit(&parts) { 0 } else { (0..=kept).max_by_key(distinct_count).unwrap_or(0) };
+    let start = if fit(&parts, chars_max) { 0 } else { (0..=kept).max_by_key(distinct_count).unwrap_or(0) };
     parts.iter().map(|part| elide(part, start, kept)).collect()
+}
+
+fn fit(names: &[&str], chars_max: usize) -> bool {
+    names.iter().all(|name| name.len() <= chars_max)
+}
+
+/// Removes the common suffix and then the common prefix, as long as a name is too long.
+fn remove_common_ends(names: &mut Vec<&str>, chars_max: usize) {
+    if !fit(names, chars_max) {
+        remove_common_words(names, |name| name.rsplit_once(SEPARATORS));
+    }
+    if !fit(names, chars_max) {
+        remove_common_words(names, |name| name.split_once(SEPARATORS).map(|(word, rest)| (rest, word)));
+    }
 }
 
 /// Removes the words that all names have at one end. `split` returns the rest of a name, and its word at that end.
@@ -58,6 +72,7 @@ mod tests {
         check(&["ip-10-0-1-5.ec2.internal-7700", "ip-10-0-2-9.ec2.internal-7700"], 6, &["1-5", "2-9"]);
         check(&["averylongname1", "averylongname2", "x"], 5, &["av…e1", "av…e2", "x"]);
         check(&["abc1longtail", "abc2longtail"], 5, &["abc1…", "abc2…"]);
+        check(&["db", "web-13.eu.internal", "web-14.eu.internal"], 6, &["db", "web-13", "web-14"]);
         check(&["lonely-node-7700"], 7, &["lon…700"]);
     }
 }

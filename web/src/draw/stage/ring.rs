@@ -93,7 +93,7 @@ impl Ring {
         for _ in 0..12 {
             ring.place_nodes(outer_radius.max(8.0), nodes.len());
             ring.place_names(&names, nodes);
-            if nodes.len() > NAMED_MAX || ring.names.iter().all(Option::is_some) {
+            if ring.is_crowded() || ring.names.iter().all(Option::is_some) {
                 break;
             }
             outer_radius -= font * 0.5;
@@ -106,6 +106,11 @@ impl Ring {
             *name == node.name && *remark == node.remark
         };
         self.size == size && self.texts.len() == nodes.len() && self.texts.iter().zip(nodes).all(is_same)
+    }
+
+    /// Returns `true` if there are too many nodes to name them all.
+    pub(super) fn is_crowded(&self) -> bool {
+        self.places.len() > NAMED_MAX
     }
 
     /// Returns the direction from the centre to a position on the ring, which may be between two nodes.
@@ -136,7 +141,7 @@ impl Ring {
         let mut order: Vec<usize> = (0..names.len()).collect();
         let height = |index: &usize| (self.places[*index].y - self.center.y).abs();
         rumormill_core::sort::sort_by(&mut order, |a, b| height(a).total_cmp(&height(b)));
-        let shift_count = if names.len() > NAMED_MAX { 1 } else { 24 };
+        let shift_count = if self.is_crowded() { 1 } else { 24 };
         self.names = vec![None; names.len()];
         for index in order {
             let mut candidates =

@@ -46,6 +46,9 @@ pub(super) fn topic_controls(
 pub(super) fn fault_controls(screen: &Screen) -> Html {
     let view = screen.view();
     let Some(demo) = &view.queries.gossip.demo else { return Html::default() };
+    if screen.rows.len() < 2 {
+        return Html::default();
+    }
     let quiet = |label, action| button(screen, label, action, ActionArguments::default(), ButtonKind::Quiet);
     let network = if demo.far_side.is_empty() {
         quiet("Split the network", Action::Split)

@@ -6,7 +6,7 @@ use crate::draw::shapes::Color;
 use crate::draw::stage::{LegendItem, Look};
 use crate::format::{counted, span};
 use crate::live::model::labels::short;
-use crate::live::model::sources::propagation::span_with_error;
+use crate::live::model::sources::propagation::is_notable_error;
 use crate::live::model::sources::write_route::Measurement;
 use crate::live::model::values::shown_key;
 use rumormill_core::NodeId;
@@ -77,7 +77,9 @@ fn draw_node(
     } else if matches!(response, Some(Ok(Some(_)))) && route.is_over(0, cast.shown_ms) {
         node.look = Look::Outlined(Color::Fresh);
         node.description = write.describe(member);
-    } else {
+    } else if matches!(response, Some(Ok(Some(_)))) {
+        node.description = "has the write, but the replay has not reached it".to_owned();
+    } else if response.is_some() {
         node.description = "has not received the write".to_owned();
     }
     if let Some(reading) = reading
@@ -112,7 +114,8 @@ pub(super) fn narrate(cast: &mut Cast<'_>, route: &Measurement) {
     };
     cast.scene.headline = match route.duration_us() {
         Some(duration_us) if route.stops.len() > 1 => {
-            format!("{extent} in {}", span_with_error(duration_us, route.error_us()))
+            let qualifier = if has_notable_error(route) { "about " } else { "" };
+            format!("{extent} in {qualifier}{}", span(duration_us))
         }
         _ if checked == 1 => format!("{extent} has the write"),
         _ => format!("{extent} have the write"),
@@ -141,5 +144,12 @@ fn describe_route(cast: &Cast<'_>, route: &Measurement, unknown: usize) -> Strin
             parts.push(format!("{count} {state}"));
         }
     }
+    if has_notable_error(route) {
+        parts.push(format!("clocks ± {}", span(route.error_us())));
+    }
     capitalized(&parts.join(", "))
+}
+
+fn has_notable_error(route: &Measurement) -> bool {
+    route.duration_us().is_some_and(|duration_us| is_notable_error(duration_us, route.error_us()))
 }

@@ -168,9 +168,14 @@ impl Propagation {
     }
 }
 
-/// Formats a duration, with its error if that is at least a twentieth of it. Both are in microseconds.
+/// Returns `true` if an error is at least a twentieth of its duration.
+pub fn is_notable_error(duration_us: u64, error_us: u64) -> bool {
+    error_us > 0 && error_us >= duration_us / 20
+}
+
+/// Formats a duration, with its error if that is notable. Both are in microseconds.
 pub fn span_with_error(us: u64, error_us: u64) -> String {
-    if error_us == 0 || error_us < us / 20 { span(us) } else { format!("{} ± {}", span(us), span(error_us)) }
+    if is_notable_error(us, error_us) { format!("{} ± {}", span(us), span(error_us)) } else { span(us) }
 }
 
 #[cfg(test)]
