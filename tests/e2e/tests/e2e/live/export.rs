@@ -1,8 +1,8 @@
 //! Sharing and export from the Live view.
 
 use super::page::{
-    PATIENT, Stopped, click_in_menu, cluster_page, open_tab, pid, set_in_page, wait_for_element,
-    wait_for_members, wait_for_script, wait_for_text,
+    PATIENT, Stopped, click_in_menu, cluster_page, open_tab, pid, set_in_page, wait_for_count,
+    wait_for_element, wait_for_members, wait_for_script, wait_for_text,
 };
 use crate::lab::page::{Downloads, click};
 use crate::page_checks::{check, with_axe};

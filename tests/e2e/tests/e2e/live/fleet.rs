@@ -37,7 +37,7 @@ async fn tiles_show_health_drift_and_absence_and_their_commands_repair_them() {
     let browser = Browser::start().await;
     browser.open(&shell(&format!("rumormill dashboard --role admin --url {}", cluster.url(0)))).await;
     wait_for_text(&browser, "live-fleet", &["14 machines", "v1 (deployed)"]).await;
-    assert_eq!(count(&browser, ".live-overview canvas").await, 0);
+    assert_eq!(count(&browser, &by_testid("stage-node")).await, 14, "the stage is next to the tiles");
     until("the first installation", LIMIT, async || {
         let inventory = cluster.get(0, "deployments").await?;
         (inventory["deployments"][0]["machines"][0]["state"] == "current").then_some(())

@@ -359,7 +359,7 @@ async fn outage_seconds(browser: &Browser, testid: &str, down_count: u64) -> f64
 
 async fn wait_for_recovery(browser: &Browser) {
     wait_for_shops(browser, 5).await;
-    wait_for_count(browser, ".live-all-clear", 1).await;
+    wait_for_count(browser, &by_testid("live-open-incidents"), 0).await;
 }
 
 async fn wait_for_shops(browser: &Browser, passing: u32) {
