@@ -69,7 +69,7 @@ pub struct Sample {
     pub demo: Option<DemoStatus>,
 }
 
-/// What a member has done since the previous sample.
+/// The messages and changes of a member since the previous sample.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Activity {
     /// The time of the sample on the member's clock, in microseconds since the Unix epoch. It is zero for a member of 0.1.0.

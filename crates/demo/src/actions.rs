@@ -63,6 +63,7 @@ pub(crate) async fn serve(mut cluster: SharedCluster) {
 async fn perform(director: &mut Director, pending: &PendingAction) -> Result<(), Failure> {
     let PendingAction { action, arguments, node, .. } = pending;
     let mut cluster = node.cluster.clone();
+    cluster.lock().stage.is_off_tour = !action.belongs_to_shop();
     if action.belongs_to_shop() {
         director.interrupt(&mut cluster).await;
     }

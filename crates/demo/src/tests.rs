@@ -64,6 +64,16 @@ fn every_pair_of_actions_can_be_reset() {
 }
 
 #[test]
+fn faults_of_the_gossip_tab_do_not_advance_the_tour() {
+    let mut server = start(0);
+    for action in ["stop?node=n2", "restart?node=n2", "compete"] {
+        send(&mut server, &format!("POST demo/{action}"));
+        server.advance(Duration::from_secs(15));
+    }
+    assert_eq!(send(&mut server, "GET demo/stage")["latest_fault"], Value::Null);
+}
+
+#[test]
 fn good_value_is_committed_by_a_rollout() {
     let mut server = start(0);
     let body = json!({ "service": "shop", "value": { "banner": "Sale", "pool_size": 5 }, "soak_ms": 2_000 });

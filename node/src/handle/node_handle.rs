@@ -51,7 +51,7 @@ pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(20);
 #[derive(Debug, Clone)]
 pub struct NodeHandle(pub(crate) Arc<NodeShared>, Option<Arc<str>>);
 
-/// What the program that runs a demo tells its nodes.
+/// The information that the program of a demo passes to its nodes.
 #[derive(Debug)]
 pub(crate) struct DemoKnowledge {
     /// The URLs of all nodes in this process. The member list lacks those of outbound-only nodes.

@@ -1,4 +1,4 @@
-//! The queries of the Gossip tab: what they return, and how many requests they cost a member.
+//! The results of the Gossip tab's queries, and their cost for a member.
 
 use crate::observe::Observer;
 use crate::support::{all_read, cluster, metric};

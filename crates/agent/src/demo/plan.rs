@@ -95,7 +95,7 @@ impl Settings {
     }
 }
 
-/// The nodes that take part in an experiment.
+/// The nodes of an experiment.
 #[derive(Debug)]
 pub(super) struct Participants<'a> {
     /// The node that writes or crashes.

@@ -91,7 +91,7 @@ pub struct ActionArguments {
     pub strategy: Option<Strategy>,
 }
 
-/// What the program that runs a demo knows, and its nodes do not.
+/// The state of a demo that only its program knows, and not its nodes.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DemoStatus {
     /// The nodes on the smaller side of the split. Empty unless the network is split.

@@ -29,6 +29,9 @@ pub struct StageView {
     pub is_split: bool,
     /// The fault that began last.
     pub latest_fault: Option<Fault>,
+    /// Whether the latest action came from the Gossip tab. Its faults must not advance the shop's tour.
+    #[serde(skip)]
+    pub is_off_tour: bool,
     /// The latest outage that a write to the key caused.
     pub direct_write: Option<Outage>,
     /// The latest outage that a staged value caused.
@@ -122,12 +125,14 @@ impl StageView {
 
     pub fn record_stop(&mut self, index: usize) {
         self.machines[index] = None;
-        self.latest_fault = Some(Fault::Crash);
+        if !self.is_off_tour {
+            self.latest_fault = Some(Fault::Crash);
+        }
     }
 
     pub fn set_split(&mut self, is_split: bool) {
         self.is_split = is_split;
-        if is_split {
+        if is_split && !self.is_off_tour {
             self.latest_fault = Some(Fault::Split);
         }
     }

@@ -40,6 +40,9 @@ pub struct StageProps {
     /// Returns the menu of the node with this name.
     pub menu: Callback<String, Vec<MenuItem>>,
     pub canvas: NodeRef,
+    /// Identifies what the stage shows. A new subject ends a pause.
+    #[prop_or_default]
+    pub subject: AttrValue,
     /// Whether the stage is visible.
     pub is_active: bool,
     pub is_dark: bool,
@@ -89,7 +92,8 @@ impl Component for Stage {
         stage
     }
 
-    fn changed(&mut self, ctx: &Context<Self>, _old: &StageProps) -> bool {
+    fn changed(&mut self, ctx: &Context<Self>, old: &StageProps) -> bool {
+        self.is_paused &= ctx.props().subject == old.subject;
         self.read_scene(ctx.props());
         true
     }

@@ -3,7 +3,7 @@
 use super::ring::Ring;
 use super::scene::{Dot, Look, Scene, StageNode, Tokens, Trail};
 use crate::draw::layout::Point;
-use crate::draw::shapes::{Color, Ink, Label, Layer, Shapes, layer};
+use crate::draw::shapes::{Color, Ink, Label, Layer, Shapes, arrowhead, layer};
 use std::f32::consts::{FRAC_PI_2, TAU};
 
 /// How far a path bends towards the centre of the ring, from 0 to 1.
@@ -30,7 +30,7 @@ pub(super) fn layers(scene: &Scene, ring: &Ring, selected: Option<usize>) -> Vec
     for dot in scene.dots.iter().filter(|dot| dot.color.is_none()) {
         layers.extend(message(ring, dot));
     }
-    layers.extend(scene.trails.iter().map(|trail| line(ring, trail)));
+    layers.extend(scene.trails.iter().flat_map(|trail| line(ring, trail)));
     for dot in scene.dots.iter().filter(|dot| dot.color.is_some()) {
         layers.extend(message(ring, dot));
     }
@@ -125,18 +125,26 @@ fn token_arcs(tokens: Tokens, at: Point, node_radius: f32) -> impl Iterator<Item
     })
 }
 
-/// Returns two rays from the centre, which pass between the sides.
+/// Returns a line through both gaps between the sides.
 fn partition(ring: &Ring, first: usize) -> Layer {
     let end = |index: usize| {
         ring.center.offset_by_angle(ring.angle(index as f32 - 0.5), ring.radius + ring.node_radius + 8.0)
     };
-    layer(Color::Down, 0.9, Ink::Dashed(2.0), Shapes::Path(vec![end(0), ring.center, end(first)]))
+    layer(Color::Down, 0.9, Ink::Dashed(2.0), Shapes::Path(vec![end(0), end(first)]))
 }
 
-fn line(ring: &Ring, trail: &Trail) -> Layer {
-    let points = Curve::new(ring, trail.from, trail.to).points(0.0, trail.progress, PIECES);
+/// Returns a trail, and its arrowhead once it is complete.
+fn line(ring: &Ring, trail: &Trail) -> [Layer; 2] {
+    let curve = Curve::new(ring, trail.from, trail.to);
     let ink = if trail.is_dashed { Ink::Dashed(1.6) } else { Ink::Stroke(1.6) };
-    layer(trail.color, 0.6, ink, Shapes::Path(points))
+    let mut head = Vec::new();
+    if trail.progress >= 1.0 {
+        head.extend(arrowhead(curve.point(0.95), curve.end, (ring.node_radius * 0.35).clamp(3.0, 8.0)));
+    }
+    [
+        layer(trail.color, 0.6, ink, Shapes::Path(curve.points(0.0, trail.progress, PIECES))),
+        layer(trail.color, 0.8, Ink::Stroke(1.6), Shapes::Lines(head)),
+    ]
 }
 
 fn message(ring: &Ring, dot: &Dot) -> [Layer; 2] {

@@ -1,4 +1,4 @@
-//! Shortens the names of nodes so that they can still be told apart.
+//! Shortens the names of nodes so that they stay distinct.
 
 use std::collections::BTreeSet;
 

@@ -88,7 +88,7 @@ impl Ring {
             ..Self::default()
         };
         let mut outer_radius =
-            (size.width / 2.0 - widest).min(size.height / 2.0 - font * 1.4) - NAME_GAP - 1.0;
+            (size.width / 2.0 - widest).min(size.height / 2.0 - font * 1.4) - NAME_GAP - 4.0;
         // Long names stack up at the top and at the bottom, for which a smaller ring makes room.
         for _ in 0..12 {
             ring.place_nodes(outer_radius.max(8.0), nodes.len());

@@ -1,4 +1,4 @@
-//! What the stage shows at one moment. Nodes are identified by their position in [`Scene::nodes`].
+//! The content of the stage at one moment. Nodes are identified by their position in [`Scene::nodes`].
 
 use crate::draw::shapes::Color;
 

@@ -19,6 +19,7 @@ pub(super) fn topic_controls(
         |label: &str, action| button(screen, label, action, ActionArguments::default(), ButtonKind::Primary);
     let view = screen.view();
     let stopped = view.queries.gossip.demo.as_ref().and_then(|demo| demo.stopped.last());
+    let is_split = view.queries.gossip.demo.as_ref().is_some_and(|demo| !demo.far_side.is_empty());
     let buttons = match (topic, stopped) {
         (Topic::Spread, _) => {
             let arguments = ActionArguments { node: None, strategy: Some(strategy) };
@@ -27,6 +28,7 @@ pub(super) fn topic_controls(
         }
         (Topic::Bucket, _) => primary("Write nine times at once", Action::Burst),
         (Topic::Counter, _) => primary("+1 on every node", Action::Count),
+        (Topic::Config, _) if is_split => primary("Heal the network", Action::Heal),
         (Topic::Config, _) => primary("Write A, then B", Action::Compete),
         (Topic::Health, None) => primary("Crash a node", Action::CrashOne),
         (Topic::Health, Some(node)) => {
@@ -43,7 +45,7 @@ pub(super) fn topic_controls(
 }
 
 /// Renders the buttons that split and heal the network, and that restart all nodes.
-pub(super) fn fault_controls(screen: &Screen) -> Html {
+pub(super) fn fault_controls(screen: &Screen, topic: Option<Topic>) -> Html {
     let view = screen.view();
     let Some(demo) = &view.queries.gossip.demo else { return Html::default() };
     if screen.rows.len() < 2 {
@@ -52,6 +54,9 @@ pub(super) fn fault_controls(screen: &Screen) -> Html {
     let quiet = |label, action| button(screen, label, action, ActionArguments::default(), ButtonKind::Quiet);
     let network = if demo.far_side.is_empty() {
         quiet("Split the network", Action::Split)
+    } else if topic == Some(Topic::Config) {
+        // The topic's own button heals the network.
+        Html::default()
     } else {
         quiet("Heal the network", Action::Heal)
     };

@@ -6,6 +6,7 @@ use super::director::{can_direct, request};
 use super::node_menu::node_menu;
 use super::process_controls::process_controls;
 use super::race_view::race_view;
+use crate::browser::page;
 use crate::draw::stage::Stage;
 use crate::draw::views::ViewKind;
 use crate::live::model::gossip_tab::gossip_focus::topic;
@@ -28,21 +29,11 @@ pub(in crate::live) fn GossipTab(ScreenProps { screen }: &ScreenProps) -> Html {
     let view = screen.view();
     let shown = topic(&screen.link, &view);
     let strategy = use_state_eq(|| initial_strategy(&view));
-    let closed_race = use_state_eq(|| None);
     use_first_write(screen, shown, *strategy);
-    let race = view.queries.gossip.experiment().filter(|experiment| {
-        shown == Some(Topic::Spread)
-            && experiment.action == Action::Race
-            && *closed_race != Some(experiment.number)
-    });
-    let picture = match race {
-        Some(experiment) => {
-            let number = experiment.number;
-            race_view(
-                &Race::new(&view.queries.gossip),
-                Callback::from(move |()| closed_race.set(Some(number))),
-            )
-        }
+    // On a phone, the topics are below the picture.
+    use_effect_with(shown, |_| page::to_top());
+    let picture = match use_race(&view, shown) {
+        Some(onclose) => race_view(&Race::new(&view.queries.gossip), onclose),
         None => stage(screen, shown, *strategy),
     };
     let set_strategy = strategy.setter();
@@ -86,7 +77,7 @@ pub(in crate::live) fn GossipTab(ScreenProps { screen }: &ScreenProps) -> Html {
                 if let Some(text) = limitation(&view) { <p class="muted" data-testid="gossip-limitation">{ text }</p> }
                 { join_hint(screen) }
                 <div class="gossip-foot">
-                    { fault_controls(screen) }
+                    { fault_controls(screen, shown) }
                     <a class="live-more" href={screen.link.to_graph(ViewKind::Ring).href()} data-testid="live-to-topology">{ "More views" }</a>
                 </div>
             </div>
@@ -111,14 +102,35 @@ fn stage(screen: &Rc<Screen>, topic: Option<Topic>, strategy: Strategy) -> Html 
         }
     });
     let view = screen.view();
+    let experiment_number = view.queries.gossip.experiment().map_or(0, |experiment| experiment.number);
+    let subject = format!("{} {experiment_number}", screen.link);
     let route = view.queries.gossip.latest.as_ref();
     let can_replay =
         topic.is_none_or(|topic| topic == Topic::Spread) && route.is_some_and(|route| route.stops.len() > 1);
     html! {
-        <Stage {scene} menu={node_menu(screen, strategy)} canvas={screen.canvas.clone()} is_active={screen.is_active} is_dark={screen.is_dark}>
+        <Stage {scene} {subject} menu={node_menu(screen, strategy)} canvas={screen.canvas.clone()} is_active={screen.is_active} is_dark={screen.is_dark}>
             if can_replay { <Button label="Replay" kind={ButtonKind::Quiet} testid="stage-replay" onclick={replay} /> }
         </Stage>
     }
+}
+
+/// Returns the callback that closes the race, if one is shown. A race opens only while it is running, so that an old one
+/// never hides the cluster.
+#[hook]
+fn use_race(view: &View, topic: Option<Topic>) -> Option<Callback<()>> {
+    let opened = use_mut_ref(|| None);
+    let closed = use_state_eq(|| None);
+    let experiment = view.queries.gossip.experiment()?;
+    let number = Some(experiment.number);
+    if topic != Some(Topic::Spread) || experiment.action != Action::Race {
+        opened.take();
+    } else if experiment.is_running {
+        opened.replace(number);
+    }
+    if *opened.borrow() != number || *closed == number {
+        return None;
+    }
+    Some(Callback::from(move |()| closed.set(number)))
 }
 
 /// Returns the strategy with which the demo was started. In place of the default, random gossip shows the idea best.

@@ -102,15 +102,9 @@ fn figures(screen: &Screen, has_stage: bool) -> Html {
         let instances_tone = tone(summary.services_severity(), Tone::Good);
         figures.push(figure(Tab::Services, "instances", "instances passing", passing, instances_tone));
     }
-    if summary.failure_count() > 0 {
-        let label = if summary.failure_count() == 1 { "open incident" } else { "open incidents" };
-        figures.push(figure(
-            Tab::Events,
-            "incidents",
-            label,
-            open,
-            tone(summary.worst_severity(), Tone::Good),
-        ));
+    if summary.failure_count() > 1 {
+        let incidents_tone = tone(summary.worst_severity(), Tone::Good);
+        figures.push(figure(Tab::Events, "incidents", "open incidents", open, incidents_tone));
     }
     html! { if !figures.is_empty() { <div class="panel live-figures">{ for figures }</div> } }
 }

@@ -182,6 +182,14 @@ async fn race_and_burst_leave_the_settings_as_they_were() {
     assert_eq!(browser.script(is_in_order, vec![]).await, true);
     with_axe(&browser).await;
     check(&browser, "gossip-race").await;
+    open_tab(&browser, "nodes").await;
+    open_tab(&browser, "gossip").await;
+    wait_for_element(&browser, "[data-testid=gossip-race]:not([aria-disabled])").await;
+    assert_eq!(
+        count(&browser, &by_testid("gossip-race-view")).await,
+        0,
+        "an old race must not hide the cluster"
+    );
 
     open_topic(&browser, "bucket").await;
     press_button(&browser, "burst").await;

@@ -1,4 +1,4 @@
-//! What all scenes share: the members, their failures, the demo's split, and the routine gossip.
+//! The common part of all scenes: the members, their failures, the demo's split, and the routine gossip.
 
 use crate::draw::shapes::Color;
 use crate::draw::stage::{Dot, LegendItem, Look, Moment, Scene, StageNode, Tokens, Trail};
@@ -127,7 +127,9 @@ impl<'a> Cast<'a> {
     /// Draws a node's tokens, and adds them to its description.
     pub(super) fn add_tokens(&mut self, index: usize) {
         let Some(reading) = self.state.reading(&self.rows[index].id) else { return };
-        let Some(Bucket { tokens, capacity }) = reading.bucket_at(self.shown_ms) else { return };
+        // A node must not spend tokens on a write that the stage has not brought to it yet.
+        let shown_ms = self.state.history.caught_up_to_ms(&self.rows[index].id, self.shown_ms);
+        let Some(Bucket { tokens, capacity }) = reading.bucket_at(shown_ms) else { return };
         let deferred = counted(reading.sample.deferred as usize, "send", "sends");
         let node = &mut self.scene.nodes[index];
         node.tokens = Some(Tokens { left: tokens, capacity });

@@ -274,6 +274,32 @@ fn write_beyond_a_split_is_shown_and_crosses_when_it_heals() {
 }
 
 #[test]
+fn split_is_not_blamed_on_tokens_or_on_a_strategy() {
+    let mut visitor = Visitor::new(Subject::Topic(Topic::Bucket));
+    visitor.watch("split", 1);
+    assert_story(&visitor.watch("burst", 14), &["3 of 5. nodes have write 9, which cannot cross the split"]);
+    visitor.open(Subject::Topic(Topic::Spread));
+    for action in ["race", "heal"] {
+        visitor.watch(action, 30);
+        let race = Race::new(&visitor.dashboard.view.queries.gossip);
+        assert_eq!(race.headline, "No result: a write missed some nodes", "after {action}");
+    }
+}
+
+#[test]
+fn deleted_key_is_not_labelled_as_a_write() {
+    let mut visitor = Visitor::new(Subject::LatestWrite);
+    visitor.set("k", json!(1));
+    visitor.dashboard.wait(6);
+    assert_eq!(visitor.scene().legend[0].text, "write to k");
+    visitor
+        .dashboard
+        .send(&Outgoing::Command(Request { id: 2, command: Command::Delete { key: "k".into() } }));
+    visitor.dashboard.wait(6);
+    assert_eq!(visitor.scene().legend[0].text, "deleted or expired: k");
+}
+
+#[test]
 fn restarted_node_is_marked_and_does_not_change_the_time() {
     let mut visitor = Visitor::new(Subject::Topic(Topic::Spread));
     visitor.watch("stop?node=n3", 5);
@@ -281,6 +307,7 @@ fn restarted_node_is_marked_and_does_not_change_the_time() {
     assert!(before.detail.ends_with("1 down"), "{}", before.detail);
     let after = visitor.watch("restart?node=n3", 6).pop().unwrap();
     assert_eq!(after.nodes[2].remark, "joined later");
+    assert!(before.headline.starts_with("4 nodes in"), "{}", before.headline);
     assert_eq!(after.headline, before.headline);
 }
 
@@ -415,6 +442,7 @@ fn refused_key_is_left_out_of_later_samples() {
     let mut keys: Vec<Option<String>> = requests.into_iter().filter_map(to_key).collect();
     keys.dedup();
     assert_eq!(keys, [Some("other".to_owned()), None]);
+    assert_eq!(scene_of(&view, Subject::Key("other"), 20_000, false).headline, "The key cannot be read");
 }
 
 #[test]

@@ -121,10 +121,8 @@ fn heights(stops: &[Stop]) -> Vec<f64> {
 
 fn verdict(random: Option<&Measurement>, tree: Option<&Measurement>) -> String {
     let complete_us = |route: &Measurement| {
-        let is_missed = |member: &NodeId| {
-            route.propagation.arrival(member).is_none() && !route.unreachable.contains(member)
-        };
-        if route.stops.len() < 2 || route.members.iter().any(is_missed) { None } else { route.duration_us() }
+        let has_missed_nodes = route.stops.len() < 2 || route.lacking_count() > 0;
+        if has_missed_nodes { None } else { route.duration_us() }
     };
     let (Some(random), Some(tree)) = (random, tree) else { return "The race was interrupted".to_owned() };
     let (Some(random_us), Some(tree_us)) = (complete_us(random), complete_us(tree)) else {

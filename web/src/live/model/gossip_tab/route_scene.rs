@@ -11,6 +11,9 @@ use crate::live::model::sources::write_route::Measurement;
 use crate::live::model::values::shown_key;
 use rumormill_core::NodeId;
 
+/// The label of the node at which a route starts.
+const WRITER_MARK: &str = "•";
+
 /// Draws the route of a write. With `shows_values`, the nodes that it has reached contain their values.
 pub(super) fn draw(cast: &mut Cast<'_>, route: &Measurement, shows_values: bool) {
     let arrival_ms = |member: &NodeId| match &route.replay {
@@ -45,7 +48,10 @@ pub(super) fn draw(cast: &mut Cast<'_>, route: &Measurement, shows_values: bool)
             _ => "Slow motion".to_owned(),
         };
     }
-    let text = format!("write to {}", shown_key(&route.propagation.key));
+    let key = &route.propagation.key;
+    let is_applied = cast.view.node().is_some_and(|own| route.propagation.arrival(own).is_some());
+    let is_gone = is_applied && route.has_ended && cast.view.entries_of(key).next().is_none();
+    let text = format!("{} {}", if is_gone { "deleted or expired:" } else { "write to" }, shown_key(key));
     cast.scene.legend.push(LegendItem::new(Look::Filled(Color::Fresh), text));
 }
 
@@ -69,6 +75,9 @@ fn draw_node(
     let node = &mut cast.scene.nodes[index];
     if is_reached {
         node.look = Look::Filled(Color::Fresh);
+        if member == route.writer() && !write.has_joined_later(member) {
+            node.label = WRITER_MARK.to_owned();
+        }
         node.description = write.describe(member);
     } else if write.has_joined_later(member) {
         node.look = Look::Outlined(Color::Fresh);
@@ -107,8 +116,10 @@ pub(super) fn narrate(cast: &mut Cast<'_>, route: &Measurement) {
         cast.scene.detail = format!("{noun} have the write");
         return;
     }
-    let extent = if reached == checked && unknown == 0 && reached > 0 {
+    let extent = if reached == cast.rows.len() {
         capitalized(&all_nodes(reached))
+    } else if reached == checked && unknown == 0 {
+        counted(reached, "node", "nodes")
     } else {
         format!("{reached} of {checked} {noun}")
     };

@@ -9,7 +9,7 @@ use crate::live::model::overview_tab::summary::Summary;
 use crate::live::model::state::View;
 use rumormill_api::demo::gossip::Topic;
 
-/// What the Gossip tab shows.
+/// The subject of the Gossip tab.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Subject<'a> {
     Topic(Topic),

@@ -59,6 +59,9 @@ pub(super) fn draw<'a>(cast: &mut Cast<'a>, key: &'a str, topic: Option<Topic>) 
         cast.scene.note = "Messages in slow motion".to_owned();
     }
     let (headline, detail) = match topic {
+        _ if let Some(reason) = &cast.state.key_error => {
+            ("The key cannot be read".to_owned(), capitalized(reason))
+        }
         _ if values.shown.is_empty() => ("Reading the nodes…".to_owned(), String::new()),
         Some(Topic::Bucket) => values.narrate_bucket(cast),
         Some(Topic::Counter) => values.narrate_counter(),
@@ -212,10 +215,12 @@ impl<'a> Values<'a> {
             return ("Each node has a few tokens".to_owned(), "Each message costs one".to_owned());
         }
         if complete < node_count {
-            return (
-                format!("{complete} of {node_count}"),
-                format!("nodes have write {goal}, and the others wait for tokens"),
-            );
+            let others = match cast.scene.split_before {
+                Some(_) => ", which cannot cross the split",
+                None if self.is_playing => ", and the others wait for tokens",
+                None => "",
+            };
+            return (format!("{complete} of {node_count}"), format!("nodes have write {goal}{others}"));
         }
         let deliveries = changes.filter(|change| change.from.is_some()).count();
         let separate = goal.unsigned_abs() as usize * (node_count - 1);
@@ -241,10 +246,7 @@ impl<'a> Values<'a> {
                 && let Some(goal) = goal =>
             {
                 let complete = self.count_with(goal);
-                (
-                    self.describe_sums(),
-                    format!("{complete} of {node_count} nodes have heard of all increments"),
-                )
+                (self.describe_sums(), format!("{complete} of {node_count} nodes have every increment"))
             }
             Some(group) => (format!("The sum is {} on {}", group.text, all_nodes(node_count)), String::new()),
             None if self.groups.is_empty() => {
@@ -281,7 +283,9 @@ impl<'a> Values<'a> {
 
     fn narrate_any(&self) -> (String, String) {
         match (self.agreed(), self.groups.len()) {
-            (Some(group), _) => (format!("One value on {}", all_nodes(group.count)), group.text.clone()),
+            (Some(group), _) => {
+                (format!("One value on {}", all_nodes(group.count)), format!("The value is {}", group.text))
+            }
             (None, 0) => ("No value yet".to_owned(), String::new()),
             (None, 1) => ("Some nodes lack the value".to_owned(), self.list_groups()),
             (None, count) => (format!("{count} different values"), self.list_groups()),

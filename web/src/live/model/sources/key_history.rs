@@ -4,7 +4,7 @@
 //! than on the network. Each change therefore waits until the stage has shown the changes of its sender.
 
 use crate::live::model::sources::write_route::HOP_MS;
-use rumormill_api::sample::{Activity, KeyChange, SampledEntry, WriteId};
+use rumormill_api::sample::{Activity, INTERVAL_MS, KeyChange, SampledEntry, WriteId};
 use rumormill_core::NodeId;
 use rumormill_core::ordered::Map;
 use rumormill_core::sort::sort_by;
@@ -101,6 +101,12 @@ impl KeyHistory {
     pub fn shown(&self, member: &NodeId, now_ms: u64) -> Option<&Change> {
         let mut results = self.changes.iter().filter(|change| change.member == *member && change.is_result);
         results.rfind(|change| change.shown_ms <= now_ms)
+    }
+
+    /// Returns `now_ms`, or the time just before the sample that reported the member's next change, if that is earlier.
+    pub fn caught_up_to_ms(&self, member: &NodeId, now_ms: u64) -> u64 {
+        let next = self.changes.iter().find(|change| change.member == *member && change.shown_ms > now_ms);
+        next.map_or(now_ms, |next| now_ms.min(next.earliest_ms.saturating_sub(INTERVAL_MS + 1)))
     }
 
     /// Returns `true` if the stage has yet to show a change.

@@ -8,7 +8,7 @@ use std::collections::VecDeque;
 const THROTTLED_FOR_MS: u64 = 6_000;
 
 /// The number of samples whose buckets are kept. They cover the delay of the stage.
-const BUCKETS_MAX: usize = 4;
+const BUCKETS_MAX: usize = 16;
 
 #[derive(Debug, Clone, PartialEq)]
 pub struct Reading {

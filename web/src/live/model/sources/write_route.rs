@@ -222,7 +222,7 @@ pub fn strategy_title(strategy: Strategy) -> &'static str {
     match strategy {
         Strategy::Random => "Random gossip",
         Strategy::Tree => "Binary tree",
-        Strategy::Hybrid => "Default strategy",
+        Strategy::Hybrid => "Hybrid (default)",
         Strategy::Plumtree => "Plumtree",
     }
 }

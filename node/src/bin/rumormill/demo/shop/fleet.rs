@@ -54,6 +54,7 @@ impl Fleet {
         node: &NodeHandle,
     ) -> anyhow::Result<()> {
         self.remove_stopped_machines().await;
+        self.controls().stage.send_modify(|stage| stage.is_off_tour = !action.belongs_to_shop());
         if action.belongs_to_shop() {
             director.interrupt(self).await;
         }
