@@ -73,7 +73,7 @@ fn draw_node(layers: &mut Vec<Layer>, ring: &Ring, index: usize, node: &StageNod
             0.7 * (1.0 - progress),
             Ink::Stroke(2.0),
             at,
-            radius * (1.1 + 0.6 * progress),
+            radius * (1.1 + 0.3 * progress),
         ));
     }
     layers.extend(body(node.look, at, radius));
@@ -149,18 +149,28 @@ fn line(ring: &Ring, trail: &Trail) -> [Layer; 2] {
 
 fn message(ring: &Ring, dot: &Dot) -> [Layer; 2] {
     let curve = Curve::new(ring, dot.from, dot.to);
-    let tail = Shapes::Path(curve.points((dot.progress - TAIL).max(0.0), dot.progress, 4));
-    let at = curve.point(dot.progress);
-    match dot.color {
-        Some(color) => {
-            let radius = (ring.node_radius * 0.28).clamp(3.0, 6.5);
-            [layer(color, 0.35, Ink::Stroke(radius), tail), circle(color, 1.0, Ink::Fill, at, radius)]
-        }
-        None => [
-            layer(Color::ControlMessage, 0.22, Ink::Stroke(1.5), tail),
-            circle(Color::ControlMessage, 0.75, Ink::Fill, at, 2.2),
-        ],
-    }
+    let (color, radius, opacity) = match dot.color {
+        Some(color) => (color, (ring.node_radius * 0.28).clamp(3.0, 6.5), 1.0),
+        None => (Color::ControlMessage, 2.2, 0.7),
+    };
+    let tail = tapered(&curve.points((dot.progress - TAIL).max(0.0), dot.progress, 4), radius * 0.6);
+    [
+        layer(color, opacity * 0.35, Ink::Fill, Shapes::Area(tail)),
+        circle(color, opacity, Ink::Fill, curve.point(dot.progress), radius),
+    ]
+}
+
+/// Returns the outline of a line that widens from nothing at its first point to twice `half_width` at its last.
+fn tapered(points: &[Point], half_width: f32) -> Vec<Point> {
+    let first = points[0];
+    let last = points[points.len() - 1];
+    let across = (last.y - first.y).atan2(last.x - first.x) + FRAC_PI_2;
+    let edge = |(index, point): (usize, &Point), side: f32| {
+        point.offset_by_angle(across, side * half_width * index as f32 / (points.len() - 1) as f32)
+    };
+    let left = points.iter().enumerate().map(|point| edge(point, 1.0));
+    let right = points.iter().enumerate().rev().map(|point| edge(point, -1.0));
+    left.chain(right).collect()
 }
 
 fn circle(color: Color, alpha: f32, ink: Ink, at: Point, radius: f32) -> Layer {

@@ -20,7 +20,7 @@ pub(super) fn race_view(race: &Race, onclose: Callback<()>) -> Html {
             </header>
             { for race.lanes.iter().map(lane) }
             <div class="race-axis" aria-hidden="true">
-                <p>{ "Logarithmic time" }</p>
+                <p>{ "Each line: 10× later" }</p>
                 <p class="race-ticks num">{ for TICKS.map(tick) }</p>
             </div>
         </div>

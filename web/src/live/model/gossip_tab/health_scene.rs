@@ -59,7 +59,7 @@ fn draw_opinion(cast: &mut Cast<'_>, index: usize, subject: usize, opinion: Opti
     let node = &mut cast.scene.nodes[index];
     let (look, label, color) = match opinion {
         Some(Status::Suspect) => (SUSPECTS, "?", Color::Suspect),
-        Some(Status::Down) => (KNOWS, "!", Color::Down),
+        Some(Status::Down) => (KNOWS, "", Color::Down),
         Some(status) => {
             node.description = format!("lists {name} as {}", status.as_str());
             return;

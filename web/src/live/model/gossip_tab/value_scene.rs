@@ -89,7 +89,11 @@ impl<'a> Values<'a> {
                 cast.mark_unknown(index, error.or(state.key_error.as_ref()));
                 continue;
             }
-            let change = state.history.shown(member, cast.shown_ms);
+            // The results of an experiment's preparations appear without their hops.
+            let prepared_ms = state
+                .history
+                .shown_before_ms(member, experiment.and_then(|experiment| experiment.started_us));
+            let change = state.history.shown(member, cast.shown_ms.max(prepared_ms));
             shown.push((index, change));
             let Some(entry) = change.and_then(|change| change.entry.as_ref()) else { continue };
             match groups.iter_mut().find(|group| group.entry.version == entry.version) {
@@ -174,6 +178,9 @@ impl<'a> Values<'a> {
                 vec![LegendItem::new(Look::Filled(Color::Rival), "written first"), fresh("written last")]
             }
             Some(Topic::Counter) => vec![fresh("has every increment")],
+            Some(Topic::Bucket) => {
+                vec![LegendItem::new(Look::Hollow, "number of writes received"), fresh("has them all")]
+            }
             _ => vec![fresh("has the last write")],
         }
     }

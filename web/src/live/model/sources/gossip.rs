@@ -137,6 +137,7 @@ impl GossipState {
         self.members.clear();
         self.readings.clear();
         self.demo = None;
+        self.key_error = None;
     }
 
     /// Returns the interval at which each member is queried, in milliseconds.

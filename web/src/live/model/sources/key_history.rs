@@ -103,6 +103,13 @@ impl KeyHistory {
         results.rfind(|change| change.shown_ms <= now_ms)
     }
 
+    /// Returns the time at which the stage shows the member's last change before `before_us`, or zero if there is none.
+    pub fn shown_before_ms(&self, member: &NodeId, before_us: Option<u64>) -> u64 {
+        let earlier =
+            self.changes.iter().rfind(|change| change.member == *member && Some(change.at_us) < before_us);
+        earlier.map_or(0, |change| change.shown_ms)
+    }
+
     /// Returns `now_ms`, or the time just before the sample that reported the member's next change, if that is earlier.
     pub fn caught_up_to_ms(&self, member: &NodeId, now_ms: u64) -> u64 {
         let next = self.changes.iter().find(|change| change.member == *member && change.shown_ms > now_ms);

@@ -49,8 +49,10 @@ pub(crate) async fn run(program: &Path, quick: bool) -> Result<Table> {
         let request = |number| credentials.write(random_key_number(number));
         Load::run(port, CONNECTIONS, Limit::Time(TURN_TIME), request).await
     };
-    // The first turn creates the keys and opens the links.
-    write().await?;
+    // The first turns create the keys, open the links and fill the history.
+    for _ in 0..rounds.min(3) {
+        write().await?;
+    }
 
     let cases = [Case::NoDashboard, Case::Observer, Case::GossipTab];
     let mut rates = [0.0; 3];
@@ -61,7 +63,10 @@ pub(crate) async fn run(program: &Path, quick: bool) -> Result<Table> {
                 load = write() => load?,
                 Err(error) = tab.watch(case, &address, &credentials) => return Err(error),
             };
-            ensure!(case != Case::GossipTab || tab.cursors.len() == tab.members.len(), "some samples failed");
+            if case == Case::GossipTab {
+                ensure!(tab.cursors.len() == tab.members.len(), "some members were never sampled");
+                ensure!(tab.latest.is_some(), "no write was followed");
+            }
             eprintln!("{case:?}: {:.0} writes per second", load.per_second());
             *rate += load.per_second() / f64::from(rounds);
             sleep(if case == Case::GossipTab && !quick { TRACING_TIME } else { Duration::from_secs(1) })
