@@ -54,6 +54,14 @@ impl ArrivalRequest {
     }
 }
 
+/// Identifies a write by its writer and its sequence number. This type is internal, and can change in any version.
+#[doc(hidden)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct WriteId {
+    pub writer: Writer,
+    pub sequence: u32,
+}
+
 /// Deserializes facts and skips unknown kinds, which a newer node may send.
 fn known_facts<'de, D: Deserializer<'de>>(records: D) -> Result<Vec<FactRecord>, D::Error> {
     let records = Vec::<Box<RawValue>>::deserialize(records)?;

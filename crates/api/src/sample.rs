@@ -2,8 +2,10 @@
 
 use crate::demo::gossip::DemoStatus;
 use crate::exact::Json;
-use rumormill_core::{LimiterConfig, MessageKind, NodeId, Status, Strategy, Writer};
+use rumormill_core::{LimiterConfig, MessageKind, NodeId, Status, Strategy};
 use serde::{Deserialize, Serialize};
+
+pub use crate::facts::WriteId;
 
 /// Maximum length of a value's JSON text in a sample, in bytes. The dashboard polls many members, and shows only one line.
 pub const VALUE_BYTES_MAX: usize = 1_024;
@@ -100,13 +102,6 @@ pub struct KeyChange {
     pub from: Option<NodeId>,
     /// `None` if the value has expired.
     pub write: Option<WriteId>,
-}
-
-/// Identifies a write by its writer and its sequence number.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct WriteId {
-    pub writer: Writer,
-    pub sequence: u32,
 }
 
 /// The entry that a read of the key returns.

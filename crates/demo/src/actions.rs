@@ -1,5 +1,6 @@
 //! The effects of the demo's actions on the simulated machines.
 
+use crate::cluster::PendingAction;
 use crate::handle::{Failure, NodeHandle, SharedCluster, until};
 use crate::node::Node;
 use crate::text::node_id;
@@ -19,14 +20,6 @@ use serde_json::Value;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-/// An action that waits for its turn. The driver performs one at a time, as the native demo does.
-pub(crate) struct PendingAction {
-    action: Action,
-    arguments: ActionArguments,
-    node: NodeHandle,
-    outcome: Arc<OnceLock<Result<(), String>>>,
-}
-
 /// Requests an action that `node` has received, and waits for its outcome.
 pub(crate) async fn request(
     action: Action,
@@ -34,7 +27,7 @@ pub(crate) async fn request(
     node: &NodeHandle,
 ) -> Result<(), Failure> {
     let outcome = Arc::new(OnceLock::new());
-    let pending = PendingAction { action, arguments, node: node.clone(), outcome: Arc::clone(&outcome) };
+    let pending = PendingAction { action, arguments, receiver: node.index, outcome: Arc::clone(&outcome) };
     node.cluster.lock().actions.push_back(pending);
     Ok(until(|| outcome.get().cloned()).await?)
 }
@@ -54,15 +47,19 @@ pub(crate) async fn serve(mut cluster: SharedCluster) {
             director.advance(&mut cluster).await;
             continue;
         };
-        let outcome = perform(&mut director, &pending).await;
+        let outcome = perform(&mut director, cluster.clone(), &pending).await;
         director.publish(&mut cluster).await;
         pending.outcome.get_or_init(|| outcome.map_err(|error| error.to_string()));
     }
 }
 
-async fn perform(director: &mut Director, pending: &PendingAction) -> Result<(), Failure> {
-    let PendingAction { action, arguments, node, .. } = pending;
-    let mut cluster = node.cluster.clone();
+async fn perform(
+    director: &mut Director,
+    mut cluster: SharedCluster,
+    pending: &PendingAction,
+) -> Result<(), Failure> {
+    let PendingAction { action, arguments, receiver, .. } = pending;
+    let node = &cluster.node(*receiver)?;
     cluster.lock().stage.is_off_tour = !action.belongs_to_shop();
     if action.belongs_to_shop() {
         director.interrupt(&mut cluster).await;

@@ -1,16 +1,16 @@
 //! The event loop, which passes inputs to the nodes and performs their outputs. All nodes share one clock.
 
-use crate::actions::PendingAction;
 use crate::network::{End, Network};
 use crate::node::{Node, address};
 use rumormill_agent::Stopped;
-use rumormill_api::demo::ServerEvent;
-use rumormill_api::demo::gossip::DemoStatus;
+use rumormill_api::demo::gossip::{ActionArguments, DemoStatus};
 use rumormill_api::demo::shop::{MACHINE_COUNT, OUTBOUND_ONLY};
 use rumormill_api::demo::stage::StageView;
+use rumormill_api::demo::{Action, ServerEvent};
 use rumormill_core::ordered::Map;
 use rumormill_core::{Address, Duration, Input, Instant, Output};
 use std::collections::VecDeque;
+use std::sync::{Arc, OnceLock};
 
 /// The duration of one input. It gives every change its own time.
 const STEP: Duration = Duration::from_micros(1);
@@ -27,6 +27,15 @@ pub(crate) struct Cluster {
     pub(crate) stage: StageView,
     /// The events for the page, with the IDs of their sockets and requests.
     pub(crate) events: Vec<(u64, ServerEvent)>,
+}
+
+/// An action that waits for its turn. The driver performs one at a time, as the native demo does.
+pub(crate) struct PendingAction {
+    pub(crate) action: Action,
+    pub(crate) arguments: ActionArguments,
+    /// The index of the node that has received the action.
+    pub(crate) receiver: usize,
+    pub(crate) outcome: Arc<OnceLock<Result<(), String>>>,
 }
 
 impl Cluster {

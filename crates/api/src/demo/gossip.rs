@@ -1,7 +1,7 @@
 //! The topics of the Gossip tab, and the state of the experiments that a demo runs for them.
 
 use super::actions::Action;
-use crate::sample::WriteId;
+use crate::facts::WriteId;
 use rumormill_core::{NodeId, Strategy};
 use serde::{Deserialize, Serialize};
 

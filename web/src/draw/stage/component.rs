@@ -12,7 +12,6 @@ use crate::draw::keys::step;
 use crate::draw::layout::Point;
 use crate::draw::painter::Painter;
 use crate::draw::symbols::to_svg;
-use crate::ui::{Button, ButtonKind};
 use yew::prelude::*;
 
 const CANVAS_ID: &str = "stage-canvas";
@@ -144,8 +143,8 @@ impl Component for Stage {
                     <div class="stage-controls">
                         if !self.is_still {
                             { ctx.props().children.clone() }
-                            <Button label={if self.is_paused { "Resume" } else { "Pause" }} kind={ButtonKind::Quiet}
-                                testid="stage-pause" onclick={link.callback(|()| Msg::TogglePause)} />
+                            <button type="button" class="button button-quiet" data-testid="stage-pause"
+                                onclick={link.callback(|_| Msg::TogglePause)}>{ if self.is_paused { "Resume" } else { "Pause" } }</button>
                         }
                     </div>
                 </header>

@@ -114,17 +114,21 @@ fn stage(screen: &Rc<Screen>, topic: Option<Topic>, strategy: Strategy) -> Html 
     }
 }
 
-/// Returns the callback that closes the race, if one is shown. A race opens only while it is running, so that an old one
-/// never hides the cluster.
+/// Returns the callback that closes the race, if one is shown. A race that ended before the tab was opened must not hide
+/// the cluster.
 #[hook]
 fn use_race(view: &View, topic: Option<Topic>) -> Option<Callback<()>> {
     let opened = use_mut_ref(|| None);
     let closed = use_state_eq(|| None);
-    let experiment = view.queries.gossip.experiment()?;
-    let number = Some(experiment.number);
+    let latest_number = use_mut_ref(|| None);
+    let experiment = view.queries.gossip.demo.as_ref()?.experiment.as_ref();
+    let number = experiment.map(|experiment| experiment.number);
+    // A short race can begin and end between two samples.
+    let is_new = latest_number.replace(Some(number)).is_some_and(|previous| previous != number);
+    let experiment = experiment?;
     if topic != Some(Topic::Spread) || experiment.action != Action::Race {
         opened.take();
-    } else if experiment.is_running {
+    } else if experiment.is_running || is_new {
         opened.replace(number);
     }
     if *opened.borrow() != number || *closed == number {

@@ -89,21 +89,14 @@ async fn read_list(cluster: &Cluster, node: u16, path: &str, pointer: &str) -> V
     response.pointer(pointer).and_then(Value::as_array).expect("a list").clone()
 }
 
-/// Checks the trail of the latest write against each node's record of it, and that each arrival was a dot.
+/// Checks the trail of the latest write against each node's record of it.
 async fn assert_route_is_recorded(browser: &Browser, cluster: &Cluster) {
-    let dots = seen(browser, "dots").await;
     let mut senders = json!({});
     for node in 0..cluster.nodes() {
         let facts = read_list(cluster, node, "trace/facts", "/records").await;
         let record = facts.iter().rfind(|record| record["fact"]["changed"]["key"] == "demo/rumor");
         let record = record.expect("the node has the write");
-        let name = format!("n{}", node + 1);
-        let sender = &record["fact"]["changed"]["from"];
-        if let Some(sender) = sender.as_str() {
-            let dot = format!("write,{sender},{name},{}", record["at"]);
-            assert!(dots.contains(&dot), "{dot} is missing from {dots:?}");
-        }
-        senders[name] = sender.clone();
+        senders[format!("n{}", node + 1)] = record["fact"]["changed"]["from"].clone();
     }
     let shown = "return Object.fromEntries([...document.querySelectorAll('[data-testid=stage-node]')]
         .map(({ dataset }) => [dataset.member, dataset.from ?? null]))";
@@ -113,6 +106,7 @@ async fn assert_route_is_recorded(browser: &Browser, cluster: &Cluster) {
 /// Checks that a node has a trace record or a fact for each dot so far.
 async fn assert_dots_are_recorded(browser: &Browser, cluster: &Cluster) {
     let dots = seen(browser, "dots").await;
+    assert!(dots.iter().any(|dot| dot.starts_with("write")), "{dots:?}");
     let mut recorded = BTreeSet::new();
     for node in 0..cluster.nodes() {
         let name = format!("n{}", node + 1);

@@ -120,6 +120,13 @@ fn fast_write_is_replayed_hop_by_hop_in_labelled_slow_motion() {
     }
     let last = scenes.last().unwrap();
     assert_eq!(last.trails.len(), 4);
+    for trail in &last.trails {
+        let mut dots = scenes.iter().flat_map(|scene| &scene.dots);
+        assert!(
+            dots.any(|dot| dot.color.is_some() && (dot.from, dot.to) == (trail.from, trail.to)),
+            "{trail:?}"
+        );
+    }
     assert!(last.detail.starts_with("Binary tree"), "{}", last.detail);
     assert!(last.detail.ends_with("from n2"), "{}", last.detail);
 }
