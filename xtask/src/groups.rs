@@ -9,7 +9,7 @@ use crate::{
     bundle::Build,
     bundle_size,
     checks::Checks,
-    process,
+    e2e_program, process,
     programs::{self, TestProgram},
     project::{self, Project},
     test_times::Stopwatch,
@@ -19,7 +19,6 @@ use crate::{
 use anyhow::{Result, bail, ensure};
 use std::{
     env,
-    path::Path,
     process::Command,
     sync::{OnceLock, mpsc},
     thread,
@@ -158,16 +157,21 @@ pub(crate) fn run_with(
         {
             if has(Group::System) {
                 checks.run("system tests", || {
-                    run_tests(checks, e2e_command(project, tools, &e2e.system), SYSTEM_THREADS, |_| ())
+                    run_tests(
+                        checks,
+                        e2e_program::command(project, tools, &e2e.system),
+                        SYSTEM_THREADS,
+                        |_| (),
+                    )
                 });
             }
             if has(Group::Clients) {
-                let mut command = e2e_command(project, tools, &e2e.consul);
+                let mut command = e2e_program::command(project, tools, &e2e.consul);
                 command.arg("libraries::");
                 checks.run("client tests", || run_tests(checks, command, SYSTEM_THREADS, |_| ()));
             }
             if let Some(dashboard) = dashboard.get() {
-                let mut command = e2e_command(project, tools, &e2e.browser);
+                let mut command = e2e_program::command(project, tools, &e2e.browser);
                 dashboard.select_for(&mut command);
                 checks.run("browser tests", || run_tests(checks, command, BROWSER_THREADS, |_| ()));
                 if dashboard.build == Build::Release {
@@ -212,17 +216,6 @@ pub(crate) fn run_each(
     ensure!(errors.is_empty(), "{}", errors.join("\n"));
     ensure!(has_passed_test, "no test was selected");
     Ok(())
-}
-
-/// Returns the command that runs one of the [`programs::E2ePrograms`].
-pub(crate) fn e2e_command(project: &Project, tools: &Tools, program: &Path) -> Command {
-    let mut command = Command::new(program);
-    command.current_dir(project.root().join("tests").join("e2e"));
-    set_browser_environment(project, tools, &mut command);
-    command.envs(&tools.clients);
-    command.env("E2E_DEBIAN_PACKAGES", tools::debian_packages(project));
-    tools.add_to_path(&mut command);
-    command
 }
 
 /// Runs a test command and shows its output. Calls `on_line` for each line that the tests print.
@@ -282,23 +275,4 @@ fn wasm_command(project: &Project, tools: &Tools, tests: &[&str]) -> Command {
     }
     tools.add_to_path(&mut command);
     command
-}
-
-/// Passes the locations of the binary, the bundle and the tools to the end-to-end tests.
-fn set_browser_environment(project: &Project, tools: &Tools, command: &mut Command) {
-    let mut set = |name: &str, path: &Path| {
-        command.env(name, path);
-    };
-    set("E2E_BIN", &programs::binary_path(project));
-    set("E2E_DIST", &project.dist());
-    set("E2E_SCREENSHOTS", &project.target().join("screenshots"));
-    if let Some(axe) = &tools.axe {
-        set("E2E_AXE", axe);
-    }
-    if let Some(browser) = &tools.browser {
-        set("E2E_DRIVER", &browser.driver);
-        if let Some(program) = &browser.program {
-            set("E2E_BROWSER", program);
-        }
-    }
 }

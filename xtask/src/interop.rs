@@ -4,7 +4,7 @@
 
 use crate::{
     checks::Checks,
-    groups,
+    e2e_program, groups,
     isolation::{self, isolated},
     programs,
     project::Project,
@@ -25,11 +25,11 @@ pub(crate) fn run(project: &Project) -> Result<()> {
     let programs = programs::build_e2e(project)?;
     let checks = Checks::default();
     for (name, threads, filter) in [("clients", THREADS, &["--skip", TIMING][..]), ("timing", 1, &[TIMING])] {
-        let mut command = groups::e2e_command(project, &tools, &programs.consul);
+        let mut command = e2e_program::command(project, &tools, &programs.consul);
         command.args(filter);
         checks.run(name, || groups::run_tests(&checks, isolated(&command), threads, |_| ()));
     }
-    let mut command = groups::e2e_command(project, &tools, &programs.system);
+    let mut command = e2e_program::command(project, &tools, &programs.system);
     command.arg("traefik").env("RUMORMILL_INTEROP", "1");
     checks.run("deployment to Traefik", || groups::run_tests(&checks, command, 1, |_| ()));
     checks.finish()

@@ -13,6 +13,7 @@ mod cpu_time;
 mod cycles;
 mod demo;
 mod dist;
+mod e2e_program;
 mod embedded;
 mod finish;
 mod imports;

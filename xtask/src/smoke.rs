@@ -3,7 +3,7 @@
 use crate::{
     bundle::{self, Build},
     checks::Checks,
-    groups,
+    e2e_program, groups,
     isolation::{self, isolated},
     programs,
     project::Project,
@@ -16,7 +16,7 @@ pub(crate) fn run(project: &Project) -> Result<()> {
     let tools = bundle::build(project, Build::Release, &[Need::Smoke])?;
     programs::build_binary(project)?;
     let programs = programs::build_e2e(project)?;
-    let mut command = groups::e2e_command(project, &tools, &programs.smoke);
+    let mut command = e2e_program::command(project, &tools, &programs.smoke);
     if let Some(firefox) = &tools.firefox {
         command.env("E2E_FIREFOX", firefox);
     }

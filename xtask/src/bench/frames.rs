@@ -3,7 +3,7 @@
 use super::results::{self, Table};
 use crate::{
     bundle::{self, Build},
-    groups, process, programs,
+    e2e_program, process, programs,
     project::Project,
     tools::Need,
 };
@@ -16,7 +16,7 @@ pub(super) fn run(project: &Project) -> Result<Table> {
     let tools = bundle::build(project, Build::Release, &[Need::Browser])?;
     programs::build_binary(project)?;
     let programs = programs::build_e2e(project)?;
-    let mut command = groups::e2e_command(project, &tools, &programs.browser);
+    let mut command = e2e_program::command(project, &tools, &programs.browser);
     command.args(["live::frames::", "--nocapture"]);
     let output = String::from_utf8(process::run_and_capture(&mut command)?)?;
     let line = output.lines().find_map(|line| line.split_once(TABLE_PREFIX));
