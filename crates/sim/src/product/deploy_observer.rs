@@ -6,7 +6,7 @@ use rumormill_agent::deploy::Bundle;
 use rumormill_agent::installer::Step;
 use rumormill_api::deployments::DeployStart;
 use rumormill_api::inventory::{MachineCause, MachineState};
-use rumormill_api::reports::{Evidence, MachineReport, TrialPhase, TrialProgress};
+use rumormill_api::reports::{Evidence, MachineReport, PlaceStage, TrialPhase, TrialProgress};
 use rumormill_core::{Duration, Instant};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -24,6 +24,10 @@ pub(crate) struct DeployObserver {
     switched_at: BTreeMap<usize, Instant>,
     /// The flaws of a firewall that each machine would have noticed when it last waited for its turn.
     noticeable_flaws: BTreeMap<usize, Vec<Flaw>>,
+    /// The machines whose latest report claims a place.
+    claiming: BTreeSet<usize>,
+    /// How often each machine has made a new claim.
+    pub(crate) claim_counts: BTreeMap<usize, u32>,
 }
 
 #[derive(Default)]
@@ -70,7 +74,8 @@ impl DeployObserver {
         if let Some(trial) = self.trials.get_mut(&site.node)
             && site.linked().is_some_and(|linked| linked.bundle.version == trial.version)
         {
-            trial.was_disturbed |= site.is_healthy_without_neighbour(now);
+            trial.was_disturbed |=
+                site.neighbour.breaks_service(now) && site.is_healthy_without_neighbour(now);
         }
     }
 
@@ -102,6 +107,15 @@ impl DeployObserver {
         if is_outage && std::mem::take(&mut trial.counts) {
             let version = self.versions.get_mut(&trial.version).expect("a request has created the version");
             version.trials_by_node.entry(site.node).and_modify(|count| *count -= 1);
+        }
+    }
+
+    pub(crate) fn observe_claim(&mut self, report: &MachineReport, node: usize) {
+        let is_claiming = report.place.iter().any(|place| place.stage == PlaceStage::Claimed);
+        if !is_claiming {
+            self.claiming.remove(&node);
+        } else if self.claiming.insert(node) {
+            *self.claim_counts.entry(node).or_default() += 1;
         }
     }
 

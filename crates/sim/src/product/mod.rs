@@ -20,5 +20,6 @@ mod operator;
 mod recovery;
 mod chunks;
 mod leaves;
+mod fleet;
 mod round_trip;
 mod tests;

@@ -6,9 +6,12 @@ use rumormill_agent::chunks::manifest_of;
 use rumormill_agent::deploy::Bundle;
 use rumormill_agent::installer::{Installer, InstallerConfig, Journal, Release, Step, StoredReleases};
 use rumormill_api::inventory::MachineCause;
-use rumormill_core::{Duration, Instant};
+use rumormill_core::{Duration, Health, Instant};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
+
+/// The time after the soak at which [`Flaw::FailsAfterPass`] shows. It exceeds the rest of a trial.
+const LATE_FAILURE_DELAY: Duration = Duration::from_secs(28);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Flaw {
@@ -28,6 +31,8 @@ pub(crate) enum Flaw {
     BlocksNewConnections,
     BlocksIncomingConnections,
     KillsSync,
+    /// The service fails some time after it has passed its trial.
+    FailsAfterPass,
 }
 
 /// The content of a simulated archive.
@@ -79,6 +84,15 @@ pub(crate) struct Site {
     pub(crate) disk_full_until: Instant,
     /// The end of an outage of the service that no bundle has caused.
     pub(crate) broken_until: Instant,
+    /// The time that the service needs to start, after a boot and after each change of its files.
+    pub(crate) start_time: Duration,
+    started_at: Instant,
+    /// Whether the service is degraded whenever it would be up.
+    pub(crate) is_degraded: bool,
+    /// Whether the key exists that a bundle with [`Flaw::Template`] reads.
+    pub(crate) has_template_key: bool,
+    /// The other machines behind the same router. A bundle that breaks the uplink of one breaks it for all.
+    pub(crate) uplink_peers: Vec<usize>,
     /// The flaws whose effects have outlasted their bundles.
     lasting_flaws: Vec<Flaw>,
     pub(crate) is_uplink_cut: bool,
@@ -148,9 +162,14 @@ impl Site {
             return;
         }
         self.unload(now);
-        let flaw_shows_at = if files_of(&bundle).is_late { now + bundle.soak() } else { now };
-        self.loaded =
-            Some(LoadedBundle { flaw: self.flaw_of(&bundle), bundle, healthy_since: now, flaw_shows_at });
+        self.started_at = now + self.start_time;
+        let flaw = self.flaw_of(&bundle);
+        let flaw_shows_at = match flaw {
+            Some(Flaw::FailsAfterPass) => self.started_at + bundle.soak() + LATE_FAILURE_DELAY,
+            _ if files_of(&bundle).is_late => now + bundle.soak(),
+            _ => now,
+        };
+        self.loaded = Some(LoadedBundle { flaw, bundle, healthy_since: now, flaw_shows_at });
     }
 
     pub(crate) fn unload(&mut self, now: Instant) {
@@ -179,16 +198,23 @@ impl Site {
         self.shows(flaw, now) && !self.is_hardened
     }
 
-    pub(crate) fn is_healthy(&self, now: Instant) -> bool {
-        self.is_healthy_without_neighbour(now) && !self.neighbour.breaks_service(now)
+    pub(crate) fn health(&self, now: Instant) -> Health {
+        if !self.is_healthy_without_neighbour(now) || self.neighbour.breaks_service(now) {
+            Health::Down
+        } else if self.is_degraded {
+            Health::Degraded
+        } else {
+            Health::Up
+        }
     }
 
     pub(crate) fn is_healthy_without_neighbour(&self, now: Instant) -> bool {
         let Some(loaded) = &self.loaded else { return false };
-        let has_started = loaded.flaw != Some(Flaw::IgnoredReload);
+        let has_started = loaded.flaw != Some(Flaw::IgnoredReload) && now >= self.started_at;
         let has_files =
             !self.holds_directory || self.opened_release.is_some_and(|number| self.has_files(number));
-        let is_flawed = self.shows(Flaw::Unhealthy, now) || self.shows(Flaw::KillsService, now);
+        let breaking_flaws = [Flaw::Unhealthy, Flaw::KillsService, Flaw::FailsAfterPass];
+        let is_flawed = breaking_flaws.into_iter().any(|flaw| self.shows(flaw, now));
         has_started && has_files && now >= self.broken_until && !is_flawed
     }
 
@@ -286,7 +312,7 @@ impl Site {
 
     fn check(&self, release: &Release) -> Result<(), MachineCause> {
         match self.flaw_of(&release.bundle) {
-            Some(Flaw::Template) => Err(MachineCause::Template),
+            Some(Flaw::Template) if !self.has_template_key => Err(MachineCause::Template),
             Some(Flaw::Check) => Err(MachineCause::Check),
             _ => Ok(()),
         }

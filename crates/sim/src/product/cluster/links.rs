@@ -78,10 +78,9 @@ impl Cluster {
 
     fn on_dial_arrived(&mut self, link: u64) {
         let Some([dialler, target]) = self.connections.link(link).map(|link| link.ends) else { return };
-        let blocks = |end: LinkEnd, flaw| {
-            self.sites.get(&(end.node as usize)).is_some_and(|site| site.blocks(flaw, self.now))
-        };
-        if blocks(dialler, Flaw::BlocksNewConnections) || blocks(target, Flaw::BlocksIncomingConnections) {
+        let is_blocked = self.breaks_uplink(dialler.node as usize, Flaw::BlocksNewConnections)
+            || self.breaks_uplink(target.node as usize, Flaw::BlocksIncomingConnections);
+        if is_blocked {
             return self.connections.schedule_dial_timeout(link, self.now, &mut self.queue);
         }
         let host = &mut self.hosts[target.node as usize];

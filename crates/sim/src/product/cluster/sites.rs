@@ -81,17 +81,24 @@ impl Cluster {
         let size = self.hosts.len() as u32;
         for site in self.sites.values().filter(|site| site.is_uplink_cut) {
             let a = site.node as u32;
-            for b in (0..size).filter(|b| *b != a) {
+            for b in (0..size).filter(|b| *b != a && !site.uplink_peers.contains(&(*b as usize))) {
                 self.connections.cut_paths(&Act::CutLink { a, b }, size, self.now, &mut self.queue);
             }
         }
     }
 
+    /// Returns `true` if a flaw is in effect on the machine, or on another one that shares its uplink.
+    pub(crate) fn breaks_uplink(&self, node: usize, flaw: Flaw) -> bool {
+        let Some(site) = self.sites.get(&node) else { return false };
+        let mut machines = site.uplink_peers.iter().chain([&node]);
+        machines.any(|machine| self.sites[machine].blocks(flaw, self.now))
+    }
+
     fn update_uplink(&mut self, node: usize) {
         let now = self.now;
-        let site = self.site(node);
-        let is_cut = site.blocks(Flaw::CutsUplink, now) || site.blocks(Flaw::KillsUplink, now);
-        if std::mem::replace(&mut site.is_uplink_cut, is_cut) != is_cut {
+        let is_cut =
+            self.breaks_uplink(node, Flaw::CutsUplink) || self.breaks_uplink(node, Flaw::KillsUplink);
+        if std::mem::replace(&mut self.site(node).is_uplink_cut, is_cut) != is_cut {
             for other in 0..self.hosts.len() as u32 {
                 self.connections.restore_path(node as u32, other, now, &mut self.queue);
             }
@@ -151,7 +158,7 @@ impl Cluster {
         }
         let site = self.site(node);
         site.check_at = now + site.check_interval;
-        let health = if site.is_healthy(now) { Health::Up } else { Health::Down };
+        let health = site.health(now);
         if health == Health::Up {
             self.deploy_observer.observe_passed_check(&self.sites[&node], now);
         } else {
@@ -178,7 +185,7 @@ impl Cluster {
             return;
         }
         let site = &self.sites[&node];
-        let health = if site.is_healthy(self.now) { Health::Up } else { Health::Down };
+        let health = site.health(self.now);
         tracker.record_requested(&Outcome::new(health, health.to_string()), self.now);
         if health == Health::Up {
             self.deploy_observer.observe_passed_check(site, self.now);
@@ -204,6 +211,7 @@ impl Cluster {
             self.step(node, |agent, now| agent.renew_consumer(declaration, now)).expect("few consumers");
         let view = self.step(node, |agent, now| agent.consumer_view(number, received, now));
         self.deploy_observer.check_report(&body.report, &self.sites[&node]);
+        self.deploy_observer.observe_claim(&body.report, node);
         let progress = body.trial.clone().expect("sync reports its progress");
         self.submit(node, ReportMachine { body, scope: Scope::ALL }, None, move |cluster, response| {
             let site = &cluster.sites[&node];

@@ -111,11 +111,15 @@ impl Cluster {
         let members = (0..self.hosts.len()).filter(|other| !is_leaf && self.hosts[*other].leaf.is_none());
         let diallable = members.filter(|other| !self.hosts[*other].is_outbound_only);
         let knows_all = self.hosts[node].is_outbound_only || self.hub_count > 0;
-        let seeds = diallable.filter(|other| knows_all || self.is_running(*other));
+        let mut seeds: Vec<usize> = diallable.filter(|other| knows_all || self.is_running(*other)).collect();
+        // A seed behind the same router would pass the test of new connections.
+        if let Some(site) = self.sites.get(&node) {
+            seeds.retain(|seed| !site.uplink_peers.contains(seed));
+        }
         let discovery = self.hosts[node].is_pod.then(|| self.start_discovery(node));
         let seeds = match &discovery {
             Some(discovery) => discovery.name.seeds().to_vec(),
-            None => seeds.map(address).collect(),
+            None => seeds.into_iter().map(address).collect(),
         };
         self.hosts[node].start(node, seeds, release, &self.options, self.now);
         let hub_count = self.hub_count;

@@ -180,7 +180,7 @@ impl Cluster {
             timer_at: None,
         };
         self.uplinks.connections.insert(number, uplink);
-        if !self.sites.get(&leaf).is_some_and(|site| site.blocks(Flaw::BlocksNewConnections, now)) {
+        if !self.breaks_uplink(leaf, Flaw::BlocksNewConnections) {
             self.send_to_hub(number, Segment::Open);
         }
         self.schedule_uplink(number);

@@ -1,11 +1,9 @@
 //! D7: the number of machines that a bad bundle reaches does not grow with the fleet. Also the time that a good one takes.
 
-use super::leaves::add_leaf;
-use super::start_deployment;
-use crate::product::cluster::{Cluster, Options, Release, Stop};
+use crate::product::cluster::{Cluster, Stop};
+use crate::product::fleet::{Kind, Layout, confirmed_count, start_deployment, start_fleet};
 use crate::product::site::{Files, Flaw};
-use crate::product::support::{BUNDLE, key, node_id};
-use rumormill_agent::leaf_hub::LeafIdentity;
+use crate::product::support::{BUNDLE, key};
 use rumormill_agent::request::{ResumeDeployment, RollBackBundle};
 use rumormill_api::deployments::DeployRequest;
 use rumormill_api::inventory::DeploymentView;
@@ -21,41 +19,19 @@ const LIMIT: usize = 2;
 /// The length of a trial with a soak of one second, including the tests before it.
 const TRIAL_SECONDS: u64 = 18;
 
-#[derive(Debug, Clone, Copy)]
-enum Kind {
-    Member,
-    Site,
-    Leaf,
-}
-
 const FLEETS: [&[Kind]; 4] =
     [&[Kind::Member], &[Kind::Site], &[Kind::Leaf], &[Kind::Member, Kind::Site, Kind::Leaf]];
 
 /// Starts two hubs, and machines of these kinds that have a good bundle and the default interval of checks.
 fn fleet(kinds: &[Kind], count: usize, seed: u64) -> Cluster {
     println!("{kinds:?} with seed {seed}");
-    let mut cluster = Cluster::new(HUBS + count, &[], Options { seed, ..Options::default() });
-    cluster.hub_count = HUBS;
-    let machines = HUBS..HUBS + count;
-    for (node, kind) in machines.clone().zip(kinds.iter().cycle()) {
-        cluster.install_site(node, Duration::from_secs(10));
-        match kind {
-            Kind::Member => {}
-            Kind::Site => cluster.hosts[node].is_outbound_only = true,
-            Kind::Leaf => cluster.hosts[node].leaf = Some(LeafIdentity { name: node_id(node), id: 1 }),
-        }
-    }
-    cluster.start_first(HUBS);
-    for node in machines {
-        if cluster.hosts[node].leaf.is_some() {
-            add_leaf(&mut cluster, node, 1);
-        }
-        cluster.start(node, Release::Current);
-    }
-    cluster.run(Duration::from_secs(10));
-    deploy(&mut cluster, "first", None);
-    run_until_confirmed(&mut cluster, count, TRIAL_SECONDS);
-    cluster
+    let layout = Layout {
+        hub_count: HUBS,
+        kinds: kinds.iter().copied().cycle().take(count).collect(),
+        check_interval: Duration::from_secs(10),
+        has_shared_uplink: false,
+    };
+    start_fleet(&layout, seed)
 }
 
 /// Deploys a bundle that has this flaw on every machine.
@@ -83,7 +59,7 @@ fn reached_count(cluster: &Cluster) -> usize {
 fn run_until_confirmed(cluster: &mut Cluster, count: usize, seconds_max: u64) {
     for _ in 0..seconds_max {
         cluster.run(Duration::from_secs(1));
-        if view(cluster).machines.iter().filter(|machine| machine.is_confirmed).count() >= count {
+        if confirmed_count(cluster) >= count {
             return;
         }
     }

@@ -1,7 +1,7 @@
 //! The test of a new connection, with which a trial ends.
 
-use super::start_deployment;
 use crate::product::cluster::{Cluster, Options, Release, Stop};
+use crate::product::fleet::start_deployment;
 use crate::product::site::{Files, Flaw};
 use crate::product::support::{BUNDLE, key};
 use rumormill_api::deployments::DeployRequest;

@@ -1,11 +1,11 @@
 //! Requests and leaves that meet a member which is behind.
 
-use super::start_deployment;
 use crate::product::cluster::{Cluster, Options, Release, Stop};
+use crate::product::fleet::{add_leaf, start_deployment};
 use crate::product::site::{Files, Flaw};
 use crate::product::support::{BUNDLE, SITE, key, node_id};
 use rumormill_agent::leaf_hub::LeafIdentity;
-use rumormill_agent::request::{GrantLeaf, RemoveLeaf, RestoreLeaves};
+use rumormill_agent::request::{RemoveLeaf, RestoreLeaves};
 use rumormill_api::deployments::DeployRequest;
 use rumormill_api::leaves::{LeafGrant, LeafRecord};
 use rumormill_core::{Duration, NodeId};
@@ -36,11 +36,6 @@ fn grant() -> LeafGrant {
     grant.prefixes = vec!["site/".into()];
     grant.services = vec![SITE.into()];
     grant
-}
-
-pub(super) fn add_leaf(cluster: &mut Cluster, leaf: usize, id: u64) {
-    let request = GrantLeaf { name: node_id(leaf), new_id: Some(id), grant: grant() };
-    cluster.request(0, request).expect("the hub runs").expect("the name is free");
 }
 
 /// Returns the hubs that have not confirmed the removal.

@@ -2,7 +2,7 @@
 //! `cargo xtask test swarm` runs many more seeds in an optimised build.
 
 use crate::product::operator::{self, Counts, Outcome};
-use crate::product::{chunks, leaves, recovery, round_trip};
+use crate::product::{chunks, fleet, leaves, recovery, round_trip};
 use rumormill_agent::request::RequestKind;
 use std::ops::Range;
 use std::panic::catch_unwind;
@@ -25,6 +25,7 @@ fn one_run_of_each_swarm_keeps_the_guarantees() {
         recovery::run_seed,
         chunks::run_seed,
         leaves::run_seed,
+        fleet::run_seed,
         recovery::run_undecided_seed,
         round_trip::run_seed,
     ] {
@@ -54,6 +55,16 @@ fn retained_bundles_keep_their_chunks() {
 #[ignore = "second tier"]
 fn leaves_keep_their_guarantees() {
     run_swarm(leaves::run_seed, check_leaf_coverage);
+}
+
+#[test]
+#[ignore = "second tier"]
+fn no_machine_escapes_the_safeguards_of_a_deployment() {
+    run_swarm(fleet::run_seed, |totals, seed_count| {
+        for name in ["boot", "halted", "stalled", "resumed stall", "passed everywhere", "tried everywhere"] {
+            assert!(totals[name] > seed_count / 50, "too few of {name}");
+        }
+    });
 }
 
 #[test]
