@@ -23,7 +23,11 @@ impl<S: State> Engine<S> {
     pub fn rejoin(&mut self, mut contacts: Vec<Address>, now: Instant) {
         contacts.retain(|address| Some(address) != self.config.address.as_ref());
         for address in &contacts {
+            let is_configured = self.is_seed(address);
             self.join(address.clone(), now);
+            if !is_configured {
+                self.seeds.mark_as_contact(address);
+            }
         }
         self.cluster_merge_detection.addresses_before_restart.clone_from(&contacts);
         self.saved_contacts = contacts;

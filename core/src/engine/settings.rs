@@ -76,6 +76,15 @@ impl<S: State> Engine<S> {
         addresses
     }
 
+    /// Returns the seeds other than this node, without the contacts that an earlier generation has saved.
+    ///
+    /// This method is internal, and is not covered by the compatibility promise.
+    #[doc(hidden)]
+    pub fn configured_seeds(&self) -> Vec<Address> {
+        let addresses = self.seeds.configured_addresses();
+        addresses.filter(|address| Some(*address) != self.config.address.as_ref()).cloned().collect()
+    }
+
     /// Removes a seed.
     pub fn forget_seed(&mut self, address: &Address) {
         self.seeds.remove(address);

@@ -32,6 +32,8 @@ pub(crate) struct Seed {
     is_self: bool,
     /// Whether an operator has added the address to a running node.
     is_requested: bool,
+    /// Whether the address is only a contact that an earlier generation has saved.
+    is_contact: bool,
     /// The number of dials that led to a node that was already connected.
     duplicate_links: u32,
     /// When the address may be dialled again although its last responder is connected.
@@ -40,7 +42,9 @@ pub(crate) struct Seed {
 
 impl Seeds {
     pub(crate) fn add(&mut self, address: Address) {
-        if !self.contains(&address) {
+        if let Some(seed) = self.find_mut(&address) {
+            seed.is_contact = false;
+        } else {
             self.list.push(Seed {
                 address,
                 last_responder: None,
@@ -48,6 +52,7 @@ impl Seeds {
                 retry_at: Instant::ZERO,
                 is_self: false,
                 is_requested: false,
+                is_contact: false,
                 duplicate_links: 0,
                 next_duplicate_dial_at: Instant::ZERO,
             });
@@ -122,6 +127,17 @@ impl Seeds {
             seed.duplicate_links = 0;
             seed.next_duplicate_dial_at = Instant::ZERO;
         }
+    }
+
+    pub(crate) fn mark_as_contact(&mut self, address: &Address) {
+        if let Some(seed) = self.find_mut(address) {
+            seed.is_contact = true;
+        }
+    }
+
+    /// Like [`Self::other_addresses`], without the saved contacts.
+    pub(crate) fn configured_addresses(&self) -> impl Iterator<Item = &Address> {
+        self.list.iter().filter(|seed| !seed.is_self && !seed.is_contact).map(|seed| &seed.address)
     }
 
     pub(crate) fn mark_as_requested(&mut self, address: &Address) {

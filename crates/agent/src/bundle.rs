@@ -40,6 +40,9 @@ const TRIALS_PER_SPREAD: u64 = 3;
 /// The rounds of trials for which time limits allow if passes admit the machines. They suffice for 300,000 machines.
 const ADMISSION_ROUNDS: u64 = 10;
 
+/// With a limit of failures, one in this many members of a service runs a trial at the same time.
+pub(crate) const MEMBER_SHARE: usize = 4;
+
 /// The throughput for which time limits allow, in bytes per second. A link of 64 kbit/s achieves it.
 const TRANSFER_BYTES_PER_S_MIN: u64 = 6_000;
 
@@ -82,9 +85,20 @@ pub struct BundleOptions {
     /// The version that this bundle has replaced, if rollbacks must skip it because no machine had passed it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub replaces_unproven: Option<String>,
+    /// The version that this bundle has replaced, if that was halted or stalled. A rollback must not select it by default.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub replaces_stopped: Option<String>,
+    /// Whether a machine with an unhealthy service tries the bundle without waiting for a place.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub repair: bool,
 }
 
 impl BundleOptions {
+    /// Returns `true` if a machine with an unhealthy service must wait as the others do.
+    pub(crate) fn paces_unhealthy(&self) -> bool {
+        self.max_failures.is_some() && self.admission_spread_ms.is_some() && !self.repair
+    }
+
     pub(crate) fn default_spread_ms(&self, warm_up_ms: u64, soak_ms: u64) -> u64 {
         if self.max_failures.is_none() {
             return soak_ms;
@@ -164,14 +178,15 @@ impl Bundle {
         Duration::from_millis(self.fields.warm_up_ms)
     }
 
-    /// Returns the time within which all machines start their trials, if those pass.
+    /// Returns the time within which all machines start their trials, if those pass. Members need up to four more rounds than
+    /// leaves, because only a quarter of them run trials at once.
     pub fn start_limit(&self) -> Duration {
         let spread = Duration::from_millis(self.fields.spread_ms);
         if self.options.max_failures.is_none() || self.options.admission_spread_ms.is_none() {
             return spread;
         }
         let round = self.warm_up() + self.soak() + Duration::from_millis(REJECTION_DELAY_MS);
-        spread + round * ADMISSION_ROUNDS
+        spread + round * (ADMISSION_ROUNDS + MEMBER_SHARE as u64)
     }
 
     /// Returns the time limit of one trial, and of one wave of canaries.

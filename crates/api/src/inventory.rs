@@ -3,7 +3,8 @@
 use serde::{Deserialize, Serialize};
 
 /// Maximum number of machines that a description names.
-const NAMED_MAX: usize = 5;
+#[doc(hidden)]
+pub const NAMED_MAX: usize = 5;
 
 /// Response to `GET deployments`.
 #[non_exhaustive]
@@ -57,6 +58,12 @@ pub struct DeploymentView {
     /// The progress of a bundle with `max_failures`. Absent after a halt, and if no machine waits for its admission.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub admission: Option<AdmissionView>,
+    /// Whether `deploy resume` has removed the bundle's `max_failures` after a halt. Absent if false.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_limit_removed: bool,
+    /// Phrases that describe machines which `machines` does not list. Absent if there are none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<String>,
 }
 
 #[doc(hidden)]
@@ -64,6 +71,11 @@ impl DeploymentView {
     /// Returns the machines that have drifted.
     pub fn drifted(&self) -> impl Iterator<Item = &MachineView> {
         self.machines.iter().filter(|machine| machine.is_drift)
+    }
+
+    /// Returns `true` if the deployment is stalled.
+    pub fn is_stalled(&self) -> bool {
+        self.admission.as_ref().is_some_and(|admission| admission.is_stalled)
     }
 
     /// Returns a phrase such as `2 of 30 machines`.
@@ -108,11 +120,36 @@ pub struct HaltView {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct AdmissionView {
-    /// Whether all places belong to machines that have failed or have no result. `deploy resume` frees those places.
+    /// Whether the deployment needs an operator to continue, unless a machine recovers. `obstacle` gives the reason.
     pub is_stalled: bool,
     /// A phrase that explains the wait, such as `38 machines wait for the trials of 2 others`. For a stalled deployment, it
-    /// names the machines that have the places.
+    /// names the machines that are the cause.
     pub detail: String,
+    /// The reason for a stall, or `unhealthy` whenever only unhealthy machines wait. Absent otherwise.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub obstacle: Option<Obstacle>,
+    /// The bundle's `max_failures`.
+    #[serde(default)]
+    pub limit: u32,
+}
+
+/// The reason that a deployment with `max_failures` does not reach the remaining machines.
+#[non_exhaustive]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[serde(rename_all = "kebab-case")]
+pub enum Obstacle {
+    /// All places belong to machines that have failed or have no result.
+    NoPlace,
+    /// The service is failing on too many of the machines that have passed the bundle.
+    FailingMachines,
+    /// Only machines with an unhealthy service wait.
+    Unhealthy,
+    /// No machine has started a trial for three minutes after the end of the spread.
+    NoProgress,
+    /// A reason that this version does not know.
+    #[serde(other)]
+    Unknown,
 }
 
 /// One directory or file on one machine.

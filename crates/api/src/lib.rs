@@ -25,6 +25,8 @@ pub mod incidents;
 mod instances;
 pub mod inventory;
 pub mod leaves;
+#[doc(hidden)]
+pub mod next_step;
 #[cfg_attr(not(semver_checks), doc(hidden))]
 pub mod observe;
 #[doc(hidden)]

@@ -34,6 +34,8 @@ pub struct TrialProgress {
     pub failures_count_from_us: Option<u64>,
     /// Whether the node must test new connections to its seeds or hubs.
     pub needs_dial: bool,
+    /// Whether that test must omit the contacts that the node has saved before a restart.
+    pub needs_uplink: bool,
     /// Whether the node must ask its peers to open new connections to it.
     pub needs_dial_back: bool,
     /// Whether the node must compare its store with that of a peer.
@@ -102,6 +104,22 @@ pub struct MachineReport {
     /// Whether a template lists keys, services or members, of which the machine can read only a part.
     #[serde(default)]
     pub has_partial_data: bool,
+    /// Whether the consumer also waits for its admission while its service is unhealthy, and before a retry.
+    #[serde(default)]
+    pub knows_spare_places: bool,
+    /// Like `place`, for a place that the machine has taken while its service was unhealthy.
+    #[serde(default)]
+    pub spare_place: Option<Place>,
+    /// Whether the version of `spare_place` has broken the service at a time when that was healthy.
+    #[serde(default)]
+    pub has_broken_service: bool,
+    /// Whether the machine has its place, and waits for the admission of another attempt or prepares the files for one.
+    #[serde(default)]
+    pub is_starting: bool,
+    /// The keys that a template names and that the node does not have. For a leaf, `has_partial_data` is set if one of them is
+    /// a set or a counter, or if they exceed 32 keys or 2,048 bytes. Members do not store them.
+    #[serde(default)]
+    pub absent_keys: Vec<String>,
 }
 
 /// One of the places that limit how many machines try a bundle with `max_failures`.
@@ -207,6 +225,15 @@ pub struct Evidence {
     /// Whether the node has no instance of the service.
     #[serde(default)]
     pub lacks_service: bool,
+    /// Whether `admission` also applies while the service is unhealthy.
+    #[serde(default)]
+    pub admission_covers_unhealthy: bool,
+    /// Whether `admission` also applies to a machine that already has its place.
+    #[serde(default)]
+    pub admission_covers_retries: bool,
+    /// Whether the node is in contact with a seed or hub that it has dialled. Null if it has none, or if all of them have left.
+    #[serde(default)]
+    pub has_uplink: Option<bool>,
 }
 
 /// The observations that a consumer has requested for its trial. Times are as in `Evidence`.

@@ -168,7 +168,7 @@ impl Agent {
     }
 
     pub(crate) fn inventory(&self) -> Inventory<'_> {
-        Inventory::read(&self.engine, &self.fleet)
+        Inventory::read(&self.engine, &self.fleet).with_pauses(&self.deployment_incidents.pauses)
     }
 
     fn deployment_incidents(&mut self) -> Vec<DeploymentIncident> {

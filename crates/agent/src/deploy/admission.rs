@@ -1,33 +1,30 @@
-//! Limits how many machines try a bundle with `max_failures`. The bundle starts with that many *places*, and each pass adds more.
+//! Decides which machines may start a trial of a bundle with `max_failures`.
 //!
-//! Like a halt, this needs no leader, because each node derives it from the reports. A machine first publishes a *claim*, and
-//! starts only if the places suffice for all claims that its node then sees. If they do not, the last claims are withdrawn.
-//! Such conflicts are rare, because all nodes offer the free places to the machines in the same order.
+//! A machine first publishes a *claim*, and starts only if the [places](super::places) suffice for all claims that its node then
+//! sees. If they do not, the last claims are withdrawn. Such conflicts are rare, because all nodes offer the free places to the
+//! machines in the same order. The limit on the concurrent trials of members works in the same way, so a member must fit two
+//! *quotas*.
 
 use super::fleet::Fleet;
-use super::halt::{freed_places, is_lifted, limited_bundle, rejected_version};
+use super::halt::limited_bundle;
 use super::inventory::Inventory;
+use super::places::Places;
 use super::registers::StoredReport;
-use crate::bundle::Bundle;
+use super::roles::{Pool, Role, Standing, consumer_id, held_place};
+use crate::bundle::{Bundle, MEMBER_SHARE};
 use crate::spread::StartOrder;
-use rumormill_api::inventory::{AdmissionView, MachineHealth, MachineState};
+use rumormill_api::inventory::MachineState;
 use rumormill_api::reports::{Admission, MachineReport, PlaceStage};
 use rumormill_core::sort::sort;
 use rumormill_core::store::Key;
-use rumormill_core::{Duration, Engine, Instant, NodeId, Store, hash};
-use std::collections::BTreeMap;
-
-/// With this many, seven rounds of trials lead from two machines to 10,000.
-const PLACES_PER_PASS: usize = 4;
+use rumormill_core::{Duration, Engine, Instant, Store};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The time after which unclaimed places are offered to twice as many machines, because the first ones may never respond.
 const OFFER_TIME: Duration = Duration::from_secs(5);
 
 /// How long a node keeps the offers of a key for which no machine asks.
 const RETENTION: Duration = Duration::from_secs(60);
-
-/// Maximum number of machines that the description of a stall names.
-const NAMED_MAX: usize = 5;
 
 /// The position of a machine in the order of one version.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -37,52 +34,63 @@ pub(crate) struct Position {
     pub(crate) consumer: u64,
 }
 
-/// The part that a machine has in the deployment of one version.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Role {
-    /// It needs no place, or cannot use one.
-    Uninvolved,
-    /// It needs a place, but may not be ready to claim one.
-    Delayed,
-    Queued,
-    Claiming,
-    Trying,
-    Passed,
-    Failed,
-    /// It has a place, but neither a result nor a running trial.
-    Silent,
-}
-
-/// The use of the places of one bundle.
-#[derive(Debug, Default)]
-pub(super) struct Places {
-    total: usize,
-    waiting: usize,
-    /// The number of machines that claim a place or run their trial.
-    busy: usize,
-    passed: usize,
-    /// The number of machines that have failed or are silent.
-    pub(super) blocked: usize,
-    /// The first few of those, each with its reason.
-    blockers: Vec<String>,
+/// A machine that requests its admission.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Applicant<'a> {
+    pub(crate) report: &'a MachineReport,
+    pub(crate) position: Position,
+    /// The pool that the present health of its service selects.
+    pub(crate) pool: Pool,
 }
 
 /// The responses to the machines of one bundle.
 #[derive(Debug)]
 pub(crate) struct Offers {
     pub(crate) version: String,
-    places: Places,
-    sorted_claims: Vec<Position>,
-    /// The first machine in the queue for which the free places do not suffice.
-    first_excluded: Option<Position>,
+    regular: PoolOffers,
+    spare: PoolOffers,
     read_at: Instant,
-    /// When the number of free or taken places last changed.
-    changed_at: Instant,
 }
 
 /// The latest offers, by key.
 #[derive(Debug, Default)]
 pub(crate) struct Admissions(BTreeMap<Key, Offers>);
+
+#[derive(Debug)]
+struct PoolOffers {
+    places: Quota,
+    /// The concurrent trials of members.
+    trials: Quota,
+}
+
+/// A number of permits that machines claim.
+#[derive(Debug)]
+struct Quota {
+    usage: Usage,
+    /// When `usage` last changed.
+    changed_at: Instant,
+    sorted_claims: Vec<Position>,
+    /// The first machine in the queue to which no permit is offered.
+    first_excluded: Option<Position>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+struct Usage {
+    total: usize,
+    /// The number of permits that are in use or claimed.
+    taken: usize,
+    /// The number of further permits that are offered to no machine.
+    reserved: usize,
+}
+
+/// The members of a deployment, by their part in the limit on concurrent trials.
+#[derive(Default)]
+struct MemberTrials {
+    total: usize,
+    running_count: usize,
+    claims: Vec<Position>,
+    queues: BTreeMap<Pool, Vec<Position>>,
+}
 
 impl Position {
     /// `machine` is the name of a leaf, or the register of a member's report. The order is therefore that of the spread.
@@ -111,7 +119,8 @@ impl Admissions {
             self.0.retain(|_, offers| now < offers.read_at + RETENTION);
             let previous = self.0.remove(key);
             let bundle = limited_bundle(key, engine.state())?;
-            let offers = Inventory::read(engine, fleet).offers(key, bundle, previous, now)?;
+            let previous = previous.filter(|previous| previous.version == bundle.version);
+            let offers = Inventory::read(engine, fleet).offers(key, &bundle, previous.as_ref(), now)?;
             self.0.insert(key.clone(), offers);
         }
         self.0.get(key)
@@ -119,200 +128,186 @@ impl Admissions {
 }
 
 impl Offers {
-    /// Responds to a machine that [needs a place](needs_place).
-    pub(crate) fn admission(&self, position: Position, report: &MachineReport) -> Admission {
-        if place_stage(report, &self.version) != Some(PlaceStage::Claimed) {
-            return if self.is_offered(position) { Admission::Offered } else { Admission::Waiting };
-        }
-        // These offers can be older than the claim.
-        let Ok(rank) = self.sorted_claims.binary_search(&position) else { return Admission::Offered };
-        let excess = self.places.taken().saturating_sub(self.places.total);
-        if excess == 0 {
-            Admission::Granted
-        } else if rank + excess < self.sorted_claims.len() {
-            // A later claim may already have been granted, so this one must wait for its withdrawal.
-            Admission::Offered
-        } else {
-            Admission::Waiting
+    /// Responds to a leaf that [needs a place](super::roles::needs_place).
+    pub(crate) fn admit_leaf(&self, applicant: Applicant<'_>) -> Admission {
+        let Applicant { report, position, pool } = applicant;
+        match held_place(report, &self.version) {
+            Some(claim) => self.pool(claim.pool).places.judge_claim(position),
+            None => offer_if(self.is_offered(pool, position)),
         }
     }
 
-    pub(crate) fn is_offered(&self, position: Position) -> bool {
-        self.places.free() > 0 && self.first_excluded.is_none_or(|excluded| position < excluded)
+    /// Responds to a member that [may start a trial](super::roles::awaits_pass).
+    pub(crate) fn admit_member(&self, applicant: Applicant<'_>) -> Admission {
+        let Applicant { report, position, pool } = applicant;
+        let trials = &self.pool(pool).trials;
+        match held_place(report, &self.version).map(|place| place.stage) {
+            None => stricter(self.admit_leaf(applicant), offer_if(trials.is_offered(position))),
+            Some(PlaceStage::Claimed) => stricter(self.admit_leaf(applicant), trials.judge_claim(position)),
+            Some(_) if report.is_starting => trials.judge_claim(position),
+            // A retry is not part of the queue, because its machine has the place that the others may be waiting for.
+            Some(_) => offer_if(trials.usage.free() > 0),
+        }
+    }
+
+    pub(crate) fn is_offered(&self, pool: Pool, position: Position) -> bool {
+        self.pool(pool).places.is_offered(position)
+    }
+
+    fn pool(&self, pool: Pool) -> &PoolOffers {
+        match pool {
+            Pool::Regular => &self.regular,
+            Pool::Spare => &self.spare,
+        }
     }
 }
 
-impl Places {
-    pub(super) fn is_stalled(&self) -> bool {
-        self.waiting > 0 && self.busy == 0 && self.free() == 0
+impl Usage {
+    fn free(self) -> usize {
+        self.total.saturating_sub(self.taken + self.reserved)
     }
+}
 
-    /// Returns `None` if no machine waits.
-    pub(super) fn view(&self) -> Option<AdmissionView> {
-        let subject = match self.waiting {
-            0 => return None,
-            1 => "1 machine waits".to_owned(),
-            count => format!("{count} machines wait"),
+impl Quota {
+    fn new(usage: Usage, mut claims: Vec<Position>, previous: Option<&Self>, now: Instant) -> Self {
+        let changed_at = match previous {
+            Some(previous) if previous.usage == usage => previous.changed_at,
+            _ => now,
         };
-        let mut view = AdmissionView::default();
-        view.is_stalled = self.is_stalled();
-        if view.is_stalled {
-            view.detail = format!("{subject}, and no place is free: {}", self.blockers.join(", "));
-            if self.blocked > self.blockers.len() {
-                view.detail += &format!(", and {} more", self.blocked - self.blockers.len());
-            }
-        } else {
-            view.detail =
-                format!("{subject} for a place, with {} on trial and {} passed", self.busy, self.passed);
+        sort(&mut claims);
+        Self { usage, changed_at, sorted_claims: claims, first_excluded: None }
+    }
+
+    /// Returns the number of machines to which the free permits are offered.
+    fn offer_count(&self, now: Instant) -> usize {
+        let doublings = now.since(self.changed_at).as_micros() / OFFER_TIME.as_micros();
+        self.usage.free().saturating_mul(2_usize.saturating_pow(doublings as u32))
+    }
+
+    /// Offers the free permits to the first machines of `queue`, and returns those.
+    fn offer_to(&mut self, mut queue: Vec<Position>, now: Instant) -> Vec<Position> {
+        let offer_count = self.offer_count(now);
+        if offer_count < queue.len() {
+            let (_, position, _) = queue.select_nth_unstable(offer_count);
+            self.first_excluded = Some(*position);
+            queue.truncate(offer_count);
         }
-        Some(view)
+        queue
     }
 
-    fn taken(&self) -> usize {
-        self.busy + self.passed + self.blocked
+    fn is_offered(&self, position: Position) -> bool {
+        self.usage.free() > 0 && self.first_excluded.is_none_or(|excluded| position < excluded)
     }
 
-    fn free(&self) -> usize {
-        self.total.saturating_sub(self.taken())
-    }
-
-    fn add_blocked(&mut self, node: &NodeId, reason: &str, count: usize) {
-        self.blocked += count;
-        if self.blockers.len() < NAMED_MAX {
-            self.blockers.push(format!("{node} {reason}"));
+    fn judge_claim(&self, position: Position) -> Admission {
+        // A hub's offers can be older than the claim. If they have no permit for it, the claim must not linger.
+        let Ok(rank) = self.sorted_claims.binary_search(&position) else {
+            return offer_if(self.usage.taken < self.usage.total);
+        };
+        let excess = self.usage.taken.saturating_sub(self.usage.total);
+        if excess == 0 {
+            return Admission::Granted;
         }
+        // A later claim may already have been granted, so this one must wait for its withdrawal.
+        offer_if(rank + excess < self.sorted_claims.len())
     }
 }
 
 impl Inventory<'_> {
-    /// Returns `None` if the bundle needs no admission.
-    pub(super) fn places(&self, key: &Key, bundle: &Bundle) -> Option<Places> {
-        let store = self.engine.state();
-        let initial = initial_places(key, bundle, store)?;
-        let mut places = Places::default();
-        for (stored, _, similar) in self.counted_reports_of(key) {
-            let count = 1 + similar as usize;
-            match self.role(stored, &bundle.version) {
-                Role::Uninvolved => {}
-                Role::Delayed | Role::Queued => places.waiting += count,
-                Role::Claiming | Role::Trying => places.busy += count,
-                Role::Passed => places.passed += count,
-                Role::Failed => places.add_blocked(&stored.node, "has failed", count),
-                Role::Silent => places.add_blocked(&stored.node, "has not finished its trial", count),
+    pub(super) fn is_queued(&self, stored: &StoredReport, bundle: &Bundle) -> bool {
+        self.standing(stored, bundle).is_some_and(|standing| standing.role == Role::Queued)
+    }
+
+    fn offers(&self, key: &Key, bundle: &Bundle, previous: Option<&Offers>, now: Instant) -> Option<Offers> {
+        let places = self.places(key, bundle)?;
+        let members = self.member_trials(key, bundle);
+        let [regular, spare] = Pool::ALL.map(|pool| {
+            let previous = previous.map(|previous| previous.pool(pool));
+            let claims = self
+                .positions(key, bundle, |_, standing| standing == Standing { pool, role: Role::Claiming });
+            let mut offers = PoolOffers {
+                places: Quota::new(
+                    place_usage(&places, pool),
+                    claims,
+                    previous.map(|previous| &previous.places),
+                    now,
+                ),
+                trials: Quota::new(
+                    members.usage(pool),
+                    members.claims.clone(),
+                    previous.map(|previous| &previous.trials),
+                    now,
+                ),
+            };
+            // A place is not offered to a member that could not use it, because the leaves behind it would wait in vain.
+            let mut queue = offers.trials.offer_to(members.queue(pool).to_vec(), now);
+            // Listing the leaves is the largest cost of a hub's review, and is needless if all or none of them get an offer.
+            if (1..places.pool(pool).queued).contains(&offers.places.offer_count(now)) {
+                queue.extend(self.positions(key, bundle, |stored, standing| {
+                    stored.leaf.is_some() && standing == Standing { pool, role: Role::Queued }
+                }));
+                offers.places.offer_to(queue, now);
             }
-        }
-        let earned = places.passed * PLACES_PER_PASS;
-        let freed = freed_places(key, &bundle.version, store);
-        places.total = initial.saturating_add(earned).saturating_add(freed);
-        Some(places)
-    }
-
-    /// Returns `true` if no machine has passed the key's present bundle, and some have rejected it or are subject to its places.
-    /// A rollback would give such a bundle to all machines, without a limit on failures.
-    pub(crate) fn is_unproven(&self, key: &Key, bundle: &Bundle) -> bool {
-        let version = &bundle.version;
-        let mut has_rejection = false;
-        let mut is_held_back = false;
-        let mut has_canary = false;
-        for (StoredReport { report, .. }, installed) in self.reports_of(key) {
-            let is_installed = report.has_fallback && installed.version.as_ref() == Some(version);
-            if rejected_version(report) == Some(version) {
-                has_rejection = true;
-            } else if needs_place(report, version)
-                || place_stage(report, version) == Some(PlaceStage::Started)
-            {
-                is_held_back = true;
-            } else if is_installed && report.state != MachineState::Trying {
-                return false;
-            } else if is_installed {
-                // A canary that has passed is still `trying` for a moment after the commit.
-                has_canary = true;
-            }
-        }
-        let has_places = initial_places(key, bundle, self.engine.state()).is_some();
-        has_rejection || (has_places && is_held_back && !has_canary)
-    }
-
-    pub(super) fn is_queued(&self, stored: &StoredReport, version: &str) -> bool {
-        self.role(stored, version) == Role::Queued
-    }
-
-    fn offers(&self, key: &Key, bundle: Bundle, previous: Option<Offers>, now: Instant) -> Option<Offers> {
-        let places = self.places(key, &bundle)?;
-        let version = bundle.version;
-        let unchanged = previous.filter(|previous| {
-            previous.version == version
-                && previous.places.total == places.total
-                && previous.places.taken() == places.taken()
+            offers
         });
-        let changed_at = unchanged.map_or(now, |previous| previous.changed_at);
-        let doublings = now.since(changed_at).as_micros() / OFFER_TIME.as_micros();
-        let offer_count = places.free().saturating_mul(2_usize.saturating_pow(doublings as u32));
-        let mut first_excluded = None;
-        if (1..places.waiting).contains(&offer_count) {
-            let mut queue = self.positions(Role::Queued, key, &version);
-            if offer_count < queue.len() {
-                let (_, position, _) = queue.select_nth_unstable(offer_count);
-                first_excluded = Some(*position);
+        Some(Offers { version: bundle.version.clone(), regular, spare, read_at: now })
+    }
+
+    fn member_trials(&self, key: &Key, bundle: &Bundle) -> MemberTrials {
+        let mut trials = MemberTrials::default();
+        let mut online_nodes = BTreeSet::new();
+        for stored in self.member_reports_of(key).filter(|stored| self.is_present(stored)) {
+            online_nodes.insert(&stored.node);
+            let Some(Standing { pool, role }) = self.standing(stored, bundle) else { continue };
+            let position = Position::of(stored, &bundle.version);
+            match role {
+                Role::Queued => trials.queues.entry(pool).or_default().push(position),
+                Role::Claiming | Role::Starting => trials.claims.push(position),
+                Role::Trying => trials.running_count += 1,
+                // It finishes its trial of the previous bundle.
+                Role::Delayed if stored.report.state == MachineState::Trying => trials.running_count += 1,
+                Role::Delayed | Role::Retrying | Role::Passed | Role::Failed | Role::Silent => {}
             }
         }
-        let mut sorted_claims = self.positions(Role::Claiming, key, &version);
-        sort(&mut sorted_claims);
-        Some(Offers { version, places, sorted_claims, first_excluded, read_at: now, changed_at })
+        trials.total = online_nodes.len().div_ceil(MEMBER_SHARE);
+        trials
     }
 
-    fn positions(&self, role: Role, key: &Key, version: &str) -> Vec<Position> {
-        let has_role = |stored: &StoredReport| self.role(stored, version) == role;
-        let reports = self.select_reports(key, &has_role);
-        reports.into_iter().map(|stored| Position::of(stored, version)).collect()
-    }
-
-    fn role(&self, stored: &StoredReport, version: &str) -> Role {
-        let report = &stored.report;
-        let is_present = self.is_machine_online(stored) && report.state != MachineState::NoConsumer;
-        let has_problem = report.failed_version.as_deref() == Some(version);
-        let has_failed = rejected_version(report).is_some_and(|rejected| rejected == version);
-        match place_stage(report, version) {
-            Some(PlaceStage::Passed) => Role::Passed,
-            Some(PlaceStage::Claimed) if is_present => Role::Claiming,
-            Some(_) if has_failed => Role::Failed,
-            Some(_) if is_present && report.state != MachineState::Failing => Role::Trying,
-            // A machine may have started its trial before it could report that.
-            Some(_) => Role::Silent,
-            None if !is_present || !needs_place(report, version) => Role::Uninvolved,
-            None if self.machine_health(stored) != Some(MachineHealth::Up) => Role::Uninvolved,
-            None if has_problem || report.state == MachineState::Trying => Role::Delayed,
-            None => Role::Queued,
-        }
+    fn positions(
+        &self,
+        key: &Key,
+        bundle: &Bundle,
+        is_selected: impl Fn(&StoredReport, Standing) -> bool,
+    ) -> Vec<Position> {
+        let reports = self.select_reports(key, &|stored| {
+            self.standing(stored, bundle).is_some_and(|standing| is_selected(stored, standing))
+        });
+        reports.into_iter().map(|stored| Position::of(stored, &bundle.version)).collect()
     }
 }
 
-/// Returns the number of places with which a bundle starts, or `None` if only its spread paces the machines.
-pub(crate) fn initial_places(key: &Key, bundle: &Bundle, store: &Store) -> Option<usize> {
-    let limit = bundle.options.max_failures?;
-    let needs_admission = bundle.options.admission_spread_ms.is_some()
-        && !bundle.fields.force
-        && !is_lifted(key, &bundle.version, store);
-    needs_admission.then_some(limit.get() as usize)
-}
-
-/// Returns `true` if the machine may yet claim a place for this version, or has claimed one.
-pub(crate) fn needs_place(report: &MachineReport, version: &str) -> bool {
-    if let Some(stage) = place_stage(report, version) {
-        return stage == PlaceStage::Claimed;
+impl MemberTrials {
+    fn queue(&self, pool: Pool) -> &[Position] {
+        self.queues.get(&pool).map_or(&[], Vec::as_slice)
     }
-    let is_installed = report.keys.iter().any(|installed| installed.version.as_deref() == Some(version));
-    let is_rejected =
-        report.state == MachineState::Rejected && report.failed_version.as_deref() == Some(version);
-    report.knows_admission && report.has_fallback && !is_installed && !is_rejected
+
+    fn usage(&self, pool: Pool) -> Usage {
+        // An unhealthy member must not delay a healthy one.
+        let reserved = if pool == Pool::Spare { self.queue(Pool::Regular).len() } else { 0 };
+        Usage { total: self.total, taken: self.running_count + self.claims.len(), reserved }
+    }
 }
 
-/// Identifies a consumer among those of its node.
-pub(crate) fn consumer_id(report: &MachineReport) -> u64 {
-    hash::part(&report.path, &[hash::part(&report.service, &[])])
+fn place_usage(places: &Places, pool: Pool) -> Usage {
+    let pool_use = places.pool(pool);
+    let total = if places.failing.is_some() { 0 } else { pool_use.total };
+    Usage { total, taken: pool_use.taken(), reserved: 0 }
 }
 
-fn place_stage(report: &MachineReport, version: &str) -> Option<PlaceStage> {
-    let place = report.place.as_ref()?;
-    (place.version == version).then_some(place.stage)
+fn offer_if(is_offered: bool) -> Admission {
+    if is_offered { Admission::Offered } else { Admission::Waiting }
+}
+
+fn stricter(a: Admission, b: Admission) -> Admission {
+    if a == Admission::Waiting || b == Admission::Granted { a } else { b }
 }

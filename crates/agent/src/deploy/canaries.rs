@@ -75,6 +75,13 @@ impl Inventory<'_> {
         self.select_reports(key, &is_timed).into_iter().map(|stored| &stored.node).collect()
     }
 
+    /// Returns the nodes that wait for their admission only while their service is healthy.
+    pub(crate) fn nodes_without_spare_places(&self, key: &Key) -> BTreeSet<&NodeId> {
+        let is_older =
+            |stored: &StoredReport| stored.report.knows_admission && !stored.report.knows_spare_places;
+        self.select_reports(key, &is_older).into_iter().map(|stored| &stored.node).collect()
+    }
+
     fn nodes_in_maintenance(&self, service: &str) -> BTreeSet<&NodeId> {
         let mut nodes = BTreeSet::new();
         for (member, instance) in self.engine.instances() {

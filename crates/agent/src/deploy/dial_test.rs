@@ -4,8 +4,9 @@
 //! the peer's handshake and closes the link. The engine never sees these links.
 
 use rumormill_core::engine::Output;
+use rumormill_core::rollout::{Connectivity, running_generation};
 use rumormill_core::wire::{Refusal, decode_hello};
-use rumormill_core::{CloseCode, Codec, Duration, Engine, Input, Instant, LinkId, Store};
+use rumormill_core::{CloseCode, Codec, Duration, Engine, Input, Instant, LinkId, Status, Store};
 use std::collections::BTreeMap;
 use std::mem;
 
@@ -38,12 +39,19 @@ pub(crate) struct DialTest {
 
 impl DialTest {
     /// Starts a round, unless one is running or has just started.
-    pub(crate) fn start(&mut self, engine: &Engine<Store>, now: Instant) {
+    ///
+    /// A node that has restarted also joins through its saved contacts, which include its neighbours. With `needs_uplink`, those
+    /// do not pass the test.
+    pub(crate) fn start(&mut self, needs_uplink: bool, engine: &Engine<Store>, now: Instant) {
         if !self.links.is_empty() || self.started_at.is_some_and(|at| now < at + ROUND_INTERVAL) {
             return;
         }
         self.started_at = Some(now);
-        let mut addresses = engine.reconnect_addresses();
+        let mut addresses = if needs_uplink && !engine.is_outbound_only() {
+            engine.configured_seeds()
+        } else {
+            engine.reconnect_addresses()
+        };
         if addresses.is_empty() {
             return self.fail_round();
         }
@@ -100,6 +108,26 @@ impl DialTest {
     fn close_links(&mut self) {
         self.outputs.extend(mem::take(&mut self.links).into_keys().map(close));
     }
+}
+
+/// Returns `true` if the node is in contact with a seed that it has dialled, or with a hub. Returns `None` if it expects neither.
+pub(crate) fn has_uplink(connectivity: Connectivity, engine: &Engine<Store>) -> Option<bool> {
+    if connectivity == Connectivity::Alone {
+        return None;
+    }
+    if engine.is_outbound_only() {
+        return Some(connectivity == Connectivity::Connected);
+    }
+    let mut expects_seed = false;
+    for address in &engine.configured_seeds() {
+        let node = engine.found_at(address);
+        if node.is_some_and(|node| running_generation(engine, node).is_some()) {
+            return Some(true);
+        }
+        let member = node.and_then(|node| engine.members().member(node));
+        expects_seed |= member.is_none_or(|member| member.status != Status::Left);
+    }
+    expects_seed.then_some(false)
 }
 
 /// Returns the number of the outgoing link that an input concerns.

@@ -1,5 +1,6 @@
 //! An index of the reports of leaves. It groups equal reports, so that the cost of an inventory does not grow with their number.
 
+use super::grants::LeafGrants;
 use super::health::LeafHealth;
 use super::registers::StoredReport;
 use crate::bundle::Bundle;
@@ -17,6 +18,7 @@ const LISTED_MAX: usize = 200;
 #[derive(Debug, Default)]
 pub(crate) struct Fleet {
     pub(crate) health: LeafHealth,
+    pub(crate) grants: LeafGrants,
     reports_by_leaf: BTreeMap<NodeId, Vec<Arc<StoredReport>>>,
     keys: BTreeMap<String, KeyReports>,
     keys_with_values: BTreeSet<String>,
@@ -212,12 +214,15 @@ fn groups_of(stored: &StoredReport) -> BTreeMap<&str, Vec<u8>> {
     let report = &stored.report;
     let state =
         (report.state, report.cause, &report.failed_version, &report.rejected_version, report.has_fallback);
-    let admission = (report.knows_admission, &report.place);
+    let admission = (report.knows_admission, &report.place, report.is_starting);
+    let spare = (report.knows_spare_places, &report.spare_place, report.has_broken_service);
     let warnings = (report.has_added_files, report.has_partial_data);
     let mut groups = BTreeMap::new();
     for installed in &report.keys {
         let facts = (&stored.leaf, &report.service, &installed.version, &installed.revision, state);
-        groups.entry(installed.key.as_str()).or_insert_with(|| record::encode(&(facts, admission, warnings)));
+        groups
+            .entry(installed.key.as_str())
+            .or_insert_with(|| record::encode(&(facts, admission, spare, warnings)));
     }
     groups
 }

@@ -5,17 +5,16 @@
 
 use super::fleet::Fleet;
 use super::inventory::Inventory;
+use super::marks::Marks;
 use super::registers::StoredReport;
+use super::roles::{Pool, held_place, is_installed, rejected_version};
 use crate::bundle::Bundle;
-use crate::reserved::{Family, apply_write};
 use crate::spread::{StartOrder, position_ppm};
 use rumormill_api::inventory::{HaltView, MachineState};
 use rumormill_api::reports::{Evidence, MachineReport};
-use rumormill_core::rollout::Write;
 use rumormill_core::sort::sort;
 use rumormill_core::store::{Key, Value};
-use rumormill_core::{Engine, Instant, NodeId, Store, hash};
-use serde_json::json;
+use rumormill_core::{Engine, NodeId, Store};
 use std::collections::BTreeSet;
 
 /// The halt of a key's present bundle.
@@ -28,27 +27,18 @@ pub(crate) struct Halt {
     pub(crate) reported_us: u64,
 }
 
-/// The reason that [`lift_halt`] has changed nothing.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum LiftHaltError {
-    #[error("the key has no bundle")]
-    NoBundle,
-    #[error("revision {revision} is not halted or stalled")]
-    NotHalted { revision: String },
-}
-
 impl Inventory<'_> {
     /// Returns the halt of a bundle of `key`, or `None` if machines may start their trials.
     pub(crate) fn halt(&self, key: &Key, bundle: &Bundle) -> Option<Halt> {
         let limit = bundle.options.max_failures?.get();
-        if is_lifted(key, &bundle.version, self.engine.state()) {
+        if self.is_limit_removed(key, bundle) {
             return None;
         }
         let mut rejected_at_us = Vec::new();
         let mut nodes = BTreeSet::new();
         let mut rejections = 0;
         for (stored, _, similar) in self.counted_reports_of(key) {
-            if rejected_version(&stored.report) == Some(&bundle.version) {
+            if counts_towards_halt(&stored.report, &bundle.version) {
                 rejections += 1 + similar;
                 rejected_at_us.push(stored.written_us);
                 nodes.insert(stored.node.clone());
@@ -58,6 +48,12 @@ impl Inventory<'_> {
         rejected_at_us.truncate(limit as usize);
         let reported_us = *rejected_at_us.last()?;
         (rejections >= limit).then_some(Halt { rejections, limit, nodes, reported_us })
+    }
+
+    /// Returns `true` if `deploy resume` has lifted a halt of the bundle.
+    pub(super) fn is_limit_removed(&self, key: &Key, bundle: &Bundle) -> bool {
+        let marks = Marks { key, version: &bundle.version };
+        bundle.options.max_failures.is_some() && marks.is_lifted(self.engine.state())
     }
 
     /// Returns the rank of a report among the members' reports of `key`, in millionths of their number. Each version has another order.
@@ -84,41 +80,6 @@ impl Halt {
         let subject = if self.rejections == 1 { "machine has" } else { "machines have" };
         format!("{} {subject} rejected revision {revision}", self.rejections)
     }
-}
-
-/// Permanently ends the halt of a key's present bundle, or frees the places that have stalled it. It succeeds without a write if
-/// the halt has been lifted before.
-///
-/// # Errors
-/// Fails if the key has no bundle, or if the bundle is neither halted nor stalled.
-pub(crate) fn lift_halt(
-    key: &Key,
-    engine: &mut Engine<Store>,
-    fleet: &Fleet,
-    now: Instant,
-) -> Result<(), LiftHaltError> {
-    let bundle = Bundle::read(key, engine.state()).ok_or(LiftHaltError::NoBundle)?;
-    let revision = bundle.fields.revision.clone();
-    if is_lifted(key, &bundle.version, engine.state()) {
-        return Ok(());
-    }
-    let inventory = Inventory::read(engine, fleet);
-    let (register, text) = if inventory.halt(key, &bundle).is_some() {
-        let mark = json!({ "key": key.as_str(), "version": bundle.version });
-        (lifted_register(key, &bundle.version), mark.to_string())
-    } else if let Some(places) = inventory.places(key, &bundle)
-        && places.is_stalled()
-    {
-        (freed_register(key, &bundle.version), places.blocked.to_string())
-    } else {
-        return Err(LiftHaltError::NotHalted { revision });
-    };
-    apply_write(
-        Write { key: register, value: Value::Json(text.into()), ttl: None, stamp: None },
-        engine,
-        now,
-    );
-    Ok(())
 }
 
 /// Adds the halt and the machine's position in the spread to the evidence for the report in `register`.
@@ -154,34 +115,14 @@ pub(crate) fn remember_rejection(report: &MachineReport, previous: Option<&Machi
         return Some(version.clone());
     }
     let version = rejected_version(previous?)?;
-    let is_installed = report.keys.iter().any(|installed| installed.version.as_ref() == Some(version));
-    if report.state == MachineState::Current && is_installed { None } else { Some(version.clone()) }
+    let has_passed = report.state == MachineState::Current && is_installed(report, version);
+    if has_passed { None } else { Some(version.clone()) }
 }
 
-/// Returns the version that a machine has rejected last. A node of 0.4.0 does not set `rejected_version`.
-pub(crate) fn rejected_version(report: &MachineReport) -> Option<&String> {
-    if report.state == MachineState::Rejected {
-        report.failed_version.as_ref()
-    } else {
-        report.rejected_version.as_ref()
-    }
-}
-
-/// Returns the number of places that `deploy resume` has freed.
-pub(super) fn freed_places(key: &Key, version: &str, store: &Store) -> usize {
-    let Some(Value::Json(count)) = store.register(&freed_register(key, version)) else { return 0 };
-    count.parse::<u32>().unwrap_or(0) as usize
-}
-
-fn freed_register(key: &Key, version: &str) -> Key {
-    lifted_register(key, &format!("{version}:places"))
-}
-
-pub(super) fn is_lifted(key: &Key, version: &str, store: &Store) -> bool {
-    store.register(&lifted_register(key, version)).is_some()
-}
-
-fn lifted_register(key: &Key, version: &str) -> Key {
-    let key_hash = hash::part(key.as_str(), &[]);
-    Family::LiftedHalt.key(format!("{key_hash:x}:{version}"))
+/// Returns `true` if the machine has failed with this version. If it took its place while it was unhealthy, only a later failure
+/// of its healthy service is evidence against the version.
+fn counts_towards_halt(report: &MachineReport, version: &str) -> bool {
+    let has_failed = rejected_version(report).is_some_and(|rejected| rejected == version);
+    let was_unhealthy = held_place(report, version).is_some_and(|place| place.pool == Pool::Spare);
+    has_failed && (!was_unhealthy || report.has_broken_service)
 }

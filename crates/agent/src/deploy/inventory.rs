@@ -2,13 +2,14 @@
 
 use super::fleet::Fleet;
 use super::health::instance_health;
+use super::progress::Pauses;
 use super::registers::{StoredReport, read_reports};
 use crate::bundle::Bundle;
 use crate::history::format_time;
 use crate::rollouts::turns::OLD_FILES_ADVICE;
 use crate::tokens::Scope;
 use rumormill_api::inventory::{
-    AdmissionView, DeploymentList, DeploymentView, MachineCause, MachineHealth, MachineState, MachineView,
+    DeploymentList, DeploymentView, MachineCause, MachineHealth, MachineState, MachineView,
 };
 use rumormill_api::reports::{InstalledKey, MachineReport};
 use rumormill_core::rollout::{ValueVersion, running_generation};
@@ -22,12 +23,14 @@ use std::rc::Rc;
 /// Maximum number of the keys of leaves that a list has, with problems and without.
 const LEAF_KEYS_MAX: usize = 100;
 
-const PARTIAL_DATA_WARNING: &str =
-    "a template lists keys, services or members, of which this machine can read only a part";
+const PARTIAL_DATA_WARNING: &str = "a template lists keys, services or members, of which this machine can read only a part, or it names a set or \
+     counter, which a leaf cannot receive";
 
 pub(crate) struct Inventory<'a> {
     fleet: &'a Fleet,
     pub(super) engine: &'a Engine<Store>,
+    /// Without them, no deployment is stalled for its lack of progress.
+    pub(super) pauses: Option<&'a Pauses>,
     reports_by_key: BTreeMap<String, Vec<Rc<StoredReport>>>,
     /// Computed on demand, because it visits every instance, and most clusters have no reports.
     health: OnceCell<BTreeMap<String, HealthByNode>>,
@@ -59,7 +62,11 @@ impl<'a> Inventory<'a> {
                 reports_by_key.entry(installed.key.clone()).or_default().push(stored.clone());
             }
         }
-        Self { engine, fleet, reports_by_key, health: OnceCell::new() }
+        Self { engine, fleet, pauses: None, reports_by_key, health: OnceCell::new() }
+    }
+
+    pub(crate) fn with_pauses(self, pauses: &'a Pauses) -> Self {
+        Self { pauses: Some(pauses), ..self }
     }
 
     pub(crate) fn list(&self, scope: &Scope) -> DeploymentList {
@@ -131,7 +138,7 @@ impl<'a> Inventory<'a> {
             } else if let Some(bundle) = &present.bundle
                 && view.admission.is_some()
                 && machine.state == MachineState::Pending
-                && self.is_queued(stored, &bundle.version)
+                && self.is_queued(stored, bundle)
             {
                 machine.detail = "the machine waits until more of the others have passed".to_owned();
             }
@@ -139,6 +146,8 @@ impl<'a> Inventory<'a> {
         }
         if let Some(bundle) = &present.bundle {
             view.machines.extend(self.unreported_machines(key, &bundle.fields.service));
+            view.warnings.extend(self.describe_unreported_leaves(key, &bundle.fields.service));
+            view.is_limit_removed = self.is_limit_removed(key, bundle);
             view.is_bundle = true;
             view.revision = Some(bundle.fields.revision.clone());
             view.version = Some(bundle.version.clone());
@@ -147,9 +156,9 @@ impl<'a> Inventory<'a> {
         view
     }
 
-    /// Describes the machines that wait for a place, if there are any.
-    pub(crate) fn admission(&self, key: &Key, bundle: &Bundle) -> Option<AdmissionView> {
-        self.places(key, bundle)?.view()
+    /// Warns of leaves that could use the key. Unlike members, they are not listed, because a grant does not prove that they should.
+    pub(crate) fn describe_unreported_leaves(&self, key: &Key, service: &str) -> Option<String> {
+        self.fleet.grants.describe_unreported(key, service, self.engine)
     }
 
     /// Returns the key's view if a machine has drifted. Every node asks this throughout a deployment, so the view is built only then.
@@ -171,8 +180,7 @@ impl<'a> Inventory<'a> {
         &self,
         key: &Key,
     ) -> impl Iterator<Item = (&StoredReport, &InstalledKey, u32)> {
-        let of_members =
-            self.reports_by_key.get(key.as_str()).into_iter().flatten().map(|stored| (stored.as_ref(), 0));
+        let of_members = self.member_reports_of(key).map(|stored| (stored, 0));
         of_members.chain(self.fleet.sample(key.as_str())).filter_map(move |(stored, similar)| {
             let installed = stored.report.keys.iter().find(|installed| installed.key == key.as_str())?;
             Some((stored, installed, similar))
@@ -186,9 +194,12 @@ impl<'a> Inventory<'a> {
         is_selected: &dyn Fn(&StoredReport) -> bool,
     ) -> Vec<&StoredReport> {
         let mut selected = self.fleet.select(key.as_str(), is_selected);
-        let of_members = self.reports_by_key.get(key.as_str()).into_iter().flatten().map(Rc::as_ref);
-        selected.extend(of_members.filter(|stored| is_selected(stored)));
+        selected.extend(self.member_reports_of(key).filter(|stored| is_selected(stored)));
         selected
+    }
+
+    pub(super) fn member_reports_of(&self, key: &Key) -> impl Iterator<Item = &StoredReport> {
+        self.reports_by_key.get(key.as_str()).into_iter().flatten().map(Rc::as_ref)
     }
 
     pub(super) fn is_machine_online(&self, stored: &StoredReport) -> bool {

@@ -1,9 +1,12 @@
 //! Halts, the spread and the registers of reports, on one engine.
 
-use super::admission::{Admissions, Position};
+use super::admission::{Admissions, Applicant, Position};
 use super::fleet::Fleet;
-use super::halt::{LiftHaltError, add_spread_evidence, lift_halt, remember_rejection};
+use super::halt::{add_spread_evidence, remember_rejection};
+use super::inventory::Inventory;
 use super::registers::{read_reports, write_report};
+use super::resume::ResumeError;
+use super::roles::Pool;
 use super::slots::{Slot, TooManyReports, find_slot};
 use super::{Bundle, BundleFields, BundleOptions, FORMAT};
 use crate::reserved::apply_write;
@@ -78,8 +81,10 @@ impl Node {
         self.report("/waiting", MachineState::Current, "old").is_halted
     }
 
-    fn lift(&mut self) -> Result<(), LiftHaltError> {
-        lift_halt(&key(), &mut self.0, &Fleet::default(), Instant::ZERO)
+    fn lift(&mut self) -> Result<(), ResumeError> {
+        let resumption = Inventory::read(&self.0, &Fleet::default()).plan_resume(&key())?;
+        resumption.apply(&key(), &mut self.0, Instant::ZERO);
+        Ok(())
     }
 }
 
@@ -130,9 +135,9 @@ fn rejection_counts_until_the_machine_passes_the_version() {
 #[test]
 fn lifting_is_permanent_and_applies_to_one_version() {
     let mut node = Node::new();
-    assert_eq!(node.lift(), Err(LiftHaltError::NoBundle));
+    assert_eq!(node.lift(), Err(ResumeError::NoBundle));
     let version = node.deploy("v2", 1);
-    assert_eq!(node.lift(), Err(LiftHaltError::NotHalted { revision: "v2".to_owned() }));
+    assert_eq!(node.lift(), Err(ResumeError::NotStopped { revision: "v2".to_owned() }));
     node.report("/1", MachineState::Rejected, &version);
     assert!(node.is_halted());
     assert_eq!(node.lift(), Ok(()));
@@ -212,7 +217,12 @@ fn no_claim_is_granted_until_the_excess_ones_are_withdrawn() {
         let mut admissions = Admissions::default();
         let offers = admissions.offers(&key(), Duration::ZERO, &node.0, &Fleet::default(), Instant::ZERO);
         let offers = offers.expect("the bundle needs admission");
-        claims.iter().map(|(position, report)| offers.admission(*position, report)).collect()
+        let applicants = claims.iter().map(|(position, report)| Applicant {
+            report,
+            position: *position,
+            pool: Pool::Regular,
+        });
+        applicants.map(|applicant| offers.admit_leaf(applicant)).collect()
     };
     assert_eq!(respond(&node, &claims), [Admission::Offered, Admission::Offered, Admission::Waiting]);
 

@@ -1,7 +1,7 @@
 //! Notices the consumers that have stopped reporting.
 
-use super::halt::rejected_version;
 use super::registers::{StoredReport, read_reports, write_report};
+use super::roles::rejected_version;
 use crate::rollouts::turns::LEASE;
 use crate::write::is_active_member;
 use rumormill_api::inventory::MachineState;

@@ -5,11 +5,17 @@ pub(crate) mod leases;
 pub(crate) mod dial_test;
 pub(crate) mod dial_back;
 pub(crate) mod health;
+pub(crate) mod grants;
 pub(crate) mod fleet;
+pub(crate) mod progress;
 pub(crate) mod inventory;
 mod canaries;
+pub(crate) mod marks;
+pub(crate) mod roles;
 pub(crate) mod halt;
+pub(crate) mod places;
 pub(crate) mod admission;
+pub(crate) mod resume;
 pub(crate) mod slots;
 
 pub use crate::bundle::*;

@@ -19,6 +19,9 @@ pub const KEYS_MAX: usize = 32;
 
 pub const PATH_BYTES_MAX: usize = 256;
 
+/// Maximum total length of the absent keys in one report.
+const ABSENT_KEYS_BYTES_MAX: usize = 2 << 10;
+
 #[derive(Debug, Clone)]
 pub(crate) struct StoredReport {
     pub(crate) register: Key,
@@ -75,12 +78,21 @@ pub(crate) fn validate_report(report: &MachineReport) -> Result<(), InvalidRepor
     }
     let labels = report.keys.iter().flat_map(|installed| [&installed.version, &installed.revision]);
     let labels = labels.chain([&report.failed_version, &report.rejected_version]).flatten();
-    let mut labels = labels.chain(report.place.as_ref().map(|place| &place.version));
+    let mut labels = labels.chain(report.place.iter().chain(&report.spare_place).map(|place| &place.version));
     let has_long_label = labels.any(|label| label.len() > REVISION_BYTES_MAX);
     if report.keys.len() > KEYS_MAX || report.path.len() > PATH_BYTES_MAX || has_long_label {
         return Err(InvalidReport::TooLarge);
     }
     Ok(())
+}
+
+/// Limits the absent keys of a leaf's report. If they are too many, the hub cannot rule out that one is a set or a counter.
+pub(crate) fn limit_absent_keys(report: &mut MachineReport) {
+    let bytes: usize = report.absent_keys.iter().map(String::len).sum();
+    if report.absent_keys.len() > KEYS_MAX || bytes > ABSENT_KEYS_BYTES_MAX {
+        report.absent_keys.clear();
+        report.has_partial_data = true;
+    }
 }
 
 /// Returns a register for a new report. `number` distinguishes the reports that have the same service and path.

@@ -190,6 +190,19 @@ pub enum HistoryError {
         /// The description of the cause.
         reason: &'static str,
     },
+    /// The previous bundle of the key was halted or stalled, so a rollback would give it to machines that never ran it.
+    #[error(
+        "nothing was changed: the previous revision of '{key}', {revision}, was halted or stalled before it reached all \
+         machines, and a rollback would give it to the others without a limit; select a revision from `rumormill deploy \
+         history` and pass it to `rumormill deploy rollback --to`"
+    )]
+    #[non_exhaustive]
+    TargetStopped {
+        /// The key.
+        key: String,
+        /// The revision of the previous bundle.
+        revision: String,
+    },
 }
 
 impl HistoryError {

@@ -1,12 +1,14 @@
 //! The incidents of deployments: the periods in which a key had drift, its bundle was halted or stalled, or a service failed on leaves.
 
 use crate::deploy::fleet::Fleet;
+use crate::deploy::halt::limited_bundle;
 use crate::deploy::health::ServiceOnLeaves;
 use crate::deploy::inventory::{Inventory, PresentValue};
+use crate::deploy::progress::Pauses;
 use crate::reserved::Family;
 use rumormill_api::incidents::DeploymentIncident;
 use rumormill_api::inventory::{AdmissionView, abbreviate};
-use rumormill_api::shell::operand;
+use rumormill_api::next_step::NextStep;
 use rumormill_core::sort::sort_by;
 use rumormill_core::store::Key;
 use rumormill_core::{Engine, Event, Instant, NodeId, Store, service_name};
@@ -35,6 +37,7 @@ pub(crate) struct DeploymentIncidents {
     /// Whether no event since the last update can have changed an incident.
     is_up_to_date: bool,
     rounds_to_skip: usize,
+    pub(crate) pauses: Pauses,
 }
 
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -87,6 +90,7 @@ impl DeploymentIncidents {
 
     /// Updates the incidents if an event may have changed them. This runs in rounds and before a query, instead of once per event.
     pub(crate) fn refresh(&mut self, engine: &Engine<Store>, fleet: &Fleet, now: Instant) {
+        self.is_up_to_date &= !self.pauses.needs_update(now);
         // An incomplete store can have a report without its key.
         if !self.is_up_to_date && engine.sync_status().is_ready {
             self.update(engine, fleet, now);
@@ -117,6 +121,13 @@ impl DeploymentIncidents {
         let keys: BTreeSet<Key> = inventory.keys().collect();
         let report_count: usize = keys.iter().map(|key| inventory.reports_of(key).count()).sum();
         self.rounds_to_skip = (report_count / REPORTS_PER_SKIPPED_ROUND).min(SKIPPED_ROUNDS_MAX);
+        let mut pauses = Vec::new();
+        for key in &keys {
+            let pause = limited_bundle(key, engine.state()).and_then(|bundle| inventory.pause(key, &bundle));
+            pauses.extend(pause.map(|pause| (key.clone(), pause)));
+        }
+        self.pauses.update(pauses, now);
+        let inventory = inventory.with_pauses(&self.pauses);
         let mut previous = mem::take(&mut self.open);
         let of_keys = keys.iter().flat_map(|key| find_incidents(key, &inventory, engine.state()));
         let outages = fleet.health.services(engine).filter_map(|service| find_outage(&service, fleet));
@@ -219,10 +230,8 @@ fn find_incidents(key: &Key, inventory: &Inventory<'_>, store: &Store) -> Vec<(S
         let mut worst = present.clone();
         worst.title = format!("{key} was halted: {cause}");
         present.title = format!("{key} is halted: {cause}");
-        present.detail = format!(
-            "deploy a fix, roll back, or continue with `rumormill deploy resume {argument}`, which removes the limit",
-            argument = operand(&key)
-        );
+        let steps = NextStep::of_deployment(&inventory.view(key, &value));
+        present.detail = format!("deploy a fix, or roll back; {}", NextStep::join(&steps));
         let subject = Subject { name: key.to_string(), kind: DeploymentIncident::HALT };
         found.push((
             subject,

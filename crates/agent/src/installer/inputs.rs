@@ -1,6 +1,7 @@
 //! Handles the responses of the node, the passing of time, and the driver's observations of the files.
 
 use super::backoff::Backoff;
+use super::gaps::DataGaps;
 use super::releases::Candidate;
 use super::state::Installer;
 use super::trial::{SILENCE_MAX, TrialKind};
@@ -20,7 +21,13 @@ impl Installer {
         // A process that was suspended must not pass a trial whose time has expired.
         self.handle_time(now);
         self.node.responded_at = now;
+        let was_limited = self.node.is_limited();
         self.node.evidence = response.evidence;
+        // After `deploy resume`, the machines that have waited must not all start together.
+        if was_limited && !self.node.is_limited() {
+            self.schedule.target_since = now;
+        }
+        self.uplink.handle_evidence(&self.node.evidence, now);
         if response.stamp != self.node.target_stamp {
             self.node.target_stamp = response.stamp;
             let value = response.value.ok_or(MachineCause::Deleted);
@@ -95,9 +102,9 @@ impl Installer {
         self.releases.observed.has_added_files = has_added_files;
     }
 
-    /// Records whether the templates of the active release list data of which the machine can read only a part.
-    pub fn set_partial_data(&mut self, has_partial_data: bool) {
-        self.releases.observed.has_partial_data = has_partial_data;
+    /// Records the data that the templates of the active release may lack.
+    pub fn set_data_gaps(&mut self, gaps: DataGaps) {
+        self.releases.observed.gaps = gaps;
     }
 
     /// Records whether a mount shows a directory that the active release has replaced.
@@ -234,6 +241,9 @@ impl Installer {
     fn judge_trial(&mut self, now: Instant) {
         let Some(candidate) = &mut self.releases.candidate else { return };
         if let Err(cause) = candidate.trial.handle_evidence(&self.node.evidence, now) {
+            if self.node.evidence.is_in_maintenance && candidate.trial.may_return_place() {
+                self.journal.record_mut(&candidate.trial.change).set_place(None);
+            }
             return self.fail_trial(cause, describe_cause(cause), now);
         }
         let trial = &candidate.trial;

@@ -1,6 +1,7 @@
 //! The state that `sync` keeps on disk.
 
 use crate::deploy::Bundle;
+use crate::deploy::roles::Pool;
 use rumormill_api::inventory::MachineCause;
 use rumormill_api::reports::{Place, PlaceStage};
 use serde::{Deserialize, Serialize};
@@ -33,6 +34,9 @@ pub struct Journal {
     /// The trials of the latest register values. Its `version` identifies those values.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) data: Option<VersionRecord>,
+    /// Whether the node has recently been in contact with a seed or hub.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) had_uplink: bool,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -45,7 +49,13 @@ pub(super) struct VersionRecord {
     pub(super) is_rejected: bool,
     /// Whether a trial has started with a granted place.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub(super) was_admitted: bool,
+    was_admitted: bool,
+    /// Whether a trial has started with a granted spare place.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    has_spare_place: bool,
+    /// Whether no new connection worked before the latest trial.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) was_offline: bool,
     /// Whether a healthy service has failed during a trial, regardless of the effect of the restore.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(super) has_broken_service: bool,
@@ -67,9 +77,21 @@ impl VersionRecord {
         self.attempts > 0 || self.failure.is_some()
     }
 
-    /// Returns `false` again if the attempt has ended before the version could be judged or do harm.
-    pub(super) fn has_place(&self) -> bool {
-        self.was_admitted && (self.was_tried() || self.has_broken_service)
+    /// Returns the pool of the machine's place. It has none again if the attempt has ended before the version could be judged
+    /// or do harm.
+    pub(super) fn place(&self) -> Option<Pool> {
+        if !self.was_tried() && !self.has_broken_service {
+            None
+        } else if self.was_admitted {
+            Some(Pool::Regular)
+        } else {
+            self.has_spare_place.then_some(Pool::Spare)
+        }
+    }
+
+    pub(super) fn set_place(&mut self, pool: Option<Pool>) {
+        self.was_admitted = pool == Some(Pool::Regular);
+        self.has_spare_place = pool == Some(Pool::Spare);
     }
 
     pub(super) fn may_retry(&self) -> bool {
@@ -94,8 +116,8 @@ impl Journal {
         records.find(|record| record.version == id).cloned().unwrap_or_default()
     }
 
-    pub(super) fn latest_place(&self) -> Option<Place> {
-        let record = self.versions.iter().rfind(|record| record.has_place())?;
+    pub(super) fn latest_place(&self, pool: Pool) -> Option<Place> {
+        let record = self.versions.iter().rfind(|record| record.place() == Some(pool))?;
         let stage = if record.has_passed { PlaceStage::Passed } else { PlaceStage::Started };
         Some(Place { version: record.version.clone(), stage })
     }

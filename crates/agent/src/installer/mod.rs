@@ -8,7 +8,9 @@
 
 mod journal;
 mod backoff;
+mod gaps;
 mod reach;
+mod uplink;
 mod trial;
 mod releases;
 mod node_view;
@@ -25,6 +27,7 @@ mod log;
 #[cfg(test)]
 mod tests;
 
+pub use gaps::DataGaps;
 pub use journal::Journal;
 pub use releases::{Release, StoredReleases};
 pub use state::{Installer, InstallerConfig};

@@ -39,6 +39,11 @@ pub(super) struct Canary {
 }
 
 impl NodeView {
+    /// Returns `true` if the key's bundle has a limit on failures that is in effect.
+    pub(super) fn is_limited(&self) -> bool {
+        self.evidence.admission.is_some() || self.evidence.is_halted
+    }
+
     /// Returns `true` if the node responds, and is in contact with its cluster.
     pub(super) fn is_connected(&self, now: Instant) -> bool {
         self.evidence.is_connected && now < self.responded_at + RESPONSE_TIMEOUT

@@ -1,5 +1,6 @@
 //! The releases on the disk, their roles, and the driver's observations of them.
 
+use super::gaps::DataGaps;
 use super::journal::Journal;
 use super::trial::Trial;
 use crate::deploy::Bundle;
@@ -53,7 +54,7 @@ pub(super) struct Observations {
     /// Whether another program has added files to the active release.
     pub(super) has_added_files: bool,
     /// Whether the templates of the active release list data of which the machine can read only a part.
-    pub(super) has_partial_data: bool,
+    pub(super) gaps: DataGaps,
     /// Whether the templates of the active release now give another output, through data that gets no trial.
     pub(super) is_outdated: bool,
     /// Identifies the register values that would change the output of the good release, and that need a trial.

@@ -5,6 +5,7 @@ use super::reach::Reach;
 use super::state::Installer;
 use super::trial::{Trial, TrialKind};
 use super::turn::Turn;
+use crate::deploy::roles::Pool;
 use crate::rollouts::consumer_body;
 use rumormill_api::inventory::{MachineCause, MachineState};
 use rumormill_api::reports::{
@@ -35,19 +36,19 @@ impl Installer {
         report.service.clone_from(&self.config.service);
         report.path.clone_from(&self.config.path);
         report.has_added_files = self.releases.observed.has_added_files;
-        report.has_partial_data = self.releases.observed.has_partial_data;
+        self.releases.observed.gaps.add_to(report);
         report.keys.push(InstalledKey {
             key: self.config.key.clone(),
             version: bundle.map(|bundle| bundle.version.clone()),
             revision: bundle.map(|bundle| bundle.fields.revision.clone()),
         });
         report.has_fallback = self.releases.good.is_some();
-        let claim = self.claim();
-        report.needs_ack = claim.is_some() || self.releases.trial().is_some_and(Trial::needs_ack);
-        report.place = claim.or_else(|| self.journal.latest_place());
+        report.needs_ack = self.releases.trial().is_some_and(Trial::needs_ack);
+        self.add_places(report);
         report.rejected_version = self.harmful_version();
         report.knows_admission = true;
         report.knows_options = true;
+        report.knows_spare_places = true;
         // A node of 0.4.0 would store any newer cause in the position that now means `OldFiles`.
         let is_old_node = self.node.target.is_some() && self.node.evidence.trial.is_none();
         if is_old_node && matches!(report.cause, Some(MachineCause::NewConnection | MachineCause::Data)) {
@@ -60,10 +61,22 @@ impl Installer {
         body
     }
 
-    fn claim(&self) -> Option<Place> {
-        let Turn { change, is_in_use } = self.schedule.turn.as_ref()?;
-        let is_claimed = !is_in_use && self.needs_place(change);
-        is_claimed.then(|| Place { version: change.bundle.version.clone(), stage: PlaceStage::Claimed })
+    /// Adds the places that the machine has or claims.
+    fn add_places(&self, report: &mut MachineReport) {
+        report.place = self.journal.latest_place(Pool::Regular);
+        report.spare_place = self.journal.latest_place(Pool::Spare);
+        if let Some(Turn { change, is_in_use, pool, .. }) = &self.schedule.turn {
+            let is_claiming = !is_in_use && self.needs_admission(change);
+            report.needs_ack |= is_claiming;
+            if self.journal.record(change.id()).place().is_some() {
+                report.is_starting = is_claiming || self.work.prepared_trial() == Some(TrialKind::Local);
+            } else if is_claiming {
+                let place = if *pool == Pool::Regular { &mut report.place } else { &mut report.spare_place };
+                *place = Some(Place { version: change.bundle.version.clone(), stage: PlaceStage::Claimed });
+            }
+        }
+        let spare_record = report.spare_place.as_ref().map(|place| self.journal.record(&place.version));
+        report.has_broken_service = spare_record.is_some_and(|record| record.has_broken_service);
     }
 
     /// Returns the wanted version if it has broken the service, and has not passed since.
@@ -93,6 +106,7 @@ impl Installer {
             None => self.verdict.needed_reach(),
         };
         progress.needs_dial = reach.outgoing;
+        progress.needs_uplink = turn.is_some_and(|turn| turn.needs_uplink);
         progress.needs_dial_back = reach.incoming;
         progress.needs_check_at_us = trial.and_then(Trial::needs_check_at_us);
         progress.needs_catch_up = turn.is_some_and(Turn::needs_catch_up);

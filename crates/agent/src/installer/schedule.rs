@@ -9,6 +9,7 @@ use super::state::{Installer, is_service_failure};
 use super::trial::{Before, TrialKind};
 use super::turn::{Schedule, Turn};
 use super::work::{Job, Purpose};
+use crate::deploy::roles::Pool;
 use crate::spread;
 use rumormill_api::inventory::MachineCause;
 use rumormill_api::reports::{Admission, TrialPhase};
@@ -31,7 +32,7 @@ impl Installer {
             return;
         }
         let is_judging = self.releases.candidate.is_some() || self.verdict.recovery.is_some();
-        self.schedule.turn.take_if(|turn| !turn.is_in_use || !is_judging);
+        let previous = self.schedule.turn.take_if(|turn| !turn.is_in_use || !is_judging);
         if self.work.is_stopping {
             return;
         }
@@ -44,9 +45,10 @@ impl Installer {
             }
             // A node of 0.4.0 has no turns.
             if self.releases.good.is_none() || self.node.evidence.trial.is_none() {
-                return self.start_trial(change, Reach::default());
+                return self.start_trial(change, Before::default());
             }
-            self.schedule.turn = Some(Turn { change, is_in_use: false });
+            let waiting = previous.filter(|turn| !turn.is_in_use && turn.change == change);
+            self.schedule.turn = Some(waiting.unwrap_or_else(|| self.new_turn(change, now)));
         }
         if self.releases.observed.is_outdated
             && self.work.backoffs.refresh.is_over(now)
@@ -55,6 +57,13 @@ impl Installer {
             self.work.job =
                 Some(Job { change: Change::of_bundle(&active.bundle), purpose: Purpose::Refresh });
         }
+    }
+
+    fn new_turn(&self, change: Change, now: Instant) -> Turn {
+        let evidence = &self.node.evidence;
+        let pool = Pool::of_health(evidence.is_healthy || !evidence.admission_covers_unhealthy);
+        let needs_uplink = self.uplink.is_required(&change.bundle, now);
+        Turn { change, is_in_use: false, pool, needs_uplink }
     }
 
     /// Starts the trial that waits for its turn, if the latest response allows that.
@@ -70,41 +79,54 @@ impl Installer {
         let awaits_catch_up =
             turn.needs_catch_up() && !self.is_staged() && evidence.caught_up_us < Some(since_us);
         let change = turn.change.clone();
+        let Turn { pool, needs_uplink, .. } = *turn;
         if awaits_catch_up || self.due_change(now).as_ref() != Some(&change) {
             return;
         }
-        // The earlier attempt may have left the damage, and a trial without this test would then accept it.
-        if reach.is_empty() && self.journal.record(change.id()).failure == Some(MachineCause::NewConnection) {
+        let required = Reach { outgoing: reach.outgoing || needs_uplink, ..reach };
+        let record = self.journal.record(change.id());
+        if awaits_connection(&record, reach, required) {
             self.schedule.failed_at = now;
             self.schedule.turn = None;
             return;
         }
-        if self.needs_place(&change) {
+        let mut before = Before { reach: required, ..Before::default() };
+        if self.needs_admission(&change) {
             // The trial may cut the machine off, so another node must have the claim.
             let evidence = &self.node.evidence;
             if evidence.admission != Some(Admission::Granted) || !evidence.is_acknowledged {
                 return;
             }
-            self.journal.record_mut(&change).was_admitted = true;
+            before.has_new_place = record.place().is_none();
         }
-        self.schedule.turn = Some(Turn { change: change.clone(), is_in_use: true });
-        self.start_trial(change, reach);
+        let place = if before.has_new_place { Some(pool) } else { record.place() };
+        let record = self.journal.record_mut(&change);
+        record.set_place(place);
+        record.was_offline = reach.is_empty();
+        self.schedule.turn = Some(Turn { change: change.clone(), is_in_use: true, pool, needs_uplink });
+        self.start_trial(change, before);
     }
 
-    /// Returns `true` if a trial that is due must first claim a place. An unhealthy machine has little to lose, and needs none.
-    pub(super) fn needs_place(&self, change: &Change) -> bool {
+    /// Returns `true` if a trial that is due must first be admitted.
+    pub(super) fn needs_admission(&self, change: &Change) -> bool {
         let evidence = &self.node.evidence;
-        let is_limited = evidence.admission.is_some() && change.data.is_none() && !self.is_staged();
-        is_limited && evidence.is_healthy && !self.journal.record(change.id()).has_place()
+        if evidence.admission.is_none() || change.data.is_some() || self.is_staged() {
+            return false;
+        }
+        let has_place = self.journal.record(change.id()).place().is_some();
+        (evidence.is_healthy || evidence.admission_covers_unhealthy)
+            && (!has_place || evidence.admission_covers_retries)
     }
 
-    fn start_trial(&mut self, change: Change, reach: Reach) {
+    /// Starts a trial. It adds the health and the files to `before`.
+    fn start_trial(&mut self, change: Change, mut before: Before) {
         let record = self.journal.record_mut(&change);
         record.attempts += 1;
         record.failure = None;
         let kind = if self.is_staged() { TrialKind::Staged } else { TrialKind::Local };
         let evidence = &self.node.evidence;
-        let before = Before { was_healthy: evidence.is_healthy, reach, had_files: self.active().is_some() };
+        before.was_healthy = evidence.is_healthy;
+        before.had_files = self.active().is_some();
         self.canary.started_us = Some(evidence.now_us);
         self.work.job = Some(Job { change, purpose: Purpose::Trial(kind, before) });
     }
@@ -146,7 +168,7 @@ impl Installer {
         if !self.node.is_connected(now) || evidence.is_in_maintenance || !can_judge || is_halted {
             return false;
         }
-        if self.needs_place(change) && evidence.admission == Some(Admission::Waiting) {
+        if self.needs_admission(change) && evidence.admission == Some(Admission::Waiting) {
             return false;
         }
         self.start_time(change, &record).is_some_and(|at| now >= at)
@@ -165,8 +187,12 @@ impl Installer {
             // The version has not repaired the service, so only a healthy service can give a verdict.
             Some(cause) if is_service_failure(cause) && !is_healthy => None,
             _ if record.was_tried() => Some(last_event_at + RETRY_DELAY),
-            _ if !is_healthy => Some(last_event_at + UNHEALTHY_DELAY),
-            _ => Some(arrived_at + self.spread_delay(change)),
+            _ if is_healthy => Some(arrived_at + self.spread_delay(change)),
+            _ if change.data.is_none() && change.bundle.options.paces_unhealthy() => {
+                Some((last_event_at + UNHEALTHY_DELAY).max(arrived_at + self.spread_delay(change)))
+            }
+            // The change may be the repair.
+            _ => Some(last_event_at + UNHEALTHY_DELAY),
         }
     }
 
@@ -180,5 +206,18 @@ impl Installer {
             _ => hash::part(&change.bundle.version, &[self.config.seed]) % (spread_ms + 1),
         };
         Duration::from_millis(delay_ms)
+    }
+}
+
+/// Returns `true` if another attempt must wait until the machine can connect. `reach` has the directions that work now.
+fn awaits_connection(record: &VersionRecord, reach: Reach, required: Reach) -> bool {
+    // Neighbours that retried in turn could keep their shared uplink cut until they no longer required it.
+    let lacks_uplink = reach != required;
+    // The earlier attempt may have left the damage, and a trial without the test would then accept it.
+    let may_hide_damage = reach.is_empty() && !record.was_offline;
+    match record.failure {
+        Some(MachineCause::NewConnection) => lacks_uplink || may_hide_damage,
+        Some(MachineCause::Uplink) => lacks_uplink,
+        _ => false,
     }
 }

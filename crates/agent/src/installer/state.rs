@@ -6,6 +6,7 @@ use super::node_view::{Canary, NodeView};
 use super::releases::{Candidate, Release, Releases, StoredReleases, number_of};
 use super::trial::{Before, Trial, TrialKind};
 use super::turn::Schedule;
+use super::uplink::UplinkMemory;
 use super::verdict::{RECOVERY_TIME, Recovery, Symptom, Verdict};
 use super::work::{Job, Purpose, Work};
 use crate::chunks::manifest_of;
@@ -35,6 +36,7 @@ pub struct Installer {
     pub(super) saved_journal: Option<Journal>,
     pub(super) releases: Releases,
     pub(super) node: NodeView,
+    pub(super) uplink: UplinkMemory,
     pub(super) canary: Canary,
     pub(super) schedule: Schedule,
     pub(super) work: Work,
@@ -61,6 +63,7 @@ impl Installer {
         releases.observed.new_data = journal.data.as_ref().map(|record| record.version.clone());
         Self {
             config,
+            uplink: UplinkMemory::new(journal.had_uplink, now),
             saved_journal: Some(journal.clone()),
             journal,
             releases,

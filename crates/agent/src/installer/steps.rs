@@ -24,6 +24,7 @@ impl Installer {
         self.journal.previous_release = number_of(releases.previous.as_ref());
         self.journal.needs_reload =
             self.work.job.is_some() || releases.candidate.is_some() || !releases.is_loaded();
+        self.journal.had_uplink = releases.good.is_some() && self.uplink.is_recent(now);
         self.forget_obsolete_failures();
         self.update_fetch();
         self.work.running_step = self.select_step(now).or_else(|| self.select_fetch(now));

@@ -31,6 +31,8 @@ pub(super) struct Before {
     pub(super) was_healthy: bool,
     pub(super) reach: Reach,
     pub(super) had_files: bool,
+    /// Whether the machine has taken its place for this trial, and not for an earlier attempt.
+    pub(super) has_new_place: bool,
 }
 
 /// The stages, in their order. Times in microseconds are on the node's clock.
@@ -73,6 +75,8 @@ pub(super) struct Trial {
     pub(super) earlier_failure: Option<MachineCause>,
     /// Whether the bundle has been the key's value during the trial, unlike that of an aborted rollout.
     pub(super) was_deployed: bool,
+    /// Whether a service that was healthy is failing after its warm-up, even if the trial still tolerates that.
+    is_suspect: bool,
     stage: Stage,
     started_at: Instant,
     /// Whether the old files are out of the service's reach.
@@ -91,6 +95,7 @@ impl Trial {
             before,
             earlier_failure: None,
             was_deployed: false,
+            is_suspect: false,
             stage: Stage::Loading,
             started_at: now,
             has_retired: false,
@@ -118,6 +123,12 @@ impl Trial {
         if self.stage == Stage::RetireDue {
             self.stage = Stage::Retired;
         }
+    }
+
+    /// Returns `true` if the place is free again when maintenance interrupts the trial. A failing service may be the reason for the
+    /// maintenance, so it keeps the place.
+    pub(super) fn may_return_place(&self) -> bool {
+        self.before.has_new_place && !self.is_suspect
     }
 
     pub(super) fn has_passed(&self) -> bool {
@@ -196,6 +207,8 @@ impl Trial {
             self.check_health(evidence)?;
         }
         self.advance(evidence, now);
+        self.is_suspect =
+            self.before.was_healthy && !evidence.is_healthy && evidence.now_us >= self.warm_up_end_us;
         Ok(())
     }
 

@@ -2,10 +2,12 @@
 
 use super::journal::Change;
 use super::verdict::RECOVERY_TIME;
+use crate::deploy::roles::Pool;
 use rumormill_core::{Duration, Instant};
 
 #[derive(Debug)]
 pub(super) struct Schedule {
+    /// The start of the spread: when the bundle arrived, or lost its limit on failures.
     pub(super) target_since: Instant,
     /// When the data first differed from that of the good release. Further changes do not postpone its trial.
     pub(super) data_since: Instant,
@@ -19,6 +21,10 @@ pub(super) struct Turn {
     pub(super) change: Change,
     /// Whether the trial has started. Until then, the consumer waits for the turn or for the node's tests.
     pub(super) is_in_use: bool,
+    /// The pool in which the machine claims a place, if it needs one. It stays the same if the service's health changes meanwhile.
+    pub(super) pool: Pool,
+    /// Whether the trial must end with a new connection to a seed or hub, even if none works before it.
+    pub(super) needs_uplink: bool,
 }
 
 impl Schedule {

@@ -1,13 +1,16 @@
 //! Derives the halts, spreads and admissions of a hub's leaves, which lack the reports of the other machines.
 
-use super::protocol::{PlaceOffer, SpreadAdvice};
-use crate::deploy::admission::{Admissions, Position, initial_places, needs_place};
+use super::protocol::{LeafReport, PlaceOffer, SpreadAdvice};
+use crate::deploy::admission::{Admissions, Applicant, Offers, Position};
 use crate::deploy::fleet::Fleet;
-use crate::deploy::halt::{limited_bundle, rejected_version};
+use crate::deploy::halt::limited_bundle;
 use crate::deploy::inventory::Inventory;
+use crate::deploy::places::initial_places;
 use crate::deploy::registers::{StoredReport, read_reports};
+use crate::deploy::roles::{Pool, needs_place, rejected_version};
 use crate::reserved::Family;
-use rumormill_api::reports::{Admission, MachineReport};
+use rumormill_api::inventory::MachineHealth;
+use rumormill_api::reports::Admission;
 use rumormill_core::store::Key;
 use rumormill_core::{Duration, Engine, Instant, NodeId, Store};
 use std::collections::BTreeMap;
@@ -38,7 +41,24 @@ pub(super) struct Adviser {
 #[derive(Debug, Default)]
 struct Queue {
     version: String,
-    leaves: BTreeMap<Position, NodeId>,
+    leaves: BTreeMap<Pool, BTreeMap<Position, NodeId>>,
+}
+
+impl Queue {
+    /// Removes the first few leaves to which a place is offered. Without `offers`, no leaf needs to wait any more.
+    fn take_offered(&mut self, offers: Option<&Offers>) -> Vec<NodeId> {
+        let mut taken = Vec::new();
+        for (pool, leaves) in &mut self.leaves {
+            while taken.len() < WOKEN_MAX
+                && let Some(first) = leaves.first_entry()
+                && offers.is_none_or(|offers| offers.is_offered(*pool, *first.key()))
+            {
+                taken.push(first.remove());
+            }
+        }
+        self.leaves.retain(|_, leaves| !leaves.is_empty());
+        taken
+    }
 }
 
 impl Adviser {
@@ -57,7 +77,7 @@ impl Adviser {
     pub(super) fn advise(
         &mut self,
         leaf: &NodeId,
-        reports: &[&MachineReport],
+        reports: &[&LeafReport],
         key: &Key,
         engine: &Engine<Store>,
         fleet: &mut Fleet,
@@ -67,23 +87,28 @@ impl Adviser {
         let version = &advice.version;
         advice.position_ppm = fleet.spread_position_ppm(leaf, key, version);
         let Some(own_offers) = &mut advice.offers else { return Some(advice) };
-        for report in reports.iter().filter(|report| needs_place(report, version)) {
+        for sent in reports.iter().filter(|sent| needs_place(&sent.report.0, version)) {
+            let report = &sent.report.0;
+            let pool =
+                Pool::of_health(sent.health() == Some(MachineHealth::Up) || !report.knows_spare_places);
             let position = Position::new(leaf.as_str(), report, version);
             let mut admission = Admission::Waiting;
             if !advice.is_halted
                 && let Some(offers) = self.admissions.offers(key, REVIEW_INTERVAL, engine, fleet, now)
                 && offers.version == *version
             {
-                admission = offers.admission(position, report);
+                admission = offers.admit_leaf(Applicant { report, position, pool });
             }
             let queue = self.queues.entry(key.clone()).or_default();
             if queue.version != *version {
                 *queue = Queue { version: version.clone(), leaves: BTreeMap::new() };
             }
+            for leaves in queue.leaves.values_mut() {
+                leaves.remove(&position);
+            }
             if admission == Admission::Waiting {
-                queue.leaves.insert(position, leaf.clone());
+                queue.leaves.entry(pool).or_default().insert(position, leaf.clone());
             } else {
-                queue.leaves.remove(&position);
                 own_offers.push(PlaceOffer { consumer: position.consumer, admission });
             }
         }
@@ -103,13 +128,7 @@ impl Adviser {
             let Some(advice) = advice.filter(|advice| advice.version == queue.version) else { continue };
             if !advice.is_halted {
                 let offers = self.admissions.offers(&key, REVIEW_INTERVAL, engine, fleet, now);
-                for _ in 0..WOKEN_MAX {
-                    let Some(first) = queue.leaves.first_entry() else { break };
-                    if offers.is_some_and(|offers| !offers.is_offered(*first.key())) {
-                        break;
-                    }
-                    woken.push(first.remove());
-                }
+                woken.extend(queue.take_offered(offers));
             }
             if !queue.leaves.is_empty() {
                 self.queues.insert(key, queue);
@@ -137,7 +156,14 @@ impl Adviser {
             let inventory = Inventory::new(of_version.cloned().collect(), engine, fleet);
             let is_halted = inventory.halt(key, &bundle).is_some();
             let offers = initial_places(key, &bundle, engine.state()).map(|_| Vec::new());
-            Some(SpreadAdvice { version: bundle.version, is_halted, position_ppm: None, offers })
+            let covers_unhealthy = bundle.options.paces_unhealthy();
+            Some(SpreadAdvice {
+                version: bundle.version,
+                is_halted,
+                position_ppm: None,
+                offers,
+                covers_unhealthy,
+            })
         };
         self.halts.entry(key.clone()).or_insert_with(derive).clone()
     }

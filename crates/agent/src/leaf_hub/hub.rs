@@ -3,19 +3,18 @@
 use super::adviser::Adviser;
 use super::protocol::{
     HubMessage, KeyAdvice, LEAF_MESSAGE_BYTES_MAX, LeafMessage, LeafReport, REPORTS_BYTES_MAX, REPORTS_MAX,
-    REQUEST_ITEMS_MAX, RESPONSE_TIMEOUT,
+    REQUEST_ITEMS_MAX, RESPONSE_TIMEOUT, stored_size,
 };
 use super::registers::{Grant, LeafIdentity, LeafState, RecordKind, parse_record_key};
 use super::responses::{self, Differences};
 use super::subscriptions::Subscriptions;
 use super::throttle::{Throttle, WRITE_COST, read_cost};
 use crate::deploy::fleet::Fleet;
-use crate::deploy::registers::{RunningHub, validate_report};
+use crate::deploy::registers::{RunningHub, limit_absent_keys, validate_report};
 use crate::history::recorder::History;
 use crate::history::retention::HistoryLimits;
 use crate::write::is_active_member;
 use bytes::Bytes;
-use rumormill_api::reports::MachineReport;
 use rumormill_core::engine::SyncState;
 use rumormill_core::record::{self, Record};
 use rumormill_core::store::Key;
@@ -369,6 +368,10 @@ impl LeafHub {
             grant.has_service(&report.service)
                 && report.keys.iter().all(|installed| grant.scope.contains(&installed.key))
         });
+        for Record(LeafReport { report: Record(report), .. }) in &mut reports {
+            let absent_keys = std::mem::take(&mut report.absent_keys);
+            report.has_partial_data |= responses::has_other_kind(&absent_keys, &grant.scope, engine.state());
+        }
         let name = identity.name.clone();
         let state =
             LeafState { id: identity.id, hub: Some(RunningHub::own(engine)), reports, amended_us: None };
@@ -433,13 +436,13 @@ impl LeafHub {
     }
 }
 
-fn reports_by_first_key(state: &LeafState) -> BTreeMap<Key, Vec<&MachineReport>> {
+fn reports_by_first_key(state: &LeafState) -> BTreeMap<Key, Vec<&LeafReport>> {
     let mut by_key: BTreeMap<Key, Vec<_>> = BTreeMap::new();
-    for Record(LeafReport { report: Record(report), .. }) in &state.reports {
-        if let Some(installed) = report.keys.first()
+    for Record(sent) in &state.reports {
+        if let Some(installed) = sent.report.0.keys.first()
             && let Ok(key) = Key::new(&installed.key)
         {
-            by_key.entry(key).or_default().push(report);
+            by_key.entry(key).or_default().push(sent);
         }
     }
     by_key
@@ -471,13 +474,14 @@ fn decode(frame: &[u8]) -> Result<LeafMessage, LeafRefusal> {
 }
 
 fn validate_reports(mut reports: Vec<Record<LeafReport>>) -> Result<Vec<Record<LeafReport>>, LeafRefusal> {
-    if reports.len() > REPORTS_MAX || record::encode(&reports).len() > REPORTS_BYTES_MAX {
+    if reports.len() > REPORTS_MAX || stored_size(&reports) > REPORTS_BYTES_MAX {
         return Err(LeafRefusal::InvalidMessage);
     }
     for Record(LeafReport { report: Record(report), .. }) in &mut reports {
         validate_report(report).map_err(|_| LeafRefusal::InvalidMessage)?;
         // The acknowledgement is the hub's response, so the flag would only cause two more writes.
         report.needs_ack = false;
+        limit_absent_keys(report);
     }
     Ok(reports)
 }

@@ -6,7 +6,7 @@
 use rumormill_api::inventory::MachineHealth;
 use rumormill_api::leaves::LeafGrant;
 use rumormill_api::reports::{Admission, MachineReport};
-use rumormill_core::record::Record;
+use rumormill_core::record::{self, Record};
 use rumormill_core::store::{Key, Value};
 use rumormill_core::{Duration, NodeId, Writer};
 use serde::{Deserialize, Serialize};
@@ -104,6 +104,15 @@ impl LeafReport {
     }
 }
 
+/// Returns the encoded size of the reports without their absent keys, which a hub does not store.
+pub(crate) fn stored_size(reports: &[Record<LeafReport>]) -> usize {
+    let mut reports = reports.to_vec();
+    for Record(sent) in &mut reports {
+        sent.report.0.absent_keys.clear();
+    }
+    record::encode(&reports).len()
+}
+
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct WriteId {
     pub writer: Writer,
@@ -157,6 +166,8 @@ pub struct SpreadAdvice {
     pub position_ppm: Option<u32>,
     /// Present if machines wait for their admission. A consumer without an entry must wait.
     pub offers: Option<Vec<PlaceOffer>>,
+    /// Whether `offers` also applies to a consumer whose service is unhealthy. Hubs of 0.6.0 omit it.
+    pub covers_unhealthy: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

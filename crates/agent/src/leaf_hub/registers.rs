@@ -2,6 +2,7 @@
 
 use super::protocol::LeafReport;
 use crate::deploy::fleet::Fleet;
+use crate::deploy::grants::ConnectedLeaf;
 use crate::deploy::registers::{LeafFacts, RunningHub, StoredReport};
 use crate::reserved::{Family, apply_write};
 use crate::tokens::{InvalidScope, Scope};
@@ -259,10 +260,10 @@ pub(crate) fn update_fleet(changed: &Key, fleet: &mut Fleet, store: &Store) {
         Some(name) => NodeId::new(name).ok(),
         None => parse_record_key(changed).map(|(identity, _)| identity.name),
     };
-    match name {
-        Some(name) => fleet.set_reports(&name, admitted_reports(&name, store).unwrap_or_default(), store),
-        None => fleet.handle_changed_value(changed, store),
-    }
+    let Some(name) = name else { return fleet.handle_changed_value(changed, store) };
+    let (reports, connected) = read_leaf(&name, store).unwrap_or_default();
+    fleet.set_reports(&name, reports, store);
+    fleet.grants.set(&name, connected);
 }
 
 pub(crate) fn read_fleet(store: &Store) -> Fleet {
@@ -273,8 +274,9 @@ pub(crate) fn read_fleet(store: &Store) -> Fleet {
     fleet
 }
 
-fn admitted_reports(name: &NodeId, store: &Store) -> Option<Vec<StoredReport>> {
-    let (identity, _) = LeafIdentity::admitted(name, store)?;
+/// Returns the reports of an admitted leaf, and its entry in the index of grants if it has a hub.
+fn read_leaf(name: &NodeId, store: &Store) -> Option<(Vec<StoredReport>, Option<ConnectedLeaf>)> {
+    let (identity, grant) = LeafIdentity::admitted(name, store)?;
     let (state, written_us) = identity.state(store)?;
     let register = identity.state_key();
     let to_stored = |Record(sent): Record<LeafReport>| StoredReport {
@@ -284,7 +286,11 @@ fn admitted_reports(name: &NodeId, store: &Store) -> Option<Vec<StoredReport>> {
         leaf: Some(LeafFacts { hub: state.hub.clone(), health: sent.health() }),
         report: sent.report.0,
     };
-    Some(state.reports.iter().cloned().map(to_stored).collect())
+    let reports: Vec<StoredReport> = state.reports.iter().cloned().map(to_stored).collect();
+    let installed = reports.iter().flat_map(|stored| &stored.report.keys);
+    let reported_keys = installed.map(|installed| installed.key.clone()).collect();
+    let connected = state.hub.map(|hub| ConnectedLeaf { grant: grant.to_view(), hub, reported_keys });
+    Some((reports, connected))
 }
 
 /// Records whether this node is a hub.

@@ -74,6 +74,13 @@ pub(super) fn chunks(key: &Key, hashes: &[[u8; 32]], scope: &Scope, store: &Stor
     chunks
 }
 
+/// Returns `true` if one of the keys that a leaf lacks has a value that no leaf receives, such as a set or a counter.
+pub(super) fn has_other_kind(absent_keys: &[String], scope: &Scope, store: &Store) -> bool {
+    let mut keys =
+        absent_keys.iter().filter(|name| scope.contains(name)).filter_map(|name| Key::new(name).ok());
+    keys.any(|key| store.get(&key).any(|reading| !matches!(reading, Reading::Register { .. })))
+}
+
 /// Returns the first keys in both the range and the scope, including deleted ones.
 fn scan(range: &KeyRange, scope: &Scope, store: &Store) -> Vec<Key> {
     let after = range.after.as_ref().map_or("", Key::as_str);

@@ -9,6 +9,7 @@ use super::reports::Reports;
 use crate::deploy::registers::read_reports;
 use crate::leaf_hub::protocol::{
     HubMessage, KeyAdvice, LeafMessage, LeafReport, REPORTS_BYTES_MAX, REPORTS_MAX, RESPONSE_TIMEOUT,
+    stored_size,
 };
 use crate::leaf_hub::{Grant, InvalidGrant};
 use crate::reserved::Family;
@@ -221,7 +222,7 @@ impl Uplink {
         let all: Vec<_> =
             all.map(|report| Record(LeafReport::new(report, Some(MachineHealth::Up)))).collect();
         // The node can add a rejected version to a report without another check.
-        let fits = all.len() <= REPORTS_MAX && record::encode(&all).len() <= REPORTS_BYTES_MAX * 3 / 4;
+        let fits = all.len() <= REPORTS_MAX && stored_size(&all) <= REPORTS_BYTES_MAX * 3 / 4;
         if fits { Ok(()) } else { Err(RefusedReport::TooMany) }
     }
 

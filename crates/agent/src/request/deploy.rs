@@ -64,8 +64,9 @@ impl Request for Deploy {
         let created_us = call(&session, |agent, now| agent.engine.state().unix(now).as_micros()).await?;
         let mut deployment = Deployment::parse(self, created_us, session.token_name())?;
         let key = deployment.key.clone();
-        deployment.bundle.options.replaces_unproven =
-            call(&session, move |agent, _| unproven_version(&key, agent)).await?;
+        let options = deployment.bundle.options.clone();
+        deployment.bundle.options =
+            call(&session, move |agent, _| record_predecessor(options, &key, agent)).await?;
         let deployment = Arc::new(deployment);
         if deployment.chunked.is_some() && !deployment.body.dry_run {
             save_upload(&session, deployment.clone()).await?;
@@ -86,10 +87,16 @@ impl Request for Deploy {
     }
 }
 
-/// Returns the key's version if rollbacks must skip it. After the next deployment, the reports no longer show its passes.
-fn unproven_version(key: &Key, agent: &Agent) -> Option<String> {
-    let bundle = Bundle::read(key, agent.engine.state())?;
-    agent.inventory().is_unproven(key, &bundle).then_some(bundle.version)
+/// Adds the key's version if rollbacks must not select it. After the next deployment, the reports no longer show its results.
+fn record_predecessor(mut options: BundleOptions, key: &Key, agent: &Agent) -> BundleOptions {
+    let Some(bundle) = Bundle::read(key, agent.engine.state()) else { return options };
+    let inventory = agent.inventory();
+    if inventory.is_unproven(key, &bundle) {
+        options.replaces_unproven = Some(bundle.version);
+    } else if inventory.is_stopped(key, &bundle) {
+        options.replaces_stopped = Some(bundle.version);
+    }
+    options
 }
 
 /// Adds the size of the missing chunks to a preview. Fails if they would fill the store of a member.
@@ -149,7 +156,8 @@ impl Deployment {
             try_keys: body.try_keys,
             max_failures: body.max_failures.and_then(NonZeroU32::new),
             admission_spread_ms: body.max_failures.map(|_| body.spread_ms.unwrap_or(0)),
-            replaces_unproven: None,
+            repair: body.repair,
+            ..BundleOptions::default()
         };
         let has_marks = !body.private.is_empty() || !body.literal.is_empty();
         let (format, archive) = match &chunked {
@@ -203,11 +211,13 @@ impl Deployment {
                 let inventory = agent.inventory();
                 start.warnings.extend(warnings::outdated_machines(&self.key, &self.bundle, &inventory));
                 start.warnings.extend(warnings::timed_machines(&self.key, &self.bundle, &inventory));
+                start.warnings.extend(warnings::exempt_machines(&self.key, &self.bundle, &inventory));
                 start.warnings.extend(warnings::dropped_limit(existing.as_ref(), &self.bundle));
                 start.warnings.extend(warnings::withdrawn_files(&self.key, &self.bundle, agent, now));
                 &self.bundle
             }
         };
+        start.warnings.extend(agent.inventory().describe_unreported_leaves(&self.key, &self.body.service));
         start.version.clone_from(&bundle.version);
         start.revision.clone_from(&bundle.fields.revision);
         if self.body.dry_run {

@@ -1,10 +1,13 @@
-//! Adds the reports of consumers to the inventory, removes them, and lifts the halts that they cause.
+//! Adds the reports of consumers to the inventory, and removes them.
 
 use super::abort::confirm_writes;
 use super::session::{Request, Session, call, require_ready};
 use crate::agent::Agent;
-use crate::deploy::admission::{Position, consumer_id, initial_places, needs_place};
-use crate::deploy::registers::{InvalidReport, validate_report};
+use crate::deploy::admission::{Applicant, Position};
+use crate::deploy::dial_test::has_uplink;
+use crate::deploy::places::initial_places;
+use crate::deploy::registers::{InvalidReport, limit_absent_keys, validate_report};
+use crate::deploy::roles::{Pool, awaits_pass, consumer_id, held_place};
 use crate::deploy::slots::{Slot, find_slot};
 use crate::deploy::{halt, registers};
 use crate::error::Stopped;
@@ -17,7 +20,7 @@ use crate::services::evidence::{
     is_in_maintenance, lacks_service, request_checks, require_healthy, summarize_checks,
 };
 use crate::tokens::Scope;
-use crate::write::{ChangeError, parse_client_key};
+use crate::write::ChangeError;
 use rumormill_api::exact::Json;
 use rumormill_api::reports::{
     Admission, Evidence, MachineReport, ReportBody, ReportResponse, TrialEvidence, TrialPhase, TrialProgress,
@@ -73,7 +76,7 @@ impl Request for ReportMachine {
                     &agent.fleet,
                 );
                 if agent.uplink.is_none() {
-                    response.evidence.admission = admit_member(&report, &register, &key, agent, now);
+                    add_admission(&mut response.evidence, &report, &register, &key, agent, now);
                 }
             }
             if let Some(known_stamp) = known_stamp
@@ -122,28 +125,6 @@ impl Request for ForgetMachine {
     }
 }
 
-/// Lets the remaining machines try a halted or stalled bundle.
-#[derive(Debug, Clone)]
-pub struct ResumeDeployment {
-    pub key: String,
-}
-
-impl Request for ResumeDeployment {
-    type Response = ();
-    type Error = RolloutError;
-
-    async fn run<S: Session>(self, session: S) -> Result<(), RolloutError> {
-        let key = parse_client_key(&self.key)?;
-        require_ready(&session).await?;
-        call(&session, move |agent, now| {
-            agent.require_member()?;
-            let lifted = halt::lift_halt(&key, &mut agent.engine, &agent.fleet, now);
-            lifted.map_err(|error| RolloutError::Refused(format!("cannot resume '{key}': {error}")))
-        })
-        .await?
-    }
-}
-
 /// Returns the register of the report.
 fn store_report(
     mut report: MachineReport,
@@ -159,9 +140,12 @@ fn store_report(
     }
     report.rejected_version = halt::remember_rejection(&report, previous.as_ref());
     if let Some(uplink) = &agent.uplink {
+        limit_absent_keys(&mut report);
         uplink
             .check_report(&report, &register, &agent.engine)
             .map_err(|error| RolloutError::Refused(error.to_string()))?;
+    } else {
+        report.absent_keys.clear();
     }
     agent.report_leases.renew(register.clone(), now);
     registers::write_report(&report, register.clone(), &mut agent.engine, now);
@@ -179,10 +163,14 @@ fn collect_evidence(service: &str, agent: &Agent, now: Instant) -> Evidence {
     evidence.has_checks = checks.covers_all_instances;
     evidence.passed_since_us = checks.passed_since.map(Instant::as_micros);
     evidence.failed_since_us = checks.failed.map(|failed| failed.since.as_micros());
-    evidence.is_connected = match &agent.uplink {
-        Some(uplink) => uplink.is_connected(),
-        None => agent.rollouts.connectivity(&agent.engine) != Connectivity::CutOff,
-    };
+    if let Some(uplink) = &agent.uplink {
+        evidence.is_connected = uplink.is_connected();
+        evidence.has_uplink = Some(uplink.is_connected());
+    } else {
+        let connectivity = agent.rollouts.connectivity(&agent.engine);
+        evidence.is_connected = connectivity != Connectivity::CutOff;
+        evidence.has_uplink = has_uplink(connectivity, &agent.engine);
+    }
     evidence
 }
 
@@ -196,21 +184,30 @@ async fn run_checks(session: &impl Session, service: String, since: Instant) -> 
     Ok(())
 }
 
-fn admit_member(
+/// Adds the admission of a member, if the key's bundle has places.
+fn add_admission(
+    evidence: &mut Evidence,
     report: &MachineReport,
     register: &Key,
     key: &Key,
     agent: &mut Agent,
     now: Instant,
-) -> Option<Admission> {
-    let bundle = halt::limited_bundle(key, agent.engine.state())?;
-    initial_places(key, &bundle, agent.engine.state())?;
-    if !needs_place(report, &bundle.version) {
-        return Some(Admission::Waiting);
+) {
+    let Some(bundle) = halt::limited_bundle(key, agent.engine.state()) else { return };
+    if initial_places(key, &bundle, agent.engine.state()).is_none() {
+        return;
     }
+    evidence.admission = Some(Admission::Waiting);
+    evidence.admission_covers_unhealthy = bundle.options.paces_unhealthy();
+    evidence.admission_covers_retries = true;
     // Earlier offers could lack the claims that the trial's catch-up has delivered.
-    let offers = agent.admissions.offers(key, Duration::ZERO, &agent.engine, &agent.fleet, now)?;
-    Some(offers.admission(Position::new(register.as_str(), report, &bundle.version), report))
+    if awaits_pass(report, &bundle.version)
+        && let Some(offers) = agent.admissions.offers(key, Duration::ZERO, &agent.engine, &agent.fleet, now)
+    {
+        let position = Position::new(register.as_str(), report, &bundle.version);
+        let pool = Pool::of_health(evidence.is_healthy);
+        evidence.admission = Some(offers.admit_member(Applicant { report, position, pool }));
+    }
 }
 
 /// Returns `true` if another node has the stored report. A leaf does not wait, because its consumer repeats the request.
@@ -237,10 +234,18 @@ fn add_advice_of_hub(response: &mut ReportResponse, report: &MachineReport, upli
     }
     response.evidence.is_halted = spread.is_some_and(|spread| spread.is_halted);
     response.evidence.spread_position_ppm = spread.and_then(|spread| spread.position_ppm);
-    if let Some(offers) = spread.and_then(|spread| spread.offers.as_ref()) {
+    let Some(offers) = spread.and_then(|spread| spread.offers.as_ref()) else { return };
+    let admission = if uplink.is_acknowledged() {
         let own = offers.iter().find(|offer| offer.consumer == consumer_id(report));
-        response.evidence.admission = Some(own.map_or(Admission::Waiting, |offer| offer.admission));
-    }
+        own.map_or(Admission::Waiting, |offer| offer.admission)
+    } else if held_place(report, &bundle.version).is_some() {
+        // The advice is for an earlier report. A consumer that acted on it would claim and withdraw in turn.
+        Admission::Offered
+    } else {
+        Admission::Waiting
+    };
+    response.evidence.admission = Some(admission);
+    response.evidence.admission_covers_unhealthy = spread.is_some_and(|spread| spread.covers_unhealthy);
 }
 
 /// Grants a turn, and starts the tests that the consumer has requested.
@@ -267,7 +272,7 @@ fn assist_trial(
         return Some(evidence);
     }
     if progress.needs_dial && !is_queued {
-        agent.dial_test.start(&agent.engine, now);
+        agent.dial_test.start(progress.needs_uplink, &agent.engine, now);
     }
     let expects_dial_back =
         progress.needs_dial_back && !is_queued && agent.dial_back.request(&mut agent.engine, now);

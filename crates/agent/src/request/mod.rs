@@ -15,6 +15,7 @@ mod upload;
 mod deploy;
 mod revisions;
 mod inventory;
+mod resume;
 mod revoke;
 mod instances;
 mod membership;
@@ -29,10 +30,11 @@ pub use instances::{
     Deregister, DeregisterCheck, Heartbeat, Publish, Register, RegisterCheck, SetHealth, SetMaintenance,
     SetNodeMaintenance, Withdraw,
 };
-pub use inventory::{ForgetMachine, ReportMachine, ResumeDeployment};
+pub use inventory::{ForgetMachine, ReportMachine};
 pub use leaves::{GrantLeaf, LeafError, RemoveLeaf, RestoreLeaves};
 pub use membership::{AcceptDataLoss, Drain, Forget, Leave, SetTags};
 pub use purge::{PurgeKey, PurgePrefix};
+pub use resume::{ResumeDeployment, ResumeStall};
 pub use revisions::RollBackBundle;
 pub use revoke::Revoke;
 pub use rollback::{RollBackKey, RollBackPrefix};
@@ -73,6 +75,7 @@ list_requests! {
     ReportMachine,
     ForgetMachine,
     ResumeDeployment,
+    ResumeStall,
     Revoke,
     Register,
     Deregister,

@@ -137,7 +137,8 @@ families! {
     DialRequest = "rumormill:rollout:dial:",
         readers: Unscoped, visibility: Hidden, backup: Omitted, purge: Keep, discard: Drop;
     /// `HASH:VERSION`: the end of a halt. It has no TTL, because a rollback can restore any version.
-    /// `HASH:VERSION:places`: the number of places that were freed after a stall.
+    /// `HASH:VERSION:places` and `HASH:VERSION:spare-places`: the number of places that were freed after a stall.
+    /// `HASH:VERSION:excused`: the machines whose failures after their passes no longer stall the deployment.
     LiftedHalt = "rumormill:rollout:resumed:",
         readers: Unscoped, visibility: Hidden, backup: Omitted, purge: Keep, discard: Drop;
     /// `KEY:HASH`: a part of a large bundle.

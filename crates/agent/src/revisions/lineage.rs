@@ -26,6 +26,8 @@ pub(super) struct Lineage {
     pub(super) withdrawn_digests: BTreeSet<String>,
     /// The versions that their successors name in `replaces_unproven`.
     unproven_versions: BTreeSet<String>,
+    /// The versions that their successors name in `replaces_stopped`.
+    pub(super) stopped_versions: BTreeSet<String>,
     /// The versions that a rollback which lost a conflict has removed from the stack. The winner's node still had them on
     /// its stack, so a later write of one may be a step back.
     contested_versions: BTreeSet<String>,
@@ -170,6 +172,8 @@ impl Lineage {
             if has_won {
                 self.unproven_versions.remove(&bundle.version);
                 self.unproven_versions.extend(bundle.options.replaces_unproven.clone());
+                self.stopped_versions.remove(&bundle.version);
+                self.stopped_versions.extend(bundle.options.replaces_stopped.clone());
                 self.serve_top(position, is_on_stack);
             }
         }

@@ -5,7 +5,7 @@ use super::lineage::{Lineage, NoTarget, Revision, looks_like_bundle, parse_bundl
 use crate::agent::Agent;
 use crate::chunks;
 use crate::deploy::Bundle;
-use crate::deploy::halt::rejected_version;
+use crate::deploy::roles::rejected_version;
 use crate::history::plan::{RollbackPlan, require_register};
 use crate::history::{HistoryError, format_id};
 use rumormill_api::inventory::MachineState;
@@ -160,9 +160,19 @@ fn previous_revision<'a>(
         NoTarget::Exhausted => HistoryError::NoEarlierRevision { key: key.to_string() },
         NoTarget::Unknown => unknown("earlier writes were missed, purged or evicted, or have expired"),
     })?;
-    // Some machines run such a bundle and others its predecessor. A rollback would give it to those that the halt has protected.
-    if agent.inventory().halt(key, previous.bundle).is_some() {
-        return Err(unknown("the preceding deployment was halted, and did not reach all machines"));
+    // Some machines run such a bundle and others its predecessor. A rollback would give it to those that the limit has protected.
+    let inventory = agent.inventory();
+    let bundle = previous.bundle;
+    // The reports show a stall only until the next bundle arrives. They can show a halt that began after its deployment.
+    let is_stopped = match current {
+        Some(_) => inventory.halt(key, bundle).is_some(),
+        None => inventory.is_stopped(key, bundle),
+    };
+    if is_stopped || lineage.stopped_versions.contains(&bundle.version) {
+        return Err(HistoryError::TargetStopped {
+            key: key.to_string(),
+            revision: bundle.fields.revision.clone(),
+        });
     }
     Ok(previous)
 }

@@ -7,7 +7,7 @@ use super::consumers::{ConsumerDeclaration, ConsumerId, Consumers, TooManyConsum
 use super::counts::RolloutCounter;
 use super::marks::{MarkUpdate, RolloutStartMarks};
 use super::survey::ReadinessSurvey;
-use super::turns::Turns;
+use super::turns::{OLD_FILES_ADVICE, Turns};
 use super::view;
 use crate::chunks;
 use crate::history::recorder::History;
@@ -304,7 +304,17 @@ impl RolloutContext for AgentContext<'_> {
         let consumers = self.consumers.using_key(service, key);
         let is_applied = consumers.iter().any(|consumer| consumer.applied.is_some());
         let mut checks = evidence::summarize_checks(self.registry, service, self.now);
-        self.turns.adjust_rollout_checks(&mut checks, is_applied, service, key.as_str(), self.now);
+        let is_without_old_files =
+            self.turns.adjust_rollout_checks(&mut checks, is_applied, service, key.as_str(), self.now);
+        // Maintenance and a missing instance also fail a rollout, but not because of the files.
+        let has_other_cause = evidence::is_in_maintenance(self.registry, service)
+            || evidence::lacks_service(self.registry, service);
+        if let Some(failed) = &mut checks.failed
+            && is_without_old_files
+            && !has_other_cause
+        {
+            failed.output = format!("{OLD_FILES_ADVICE}\n{}", failed.output);
+        }
         let health = evidence::require_healthy(self.registry, service).map_err(|error| error.to_string());
         ServiceState { health, checks, consumers }
     }

@@ -81,7 +81,7 @@ impl Turns {
     }
 
     /// Adjusts the checks by which a rollout of `key` judges this machine. The rollout cannot pass before the trials have,
-    /// and ignores the failures that precede them.
+    /// and ignores the failures that precede them. Returns `true` if a trial has moved the old files away.
     pub(crate) fn adjust_rollout_checks(
         &self,
         checks: &mut Checks,
@@ -89,7 +89,7 @@ impl Turns {
         service: &str,
         key: &str,
         now: Instant,
-    ) {
+    ) -> bool {
         let service = service_name::normalize(service);
         let mut first_counted_us = None;
         let mut is_without_old_files = false;
@@ -111,9 +111,7 @@ impl Turns {
                 .failed
                 .take_if(|failed| first_counted_us.is_none_or(|at_us| failed.since.as_micros() < at_us));
         }
-        if is_without_old_files && let Some(failed) = &mut checks.failed {
-            failed.output = format!("{OLD_FILES_ADVICE}\n{}", failed.output);
-        }
+        is_without_old_files
     }
 
     /// Gives the turn to a waiting consumer if it is the first in the queue, and the turn is free or overdue.

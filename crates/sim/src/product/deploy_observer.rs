@@ -111,7 +111,8 @@ impl DeployObserver {
     }
 
     pub(crate) fn observe_claim(&mut self, report: &MachineReport, node: usize) {
-        let is_claiming = report.place.iter().any(|place| place.stage == PlaceStage::Claimed);
+        let is_claiming =
+            report.place.iter().chain(&report.spare_place).any(|place| place.stage == PlaceStage::Claimed);
         if !is_claiming {
             self.claiming.remove(&node);
         } else if self.claiming.insert(node) {

@@ -63,6 +63,7 @@ pub(in crate::http) fn history_failure(error: HistoryError) -> Failure {
         }
         HistoryError::PreviousUnknown { .. }
         | HistoryError::RevisionUnknown { .. }
+        | HistoryError::TargetStopped { .. }
         | HistoryError::Unrecorded { .. }
         | HistoryError::AmbiguousTime { .. }
         | HistoryError::Behind { .. }

@@ -11,7 +11,7 @@ use crate::read::ScopedReader;
 use crate::runtime::gate::SyncRequirement;
 use axum::http::StatusCode;
 use axum::{Extension, Json};
-use rumormill_agent::request::{ForgetMachine, ReportMachine, ResumeDeployment};
+use rumormill_agent::request::{ForgetMachine, ReportMachine, ResumeDeployment, ResumeStall};
 use rumormill_agent::write::parse_client_key;
 use rumormill_api::Role;
 use rumormill_api::inventory::{DeploymentList, DeploymentView};
@@ -30,6 +30,7 @@ pub(in crate::http) fn routes() -> Routes {
         .api_route(endpoint!(read_deployment), policy(Role::Read, ScopeRule::PathKey))
         .api_route(endpoint!(forget_machine), policy(Role::Write, ScopeRule::PathKey))
         .api_route(endpoint!(lift_halt), policy(Role::Write, ScopeRule::PathKey))
+        .api_route(endpoint!(resume_stall), policy(Role::Write, ScopeRule::PathKey))
         .api_route(endpoint!(report_machine), policy(Role::Read, ScopeRule::Filtered))
 }
 
@@ -94,8 +95,8 @@ async fn forget_machine(
 
 /// Lifts the halt of a key's bundle, so that the remaining machines try it.
 ///
-/// That version is never halted again. Repeating the request has no further effect. If the deployment is stalled instead, the
-/// request frees its places, and the limit still applies.
+/// This removes the limit, so that version is never halted again. Repeating the request has no further effect. If the deployment
+/// is stalled instead, the request acts as `DELETE /api/v1/stalls/{key}` does.
 #[utoipa::path(delete, path = "/halts/{*key}", tag = "store", params(
     ("key" = String, Path, description = "The key, percent-encoded"),
 ), responses(
@@ -107,6 +108,24 @@ async fn lift_halt(
     PathParams(key): PathParams,
 ) -> Result<Json<DeploymentView>, Failure> {
     reader.node().request(ResumeDeployment { key: key.clone() }).await?;
+    inventory_of(&key, &reader).await
+}
+
+/// Continues a stalled deployment, whose limit still applies.
+///
+/// The request frees the places that have stalled it, or excuses the machines that are failing after their passes. It never lifts
+/// a halt.
+#[utoipa::path(delete, path = "/stalls/{*key}", tag = "store", params(
+    ("key" = String, Path, description = "The key, percent-encoded"),
+), responses(
+    (status = 200, description = "The inventory of the key", body = DeploymentView),
+    (status = 409, description = "The key has no bundle, its bundle is halted or is not stalled, or no place can be freed"),
+))]
+async fn resume_stall(
+    reader: ScopedReader,
+    PathParams(key): PathParams,
+) -> Result<Json<DeploymentView>, Failure> {
+    reader.node().request(ResumeStall { key: key.clone() }).await?;
     inventory_of(&key, &reader).await
 }
 

@@ -88,8 +88,8 @@ pub(super) fn incidents(
     let row = |incident: &DeploymentIncident| {
         let is_named =
             |machine: &&MachineView| machine.is_drift && node.is_none_or(|node| node == machine.node);
+        let deployment = inventory.deployments.iter().find(|deployment| deployment.key == incident.key);
         let (testid, details) = if incident.is_open_drift() {
-            let deployment = inventory.deployments.iter().find(|deployment| deployment.key == incident.key);
             let details = deployment.map(|deployment| {
                 let named: Vec<_> = deployment.machines.iter().filter(is_named).take(NAMED_MAX).collect();
                 html! {
@@ -102,6 +102,11 @@ pub(super) fn incidents(
             ("live-drift", details.unwrap_or_default())
         } else {
             ("live-deployment-incident", note(escape_direction(&incident.detail)))
+        };
+        let stall_remedy = if incident.is_open() && incident.kind == DeploymentIncident::STALL {
+            deployment.and_then(Remedy::of_waiting_machines)
+        } else {
+            None
         };
         let label = if incident.is_open() {
             cells::severity(incident.severity())
@@ -116,7 +121,7 @@ pub(super) fn incidents(
                     if incident.is_open() { <Origin screen={Rc::clone(screen)} name={incident.key.clone()} /> }
                 </p>
                 { details }
-                if incident.kind == DeploymentIncident::STALL { <div class="live-remedy">{ remedy(&Remedy::of_stall(&incident.key)) }</div> }
+                if let Some(found) = &stall_remedy { <div class="live-remedy">{ remedy(found) }</div> }
                 { more("All machines", &screen.link.to_key(&incident.key)) }
             </li>
         }
@@ -172,7 +177,7 @@ fn remedies(screen: &Screen, deployment: &DeploymentView, machines: &[&MachineVi
 pub(super) fn remedy(Remedy { advice, command }: &Remedy) -> Html {
     html! {
         <>
-            <span class="muted">{ *advice }</span>
+            <span class="muted">{ advice.clone() }</span>
             if let Some(text) = command.clone() { <ShellCommand {text} testid="live-remedy" /> }
         </>
     }

@@ -31,6 +31,10 @@ pub(super) fn differing_options(deployed: &Bundle, requested: &Bundle) -> Option
     compare("max_failures", |bundle| {
         bundle.options.max_failures.map_or("off".to_owned(), |count| count.to_string())
     });
+    // Without a limit, `repair` only selects the canaries.
+    if requested.options.max_failures.is_some() && requested.options.repair {
+        compare("repair", |bundle| format_switch(bundle.options.repair));
+    }
     compare("force", |bundle| format_switch(bundle.fields.force));
     if differences.is_empty() {
         return None;
@@ -58,6 +62,20 @@ pub(super) fn timed_machines(key: &Key, bundle: &Bundle, inventory: &Inventory<'
         warning += "; all of them can fail before the deployment halts, so omit the field `spread_ms` for a safe default";
     }
     Some(warning)
+}
+
+/// Names the machines that skip their admission while their service is unhealthy.
+pub(super) fn exempt_machines(key: &Key, bundle: &Bundle, inventory: &Inventory<'_>) -> Option<String> {
+    bundle.options.max_failures?;
+    let nodes: Vec<NodeId> = inventory.nodes_without_spare_places(key).into_iter().cloned().collect();
+    if nodes.is_empty() || bundle.fields.force {
+        return None;
+    }
+    Some(format!(
+        "these machines ignore the limit on failures while they boot or their service is unhealthy, because their node, hub or \
+         `sync` runs 0.6.0: {}",
+        format_nodes(&nodes)
+    ))
 }
 
 pub(super) fn dropped_limit(deployed: Option<&Bundle>, requested: &Bundle) -> Option<String> {

@@ -175,10 +175,6 @@ impl Checker {
     }
 }
 
-pub(super) fn is_stalled(view: &DeploymentView) -> bool {
-    view.admission.as_ref().is_some_and(|admission| admission.is_stalled)
-}
-
 pub(super) fn version(operator: &Operator) -> &Version {
     &operator.cluster.deploy_observer.versions[&operator.version]
 }
@@ -190,7 +186,7 @@ pub(super) fn is_on_trial(node: usize, operator: &Operator) -> bool {
 }
 
 fn is_stopped(view: &DeploymentView) -> bool {
-    view.halt.is_some() || is_stalled(view)
+    view.halt.is_some() || view.is_stalled()
 }
 
 fn fails_before_switch(node: usize, operator: &Operator) -> bool {

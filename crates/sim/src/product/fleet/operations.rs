@@ -8,7 +8,7 @@ use crate::product::site::{Files, Flaw};
 use crate::product::support::BUNDLE;
 use crate::product::truth::FOREVER;
 use crate::swarm::picker::Picker;
-use rumormill_agent::request::{ResumeDeployment, SetNodeMaintenance};
+use rumormill_agent::request::{ResumeStall, SetNodeMaintenance};
 use rumormill_api::deployments::DeployRequest;
 use rumormill_core::{Duration, Instant};
 use std::collections::{BTreeMap, BTreeSet};
@@ -126,7 +126,7 @@ impl Operator {
     }
 
     pub(super) fn resume_stall(&mut self) {
-        if self.cluster.request(0, ResumeDeployment { key: BUNDLE.into() }) == Some(Ok(())) {
+        if self.cluster.request(0, ResumeStall { key: BUNDLE.into() }) == Some(Ok(())) {
             self.resume_count += 1;
             self.count("resumed stall");
         }

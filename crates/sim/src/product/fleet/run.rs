@@ -1,6 +1,6 @@
 //! The phases of a run: a deployment under random conditions, and its end after those have passed.
 
-use super::checks::{Checker, is_on_trial, is_stalled, version};
+use super::checks::{Checker, is_on_trial, version};
 use super::operations::Operator;
 use crate::product::operator::Outcome;
 use crate::product::site::Flaw;
@@ -73,7 +73,7 @@ impl Operator {
             || version.trials_by_node.len() == self.machines.len();
         if view.halt.is_some() {
             Some("halted")
-        } else if is_stalled(&view) {
+        } else if view.is_stalled() {
             Some("stalled")
         } else if !has_reached_all {
             None

@@ -7,7 +7,8 @@ use rumormill_core::engine::SyncState;
 use rumormill_core::{Duration, Status, Tags};
 
 /// The requests that the swarms of chunks and of leaves send.
-pub(crate) const OF_OTHER_SWARMS: [RequestKind; 5] = [
+pub(crate) const OF_OTHER_SWARMS: [RequestKind; 6] = [
+    RequestKind::ResumeStall,
     RequestKind::UploadChunks,
     RequestKind::GrantLeaf,
     RequestKind::RemoveLeaf,
@@ -65,6 +66,7 @@ impl Operator {
             RequestKind::StartRollout => self.start_rollout(node),
             RequestKind::AbortRollout => return self.cluster.abort_rollout(node),
             RequestKind::UploadChunks
+            | RequestKind::ResumeStall
             | RequestKind::DismissHold
             | RequestKind::GrantLeaf
             | RequestKind::RemoveLeaf

@@ -58,15 +58,23 @@ Examples:
   rumormill deploy rollback shop/conf --to v41 --yes")]
     Rollback(DeployRollbackArgs),
     /// Continue a deployment that --max-failures has halted or stalled
-    #[command(
-        after_help = "After a halt, all remaining machines test the bundle, and further failures do not halt it again. After a stall, the \
-                      machines without a pass lose their places to others, and the limit still applies.\n\n\
-                      Examples:\n  rumormill deploy resume shop/conf"
-    )]
+    #[command(after_help = "\
+After a halt, the command removes the limit: all remaining machines test the bundle within its spread, and further failures do not \
+halt it again. To continue with a limit, use `rumormill deploy apply --retry` instead.
+
+After a stall, the limit still applies. The machines without a pass lose their places to others, or those that fail after a pass are \
+excused. A stall can turn into a halt at any time, so pass --stalled unless you want to remove the limit.
+
+Examples:
+  rumormill deploy resume --stalled shop/conf
+  rumormill deploy resume shop/conf")]
     Resume {
         /// Key of the bundle
         #[arg(value_parser = parse_key)]
         key: String,
+        /// Continue only after a stall, and fail if the deployment is halted
+        #[arg(long)]
+        stalled: bool,
         #[command(flatten)]
         target: TargetNode,
     },

@@ -90,7 +90,8 @@ pub(crate) struct DeployApplyArgs {
     /// Create the key, without canaries, if it does not exist
     #[arg(long)]
     pub(crate) create: bool,
-    /// Accept canaries whose service is unhealthy. The bundle must make them healthy
+    /// Accept canaries whose service is unhealthy, and let unhealthy machines start without a place of --max-failures. The
+    /// bundle must make them healthy
     #[arg(long)]
     pub(crate) repair: bool,
     /// Commit immediately. Each machine still tests the bundle, and reverts if it fails

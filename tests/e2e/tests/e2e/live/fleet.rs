@@ -199,7 +199,7 @@ async fn stalled_deployment_is_shown_with_its_remedy() {
             cluster.send(0, reqwest::Method::PUT, "inventory", &json!({ "report": report })).await;
         assert_eq!(status, 200, "{body}");
     }
-    let parts = ["shop/conf has stalled", "1 machine waits", "rumormill deploy resume shop/conf"];
+    let parts = ["shop/conf has stalled", "1 machine waits", "rumormill deploy resume --stalled shop/conf"];
     wait_for_text(&browser, "live-open-incidents", &parts).await;
     with_axe(&browser).await;
     check(&browser, "live-stalled").await;

@@ -1,16 +1,16 @@
 //! The next step for a machine that has drifted or is absent.
 
 use crate::live::model::services::Counts;
-use crate::live::model::sources::inventory::is_stalled;
 use rumormill_api::InstanceView;
 use rumormill_api::inventory::{DeploymentView, MachineState, MachineView};
+use rumormill_api::next_step::NextStep;
 use rumormill_api::shell::{operand, shell_word};
 use rumormill_core::service_name;
 
 /// A sentence, and the command that it introduces.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Remedy {
-    pub advice: &'static str,
+    pub advice: String,
     pub command: Option<String>,
 }
 
@@ -48,26 +48,24 @@ impl Remedy {
                 "Start the consumer on the machine again. If the machine no longer uses the key, remove it from the inventory:",
                 Some(format!("rumormill deploy forget {key} {}", shell_word(&machine.node))),
             ),
-            MachineState::Pending if deployment.halt.is_some() => (
-                "Deploy a fix, roll back, or let the remaining machines try the bundle:",
-                Some(format!("rumormill deploy resume {key}")),
-            ),
-            MachineState::Pending if is_stalled(deployment) => return Some(Self::of_stall(&deployment.key)),
+            MachineState::Pending => return Self::of_waiting_machines(deployment),
             _ => return None,
         };
-        Some(Self { advice, command })
+        Some(Self { advice: advice.to_owned(), command })
     }
 
-    pub fn of_stall(key: &str) -> Self {
-        Self {
-            advice: "Check the machines that have started. Then deploy a fix, roll back, or admit others:",
-            command: Some(format!("rumormill deploy resume {}", operand(&key))),
-        }
+    /// Returns the first step for a deployment that is halted or stalled.
+    pub fn of_waiting_machines(deployment: &DeploymentView) -> Option<Self> {
+        let NextStep { advice, command } = NextStep::of_deployment(deployment).into_iter().next()?;
+        Some(Self {
+            advice: format!("Deploy a fix, or roll back. Otherwise, {advice}:"),
+            command: Some(command),
+        })
     }
 
     pub fn of_absent_leaf() -> Self {
         Self {
-            advice: "It catches up when it returns. If it is running, this command on the machine shows why it cannot connect:",
+            advice: "It catches up when it returns. If it is running, this command on the machine shows why it cannot connect:".to_owned(),
             command: Some("rumormill status".to_owned()),
         }
     }
@@ -75,7 +73,7 @@ impl Remedy {
     /// Returns the remedy for a node that is down, has left, or is no longer a member.
     pub fn of_absent_node(node: &str) -> Self {
         Self {
-            advice: "Start the node, or restore its network. If it will not return, remove it:",
+            advice: "Start the node, or restore its network. If it will not return, remove it:".to_owned(),
             command: Some(format!("rumormill forget {}", operand(&node))),
         }
     }

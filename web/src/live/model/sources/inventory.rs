@@ -134,10 +134,6 @@ fn visible_incidents(deployment: &DeploymentView) -> Vec<DeploymentIncident> {
     incidents
 }
 
-pub fn is_stalled(deployment: &DeploymentView) -> bool {
-    deployment.admission.as_ref().is_some_and(|admission| admission.is_stalled)
-}
-
 /// Returns `true` if the machine has the key's present value. Several versions can have the same revision.
 pub fn runs_deployed_version(deployment: &DeploymentView, machine: &MachineView) -> bool {
     machine.version == deployment.version && machine.revision == deployment.revision

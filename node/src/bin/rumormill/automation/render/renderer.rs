@@ -135,7 +135,7 @@ impl<'a> Renderer<'a> {
         match result {
             Ok(()) => {
                 let is_staged = self.consumer.is_staged();
-                self.reporter.record_success(&stamps, output_hash, is_staged, rendered.has_partial_data);
+                self.reporter.record_success(&stamps, output_hash, is_staged, rendered.gaps);
                 Ok(PassOutcome::UpToDate)
             }
             Err(error) => Ok(PassOutcome::Failed(error)),

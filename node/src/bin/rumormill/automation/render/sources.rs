@@ -9,6 +9,7 @@ use crate::args::TargetNode;
 use crate::automation::consumer::UsedKeys;
 use crate::automation::subscription::{self, ClusterView, KeyMirror};
 use anyhow::anyhow;
+use rumormill_agent::installer::DataGaps;
 use rumormill_agent::reserved::{is_reserved, is_within_watch};
 use rumormill_api::Catalog;
 use rumormill_api::exact::EntryView;
@@ -139,6 +140,13 @@ impl TemplateData {
         Some(format!("keys({prefix:?}) omits the keys outside the token's scope or the leaf's grant"))
     }
 
+    /// Returns the keys that a template has named, and that the node does not have.
+    fn absent_keys(&self, used: &UsedKeys) -> Vec<String> {
+        let is_absent =
+            |key: &&String| self.mirror_covering(key).is_some_and(|mirror| mirror.entry(key).is_none());
+        used.keys.iter().filter(is_absent).cloned().collect()
+    }
+
     fn includes_all(&self, prefix: &str) -> bool {
         self.mirror_covering(prefix).is_some_and(|mirror| mirror.includes_all(prefix))
     }
@@ -149,8 +157,7 @@ pub(crate) struct Rendered<T = String> {
     /// The output, or an error in the template.
     pub(crate) output: anyhow::Result<T>,
     pub(super) used_keys: UsedKeys,
-    /// Whether the template lists keys, services or members, of which the node sends only a part.
-    pub(crate) has_partial_data: bool,
+    pub(crate) gaps: DataGaps,
 }
 
 pub(crate) struct TemplateSources {
@@ -347,7 +354,11 @@ impl TemplateSources {
             warn!(target: "rumormill::render", "{description}; the output may be incomplete");
         }
         self.had_partial_data = partial_listing.is_some();
-        Rendered { output, used_keys: reads.used_keys, has_partial_data: partial_listing.is_some() }
+        let gaps = DataGaps {
+            has_partial_listing: partial_listing.is_some(),
+            absent_keys: data.absent_keys(&reads.used_keys),
+        };
+        Rendered { output, used_keys: reads.used_keys, gaps }
     }
 
     /// Starts and stops watches so that exactly `prefixes` are watched.

@@ -9,6 +9,7 @@ use crate::automation::render::template::{BUNDLED_OUTPUT_BYTES_MAX, CHECKSUM_PLA
 use anyhow::{Context, anyhow, bail, ensure};
 use futures_util::FutureExt;
 use rumormill_agent::deploy::Bundle;
+use rumormill_agent::installer::DataGaps;
 use rumormill_node::archive::Contents;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -40,7 +41,7 @@ pub(super) struct Preview {
     /// `None` if a template fails.
     pub(super) contents: Option<Contents>,
     pub(super) pins: Pins,
-    pub(super) has_partial_data: bool,
+    pub(super) gaps: DataGaps,
 }
 
 struct Output {
@@ -91,13 +92,13 @@ impl BundleRenderer {
     /// Like [`render`](Self::render), but returns `None` instead of waiting for data.
     pub(super) async fn preview(&mut self, pins: Pins) -> Option<Preview> {
         if self.has_failed_watch {
-            return Some(Preview { contents: None, pins, has_partial_data: false });
+            return Some(Preview { contents: None, pins, gaps: DataGaps::default() });
         }
         self.sources.set_pins(pins);
         let rendered = self.render_if_loaded().await?;
         Some(Preview {
             pins: self.pin(&rendered),
-            has_partial_data: rendered.has_partial_data,
+            gaps: rendered.gaps,
             contents: rendered.output.ok().map(|output| output.contents),
         })
     }

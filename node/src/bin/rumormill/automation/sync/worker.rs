@@ -148,7 +148,7 @@ impl<'a> Worker<'a> {
             let Some(pinned) = renderer.preview(pins.unwrap_or_default()).await else { return };
             // After a failure, the files still have the earlier data.
             if pinned.contents.is_some() {
-                state.modify(|state, _| state.set_partial_data(pinned.has_partial_data));
+                state.modify(|state, _| state.set_data_gaps(pinned.gaps));
             }
             let mut new_data = None;
             if pins_registers {

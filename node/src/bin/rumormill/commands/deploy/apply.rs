@@ -18,6 +18,7 @@ use hyper::Method;
 use rumormill_api::chunks::PlannedUpload;
 use rumormill_api::deployments::{DeployAction, DeployRequest, DeployStart, FileDiff};
 use rumormill_api::inventory::{DeploymentView, MachineView};
+use rumormill_api::next_step::NextStep;
 use rumormill_api::shell::operand;
 use rumormill_node::archive::Files;
 use rumormill_node::client::{Client, ClientError};
@@ -38,6 +39,19 @@ struct Outcome {
     committed: Option<bool>,
     files: Vec<String>,
     machines: Vec<MachineView>,
+}
+
+impl Outcome {
+    /// Takes the machines from the latest inventory, and prints the warnings that the preview did not have.
+    fn add_inventory(&mut self, view: DeploymentView) {
+        for warning in view.warnings {
+            if !self.start.warnings.contains(&warning) {
+                eprintln!("warning: {warning}");
+                self.start.warnings.push(warning);
+            }
+        }
+        self.machines = view.machines;
+    }
 }
 
 pub(super) async fn run(args: &DeployApplyArgs) -> anyhow::Result<()> {
@@ -165,9 +179,11 @@ async fn follow_deployment(
     if *action != DeployAction::Unchanged && !target.json {
         print(&format!("committed revision {revision} of {key}\n"))?;
     }
+    let version = version.clone();
+    let is_unchanged = *action == DeployAction::Unchanged;
     let Some(quorum) = args.wait else {
         match client.get::<DeploymentView>(&deployment_path(key)).await {
-            Ok(view) if view.version.as_ref() == Some(version) => outcome.machines = view.machines,
+            Ok(view) if view.version == Some(version) => outcome.add_inventory(view),
             _ => eprintln!(
                 "warning: the inventory is unknown; see `rumormill deploy status {argument}`",
                 argument = operand(&key)
@@ -175,13 +191,13 @@ async fn follow_deployment(
         }
         return Ok(());
     };
-    let Err(error) =
-        wait::wait_for_quorum(quorum, version, chunk_bytes, &mut outcome.machines, args, client).await
-    else {
-        return Ok(());
-    };
+    let mut view = DeploymentView::default();
+    let result = wait::wait_for_quorum(quorum, &version, chunk_bytes, &mut view, args, client).await;
+    let next_steps = NextStep::of_deployment(&view);
+    outcome.add_inventory(view);
+    let Err(error) = result else { return Ok(()) };
     let advice = wait::advise(key, &outcome.machines);
-    if *action == DeployAction::Unchanged {
+    if is_unchanged {
         let message =
             format!("the key already had these files, but {error}; {advice}; --retry deploys them again");
         return Err(ExitError::with_code(EXIT_UNCHANGED_AND_UNCONFIRMED, message));
@@ -189,17 +205,14 @@ async fn follow_deployment(
     let mut message = format!("the bundle was committed, but {error}; {advice}");
     // After a replacement, a rollback would undo the other value.
     let can_roll_back = has_predecessor && !matches!(error, WaitError::Replaced);
-    if can_roll_back && outcome.machines.iter().any(|machine| wait::has_failed_with(version, machine)) {
+    if can_roll_back && outcome.machines.iter().any(|machine| wait::has_failed_with(&version, machine)) {
         message += &format!(
             "; to undo the deployment, run `rumormill deploy rollback {argument}`",
             argument = operand(&key)
         );
     }
     if matches!(error, WaitError::Halted { .. }) {
-        message += &format!(
-            "; to let all other machines try it without a limit, run `rumormill deploy resume {argument}`",
-            argument = operand(&key)
-        );
+        message += &format!("; {}", NextStep::join(&next_steps));
     }
     Err(ExitError::with_code(EXIT_UNCONFIRMED, message))
 }

@@ -20,7 +20,7 @@ pub(crate) async fn run(command: DeployCommand) -> anyhow::Result<()> {
         DeployCommand::History(args) => history::run(&args).await,
         DeployCommand::Abort { key, target } => abort::run(&key, &target).await,
         DeployCommand::Rollback(args) => rollback::run(&args).await,
-        DeployCommand::Resume { key, target } => status::resume(&key, &target).await,
+        DeployCommand::Resume { key, stalled, target } => status::resume(&key, stalled, &target).await,
         DeployCommand::Forget { key, node, target } => status::forget(&key, &node, &target).await,
     }
 }

@@ -5,8 +5,8 @@ use crate::support::connect::{client, count_with_noun, explain_deploy_error, pri
 use crate::support::output::{format_age, print, replace_control_characters, table};
 use anyhow::anyhow;
 use hyper::{Method, StatusCode};
-use rumormill_api::inventory::{AdmissionView, DeploymentList, DeploymentView, MachineView};
-use rumormill_api::shell::operand;
+use rumormill_api::inventory::{DeploymentList, DeploymentView, MachineView};
+use rumormill_api::next_step::NextStep;
 use rumormill_core::NodeId;
 use rumormill_node::client::key_path;
 
@@ -27,16 +27,28 @@ pub(super) async fn print_inventory(key: Option<&str>, target: &TargetNode) -> a
     print(&sections.join("\n"))
 }
 
-pub(super) async fn resume(key: &str, target: &TargetNode) -> anyhow::Result<()> {
-    let path = format!("halts/{}", key_path(key));
+pub(super) async fn resume(key: &str, only_if_stalled: bool, target: &TargetNode) -> anyhow::Result<()> {
+    // An older node would ignore a parameter, and lift a halt.
+    let route = if only_if_stalled { "stalls" } else { "halts" };
+    let path = format!("{route}/{}", key_path(key));
     let response = client(target)?.send(Method::DELETE, &path, None::<&()>).await;
     let view: DeploymentView = response.map_err(|error| match error.status() {
+        Some(StatusCode::NOT_FOUND) if only_if_stalled => anyhow!(
+            "this node does not support --stalled; use a node of 0.7.0 or later, or omit the option, which would also lift a halt"
+        ),
         Some(StatusCode::NOT_FOUND) => {
             anyhow!("this node does not support halts; upgrade it to 0.5.0 or later")
         }
         _ => explain_deploy_error(error),
     })?;
-    if target.json { print_json(&view) } else { print(&format!("resumed {}", format_deployment(&view))) }
+    if target.json {
+        return print_json(&view);
+    }
+    let mut text = format!("resumed {}", format_deployment(&view));
+    if view.is_limit_removed {
+        text += "removed the limit: all remaining machines try this revision within its spread, whatever their results\n";
+    }
+    print(&text)
 }
 
 pub(super) async fn forget(key: &str, node: &NodeId, target: &TargetNode) -> anyhow::Result<()> {
@@ -67,32 +79,35 @@ pub(super) fn format_machines<'a>(machines: impl Iterator<Item = &'a MachineView
 fn format_deployment(view: &DeploymentView) -> String {
     let value =
         view.revision.as_ref().map_or("no value".to_owned(), |revision| format!("revision {revision}"));
-    let halt = if view.halt.is_some() { "; halted" } else { "" };
-    format!(
-        "{}: {value}; {}{halt}\n{}{}",
-        view.key,
-        format_count(&view.machines),
-        format_admission(view),
-        format_machines(view.machines.iter())
-    )
-}
-
-/// Returns a line with the reason that machines wait, or nothing.
-fn format_admission(view: &DeploymentView) -> String {
-    let Some(admission) = &view.admission else { return String::new() };
-    describe_admission(admission, &view.key) + "\n"
-}
-
-pub(super) fn describe_admission(admission: &AdmissionView, key: &str) -> String {
-    let detail = replace_control_characters(&admission.detail);
-    if !admission.is_stalled {
-        return detail;
+    let limit = match view.halt {
+        Some(_) => "; halted",
+        None if view.is_limit_removed => "; limit removed",
+        None => "",
+    };
+    let mut text = format!("{}: {value}; {}{limit}\n", view.key, format_count(&view.machines));
+    if let Some(wait) = describe_wait(view) {
+        text += &format!("{wait}\n");
     }
-    format!(
-        "the deployment has stalled: {detail}; if the bundle has not harmed these machines, `rumormill deploy resume {}` \
-         frees their places",
-        operand(&key)
-    )
+    text += &format_machines(view.machines.iter());
+    for warning in &view.warnings {
+        text += &format!("warning: {}\n", replace_control_characters(warning));
+    }
+    text
+}
+
+/// Returns the reason that machines wait, with the next steps.
+pub(super) fn describe_wait(view: &DeploymentView) -> Option<String> {
+    let mut text = match (&view.halt, &view.admission) {
+        (Some(_), _) => "deploy a fix, or roll back".to_owned(),
+        (None, Some(admission)) if admission.is_stalled => {
+            format!("the deployment has stalled: {}", admission.detail)
+        }
+        (None, admission) => admission.as_ref()?.detail.clone(),
+    };
+    for step in NextStep::of_deployment(view) {
+        text += &format!("; {step}");
+    }
+    Some(replace_control_characters(&text))
 }
 
 fn format_row(machine: &MachineView) -> [String; 6] {

@@ -1,13 +1,15 @@
 //! `--wait`: follows the inventory until enough machines have confirmed a bundle.
 
-use super::status::{deployment_path, describe_admission, format_count};
+use super::status::{deployment_path, describe_wait, format_count};
 use crate::args::{DeployApplyArgs, Quorum};
 use crate::automation::subscription::{log_outage, log_recovery};
 use crate::support::bundles::fetch_bundle;
+use crate::support::output::replace_control_characters;
 use rumormill_agent::deploy::transfer_limit;
-use rumormill_api::inventory::{AdmissionView, DeploymentView, MachineCause, MachineState, MachineView};
+use rumormill_api::inventory::{DeploymentView, MachineCause, MachineState, MachineView};
 use rumormill_api::shell::operand;
 use rumormill_node::client::{Client, ClientError};
+use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 use tokio::time::sleep;
 
@@ -36,48 +38,45 @@ pub(super) enum WaitError {
     Halted { machines: Vec<MachineView> },
 }
 
-/// Waits for `quorum`, and keeps the latest inventory of `version` in `machines`.
+/// Waits for `quorum`, and keeps the latest inventory of `version` in `latest`.
 pub(super) async fn wait_for_quorum(
     quorum: Quorum,
     version: &str,
     chunk_bytes: u64,
-    machines: &mut Vec<MachineView>,
+    latest: &mut DeploymentView,
     args: &DeployApplyArgs,
     client: &Client,
 ) -> Result<(), WaitError> {
     let started = Instant::now();
     let mut limit = args.timeout_ms.map(Duration::from_millis);
-    let mut admission: Option<AdmissionView> = None;
+    let mut printed_errors = BTreeSet::new();
     loop {
         match client.get::<DeploymentView>(&deployment_path(&args.key)).await {
             Ok(view) if view.version.as_deref() == Some(version) => {
                 log_recovery();
-                let has_progress = format_count(&view.machines) != format_count(machines);
-                *machines = view.machines;
+                let previous = std::mem::replace(latest, view);
+                let machines = &latest.machines;
+                print_new_errors(version, machines, &mut printed_errors);
                 let quorum_result = has_quorum(quorum, machines);
-                if view.halt.is_some() && !matches!(quorum_result, Ok(true)) {
+                if latest.halt.is_some() && !matches!(quorum_result, Ok(true)) {
                     return Err(WaitError::Halted { machines: machines.clone() });
                 }
                 if quorum_result? {
                     return Ok(());
                 }
-                if has_progress && !args.target.json {
+                if format_count(machines) != format_count(&previous.machines) && !args.target.json {
                     eprintln!("waiting: {}", format_count(machines));
                 }
-                let was_stalled = admission.is_some_and(|admission| admission.is_stalled);
-                admission = view.admission;
-                match admission.as_ref().filter(|admission| admission.is_stalled) {
-                    Some(stall) if !was_stalled => {
-                        eprintln!("warning: {}", describe_admission(stall, &args.key))
-                    }
-                    None if was_stalled => eprintln!("the deployment continues"),
+                match (previous.is_stalled(), latest.is_stalled(), describe_wait(latest)) {
+                    (false, true, Some(stall)) => eprintln!("warning: {stall}"),
+                    (true, false, _) => eprintln!("the deployment continues"),
                     _ => {}
                 }
                 if limit.is_none() {
                     limit = default_limit(&args.key, chunk_bytes, client).await;
                 }
             }
-            Ok(_) if machines.is_empty() && started.elapsed() < COMMIT_DELAY_MAX => {}
+            Ok(_) if latest.machines.is_empty() && started.elapsed() < COMMIT_DELAY_MAX => {}
             Ok(_) => return Err(WaitError::Replaced),
             Err(ClientError::Refused(problem)) if matches!(problem.status, 401 | 403 | 404) => {
                 return Err(WaitError::Refused(problem.detail));
@@ -86,9 +85,9 @@ pub(super) async fn wait_for_quorum(
         }
         let limit = limit.unwrap_or(PROVISIONAL_LIMIT);
         if started.elapsed() >= limit {
-            let mut progress = format_progress(machines);
-            if let Some(admission) = &admission {
-                progress += &format!("; {}", describe_admission(admission, &args.key));
+            let mut progress = format_progress(&latest.machines);
+            if let Some(wait) = describe_wait(latest) {
+                progress += &format!("; {wait}");
             }
             return Err(WaitError::Timeout { limit, progress });
         }
@@ -121,6 +120,17 @@ pub(super) fn has_failed_with(version: &str, machine: &MachineView) -> bool {
     // The last report of an offline machine can be about an earlier version.
     let has_seen_version = machine.is_online || machine.version.as_deref() == Some(version);
     machine.state == MachineState::Failing && is_caused_by_files && has_seen_version
+}
+
+/// Prints each kind of error once, for the first machine that has it.
+fn print_new_errors(version: &str, machines: &[MachineView], printed: &mut BTreeSet<String>) {
+    for machine in machines {
+        let has_error = machine.is_online && machine.state == MachineState::Failing;
+        if (has_error || has_failed_with(version, machine)) && printed.insert(machine.detail.clone()) {
+            let error = format!("{}: {}", machine.node, machine.detail);
+            eprintln!("warning: {}; see the log of `sync` there", replace_control_characters(&error));
+        }
+    }
 }
 
 async fn default_limit(key: &str, chunk_bytes: u64, client: &Client) -> Option<Duration> {
