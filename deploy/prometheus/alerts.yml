@@ -164,7 +164,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "A deployment has stalled"
-          description: "The bundle may have cut off its first machines. `rumormill deploy status` names them."
+          description: "The bundle may have harmed its first machines. `rumormill deploy status` names the cause."
 
       - alert: RumormillServiceFailing
         expr: max by (job) (rumormill_failing_machines) > 0

@@ -247,5 +247,5 @@ tests:
           - exp_labels: { severity: warning, job: rumormill }
             exp_annotations:
               summary: "A deployment has stalled"
-              description: "The bundle may have cut off its first machines. `rumormill deploy status` names them."
+              description: "The bundle may have harmed its first machines. `rumormill deploy status` names the cause."
       - { alertname: RumormillDeploymentStalled, eval_time: 10m, exp_alerts: [] }

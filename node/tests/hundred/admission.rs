@@ -144,6 +144,7 @@ impl Leaf {
             sleep_until(ends_at - POLL * 2).await;
             self.test_network().await;
             self.report.knows_admission = true;
+            self.report.knows_spare_places = true;
         }
         self.report.has_fallback = true;
         self.set_stage(PlaceStage::Passed, MachineState::Current).await;

@@ -1,10 +1,12 @@
 //! The stored formats, and the times at which trials start and end. The product swarm tests the guarantees.
 
+mod safeguards;
+
 use super::*;
 use crate::deploy::Bundle;
 use rumormill_api::exact::Json;
 use rumormill_api::inventory::MachineCause;
-use rumormill_api::reports::{Admission, Evidence, PlaceStage, ReportResponse, TrialEvidence, TrialPhase};
+use rumormill_api::reports::{Evidence, ReportResponse, TrialEvidence, TrialPhase};
 use rumormill_api::rollouts::ConsumerView;
 use rumormill_core::{Duration, Instant, record};
 use std::collections::BTreeSet;
@@ -118,7 +120,7 @@ fn bundle_journal_and_report_keep_their_formats() {
     let bytes = record::encode(&machine(0).report_body().report);
     assert_eq!(
         String::from_utf8_lossy(&bytes),
-        "\x04shop\x04/etc\x01\x04conf\x01\x1031e4b8d2c4e9c30a\x01\x03old\0\0\0\x01\0\x01\0\x01"
+        "\x04shop\x04/etc\x01\x04conf\x01\x1031e4b8d2c4e9c30a\x01\x03old\0\0\0\x01\0\x01\0\x01\0\0\0\x01"
     );
 }
 
@@ -471,48 +473,5 @@ fn only_a_successor_lets_a_trial_finish_and_only_a_healthy_one() {
         let steps = run(&mut state, &next, 10..60, |evidence, _| evidence.is_healthy = is_healthy);
         let expected = if finishes { "successor" } else { "old" };
         assert_eq!(switched_revisions(&steps)[0], expected, "{next}");
-    }
-}
-
-fn bundle_with_admission(spread_ms: u64) -> String {
-    BUNDLE
-        .replace("old", "new")
-        .replace('}', &format!(r#","max_failures":1,"admission_spread_ms":{spread_ms}}}"#))
-}
-
-#[test]
-fn start_of_a_limited_bundle_depends_on_the_admission_and_on_an_explicit_spread() {
-    use Admission::{Granted, Offered, Waiting};
-    let start_time = |bundle: &str, admission, is_healthy| {
-        let steps = run(&mut machine(0), bundle, 0..100, |evidence, _| {
-            evidence.admission = admission;
-            evidence.is_healthy = is_healthy;
-            evidence.spread_position_ppm = Some(500_000);
-        });
-        times_of(&steps, |step| matches!(step, Step::Switch(_))).first().copied()
-    };
-    let bundle = bundle_with_admission(0);
-    assert_eq!(start_time(&bundle, Some(Waiting), true), None);
-    assert_eq!(start_time(&bundle, Some(Offered), true), None);
-    assert_eq!(start_time(&bundle, Some(Granted), true), Some(1));
-    assert_eq!(start_time(&bundle, Some(Waiting), false), Some(6));
-    assert_eq!(start_time(&bundle_with_admission(20_000), Some(Granted), true), Some(11));
-    // The node or the hub runs 0.5.0, or the limit has been removed.
-    assert_eq!(start_time(&bundle, None, true), Some(31));
-}
-
-#[test]
-fn place_outlasts_a_restart_unless_the_bundle_was_never_judged() {
-    let started = Some(PlaceStage::Started);
-    for (result, stage) in
-        [(Ok(()), started), (Err(MachineCause::Check), started), (Err(MachineCause::Template), None)]
-    {
-        let mut state = machine(0);
-        let grant = |evidence: &mut Evidence, _| evidence.admission = Some(Admission::Granted);
-        let perform = |step: &Step| if matches!(step, Step::Prepare { .. }) { result } else { Ok(()) };
-        run_with_results(&mut state, &bundle_with_admission(0), 0..5, grant, perform);
-        let saved = serde_json::to_string(&state.saved_journal).unwrap();
-        let mut restarted = start(0, serde_json::from_str(&saved).unwrap(), old_release());
-        assert_eq!(restarted.report_body().report.place.map(|place| place.stage), stage, "{result:?}");
     }
 }

@@ -165,7 +165,7 @@ fn expected_access(method: &str, route: &str) -> Expected {
         ("GET", "rollouts" | "deployments") | ("POST", "restores") => Expected::Status(200),
         ("GET" | "DELETE", "rollouts/{key}") => Expected::KeyedStatus(404),
         ("GET", "deployments/{key}") => Expected::KeyedStatus(404),
-        ("DELETE", "halts/{key}") => Expected::KeyedStatus(409),
+        ("DELETE", "halts/{key}" | "stalls/{key}") => Expected::KeyedStatus(409),
         ("DELETE", "deployments/{key}") | ("GET", "chunks/{key}") => Expected::KeyedStatus(400),
         ("POST", "rollouts/{key}" | "deployments/{key}" | "diffs/{key}" | "chunks/{key}") => {
             Expected::KeyedStatus(422)

@@ -28,7 +28,20 @@ impl Cluster {
     /// Returns `true` if the node shows the deployment as halted or stalled.
     pub(crate) fn needs_resume(&self, node: usize) -> bool {
         let view = self.agent(node).deployment(&key(BUNDLE));
-        view.halt.is_some() || view.admission.is_some_and(|admission| admission.is_stalled)
+        view.halt.is_some() || view.is_stalled()
+    }
+
+    /// Returns `true` if a machine has really failed with the bundle, has not finished its trial, or is unhealthy after its pass.
+    pub(crate) fn has_cause_for_stop(&self, bundle: &Bundle) -> bool {
+        let version = &self.deploy_observer.versions[&bundle.version];
+        self.sites.values().any(|site| {
+            let has_passed = version.accepted_on.contains(&site.node);
+            let node_checks = self.agent(site.node).registry().node_checks();
+            let is_unhealthy = site.health(self.now) != Health::Up
+                || node_checks.iter().any(|check| check.health != Health::Up);
+            let has_tried = version.trials_by_node.contains_key(&site.node);
+            if has_passed { is_unhealthy } else { has_tried || site.flaw_of(bundle).is_some() }
+        })
     }
 
     fn is_true_report(&self, machine: &MachineView, site: &Site, target: Option<&Bundle>) -> bool {
@@ -46,7 +59,8 @@ impl Cluster {
             self.deploy_observer.versions[&target.version].accepted_on.contains(&site.node)
         });
         let node_checks = self.agent(site.node).registry().node_checks();
-        let is_halted = self.needs_resume(site.node);
+        let is_halted =
+            self.needs_resume(site.node) && target.is_some_and(|target| self.has_cause_for_stop(target));
         let is_in_maintenance = node_checks.iter().any(|check| check.kind == CheckResult::MAINTENANCE);
         let awaits_trial = !has_passed_target && (is_in_maintenance || is_halted);
         let has_node_check = node_checks.iter().any(|check| check.health != Health::Up);

@@ -1,9 +1,10 @@
 //! Drives the `sync` process of each machine, and the health check of its service.
 
-use super::host::Stop;
+use super::host::{Release, Stop};
 use super::state::Cluster;
 use crate::product::site::{Flaw, Site};
 use crate::product::support::{BUNDLE, SITE, key};
+use crate::product::truth::FOREVER;
 use crate::queue::Scheduled;
 use crate::scenario::Act;
 use rumormill_agent::checks::{CheckTracker, Outcome, Schedule};
@@ -41,6 +42,23 @@ impl Cluster {
 
     pub(crate) fn site(&mut self, node: usize) -> &mut Site {
         self.sites.get_mut(&node).expect("the machine runs sync")
+    }
+
+    /// Stops the node and `sync` until the next [boot](Self::boot).
+    pub(crate) fn switch_off(&mut self, node: usize, stop: Stop) {
+        self.stop(node, stop);
+        self.site(node).kill_sync(FOREVER);
+    }
+
+    /// Starts the node, `sync` and the service of a machine that is off.
+    pub(crate) fn boot(&mut self, node: usize) {
+        let now = self.now;
+        let site = self.site(node);
+        site.unload(now);
+        site.load(now);
+        site.restart_at = now;
+        site.check_at = now;
+        self.start(node, Release::Current);
     }
 
     pub(super) fn advance_site(&mut self, node: usize) {

@@ -2,7 +2,7 @@
 
 use super::plan::{Condition, Plan};
 use super::setup::{start_deployment, start_fleet};
-use crate::product::cluster::{Cluster, Release, Stop};
+use crate::product::cluster::{Cluster, Stop};
 use crate::product::operator::Counts;
 use crate::product::site::{Files, Flaw};
 use crate::product::support::BUNDLE;
@@ -97,12 +97,7 @@ impl Operator {
         let now = self.cluster.now;
         let due: Vec<usize> = self.boots.extract_if(.., |_, at| *at <= now).map(|(node, _)| node).collect();
         for node in due {
-            let site = self.cluster.site(node);
-            site.unload(now);
-            site.load(now);
-            site.restart_at = now;
-            site.check_at = now;
-            self.cluster.start(node, Release::Current);
+            self.cluster.boot(node);
             self.count("boot");
         }
     }
@@ -177,8 +172,7 @@ impl Operator {
     }
 
     fn switch_off(&mut self, node: usize, stop: Stop, boot_at: Instant) {
-        self.cluster.stop(node, stop);
-        self.cluster.site(node).kill_sync(FOREVER);
+        self.cluster.switch_off(node, stop);
         self.boots.insert(node, boot_at);
     }
 

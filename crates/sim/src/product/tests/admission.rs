@@ -4,26 +4,27 @@ use crate::product::cluster::{Cluster, Stop};
 use crate::product::fleet::{Kind, Layout, confirmed_count, start_deployment, start_fleet};
 use crate::product::site::{Files, Flaw};
 use crate::product::support::{BUNDLE, key};
+use crate::product::truth::FOREVER;
 use rumormill_agent::request::{ResumeDeployment, RollBackBundle};
 use rumormill_api::deployments::DeployRequest;
 use rumormill_api::inventory::DeploymentView;
 use rumormill_api::revisions::BundleRollback;
 use rumormill_core::Duration;
 
-const HUBS: usize = 2;
+pub(super) const HUBS: usize = 2;
 
 const MACHINES: usize = 12;
 
-const LIMIT: usize = 2;
+pub(super) const LIMIT: usize = 2;
 
 /// The length of a trial with a soak of one second, including the tests before it.
-const TRIAL_SECONDS: u64 = 18;
+pub(super) const TRIAL_SECONDS: u64 = 18;
 
 const FLEETS: [&[Kind]; 4] =
     [&[Kind::Member], &[Kind::Site], &[Kind::Leaf], &[Kind::Member, Kind::Site, Kind::Leaf]];
 
 /// Starts two hubs, and machines of these kinds that have a good bundle and the default interval of checks.
-fn fleet(kinds: &[Kind], count: usize, seed: u64) -> Cluster {
+pub(super) fn fleet(kinds: &[Kind], count: usize, seed: u64) -> Cluster {
     println!("{kinds:?} with seed {seed}");
     let layout = Layout {
         hub_count: HUBS,
@@ -35,7 +36,7 @@ fn fleet(kinds: &[Kind], count: usize, seed: u64) -> Cluster {
 }
 
 /// Deploys a bundle that has this flaw on every machine.
-fn deploy(cluster: &mut Cluster, revision: &str, flaw: Option<Flaw>) {
+pub(super) fn deploy(cluster: &mut Cluster, revision: &str, flaw: Option<Flaw>) {
     let mut files = Files::default();
     if let Some(flaw) = flaw {
         files.flaws_by_node.extend(cluster.sites.keys().map(|node| (*node, flaw)));
@@ -45,18 +46,18 @@ fn deploy(cluster: &mut Cluster, revision: &str, flaw: Option<Flaw>) {
     start_deployment(cluster, revision, &files, body);
 }
 
-fn view(cluster: &Cluster) -> DeploymentView {
+pub(super) fn view(cluster: &Cluster) -> DeploymentView {
     cluster.agent(0).deployment(&key(BUNDLE))
 }
 
 /// Returns the number of machines whose link has ever pointed to the present bundle.
-fn reached_count(cluster: &Cluster) -> usize {
+pub(super) fn reached_count(cluster: &Cluster) -> usize {
     let version = view(cluster).version.expect("the key has a bundle");
     cluster.deploy_observer.versions[&version].trials_by_node.len()
 }
 
 #[track_caller]
-fn run_until_confirmed(cluster: &mut Cluster, count: usize, seconds_max: u64) {
+pub(super) fn run_until_confirmed(cluster: &mut Cluster, count: usize, seconds_max: u64) {
     for _ in 0..seconds_max {
         cluster.run(Duration::from_secs(1));
         if confirmed_count(cluster) >= count {
@@ -106,10 +107,72 @@ fn machines_that_return_together_share_the_same_places() {
 
 #[test]
 #[ignore = "second tier"]
+fn bad_bundle_reaches_twice_its_limit_at_most_whatever_the_health_of_forty_machines() {
+    #[derive(Debug, Clone, Copy)]
+    enum State {
+        BootTogether,
+        BootOneByOne,
+        Degraded,
+        Outage,
+    }
+    for kind in [Kind::Member, Kind::Leaf] {
+        for state in [State::BootTogether, State::BootOneByOne, State::Degraded, State::Outage] {
+            let mut cluster = fleet(&[kind], 40, 0);
+            let machines: Vec<usize> = cluster.sites.keys().copied().collect();
+            for node in &machines {
+                cluster.site(*node).start_time = Duration::from_secs(8);
+                match state {
+                    State::BootTogether | State::BootOneByOne => cluster.switch_off(*node, Stop::Shutdown),
+                    State::Degraded => cluster.site(*node).is_degraded = true,
+                    State::Outage => cluster.site(*node).broken_until = cluster.now + Duration::from_secs(40),
+                }
+            }
+            cluster.run(Duration::from_secs(10));
+            deploy(&mut cluster, "bad", Some(Flaw::KillsService));
+            for node in machines {
+                match state {
+                    State::BootTogether => cluster.boot(node),
+                    State::BootOneByOne => {
+                        cluster.boot(node);
+                        cluster.run(Duration::from_secs(3));
+                    }
+                    State::Degraded | State::Outage => {}
+                }
+            }
+            cluster.run(Duration::from_secs(70));
+            let count = reached_count(&cluster);
+            assert!((LIMIT..=2 * LIMIT).contains(&count), "{count} with {state:?}");
+            assert!(cluster.needs_resume(0), "{state:?}: {:?}", view(&cluster));
+        }
+    }
+}
+
+#[test]
+#[ignore = "second tier"]
+fn broken_machines_get_a_good_bundle_and_neither_delay_nor_halt_the_others() {
+    // Eight healthy leaves need two rounds. Of twelve members, three run trials at once.
+    for (kind, rounds) in [(Kind::Leaf, 2), (Kind::Member, 3)] {
+        let mut cluster = fleet(&[kind], MACHINES, 0);
+        for node in HUBS..HUBS + 4 {
+            cluster.site(node).broken_until = FOREVER;
+        }
+        cluster.run(Duration::from_secs(15));
+        deploy(&mut cluster, "good", None);
+        run_until_confirmed(&mut cluster, MACHINES - 4, TRIAL_SECONDS * rounds);
+        cluster.run(Duration::from_secs(90));
+        assert_eq!(reached_count(&cluster), MACHINES);
+        assert!(!cluster.needs_resume(0), "{:?}", view(&cluster));
+    }
+}
+
+#[test]
+#[ignore = "second tier"]
 fn good_bundle_needs_few_rounds_although_a_third_of_the_machines_is_offline() {
     for kinds in FLEETS {
         // Without a pause, the hubs have not noticed the losses when the deployment starts.
-        for (pause_s, rounds) in [(120, 2), (0, 4)] {
+        for (pause_s, leaf_rounds) in [(120, 2), (0, 4)] {
+            // Only two of eight members run trials at once.
+            let rounds = if kinds == [Kind::Leaf] { leaf_rounds } else { leaf_rounds + 2 };
             let mut cluster = fleet(kinds, MACHINES, pause_s);
             for node in HUBS..HUBS + MACHINES / 3 {
                 cluster.stop(node, Stop::PowerFailure { kept_percent: 100 });
@@ -139,7 +202,10 @@ fn resume_frees_the_places_of_a_stall_and_lifts_a_halt() {
         deploy(&mut cluster, "bad", Some(Flaw::Unhealthy));
         cluster.run(Duration::from_secs(60));
         assert!(resume(&mut cluster));
-        cluster.run(Duration::from_secs(30));
+        cluster.run(Duration::from_secs(10));
+        assert!(reached_count(&cluster) < MACHINES / 2, "the remaining machines have started together");
+        // The default spread of this bundle is 63 s.
+        cluster.run(Duration::from_secs(60));
         assert_eq!(reached_count(&cluster), MACHINES - 2 * LIMIT);
     }
 }

@@ -9,3 +9,4 @@ mod holds;
 mod connections;
 mod leaves;
 mod admission;
+mod stalls;

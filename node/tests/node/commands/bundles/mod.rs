@@ -8,6 +8,8 @@ mod inventory;
 mod kills;
 /// Trials with services that hold their directory, share it or read keys.
 mod trials;
+/// The limit on failures, and the warnings of a deployment that seems to succeed.
+mod safeguards;
 /// The store of `sync`, its layouts and `--once`.
 mod store;
 /// The files that `apply` packs, and its warnings.

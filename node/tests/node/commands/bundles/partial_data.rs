@@ -3,11 +3,11 @@ use crate::commands::fixture::Fixture;
 use crate::commands::{Process, free_ports, rumormill, until};
 use serde_json::json;
 
-const WARNING: &str =
-    "a template lists keys, services or members, of which this machine can read only a part";
+const WARNING: &str = "a template lists keys, services or members, of which this machine can read only a part, or it names a \
+                       set or counter, which a leaf cannot receive";
 
 /// Returns a hub, and a leaf with the prefixes `shop/` and `deny/` that runs in its directory.
-fn hub_and_leaf(name: &str) -> (Fixture, Process) {
+pub(super) fn hub_and_leaf(name: &str) -> (Fixture, Process) {
     let mut hub = machine(name);
     hub.run("rumormill keygen --fleet-key-file fleet.key");
     hub.write("node.yaml", "fleet_key_file: fleet.key\ndata_dir: data");
@@ -72,6 +72,21 @@ fn listings_of_the_cluster_are_partial_only_on_a_leaf() {
     for call in ["node()", "keys('deny/')"] {
         assert!(!warns(call, &leaf), "{call}");
     }
+}
+
+#[test]
+fn named_counter_is_partial_data_on_a_leaf_but_a_missing_key_is_not() {
+    let (hub, leaf) = hub_and_leaf("partial-counter");
+    hub.run("rumormill add deny/count 1");
+    hub.write("t.j2", "{{ key('deny/a') }} {{ key('deny/missing') | default(0) }}");
+    let command = format!("exec rumormill render t.j2 file --staged shop --url {}", leaf.url);
+    let render = hub.spawn(&command);
+    wait_for_leaf(&hub, "current", None);
+    render.stop();
+
+    hub.write("t.j2", "{{ key('deny/a') }} {{ key('deny/count') | default(0) }}");
+    let _render = hub.spawn(&command);
+    wait_for_leaf(&hub, "current", Some(WARNING));
 }
 
 #[test]

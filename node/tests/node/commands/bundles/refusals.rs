@@ -9,7 +9,7 @@ use std::io::{Read, Write};
 use std::net::{TcpListener, TcpStream};
 
 /// A service that is down while the file `outage` exists, unless the bundle has the file `fix`.
-const REPAIRABLE: &str = "services: [{name: shop, check: {command: [sh, -c, \
+pub(super) const REPAIRABLE: &str = "services: [{name: shop, check: {command: [sh, -c, \
     'test ! -e live/sick && { test ! -e outage || test -e live/fix; }'], interval_ms: 200, timeout_ms: 20000}}]";
 
 /// Asserts that `apply` exits with `code`, and prints the parts in this order. Returns its output.
@@ -27,7 +27,7 @@ fn check_failure(fixture: &Fixture, flags: &str, code: i32, parts: &[&str]) -> S
     output
 }
 
-fn set_maintenance(fixture: &Fixture, consul: &str, is_enabled: bool) {
+pub(super) fn set_maintenance(fixture: &Fixture, consul: &str, is_enabled: bool) {
     let token = fixture.run("rumormill token --role admin");
     let headers = format!("host: {consul}\r\nx-consul-token: {}", token.trim());
     let request = format!("PUT /v1/agent/maintenance?enable={is_enabled} HTTP/1.1\r\n{headers}\r\n\r\n");

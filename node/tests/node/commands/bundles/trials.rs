@@ -1,7 +1,6 @@
 use super::{APPLY, DRIFT_LIMIT, SERVICE, SYNC, deploy, machine, start_sync, wait_for};
 use crate::commands::fixture::{Fixture, Group};
 use crate::commands::until_within;
-use std::time::Duration;
 
 /// Creates the file `sick` while the file `sub/conf` is missing from its working directory, or contains `bad`.
 const HOLDING_SERVICE: &str = r#"home=$PWD; cd live
@@ -114,55 +113,4 @@ fn changed_register_gets_a_trial_but_a_value_with_a_ttl_does_not() {
     fixture.run("rumormill set shop/word better");
     wait_for(&fixture, "is_confirmed", true);
     assert_eq!(fixture.read("live/site"), "better held");
-}
-
-#[test]
-fn halt_holds_a_returning_machine_until_it_is_lifted() {
-    let failing = machine("resume");
-    let returning = failing.peer("bundle-resume-b", SERVICE);
-    let _failing_sync = failing.spawn(&format!("{SYNC} --check 'grep -qv two {{}}/conf'"));
-    let returning_sync = returning.spawn(SYNC);
-    failing.run(&format!("{APPLY} --wait 2"));
-    returning_sync.stop();
-    failing.fails("rumormill deploy resume shop/conf", 1, "is not halted");
-
-    let apply = format!("echo two > src/conf; {APPLY} --no-canaries --max-failures 1 --spread 1ms --wait 1");
-    failing.fails(&apply, 5, "rumormill deploy resume shop/conf");
-    let _returning_sync = returning.spawn(SYNC);
-    until_within(DRIFT_LIMIT, "the machine to wait", || {
-        returning.run("rumormill deploy status").contains("the deployment is halted").then_some(())
-    });
-    // Without the halt, the trial would start within three reports.
-    std::thread::sleep(Duration::from_secs(6));
-    assert_eq!(returning.read("live/conf"), "one\n");
-
-    failing.run("rumormill deploy resume shop/conf");
-    returning.holds("live/conf", "two\n");
-}
-
-#[test]
-#[ignore = "second tier"]
-fn machine_that_stops_during_its_trial_stalls_the_deployment_until_it_is_resumed() {
-    let silent = machine("stall");
-    let waiting = silent.peer("bundle-stall-b", SERVICE);
-    let silent_sync = silent.spawn(SYNC);
-    let waiting_sync = waiting.spawn(SYNC);
-    silent.run(&format!("{APPLY} --wait 2"));
-    waiting_sync.stop();
-    let apply = format!("echo two > src/conf; {APPLY} --no-canaries --max-failures 1");
-    silent.run(&apply);
-    until_within(DRIFT_LIMIT, "the trial", || (silent.read("live/conf") == "two\n").then_some(()));
-    silent_sync.stop();
-
-    let _waiting_sync = waiting.spawn(SYNC);
-    until_within(DRIFT_LIMIT, "the stall", || {
-        waiting.run("rumormill status").contains("shop/conf has stalled").then_some(())
-    });
-    let cause = "bundle-stall has not finished its trial";
-    assert!(waiting.run("rumormill deploy status").contains(cause));
-    silent.fails(&format!("{apply} --wait 1 --timeout 6s"), 6, cause);
-    assert_eq!(waiting.read("live/conf"), "one\n");
-
-    waiting.run("rumormill deploy resume shop/conf");
-    waiting.holds("live/conf", "two\n");
 }
