@@ -93,10 +93,10 @@ fn maintenance_returns_the_place_unless_the_bundle_may_have_done_harm() {
         });
         if has_crashed {
             state = start(0, state.saved_journal.clone().unwrap(), old_release());
-            let steps = run(&mut state, &bundle, 5..15, |evidence, _| grant(evidence));
+            let steps = run(&mut state, &bundle, 5..20, |evidence, _| grant(evidence));
             assert!(first_switch(&steps).is_some());
         }
-        run(&mut state, &bundle, 15..20, |evidence, _| evidence.is_in_maintenance = true);
+        run(&mut state, &bundle, 20..25, |evidence, _| evidence.is_in_maintenance = true);
         assert_eq!(state_and_cause(&mut state), ("failing", Some(MachineCause::Interrupted)));
         let has_place = state.report_body().report.place.is_some();
         assert_eq!(has_place, keeps_place, "failing: {is_failing}, crashed: {has_crashed}");

@@ -57,6 +57,7 @@ fn resume_excuses_only_the_machines_that_are_failing_after_their_pass() {
 
     assert_eq!(resume_stall(&mut cluster), Ok(()));
     assert_eq!(stall(&cluster), None);
+    run_until_confirmed(&mut cluster, LIMIT, 2 * TRIAL_SECONDS);
     // The excused machines recover, and as many others fail.
     let mut others = passed_machines(&cluster);
     others.retain(|node| !first.contains(node));
@@ -66,7 +67,7 @@ fn resume_excuses_only_the_machines_that_are_failing_after_their_pass() {
     }
     cluster.run(Duration::from_secs(15));
     assert!(reached_count(&cluster) > reached);
-    assert_eq!(stall(&cluster), Some(Obstacle::FailingMachines));
+    assert_eq!(stall(&cluster), Some(Obstacle::FailingMachines), "{:?}", view(&cluster).admission);
 }
 
 #[test]
@@ -126,10 +127,11 @@ fn resume_of_a_stall_never_lifts_a_halt() {
 #[ignore = "second tier"]
 fn rollback_refuses_a_target_that_was_stopped_when_it_was_replaced() {
     for is_stalled in [false, true] {
-        // The first machine passes each bundle, and the other ones overwrite their reports with the next failure.
+        // The first machine passes each bundle before the others return. Their next failure then replaces the first in their reports.
         let mut cluster = fleet(&[Kind::Member], 4, 0);
+        let returns_at = cluster.now + Duration::from_secs(60);
         for node in HUBS + 1..HUBS + 4 {
-            cluster.site(node).kill_sync(cluster.now + Duration::from_secs(60));
+            cluster.site(node).kill_sync(returns_at);
         }
         cluster.run(Duration::from_secs(25));
         let files = Files {

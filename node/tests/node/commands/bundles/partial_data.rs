@@ -77,7 +77,7 @@ fn listings_of_the_cluster_are_partial_only_on_a_leaf() {
 #[test]
 fn named_counter_is_partial_data_on_a_leaf_but_a_missing_key_is_not() {
     let (hub, leaf) = hub_and_leaf("partial-counter");
-    hub.run("rumormill add deny/count 1");
+    hub.run("rumormill incr deny/count");
     hub.write("t.j2", "{{ key('deny/a') }} {{ key('deny/missing') | default(0) }}");
     let command = format!("exec rumormill render t.j2 file --staged shop --url {}", leaf.url);
     let render = hub.spawn(&command);

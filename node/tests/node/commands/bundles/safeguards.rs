@@ -91,9 +91,14 @@ fn unhealthy_machines_need_places_unless_the_bundle_is_a_repair() {
 
 #[test]
 fn success_warns_of_a_leaf_whose_sync_has_never_run() {
-    let (hub, leaf) = hub_and_leaf("silent-leaf");
+    let (mut hub, leaf) = hub_and_leaf("silent-leaf");
+    hub.write("node.yaml", &format!("{}\n{SERVICE}", hub.read("node.yaml")));
+    hub.restart_node();
     let warning = "warning: 1 connected leaf may use this key, but has never reported it: till";
-    let _sync = start_sync(&hub, "");
+    let _sync = hub.spawn(SYNC);
+    until_within(DRIFT_LIMIT, "the leaf to connect", || {
+        hub.run(&format!("{APPLY} --dry-run 2>&1")).contains(warning).then_some(())
+    });
     let printed = hub.run(&format!("{APPLY} --wait 100% 2>&1"));
     assert_eq!(printed.matches(warning).count(), 1, "{printed}");
     assert!(hub.run("rumormill deploy status shop/conf").contains(warning));
@@ -124,7 +129,7 @@ fn canary_that_enters_maintenance_is_not_told_to_keep_its_directory() {
     fixture.run("mkdir .git src; echo one > src/conf");
     let _sync = start_sync(&fixture, "");
     let old_directory = fixture.folder.join("live").canonicalize().expect("the link exists");
-    let _apply = fixture.spawn(&format!("echo two > src/conf; {APPLY} 2> printed; echo finished >> printed"));
+    let _apply = fixture.spawn(&format!("echo two > src/conf; {APPLY} 2> printed || echo finished >> printed"));
     until_within(DRIFT_LIMIT, "the old files to go", || (!old_directory.join("conf").exists()).then_some(()));
     set_maintenance(&fixture, &consul, true);
     fixture.wait_for_text("printed", "finished");
