@@ -47,11 +47,11 @@ impl DialTest {
             return;
         }
         self.started_at = Some(now);
-        let mut addresses = if needs_uplink && !engine.is_outbound_only() {
-            engine.configured_seeds()
-        } else {
-            engine.reconnect_addresses()
-        };
+        let mut addresses = engine.configured_seeds();
+        // A site can use any hub. A seed's name can lose its addresses during a trial.
+        if !needs_uplink || engine.is_outbound_only() || addresses.is_empty() {
+            addresses = engine.reconnect_addresses();
+        }
         if addresses.is_empty() {
             return self.fail_round();
         }
