@@ -128,9 +128,6 @@ pub struct AdmissionView {
     /// The reason for a stall, or `unhealthy` whenever only unhealthy machines wait. Absent otherwise.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub obstacle: Option<Obstacle>,
-    /// The bundle's `max_failures`.
-    #[serde(default)]
-    pub limit: u32,
 }
 
 /// The reason that a deployment with `max_failures` does not reach the remaining machines.

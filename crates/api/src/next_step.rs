@@ -2,8 +2,8 @@
 //!
 //! These items are internal, and are not covered by the compatibility promise.
 
-use crate::inventory::{DeploymentView, Obstacle};
-use crate::shell::{operand, shell_word};
+use crate::inventory::{DeploymentView, MachineState, Obstacle};
+use crate::shell::operand;
 use std::fmt;
 
 /// A phrase, and the command that it introduces.
@@ -17,10 +17,12 @@ impl NextStep {
     /// Returns the steps in the order in which an operator should consider them.
     pub fn of_deployment(deployment: &DeploymentView) -> Vec<Self> {
         let key = operand(&deployment.key);
-        if let Some(halt) = &deployment.halt {
+        // The bundle does not record all options of its command, and files would become public without `--private`.
+        let apply = |options| format!("rumormill deploy apply {options} ORIGINAL_OPTIONS {key} SOURCE_DIR");
+        if deployment.halt.is_some() {
             let retry = Self {
-                advice: "if the bundle was not the cause, deploy it again with its limit",
-                command: retry_command("--retry", halt.limit, deployment),
+                advice: "if the bundle was not the cause, deploy it again",
+                command: apply("--retry"),
             };
             let resume = Self {
                 advice: "to give it to all remaining machines without a limit",
@@ -29,16 +31,16 @@ impl NextStep {
             return vec![retry, resume];
         }
         let Some(admission) = &deployment.admission else { return Vec::new() };
+        let has_error = deployment.machines.iter().any(|machine| machine.state == MachineState::Failing);
         let advice = match admission.obstacle {
             Some(Obstacle::Unhealthy) => {
-                let command = retry_command("--retry --repair", admission.limit, deployment);
-                return vec![Self {
-                    advice: "if the bundle is the remedy for these machines, let them try it without places",
-                    command,
-                }];
+                let advice = "if the bundle is the remedy for these machines, let them try it without places";
+                return vec![Self { advice, command: apply("--retry --repair") }];
             }
             _ if !admission.is_stalled => return Vec::new(),
             Some(Obstacle::FailingMachines) => "if the bundle has not harmed these machines, continue anyway",
+            // More places would not correct the errors that the machines report.
+            Some(Obstacle::NoProgress) if has_error => return Vec::new(),
             Some(Obstacle::NoProgress) => {
                 "if the logs of sync on the waiting machines show no cause, free the places that they have claimed"
             }
@@ -58,17 +60,4 @@ impl fmt::Display for NextStep {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}: `{}`", self.advice, self.command)
     }
-}
-
-/// Returns the command that deploys the same files again.
-fn retry_command(options: &str, limit: u32, deployment: &DeploymentView) -> String {
-    let mut command = format!("rumormill deploy apply {options} --max-failures={limit}");
-    if let Some(machine) = deployment.machines.first() {
-        command += &format!(" --service={}", shell_word(&machine.service));
-    }
-    // A leaf cannot be a canary.
-    if deployment.machines.iter().all(|machine| machine.is_leaf) {
-        command += " --no-canaries";
-    }
-    format!("{command} {} SOURCE_DIR", operand(&deployment.key))
 }

@@ -140,7 +140,7 @@ impl<'a> Inventory<'a> {
                 && machine.state == MachineState::Pending
                 && self.is_queued(stored, bundle)
             {
-                machine.detail = "the machine waits until more of the others have passed".to_owned();
+                machine.detail = "the machine waits for its admission".to_owned();
             }
             view.machines.push(machine);
         }
@@ -369,7 +369,8 @@ pub(crate) fn describe_cause(cause: MachineCause) -> &'static str {
         MachineCause::Uplink => "the machine lost its connection during the trial",
         MachineCause::OldFiles => OLD_FILES_ADVICE,
         MachineCause::NewConnection => {
-            "the machine could no longer open a connection to a seed or hub, or accept one from a peer"
+            "the machine could no longer open a connection to a seed or hub, or accept one from a peer; if its seed has crashed, \
+             start the seed, or remove it with `rumormill forget`"
         }
         MachineCause::Data => {
             "new values of keys that the templates read have failed; the machine keeps the earlier ones"

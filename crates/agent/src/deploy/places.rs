@@ -130,7 +130,6 @@ impl Places {
         }
         let stall = self.stall();
         let mut view = AdmissionView::default();
-        view.limit = self.limit as u32;
         view.is_stalled = stall.is_some();
         view.obstacle = stall.or(self.has_only_unhealthy_waiting().then_some(Obstacle::Unhealthy));
         let subject = match view.obstacle {

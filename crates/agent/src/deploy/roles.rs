@@ -39,6 +39,7 @@ pub(super) enum Role {
     /// Its attempt has ended without a result, and it is about to make another.
     Retrying,
     Passed,
+    /// It has rejected the version, or its latest attempt has failed.
     Failed,
     /// It has a place, but neither a result nor a running trial.
     Silent,
@@ -95,7 +96,8 @@ impl Inventory<'_> {
             _ if retries_when_healthy(report) && self.machine_health(stored) == Some(MachineHealth::Up) => {
                 Role::Retrying
             }
-            _ => Role::Silent,
+            _ if report.cause == Some(MachineCause::Interrupted) => Role::Silent,
+            _ => Role::Failed,
         }
     }
 }

@@ -65,12 +65,14 @@ impl Installer {
     fn add_places(&self, report: &mut MachineReport) {
         report.place = self.journal.latest_place(Pool::Regular);
         report.spare_place = self.journal.latest_place(Pool::Spare);
-        if let Some(Turn { change, is_in_use, pool, .. }) = &self.schedule.turn {
-            let is_claiming = !is_in_use && self.needs_admission(change);
-            report.needs_ack |= is_claiming;
+        if let Some(Turn { change, is_in_use, pool, is_tested, .. }) = &self.schedule.turn {
+            let needs_admission = !is_in_use && self.needs_admission(change);
             if self.journal.record(change.id()).place().is_some() {
+                let is_claiming = needs_admission && *is_tested;
+                report.needs_ack |= is_claiming;
                 report.is_starting = is_claiming || self.work.prepared_trial() == Some(TrialKind::Local);
-            } else if is_claiming {
+            } else if needs_admission {
+                report.needs_ack = true;
                 let place = if *pool == Pool::Regular { &mut report.place } else { &mut report.spare_place };
                 *place = Some(Place { version: change.bundle.version.clone(), stage: PlaceStage::Claimed });
             }

@@ -63,7 +63,7 @@ impl Installer {
         let evidence = &self.node.evidence;
         let pool = Pool::of_health(evidence.is_healthy || !evidence.admission_covers_unhealthy);
         let needs_uplink = self.uplink.is_required(&change.bundle, now);
-        Turn { change, is_in_use: false, pool, needs_uplink }
+        Turn { change, is_in_use: false, pool, needs_uplink, is_tested: false }
     }
 
     /// Starts the trial that waits for its turn, if the latest response allows that.
@@ -90,6 +90,8 @@ impl Installer {
             self.schedule.turn = None;
             return;
         }
+        let turn = Turn { change: change.clone(), is_in_use: false, pool, needs_uplink, is_tested: true };
+        self.schedule.turn = Some(turn.clone());
         let mut before = Before { reach: required, ..Before::default() };
         if self.needs_admission(&change) {
             // The trial may cut the machine off, so another node must have the claim.
@@ -103,7 +105,7 @@ impl Installer {
         let record = self.journal.record_mut(&change);
         record.set_place(place);
         record.was_offline = reach.is_empty();
-        self.schedule.turn = Some(Turn { change: change.clone(), is_in_use: true, pool, needs_uplink });
+        self.schedule.turn = Some(Turn { is_in_use: true, ..turn });
         self.start_trial(change, before);
     }
 

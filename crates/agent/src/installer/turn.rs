@@ -16,7 +16,7 @@ pub(super) struct Schedule {
     pub(super) turn: Option<Turn>,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(super) struct Turn {
     pub(super) change: Change,
     /// Whether the trial has started. Until then, the consumer waits for the turn or for the node's tests.
@@ -25,6 +25,8 @@ pub(super) struct Turn {
     pub(super) pool: Pool,
     /// Whether the trial must end with a new connection to a seed or hub, even if none works before it.
     pub(super) needs_uplink: bool,
+    /// Whether the tests of connections allow the trial. Only then does a retry ask for its admission.
+    pub(super) is_tested: bool,
 }
 
 impl Schedule {

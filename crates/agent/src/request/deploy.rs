@@ -87,7 +87,7 @@ impl Request for Deploy {
     }
 }
 
-/// Adds the key's version if rollbacks must not select it. After the next deployment, the reports no longer show its results.
+/// Adds the key's version if it has not reached all machines. After the next deployment, the reports no longer show its results.
 fn record_predecessor(mut options: BundleOptions, key: &Key, agent: &Agent) -> BundleOptions {
     let Some(bundle) = Bundle::read(key, agent.engine.state()) else { return options };
     let inventory = agent.inventory();
@@ -95,6 +95,8 @@ fn record_predecessor(mut options: BundleOptions, key: &Key, agent: &Agent) -> B
         options.replaces_unproven = Some(bundle.version);
     } else if inventory.is_stopped(key, &bundle) {
         options.replaces_stopped = Some(bundle.version);
+    } else if inventory.admission(key, &bundle).is_some() {
+        options.replaces_unfinished = Some(bundle.version);
     }
     options
 }

@@ -24,10 +24,8 @@ pub(super) struct Lineage {
     entries: Vec<Entry>,
     stack: Vec<Level>,
     pub(super) withdrawn_digests: BTreeSet<String>,
-    /// The versions that their successors name in `replaces_unproven`.
-    unproven_versions: BTreeSet<String>,
-    /// The versions that their successors name in `replaces_stopped`.
-    pub(super) stopped_versions: BTreeSet<String>,
+    /// The versions that had not reached all machines when they were replaced, as their successors record.
+    shortfalls: BTreeMap<String, Shortfall>,
     /// The versions that a rollback which lost a conflict has removed from the stack. The winner's node still had them on
     /// its stack, so a later write of one may be a step back.
     contested_versions: BTreeSet<String>,
@@ -62,6 +60,17 @@ struct Level {
     digest: String,
     /// The position of its latest write that did not lose a conflict.
     position: Option<usize>,
+}
+
+/// The way in which a deployment had fallen short of its fleet when the next one replaced it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Shortfall {
+    /// No machine had passed it.
+    Unproven,
+    /// It was halted or stalled.
+    Stopped,
+    /// Machines were still waiting for a place.
+    Unfinished,
 }
 
 /// The reason that a rollback has no default target.
@@ -110,6 +119,10 @@ impl Lineage {
         let mut versions = BTreeSet::new();
         let labelled = revisions().filter(|revision| revision.bundle.fields.revision == name);
         labelled.filter(|revision| versions.insert(revision.bundle.version.clone())).collect()
+    }
+
+    pub(super) fn shortfall(&self, version: &str) -> Option<Shortfall> {
+        self.shortfalls.get(version).copied()
     }
 
     pub(super) fn has_bundle(&self) -> bool {
@@ -170,14 +183,26 @@ impl Lineage {
                 self.stack.push(Level { version: bundle.version.clone(), digest, position: None });
             }
             if has_won {
-                self.unproven_versions.remove(&bundle.version);
-                self.unproven_versions.extend(bundle.options.replaces_unproven.clone());
-                self.stopped_versions.remove(&bundle.version);
-                self.stopped_versions.extend(bundle.options.replaces_stopped.clone());
+                self.record_shortfall(bundle);
                 self.serve_top(position, is_on_stack);
             }
         }
         self.entries.push(Entry { write, bundle, is_rollback });
+    }
+
+    /// Records what a bundle that has become the key's value states about its predecessor.
+    fn record_shortfall(&mut self, bundle: &Bundle) {
+        self.shortfalls.remove(&bundle.version);
+        let options = &bundle.options;
+        for (version, shortfall) in [
+            (&options.replaces_unproven, Shortfall::Unproven),
+            (&options.replaces_stopped, Shortfall::Stopped),
+            (&options.replaces_unfinished, Shortfall::Unfinished),
+        ] {
+            if let Some(version) = version {
+                self.shortfalls.insert(version.clone(), shortfall);
+            }
+        }
     }
 
     /// Returns `true` if the next write, of `bundle`, may be a rollback to a version from before the latest span.
@@ -221,7 +246,7 @@ impl Lineage {
     }
 
     fn is_withdrawn(&self, version: &str, digest: &str) -> bool {
-        self.withdrawn_digests.contains(digest) || self.unproven_versions.contains(version)
+        self.withdrawn_digests.contains(digest) || self.shortfall(version) == Some(Shortfall::Unproven)
     }
 
     fn is_in_span(&self, position: usize) -> bool {

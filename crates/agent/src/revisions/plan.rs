@@ -1,7 +1,7 @@
 //! Plans the rollback of a bundle, for `deploy rollback` and for a plain `rollback` without a version.
 
 use super::error::RevisionError;
-use super::lineage::{Lineage, NoTarget, Revision, looks_like_bundle, parse_bundle};
+use super::lineage::{Lineage, NoTarget, Revision, Shortfall, looks_like_bundle, parse_bundle};
 use crate::agent::Agent;
 use crate::chunks;
 use crate::deploy::Bundle;
@@ -72,6 +72,7 @@ pub(crate) fn plan_deploy_rollback(
         plan.view.to = Some(lineage.view(target.entry, key, store));
         plan.view.archive = Some(target.bundle.fields.archive.clone());
         plan.view.modified = modified_machines(key, target.bundle, agent);
+        plan.view.is_unfinished = lineage.shortfall(&target.bundle.version).is_some();
         plan.view.rejected = rejecting_machines(key, target.bundle, agent);
     }
     Ok(plan)
@@ -168,7 +169,7 @@ fn previous_revision<'a>(
         Some(_) => inventory.halt(key, bundle).is_some(),
         None => inventory.is_stopped(key, bundle),
     };
-    if is_stopped || lineage.stopped_versions.contains(&bundle.version) {
+    if is_stopped || lineage.shortfall(&bundle.version) == Some(Shortfall::Stopped) {
         return Err(HistoryError::TargetStopped {
             key: key.to_string(),
             revision: bundle.fields.revision.clone(),

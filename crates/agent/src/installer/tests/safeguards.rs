@@ -172,3 +172,19 @@ fn bundle_can_repair_a_lost_uplink() {
     assert_eq!(state_and_cause(&mut state), ("current", None));
     assert_eq!(state.active().unwrap().bundle.fields.revision, "new");
 }
+
+#[test]
+fn retry_that_awaits_its_uplink_does_not_ask_for_its_admission() {
+    let mut state = machine_with_uplink();
+    let bundle = bundle_with_admission(0);
+    for second in 10..300 {
+        run(&mut state, &bundle, second..second + 1, |evidence, _| {
+            grant(evidence);
+            evidence.admission_covers_retries = true;
+            evidence.has_uplink = Some(false);
+            set_dial_failing(evidence, true);
+        });
+        assert!(!state.report_body().report.is_starting, "at second {second}");
+    }
+    assert_eq!(state_and_cause(&mut state), ("failing", Some(MachineCause::NewConnection)));
+}

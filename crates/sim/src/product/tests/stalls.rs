@@ -9,7 +9,7 @@ use crate::product::truth::FOREVER;
 use rumormill_agent::request::{ResumeStall, RollBackBundle};
 use rumormill_api::deployments::DeployRequest;
 use rumormill_api::inventory::Obstacle;
-use rumormill_api::revisions::BundleRollback;
+use rumormill_api::revisions::{BundleRollback, BundleRollbackView};
 use rumormill_core::Duration;
 
 fn stall(cluster: &Cluster) -> Option<Obstacle> {
@@ -26,12 +26,11 @@ fn passed_machines(cluster: &Cluster) -> Vec<usize> {
     cluster.deploy_observer.versions[&version].accepted_on.iter().copied().collect()
 }
 
-fn rollback_target(cluster: &mut Cluster) -> Result<String, String> {
+fn preview_rollback(cluster: &mut Cluster) -> Result<BundleRollbackView, String> {
     let mut request = BundleRollback::default();
     request.dry_run = true;
-    let response = cluster.request(0, RollBackBundle { key: BUNDLE.into(), request }).expect("the hub runs");
-    let preview = response.map_err(|error| error.to_string())?;
-    Ok(preview.to.and_then(|to| to.revision).expect("the rollback has a target"))
+    let response = cluster.request(0, RollBackBundle { key: BUNDLE.into(), request });
+    response.expect("the hub runs").map_err(|error| error.to_string())
 }
 
 /// Breaks the service on the machines that have passed, and waits until the running trials have ended.
@@ -152,8 +151,21 @@ fn rollback_refuses_a_target_that_was_stopped_when_it_was_replaced() {
         body.max_failures = None;
         start_deployment(&mut cluster, "third", &files, body);
         cluster.run(Duration::from_secs(20));
-        let error = rollback_target(&mut cluster).expect_err("the second bundle was stopped");
+        let error = preview_rollback(&mut cluster).expect_err("the second bundle was stopped");
         assert!(error.contains("second, was halted or stalled"), "{error}");
         assert!(error.contains("--to"), "{error}");
+    }
+}
+
+#[test]
+fn rollback_warns_of_a_target_for_which_machines_were_still_waiting() {
+    for (confirmed_count, is_unfinished) in [(1, true), (3, false)] {
+        let mut cluster = fleet(&[Kind::Member], 3, 0);
+        deploy(&mut cluster, "second", None);
+        run_until_confirmed(&mut cluster, confirmed_count, 3 * TRIAL_SECONDS);
+        deploy(&mut cluster, "third", None);
+        let preview = preview_rollback(&mut cluster).expect("the history is complete");
+        assert_eq!(preview.to.and_then(|to| to.revision).as_deref(), Some("second"));
+        assert_eq!(preview.is_unfinished, is_unfinished);
     }
 }

@@ -19,7 +19,7 @@ fn halt_holds_a_returning_machine_until_it_is_lifted() {
     failing.fails(
         &apply,
         5,
-        "rumormill deploy apply --retry --max-failures=1 --service=shop shop/conf SOURCE_DIR`; to give it",
+        "rumormill deploy apply --retry ORIGINAL_OPTIONS shop/conf SOURCE_DIR`; to give it",
     );
     failing.fails("rumormill deploy resume --stalled shop/conf", 1, "is halted, not stalled");
     let _returning_sync = returning.spawn(SYNC);
@@ -82,7 +82,7 @@ fn unhealthy_machines_need_places_unless_the_bundle_is_a_repair() {
         let status = first.run("rumormill deploy status");
         status.contains("has stalled: 1 unhealthy machine waits").then_some(status)
     });
-    assert!(status.contains("rumormill deploy apply --retry --repair --max-failures=1"), "{status}");
+    assert!(status.contains("rumormill deploy apply --retry --repair ORIGINAL_OPTIONS"), "{status}");
 
     first.run(&format!(
         "touch src/fix; {APPLY} --no-canaries --repair --max-failures 1 --wait 2 --timeout 1m"
@@ -129,7 +129,8 @@ fn canary_that_enters_maintenance_is_not_told_to_keep_its_directory() {
     fixture.run("mkdir .git src; echo one > src/conf");
     let _sync = start_sync(&fixture, "");
     let old_directory = fixture.folder.join("live").canonicalize().expect("the link exists");
-    let _apply = fixture.spawn(&format!("echo two > src/conf; {APPLY} 2> printed || echo finished >> printed"));
+    let _apply =
+        fixture.spawn(&format!("echo two > src/conf; {APPLY} 2> printed || echo finished >> printed"));
     until_within(DRIFT_LIMIT, "the old files to go", || (!old_directory.join("conf").exists()).then_some(()));
     set_maintenance(&fixture, &consul, true);
     fixture.wait_for_text("printed", "finished");
