@@ -221,35 +221,31 @@ impl Inventory<'_> {
     fn offers(&self, key: &Key, bundle: &Bundle, previous: Option<&Offers>, now: Instant) -> Option<Offers> {
         let places = self.places(key, bundle)?;
         let members = self.member_trials(key, bundle);
-        let [regular, spare] = Pool::ALL.map(|pool| {
+        let offers_of = |pool: Pool| {
             let previous = previous.map(|previous| previous.pool(pool));
-            let claims = self
-                .positions(key, bundle, |_, standing| standing == Standing { pool, role: Role::Claiming });
-            let mut offers = PoolOffers {
-                places: Quota::new(
-                    place_usage(&places, pool),
-                    claims,
-                    previous.map(|previous| &previous.places),
-                    now,
-                ),
-                trials: Quota::new(
-                    members.usage(pool),
-                    members.claims.clone(),
-                    previous.map(|previous| &previous.trials),
-                    now,
-                ),
-            };
+            let claiming = Standing { pool, role: Role::Claiming };
+            let claims = self.positions(key, bundle, |_, standing| standing == claiming);
+            let previous_places = previous.map(|previous| &previous.places);
+            let mut pool_places = Quota::new(place_usage(&places, pool), claims, previous_places, now);
+            let previous_trials = previous.map(|previous| &previous.trials);
+            let mut trials = Quota::new(members.usage(pool), members.claims.clone(), previous_trials, now);
+
             // A place is not offered to a member that could not use it, because the leaves behind it would wait in vain.
-            let mut queue = offers.trials.offer_to(members.queue(pool).to_vec(), now);
+            let mut queue = trials.offer_to(members.queue(pool).to_vec(), now);
             // Listing the leaves is the largest cost of a hub's review, and is needless if all or none of them get an offer.
-            if (1..places.pool(pool).queued).contains(&offers.places.offer_count(now)) {
-                queue.extend(self.positions(key, bundle, |stored, standing| {
-                    stored.leaf.is_some() && standing == Standing { pool, role: Role::Queued }
-                }));
-                offers.places.offer_to(queue, now);
+            if (1..places.pool(pool).queued).contains(&pool_places.offer_count(now)) {
+                let queued = Standing { pool, role: Role::Queued };
+                queue.extend(
+                    self.positions(key, bundle, |stored, standing| {
+                        stored.leaf.is_some() && standing == queued
+                    }),
+                );
+                pool_places.offer_to(queue, now);
             }
-            offers
-        });
+            PoolOffers { places: pool_places, trials }
+        };
+        let regular = offers_of(Pool::Regular);
+        let spare = offers_of(Pool::Spare);
         Some(Offers { version: bundle.version.clone(), regular, spare, read_at: now })
     }
 
@@ -308,6 +304,7 @@ fn offer_if(is_offered: bool) -> Admission {
     if is_offered { Admission::Offered } else { Admission::Waiting }
 }
 
+/// Returns the response that allows less.
 fn stricter(a: Admission, b: Admission) -> Admission {
     if a == Admission::Waiting || b == Admission::Granted { a } else { b }
 }

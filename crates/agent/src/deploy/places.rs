@@ -41,7 +41,7 @@ pub(super) struct PoolUse {
     pub(super) queued: usize,
     pub(super) claiming: usize,
     /// The machines that run their trial, or are about to.
-    active: usize,
+    pub(super) active: usize,
     passed: usize,
     /// The machines that have failed or are silent.
     pub(super) blocked: Machines,

@@ -87,7 +87,9 @@ impl Inventory<'_> {
             _ => {
                 for pool in Pool::ALL {
                     let pool_use = places.pool(pool);
-                    freed.push((pool, pool_use.blocked.count + pool_use.claiming.min(places.limit)));
+                    // No trial is running, so the active machines are stuck too. Old leaves can claim more places than exist.
+                    let stuck_count = pool_use.active + pool_use.claiming.min(places.limit);
+                    freed.push((pool, pool_use.blocked.count + stuck_count));
                 }
             }
         }

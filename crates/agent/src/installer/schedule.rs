@@ -78,19 +78,18 @@ impl Installer {
         let Some(reach) = Reach::tested(&self.node.evidence, since_us) else { return };
         let awaits_catch_up =
             turn.needs_catch_up() && !self.is_staged() && evidence.caught_up_us < Some(since_us);
+        let turn = Turn { is_tested: true, ..turn.clone() };
         let change = turn.change.clone();
-        let Turn { pool, needs_uplink, .. } = *turn;
         if awaits_catch_up || self.due_change(now).as_ref() != Some(&change) {
             return;
         }
-        let required = Reach { outgoing: reach.outgoing || needs_uplink, ..reach };
+        let required = Reach { outgoing: reach.outgoing || turn.needs_uplink, ..reach };
         let record = self.journal.record(change.id());
         if awaits_connection(&record, reach, required) {
             self.schedule.failed_at = now;
             self.schedule.turn = None;
             return;
         }
-        let turn = Turn { change: change.clone(), is_in_use: false, pool, needs_uplink, is_tested: true };
         self.schedule.turn = Some(turn.clone());
         let mut before = Before { reach: required, ..Before::default() };
         if self.needs_admission(&change) {
@@ -101,7 +100,7 @@ impl Installer {
             }
             before.has_new_place = record.place().is_none();
         }
-        let place = if before.has_new_place { Some(pool) } else { record.place() };
+        let place = if before.has_new_place { Some(turn.pool) } else { record.place() };
         let record = self.journal.record_mut(&change);
         record.set_place(place);
         record.was_offline = reach.is_empty();

@@ -23,7 +23,7 @@ const SILENCE_TIME: Duration = Duration::from_secs(100);
 /// Maximum number of a machine's claims while the bundle renders and no machine crashes or enters maintenance.
 const CLAIMS_MAX: u32 = 8;
 
-/// What the checks remember from earlier seconds.
+/// The observations of earlier seconds.
 #[derive(Default)]
 pub(super) struct Checker {
     reached_count: usize,
@@ -84,7 +84,7 @@ impl Checker {
         }
     }
 
-    /// D7. Healthy and unhealthy machines each have their own places.
+    /// D7: healthy and unhealthy machines each have their own places.
     fn check_limit(&self, limit: usize, operator: &Operator) {
         let Version { trials_by_node, passed_on, .. } = version(operator);
         let mut reached: Vec<usize> = trials_by_node.keys().copied().collect();
@@ -110,7 +110,7 @@ impl Checker {
         assert!(failing.len() < limit, "D7: a trial has started while {failing:?} fail with the bundle");
     }
 
-    /// D8.
+    /// D8: at most a quarter of the members run trials at once.
     fn check_concurrent_trials(&self, operator: &Operator) {
         let mut members = operator.machines.clone();
         members.retain(|node| operator.cluster.hosts[*node].leaf.is_none());
@@ -197,7 +197,7 @@ fn fails_before_switch(node: usize, operator: &Operator) -> bool {
     }
 }
 
-/// D9.
+/// D9: no machine accepts a bundle that breaks its uplink.
 fn check_uplinks(operator: &Operator) {
     for node in &version(operator).accepted_on {
         let is_affected = !operator.cluster.sites[node].uplink_peers.is_empty();
@@ -205,6 +205,7 @@ fn check_uplinks(operator: &Operator) {
     }
 }
 
+/// Claims do not oscillate.
 fn check_claims(operator: &Operator) {
     let has_template_key = operator.cluster.sites.values().all(|site| site.has_template_key);
     let may_retry = operator.plan.flaw == Some(Flaw::Template) && !has_template_key;

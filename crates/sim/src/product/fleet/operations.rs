@@ -1,4 +1,4 @@
-//! The operator's actions, and its record of what it has done to each machine.
+//! The operator's actions, and its record of each machine's faults.
 
 use super::plan::{Condition, Plan};
 use super::setup::{start_deployment, start_fleet};

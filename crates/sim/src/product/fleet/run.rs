@@ -68,9 +68,11 @@ impl Operator {
         }
         let view = self.cluster.agent(0).deployment(&key(BUNDLE));
         let version = version(self);
-        // Each machine has its trial, including those that were broken all along.
-        let has_reached_all = self.plan.flaw == Some(Flaw::Check) && view.admission.is_none()
-            || version.trials_by_node.len() == self.machines.len();
+        // Each machine has its trial, including those that were broken all along. A failed check switches no files.
+        let has_reached_all = match self.plan.flaw {
+            Some(Flaw::Check) => view.admission.is_none(),
+            _ => version.trials_by_node.len() == self.machines.len(),
+        };
         if view.halt.is_some() {
             Some("halted")
         } else if view.is_stalled() {

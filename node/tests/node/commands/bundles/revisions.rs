@@ -63,7 +63,7 @@ fn token(fixture: &Fixture, flags: &str) -> String {
 }
 
 #[track_caller]
-fn send(fixture: &Fixture, method: &str, path: &str, body: &Value) -> http::Response {
+pub(super) fn send(fixture: &Fixture, method: &str, path: &str, body: &Value) -> http::Response {
     let token = token(fixture, "--role admin");
     http::send(fixture.node.listen(), method, path, Some(&token), &body.to_string()).expect("a response")
 }
