@@ -88,7 +88,7 @@ pub struct BundleOptions {
     /// The version that this bundle has replaced, if that was halted or stalled. A rollback must not select it by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub replaces_stopped: Option<String>,
-    /// The version that this bundle has replaced, if machines were still waiting for its places. A rollback to it warns of that.
+    /// The version that this bundle has replaced, if that had places and had not passed everywhere. A rollback to it warns of that.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub replaces_unfinished: Option<String>,
     /// Whether a machine with an unhealthy service tries the bundle without waiting for a place.

@@ -350,6 +350,13 @@ fn warnings_of(report: &MachineReport) -> Vec<String> {
 fn describe(machine: &MachineView) -> &'static str {
     match (machine.state, machine.cause) {
         _ if machine.is_confirmed => "",
+        (MachineState::Rejected, Some(MachineCause::NewConnection)) => {
+            "the machine could no longer open a connection to a seed or hub, or accept one from a peer"
+        }
+        (_, Some(MachineCause::NewConnection)) => {
+            "the machine could not connect at the end of its trial; it tries again when it can, or about ten minutes after it \
+             lost its uplink; if its seed has crashed, start the seed, or remove it with `rumormill forget`"
+        }
         (_, Some(cause)) => describe_cause(cause),
         (MachineState::Current, _) if machine.is_online => "the service is unhealthy or in maintenance",
         (MachineState::Current, _) => "the machine had this version at its last report",

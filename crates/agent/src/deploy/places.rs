@@ -154,6 +154,9 @@ impl Places {
                 format!("{subject}, but none has started a trial for {minutes} minutes")
             }
         };
+        if view.obstacle == Some(Obstacle::Unhealthy) {
+            view.detail += "; a machine continues when its service recovers, or when another one passes";
+        }
         Some(view)
     }
 
@@ -188,6 +191,12 @@ impl Inventory<'_> {
     pub(crate) fn is_stopped(&self, key: &Key, bundle: &Bundle) -> bool {
         let is_stalled = || self.places(key, bundle).is_some_and(|places| places.stall().is_some());
         self.halt(key, bundle).is_some() || is_stalled()
+    }
+
+    /// Returns `true` if a machine, online or not, is subject to the places of the key's present bundle and has not passed it.
+    pub(crate) fn is_unfinished(&self, key: &Key, bundle: &Bundle) -> bool {
+        let has_places = initial_places(key, bundle, self.engine.state()).is_some();
+        has_places && self.reports_of(key).any(|(stored, _)| awaits_pass(&stored.report, &bundle.version))
     }
 
     /// Returns the state of the key's present bundle, if a machine should start a trial but none runs one.

@@ -192,9 +192,9 @@ pub enum HistoryError {
     },
     /// The previous bundle of the key was halted or stalled, so a rollback would give it to machines that never ran it.
     #[error(
-        "nothing was changed: the previous revision of '{key}', {revision}, was halted or stalled before it reached all \
-         machines, and a rollback would give it to the others without a limit; select a revision from `rumormill deploy \
-         history` and pass it to `rumormill deploy rollback --to`"
+        "nothing was changed: the preceding deployment was halted or stalled, and a rollback would give its revision {revision} \
+         of '{key}' to the remaining machines without a limit; select a revision from `rumormill deploy history` and pass it \
+         to `rumormill deploy rollback --to`"
     )]
     #[non_exhaustive]
     TargetStopped {

@@ -95,7 +95,7 @@ fn record_predecessor(mut options: BundleOptions, key: &Key, agent: &Agent) -> B
         options.replaces_unproven = Some(bundle.version);
     } else if inventory.is_stopped(key, &bundle) {
         options.replaces_stopped = Some(bundle.version);
-    } else if inventory.admission(key, &bundle).is_some() {
+    } else if inventory.is_unfinished(key, &bundle) {
         options.replaces_unfinished = Some(bundle.version);
     }
     options

@@ -69,7 +69,7 @@ pub(super) enum Shortfall {
     Unproven,
     /// It was halted or stalled.
     Stopped,
-    /// Machines were still waiting for a place.
+    /// It had places, and had not passed everywhere.
     Unfinished,
 }
 

@@ -1,7 +1,7 @@
 //! Each kind of stall, its end, and the rollbacks that follow a halt or a stall.
 
 use super::admission::{HUBS, LIMIT, TRIAL_SECONDS, deploy, fleet, reached_count, run_until_confirmed, view};
-use crate::product::cluster::Cluster;
+use crate::product::cluster::{Cluster, Stop};
 use crate::product::fleet::{Kind, start_deployment};
 use crate::product::site::{Files, Flaw};
 use crate::product::support::BUNDLE;
@@ -152,17 +152,27 @@ fn rollback_refuses_a_target_that_was_stopped_when_it_was_replaced() {
         start_deployment(&mut cluster, "third", &files, body);
         cluster.run(Duration::from_secs(20));
         let error = preview_rollback(&mut cluster).expect_err("the second bundle was stopped");
-        assert!(error.contains("second, was halted or stalled"), "{error}");
+        assert!(
+            error.contains("halted or stalled, and a rollback would give its revision second"),
+            "{error}"
+        );
         assert!(error.contains("--to"), "{error}");
     }
 }
 
 #[test]
-fn rollback_warns_of_a_target_for_which_machines_were_still_waiting() {
+fn rollback_warns_of_a_target_that_had_not_reached_all_machines() {
     for (confirmed_count, is_unfinished) in [(1, true), (3, false)] {
         let mut cluster = fleet(&[Kind::Member], 3, 0);
         deploy(&mut cluster, "second", None);
         run_until_confirmed(&mut cluster, confirmed_count, 3 * TRIAL_SECONDS);
+        // A machine that is offline would also get the bundle without a limit.
+        for node in HUBS..HUBS + 3 {
+            if !passed_machines(&cluster).contains(&node) {
+                cluster.switch_off(node, Stop::Kill);
+            }
+        }
+        cluster.run(Duration::from_secs(5));
         deploy(&mut cluster, "third", None);
         let preview = preview_rollback(&mut cluster).expect("the history is complete");
         assert_eq!(preview.to.and_then(|to| to.revision).as_deref(), Some("second"));

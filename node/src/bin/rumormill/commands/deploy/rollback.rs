@@ -123,7 +123,8 @@ fn format_preview(key: &str, rollback: &BundleRollbackView, files: &[FileDiff]) 
     }
     if let Some(to) = &rollback.to {
         if to.state == RevisionState::Withdrawn {
-            text += "an earlier rollback has withdrawn these files\n";
+            text +=
+                "these files are withdrawn, by an earlier rollback or because no machine had passed them\n";
         }
         text += "there are no canaries, and machines that have passed this version switch immediately\n";
     }
