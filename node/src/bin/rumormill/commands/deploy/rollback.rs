@@ -123,8 +123,7 @@ fn format_preview(key: &str, rollback: &BundleRollbackView, files: &[FileDiff]) 
     }
     if let Some(to) = &rollback.to {
         if to.state == RevisionState::Withdrawn {
-            text +=
-                "these files are withdrawn, by an earlier rollback or because no machine had passed them\n";
+            text += "an earlier rollback, or the lack of any pass, has withdrawn these files\n";
         }
         text += "there are no canaries, and machines that have passed this version switch immediately\n";
     }
