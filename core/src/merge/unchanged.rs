@@ -1,11 +1,11 @@
 //! Decides whether an update has changed a value, although its type need not implement `PartialEq`.
 //!
 //! Comparing the JSON is not enough, because a hash set can reorder its elements even when it refuses a duplicate. The order of a
-//! list, however, is data. To distinguish them, the new text is decoded and encoded again. A list keeps its order, and a set
-//! usually does not.
+//! list or of an ordered map, however, is data. To distinguish them, the new text is decoded and encoded again. A list keeps its
+//! order, and a hash set usually does not.
 
 use super::function::Merge;
-use crate::store::{JsonForm, to_compact_json};
+use crate::store::{JsonForm, fields_as_written, to_compact_json};
 use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -29,7 +29,7 @@ pub(super) fn is_unchanged<T: Merge>(before: &RawValue, after: &RawValue) -> boo
     })
 }
 
-/// Returns `true` if every array that `after` has reordered is in yet another order in `recoded`.
+/// Returns `true` if every array or object that `after` has reordered is in yet another order in `recoded`.
 fn is_new_order_lost(before: &RawValue, after: &RawValue, recoded: &RawValue) -> bool {
     if before.get() == after.get() {
         return true;
@@ -49,15 +49,15 @@ fn is_new_order_lost(before: &RawValue, after: &RawValue, recoded: &RawValue) ->
 struct Children<'a> {
     /// An element is named by its content, and by the number of earlier elements with that content.
     by_name: BTreeMap<(String, usize), &'a RawValue>,
-    /// The content of each element of an array.
+    /// The name of each field of an object, or the content of each element of an array.
     order: Vec<String>,
 }
 
 impl<'a> Children<'a> {
     fn of(value: &'a RawValue) -> Self {
         let mut children = Self::default();
-        let fields: BTreeMap<String, &RawValue> = serde_json::from_str(value.get()).unwrap_or_default();
-        for (name, field) in fields {
+        for (name, field) in fields_as_written(value) {
+            children.order.push(name.clone());
             children.by_name.insert((name, 0), field);
         }
         let elements: Vec<&RawValue> = serde_json::from_str(value.get()).unwrap_or_default();

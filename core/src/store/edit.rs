@@ -169,7 +169,7 @@ impl Store {
     /// only by the wall clock.
     pub fn remove(&mut self, key: &Key, element: &Value, now: Instant) -> Result<(bool, Merged), WriteError> {
         self.check_kind(key, Kind::Set)?;
-        let mut places = self.reordered_elements(key, element);
+        let mut places = self.unsorted_elements.reorderings_of(key, element);
         places.push(Place::of_element(key, element));
         let mut was_in = false;
         let mut tombstones = Vec::new();

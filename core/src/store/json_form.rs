@@ -51,7 +51,7 @@ pub(super) fn may_be_equivalent(a: &str, b: &str) -> bool {
 }
 
 /// Returns `true` if the texts may consist of the same bytes. False positives are possible.
-pub(super) fn may_be_reordering(a: &str, b: &str) -> bool {
+fn may_be_reordering(a: &str, b: &str) -> bool {
     let checksum = |text: &str| text.bytes().map(|byte| u64::from(byte).pow(4)).sum::<u64>();
     a.len() == b.len() && checksum(a) == checksum(b)
 }
@@ -67,12 +67,8 @@ pub fn to_compact_json(value: &RawValue, form: JsonForm) -> String {
     let text = value.get();
     match text.as_bytes().first() {
         Some(b'{') => {
-            let sorted: BTreeMap<String, &RawValue> = serde_json::from_str(text).unwrap_or_default();
-            let mut fields = Vec::from_iter(sorted);
-            if form == JsonForm::AsWritten {
-                // The values are slices of the text, so their addresses give their original order.
-                sort_by(&mut fields, |(_, a), (_, b)| a.get().as_ptr().cmp(&b.get().as_ptr()));
-            }
+            let fields =
+                if form == JsonForm::AsWritten { fields_as_written(value) } else { sorted_fields(value) };
             let field = |(name, value): (String, &RawValue)| {
                 serde_json::Value::String(name).to_string() + ":" + &to_compact_json(value, form)
             };
@@ -90,6 +86,19 @@ pub fn to_compact_json(value: &RawValue, form: JsonForm) -> String {
         Some(b'-' | b'0'..=b'9') => compact_number(text, form),
         _ => serde_json::from_str::<serde_json::Value>(text).unwrap_or_default().to_string(),
     }
+}
+
+fn sorted_fields(object: &RawValue) -> Vec<(String, &RawValue)> {
+    let fields: BTreeMap<String, &RawValue> = serde_json::from_str(object.get()).unwrap_or_default();
+    Vec::from_iter(fields)
+}
+
+/// Returns the fields of an object in the order of its text. Any other value has none.
+pub(crate) fn fields_as_written(object: &RawValue) -> Vec<(String, &RawValue)> {
+    let mut fields = sorted_fields(object);
+    // The values are slices of the text, so their addresses give their original order.
+    sort_by(&mut fields, |(_, a), (_, b)| a.get().as_ptr().cmp(&b.get().as_ptr()));
+    fields
 }
 
 fn compact_number(text: &str, form: JsonForm) -> String {

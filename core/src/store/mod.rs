@@ -49,6 +49,7 @@ mod counter;
 mod expiry;
 mod facts;
 mod unconfirmed;
+mod unsorted_elements;
 mod estimates;
 mod expiry_queries;
 mod limits;
@@ -69,6 +70,7 @@ pub use edit::{Addition, WriteError};
 #[cfg_attr(not(semver_checks), doc(hidden))]
 pub use entry_key::Place;
 pub use facts::{ChangeCause, Fact, FactRecord};
+pub(crate) use json_form::fields_as_written;
 #[doc(hidden)]
 pub use json_form::{JsonForm, to_compact_json};
 pub use limits::Limits;
@@ -172,6 +174,7 @@ pub struct Store {
     own_subtotals_deleted_by_peers: Vec<Place>,
     /// The element count of each set and the sum of each counter, by entry key prefix.
     set_and_counter_totals: Shared<BTreeMap<Arc<str>, SetOrCounterTotals>>,
+    unsorted_elements: unsorted_elements::UnsortedElements,
     /// Number of values that are visible to reads. A whole set or counter counts as one value.
     visible_value_count: usize,
     /// Total size of the entry keys and values, in bytes.
@@ -255,6 +258,7 @@ impl Store {
             counter_tombstones: Shared::default(),
             own_subtotals_deleted_by_peers: Vec::new(),
             set_and_counter_totals: Shared::default(),
+            unsorted_elements: Default::default(),
             visible_value_count: 0,
             key_and_value_bytes: 0,
             memory: MemoryUsage::default(),
@@ -411,6 +415,7 @@ impl Store {
     fn track_added_write(&mut self, place: &Place, write: &Write) {
         self.key_and_value_bytes += write.key_and_value_bytes(place);
         self.memory.add(place, write);
+        self.unsorted_elements.on_write_added(place);
         if let Content::Taken(_) = write.content {
             self.counter_tombstones.insert((write.expires_at, write.dot));
         } else if write.content.is_delete() && self.estimates.contains(place, write.dot) {
@@ -432,6 +437,7 @@ impl Store {
     fn track_removed_write(&mut self, place: &Place, write: &Write) {
         self.key_and_value_bytes -= write.key_and_value_bytes(place);
         self.memory.remove(place, write);
+        self.unsorted_elements.on_write_removed(place);
         if let Content::Taken(_) = write.content {
             self.counter_tombstones.remove(&(write.expires_at, write.dot));
         } else if write.content.is_delete() {

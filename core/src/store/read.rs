@@ -5,7 +5,6 @@
 use super::context::CausalContext;
 use super::delta::Question;
 use super::entry_key::Place;
-use super::json_form::may_be_reordering;
 use super::runs::SequenceSet;
 use super::sync_request::RequesterContext;
 use super::value::Value;
@@ -323,27 +322,6 @@ impl Store {
         let visible =
             places.filter(|(place, entry)| visible_value(place.kind(), entry, &self.context).is_visible);
         visible.map(|(place, _)| place.clone()).collect()
-    }
-
-    /// Returns the live or removed elements that differ from `element` only in the order of their fields. Before 0.6.0, a program that
-    /// enabled the feature `preserve_order` of `serde_json` stored them unsorted.
-    pub(super) fn reordered_elements(&self, key: &Key, element: &Value) -> Vec<Place> {
-        let may_have_two_fields =
-            matches!(element, Value::Json(text) if text.contains('{') && text.contains(','));
-        if !may_have_two_fields {
-            return Vec::new();
-        }
-        let own = Place::of_element(key, element);
-        let mut places = Vec::new();
-        for (place, _) in self.entries_of_value(key.as_str(), Kind::Set) {
-            if *place != own
-                && may_be_reordering(place.element_or_writer_suffix(), own.element_or_writer_suffix())
-                && place.element().is_some_and(|stored| stored.is_equivalent(element))
-            {
-                places.push(place.clone());
-            }
-        }
-        places
     }
 
     /// Returns `true` if the entry `place` contains a live set element.

@@ -5,6 +5,7 @@ use rumormill_core::merge::{Merge, MergeError, MergeRegister, assert_merge_laws}
 use rumormill_core::store::{InvalidValue, Key, Value};
 use rumormill_core::{Duration, Store, Tuning};
 use serde::{Deserialize, Serialize};
+use serde_json::value::RawValue;
 use std::collections::{BTreeMap, BTreeSet};
 
 fn key() -> Key {
@@ -152,4 +153,26 @@ fn default_that_wins_is_reported() {
         fn merge(&mut self, _other: Self) {}
     }
     assert_merge_laws(&[Stuck(1), Stuck(2)]);
+}
+
+#[test]
+fn update_that_only_reorders_an_ordered_map_is_written() {
+    /// Keeps the order of its fields, as an `IndexMap` does.
+    #[derive(Default, Serialize, Deserialize)]
+    struct Ordered(Box<RawValue>);
+
+    impl Merge for Ordered {
+        fn merge(&mut self, other: Self) {
+            if other.0.get() > self.0.get() {
+                *self = other;
+            }
+        }
+    }
+
+    let mut net = Net::joined(&["a"], Tuning::default());
+    for text in [r#"{"a":1,"b":2}"#, r#"{"b":2,"a":1}"#] {
+        let fields = RawValue::from_string(text.to_owned()).expect("JSON");
+        update(&mut net, "a", |map: &mut Ordered| map.0 = fields.clone()).expect("update");
+        assert_eq!(get::<Ordered>(&net, "a").expect("the same type").0.get(), text);
+    }
 }
