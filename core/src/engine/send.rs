@@ -7,7 +7,7 @@ use crate::base::record::Record;
 use crate::config::Mode;
 use crate::engine::event::Event;
 use crate::id::{LinkId, NodeId};
-use crate::membership::Member;
+use crate::membership::{Member, Status};
 use crate::state::State;
 use crate::sync::lists::take_records_for_frame;
 use crate::sync::{Outbox, PendingDelta, PendingSummary};
@@ -109,8 +109,10 @@ impl<S: State> Engine<S> {
         {
             self.send_next(link, id, Purpose::Eager, now);
         }
+        let is_peer_leaving = self.is_peer_handing_off(id);
         let Some(outbox) = self.outboxes.get_mut(id) else { return };
-        if outbox.is_empty() || outbox.awaited_limiter_token() == Some(Purpose::Repair) {
+        let awaits_token = outbox.awaited_limiter_token() == Some(Purpose::Repair) && !is_peer_leaving;
+        if outbox.is_empty() || awaits_token {
             return;
         }
         let Some(link) = self.links.preferred(id) else {
@@ -158,8 +160,10 @@ impl<S: State> Engine<S> {
             if purpose == Purpose::Eager && self.links.flow(id).is_some_and(Flow::is_window_full) {
                 return;
             }
-            let leaving = self.lifecycle != Lifecycle::Running;
-            if !leaving && !self.take_limiter_token(id, purpose, now) {
+            // A handoff has a deadline, so neither of its two sides waits for tokens.
+            let is_handoff =
+                self.lifecycle != Lifecycle::Running || (is_peer_leaving && purpose == Purpose::Repair);
+            if !is_handoff && !self.take_limiter_token(id, purpose, now) {
                 self.start_or_pause_probe_timeout(id, false, now);
                 if self.outboxes.wait_for_token(id, purpose) {
                     self.stats.throttled += 1;
@@ -170,6 +174,10 @@ impl<S: State> Engine<S> {
             self.start_or_pause_probe_timeout(id, true, now);
             self.send_next(link, id, purpose, now);
         }
+    }
+
+    fn is_peer_handing_off(&self, id: &NodeId) -> bool {
+        self.membership.list().status(id) == Some(Status::Leaving) && !self.links.is_browser_client(id)
     }
 
     fn take_limiter_token(&mut self, peer: &NodeId, purpose: Purpose, now: Instant) -> bool {

@@ -48,6 +48,11 @@ impl Membership {
         has_lasted && self.list.member(id).is_some_and(is_confirmed)
     }
 
+    /// Returns `true` if a suspect has refused this node's connections.
+    pub(crate) fn refuses_dials(&self, id: &NodeId) -> bool {
+        self.refused_dials.0.contains_key(id)
+    }
+
     /// Returns the members that could still confirm the suspicion of `suspect`: those on the ring that have not
     /// done so and do not refuse connections themselves.
     pub(crate) fn potential_confirmers<'a>(
@@ -55,9 +60,7 @@ impl Membership {
         suspect: &'a Member,
     ) -> impl Iterator<Item = &'a NodeId> {
         let ring = self.list.iter().filter(|member| member.is_in_tree()).map(|member| &member.id);
-        ring.filter(|id| {
-            **id != suspect.id && !suspect.accusers.contains(id) && !self.refused_dials.0.contains_key(*id)
-        })
+        ring.filter(|id| **id != suspect.id && !suspect.accusers.contains(id) && !self.refuses_dials(id))
     }
 
     /// Returns the members that are due to be dialled again, and schedules their next dial.

@@ -105,10 +105,13 @@ fn pass_that_began_with_a_leaving_peer_is_repeated() {
     let mut net = filled(&["a", "b"], paced(), KEYS);
     net.cut(&["a"], &["b", "c"]);
     write(&mut net, "a", "before-all-other-keys");
+    // The rate limiter does not pace the exchanges with a leaving node.
+    net.latency = Duration::from_millis(50);
     net.command("b", |engine, now| engine.leave(now)).expect("the node runs");
     net.start(config("c", &["b"], paced()), 1);
     net.run_until("the leaving node has stopped", |net| net.engine("b").is_stopped());
-    assert!((1..KEYS).contains(&net.engine("c").state().len()));
+    let copied = net.engine("c").state().len();
+    assert!((1..KEYS).contains(&copied), "{copied}");
     net.cuts.clear();
     run_until_synced(&mut net, "c");
     assert_eq!(net.engine("c").state().len(), KEYS + 1);

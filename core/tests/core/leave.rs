@@ -210,12 +210,12 @@ fn handoff_does_not_wait_for_another_repair() {
 #[test]
 fn long_handoff_uses_its_time_limit_and_reports_the_remainder() {
     let limits = Limits { page_bytes: 500, ..Limits::default() };
-    // The handoff target can request 50 batches per second.
-    let limiter = LimiterConfig::Bucket { capacity: 8, refill_per_s: 50, reserve: 0 };
     let mut left_behind = Vec::new();
     let count = 2_000;
     for limit in [Duration::from_secs(30), Duration::from_millis(1_000)] {
-        let mut net = Net::joined_with(&["a", "b"], Tuning { limiter, ..Tuning::default() }, limits);
+        let mut net = Net::joined_with(&["a", "b"], Tuning::default(), limits);
+        // The handoff target can request 50 batches per second.
+        net.latency = Duration::from_millis(10);
         net.cut(&["a"], &["b"]);
         fill(&mut net, "b", count);
         net.cuts.clear();
@@ -270,4 +270,46 @@ fn handoff_continues_when_its_only_target_replaces_the_link() {
     net.run(Duration::from_millis(1));
     assert_eq!(stop_after(&mut net, "a"), 0);
     assert_eq!(net.engine("b").state().len(), 10);
+}
+
+#[test]
+fn writer_that_has_not_met_its_cluster_waits_for_a_seed() {
+    let mut net = Net::joined(&["a"], Tuning::default());
+    net.command("a", |engine, now| engine.increment(&key(1), 1, None, now)).expect("a valid write");
+    net.refused.insert(id("a"));
+    restart(&mut net, "job", &["job", "a"], 1, Tuning::default());
+    fill(&mut net, "job", 1);
+    net.command("job", |engine, now| engine.leave_within(Duration::from_secs(5), now))
+        .expect("the node is running");
+    net.run(HANDOVER_MAX + Duration::from_secs(1));
+    net.refused.clear();
+    assert_eq!(stop_after(&mut net, "job"), 0);
+    assert!(net.engine("a").state().register(&key(0)).is_some());
+}
+
+#[test]
+fn only_unreplicated_writes_make_a_leaving_node_wait_for_a_seed() {
+    for (write_count, expected_seconds) in [(0, 0), (1, 5)] {
+        let mut net = Net::empty();
+        restart(&mut net, "job", &["absent"], 1, Tuning::default());
+        fill(&mut net, "job", write_count);
+        let began_at = net.now;
+        assert_eq!(stop(&mut net, "job"), u64::from(write_count));
+        assert_eq!(net.now.since(began_at).as_millis() / 1_000, expected_seconds);
+    }
+}
+
+#[test]
+fn responses_to_a_leaving_peer_need_no_token() {
+    let limiter = LimiterConfig::Bucket { capacity: 3, refill_per_s: 1, reserve: 0 };
+    let mut net = Net::joined(&["a", "b"], Tuning { limiter, ..Tuning::default() });
+    net.run(Duration::from_secs(10));
+    let value = Value::text(&"x".repeat(1_000)).expect("a small value");
+    net.command("b", |engine, now| {
+        for number in 0..4_000 {
+            engine.set(&key(number), value.clone(), None, now).expect("a valid write");
+        }
+    });
+    assert_eq!(stop(&mut net, "b"), 0);
+    assert_eq!(net.engine("a").state().len(), 4_000);
 }

@@ -97,6 +97,7 @@ impl<S: State> Engine<S> {
         let own = &self.config.id;
         if self.membership.list().member(id).is_some_and(|member| !member.accusers.contains(own)) {
             self.suspect_member(id);
+            self.report_crash_without_broadcast(id);
             // Other nodes must confirm the refusal. Broadcasts use only existing links, so dial the nearest
             // members explicitly.
             for other in self.router().nearest_neighbours() {
@@ -111,6 +112,17 @@ impl<S: State> Engine<S> {
             Some(record) if is_down => self.mark_down(record),
             Some(record) => self.request_suspicion_confirmations(&record),
             None => {}
+        }
+    }
+
+    /// Sends the record of a member that refuses connections to all connected peers, if the strategy has no broadcast.
+    /// The accusers would otherwise never learn of each other, because the hash of the member list omits them.
+    pub(in crate::engine) fn report_crash_without_broadcast(&mut self, id: &NodeId) {
+        if self.config.tuning.strategy.is_eager() {
+            return;
+        }
+        for peer in self.router().active_peers() {
+            self.outbox(&peer).member_records.insert(id.clone(), Cause::Silence);
         }
     }
 

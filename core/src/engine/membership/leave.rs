@@ -2,7 +2,8 @@
 //!
 //! The node announces `Leaving`, and asks members that stay to compare stores with it. As soon as one of them
 //! has everything, it announces `Left`, waits [`LEAVE_GRACE`] and stops. Every step has a timeout. Until it
-//! stops, the node responds to requests and announces its status on each new link.
+//! stops, the node responds to requests and announces its status on each new link. A node that has written before it
+//! met its cluster keeps dialling its seeds, because it knows no member that could receive those writes.
 //!
 //! # Example
 //!
@@ -28,6 +29,7 @@ use crate::ordered::Set;
 use crate::state::State;
 use crate::sync::PendingSummary;
 use crate::time::{Duration, Instant};
+use crate::transport::links::DialTarget;
 use crate::wire::{Cause, CloseCode};
 use alloc::vec::Vec;
 
@@ -137,6 +139,7 @@ impl<S: State> Engine<S> {
                 self.add_handoff_target(peer);
             }
         }
+        self.dial_seeds_for_handoff(now);
         self.select_handoff_targets(now);
         Ok(())
     }
@@ -241,8 +244,30 @@ impl<S: State> Engine<S> {
         self.select_outbound_only_targets();
         if let Lifecycle::HandingOff(handoff) = &self.lifecycle
             && handoff.targets.is_empty()
+            && !self.awaits_seed_for_handoff()
         {
             self.finish_handoff(false, now);
+        }
+    }
+
+    /// Returns `true` if a seed that has not responded may lead to the first member that receives this node's writes.
+    fn awaits_seed_for_handoff(&self) -> bool {
+        !self.has_met_cluster()
+            && self.seeds.unanswered().next().is_some()
+            && self.first_sync.own_write_count > 0
+            && self.left_behind() > 0
+    }
+
+    /// Dials the seeds that the handoff waits for, regardless of their backoff, and extends the handoff.
+    fn dial_seeds_for_handoff(&mut self, now: Instant) {
+        if !self.awaits_seed_for_handoff() {
+            return;
+        }
+        let Lifecycle::HandingOff(handoff) = &mut self.lifecycle else { return };
+        handoff.progress_deadline = now + HANDOVER_MAX;
+        let seeds: Vec<_> = self.seeds.unanswered().cloned().collect();
+        for address in seeds {
+            self.dial(DialTarget::Seed(address), now);
         }
     }
 
@@ -301,6 +326,7 @@ impl<S: State> Engine<S> {
 
     /// Performs the step of the leave that is due.
     pub(in crate::engine) fn advance_leave(&mut self, now: Instant) {
+        self.dial_seeds_for_handoff(now);
         let receiving = self.links.peers_by_flow(&|flow| flow.is_congested(now) && flow.is_receipt_late(now));
         if let Lifecycle::HandingOff(handoff) = &mut self.lifecycle
             && receiving.iter().any(|peer| handoff.targets.contains(peer))

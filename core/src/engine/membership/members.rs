@@ -79,6 +79,7 @@ impl<S: State> Engine<S> {
         if let Some(gone) = self.membership.eviction_candidate(&record) {
             self.purge_member(&gone);
         }
+        let is_observed_crash = record.status == Status::Down && self.membership.refuses_dials(&record.id);
         let Some(news) = self.membership.merge(record, &self.config.tuning, self.now) else { return false };
         let News { before, after } = news;
         let before = before.as_deref();
@@ -94,6 +95,9 @@ impl<S: State> Engine<S> {
             if *id != self.config.id {
                 self.on_member_status_changed(id, status);
             }
+        }
+        if is_observed_crash && status == Status::Down {
+            self.report_crash_without_broadcast(id);
         }
         self.emit_instance_changes(before, &after);
         // A record that only adds a confirmation of a suspicion is not forwarded. Only the suspecting members

@@ -55,6 +55,24 @@ impl<S: State> Engine<S> {
             && !self.seeds.unanswered().any(|seed| self.is_member_address(seed))
     }
 
+    /// Returns `true` if the node has a seed other than itself.
+    ///
+    /// This method is internal, and is not covered by the compatibility promise.
+    #[doc(hidden)]
+    pub fn has_other_seed(&self) -> bool {
+        self.seeds.other_addresses().any(|address| Some(address) != self.config.address.as_ref())
+    }
+
+    /// Returns `true` if the node has synchronised with a peer since it started, or has no seed that could lead to one.
+    ///
+    /// Readiness cannot answer this, because a node that finds no peer becomes ready as the first of its cluster.
+    ///
+    /// This method is internal, and is not covered by the compatibility promise.
+    #[doc(hidden)]
+    pub fn has_met_cluster(&self) -> bool {
+        self.caught_up_at.is_some() || !self.has_other_seed()
+    }
+
     /// Returns `true` if the store may be empty only because the node has reached no seed. A node that is one of its
     /// own seeds may be the first of its cluster.
     ///

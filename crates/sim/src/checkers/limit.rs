@@ -4,7 +4,7 @@
 use super::{CheckContext, Checker, Property};
 use crate::scenario::{Act, Condition, ExtendedScenario};
 use rumormill_core::event::{Event, TraceEvent, TraceRecord};
-use rumormill_core::{Cause, Duration, Instant, LimiterConfig, MessageKind, NodeId};
+use rumormill_core::{Cause, Duration, Instant, LimiterConfig, MessageKind, NodeId, Status};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Returns `true` if a message consumes a rate-limiter token. Handshakes and the member records that
@@ -56,6 +56,8 @@ pub struct Limit {
     has_clock_skew: bool,
     /// The outbound-only nodes. One token pays for a message to each of them.
     outbound_only_nodes: BTreeSet<NodeId>,
+    /// For each node, the peers that it knows to be leaving. Its responses to them need no token.
+    leaving_peers_by_node: BTreeMap<NodeId, BTreeSet<NodeId>>,
 }
 
 impl Limit {
@@ -71,6 +73,7 @@ impl Limit {
             queued_inputs_handled_by: Instant::ZERO,
             has_clock_skew: false,
             outbound_only_nodes: BTreeSet::new(),
+            leaving_peers_by_node: BTreeMap::new(),
         }
     }
 
@@ -130,14 +133,25 @@ impl Limit {
                 let sent = self.usage_by_node.entry(node.clone()).or_default();
                 *sent = RateLimitUsage { total_messages: sent.total_messages, ..RateLimitUsage::default() };
                 self.limiter_started_at.insert(node.clone(), record.at);
+                self.leaving_peers_by_node.remove(node);
                 Ok(())
             }
             (Some(node), TraceEvent::Node(Event::Member { id, status, .. })) if id == node => {
                 self.usage_by_node.entry(node.clone()).or_default().is_node_leaving = !status.is_active();
                 Ok(())
             }
+            (Some(node), TraceEvent::Node(Event::Member { id, status, .. })) => {
+                let leaving_peers = self.leaving_peers_by_node.entry(node.clone()).or_default();
+                if *status == Status::Leaving {
+                    leaving_peers.insert(id.clone());
+                } else {
+                    leaving_peers.remove(id);
+                }
+                Ok(())
+            }
             (Some(node), TraceEvent::Node(Event::Sent { to, kind, cause, .. }))
-                if is_rate_limited(*kind, *cause) =>
+                if is_rate_limited(*kind, *cause)
+                    && !self.is_response_to_leaving_peer(node, to.as_ref(), *kind) =>
             {
                 if to.as_ref().is_some_and(|to| self.outbound_only_nodes.contains(to)) {
                     let sent = self.usage_by_node.entry(node.clone()).or_default();
@@ -164,6 +178,12 @@ impl Limit {
             }
             _ => Ok(()),
         }
+    }
+
+    fn is_response_to_leaving_peer(&self, node: &NodeId, to: Option<&NodeId>, kind: MessageKind) -> bool {
+        let Some(to) = to else { return false };
+        let is_broadcast = matches!(kind, MessageKind::Rumor | MessageKind::Announce);
+        !is_broadcast && self.leaving_peers_by_node.get(node).is_some_and(|peers| peers.contains(to))
     }
 
     /// Returns `true` if some node is paused or slow, and would therefore apply a settings change later than

@@ -40,6 +40,8 @@ mod links;
 /// Generated scenarios and regression scenarios, run with all checkers.
 mod swarm;
 mod first_sync;
+/// The manual's table of what each strategy promises.
+mod promises;
 /// Clusters that are short of CPU time.
 mod overload;
 /// NAT routers and outbound-only nodes.
