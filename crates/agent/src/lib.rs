@@ -37,6 +37,7 @@ pub mod backup;
 pub mod rebuild;
 mod incidents;
 mod diagnosis;
+pub mod misconfiguration;
 mod recovery;
 mod agent;
 pub mod commit;

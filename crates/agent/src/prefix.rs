@@ -40,6 +40,20 @@ impl Prefix {
     }
 }
 
+/// Returns the hint for a prefix that matches no key, if it contains a `*`, which its author has probably meant as a wildcard.
+///
+/// This function is internal, and is not covered by the compatibility promise.
+#[doc(hidden)]
+pub fn wildcard_hint(prefix: &str) -> Option<String> {
+    let (start, _) = prefix.split_once('*')?;
+    let hint = format!("'*' in '{}' is an ordinary character, and not a wildcard", prefix.escape_debug());
+    // Suggesting the empty prefix could widen a delete to all keys.
+    if start.is_empty() || prefix.trim_end_matches('*') != start {
+        return Some(hint);
+    }
+    Some(format!("{hint}; the prefix '{}' selects all keys that start with it", start.escape_debug()))
+}
+
 impl FromStr for Prefix {
     type Err = InvalidPrefix;
 

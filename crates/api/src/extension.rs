@@ -67,6 +67,9 @@ pub struct StatusExtension {
     /// The connection to the hub. Only a leaf has this field.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub uplink: Option<crate::leaves::UplinkView>,
+    /// The misconfigurations that the node has noticed, each with its remedy. The wording can change in any version.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<String>,
 }
 
 /// The complete response of `GET members`.

@@ -34,6 +34,12 @@ pub struct SyncView {
     /// Whether that may be the reason why the node has no data, although it is `synced`. Absent if false.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub may_lack_data: bool,
+    /// Whether the node has a seed other than itself. Absent if false.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_other_seed: bool,
+    /// Whether the node started empty, has such a seed, and has not synchronised with any peer yet. Absent if false.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub awaits_cluster: bool,
     /// The node whose cluster holds this one back, because its data is older than a restore. Absent if there is none.
     #[cfg_attr(feature = "openapi", schema(value_type = Option<String>))]
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -56,6 +62,8 @@ impl SyncView {
             stalled_ms: progressed_at.map(|at| now.since(at).as_micros() / 1_000),
             no_seed_reached: false,
             may_lack_data: false,
+            has_other_seed: false,
+            awaits_cluster: false,
             held_by: None,
             awaits_hub: false,
         }

@@ -11,6 +11,7 @@ use crate::clock::Clock;
 use crate::handle::{DemoKnowledge, NodeHandle, NodeShared, acks};
 use crate::net::address::is_tunnel;
 use crate::net::link::LinkOpener;
+use crate::observability::log;
 use crate::os::{cgroup, rlimit};
 use crate::runtime::budget::{self, MemoryBudget, UnsentResponses};
 use crate::runtime::commit_task::CommitTask;
@@ -23,6 +24,7 @@ use crate::runtime::{check_runner, mark_writer};
 use crate::trust::KeyProofs;
 use crate::trust::leaf::FleetKeys;
 use rumormill_agent::capacity::default_memory_max;
+use rumormill_agent::misconfiguration::{check_address, check_listener};
 use rumormill_agent::rollouts::RolloutStartMarks;
 use rumormill_agent::services::network_checks_max;
 use rumormill_agent::write::to_engine_duration;
@@ -60,8 +62,7 @@ impl NodeBuilder {
     ) -> Result<PreparedAgent, StartError> {
         let Storage { recovered, rejoin_addresses, files } = storage;
         let generation = Generation(clock.start_unix_ms());
-        let traces_always =
-            tracing::enabled!(target: crate::observability::log::TARGET, tracing::Level::DEBUG);
+        let traces_always = tracing::enabled!(target: log::TARGET, tracing::Level::DEBUG);
         let id = recovered.store.writer().node.clone();
         let config = EngineConfig {
             address: Some(location.advertised_address.clone()),
@@ -95,6 +96,9 @@ impl NodeBuilder {
 
         if let Some(faults) = &self.faults {
             faults.register(location.advertised_address.as_str(), &id);
+        }
+        if self.accepts_peers() {
+            warn_of_wrong_address(&mut agent, location);
         }
         if location.protection == Protection::None {
             warn!(target: LOG_TARGET, node = %id, "INSECURE: running without a cluster key, so anyone who can connect can read and write; create one with `rumormill keygen`");
@@ -235,5 +239,16 @@ impl NodeBuilder {
 
     fn zone_tag_name(&self) -> &str {
         self.zone_tag.as_deref().unwrap_or(DEFAULT_ZONE_TAG)
+    }
+}
+
+fn warn_of_wrong_address(agent: &mut Agent, location: &Location) {
+    let id = agent.engine().id().clone();
+    if let Some(misconfiguration) = agent.engine().members().member(&id).and_then(check_address) {
+        log::misconfigured(&id, &misconfiguration);
+    }
+    if let Some(misconfiguration) = check_listener(location.local_addr, &location.advertised_address) {
+        log::misconfigured(&id, &misconfiguration);
+        agent.report_misconfiguration(misconfiguration);
     }
 }

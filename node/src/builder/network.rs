@@ -76,7 +76,7 @@ impl NodeBuilder {
     }
 
     /// Returns `false` for a site or a leaf, which only dial.
-    fn accepts_peers(&self) -> bool {
+    pub(super) fn accepts_peers(&self) -> bool {
         !self.outbound_only && self.leaf.is_none()
     }
 

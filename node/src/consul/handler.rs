@@ -15,7 +15,7 @@ use crate::read::{ScopedReader, admit_response};
 use crate::runtime::gate::SyncRequirement;
 use crate::trust::{Credential, while_valid};
 use axum::Json;
-use axum::body::Body;
+use axum::body::{Body, HttpBody};
 use axum::extract::Request;
 use axum::http::request::Parts;
 use axum::http::{HeaderValue, Method, StatusCode, header};
@@ -152,13 +152,17 @@ fn copy_token_to_authorization(head: &mut Parts, params: &Params) -> Result<(), 
 
 /// Receives a request body. Fails if the credential becomes invalid first.
 async fn receive_body(body: Body, credential: Option<&Credential>) -> Result<Bytes, Error> {
+    let too_large = || {
+        let text = format!("the request body must not exceed {BODY_BYTES_MAX} bytes");
+        Error::new(StatusCode::PAYLOAD_TOO_LARGE, text)
+    };
+    if HttpBody::size_hint(&body).lower() > BODY_BYTES_MAX as u64 {
+        return Err(too_large());
+    }
     let receiving = timeout(BODY_TIMEOUT, Limited::new(body, BODY_BYTES_MAX).collect());
     match while_valid(credential, receiving).await? {
         Ok(Ok(body)) => Ok(body.to_bytes()),
-        Ok(Err(error)) if error.is::<LengthLimitError>() => {
-            let text = format!("the request body must not exceed {BODY_BYTES_MAX} bytes");
-            Err(Error::new(StatusCode::PAYLOAD_TOO_LARGE, text))
-        }
+        Ok(Err(error)) if error.is::<LengthLimitError>() => Err(too_large()),
         Ok(Err(error)) => Err(Error::invalid(format!("failed to receive the request body: {error}"))),
         Err(_) => Err(Error::new(StatusCode::REQUEST_TIMEOUT, "timed out receiving the request body")),
     }

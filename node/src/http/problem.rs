@@ -8,6 +8,7 @@ use crate::runtime::disk::FlushError;
 use crate::services::PublishError;
 use crate::write::ChangeError;
 use axum::Json;
+use axum::body::HttpBody;
 use axum::extract::rejection::{JsonRejection, PathRejection, QueryRejection};
 use axum::extract::{FromRequest, FromRequestParts, Path, Query, Request};
 use axum::http::request::Parts;
@@ -310,17 +311,17 @@ impl<S: Send + Sync, T: DeserializeOwned> FromRequest<S> for Body<T> {
     type Rejection = Failure;
 
     async fn from_request(request: Request, state: &S) -> Result<Self, Failure> {
+        if request.body().size_hint().lower() > BODY_BYTES_MAX as u64 {
+            return Err(body_too_large_error());
+        }
         let body = Json::<Object<T>>::from_request(request, state).await;
         body.map(|Json(Object(body))| Self(body)).map_err(|rejection: JsonRejection| {
             let (kind, title) = match rejection.status() {
-                StatusCode::PAYLOAD_TOO_LARGE => ("value-too-large", "Too large"),
+                StatusCode::PAYLOAD_TOO_LARGE => return body_too_large_error(),
                 StatusCode::UNSUPPORTED_MEDIA_TYPE => ("not-json", "Not JSON"),
                 _ => ("invalid-body", "Invalid request body"),
             };
             let detail = match rejection.status() {
-                StatusCode::PAYLOAD_TOO_LARGE => {
-                    format!("the request body must not exceed {BODY_BYTES_MAX} bytes")
-                }
                 StatusCode::UNSUPPORTED_MEDIA_TYPE => {
                     "the body must be JSON, sent with `content-type: application/json`".to_owned()
                 }
@@ -329,6 +330,11 @@ impl<S: Send + Sync, T: DeserializeOwned> FromRequest<S> for Body<T> {
             problem(rejection.status(), kind, title, detail)
         })
     }
+}
+
+fn body_too_large_error() -> Failure {
+    let detail = format!("the request body must not exceed {BODY_BYTES_MAX} bytes");
+    problem(StatusCode::PAYLOAD_TOO_LARGE, "value-too-large", "Too large", detail)
 }
 
 /// Accepts only a JSON object. By default, serde would also deserialise a struct from an array.

@@ -3,6 +3,7 @@
 //! `info` covers what operators need, such as members joining and leaving, and `debug` covers every message
 //! exchange. A recurring problem is logged once as a warning and then at `debug`.
 
+use rumormill_agent::misconfiguration::Misconfiguration;
 use rumormill_core::engine::{Due, Notice, SyncState};
 use rumormill_core::wire::Refusal;
 use rumormill_core::{Address, CloseCode, Engine, Event, Health, LinkId, NodeId, State};
@@ -145,6 +146,10 @@ pub(crate) use warn_once;
 
 /// The `tracing` target of this module, for checking which levels are enabled.
 pub(crate) const TARGET: &str = "rumormill_node::log";
+
+pub(crate) fn misconfigured(node: &NodeId, misconfiguration: &Misconfiguration) {
+    warn_once!(target: TARGET, "misconfigured", format_args!("{node} {misconfiguration}"), %node, "{misconfiguration}");
+}
 
 /// Logs a step of the system clock.
 pub(crate) fn clock_stepped(node: &NodeId, by_us: i64) {

@@ -10,6 +10,7 @@ use crate::trust::{KeyProofs, Scope};
 use bytes::Bytes;
 use rumormill_agent::leaf_hub::{HubOutput, SessionId};
 use rumormill_agent::leaf_uplink::UplinkOutput;
+use rumormill_agent::misconfiguration::{Misconfiguration, check_new_peer};
 use rumormill_agent::rollouts::MarkUpdate;
 use rumormill_agent::services::CheckJob;
 use rumormill_agent::{Agent, Output, Stopped};
@@ -46,6 +47,13 @@ pub(crate) struct NodeLogic {
 }
 
 impl NodeLogic {
+    /// Adds a misconfiguration to the status, and logs it once.
+    pub(crate) fn report_misconfiguration(&mut self, misconfiguration: Misconfiguration) {
+        if self.agent.report_misconfiguration(misconfiguration.clone()) {
+            log::misconfigured(self.engine().id(), &misconfiguration);
+        }
+    }
+
     fn perform_hub_output(&mut self, output: HubOutput) {
         let (session, is_sent) = match output {
             HubOutput::Send { session, frame } => {
@@ -127,6 +135,11 @@ impl Logic for NodeLogic {
             && matches!(event, Event::Changed { .. })
         {
             disk.report_pending_changes(self.engine().state().unsaved());
+        }
+        if let Event::LinkUp { peer, .. } = &event
+            && let Some(misconfiguration) = check_new_peer(self.engine(), peer)
+        {
+            log::misconfigured(self.engine().id(), &misconfiguration);
         }
         self.events.on_event(event, self.agent.engine(), now);
     }

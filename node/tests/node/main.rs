@@ -20,6 +20,8 @@ mod reference;
 mod page;
 /// Floods of unauthenticated and slow connections.
 mod floods;
+/// Bodies that are rejected while they arrive.
+mod request_bodies;
 /// Connections that are reserved for other tokens.
 mod reserves;
 /// The size of the pages of large reads.

@@ -64,6 +64,8 @@ impl Agent {
         view.no_seed_reached = view.held_by.is_none() && self.engine.has_reached_no_seed();
         view.may_lack_data =
             view.no_seed_reached && view.state == SyncState::Synced && self.engine.may_lack_data_of_seeds();
+        view.has_other_seed = self.engine.has_other_seed();
+        view.awaits_cluster = self.started_empty && !self.engine.has_met_cluster();
         if self.awaits_first_copy() {
             view.state = SyncState::Starting;
             view.ready = false;
@@ -80,16 +82,16 @@ impl Agent {
             return Err(NotComplete::LacksData);
         }
         // The probe also routes traffic, so the remaining conditions never remove a node that has been complete.
-        let Some(startup) = &self.startup else { return Ok(()) };
-        if startup.was_empty
+        let Some(began_at) = self.startup_began_at else { return Ok(()) };
+        if self.started_empty
             && let Some(held) = node_that_stops_updates(self.engine.state(), now)
         {
             return Err(NotComplete::HeldDataAtRisk(held));
         }
-        if now < startup.began_at + FIRST_CHECKS_WAIT && self.has_unchecked_instance() {
+        if now < began_at + FIRST_CHECKS_WAIT && self.has_unchecked_instance() {
             return Err(NotComplete::Unchecked);
         }
-        self.startup = None;
+        self.startup_began_at = None;
         Ok(())
     }
 
@@ -100,7 +102,7 @@ impl Agent {
 
     /// Ends the startup of a complete node, even if no client probes it.
     pub(crate) fn advance_startup(&mut self, now: Instant) {
-        if self.startup.is_some() {
+        if self.startup_began_at.is_some() {
             let _ = self.check_complete(now);
         }
     }

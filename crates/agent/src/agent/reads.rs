@@ -8,6 +8,7 @@ use crate::diagnosis::diagnose;
 use crate::history::retention::HistoryLimits;
 use crate::history::state::HistoryState;
 use crate::history::{HistoryStats, timeline};
+use crate::misconfiguration::{Misconfiguration, check_members};
 use crate::rollouts::{RolloutCounts, RolloutError, view};
 use crate::services::ServiceRegistry;
 use crate::tokens::{Scope, TokenId};
@@ -28,6 +29,20 @@ use std::sync::MutexGuard;
 const LISTED_MAX: usize = 100;
 
 impl Agent {
+    /// Adds a misconfiguration that the driver has noticed to the status. Returns `true` if it is new.
+    pub fn report_misconfiguration(&mut self, misconfiguration: Misconfiguration) -> bool {
+        self.reported_misconfigurations.insert(misconfiguration)
+    }
+
+    pub(crate) fn misconfigurations(&self, now: Instant) -> Vec<Misconfiguration> {
+        let mut all = Vec::from_iter(self.reported_misconfigurations.iter().cloned());
+        // The address of a leaf is never dialled.
+        if self.uplink.is_none() {
+            all.extend(check_members(&self.engine, now));
+        }
+        all
+    }
+
     pub fn engine(&self) -> &Engine<Store> {
         &self.engine
     }

@@ -14,6 +14,7 @@ use crate::incidents::deployments::DeploymentIncidents;
 use crate::leaf_hub::LeafHub;
 use crate::leaf_hub::registers::read_fleet;
 use crate::leaf_uplink::Uplink;
+use crate::misconfiguration::Misconfiguration;
 use crate::rebuild::{EpochGuard, OldDataCopies};
 use crate::recovery::{InputTime, Recovered};
 use crate::rollouts::local::LocalRollouts;
@@ -36,12 +37,6 @@ pub struct AgentConfig {
     pub has_disk: bool,
     /// The engine's time minus the time on the monotonic clock with which the driver records the runs of checks.
     pub check_clock_behind_us: i64,
-}
-
-#[derive(Debug)]
-pub(super) struct Startup {
-    pub(super) began_at: Instant,
-    pub(super) was_empty: bool,
 }
 
 /// A node without I/O.
@@ -71,7 +66,10 @@ pub struct Agent {
     /// Whether the node reports itself as not ready because it is about to leave. It still serves requests.
     pub(crate) is_draining: bool,
     /// `None` once the node has been complete.
-    pub(super) startup: Option<Startup>,
+    pub(super) startup_began_at: Option<Instant>,
+    pub(super) started_empty: bool,
+    /// The misconfigurations that only the driver can notice.
+    pub(super) reported_misconfigurations: BTreeSet<Misconfiguration>,
     pub(crate) survey_count: u64,
     pub(crate) input_time: Arc<InputTime>,
     pub(super) incidents: Incidents,
@@ -115,7 +113,9 @@ impl Agent {
             guard: EpochGuard::new(config.has_disk, &mut engine),
             old_data: OldDataCopies::default(),
             chunks: ChunkKeeper::new(engine.state()),
-            startup: Some(Startup { began_at: now, was_empty: engine.state().is_empty() }),
+            startup_began_at: Some(now),
+            started_empty: engine.state().is_empty(),
+            reported_misconfigurations: BTreeSet::new(),
             fleet: read_fleet(engine.state()),
             engine,
             capacity,

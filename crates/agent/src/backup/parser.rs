@@ -52,6 +52,13 @@ enum MalformedLine {
     Value { key: String, kind: Kind, expected: &'static str },
 }
 
+/// How much of a file a text contains.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Extent {
+    WholeFile,
+    Start,
+}
+
 enum ParsedLine {
     /// A client's key, or a revocation.
     Key(BackupLine),
@@ -65,6 +72,30 @@ impl Backup {
     /// # Errors
     /// Fails if any line is malformed.
     pub fn parse(text: &str, hash_chunk: impl Fn(&[u8]) -> Chunk) -> Result<Self, MalformedBackup> {
+        Self::parse_extent(text, Extent::WholeFile, hash_chunk)
+    }
+
+    /// Checks that `start` can be the start of a longer backup or Consul export, so that a wrong file need not be read completely.
+    ///
+    /// # Errors
+    /// Fails if a complete line is malformed, or if the text names no field of an entry.
+    pub fn check_start(start: &str, hash_chunk: impl Fn(&[u8]) -> Chunk) -> Result<(), MalformedBackup> {
+        // The parser would report the start of a number as invalid, and not as incomplete.
+        let start = start.trim_end_matches(['-', '+', '.', 'e', 'E']);
+        Self::parse_extent(start, Extent::Start, hash_chunk)?;
+        // One entry, or one array of entries, can be longer than the text.
+        let start = start.to_ascii_lowercase();
+        if !start.contains("\"key\"") && !start.contains("\"value\"") {
+            return Err(MalformedBackup(vec!["it does not start with a backup entry".to_owned()]));
+        }
+        Ok(())
+    }
+
+    fn parse_extent(
+        text: &str,
+        extent: Extent,
+        hash_chunk: impl Fn(&[u8]) -> Chunk,
+    ) -> Result<Self, MalformedBackup> {
         let mut lines = Vec::new();
         let mut chunks = Vec::new();
         let mut leaves = Vec::new();
@@ -78,6 +109,7 @@ impl Backup {
             counted_bytes = start;
             let entries = match values.next() {
                 None => break,
+                Some(Err(error)) if error.is_eof() && extent == Extent::Start => break,
                 Some(Ok(value)) => array_elements(&value).unwrap_or_else(|| vec![value]),
                 Some(Err(error)) => {
                     errors.push(format!("the entry at line {number} is not valid JSON ({error})"));
@@ -220,6 +252,22 @@ mod tests {
         let backup = Backup::parse(text, |_| unreachable!("the text has no chunk"))
             .map_err(|error| error.to_string())?;
         Ok(backup.keys.into_iter().flat_map(|key| key.lines).collect())
+    }
+
+    #[test]
+    fn every_start_of_a_backup_passes_and_other_starts_fail() {
+        let check = |start: &str| Backup::check_start(start, |_| unreachable!("the text has no chunk"));
+        let line = r#"{"key":"a","kind":"register","value":[-1.5e+30,true,null,"\u00e9\n"]}"#;
+        for text in [format!("{line}\n{line}\n"), format!("[{line},\n{line}]")] {
+            for length in "[{\"key\"".len()..text.len() {
+                assert!(check(&text[..length]).is_ok(), "{}", &text[..length]);
+            }
+        }
+        for start in
+            ["\0\0\0", "\n\n\n", "y\ny\n", "1\n1\n", "{\"key\":1}\n{", "[1,2,3", "{\"rows\":[{\"id\":1},"]
+        {
+            assert!(check(start).is_err(), "{start:?}");
+        }
     }
 
     #[test]

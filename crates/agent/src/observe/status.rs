@@ -14,6 +14,9 @@ pub const SURVEY_INTERVAL: Duration = Duration::from_secs(1);
 /// Number of members that receive a status request in each interval.
 pub const SURVEYED: u32 = 16;
 
+/// Maximum number of warnings in a status. One copied file can misconfigure every member.
+const WARNINGS_MAX: usize = 8;
+
 /// Adds the fields that were introduced after 0.1.1.
 pub fn extend_status(status: StatusView, agent: &Agent, now: Instant) -> ExtendedStatus {
     let mut extension = StatusExtension::default();
@@ -21,6 +24,8 @@ pub fn extend_status(status: StatusView, agent: &Agent, now: Instant) -> Extende
     extension.capacity = Some(agent.capacity().view(agent.engine().state()));
     extension.leaves = agent.leaf_count().map(|count| count as u64);
     extension.uplink = agent.uplink_view();
+    let misconfigurations = agent.misconfigurations(now);
+    extension.warnings = misconfigurations.iter().take(WARNINGS_MAX).map(ToString::to_string).collect();
     for peer in agent.engine().outbound_peers(now) {
         let mut view = OutboundPeerView::default();
         view.node = peer.id.to_string();

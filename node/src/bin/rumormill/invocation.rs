@@ -2,6 +2,7 @@
 
 use crate::args::{Args, NODE_CONFIG, mistakes};
 use crate::config::{self, InvalidConfig, Settings};
+use crate::support::connect::NODE_CONFIG_IN_USE;
 use clap::parser::ValueSource;
 use clap::{Arg, ArgMatches, Command, CommandFactory, FromArgMatches};
 use std::collections::BTreeMap;
@@ -30,7 +31,15 @@ pub(crate) fn parse() -> anyhow::Result<Args> {
     }
     if let Ok(Some(path)) = options.try_get_one::<PathBuf>(NODE_CONFIG) {
         let settings = config::load_connection_settings(path).map_err(InvalidConfig::into_error)?;
+        let stated_ids = options_stated_in_file(&settings);
         let defaults = connection_defaults(settings, options);
+        // Two variables are one deliberate setup, but a flag is the more recent wish, and loses.
+        if options.value_source(NODE_CONFIG) == Some(ValueSource::CommandLine) {
+            for id in stated_ids {
+                warn_of_overriding_variable(id, command, options, &defaults);
+            }
+        }
+        NODE_CONFIG_IN_USE.get_or_init(|| path.clone());
         let program = without_empty_variables(Args::command());
         matches = with_defaults(program, &defaults).get_matches();
     }
@@ -65,6 +74,32 @@ fn connection_defaults(settings: Settings, options: &ArgMatches) -> Defaults {
         defaults.insert("insecure", OsStr::new("true"));
     }
     defaults
+}
+
+/// Returns the IDs of the options for which the node's file has a value. It always implies an address.
+fn options_stated_in_file(settings: &Settings) -> Vec<&'static str> {
+    let is_stated = |key: &&str| settings.value_origins[*key].1 != config::DEFAULT;
+    let mut ids = vec!["url"];
+    ids.extend(["cluster", "key_file"].into_iter().filter(is_stated));
+    ids
+}
+
+fn warn_of_overriding_variable(id: &str, command: &Command, options: &ArgMatches, defaults: &Defaults) {
+    let Some(option) = command.get_arguments().find(|option| option.get_id() == id) else { return };
+    if options.value_source(id) != Some(ValueSource::EnvVariable) {
+        return;
+    }
+    let value = options.get_raw(id).into_iter().flatten().next().unwrap_or_default();
+    if let Some(variable) = option.get_env()
+        && let Some(from_file) = defaults.get(id).filter(|from_file| **from_file != value)
+    {
+        eprintln!(
+            "warning: {} overrides --node-config, so this command uses {} instead of {}; unset the variable to use the file",
+            variable.display(),
+            config::hide_credentials(&value.to_string_lossy()),
+            from_file.display()
+        );
+    }
 }
 
 /// Returns `true` if the command has this option, and a flag or a variable has set it.

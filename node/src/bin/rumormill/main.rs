@@ -97,6 +97,9 @@ fn run(args: Args) -> anyhow::Result<()> {
         args.log.log_format.unwrap_or(LogFormat::Text),
         default_filter,
     )?;
+    if let Some(wildcards) = commands::wildcards::Wildcards::of(&args.command) {
+        block_on(Threads::One, wildcards.warn_unless_literal())?;
+    }
     match args.command {
         Command::Demo(demo) if demo.manual_gossip => block_on(Threads::One, demo::manual::run(demo)),
         Command::Demo(demo) if matches!(demo.scenario, Some(args::Scenario::Shop)) => {

@@ -25,6 +25,7 @@ use rumormill_core::{Address, NodeId};
 use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, SystemTime};
 use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::time::timeout;
@@ -110,11 +111,19 @@ pub(crate) struct Authenticator {
     proofs: Option<Arc<KeyProofs>>,
     protection: Protection,
     login_codes: Arc<LoginCodes>,
+    has_ignored_token: Arc<AtomicBool>,
 }
 
 impl Authenticator {
     pub(crate) fn new(node: Option<NodeId>, proofs: Option<Arc<KeyProofs>>, protection: Protection) -> Self {
-        Self { node, proofs, protection, login_codes: Arc::default() }
+        Self { node, proofs, protection, login_codes: Arc::default(), has_ignored_token: Arc::default() }
+    }
+
+    /// Returns `true` for the first request whose token is ignored because the node has no cluster key.
+    pub(in crate::http) fn is_first_ignored_token(&self, request: &Parts) -> bool {
+        self.proofs.is_none()
+            && presented_token(request).is_some_and(|token| token.starts_with(TOKEN_PREFIX))
+            && !self.has_ignored_token.swap(true, Ordering::Relaxed)
     }
 
     /// Returns the name of the cluster, if it has a key.

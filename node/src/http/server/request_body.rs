@@ -15,6 +15,12 @@ use tokio::time::timeout;
 /// Maximum time for which a response waits for a body that is not needed.
 const DISCARD_TIMEOUT: Duration = Duration::from_millis(250);
 
+/// Maximum time for which a closing connection waits for the next part of such a body.
+const LINGER_PAUSE_MAX: Duration = Duration::from_secs(2);
+
+/// Maximum total time for which it does so. A body that a handler reads has the same limit.
+const LINGER_TIME_MAX: Duration = Duration::from_secs(15);
+
 /// A handle to the body of a request. It is attached to each request that has a body.
 #[derive(Clone)]
 pub(super) struct RequestBody {
@@ -56,9 +62,19 @@ impl RequestBody {
             let discarding = async { while let Some(Ok(_)) = self.frame().await {} };
             let _ = timeout(DISCARD_TIMEOUT, discarding).await;
         }
-        if !self.is_complete() {
-            response.headers_mut().insert(header::CONNECTION, HeaderValue::from_static("close"));
+        if self.is_complete() {
+            return;
         }
+        response.headers_mut().insert(header::CONNECTION, HeaderValue::from_static("close"));
+        if !self.awaits_permission {
+            tokio::spawn(timeout(LINGER_TIME_MAX, self.linger()));
+        }
+    }
+
+    /// Keeps the connection open after the response while the body still arrives. Closing it earlier would reset it, and a client
+    /// that reads only after it has sent its whole request would lose the response (RFC 9112, section 9.6).
+    async fn linger(mut self) {
+        while let Ok(Some(Ok(_))) = timeout(LINGER_PAUSE_MAX, self.frame()).await {}
     }
 
     fn lock(&self) -> MutexGuard<'_, Reception> {

@@ -283,7 +283,10 @@ fn describe_error(error: &io::Error) -> String {
             .to_owned();
     }
     match error.kind() {
-        io::ErrorKind::ConnectionRefused => "connection refused; is a node running there?".to_owned(),
+        io::ErrorKind::ConnectionRefused => {
+            "connection refused; is a node running there, with a `listen` that includes this address?"
+                .to_owned()
+        }
         io::ErrorKind::ConnectionReset | io::ErrorKind::UnexpectedEof => {
             "the connection closed during the handshake; is it a Rumormill node?".to_owned()
         }

@@ -112,8 +112,12 @@ fn old_node_is_held_back_and_serves_its_own_data() {
 fn merge_adds_up_counters_and_reports_that_effect() {
     let rebuild = Rebuild::new("held-merge");
     let old = rebuild.return_old_node();
-    let report = run(&rebuild.rebuilt, "held merge --yes");
-    assert!(report.contains("counted twice"), "{report}");
+    let output = rumormill(&["held", "merge", "--yes", "--url", &rebuild.rebuilt.url])
+        .output()
+        .expect("the command runs");
+    assert!(output.status.success(), "{output:?}");
+    let report = String::from_utf8([output.stderr, output.stdout].concat()).expect("the output is text");
+    assert_eq!(report.matches("counted twice").count(), 1, "{report}");
     for node in [&rebuild.rebuilt, &old] {
         wait_for_value(node, "orders", "200");
         wait_for_value(node, "retired", "x");

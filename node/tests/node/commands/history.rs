@@ -131,8 +131,8 @@ fn surprising_results_have_a_note_on_stderr() {
         ("history leased", "a value with a TTL has replaced"),
         ("history app/a --purge --yes", "keeps the current value"),
         ("history typo --purge --yes", "check the key's name"),
-        ("token --prefix 'app/*'", "ordinary characters"),
-        ("token --prefix app/,web/", "ordinary characters"),
+        ("token --prefix 'app/*'", "ordinary character"),
+        ("token --prefix app/,web/", "ordinary character"),
     ] {
         assert!(stderr(command).contains(part), "{command}");
     }

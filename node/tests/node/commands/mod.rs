@@ -91,6 +91,12 @@ mod machine_kinds;
 mod recipes;
 /// Nodes that are still syncing, or that cannot finish.
 mod first_sync;
+/// Backups and imports on a node that has not met its cluster.
+#[cfg(unix)]
+mod lone_node;
+/// The warnings about wrong addresses and ignored tokens.
+#[cfg(unix)]
+mod misconfigurations;
 /// Removing several members.
 mod forget;
 /// Nodes that return with old data after a restore.

@@ -38,3 +38,36 @@ fn template_warns_once_about_each_impossible_prefix_and_key() {
     assert_eq!(log.matches("the key '/a' cannot exist").count(), 1, "{log}");
     assert_eq!(log.matches("no key can start").count(), 1, "{log}");
 }
+
+#[test]
+fn wildcard_that_matches_nothing_gets_one_hint_everywhere() {
+    const HINT: &str = "not a wildcard; the prefix 'app/' selects";
+    let fixture = Fixture::new("prefix-wildcards", "");
+    fixture.run("rumormill set app/a 1; rumormill backup --output all.jsonl");
+    fixture.write("t", "{{ keys('app/*') | length }}");
+    let hint_count =
+        |command: &str| fixture.run(&format!("rumormill {command} 2>&1 || true")).matches(HINT).count();
+    for command in [
+        "keys 'app/*'",
+        "backup 'app/*'",
+        "token --prefix 'app/*'",
+        "del --prefix 'app/*' --yes",
+        "history --prefix 'app/*'",
+        "rollback --prefix 'app/*' --to 1ms --yes",
+        "restore all.jsonl --prune 'app/*'",
+        "leaf set till --prefix 'app/*'",
+        "render t -",
+    ] {
+        assert_eq!(hint_count(command), 1, "{command}");
+    }
+    let watch = fixture.spawn("exec rumormill watch 'app/*'");
+    fixture.wait_for_text("log", HINT);
+    drop(watch);
+    for key in ["app/*", "app/"] {
+        assert!(fixture.run(&format!("rumormill del '{key}' 2>&1")).contains("use --prefix"), "{key}");
+    }
+
+    fixture.run("rumormill set 'app/*' 1");
+    assert_eq!(hint_count("keys 'app/*'"), 0);
+    assert_eq!(hint_count("render t -"), 0);
+}

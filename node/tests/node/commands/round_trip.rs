@@ -163,3 +163,29 @@ fn mistyped_join_does_not_block_a_backup() {
     assert!(fixture.run("rumormill backup").contains("blue"));
     fixture.run("rumormill deploy apply conf src --service shop --create --yes");
 }
+
+#[test]
+fn backup_keeps_the_file_behind_stdout() {
+    let fixture = Fixture::new("backup-stdout", "");
+    fixture.run("rumormill set color blue; echo earlier > out");
+    fixture.fails("rumormill backup --output /dev/stdout >> out", 1, "omit --output");
+    assert_eq!(fixture.read("out"), "earlier\n");
+}
+
+#[test]
+fn restore_refuses_an_endless_file_and_accepts_any_split_of_a_character() {
+    let fixture = Fixture::new("restore-endless", "");
+    for input in ["cat /dev/zero", "yes", "yes ''", r#"yes '{"level":"info"}'"#, "(echo [; yes 1,)"] {
+        fixture.fails(&format!("{input} | rumormill restore"), 2, "nothing was written");
+    }
+    let line = |number| {
+        format!("{{\"key\":\"k{number}\",\"kind\":\"register\",\"value\":\"{}\"}}\n", "😀".repeat(15_000))
+    };
+    let lines: String = (0..5).map(line).collect();
+    for padding in 0..4 {
+        fixture.write("large.jsonl", &(" ".repeat(padding) + &lines));
+        assert!(
+            fixture.run("rumormill restore large.jsonl --dry-run").starts_with("5 keys would be written")
+        );
+    }
+}

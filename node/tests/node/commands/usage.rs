@@ -41,7 +41,7 @@ fn usage_errors_exit_with_2_and_list_valid_input() {
         fails(&["status", "--token", token], 2, &["--token", "letters, digits and -._~+/="]);
     }
     fails(&["run", "--fanout", "some"], 2, &["--fanout", "must be a whole number"]);
-    fails(&["run", "--leave-timeout-ms", "-1"], 2, &["--leave-timeout-ms", "must be a whole number"]);
+    fails(&["run", "--leave-timeout-ms", "-1"], 2, &["--leave-timeout", "must be a duration"]);
     fails(&["run", "--join", "wss://x"], 2, &["--join", "'wss://x'", "TLS"]);
     fails(&["run", "--advertise", "host:port"], 2, &["--advertise", "'host:port'", "from 1 to 65535"]);
     fails(

@@ -141,3 +141,18 @@ fn shutdown_waits_until_the_dns_server_has_closed_its_sockets() {
     dns_runtime.block_on(node.shutdown());
     std::net::TcpListener::bind(&address).expect("the port is free again");
 }
+
+#[tokio::test(start_paused = true)]
+async fn short_job_hands_off_its_write_over_a_distant_link() {
+    for latency_ms in [60, 300] {
+        let cluster = Cluster::start(3).await;
+        cluster.set_latency(Duration::from_millis(latency_ms));
+        let job = cluster.add_node();
+        job.set("result", 1).await.expect("set");
+        job.leave().await.expect("the node leaves");
+        assert_eq!(job.left_behind().await, Ok(0));
+        job.shutdown().await;
+        tokio::time::sleep(Duration::from_secs(10)).await;
+        assert_eq!(cluster.node(0).get("result").await, Ok(Some(json!(1))));
+    }
+}

@@ -34,6 +34,14 @@ fn describe_command(command: &[&str], interface: &mut BTreeSet<String>) {
         if let Some(default) = annotation(&about, "default").filter(|default| !default.contains(' ')) {
             record(&format!("{flag} is {default} if left out"));
         }
+        if let Some(alias) = annotation(&about, "aliases").or(annotation(&about, "alias")) {
+            record(&format!("{alias} takes a value"));
+            if let Some(default) =
+                annotation(&about, "default").and_then(|default| in_unit_of(alias, default))
+            {
+                record(&format!("{alias} is {default} if left out"));
+            }
+        }
         if let Some(variable) = annotation(&about, "env") {
             let variable = variable.split('=').next().expect("a text has a first part");
             record(&format!("{flag} is taken from {variable}"));
@@ -51,6 +59,15 @@ fn describe_command(command: &[&str], interface: &mut BTreeSet<String>) {
     for below in subcommands(&help) {
         describe_command(&[command, &[below]].concat(), interface);
     }
+}
+
+/// Converts a duration such as `5s` to the unit that the name of `flag` states.
+fn in_unit_of(flag: &str, duration: &str) -> Option<u64> {
+    let duration_ms: u64 = match duration.strip_suffix("ms") {
+        Some(number) => number.parse().ok()?,
+        None => 1_000 * duration.strip_suffix('s')?.parse::<u64>().ok()?,
+    };
+    Some(if flag.ends_with("-ms") { duration_ms } else { duration_ms / 1_000 })
 }
 
 /// Returns the flags and arguments in a help text with their descriptions, which are indented further.

@@ -73,7 +73,7 @@ pub(crate) enum ClientCommand {
         #[arg(long, conflicts_with = "value_json")]
         bytes: bool,
         /// Expire the key after this time, such as 30s, unless it is set again
-        #[arg(long, visible_alias = "ttl", value_name = "MS", value_parser = duration::milliseconds)]
+        #[arg(long = "ttl", visible_alias = "ttl-ms", value_name = "TIME", value_parser = duration::milliseconds)]
         ttl_ms: Option<u64>,
         #[command(flatten)]
         target: TargetNode,
@@ -233,7 +233,7 @@ pub(crate) struct BackupArgs {
     /// Also export the token revocations. Restoring them requires the admin role
     #[arg(id = "revocations", long = "revocations")]
     pub(crate) include_revocations: bool,
-    /// Export the keys even if the node is known to be missing data
+    /// Export the keys even if the node is missing data or has not met its cluster
     #[arg(id = "force", long = "force")]
     pub(crate) allow_incomplete_store: bool,
     #[command(flatten)]
@@ -249,8 +249,8 @@ pub(crate) struct RestoreArgs {
     /// Backup file, or the output of `consul kv export` [default: stdin]
     #[arg(value_parser = parse::path_value_parser())]
     pub(crate) file: Option<PathBuf>,
-    /// Only add the file's data, and hold back no node. Use this for initial data and for single keys, but not to rebuild a
-    /// lost cluster. A Consul export is always imported
+    /// Write the file's data as new writes, and hold back no node. Use this for initial data and for single keys, on a node that has
+    /// joined its cluster, but not to rebuild a lost cluster. A Consul export is always imported
     #[arg(long)]
     pub(crate) import: bool,
     /// Also overwrite existing keys with the values in the backup, and abort their running rollouts
@@ -304,7 +304,12 @@ pub(crate) struct WatchArgs {
     #[arg(id = "restore", long = "restore", requires = "state")]
     pub(crate) restore_stable: bool,
     /// Kill the command if it runs for longer than this, and retry it [default: no limit]
-    #[arg(long, visible_alias = "command-timeout", value_name = "MS", requires = "exec")]
+    #[arg(
+        long = "command-timeout",
+        visible_alias = "command-timeout-ms",
+        value_name = "TIME",
+        requires = "exec"
+    )]
     #[arg(value_parser = duration::positive_milliseconds)]
     pub(crate) command_timeout_ms: Option<u64>,
     #[command(flatten)]
@@ -365,7 +370,7 @@ pub(crate) struct RenderArgs {
     #[arg(id = "check", long = "check", value_name = "CMD", value_parser = parse::split_command_line)]
     pub(crate) check_command: Option<Box<[String]>>,
     /// Kill a --check or --exec command that runs for longer than this, which counts as a failure [default: no limit]
-    #[arg(long, visible_alias = "command-timeout", value_name = "MS")]
+    #[arg(long = "command-timeout", visible_alias = "command-timeout-ms", value_name = "TIME")]
     #[arg(value_parser = duration::positive_milliseconds)]
     pub(crate) command_timeout_ms: Option<u64>,
     /// Run a command, without a shell, after the file changes. All remaining arguments form the command

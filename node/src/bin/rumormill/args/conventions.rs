@@ -37,6 +37,12 @@ fn guessed_option_suggests_only_an_option_of_the_same_command() {
         ("service ls -o json", "--json"),
         ("get color --host=a", "--url"),
         ("token --role read --ttl 1h", "--for"),
+        ("get color --node http://a", "--url"),
+        ("members --endpoints a", "--url"),
+        ("run --port 7700", "--listen"),
+        ("run -c node.yaml", "--config"),
+        ("run --data_dir data", "--data-dir"),
+        ("members --jsno", "--json"),
     ] {
         let message = usage_error(&mut program, arguments);
         assert!(message.contains(&format!("did you mean `{option}`?")), "{message}");
@@ -47,10 +53,45 @@ fn guessed_option_suggests_only_an_option_of_the_same_command() {
 }
 
 #[test]
-fn restart_does_not_suggest_restore() {
-    let message = usage_error(&mut Args::command(), "restart");
-    assert!(message.contains("`rumormill run`"), "{message}");
-    assert!(!message.contains("restore"), "{message}");
+fn guess_gets_the_right_tip_or_none() {
+    let mut program = Args::command();
+    for (arguments, tip) in [
+        ("restart", Some("`rumormill run`")),
+        ("reload", Some("SIGHUP")),
+        ("decr stock", Some("`rumormill incr KEY -1`")),
+        ("kv put a 1", Some("`rumormill set`")),
+        ("kv get a", Some("`rumormill get`")),
+        ("get --prefix app/", Some("`rumormill keys PREFIX`")),
+        ("get -recurse app/", Some("`rumormill keys PREFIX`")),
+        ("watch app/ --prefix", Some("`rumormill watch PREFIX`")),
+        ("members list", Some("`rumormill members`")),
+        ("token create", Some("`rumormill token`")),
+        ("token revoke x", Some("`rumormill revoke`")),
+        ("run node.yaml", Some("`rumormill run --config FILE`")),
+        ("history --since 1h", Some("--before")),
+        ("memebrs", Some("'members'")),
+        ("deploy stauts", Some("'status'")),
+        ("lock a", None),
+        ("get a --stale", None),
+        ("keys --recursive", None),
+        ("set a 1 -http-addr=b", Some("`--url`")),
+        ("members -host a", Some("`--url`")),
+    ] {
+        let message = usage_error(&mut program, arguments);
+        assert!(message.starts_with("error: "), "{message}");
+        let tips: Vec<&str> = message.lines().filter(|line| line.contains("tip:")).collect();
+        assert_eq!(tips.len(), usize::from(tip.is_some()), "{message}");
+        assert!(tips.concat().contains(tip.unwrap_or_default()), "{message}");
+    }
+}
+
+#[test]
+fn request_for_help_is_not_a_mistake() {
+    let mut program = Args::command();
+    for arguments in ["-h", "-help", "help set", "del -yh", "set --help -host", "-V"] {
+        let message = usage_error(&mut program, arguments);
+        assert!(!message.starts_with("error: "), "{message}");
+    }
 }
 
 /// Returns the message that the program prints for these invalid arguments.
@@ -88,18 +129,17 @@ fn check_option(option: &Arg, path: &str) {
     if name == "yes" {
         assert_eq!(option.get_short(), Some('y'), "`{path}` has no -y");
     }
-    let names_unit = ["-ms", "-s", "seconds", "minutes"].iter().any(|unit| name.ends_with(unit));
+    let states_unit =
+        |name: &str| ["-ms", "-s", "seconds", "minutes"].iter().any(|unit| name.ends_with(unit));
+    assert!(!states_unit(name), "`{path} --{name}`: only an alias states the unit of a duration");
     let aliases = option.get_visible_aliases().unwrap_or_default();
-    assert_eq!(
-        aliases.len(),
-        usize::from(names_unit),
-        "`{path} --{name}`: an alias omits the unit of a duration"
-    );
+    assert!(aliases.iter().all(|alias| states_unit(alias)), "`{path} --{name}`: only durations have aliases");
+    let names_unit = !aliases.is_empty();
 
     let placeholders = option.get_value_names().unwrap_or_default();
-    let shows_duration = placeholders.iter().any(|text| ["TIME", "MS", "MIN:MAX"].contains(&text.as_str()));
+    let shows_duration = placeholders.iter().any(|text| ["TIME", "MIN:MAX"].contains(&text.as_str()));
     if names_unit || shows_duration || option.get_id().as_str().ends_with("_ms") {
-        for duration in ["2000ms", "2s", "2m", "1h"] {
+        for duration in ["2000ms", "2s", "2m", "1h", "1.5m", "1m30s"] {
             assert!(accepts(option, duration), "`{path} --{name}` rejects {duration}");
         }
         assert_eq!(accepts(option, "2"), names_unit, "`{path} --{name}` with a bare number");

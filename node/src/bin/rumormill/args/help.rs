@@ -19,8 +19,8 @@ Examples:
   rumormill set app/mode dark --ttl 1h
   rumormill members --node-config /etc/rumormill/node.yaml
 
-A duration is a whole number with a unit: 500ms, 30s, 15m, 12h or 7d. An option whose name states a unit, such as --ttl-ms, \
-also accepts a bare number.
+A duration has units: 500ms, 1.5s, 1h30m or 7d. An alias whose name states a unit, such as --ttl-ms, also accepts a bare \
+number. A size is a number of bytes, or has a unit: 512MiB or 2GB.
 
 The exit status is 0 on success, 1 after a failure, 2 for invalid input, and 3 if a key or member does not exist. \
 `deploy diff` and `deploy apply` have further codes.

@@ -7,6 +7,8 @@ mod help;
 mod history;
 mod key;
 pub(crate) mod parse;
+mod quantity;
+pub(crate) mod size;
 mod rollout;
 mod deploy;
 mod deploy_apply;
@@ -272,7 +274,7 @@ pub(crate) struct DemoArgs {
 
 #[derive(Debug, Clone, Default, ClapArgs)]
 #[command(after_help = "\
-Flags override environment variables (such as RUMORMILL_INTERVAL_MS for --interval-ms), which override the configuration \
+Flags override environment variables (such as RUMORMILL_DATA_DIR for --data-dir), which override the configuration \
 file. SIGHUP reloads the configuration. SIGTERM makes the node leave the cluster and exit.
 
 Examples:
@@ -339,7 +341,7 @@ pub(crate) struct RunArgs {
     pub(crate) outbound_only: bool,
     /// Interval at which an idle outbound-only node probes each hub, such as 30s on a metered link. A leaf accepts up to
     /// 60s [default: one hub in each gossip round; 50s on a leaf]
-    #[arg(long, visible_alias = "heartbeat", value_name = "MS", value_parser = duration::milliseconds)]
+    #[arg(long = "heartbeat", visible_alias = "heartbeat-ms", value_name = "TIME", value_parser = duration::milliseconds)]
     pub(crate) heartbeat_ms: Option<u64>,
     /// HTTP proxy through which an outbound-only node reaches its hubs [default: HTTPS_PROXY, for https:// seeds]
     #[arg(long, value_name = "URL")]
@@ -365,22 +367,27 @@ pub(crate) struct RunArgs {
     /// --cluster to inspect a copy, or with --join to rename a node
     #[arg(long)]
     pub(crate) adopt_data: bool,
-    /// Limit on the total size of keys and values [default: 1073741824]
-    #[arg(long, value_name = "BYTES", value_parser = parse_whole_number::<u64>, allow_negative_numbers = true)]
+    /// Limit on the total size of keys and values, such as 512MiB [default: 1073741824]
+    #[arg(long, value_name = "BYTES", value_parser = size::bytes, allow_negative_numbers = true)]
     pub(crate) store_bytes_max: Option<u64>,
     /// Limit on the store's estimated memory use; 0 disables it [default: derived from the cgroup memory limit, if any]
-    #[arg(long, value_name = "BYTES", value_parser = parse_whole_number::<u64>, allow_negative_numbers = true)]
+    #[arg(long, value_name = "BYTES", value_parser = size::bytes, allow_negative_numbers = true)]
     pub(crate) store_memory_max: Option<u64>,
     /// Limit on the history of replaced and deleted values; 0 disables it [default: 16777216, and at most a
     /// sixteenth of the cgroup memory limit]
-    #[arg(long, value_name = "BYTES", value_parser = parse_whole_number::<u64>, allow_negative_numbers = true)]
+    #[arg(long, value_name = "BYTES", value_parser = size::bytes, allow_negative_numbers = true)]
     pub(crate) history_bytes_max: Option<u64>,
-    /// Time to keep serving after SIGTERM while /readyz reports not ready [default: 1000]
-    #[arg(long, visible_alias = "drain", value_name = "MS", allow_negative_numbers = true)]
+    /// Time to keep serving after SIGTERM while /readyz reports not ready [default: 1s]
+    #[arg(long = "drain", visible_alias = "drain-ms", value_name = "TIME", allow_negative_numbers = true)]
     #[arg(value_parser = duration::milliseconds)]
     pub(crate) drain_ms: Option<u64>,
-    /// Time limit for leaving the cluster gracefully [default: 5000]
-    #[arg(long, visible_alias = "leave-timeout", value_name = "MS", allow_negative_numbers = true)]
+    /// Time limit for leaving the cluster gracefully [default: 5s]
+    #[arg(
+        long = "leave-timeout",
+        visible_alias = "leave-timeout-ms",
+        value_name = "TIME",
+        allow_negative_numbers = true
+    )]
     #[arg(value_parser = duration::milliseconds)]
     pub(crate) leave_timeout_ms: Option<u64>,
     #[command(flatten)]
@@ -434,13 +441,18 @@ pub(crate) struct TuningArgs {
     /// Number of children per node in the broadcast tree [default: 2]
     #[arg(long, value_parser = parse_whole_number::<u32>, allow_negative_numbers = true)]
     pub(crate) arity: Option<u32>,
-    /// Interval between gossip rounds [default: 1000]
-    #[arg(long, visible_alias = "interval", value_name = "MS", allow_negative_numbers = true)]
+    /// Interval between gossip rounds [default: 1s]
+    #[arg(
+        long = "interval",
+        visible_alias = "interval-ms",
+        value_name = "TIME",
+        allow_negative_numbers = true
+    )]
     #[arg(value_parser = duration::milliseconds)]
     pub(crate) interval_ms: Option<u64>,
     /// Time for a member to respond to a direct or indirect probe before it is suspected
-    /// [default: 1000]
-    #[arg(long, visible_alias = "probe", value_name = "MS", allow_negative_numbers = true)]
+    /// [default: 1s]
+    #[arg(long = "probe", visible_alias = "probe-ms", value_name = "TIME", allow_negative_numbers = true)]
     #[arg(value_parser = duration::milliseconds)]
     pub(crate) probe_ms: Option<u64>,
     /// Rate limit for sending: unlimited, or YAML or JSON such as '{bucket: {capacity: 256, refill_per_s: 128,
@@ -484,10 +496,10 @@ pub(crate) struct BenchSpreadArgs {
     #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
     pub(crate) updates: u32,
     /// Pause between the arrival of one write and the next write
-    #[arg(long, visible_alias = "pause", default_value_t = 50, value_parser = duration::milliseconds)]
+    #[arg(long = "pause", visible_alias = "pause-ms", value_name = "TIME", default_value = "50ms", value_parser = duration::milliseconds)]
     pub(crate) pause_ms: u64,
     /// Duration of the idle measurement
-    #[arg(long, visible_alias = "idle", default_value_t = 10, value_parser = parse_idle_seconds)]
+    #[arg(long = "idle", visible_alias = "idle-s", value_name = "TIME", default_value = "10s", value_parser = parse_idle_seconds)]
     pub(crate) idle_s: u64,
     /// Seed for choosing the nodes that write
     #[arg(long, default_value_t = 1)]

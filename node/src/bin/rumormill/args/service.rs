@@ -40,7 +40,7 @@ pub(crate) enum ServiceCommand {
         #[arg(long)]
         reason: Option<String>,
         /// Mark the service as down after this time, such as 30s, unless it is added again
-        #[arg(long, visible_alias = "ttl", value_name = "MS", value_parser = duration::milliseconds)]
+        #[arg(long = "ttl", visible_alias = "ttl-ms", value_name = "TIME", value_parser = duration::milliseconds)]
         ttl_ms: Option<u64>,
         /// Keep the instance across restarts of the node, which must have a data directory
         #[arg(long)]
@@ -91,12 +91,22 @@ pub(crate) struct CheckArgs {
     /// Follow redirects on the same scheme, host and port in HTTP checks
     #[arg(long, requires = "check_http")]
     check_follow_redirects: bool,
-    /// Time between the runs of each check [default: 10000]
-    #[arg(long, visible_alias = "check-interval", value_name = "MS", requires = "check")]
+    /// Time between the runs of each check [default: 10s]
+    #[arg(
+        long = "check-interval",
+        visible_alias = "check-interval-ms",
+        value_name = "TIME",
+        requires = "check"
+    )]
     #[arg(value_parser = duration::milliseconds)]
     check_interval_ms: Option<u64>,
-    /// Time limit of each run [default: 5000]
-    #[arg(long, visible_alias = "check-timeout", value_name = "MS", requires = "check")]
+    /// Time limit of each run [default: 5s]
+    #[arg(
+        long = "check-timeout",
+        visible_alias = "check-timeout-ms",
+        value_name = "TIME",
+        requires = "check"
+    )]
     #[arg(value_parser = duration::milliseconds)]
     check_timeout_ms: Option<u64>,
     /// Number of consecutive failures after which a check is down [default: 1]

@@ -49,21 +49,27 @@ pub(crate) struct SpreadArgs {
     #[arg(long, default_value_t = 0.0, value_parser = parse_fraction)]
     pub(crate) loss: f64,
     /// One-way message latency
-    #[arg(long, visible_alias = "latency", default_value_t = 10, value_parser = duration::milliseconds)]
+    #[arg(long = "latency", visible_alias = "latency-ms", value_name = "TIME", default_value = "10ms", value_parser = duration::milliseconds)]
     pub(crate) latency_ms: u64,
     /// Number of nodes in each zone except the last; 40,20 creates three zones
     #[arg(id = "zones", long = "zones", value_name = "ZONES", value_delimiter = ',')]
     pub(crate) zone_sizes: Vec<u32>,
     /// One-way latency between zones
-    #[arg(long, visible_alias = "zone-latency", default_value_t = 80, requires = "zones")]
+    #[arg(
+        long = "zone-latency",
+        visible_alias = "zone-latency-ms",
+        value_name = "TIME",
+        default_value = "80ms",
+        requires = "zones"
+    )]
     #[arg(value_parser = duration::milliseconds)]
     pub(crate) zone_latency_ms: u64,
     /// Range from which the latency of each pair of nodes is drawn, such as 10ms..150ms
-    #[arg(id = "distances_ms", long = "distances-ms", visible_alias = "distances")]
-    #[arg(value_name = "DISTANCES_MS", value_parser = parse_duration_range)]
+    #[arg(id = "distances_ms", long = "distances", visible_alias = "distances-ms")]
+    #[arg(value_name = "TIME..TIME", value_parser = parse_duration_range)]
     pub(crate) pair_latency_range_ms: Option<RangeInclusive<u64>>,
     /// Interval between gossip rounds
-    #[arg(long, visible_alias = "interval", default_value_t = 1_000, value_parser = duration::milliseconds)]
+    #[arg(long = "interval", visible_alias = "interval-ms", value_name = "TIME", default_value = "1s", value_parser = duration::milliseconds)]
     pub(crate) interval_ms: u64,
     /// Seed of the first run; later runs use the following seeds
     #[arg(long, default_value_t = 1)]
@@ -96,7 +102,7 @@ pub(crate) struct SimRunArgs {
 #[derive(Debug, Args)]
 pub(crate) struct SwarmArgs {
     /// Time limit, such as 10m [default: until all seeds have run or a property is violated]
-    #[arg(long, visible_alias = "for", value_parser = parse_minutes, required_unless_present = "seeds")]
+    #[arg(long = "for", visible_alias = "minutes", value_name = "TIME", value_parser = parse_minutes, required_unless_present = "seeds")]
     pub(crate) minutes: Option<f64>,
     /// Range of seeds to run, from A (inclusive) to B (exclusive) [default: new seeds on each run]
     #[arg(long, value_name = "A..B")]

@@ -43,7 +43,12 @@ pub(crate) struct SyncArgs {
     #[arg(id = "check", long = "check", value_name = "CMD", value_parser = parse::split_command_line)]
     pub(crate) check_command: Option<Box<[String]>>,
     /// Kill a --check or --exec command that runs for longer than this, which counts as a failure
-    #[arg(long, visible_alias = "command-timeout", value_name = "MS", default_value_t = 60_000)]
+    #[arg(
+        long = "command-timeout",
+        visible_alias = "command-timeout-ms",
+        value_name = "TIME",
+        default_value = "60s"
+    )]
     #[arg(value_parser = duration::positive_milliseconds)]
     pub(crate) command_timeout_ms: u64,
     /// Run a command, without a shell, after each switch. All remaining arguments form the command

@@ -5,11 +5,12 @@ mod output;
 mod restore;
 mod restorer;
 mod rollouts;
+mod source;
 
 pub(crate) use restore::restore;
 
 use crate::args::BackupArgs;
-use crate::os::signals::Terminations;
+use crate::os::signals::StopSignals;
 use crate::support::chunks::{ChunkError, RemoteChunks};
 use crate::support::connect::{
     client, count_with_noun, explain_client_error, for_each_entry_page, scope_hiding_part_of_prefix,
@@ -22,6 +23,7 @@ use hyper::StatusCode;
 use output::BackupFile;
 use rumormill_agent::backup::{BackupOptions, BackupSource, BackupSummary, StoredEntry, write_backup};
 use rumormill_agent::chunks::ChunkHash;
+use rumormill_agent::prefix::wildcard_hint;
 use rumormill_api::leaves::LeafRecords;
 use rumormill_api::{ExtendedStatus, StatusView};
 use rumormill_node::client::{Client, query_value};
@@ -37,7 +39,7 @@ pub(crate) async fn backup(args: &BackupArgs) -> anyhow::Result<()> {
             let written = back_up_to_file(path, &client, args).await;
             written.with_context(|| format!("failed to back up to {}", path.display()))?
         }
-        _ => export(&client, args, print_streaming).await?,
+        _ => export(&client, args, print_streaming).await?.summary,
     };
     report(&summary, args);
     Ok(())
@@ -45,21 +47,30 @@ pub(crate) async fn backup(args: &BackupArgs) -> anyhow::Result<()> {
 
 async fn back_up_to_file(path: &Path, client: &Client, args: &BackupArgs) -> anyhow::Result<BackupSummary> {
     // Without a handler, a signal would leave the temporary file behind.
-    let mut terminations = Terminations::new()?;
+    let mut stops = StopSignals::new()?;
     let mut file = BackupFile::create(path)?;
-    let summary = tokio::select! {
-        summary = export(client, args, |lines| file.write(lines)) => summary?,
-        _ = terminations.next() => bail!("the command was interrupted"),
+    let Export { summary, may_be_partial } = tokio::select! {
+        exported = export(client, args, |lines| file.write(lines)) => exported?,
+        () = stops.next() => bail!("the command was interrupted"),
     };
+    if may_be_partial && !args.allow_incomplete_store {
+        file.require_no_larger_predecessor(summary.key_count)?;
+    }
     file.finish(summary.key_count > 0)?;
     Ok(summary)
+}
+
+struct Export {
+    summary: BackupSummary,
+    /// Whether the node started empty and has not met its cluster.
+    may_be_partial: bool,
 }
 
 async fn export(
     client: &Client,
     args: &BackupArgs,
     output: impl FnMut(&str) -> anyhow::Result<()>,
-) -> anyhow::Result<BackupSummary> {
+) -> anyhow::Result<Export> {
     // On a terminal, the output itself shows the progress.
     let shows_progress = args.output.is_some() || !stdout().is_terminal();
     let progress = shows_progress.then(|| Progress::start_counter("backing up", None));
@@ -88,7 +99,8 @@ async fn export(
         );
         warn!(target: "rumormill::backup", "{problem}");
     }
-    Ok(summary)
+    let may_be_partial = before.extension.sync.is_some_and(|sync| sync.awaits_cluster);
+    Ok(Export { summary, may_be_partial })
 }
 
 /// Returns the node's status, unless the node may lack data. Warns if the backup will be partial or outdated.
@@ -107,6 +119,8 @@ async fn require_all_data(client: &Client, args: &BackupArgs) -> anyhow::Result<
         warn!(target: "rumormill::backup", %peer, "the node is held back, so this backup has data from before the restore of the peer's cluster");
     } else if super::held::concerns_node(client).await {
         warn!(target: "rumormill::backup", "a restore separates this node from others, so the backup lacks their data; see `rumormill held`");
+    } else if status.extension.sync.as_ref().is_some_and(|sync| sync.awaits_cluster) {
+        warn!(target: "rumormill::backup", "the node started empty and has not met its cluster, so the backup has only its own writes");
     }
     if let Some(scope) = scope_hiding_part_of_prefix(&status, args.prefix.as_str()) {
         warn!(target: "rumormill::backup", ?scope, "the backup contains only the keys in the token's scope");
@@ -133,9 +147,9 @@ fn report(summary: &BackupSummary, args: &BackupArgs) {
     }
     eprintln!("backed up {}", counts.join(", "));
     let prefix = args.prefix.as_str();
-    if summary.key_count == 0 && !prefix.is_empty() {
+    if summary.key_count == 0 && !prefix.is_empty() && wildcard_hint(prefix).is_none() {
         eprintln!(
-            "warning: no key starts with '{prefix}'; the argument is a prefix without wildcards, and --output names the file"
+            "warning: no key starts with '{prefix}'; the argument is a prefix, and --output names the file"
         );
     }
 }

@@ -199,6 +199,14 @@ impl ValueSource {
                 "warning: the value is the text '{value}'; to store the content of that file, use --file"
             );
         }
+        // Such a value is accepted, because it may be meant as one.
+        let is_like_option =
+            value.strip_prefix("--").is_some_and(|name| name.starts_with(char::is_alphabetic));
+        if is_like_option && !std::env::args_os().any(|word| word == "--") {
+            eprintln!(
+                "warning: '{value}' is not an option, so it is the value; to confirm that, put -- before the key"
+            );
+        }
         Self::Text(value)
     }
 }

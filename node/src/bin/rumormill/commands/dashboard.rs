@@ -37,6 +37,11 @@ pub(crate) async fn run(args: DashboardArgs) -> anyhow::Result<()> {
         args.session_name.is_none() || code.is_some(),
         "cannot record a name, because the node has no cluster key; omit --name"
     );
+    if code.is_none() && args.role != Role::Admin {
+        eprintln!(
+            "warning: the node runs without a cluster key, so it ignores --role and gives the dashboard full access"
+        );
+    }
     let needs_tunnel = refuses_browsers(&client).await;
     let tunnel = needs_tunnel.then(|| tunnel_command(client.url().strip_prefix("http://")));
     let url = if needs_tunnel { TUNNEL_URL } else { client.url() };

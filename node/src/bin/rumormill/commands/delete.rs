@@ -25,6 +25,12 @@ async fn send_delete(client: &Client, key: &str) -> Result<DeleteView, ClientErr
 
 pub(super) async fn delete_key(key: &str, target: &TargetNode) -> anyhow::Result<()> {
     let gone = send_delete(&client(target)?, key).await.map_err(explain_client_error)?;
+    let prefix = key.trim_end_matches('*');
+    if !gone.deleted && !prefix.is_empty() && (prefix != key || key.ends_with('/')) {
+        eprintln!(
+            "warning: `del` takes one exact key; to delete all keys that start with '{prefix}', use --prefix"
+        );
+    }
     if target.json {
         print_json(&gone)
     } else if gone.deleted {

@@ -19,6 +19,8 @@ const MISTAKEN_RESTORE: &str = "If the held nodes have the CURRENT data, decide 
 const AFTER_DISMISSAL: &str = "This cluster keeps its data and serves its leaves, and exchanges nothing with the restored nodes.\n\
     A decision on those nodes would still apply here. To let them join, stop all of them, and start them with empty data directories.";
 
+const REMINDER: &str = "Run `rumormill held hold` once all old machines have returned.\n";
+
 /// How long `held merge` waits for the held nodes. A connected one dials every four seconds, and then sends its data.
 const MERGE_WAIT: Duration = Duration::from_secs(15);
 
@@ -42,7 +44,8 @@ pub(super) async fn run(args: &HeldArgs) -> anyhow::Result<()> {
     };
     // Otherwise the node refuses, and explains why.
     let can_decide = view.restored_us.is_some() && view.held_by.is_none();
-    if can_decide && decision != Decision::Hold {
+    let is_explained = can_decide && decision != Decision::Hold;
+    if is_explained {
         let status: StatusView = client.get("status").await.map_err(explain_client_error)?;
         eprintln!("{}{}\n{MISTAKEN_RESTORE}", describe_sides(&status, &view), describe_effect(decision));
         if !args.yes {
@@ -55,7 +58,8 @@ pub(super) async fn run(args: &HeldArgs) -> anyhow::Result<()> {
         print_json(&view)?;
     } else {
         let waiting = count_with_noun(view.nodes.len() as u64, "held node");
-        print(&format!("decided: {} ({waiting} now)\n{}", decision.as_str(), describe_standing(decision)))?;
+        let standing = if is_explained { REMINDER.to_owned() } else { describe_standing(decision) };
+        print(&format!("decided: {} ({waiting} now)\n{standing}", decision.as_str()))?;
     }
     if decision == Decision::Merge {
         // The decision has been recorded, so an error is only a warning.
@@ -221,11 +225,7 @@ fn list_nodes(view: &HeldView) -> String {
 
 /// Describes a decision that is in force.
 fn describe_standing(decision: Decision) -> String {
-    let reminder = if decision == Decision::Hold {
-        ""
-    } else {
-        "Run `rumormill held hold` once all old machines have returned.\n"
-    };
+    let reminder = if decision == Decision::Hold { "" } else { REMINDER };
     format!("{}\n{reminder}", describe_effect(decision))
 }
 

@@ -148,8 +148,7 @@ async fn purge_prefix(client: &Client, args: &HistoryArgs) -> anyhow::Result<()>
     }
     let versions = count_with_noun(purge.purged, "version");
     print(&format!(
-        "purged {versions} under '{prefix}'; the other nodes purge theirs when they receive this request, except \
-         while they run 0.2.0\n"
+        "purged {versions} under '{prefix}'; the other nodes purge theirs when they receive this request\n"
     ))
 }
 

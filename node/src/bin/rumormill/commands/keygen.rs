@@ -49,7 +49,7 @@ pub(crate) fn run(args: KeygenArgs) -> anyhow::Result<()> {
         &path,
         &format!(
             "Wrote a new cluster key to {shown}\nCopy the file to every machine in the cluster. Protect it like a password: \
-         it grants full access to the cluster.\n"
+         it grants full access to the cluster.\nRestart any node that is already running, because it ignores the key and all tokens until then.\n"
         ),
     )
 }

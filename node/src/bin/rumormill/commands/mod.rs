@@ -19,3 +19,4 @@ pub(crate) mod reference;
 mod revoke;
 mod service;
 pub(crate) mod token;
+pub(crate) mod wildcards;

@@ -2,7 +2,7 @@
 
 use super::aborts::{self, if_found, is_running};
 use crate::args::TargetNode;
-use crate::support::connect::{Method, client, explain_client_error, print_json};
+use crate::support::connect::{Method, client, explain_client_error, is_keyless, print_json};
 use crate::support::output::print;
 use rumormill_agent::tokens::TOKEN_PREFIX;
 use rumormill_api::RevokeBody;
@@ -30,8 +30,17 @@ pub(super) async fn run(token: String, target: &TargetNode) -> anyhow::Result<()
         .send(Method::POST, "revocations?rollouts=true", Some(&body))
         .await
         .map_err(explain_client_error)?;
+    let is_keyless = is_keyless(&client).await;
+    if is_keyless {
+        eprintln!(
+            "warning: the node runs without a cluster key, so it ignores tokens and gives every client full access, also with \
+             this token; restart it with the key, and repeat this command"
+        );
+    }
     if target.json {
         print_json(&revocation)?;
+    } else if is_keyless {
+        print(&format!("the revocation of {} is recorded, but has no effect yet\n", revocation.token))?;
     } else if is_whole_token {
         print(&format!("the token {} is revoked\n", revocation.token))?;
     } else {

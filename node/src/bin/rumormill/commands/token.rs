@@ -19,10 +19,9 @@ pub(crate) fn run(args: TokenArgs) -> anyhow::Result<()> {
     if let Some(name) = &args.name {
         claims = claims.named(name).map_err(|why| ExitError::usage(format!("--name: {why}")))?;
     }
-    for prefix in args.prefix.iter().filter(|prefix| prefix.as_str().contains(['*', ','])) {
+    for prefix in args.prefix.iter().filter(|prefix| prefix.as_str().contains(',')) {
         eprintln!(
-            "warning: '*' and ',' are ordinary characters in the prefix '{prefix}'; a prefix needs no wildcard, and \
-             --prefix can be repeated"
+            "warning: ',' in '{prefix}' is an ordinary character; repeat --prefix for several prefixes"
         );
     }
     if !args.prefix.is_empty() {

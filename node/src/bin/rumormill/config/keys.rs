@@ -1,7 +1,7 @@
 //! All configuration keys, with their types, ranges and defaults. The tuning keys are derived from the fields
 //! of [`Tuning`], so they need no entry here.
 
-use crate::args::{duration, parse};
+use crate::args::{duration, parse, size};
 use rumormill_core::Tuning;
 use rumormill_core::config::{ARITY_MAX, FANOUT_MAX, INDIRECT_PROBES_MAX, INTERVAL_MAX, INTERVAL_MIN};
 use rumormill_core::engine::{HEARTBEAT_MAX, OUTBOUND_PEERS_MAX};
@@ -47,10 +47,14 @@ impl ConfigKey {
 #[derive(Debug, Clone)]
 pub(crate) enum AllowedValues {
     Text,
+    /// An address or a URL. The field is an example for error messages.
+    Address(&'static str),
     /// The path of a file or directory.
     Path,
     /// A list of strings. The field describes the elements for error messages.
     List(&'static str),
+    /// A list of `NAME=VALUE` pairs, or a map.
+    Tags,
     /// A list of services, written as JSON in an environment variable.
     Services,
     OneOf(&'static [&'static str]),
@@ -59,6 +63,8 @@ pub(crate) enum AllowedValues {
         min: u64,
         max: u64,
     },
+    /// A size in bytes.
+    Bytes,
     /// A duration in milliseconds, which [`Tuning`] stores in microseconds.
     Millis {
         min: u64,
@@ -91,8 +97,8 @@ pub(crate) fn all_keys() -> Vec<ConfigKey> {
         node("insecure", AllowedValues::Bool, Some(false.into())),
         node("data_dir", AllowedValues::Path, None),
         node("adopt_data", AllowedValues::Bool, Some(false.into())),
-        node("listen", AllowedValues::Text, Some(DEFAULT_LISTEN.into())),
-        node("advertise", AllowedValues::Text, None),
+        node("listen", AllowedValues::Address("127.0.0.1:7700"), Some(DEFAULT_LISTEN.into())),
+        node("advertise", AllowedValues::Address("http://10.0.0.1:7700"), None),
         node("join", AllowedValues::List("node URLs, such as http://127.0.0.1:7700"), Some(json!([]))),
         node("outbound_only", AllowedValues::Bool, Some(false.into())),
         node(
@@ -105,20 +111,20 @@ pub(crate) fn all_keys() -> Vec<ConfigKey> {
             AllowedValues::Millis { min: 0, max: HEARTBEAT_MAX.as_millis() },
             Some(0.into()),
         ),
-        node("proxy", AllowedValues::Text, None),
+        node("proxy", AllowedValues::Address("http://proxy.example:3128"), None),
         node("ca_file", AllowedValues::Path, None),
         node("tunnel", AllowedValues::Bool, Some(false.into())),
         node("fleet_key_file", AllowedValues::Path, None),
         node("leaf", AllowedValues::Path, None),
         node("require_seed", AllowedValues::Bool, None),
         node("require_all_seeds", AllowedValues::Bool, Some(false.into())),
-        node("tags", AllowedValues::List("tags, such as zone=eu-1"), Some(json!([]))),
+        node("tags", AllowedValues::Tags, Some(json!([]))),
         node("zone_tag", AllowedValues::Text, Some(DEFAULT_ZONE_TAG.into())),
         node("services", AllowedValues::Services, Some(json!([]))),
-        node("dns", AllowedValues::Text, None),
+        node("dns", AllowedValues::Address("127.0.0.1:7753"), None),
         node("dns_domains", AllowedValues::List("domains, such as consul"), Some(json!(["rumormill"]))),
         node("dns_ttl_s", AllowedValues::Seconds { min: 0, max: 86_400 }, Some(0.into())),
-        node("consul", AllowedValues::Text, None),
+        node("consul", AllowedValues::Address("127.0.0.1:8500"), None),
         node("consul_datacenter", AllowedValues::Text, Some(DEFAULT_DATACENTER.into())),
         node("consul_cas", AllowedValues::Bool, Some(false.into())),
         node(
@@ -132,13 +138,9 @@ pub(crate) fn all_keys() -> Vec<ConfigKey> {
         node("hosts", AllowedValues::List("host names, such as gossip.example"), Some(json!([]))),
         node("log", AllowedValues::Text, Some("info".into())),
         node("log_format", AllowedValues::OneOf(&["text", "json"]), Some("text".into())),
-        node(
-            "store_bytes_max",
-            AllowedValues::Number { min: 0, max: u64::MAX },
-            Some(STORE_BYTES_MAX.into()),
-        ),
-        node("store_memory_max", AllowedValues::Number { min: 0, max: u64::MAX }, None),
-        node("history_bytes_max", AllowedValues::Number { min: 0, max: u64::MAX }, None),
+        node("store_bytes_max", AllowedValues::Bytes, Some(STORE_BYTES_MAX.into())),
+        node("store_memory_max", AllowedValues::Bytes, None),
+        node("history_bytes_max", AllowedValues::Bytes, None),
         node(
             "history_retention_ms",
             AllowedValues::Millis { min: 1, max: MS_MAX },
@@ -192,8 +194,11 @@ impl AllowedValues {
     /// Validates a value. The error describes the allowed values.
     pub(crate) fn check(&self, value: &Value) -> Result<(), String> {
         let is_allowed = match self {
-            Self::Text | Self::Path => value.is_string(),
-            Self::List(_) => value.as_array().is_some_and(|texts| texts.iter().all(Value::is_string)),
+            Self::Text | Self::Address(_) | Self::Path => value.is_string(),
+            Self::Bytes => value.is_u64(),
+            Self::List(_) | Self::Tags => {
+                value.as_array().is_some_and(|texts| texts.iter().all(Value::is_string))
+            }
             Self::OneOf(words) => value.as_str().is_some_and(|word| words.contains(&word)),
             Self::Services => value.is_array(),
             Self::Bool => value.is_boolean(),
@@ -226,7 +231,7 @@ impl AllowedValues {
     /// Parses the text of an environment variable.
     pub(crate) fn parse_variable(&self, text: &str) -> Value {
         match self {
-            Self::List(_) => parse::trim_and_unquote(text)
+            Self::List(_) | Self::Tags => parse::trim_and_unquote(text)
                 .split(',')
                 .map(parse::trim_and_unquote)
                 .filter(|text| !text.is_empty())
@@ -250,13 +255,19 @@ impl AllowedValues {
             (Self::Number { .. }, Value::String(text)) => {
                 parse::trim_and_unquote(text).parse::<u64>().ok().map(Value::from)
             }
-            (Self::Number { .. } | Self::Millis { .. } | Self::Seconds { .. }, Value::Number(number)) => {
-                number
-                    .to_string()
-                    .strip_suffix(".0")
-                    .and_then(|whole| whole.parse::<u64>().ok())
-                    .map(Value::from)
+            (Self::Bytes, Value::String(text)) => size::bytes(text).ok().map(Value::from),
+            (Self::List(_) | Self::Tags, Value::String(text)) => Some(self.parse_variable(text)),
+            (Self::Tags, Value::Object(fields)) => {
+                fields.iter().map(|(name, value)| tag_of_field(name, value)).collect()
             }
+            (
+                Self::Number { .. } | Self::Bytes | Self::Millis { .. } | Self::Seconds { .. },
+                Value::Number(number),
+            ) => number
+                .to_string()
+                .strip_suffix(".0")
+                .and_then(|whole| whole.parse::<u64>().ok())
+                .map(Value::from),
             (Self::OneOf(_) | Self::Field(_), Value::String(text)) => {
                 Some(parse::trim_and_unquote(text).to_lowercase().into())
             }
@@ -269,7 +280,11 @@ impl AllowedValues {
 impl std::fmt::Display for AllowedValues {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
-            Self::Text | Self::Path => f.write_str("it must be a string (put it in quotes)"),
+            Self::Text => f.write_str("it must be a string; put a number or a word such as true in quotes"),
+            Self::Address(example) => write!(f, "it must be an address with a port, such as {example}"),
+            Self::Path => f.write_str("it must be a path"),
+            Self::Bytes => write!(f, "it {}", size::SYNTAX),
+            Self::Tags => f.write_str(r#"it must be a list of tags such as ["zone=eu-1"], or a map of strings such as {zone: "eu-1"}"#),
             Self::List(what) => write!(f, "it must be a list of {what}"),
             Self::OneOf(words) => write!(f, "it must be one of {}", words.join(", ")),
             Self::Services => f.write_str(r#"it must be a list, like [{"name": "shop", "port": 8080}]"#),
@@ -287,6 +302,17 @@ impl std::fmt::Display for AllowedValues {
             ),
             Self::Field(_) => f.write_str("see `rumormill run --help`"),
         }
+    }
+}
+
+/// Converts a field of a map to `NAME=VALUE`. A fraction is rejected, because `1.10` has already become `1.1`.
+fn tag_of_field(name: &str, value: &Value) -> Option<String> {
+    match value {
+        _ if name.contains('=') => None,
+        Value::String(text) => Some(format!("{name}={text}")),
+        Value::Number(number) if number.is_f64() => None,
+        Value::Number(_) | Value::Bool(_) => Some(format!("{name}={value}")),
+        _ => None,
     }
 }
 
@@ -316,7 +342,10 @@ fn normalize_numbers(name: &str, value: Value) -> Value {
 /// Returns the error message for an unknown key.
 pub(crate) fn unknown_key_message(name: &str) -> String {
     let names: Vec<String> = all_keys().into_iter().map(|key| key.name).collect();
-    let near = suggest(name, names.iter().map(String::as_str))
-        .map_or_else(String::new, |near| format!(" (did you mean '{near}'?)"));
-    format!("unknown key '{name}'{near}; valid keys are {}", names.join(", "))
+    match suggest(name, names.iter().map(String::as_str)) {
+        Some(near) => format!("unknown key '{name}'; did you mean '{near}'?"),
+        None => format!(
+            "unknown key '{name}'; docs/configuration.md lists all keys, and so does `rumormill run --print-config`"
+        ),
+    }
 }

@@ -8,7 +8,7 @@ use crate::automation::exec;
 use crate::support::input;
 use config::{FileFormat, Format, Map, Source, Value, ValueKind};
 use rumormill_node::address::parse_address;
-use serde_saphyr::options;
+use serde_saphyr::{UserMessageFormatter, options};
 use std::ffi::{OsStr, OsString};
 use std::path::{Path, PathBuf};
 
@@ -279,7 +279,9 @@ fn parse_file(form: &FileSyntax, origin: &str, text: &str) -> Result<serde_json:
         // A snippet in an error could show a password.
         _ => {
             serde_saphyr::from_str_with_options(text, options! { strict_booleans: true, with_snippet: false })
-                .map_err(|error| format!("is not YAML: {error}"))
+                .map_err(|error| {
+                    format!("is not YAML: {}", error.render_with_formatter(&UserMessageFormatter))
+                })
         }
     };
     parsed.map_err(|why| InvalidConfig::new(origin, why))

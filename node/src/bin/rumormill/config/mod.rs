@@ -120,7 +120,9 @@ pub(crate) struct InvalidConfig {
 
 impl fmt::Display for InvalidConfig {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}: {}", self.origin, self.reason)
+        // `--print-config` names a flag by its alias with a unit.
+        let flag = self.origin.strip_suffix("-ms").filter(|flag| flag.starts_with("--"));
+        write!(f, "{}: {}", flag.unwrap_or(&self.origin), self.reason)
     }
 }
 
@@ -138,7 +140,7 @@ impl InvalidConfig {
 }
 
 /// Removes the user name and the password from each URL in a message.
-fn hide_credentials(message: &str) -> String {
+pub(crate) fn hide_credentials(message: &str) -> String {
     let hide = |word: &str| match (word.split_once("://"), word.rsplit_once('@')) {
         (Some((start, _)), Some((_, host))) if !word.contains("USER:PASSWORD@") => {
             format!("{start}://***@{host}")
@@ -345,6 +347,12 @@ fn check_types(given: BTreeMap<String, Value>) -> Result<RawSettings, InvalidCon
             return Err(InvalidConfig::new(origin, keys::unknown_key_message(&name)));
         };
         let value = key.allowed.normalize(to_json(&value));
+        if value.is_null() {
+            return Err(InvalidConfig::new(
+                origin,
+                format!("'{name}' has no value; give it one, or remove the line"),
+            ));
+        }
         key.allowed
             .check(&value)
             .map_err(|why| InvalidConfig::new(&origin, format!("'{name}' cannot be {value}: {why}")))?;

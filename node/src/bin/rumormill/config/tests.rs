@@ -162,7 +162,7 @@ fn dotted_key_can_be_set_in_every_layer() {
     }
     let unknown =
         load_all(Some(&folder.file("a.yaml", "tls: {crt: a}\n")), &[], &[]).expect_err("an unknown key");
-    assert!(unknown.to_string().contains("'tls.crt' (did you mean 'tls.cert'?)"), "{unknown}");
+    assert!(unknown.to_string().contains("'tls.crt'; did you mean 'tls.cert'?"), "{unknown}");
 }
 
 #[test]
@@ -188,14 +188,14 @@ fn errors_name_the_origin_the_key_and_the_allowed_values() {
             assert!(error.contains(part), "{part} is not in {error}");
         }
     };
-    check("a.yaml", "fanuot: 2\n", &["'fanuot'", "did you mean 'fanout'?", "interval_ms"]);
+    check("a.yaml", "fanuot: 2\n", &["'fanuot'", "did you mean 'fanout'?"]);
     check("a.yaml", "interval: 2\n", &["'interval'", "did you mean 'interval_ms'?"]);
-    check("a.yaml", "zzz: 2\n", &["unknown key 'zzz'; valid keys are"]);
+    check("a.yaml", "zzz: 2\n", &["unknown key 'zzz'; docs/configuration.md lists all keys"]);
     check("a.yaml", "fanout: two\n", &["'fanout' cannot be \"two\"", "whole number from 0 to 64"]);
     check("a.yaml", "fanout: 65\n", &["'fanout' cannot be 65", "from 0 to 64"]);
     check("a.yaml", "fanout: -1\n", &["'fanout' cannot be -1"]);
     check("a.yaml", "fanout: 1.5\n", &["'fanout' cannot be 1.5"]);
-    check("a.yaml", "fanout:\n", &["'fanout' cannot be null"]);
+    check("a.yaml", "fanout:\n", &["'fanout' has no value"]);
     check("a.yaml", "name: 5\n", &["'name' cannot be 5", "quotes"]);
     check("a.yaml", "cycles: maybe\n", &["'cycles'", "true or false"]);
     check("a.yaml", "strategy: plum\n", &["'strategy' cannot be \"plum\"", "hybrid"]);
@@ -208,7 +208,7 @@ fn errors_name_the_origin_the_key_and_the_allowed_values() {
     );
     check("a.yaml", "limiter: {bukcet: {}}\n", &["'limiter'", "unlimited", "bucket"]);
     check("a.yaml", "log_format: xml\n", &["'log_format'", "text, json"]);
-    check("a.yaml", "join: a:1\n", &["'join'", "list"]);
+    check("a.yaml", "join: {a: 1}\n", &["'join'", "list"]);
     check("a.yaml", "join: ['ftp://a']\n", &["'join'", "ftp://a", "http://127.0.0.1:7700"]);
     check("a.yaml", "page: none\n", &["'page' cannot be \"none\"", "index.html", "cargo xtask bundle"]);
     check("a.yaml", "origins: https://a\n", &["'origins'", "list of origins", "https://gossip.example"]);
@@ -219,7 +219,12 @@ fn errors_name_the_origin_the_key_and_the_allowed_values() {
         &["'hosts'", "'a:80' is not a valid host name", "such as gossip.example"],
     );
     check("a.yaml", "name: [\n", &["is not YAML"]);
-    check("a.yaml", "name: a\nname: b\n", &["is not YAML", "name"]);
+    check("a.yaml", "name: a\nname: b\n", &["is not YAML", "`name` is not allowed here"]);
+    check("a.yaml", "listen: 7700\n", &["such as 127.0.0.1:7700"]);
+    check("a.yaml", "dns: true\n", &["such as 127.0.0.1:7753"]);
+    check("a.yaml", "data_dir:\n", &["'data_dir' has no value"]);
+    check("a.yaml", "store_bytes_max: 512M\n", &["512MiB", "bytes"]);
+    check("a.yaml", "tags: {version: 1.10}\n", &["a map of strings"]);
     check("a.yaml", "just text\n", &["a map of settings"]);
     check("a.yaml", "proxy: [http://user:secret@proxy]\n", &["http://***@proxy"]);
     check("a.json", "{", &["is not JSON"]);
@@ -297,5 +302,28 @@ fn every_key_is_documented() {
             "{} is not in docs/configuration.md",
             key.name
         );
+    }
+}
+
+#[test]
+fn ordinary_spellings_are_accepted() {
+    let folder = Folder::new();
+    let yaml = "join: a:7700\ntags: {Zone: eu-1, rack: 7}\nstore_bytes_max: 512MB\ndrain_ms: 1.5s\n";
+    let toml =
+        "join = 'a:7700'\nstore_bytes_max = '512MB'\ndrain_ms = '1.5s'\n[tags]\nZone = 'eu-1'\nrack = 7\n";
+    for file in [folder.file("node.yaml", yaml), folder.file("node.toml", toml)] {
+        let variables = [("RUMORMILL_HISTORY_BYTES_MAX", "1MiB")];
+        let flags = ["--store-memory-max", "1GiB", "--leave-timeout", "1m30s"];
+        let settings = load_all(Some(&file), &variables, &flags).expect("valid settings");
+        assert_eq!(settings.join, ["a:7700"]);
+        assert_eq!(settings.tags, Tags::from([("Zone".into(), "eu-1".into()), ("rack".into(), "7".into())]));
+        assert_eq!(settings.store_bytes_max, 512_000_000);
+        assert_eq!(settings.history_bytes_max, Some(1 << 20));
+        assert_eq!(settings.store_memory_max, Some(1 << 30));
+        assert_eq!(settings.drain_ms, 1_500);
+        assert_eq!(settings.leave_timeout_ms, 90_000);
+
+        let settings = load_all(Some(&file), &[], &["--tag", "a=b"]).expect("valid settings");
+        assert_eq!(settings.tags, Tags::from([("a".into(), "b".into())]));
     }
 }

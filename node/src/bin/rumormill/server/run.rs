@@ -16,6 +16,7 @@ use crate::support::key_file;
 use crate::support::key_file::KeyFileWatcher;
 use crate::support::logs::LogHandle;
 use anyhow::{Context, anyhow};
+use rumormill_agent::misconfiguration::Misconfiguration;
 use rumormill_core::Address;
 use rumormill_node::checks::reload_system_roots;
 use rumormill_node::consul::{ConsulServer, Pause};
@@ -145,6 +146,9 @@ pub(crate) async fn run(args: RunArgs, mut settings: Settings, log: Arc<LogHandl
     if let Some(pause) = consul_pause {
         tokio::spawn(resume_consul_after_first_checks(pause, node.clone()));
     }
+    if !has_key && !settings.insecure {
+        tokio::spawn(warn_of_new_key_file(node.clone()));
+    }
     tokio::spawn(notify_systemd_of_start(node.clone()));
     let in_terminal = stdin().is_terminal();
     let parent = wait_for_stdin_close(args.until_stdin_ends);
@@ -220,6 +224,12 @@ fn warn_of_incomplete_leaf_setup(settings: &Settings, has_key: bool) {
             "the leaf has no local key, so every local user can read its keys and stop it; run `rumormill keygen` on this machine, and give its programs tokens"
         );
     }
+}
+
+/// Warns once `keygen` has run. A node cannot adopt its first key while it runs, because its peers and clients have none.
+async fn warn_of_new_key_file(node: NodeHandle) {
+    let path = key_file::wait_for_default_file().await.display().to_string();
+    node.report_misconfiguration(Misconfiguration::UnusedKeyFile { path }).await;
 }
 
 /// Ends the start of the unit when the node is ready or has stalled, so that a machine without a network finishes its boot.
@@ -342,10 +352,18 @@ async fn warn_of_unreplicated_keys(node: &NodeHandle, args: &RunArgs, settings: 
         && settings.leaf.is_none()
         && !args.until_stdin_ends
     {
+        let status = node.status().await;
+        let has_other_member =
+            status.is_ok_and(|status| status.members.keys().any(|status| status.is_active()));
+        let advice = if has_other_member {
+            "; increase --leave-timeout to allow more time for the handoff"
+        } else {
+            ""
+        };
         warn!(
             target: "rumormill::run",
             keys,
-            "some keys may be lost: no other node is known to have them, and this node has no data directory. If other nodes remain, increase leave_timeout_ms to allow more time for the handoff"
+            "some keys may be lost: no other node is known to have them, and this node has no data directory{advice}"
         );
     }
 }

@@ -15,8 +15,9 @@ pub(crate) fn read(path: &Path) -> Result<ExtendedScenario, String> {
 /// Parses a scenario. JSON is a subset of YAML, so one parser handles both. Converting through a JSON value
 /// gives faults the same representation in both formats.
 fn parse(text: &str) -> Result<ExtendedScenario, String> {
-    let mut value: serde_json::Value =
-        serde_saphyr::from_str(text).map_err(|error| format!("invalid YAML or JSON: {error}"))?;
+    let mut value: serde_json::Value = serde_saphyr::from_str(text).map_err(|error| {
+        format!("invalid YAML or JSON: {}", error.render_with_formatter(&serde_saphyr::UserMessageFormatter))
+    })?;
     // Deserialise the actions one at a time, so that an error can include the index of the action.
     let acts = value.get_mut("acts").and_then(serde_json::Value::as_array_mut).map(std::mem::take);
     let conditions = value.as_object_mut().and_then(|fields| fields.remove("conditions"));

@@ -9,12 +9,14 @@ use hyper::Uri;
 use rumormill_agent::deploy::Bundle;
 use rumormill_api::exact::{EntryView, Json};
 use rumormill_api::http::KeyPage;
-use rumormill_api::{EntryExtension, ExtendedStatus};
+use rumormill_api::{EntryExtension, ExtendedStatus, Protection, StatusView};
+use rumormill_core::Status;
 use rumormill_node::client::{Client, ClientError, query_value};
 use rumormill_node::{Connector, Proxy, SyncState, join_address};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use std::path::Path;
+use std::path::{Path, PathBuf};
+use std::sync::OnceLock;
 use std::time::{Duration, Instant};
 use tokio::time::sleep;
 use tracing::warn;
@@ -39,6 +41,9 @@ const READY_WAIT: Duration = Duration::from_secs(10);
 const READY_PAUSE: Duration = Duration::from_millis(100);
 
 const PORT_HINT: &str = "an address without a port means port 80, but nodes listen on port 7700 by default";
+
+/// The file of `--node-config`, if the command has one.
+pub(crate) static NODE_CONFIG_IN_USE: OnceLock<PathBuf> = OnceLock::new();
 
 pub(crate) type Method = hyper::Method;
 
@@ -89,9 +94,12 @@ pub(crate) fn explain_client_error(error: ClientError) -> anyhow::Error {
         ClientError::Unreachable { .. } => {
             anyhow!("{error}; start a node there with `rumormill run`, or select another node with --url")
         }
-        ClientError::Untrusted { .. } => {
-            anyhow!("{error}; to use the settings in the node's configuration file, pass --node-config")
-        }
+        ClientError::Untrusted { .. } => match NODE_CONFIG_IN_USE.get() {
+            Some(path) => anyhow!("{error}; check that {} is the configuration of this node", path.display()),
+            None => {
+                anyhow!("{error}; to use the settings in the node's configuration file, pass --node-config")
+            }
+        },
         ClientError::UnexpectedResponse { .. } => {
             anyhow!("{error}; check that --url points to a Rumormill node")
         }
@@ -140,6 +148,16 @@ pub(crate) fn scope_hiding_part_of_prefix<'a>(
     status.extension.scope.as_deref().filter(|scope| !scope.iter().any(|allowed| prefix.starts_with(allowed)))
 }
 
+pub(crate) fn has_live_peer(status: &ExtendedStatus) -> bool {
+    status.base.members.get(&Status::Alive).is_some_and(|count| *count > 1)
+}
+
+/// Returns `true` if the node is known to run without a cluster key, so that it ignores tokens and roles.
+pub(crate) async fn is_keyless(client: &Client) -> bool {
+    let status = client.get::<StatusView>("status").await;
+    status.is_ok_and(|status| status.protection != Protection::Key)
+}
+
 /// Waits briefly until the node has a complete store, and returns its status.
 ///
 /// With `force`, a node that is ready but still missing data is accepted.
@@ -152,6 +170,12 @@ pub(crate) async fn wait_for_sync(
     loop {
         let status: ExtendedStatus = client.get("status").await.map_err(explain_client_error)?;
         let reason = match &status.extension.sync {
+            // A node that became ready alone is synced, although the data of its first peer is still on its way.
+            Some(sync)
+                if sync.awaits_cluster && has_live_peer(&status) && started.elapsed() < READY_WAIT / 2 =>
+            {
+                "the node is joining".to_owned()
+            }
             Some(sync) if sync.state == SyncState::Synced => return Ok(status),
             Some(sync) if sync.ready && force => {
                 warn!(target: "rumormill::backup", "the node is {sync}, so data is missing; continuing because of --force");

@@ -9,6 +9,9 @@ use std::path::Path;
 /// Maximum size of an input that is expected to be small. It stops an endless input, such as `/dev/zero`.
 const SMALL_FILE_BYTES_MAX: usize = 16 << 20;
 
+/// Size of the block by which a large file is judged.
+const FIRST_BLOCK_BYTES: usize = 256 << 10;
+
 /// Reads and decodes a small text file, normalising its line endings. The error does not include the path.
 pub(crate) fn read_text_file(path: &Path) -> Result<String, String> {
     read_text(&read_small_file(path)?).map_err(|error| error.to_string())
@@ -19,10 +22,31 @@ pub(crate) fn read_verbatim(path: &Path) -> Result<String, String> {
     decode_text(&read_small_file(path)?).map_err(|error| error.to_string())
 }
 
-/// Like [`read_text_file`], but without a size limit.
-pub(crate) fn read_large_text_file(path: &Path) -> Result<String, String> {
-    let bytes = read_up_to(path, u64::MAX).map_err(|error| format!("cannot be read ({error})"))?;
+/// Like [`read_text_file`], but without a size limit. If the file has more than one block, `check_start` receives the first one, so
+/// that it can reject a wrong or endless file.
+pub(crate) fn read_large_text_file(
+    path: &Path,
+    check_start: impl FnOnce(&str) -> Result<(), String>,
+) -> Result<String, String> {
+    let unreadable = |error: io::Error| format!("cannot be read ({error})");
+    let mut file = open(path).map_err(unreadable)?;
+    let mut bytes = Vec::new();
+    file.by_ref().take(FIRST_BLOCK_BYTES as u64).read_to_end(&mut bytes).map_err(unreadable)?;
+    if bytes.len() == FIRST_BLOCK_BYTES {
+        check_start(&decode_block(&bytes)?)?;
+        file.read_to_end(&mut bytes).map_err(unreadable)?;
+    }
     read_text(&bytes).map_err(|error| error.to_string())
+}
+
+/// Decodes a block whose last character may be incomplete.
+fn decode_block(block: &[u8]) -> Result<String, String> {
+    let mut decoded = read_text(block);
+    // Two bytes come first, because cutting one would split a unit of UTF-16.
+    for cut_bytes in [2, 1, 3] {
+        decoded = decoded.or_else(|_| read_text(&block[..block.len() - cut_bytes]));
+    }
+    decoded.map_err(|error| error.to_string())
 }
 
 fn read_small_file(path: &Path) -> Result<Vec<u8>, String> {
@@ -71,12 +95,15 @@ pub(crate) fn decode_base64(text: &str) -> Option<Vec<u8>> {
 
 fn read_up_to(path: &Path, bytes_max: u64) -> io::Result<Vec<u8>> {
     let mut bytes = Vec::new();
-    if path == Path::new("-") {
-        io::stdin().lock().take(bytes_max).read_to_end(&mut bytes)?;
-    } else {
-        std::fs::File::open(path)?.take(bytes_max).read_to_end(&mut bytes)?;
-    }
+    open(path)?.take(bytes_max).read_to_end(&mut bytes)?;
     Ok(bytes)
+}
+
+fn open(path: &Path) -> io::Result<Box<dyn Read>> {
+    if path == Path::new("-") {
+        return Ok(Box::new(io::stdin().lock()));
+    }
+    Ok(Box::new(std::fs::File::open(path)?))
 }
 
 pub(crate) fn display_name(path: &Path) -> String {

@@ -28,20 +28,8 @@ pub(crate) struct LockedFile {
 impl LockedFile {
     /// Locks the file at `given`, which does not have to exist. A symbolic link is resolved to its target.
     pub(crate) fn acquire(given: &Path) -> anyhow::Result<Self> {
-        let mut path = std::path::absolute(given)?;
+        let path = resolve_replaceable_file(given)?;
         let name = given.display();
-        for _ in 0..LINKS_MAX {
-            let Ok(target) = fs::read_link(&path) else { break };
-            // Replacing the target of a link such as `/dev/fd/3` would discard what is written to the descriptor.
-            let is_in_proc =
-                path.with_file_name(".").canonicalize().is_ok_and(|directory| directory.starts_with("/proc"));
-            ensure!(
-                !is_in_proc,
-                "{name} refers to an open file descriptor; pass the path of the file itself"
-            );
-            path = path.with_file_name(target);
-        }
-        ensure!(given.is_file() || !(given.exists() || path.is_symlink()), "{name} is not a regular file");
         let lock = lock_after_predecessor(&hidden_sibling(&path, "lock"));
         let Some(lock) =
             lock.with_context(|| format!("failed to create a lock file in the directory of {name}"))?
@@ -70,6 +58,22 @@ impl LockedFile {
         let path = self.hidden_sibling("new").with_added_extension(extension.unwrap_or_default());
         Draft::write(path, text, Some(&self.path), mode)
     }
+}
+
+/// Follows symbolic links to the file that a command is about to replace. That file does not have to exist.
+pub(crate) fn resolve_replaceable_file(given: &Path) -> anyhow::Result<PathBuf> {
+    let mut path = std::path::absolute(given)?;
+    let name = given.display();
+    for _ in 0..LINKS_MAX {
+        let Ok(target) = fs::read_link(&path) else { break };
+        // Replacing the target of a link such as `/dev/fd/3` would discard what is written to the descriptor.
+        let is_in_proc =
+            path.with_file_name(".").canonicalize().is_ok_and(|directory| directory.starts_with("/proc"));
+        ensure!(!is_in_proc, "{name} refers to an open file descriptor; pass the path of the file itself");
+        path = path.with_file_name(target);
+    }
+    ensure!(given.is_file() || !(given.exists() || path.is_symlink()), "{name} is not a regular file");
+    Ok(path)
 }
 
 /// Like [`try_lock`], but waits briefly for the lock of a process that has just been killed.

@@ -77,7 +77,7 @@ impl TemplateData {
     /// Records a read of `key`, and returns its entry if it exists and is loaded.
     pub(super) fn entry(&mut self, key: &str) -> Option<&EntryView> {
         self.reads.used_keys.keys.insert(key.to_owned());
-        self.reads.has_read_unloaded_data |= self.mirror_covering(key).is_none();
+        self.reads.has_read_unloaded_data |= !self.is_loaded(key);
         match &self.staged_entry {
             Some(staged) if staged.key == key => Some(staged),
             _ => self.pins.entry(key, self.mirror_covering(key)?.entry(key)),
@@ -87,7 +87,7 @@ impl TemplateData {
     /// Records a read of `prefix`, and returns its loaded entries in key order.
     pub(super) fn entries(&mut self, prefix: &str) -> Vec<&EntryView> {
         self.reads.used_keys.prefixes.insert(prefix.to_owned());
-        self.reads.has_read_unloaded_data |= self.mirror_covering(prefix).is_none();
+        self.reads.has_read_unloaded_data |= !self.is_loaded(prefix);
         let Some(mirror) = self.mirror_covering(prefix) else { return Vec::new() };
         let mut entries = self.pins.entries(prefix, mirror.entries(prefix).collect());
         if let Some(staged) = &self.staged_entry
@@ -99,6 +99,10 @@ impl TemplateData {
             }
         }
         entries
+    }
+
+    pub(super) fn is_loaded(&self, prefix: &str) -> bool {
+        self.mirror_covering(prefix).is_some()
     }
 
     fn mirror_covering(&self, prefix: &str) -> Option<&KeyMirror> {

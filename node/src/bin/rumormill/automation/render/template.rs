@@ -9,8 +9,8 @@ use super::sources::SharedTemplateData;
 use crate::support::exit::ExitError;
 use crate::support::input;
 use anyhow::Context;
+use rumormill_agent::prefix::{Prefix, wildcard_hint};
 use rumormill_core::store::Key;
-use rumormill_node::prefix::Prefix;
 use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -124,7 +124,7 @@ fn reader(source: &str, data: SharedTemplateData) -> Reader {
             return Arc::new(data.without_recording(run));
         }
         let response = run();
-        if let Some(message) = find_mistake(&query, &response, filters_entries)
+        if let Some(message) = find_mistake(&query, &response, &data, filters_entries)
             && warnings.insert(&message)
         {
             warn!(target: "rumormill::render", "{message}");
@@ -133,7 +133,12 @@ fn reader(source: &str, data: SharedTemplateData) -> Reader {
     })
 }
 
-fn find_mistake(query: &Query, response: &Response, filters_entries: bool) -> Option<String> {
+fn find_mistake(
+    query: &Query,
+    response: &Response,
+    data: &SharedTemplateData,
+    filters_entries: bool,
+) -> Option<String> {
     match (query, response) {
         (Query::Key(key), _) => {
             let error = Key::new(key.as_str()).err()?;
@@ -142,6 +147,9 @@ fn find_mistake(query: &Query, response: &Response, filters_entries: bool) -> Op
         (Query::Keys(prefix), _) => {
             if let Err(error) = Prefix::new(prefix.as_str()) {
                 return Some(error.to_string());
+            }
+            if response.entries().is_empty() && data.lock().is_loaded(prefix) {
+                return wildcard_hint(prefix.as_str());
             }
             let has_empty_name = response.entries().first().is_some_and(|entry| entry.key == *prefix);
             (has_empty_name && !filters_entries).then(|| format!("keys({prefix:?}) {}", hints::EMPTY_NAME))

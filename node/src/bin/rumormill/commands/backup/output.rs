@@ -1,9 +1,11 @@
 //! The file that `backup --output` writes. It replaces the previous backup only once it is complete.
 
-use anyhow::{Context, bail, ensure};
+use super::source::Source;
+use crate::support::locked_file::resolve_replaceable_file;
+use anyhow::{Context, anyhow, bail, ensure};
 use rumormill_node::draft::{Draft, PRIVATE};
 use std::fs::{self, File};
-use std::io::{ErrorKind, Write};
+use std::io::Write;
 use std::path::{Path, PathBuf};
 
 pub(super) struct BackupFile {
@@ -14,14 +16,10 @@ pub(super) struct BackupFile {
 
 impl BackupFile {
     pub(super) fn create(path: &Path) -> anyhow::Result<Self> {
-        let target = match fs::metadata(path) {
-            // A symbolic link stays, and its target is replaced.
-            Ok(metadata) if metadata.is_file() => fs::canonicalize(path)?,
-            Ok(_) => bail!("it is not a regular file; name a file, or omit --output to write to stdout"),
-            Err(error) if error.kind() != ErrorKind::NotFound => return Err(error.into()),
-            Err(_) if path.is_symlink() => bail!("it is a link to a file that does not exist"),
-            Err(_) => path.to_owned(),
-        };
+        ensure!(path.exists() || !path.is_symlink(), "it is a link to a file that does not exist");
+        // A symbolic link stays, and its target is replaced.
+        let target = resolve_replaceable_file(path)
+            .map_err(|error| anyhow!("{error}; omit --output to write to stdout"))?;
         // Containers that share the directory can have the same process ID.
         let name = format!(".rumormill-backup-{:016x}.tmp", rand::random::<u64>());
         let (draft, file) = Draft::create(target.with_file_name(name), PRIVATE)?;
@@ -32,10 +30,29 @@ impl BackupFile {
         self.file.write_all(lines.as_bytes()).context("failed to write the file")
     }
 
+    /// Fails if the file that would be replaced has more than `key_count` keys, or may have.
+    pub(super) fn require_no_larger_predecessor(&self, key_count: u64) -> anyhow::Result<()> {
+        if !self.has_predecessor() {
+            return Ok(());
+        }
+        let reason = match Source::read(&self.target, true) {
+            Ok(previous) if previous.backup.keys.len() as u64 <= key_count => return Ok(()),
+            Ok(previous) => format!("has {} keys instead of {key_count}", previous.backup.keys.len()),
+            Err(_) => "cannot be compared with this backup".to_owned(),
+        };
+        bail!(
+            "the node started empty and has not met its cluster, so the previous file was kept, which {reason}; use another \
+             node with --url, or --force to replace the file"
+        )
+    }
+
+    fn has_predecessor(&self) -> bool {
+        fs::metadata(&self.target).is_ok_and(|previous| previous.len() > 0)
+    }
+
     pub(super) fn finish(self, has_keys: bool) -> anyhow::Result<()> {
-        let has_previous = fs::metadata(&self.target).is_ok_and(|previous| previous.len() > 0);
         ensure!(
-            has_keys || !has_previous,
+            has_keys || !self.has_predecessor(),
             "the backup has no keys, so the previous file was kept; check --url and the prefix, or remove that file"
         );
         self.file.sync_all()?;

@@ -1,30 +1,22 @@
 //! `rumormill restore`: reads the file, runs the restore, and reports.
 
-use super::consul;
 use super::restorer::Restorer;
+use super::source::Source;
 use crate::args::RestoreArgs;
 use crate::commands::delete;
-use crate::support::connect::{client, count_with_noun, print_json, wait_for_sync};
+use crate::support::connect::{client, count_with_noun, has_live_peer, print_json, wait_for_sync};
 use crate::support::exit::ExitError;
 use crate::support::input;
 use crate::support::output::print;
 use crate::support::terminal::Progress;
 use anyhow::bail;
-use rumormill_agent::backup::{Backup, BackupKey, RestoreOptions, RestoreReport};
+use rumormill_agent::backup::{BackupKey, RestoreOptions, RestoreReport};
 use rumormill_api::ExtendedStatus;
 use rumormill_api::rollouts::AbortedRollouts;
-use rumormill_node::archive::hash_chunk;
 use rumormill_node::client::Client;
 use serde_json::json;
 use std::collections::BTreeSet;
 use std::path::Path;
-
-/// The content of a backup or of a Consul export.
-struct Source {
-    backup: Backup,
-    is_consul_export: bool,
-    skipped_keys: Vec<String>,
-}
 
 /// Restores the missing keys of a backup, or all keys with `--overwrite`. Writes nothing if the file is malformed.
 pub(crate) async fn restore(args: &RestoreArgs) -> anyhow::Result<()> {
@@ -57,7 +49,7 @@ pub(crate) async fn restore(args: &RestoreArgs) -> anyhow::Result<()> {
         is_dry_run: args.dry_run,
         is_import: is_import || is_scoped,
     };
-    warn_of_unreached_seeds(&status, options);
+    warn_of_later_join(&status, options);
     let surplus = confirm_surplus_keys(&client, &source, args).await?;
     let (report, aborted) = Restorer::new(&client, backup, options, args.target.json).run(surplus).await?;
 
@@ -81,27 +73,34 @@ pub(crate) async fn restore(args: &RestoreArgs) -> anyhow::Result<()> {
 
 fn read_source(args: &RestoreArgs) -> anyhow::Result<Source> {
     let path = args.file.as_deref().unwrap_or(Path::new("-"));
-    let invalid =
-        |why| ExitError::usage(format!("{}: {why}; nothing was written", input::display_name(path)));
-    let text = input::read_large_text_file(path).map_err(invalid)?;
-    if !consul::is_export(&text) {
-        let backup =
-            Backup::parse(&text, |bytes| hash_chunk(bytes)).map_err(|error| invalid(error.to_string()))?;
-        return Ok(Source { backup, is_consul_export: false, skipped_keys: Vec::new() });
-    }
-    let export = consul::read_export(&text, args.skip_unsupported).map_err(invalid)?;
-    let skipped_keys = export.unsupported_keys.into_iter().map(|unsupported| unsupported.key).collect();
-    Ok(Source { backup: Backup::from_lines(export.lines), is_consul_export: true, skipped_keys })
+    Source::read(path, args.skip_unsupported)
+        .map_err(|why| ExitError::usage(format!("{}: {why}; nothing was written", input::display_name(path))))
 }
 
-fn warn_of_unreached_seeds(status: &ExtendedStatus, options: RestoreOptions) {
-    if status.extension.sync.as_ref().is_some_and(|sync| sync.may_lack_data) {
-        let effect = if options.is_import {
-            "the file's values will replace theirs, and its counters will be added to theirs"
-        } else {
-            "this restore begins a new cluster; if they still have their data, they will be held back; see `rumormill held`"
-        };
-        eprintln!("warning: the node has reached none of its seeds, so {effect}");
+/// Explains what happens to the data of a cluster that this node joins only after the restore.
+fn warn_of_later_join(status: &ExtendedStatus, options: RestoreOptions) {
+    let Some(sync) = &status.extension.sync else { return };
+    let has_not_met_cluster = sync.may_lack_data || sync.awaits_cluster;
+    if !options.is_import {
+        if has_not_met_cluster {
+            eprintln!(
+                "warning: the node has reached none of its seeds, so this restore begins a new cluster; if they still have \
+                 their data, they will be held back; see `rumormill held`"
+            );
+        }
+        return;
+    }
+    if has_live_peer(status) && !has_not_met_cluster {
+        return;
+    }
+    let effect = "the imported values will replace the cluster's, the imported counters will be added to its counters, and keys \
+                  that it has deleted will return";
+    if sync.has_other_seed || has_not_met_cluster {
+        eprintln!(
+            "warning: the node is connected to none of its seeds; when it reaches one, {effect}; import only on a node that has joined"
+        );
+    } else {
+        eprintln!("note: the node has no peer; if it joins a cluster later, {effect}");
     }
 }
 

@@ -149,7 +149,7 @@ impl RestoreTarget for Restorer<'_> {
                 if start.began_epoch == Some(true) {
                     eprintln!(
                         "note: this restore begins an epoch: the cluster now holds back nodes whose data is older than its own (see \
-                         `rumormill held`); to fill a node that will join another cluster, start it empty again and use --import"
+                         `rumormill held`); to add this node to a running cluster instead, start it empty again and let it join, which copies the data"
                     );
                 }
                 return Ok(());

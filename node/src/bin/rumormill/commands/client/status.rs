@@ -3,7 +3,7 @@
 use super::incidents;
 use crate::args::TargetNode;
 use crate::support::connect::{client, explain_client_error, print_json};
-use crate::support::output::print;
+use crate::support::output::{print, replace_control_characters};
 use rumormill_api::leaves::UplinkView;
 use rumormill_api::{
     CapacityLevel, CapacityView, DiskView, DnsView, ExtendedStatus, OutboundPeerView, Protection,
@@ -87,9 +87,12 @@ pub(super) async fn print_status(target: &TargetNode) -> anyhow::Result<()> {
     print(&rows.map(|(name, value)| format!("{name:9} {value}\n")).collect::<String>())
 }
 
-/// Returns the rows for a leaf's connection, for unreachable seeds and hubs, and for a wrong clock.
+/// Returns the rows for misconfigurations, for a leaf's connection, for unreachable seeds and hubs, and for a wrong clock.
 fn connection_warnings(status: &StatusExtension) -> Vec<(&'static str, String)> {
     let mut rows = Vec::new();
+    for warning in &status.warnings {
+        rows.push(("WARNING", replace_control_characters(warning)));
+    }
     rows.extend(status.uplink.as_ref().map(|uplink| ("leaf", describe_uplink(uplink))));
     for failed in &status.dial_errors {
         rows.push((
