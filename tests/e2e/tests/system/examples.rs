@@ -7,8 +7,6 @@ use crate::machines::{directory, in_namespace, run, shell};
 use crate::output::Example;
 use crate::until;
 use std::fs;
-use std::thread::sleep;
-use std::time::Duration;
 
 /// Returns the code blocks of a page that are in `language`.
 pub(crate) fn blocks<'a>(page: &'a str, language: &str) -> Vec<&'a str> {
@@ -21,7 +19,7 @@ pub(crate) fn scripts<const COUNT: usize>(page: &str) -> [&str; COUNT] {
     blocks(page, "sh").try_into().expect("the test knows every script of the page")
 }
 
-fn write(file: &str, content: &str) {
+pub(crate) fn write(file: &str, content: &str) {
     fs::write(directory().join(file), content).expect("write the file");
 }
 
@@ -44,65 +42,6 @@ fn start_node(script: &str) -> Group {
 fn wait_for_output(script: &str, part: &str) {
     let script = format!("{} || true", script.trim());
     until(&format!("{part:?} from {script}"), || run(&script).contains(part).then_some(()));
-}
-
-pub(crate) fn writes_are_listed_undone_and_purged() {
-    in_namespace("examples::writes_are_listed_undone_and_purged", || {
-        let page = include_str!("../../../../docs/configure/undo.md");
-        let [_history, list, _rollback, rollbacks, _purge, purge_prefix] = scripts(page);
-        let _node = start_node("rumormill run --name a");
-        run("rumormill set app/pool good");
-        sleep(Duration::from_millis(100));
-        let good_time = run("date -u +%FT%T.%6NZ");
-        let history: serde_json::Value =
-            serde_json::from_str(&run("rumormill history app/pool --json")).expect("JSON");
-        let good_version = history["versions"][0]["id"].as_str().expect("the version has an ID");
-
-        // The node is too young for the page's times.
-        assert_eq!(run(&list.replace("5m", good_time.trim())).matches("\"good\"").count(), 1);
-        run("rumormill set app/pool bad");
-        Example::find(page, "history app/pool").check(run);
-        Example::find(page, "rollback app/pool").check(run);
-        assert_eq!(run("rumormill get app/pool"), "good\n");
-        for rollback in rollbacks.lines() {
-            run("rumormill set app/pool bad");
-            let confirmed = rollback.replace("rumormill rollback", "rumormill rollback --yes");
-            run(&confirmed.replace("10m", good_time.trim()).replace("bb00a3c0a108c6ea", good_version));
-            assert_eq!(run("rumormill get app/pool"), "good\n", "{rollback}");
-        }
-
-        run("rumormill set app/password leaked; rumormill set secret/a leaked; rumormill set secret/a new");
-        assert_eq!(run("rumormill history --prefix ''").matches("leaked").count(), 2);
-        let run_confirmed = |script: &str| run(&script.replace("--purge", "--purge --yes"));
-        Example::find(page, "del app/password").check(run_confirmed);
-        run_confirmed(purge_prefix);
-        assert!(!run("rumormill history --prefix ''").contains("leaked"));
-    });
-}
-
-pub(crate) fn changes_render_a_file_and_run_a_command() {
-    in_namespace("examples::changes_render_a_file_and_run_a_command", || {
-        let page = include_str!("../../../../docs/configure/templates.md");
-        let [preview, follow, change, result, watch] = scripts(page);
-        let _node = start_node("rumormill run");
-        write("app.j2", blocks(page, "jinja")[0]);
-        for program in ["app", "systemctl", "apply"] {
-            write(program, &format!("#!/bin/sh\necho {program} $1 $RUMORMILL_KEY >> calls\n"));
-        }
-        run("chmod +x app systemctl apply");
-        // The first run can report on stderr that it waits for the starting node.
-        assert_eq!(run(preview), "port = 80\n");
-        Example::find(page, preview).check(run);
-
-        let _render = spawn(&format!("PATH=$PWD:$PATH; {follow}"));
-        let _watch = spawn(watch);
-        run(change);
-        until("the file", || (read("app.conf") == "port = 81\nbackend = 127.0.0.1:8080\n").then_some(()));
-        Example::find(page, result).check(run);
-        for call in ["app --test", "systemctl reload", "apply --quiet app/port"] {
-            wait_for_output("cat calls", call);
-        }
-    });
 }
 
 pub(crate) fn services_are_registered_checked_and_resolved() {
@@ -156,21 +95,9 @@ pub(crate) fn key_tokens_and_certificate_protect_a_node() {
     });
 }
 
-pub(crate) fn backup_restores_the_keys() {
-    in_namespace("examples::backup_restores_the_keys", || {
-        // The tests in `recovery` run the other scripts of this page.
-        let page = include_str!("../../../../docs/operate/backups.md");
-        let node = start_node("rumormill run");
-        run("rumormill set color blue");
-        Example::find(page, "rumormill backup").check(run);
-        drop(node);
-        let _empty_node = start_node("rumormill run");
-        Example::find(page, "rumormill restore").check(run);
-        assert_eq!(run("rumormill get color"), "blue\n");
-        run("rumormill set color red");
-        Example::find(page, "Recover one key").check(run);
-        assert_eq!(run("rumormill get color"), "blue\n");
-
+pub(crate) fn consul_export_is_imported() {
+    in_namespace("examples::consul_export_is_imported", || {
+        let _node = start_node("rumormill run");
         // The tests of Consul's clients run this page with a real export.
         write("export.json", r#"[{"key": "app/color", "flags": 0, "value": "Ymx1ZQ=="}]"#);
         Example::find(include_str!("../../../../docs/moving-from-consul.md"), "restore kv.json")

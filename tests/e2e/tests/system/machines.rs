@@ -10,8 +10,7 @@ const GUIDE: &str = concat!(
     include_str!("../../../../docs/operate/remote-machines.md"),
     include_str!("../../../../docs/reference/networks.md"),
     include_str!("../../../../docs/reference/storage.md"),
-    include_str!("../../../../docs/operate/leaves.md"),
-    include_str!("../../../../docs/operate/backups.md")
+    include_str!("../../../../docs/operate/leaves.md")
 );
 
 /// Environment variable that is set when the test re-executes itself in a private network namespace.

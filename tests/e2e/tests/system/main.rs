@@ -24,6 +24,7 @@ mod rolling_updates;
 mod rollouts;
 mod slow_links;
 mod stalled_disk;
+mod terminal;
 mod tutorial;
 
 use libtest_mimic::{Completion, Trial};
@@ -117,9 +118,8 @@ fn main() -> ExitCode {
         NGINX_MACHINES: rolling_updates::update_with_a_wrong_cluster_name_keeps_the_data,
         NGINX_MACHINES: rolling_updates::update_during_a_dns_outage_keeps_the_data,
         NGINX_MACHINES: rolling_updates::update_with_blocked_gossip_keeps_the_data,
-        NAT: recovery::tests_of_a_backup_and_of_a_copy_do_not_reach_production,
+        NAT: recovery::copy_of_a_data_directory_does_not_reach_production,
         NAT: recovery::machines_from_an_image_join_under_their_own_names,
-        NAT: recovery::old_machine_does_not_change_a_rebuilt_cluster,
         SHAPING: slow_links::transfers_at_256_kbit,
         SHAPING: slow_links::link_that_slows_down_during_a_first_sync_marks_no_node_down,
         SHAPING: slow_links::handoff_to_slow_sites_loses_nothing,
@@ -161,12 +161,10 @@ fn main() -> ExitCode {
         DEBIAN_PACKAGES: deployments::large::debian_directories_arrive_exactly,
         SHAPING: deployments::large::small_change_of_12_mb_sends_less_than_100_kb,
         SHAPING: deployments::large::two_mb_reach_slow_sites_despite_disconnections,
-        EXAMPLES: examples::writes_are_listed_undone_and_purged,
-        EXAMPLES: examples::changes_render_a_file_and_run_a_command,
         EXAMPLES: examples::services_are_registered_checked_and_resolved,
         EXAMPLES: examples::key_tokens_and_certificate_protect_a_node,
-        EXAMPLES: examples::backup_restores_the_keys,
-        EXAMPLES: operating::three_machines_form_a_named_cluster,
+        EXAMPLES: examples::consul_export_is_imported,
+        EXAMPLES: operating::guide_leads_from_the_setup_through_a_rebuild,
         NOTHING: output::comparison_ignores_only_what_varies,
         EXAMPLES: tutorial::readme_and_tutorial_print_the_documented_output,
         EXAMPLES: tutorial::gossip_on_real_nodes_prints_the_documented_output,

@@ -1,6 +1,6 @@
-//! The procedures of `docs/operate/backups.md`.
+//! The procedures for copies of a data directory in `docs/reference/storage.md`.
 
-use crate::machines::{Node, add_machine, example, in_namespace, recipe, run, run_on_machine, shell};
+use crate::machines::{Node, add_machine, in_namespace, recipe, run, shell};
 use crate::text;
 
 const TEST_NODE: &str = "--cluster try --url http://127.0.0.1:7799";
@@ -40,14 +40,9 @@ fn stop(mut node: Node) {
     node.running.stop().expect("the node exits");
 }
 
-pub(crate) fn tests_of_a_backup_and_of_a_copy_do_not_reach_production() {
-    in_namespace("recovery::tests_of_a_backup_and_of_a_copy_do_not_reach_production", || {
+pub(crate) fn copy_of_a_data_directory_does_not_reach_production() {
+    in_namespace("recovery::copy_of_a_data_directory_does_not_reach_production", || {
         let [first, _second, third] = start_production();
-        first.run(&format!("backup {} > all.jsonl", at(1)));
-        let test = Node::spawn("test", "n1", "", recipe("Start a node for the test"));
-        test.wait_for_output(&format!("members {TEST_NODE}"), "alive", 1);
-        example("Restore the backup, and list its keys").check(|script| run_on_machine("n1", script));
-
         stop(third);
         run("mkdir inspection; cp -a n3/data inspection/copy");
         let refusal =
@@ -82,44 +77,5 @@ pub(crate) fn machines_from_an_image_join_under_their_own_names() {
             clone.wait_for_output(&format!("get orders {}", at(number)), "102", 1);
             clone.wait_for_output(&format!("keys {}", at(number)), "production", 0);
         }
-    });
-}
-
-pub(crate) fn old_machine_does_not_change_a_rebuilt_cluster() {
-    in_namespace("recovery::old_machine_does_not_change_a_rebuilt_cluster", || {
-        let [first, second, third] = start_production();
-        stop(third);
-        first.run(&format!("del db {}", at(1)));
-        first.run(&format!("backup {} > all.jsonl", at(1)));
-        drop([first, second]);
-        run("rm -r n1/data n2/data");
-
-        let rebuild = |number: u8| {
-            let name = format!("n{number}");
-            Node::spawn(
-                &name,
-                &name,
-                &address(number),
-                recipe("On each machine, with an empty data directory"),
-            )
-        };
-        let rebuilt = [1, 2].map(rebuild);
-        rebuilt[0].wait_for_output(&format!("members {}", at(1)), "alive", 2);
-        run_on_machine("n1", recipe("On one machine"));
-
-        let old = start_production_node(3);
-        example("List the held nodes, on any member of the rebuilt cluster")
-            .check_eventually(|script| run_on_machine("n2", script));
-        old.wait_for_output(&format!("status {}", at(3)), "[critical]", 1);
-        assert_eq!(old.run(&format!("get db {}", at(3))), "production\n");
-
-        run_on_machine("n2", recipe("Replace their data with the cluster's"));
-        rebuilt[0].wait_for_output(&format!("members {}", at(1)), "alive", 3);
-        for (number, node) in [(1, &rebuilt[0]), (3, &old)] {
-            assert_eq!(node.run(&format!("get orders {}", at(number))), "100\n");
-            assert!(!node.run(&format!("keys {}", at(number))).contains("production"));
-        }
-        old.wait_for_log("saved this node's old data");
-        assert!(run("cat n3/data/discarded-*.jsonl").contains("production"));
     });
 }
