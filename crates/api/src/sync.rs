@@ -37,7 +37,7 @@ pub struct SyncView {
     /// Whether the node has a seed other than itself. Absent if false.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_other_seed: bool,
-    /// Whether the node started empty, has such a seed, and has not synchronised with any peer yet. Absent if false.
+    /// Whether the node started empty, has such a seed, and has not synchronised with any peer since, also across restarts. Absent if false.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub awaits_cluster: bool,
     /// The node whose cluster holds this one back, because its data is older than a restore. Absent if there is none.
@@ -82,7 +82,7 @@ impl fmt::Display for SyncView {
         let progress = self.keys.zip(self.of).map(|(keys, of)| format!("{keys} of {of} entries"));
         let stall =
             self.stalled_ms.filter(|ms| *ms >= 2_000).map(|ms| format!("no progress for {} s", ms / 1_000));
-        let alone = (self.state == SyncState::Starting).then(|| "no peer found yet".to_owned());
+        let alone = (self.state == SyncState::Starting).then(|| "waiting for its seeds or a peer".to_owned());
         let empty = self
             .may_lack_data
             .then(|| "but it has received no data and has reached none of its seeds".to_owned());

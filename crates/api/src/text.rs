@@ -15,7 +15,11 @@ pub struct NoText {
 
 impl fmt::Display for NoText {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "line {} is not valid UTF-8 or UTF-16; save the file as UTF-8", self.line)
+        write!(
+            f,
+            "line {} is not valid UTF-8 or UTF-16; save the file as UTF-8, or decompress it if it is compressed",
+            self.line
+        )
     }
 }
 

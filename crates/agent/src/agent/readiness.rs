@@ -65,7 +65,9 @@ impl Agent {
         view.may_lack_data =
             view.no_seed_reached && view.state == SyncState::Synced && self.engine.may_lack_data_of_seeds();
         view.has_other_seed = self.engine.has_other_seed();
-        view.awaits_cluster = self.started_empty && !self.engine.has_met_cluster();
+        // A node that has never met a member has saved no contacts, so a restart does not make its own writes look like a cluster's data.
+        view.awaits_cluster =
+            !self.engine.has_met_cluster() && (self.started_empty || self.engine.contacts().is_empty());
         if self.awaits_first_copy() {
             view.state = SyncState::Starting;
             view.ready = false;

@@ -33,11 +33,8 @@ pub(crate) fn parse() -> anyhow::Result<Args> {
         let settings = config::load_connection_settings(path).map_err(InvalidConfig::into_error)?;
         let stated_ids = options_stated_in_file(&settings);
         let defaults = connection_defaults(settings, options);
-        // Two variables are one deliberate setup, but a flag is the more recent wish, and loses.
-        if options.value_source(NODE_CONFIG) == Some(ValueSource::CommandLine) {
-            for id in stated_ids {
-                warn_of_overriding_variable(id, command, options, &defaults);
-            }
+        for id in stated_ids {
+            warn_of_overriding_variable(id, command, options, &defaults);
         }
         NODE_CONFIG_IN_USE.get_or_init(|| path.clone());
         let program = without_empty_variables(Args::command());

@@ -1,5 +1,5 @@
 use super::fixture::Fixture;
-use super::{Process, free_ports, until};
+use super::{Process, data_directory, free_ports, until};
 
 const DEFAULTS: &str = "{\"key\":\"mode\",\"kind\":\"register\",\"value\":\"default\"}\n";
 
@@ -8,10 +8,14 @@ fn start_before_its_peer(name: &str) -> (Fixture, String) {
     let mut fixture = Fixture::new(name, "");
     let peer_address = free_ports(1);
     fixture.write("node.yaml", &format!("join: {}, {peer_address}", fixture.node.listen()));
-    fixture.restart_node();
+    restart_until_ready(&mut fixture);
     fixture.write("defaults.jsonl", DEFAULTS);
-    until("readiness", || (fixture.node.request(&["status"])["sync"]["ready"] == true).then_some(()));
     (fixture, peer_address)
+}
+
+fn restart_until_ready(fixture: &mut Fixture) {
+    fixture.restart_node();
+    until("readiness", || (fixture.node.request(&["status"])["sync"]["ready"] == true).then_some(()));
 }
 
 #[test]
@@ -39,6 +43,19 @@ fn node_that_is_one_of_its_seeds_keeps_a_larger_backup_and_warns_of_an_import() 
     assert_eq!(fixture.run(import), "0 keys written; 1 existing key kept; 0 expired\n");
     fixture.write("all.jsonl", &larger);
     fixture.run(backup);
+}
+
+#[test]
+fn restart_does_not_let_a_lone_node_replace_a_larger_backup() {
+    let (mut fixture, peer_address) = start_before_its_peer("lone-restarted");
+    let directory = data_directory("lone-restarted");
+    let seeds = format!("{}, {peer_address}", fixture.node.listen());
+    fixture.write("node.yaml", &format!("join: {seeds}\ndata_dir: {}", directory.display()));
+    restart_until_ready(&mut fixture);
+    fixture.run("rumormill set own 1 --durable");
+    restart_until_ready(&mut fixture);
+    fixture.write("all.jsonl", &format!("{DEFAULTS}{}", DEFAULTS.replace("mode", "other")));
+    fixture.fails("rumormill backup --output all.jsonl", 1, "has 2 keys instead of 1");
 }
 
 #[test]

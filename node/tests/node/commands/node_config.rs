@@ -71,8 +71,12 @@ fn rejection_names_the_setting_that_differs() {
 fn variable_that_overrides_the_named_file_is_reported() {
     let fixture = named_cluster("node-config-overridden");
     fixture.write("other.yaml", "cluster: prod\nkey_file: key\nlisten: 127.0.0.1:1");
-    let printed = fixture.run("rumormill set a 1 --node-config other.yaml 2>&1");
-    assert!(printed.starts_with("warning: RUMORMILL_URL overrides --node-config"), "{printed}");
+    for command in
+        ["rumormill set a 1 --node-config other.yaml", "RUMORMILL_NODE_CONFIG=other.yaml rumormill set a 1"]
+    {
+        let printed = fixture.run(&format!("{command} 2>&1"));
+        assert!(printed.starts_with("warning: RUMORMILL_URL overrides --node-config"), "{printed}");
+    }
     assert_eq!(fixture.run("rumormill set a 1 --node-config local.yaml 2>&1"), "a = 1\n");
     assert_eq!(
         fixture.run("rumormill set a 1 --node-config other.yaml --url $RUMORMILL_URL 2>&1"),

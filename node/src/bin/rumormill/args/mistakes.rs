@@ -37,7 +37,7 @@ pub(super) const GUESSES: [(&str, &[&str]); 27] = [
 ];
 
 /// Each long option, with the spellings that users of other tools try for it.
-const OPTION_GUESSES: [(&str, &[&str]); 6] = [
+const OPTION_GUESSES: [(&str, &[&str]); 10] = [
     ("node-config", &["--config", "-c"]),
     ("config", &["--node-config", "-c", "-f", "--config-file"]),
     ("json", &["-o", "--output", "--format"]),
@@ -57,6 +57,10 @@ const OPTION_GUESSES: [(&str, &[&str]); 6] = [
     ),
     ("listen", &["--bind", "--host", "--port", "-p"]),
     ("for", &["--ttl", "--expires"]),
+    ("name", &["--node", "--node-name"]),
+    ("join", &["--retry-join", "--seeds", "--peers"]),
+    ("log", &["--log-level"]),
+    ("prefix", &["--recurse", "--recursive"]),
 ];
 
 /// The tips that name no single command or option, each with its guesses.

@@ -201,10 +201,10 @@ impl ValueSource {
         }
         // Such a value is accepted, because it may be meant as one.
         let is_like_option =
-            value.strip_prefix("--").is_some_and(|name| name.starts_with(char::is_alphabetic));
+            value.starts_with('-') && value.trim_start_matches('-').starts_with(char::is_alphabetic);
         if is_like_option && !std::env::args_os().any(|word| word == "--") {
             eprintln!(
-                "warning: '{value}' is not an option, so it is the value; to confirm that, put -- before the key"
+                "warning: '{value}' is not an option, so it is stored as the value; -- before the key silences this warning"
             );
         }
         Self::Text(value)

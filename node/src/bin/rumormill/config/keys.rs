@@ -342,7 +342,13 @@ fn normalize_numbers(name: &str, value: Value) -> Value {
 /// Returns the error message for an unknown key.
 pub(crate) fn unknown_key_message(name: &str) -> String {
     let names: Vec<String> = all_keys().into_iter().map(|key| key.name).collect();
-    match suggest(name, names.iter().map(String::as_str)) {
+    let near = match name {
+        // These keys of Consul resemble unrelated ones.
+        "datacenter" => Some("consul_datacenter"),
+        "server" => None,
+        _ => suggest(name, names.iter().map(String::as_str)),
+    };
+    match near {
         Some(near) => format!("unknown key '{name}'; did you mean '{near}'?"),
         None => format!(
             "unknown key '{name}'; docs/configuration.md lists all keys, and so does `rumormill run --print-config`"

@@ -211,7 +211,7 @@ fn errors_name_the_origin_the_key_and_the_allowed_values() {
     check("a.yaml", "join: {a: 1}\n", &["'join'", "list"]);
     check("a.yaml", "join: ['ftp://a']\n", &["'join'", "ftp://a", "http://127.0.0.1:7700"]);
     check("a.yaml", "page: none\n", &["'page' cannot be \"none\"", "index.html", "cargo xtask bundle"]);
-    check("a.yaml", "origins: https://a\n", &["'origins'", "list of origins", "https://gossip.example"]);
+    check("a.yaml", "origins: {a: 1}\n", &["'origins'", "list of origins", "https://gossip.example"]);
     check("a.yaml", "origins: ['https://a/b']\n", &["'origins'", "'https://a/b' is not a valid origin"]);
     check(
         "a.yaml",
@@ -220,6 +220,8 @@ fn errors_name_the_origin_the_key_and_the_allowed_values() {
     );
     check("a.yaml", "name: [\n", &["is not YAML"]);
     check("a.yaml", "name: a\nname: b\n", &["is not YAML", "`name` is not allowed here"]);
+    check("a.yaml", "datacenter: dc1\n", &["did you mean 'consul_datacenter'?"]);
+    check("a.yaml", "server: true\n", &["lists all keys"]);
     check("a.yaml", "listen: 7700\n", &["such as 127.0.0.1:7700"]);
     check("a.yaml", "dns: true\n", &["such as 127.0.0.1:7753"]);
     check("a.yaml", "data_dir:\n", &["'data_dir' has no value"]);
