@@ -52,7 +52,7 @@ fn restart_does_not_let_a_lone_node_replace_a_larger_backup() {
     let seeds = format!("{}, {peer_address}", fixture.node.listen());
     fixture.write("node.yaml", &format!("join: {seeds}\ndata_dir: {}", directory.display()));
     restart_until_ready(&mut fixture);
-    fixture.run("rumormill set own 1 --durable");
+    fixture.run("rumormill set own 1; rumormill leave");
     restart_until_ready(&mut fixture);
     fixture.write("all.jsonl", &format!("{DEFAULTS}{}", DEFAULTS.replace("mode", "other")));
     fixture.fails("rumormill backup --output all.jsonl", 1, "has 2 keys instead of 1");
