@@ -1,5 +1,6 @@
-// <rumormill-lab run="…">: embeds a run or a card in any page. `run` is the link of either, or `story=1`, or `card=tree`. The Lab is
-// loaded from this script's directory on the first click. This is a classic script, because a cross-origin module requires CORS.
+// <rumormill-lab run="…">: embeds a run, the article or one of its figures in any page. `run` is a link, or `section=tree`, or
+// `card=tree`. The dashboard is loaded from this script's directory on the first click. This is a classic script, because a
+// cross-origin module requires CORS.
 
 {
   const HERE = document.currentScript.src;
@@ -31,9 +32,9 @@
     }
 
     #load() {
-      const run = (this.getAttribute("run") || "story=1").trim();
-      const section = /#\/cards|^card=/.test(run) ? "cards" : "lab";
-      const query = run.replace(/^.*#\/(lab|cards)\??/, "");
+      const run = (this.getAttribute("run") || "section=random").trim();
+      const section = /#\/(learn|cards)|^(card|section)=/.test(run) ? "learn" : "lab";
+      const query = run.replace(/^.*#\/(lab|learn|cards)\??/, "");
       const frame = document.createElement("iframe");
       frame.src = new URL(`index.html?embed#/${section}?${query}`, HERE);
       frame.title = this.textContent.trim() || "Gossip simulation";

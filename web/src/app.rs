@@ -8,9 +8,8 @@ use crate::{
         modules::{LATEST_LOAD, Module, Outcome},
         page,
     },
-    lab::model::story,
     live::{Link, demo_address, dial::credentials},
-    route::{self, Route, Section},
+    route::{Route, Section},
     theme::Theme,
     ui::{Button, ButtonKind, IconName, Notice, Tone, menu},
 };
@@ -286,17 +285,11 @@ impl App {
             tab(route.section.as_str(), route.section.name(), route.to_string(), is_current)
         };
         let is_demo = self.is_visible(Section::Live) && Link::parse(&self.route.query).is_simulated();
-        // The lesson runs in the simulator's section. Any other run is resumed.
-        let last_run = self.last(Section::Lab);
-        let has_lesson = route::value(&last_run.query, "story").is_some();
-        let simulator = if has_lesson { Route::to(Section::Lab, "") } else { last_run };
-        let is_learning = self.is_visible(Section::Cards) || (self.is_visible(Section::Lab) && has_lesson);
-        let is_simulating =
-            self.is_visible(Section::Compare) || (self.is_visible(Section::Lab) && !has_lesson);
+        let is_simulating = self.is_visible(Section::Compare) || self.is_visible(Section::Lab);
         html! {
             <nav class="places" aria-label="Sections">
-                { section_tab(Route::to(Section::Cards, ""), is_learning) }
-                { section_tab(simulator, is_simulating) }
+                { section_tab(Route::to(Section::Learn, ""), self.is_visible(Section::Learn)) }
+                { section_tab(self.last(Section::Lab), is_simulating) }
                 { tab("demo", "Shop", demo_address(), is_demo) }
                 { section_tab(Route::to(Section::Live, ""), self.is_visible(Section::Live) && !is_demo) }
             </nav>
@@ -319,7 +312,6 @@ impl App {
         };
         html! {
             <>
-                { link("How gossip works", story::address(), "to-story") }
                 { link("Compare strategies", self.last(Section::Compare).to_string(), "more-compare") }
                 { link("Open a recording", self.last(Section::Replay).to_string(), "to-replay") }
                 <Button label={theme} {icon} kind={ButtonKind::Quiet} testid="theme-toggle" title={next}

@@ -3,10 +3,10 @@
 
 use rumormill_web::bridge::{self, RECORDING, SectionProps, View};
 use rumormill_web::browser::{device, modules::Module, scope, time::now_ms};
-use rumormill_web::cards::Cards;
 use rumormill_web::compare::Compare;
 use rumormill_web::handoff::{LabInput, NumberedInput};
 use rumormill_web::lab::Lab;
+use rumormill_web::learn::Article;
 use rumormill_web::replay::Replay;
 use rumormill_web::route::Section;
 use rumormill_web::start::start_screen;
@@ -30,8 +30,8 @@ fn sections(view: &View) -> Html {
             if active { start_screen(is_dark) } else { Html::default() }
         },
     );
-    let cards = view.section(Section::Cards, |SectionProps { active, is_dark, query, .. }| {
-        html! { if active { <Cards {is_dark} {query} /> } }
+    let learn = view.section(Section::Learn, |SectionProps { active, is_dark, query, .. }| {
+        html! { if active { <Article {is_dark} {query} /> } }
     });
     let lab = view.section(Section::Lab, |SectionProps { active, is_dark, query, on_query }| {
         let input = view.lab_input.as_ref().and_then(NumberedInput::decode);
@@ -45,5 +45,5 @@ fn sections(view: &View) -> Html {
         let on_run = Callback::from(|run: AttrValue| LabInput::Run(run.to_string()).open());
         html! { <Replay {active} {is_dark} {query} {on_query} {on_run} file={RECORDING.file()} /> }
     });
-    [start, cards, lab, compare, replay].into_iter().flatten().collect()
+    [start, learn, lab, compare, replay].into_iter().flatten().collect()
 }

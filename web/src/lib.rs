@@ -23,7 +23,7 @@ pub mod viewer;
 
 pub mod compare;
 pub mod lab;
-pub mod cards;
+pub mod learn;
 pub mod replay;
 pub mod live;
 pub mod start;

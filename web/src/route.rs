@@ -10,8 +10,8 @@ pub enum Section {
     Start,
     /// The section that shows a cluster of real nodes.
     Live,
-    /// The six cards on which the Lab opens.
-    Cards,
+    /// The article on gossip.
+    Learn,
     /// The section that simulates a cluster in the browser.
     Lab,
     /// The section that compares gossip strategies on one simulated cluster.
@@ -21,12 +21,12 @@ pub enum Section {
 
 impl Section {
     /// All sections, in display order.
-    pub const ALL: [Self; 6] = [Self::Start, Self::Live, Self::Cards, Self::Lab, Self::Compare, Self::Replay];
+    pub const ALL: [Self; 6] = [Self::Start, Self::Live, Self::Learn, Self::Lab, Self::Compare, Self::Replay];
 
     /// Returns the name that identifies this dashboard section in URLs.
     pub fn as_str(self) -> &'static str {
         match self {
-            Self::Cards => "cards",
+            Self::Learn => "learn",
             Self::Lab => "lab",
             Self::Compare => "compare",
             Self::Live => "live",
@@ -37,7 +37,7 @@ impl Section {
 
     pub fn name(self) -> &'static str {
         match self {
-            Self::Cards => "Learn",
+            Self::Learn => "Learn",
             Self::Lab => "Simulator",
             Self::Compare => "Compare",
             Self::Live => "Live",
@@ -62,8 +62,28 @@ impl Route {
         let hash = hash.strip_prefix('#').unwrap_or(hash);
         let (path, query) = hash.split_once('?').unwrap_or((hash, ""));
         let name = path.strip_prefix('/')?;
+        if let Some(route) = Self::parse_released(name, query) {
+            return Some(route);
+        }
         let section = Section::ALL.into_iter().find(|section| section.as_str() == name)?;
         Some(Self::to(section, query))
+    }
+
+    /// Translates the links of 0.6.0 to the cards and to the steps of its lesson.
+    fn parse_released(name: &str, query: &str) -> Option<Self> {
+        if name == "cards" {
+            return Some(Self::to(Section::Learn, query));
+        }
+        if name != "lab" || value(query, "run").is_some() {
+            return None;
+        }
+        let chapter = match value(query, "story")?.parse::<u8>().ok()? {
+            2 => "tree",
+            3 | 4 | 8 => "both",
+            5..=7 => "configuration",
+            _ => "random",
+        };
+        Some(Self::to(Section::Learn, &format!("section={chapter}")))
     }
 
     /// Creates a route to `section`.

@@ -72,7 +72,7 @@ pub(crate) enum Command {
     ///
     /// Needs Linux on x86-64. Missing cross-compilers and emulators are installed with apt, which needs root on Debian.
     Platforms,
-    /// Test the demo, the story, sign-in and the editor in Firefox ESR and WebKitGTK
+    /// Test the demo, the article, sign-in and the editor in Firefox ESR and WebKitGTK
     ///
     /// Unless they are on PATH, the browsers are installed with apt, which needs root on Debian, and geckodriver
     /// from conda-forge, which needs micromamba.

@@ -63,7 +63,7 @@ fn parts(dist: &Path) -> Result<[Part; 5]> {
     let [lab, live, jobs, demo] = modules;
     let total = shell + lab + live + jobs + demo;
     Ok([
-        Part { name: "the Lab", bytes: shell + lab, bytes_max: SECTION_BYTES_MAX },
+        Part { name: "Learn and the simulator", bytes: shell + lab, bytes_max: SECTION_BYTES_MAX },
         Part { name: "Live", bytes: shell + live, bytes_max: SECTION_BYTES_MAX },
         Part { name: "Replay and the browser node", bytes: jobs, bytes_max: JOBS_BYTES_MAX },
         Part { name: "the demo", bytes: demo, bytes_max: DEMO_BYTES_MAX },

@@ -119,8 +119,8 @@ impl Release<'_> {
         });
         let manual = fs::read_to_string(self.project.root().join("docs/reference/lab.md"))?;
         let (_, section) = manual
-            .split_once("\n## Embedding the Lab\n")
-            .context("docs/reference/lab.md has no section 'Embedding the Lab'")?;
+            .split_once("\n## Embedding\n")
+            .context("docs/reference/lab.md has no section 'Embedding'")?;
         let mut package = read(finish::files(&dist)?)?;
         package.push(File::new("package.json", serde_json::to_vec_pretty(&manifest)?));
         package.push(File::new("README.md", format!("# rumormill-lab\n{section}")));

@@ -26,7 +26,7 @@ const EXCLUDED_NAMES: [&str; 5] = ["tests", "tests.rs", "benches", "examples", "
 /// The modules that only tests use, although their names do not say so.
 const TEST_MODULES: [&str; 4] = [
     "crates/sim/src/product",
-    "web/src/cards/model/testing.rs",
+    "web/src/learn/model/testing.rs",
     "web/src/live/fixtures.rs",
     "web/src/released.rs",
 ];

@@ -15,6 +15,7 @@ pub mod math;
 pub mod modules;
 pub mod shared;
 pub mod socket;
+pub mod visibility;
 
 pub use background::{Background, Job, SpawnError};
 pub use listener::Listener;

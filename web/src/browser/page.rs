@@ -296,6 +296,16 @@ pub fn to_top() {
     window().scroll_to_with_x_and_y(0.0, 0.0);
 }
 
+/// Scrolls the element with this `id` to the top. Unlike `scrollIntoView`, it does not scroll a page that embeds this one.
+pub fn scroll_to(id: &str) {
+    let Some(element) = element::<Element>(id) else { return };
+    let top = || element.get_bounding_client_rect().top();
+    for container in std::iter::successors(element.parent_element(), |child| child.parent_element()) {
+        let container_top = container.get_bounding_client_rect().top().max(0.0);
+        container.scroll_by_with_x_and_y(0.0, top() - container_top);
+    }
+}
+
 /// Scrolls the content of the element with this `id` to its top.
 pub fn scroll_to_start(id: &str) {
     if let Some(element) = element::<Element>(id) {

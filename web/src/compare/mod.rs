@@ -4,8 +4,6 @@
 pub mod cases;
 pub mod summary;
 mod cell;
-mod curves;
 pub mod component;
 
 pub use component::{Compare, CompareProps};
-pub use curves::Curves;

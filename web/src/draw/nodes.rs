@@ -2,7 +2,8 @@
 //! that it has the write whose propagation is being shown.
 
 use super::layout::{Point, Segment};
-use super::shapes::{Color, Ink, Layer, Shapes, layer, ring};
+use super::looks::{Look, outline_width};
+use super::shapes::{Color, Ink, Layer, Shapes, layer};
 use rumormill_core::Status;
 use serde::{Deserialize, Serialize};
 
@@ -73,7 +74,7 @@ const LOST_AT: f32 = 0.5;
 
 /// The length of the trail drawn behind a moving message, as a fraction of the distance from sender to
 /// receiver.
-const TAIL: f32 = 0.09;
+const TAIL: f32 = 0.2;
 
 impl From<Option<Status>> for State {
     fn from(believed: Option<Status>) -> Self {
@@ -105,7 +106,6 @@ pub fn nodes(nodes: &[Node], radius: f32) -> Vec<Layer> {
     let is_full = |state, write| (state, write) == (State::Alive, WriteState::Has);
     let is_up = |state| matches!(state, State::Alive | State::Joining | State::Paused);
     let bars = is(State::Paused).into_iter().flat_map(|at| bars(at, radius)).collect();
-    let silent = is(State::Silent).into_iter().flat_map(|at| diamond(at, radius)).collect();
     // Joining, unresponsive and suspected nodes are drawn with special shapes. To keep those shapes
     // recognisable, such a node gets a blue dot instead of a blue fill when it has the displayed write.
     let doubted = |state, write| {
@@ -115,26 +115,32 @@ pub fn nodes(nodes: &[Node], radius: f32) -> Vec<Layer> {
     let full = |color, radius, places| layer(color, 1.0, Ink::Fill, Shapes::Circles(radius, places));
     let dashed =
         |color, width, radius, places| layer(color, 1.0, Ink::Dashed(width), Shapes::Circles(radius, places));
-    vec![
-        full(Color::Ground, radius, places(&|state, write| is_up(state) && !is_full(state, write))),
-        ring(Color::Alive, radius, places(&|state, write| is_up(state) && is_open(state, write))),
-        ring(Color::Fresh, radius, has(State::Paused)),
-        full(Color::Fresh, radius, places(&is_full)),
+    let mut layers =
+        vec![full(Color::Ground, radius, places(&|state, write| is_up(state) && !is_full(state, write)))];
+    for (look, places) in [
+        (Look::Hollow, places(&|state, write| is_up(state) && is_open(state, write))),
+        (Look::Outlined(Color::Fresh), has(State::Paused)),
+        (Look::Filled(Color::Fresh), places(&is_full)),
+        (Look::Suspect, is(State::Suspect)),
+        (Look::Down, is(State::Down)),
+    ] {
+        layers.extend(look.layers(places, radius));
+    }
+    layers.extend([
         full(Color::Alive, radius * 0.35, places(&unknown)),
-        layer(Color::Suspect, 1.0, Ink::Fill, Shapes::Diamonds(radius, is(State::Suspect))),
         dashed(Color::Alive, 1.5, radius, is(State::Joining)),
-        layer(Color::Suspect, 1.0, Ink::Stroke((radius * 0.35).clamp(1.0, 2.5)), Shapes::Lines(silent)),
+        layer(
+            Color::Suspect,
+            1.0,
+            Ink::Dashed(outline_width(radius)),
+            Shapes::Diamonds(radius, is(State::Silent)),
+        ),
         full(Color::Fresh, radius * 0.4, places(&doubted)),
         layer(Color::Alive, 1.0, Ink::Fill, Shapes::Boxes(bars)),
         dashed(Color::Left, 1.25, radius * 0.7, is(State::Left)),
-        layer(
-            Color::Down,
-            1.0,
-            Ink::Stroke((radius * 0.35).max(1.5)),
-            Shapes::Crosses(radius * 0.8, is(State::Down)),
-        ),
         layer(Color::Left, 0.8, Ink::Fill, Shapes::Circles((radius * 0.25).max(0.5), is(State::Unknown))),
-    ]
+    ]);
+    layers
 }
 
 /// Returns the drawing layers for `messages`, sized to match nodes of `radius`. If `is_animated` is `false`, a
@@ -165,11 +171,14 @@ pub fn messages(messages: impl Iterator<Item = Message>, radius: f32, is_animate
         }
     }
     let size = message_size(radius);
+    // Two strokes taper a tail as on the stage, and are cheap enough for thousands of messages.
+    let near_tails = tails.iter().map(|tail| Segment::new(tail.from.toward(tail.to, 0.6), tail.to)).collect();
     let [rings, slashes] = lost_messages(size, lost);
     vec![
         layer(Color::ControlMessage, 0.5, Ink::Stroke(1.0), Shapes::Lines(ways)),
-        layer(Color::Fresh, 0.55, Ink::Stroke(size * 0.8), Shapes::Lines(tails)),
-        layer(Color::ControlMessage, 1.0, Ink::Fill, Shapes::Circles(size * 0.65, talking)),
+        layer(Color::Fresh, 0.2, Ink::Stroke(size * 0.4), Shapes::Lines(tails)),
+        layer(Color::Fresh, 0.25, Ink::Stroke(size), Shapes::Lines(near_tails)),
+        layer(Color::ControlMessage, 0.7, Ink::Fill, Shapes::Circles(size * 0.55, talking)),
         layer(Color::Fresh, 1.0, Ink::Fill, Shapes::Circles(size, carrying)),
         rings,
         slashes,
@@ -196,12 +205,6 @@ fn bars(at: Point, radius: f32) -> [(Point, Point); 2] {
     let half = radius * 0.45;
     [(-outer, -inner), (inner, outer)]
         .map(|(left, right)| (Point::new(at.x + left, at.y - half), Point::new(at.x + right, at.y + half)))
-}
-
-fn diamond(at: Point, radius: f32) -> [Segment; 4] {
-    let corner = |x: f32, y: f32| Point::new(at.x + x * radius, at.y + y * radius);
-    let corners = [corner(0.0, -1.0), corner(1.0, 0.0), corner(0.0, 1.0), corner(-1.0, 0.0)];
-    [0, 1, 2, 3].map(|side| Segment::new(corners[side], corners[(side + 1) % 4]))
 }
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! Inline SVG symbols of nodes and messages, for legends, tables and cards. They are generated from the same
+//! Inline SVG symbols of nodes and messages, for legends and tables. They are generated from the same
 //! drawing code as the canvas, so that they look identical.
 
 use super::layout::{Point, Segment};
@@ -65,7 +65,7 @@ pub fn message_symbol(is_payload: bool, is_lost: bool) -> Html {
     // The legend symbol shows a message in flight, centred in a small square. Its sender is placed far to the
     // left of the square, because the length of a message's trail is proportional to the distance travelled.
     // A lost message stops halfway, so its receiver is placed equally far to the right.
-    let from = Point::new(-70.0, SIDE / 2.0);
+    let from = Point::new(-35.0, SIDE / 2.0);
     let to = match (is_lost, is_payload) {
         (true, _) => SIDE - from.x,
         (false, true) => 11.0,

@@ -152,11 +152,7 @@ impl Component for Lab {
 
 impl Lab {
     pub(super) fn overlay(&self) -> Overlay {
-        Overlay {
-            theory: self.theory.clone(),
-            band: self.band.clone(),
-            is_guided: self.sim.story_step().is_some(),
-        }
+        Overlay { theory: self.theory.clone(), band: self.band.clone() }
     }
 
     pub(super) fn send(&mut self, commands: Vec<Command>) {
@@ -204,7 +200,7 @@ impl Lab {
             ViewerMsg::Restart => {
                 self.driver.start_worker();
                 self.theory = None;
-                let commands = self.sim.restart();
+                let commands = self.sim.dispatch(Action::StartOver);
                 self.send(commands);
             }
             ViewerMsg::Pointer(Pointer::Down, at) => {
@@ -245,7 +241,7 @@ impl Lab {
         // A shared simulation stays in the URL until another one starts.
         let is_linked = self.sim.linked_run == Some(self.sim.viewer.run);
         let base = if is_linked { self.url.query.to_string() } else { link::without(&self.url.query) };
-        let view_query = ViewQuery { story: self.sim.story_step(), ..self.sim.viewer.view_query() };
+        let view_query = self.sim.viewer.view_query();
         self.url.write(&view_query, &base, &ctx.props().on_query);
     }
 
@@ -267,9 +263,6 @@ impl Lab {
                 self.driver.error = Some("unexpected response from the worker".to_owned())
             }
         }
-        let story_commands = if self.driver.is_idle() { self.sim.advance_story() } else { None };
-        needs_render |= story_commands.is_some();
-        self.send(story_commands.unwrap_or_default());
         needs_render
     }
 

@@ -1,5 +1,5 @@
 //! The Lab: a cluster simulated in the browser tab. It is a source of the viewer, to which it adds settings,
-//! faults, branches, links and the story.
+//! faults, branches and links.
 
 pub mod link;
 pub mod scenario_file;

@@ -9,11 +9,8 @@ use super::panel::home_panel::HomePanel;
 use super::panel::node_actions::{node_actions, row_actions};
 use super::panel::run_controls::{branches, link_note, preset_selector, zones};
 use super::panel::settings_panel::SettingsPanel;
-use super::panel::story_panel::story;
 use super::panel::sweep::Sweep;
 use crate::format::nodes;
-use crate::ui::share::Intent;
-use crate::viewer::driver::ViewerMsg;
 use crate::viewer::model::action::Side;
 use crate::viewer::panel::time_bar::TimeBarSlots;
 use crate::viewer::picture::chart::Chart;
@@ -34,14 +31,13 @@ impl Lab {
     pub(super) fn render(&self, ctx: &Context<Self>) -> Html {
         let sim = &self.sim;
         let on = &ctx.link().callback(Msg::Action);
-        let on_share = ctx.link().callback(|()| Msg::Viewer(ViewerMsg::Share(Intent::Open)));
         let notices = match &sim.link_note {
             Some(note) => link_note(note, sim.viewer.playback.seeking_link, on),
             None => Html::default(),
         };
         let slots = Slots {
             summary: summary(sim),
-            banner: banner(sim, on_share, on),
+            banner: banner(sim),
             notices,
             picture: picture(sim, on),
             side: side(sim, ctx, on),
@@ -56,16 +52,13 @@ impl Lab {
     }
 }
 
-fn banner(sim: &Simulation, on_share: Callback<()>, on: &Callback<Action>) -> Html {
+fn banner(sim: &Simulation) -> Html {
     html! {
-        <>
-            if let Some(description) = &sim.origin.model_description {
-                <p class="lab-model" data-testid="lab-model">
-                    <b>{ "This is a model, not a prediction. " }</b>{ description }
-                </p>
-            }
-            { sim.story_caption().map(|caption| story(caption, on, on_share)) }
-        </>
+        if let Some(description) = &sim.origin.model_description {
+            <p class="lab-model" data-testid="lab-model">
+                <b>{ "This is a model, not a prediction. " }</b>{ description }
+            </p>
+        }
     }
 }
 
@@ -108,16 +101,12 @@ fn chart_values(ctx: &Context<Lab>) -> Callback<f64, String> {
     Callback::from(move |position| {
         let Some(lab) = link.get_component() else { return String::new() };
         let overlay = lab.overlay();
-        Chart::of(&lab.sim.viewer, overlay.chart_theory(), overlay.band.as_deref()).values_at(position)
+        Chart::of(&lab.sim.viewer, overlay.theory.as_deref(), overlay.band.as_deref()).values_at(position)
     })
 }
 
 fn summary(sim: &Simulation) -> String {
     let Some(scenario) = sim.viewer.scenario() else { return "No run".to_owned() };
-    if sim.story_step().is_some() {
-        // The story has not explained strategies, packet loss or seeds.
-        return format!("Simulation of {}", nodes(scenario.nodes));
-    }
     let tuning = &scenario.tuning;
     format!(
         "{} · {} · {}% loss · seed {}",
@@ -131,9 +120,6 @@ fn summary(sim: &Simulation) -> String {
 /// Returns the hint shown on the cluster diagram: how to start playback, the state of the simulated service,
 /// or what to try next in the default preset.
 fn hint(sim: &Simulation) -> Option<String> {
-    if sim.story.is_some() {
-        return None;
-    }
     if sim.viewer.is_fresh() && sim.viewer.playback.is_idle() {
         return Some(PAUSED_HINT.to_owned());
     }

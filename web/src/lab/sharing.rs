@@ -143,13 +143,13 @@ impl Lab {
                 };
                 let opens = match sharing.link.split_once('#') {
                     Some((_, link)) => format!(
-                        "# To open this file in the Lab, drop it on the dashboard, which reads this \
+                        "# To open this file in the simulator, drop it on the dashboard, which reads this \
                          line: #{link}\n"
                     ),
                     None => String::new(),
                 };
                 let comments = format!(
-                    "# Saved by the Rumormill Lab. To reproduce the run: {}\n{hash}{opens}",
+                    "# Saved by the Rumormill simulator. To reproduce the run: {}\n{hash}{opens}",
                     self.command()
                 );
                 let text = scenario_file::write(&comments, &record.scenario);

@@ -226,7 +226,7 @@ impl Replay {
             }
             Some(Err(Changed)) => {
                 file.bytes = Err(format!(
-                    "This scenario was edited after the Lab saved it, and the Lab opens only \
+                    "This scenario was edited after the simulator saved it, and the dashboard opens only \
                      unmodified files. To run it, use: rumormill sim run {}",
                     file.name
                 ));

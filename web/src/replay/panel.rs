@@ -43,7 +43,7 @@ pub(super) fn no_recording(on_file: &Callback<LoadedFile>) -> Html {
             <h2>{ "Replay a recording" }</h2>
             <p>
                 { "A recording contains the events of a cluster. Replay plays it forwards and backwards \
-                    in all views of the Lab. The file is not uploaded." }
+                    in all views of the simulator. The file is not uploaded." }
             </p>
             <div class="replay-open">
                 { open_trace(true, on_file) }

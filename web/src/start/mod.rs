@@ -1,25 +1,27 @@
-//! The first screen on a static host: what Rumormill is, and three ways to begin.
+//! The first screen on a static host: a cluster in which writes spread, and the ways to begin.
 
-mod animation;
+mod cluster;
 
 use crate::live::demo_address;
 use crate::route::{Route, Section};
-use animation::Animation;
+use cluster::Cluster;
 use yew::prelude::*;
 
 pub fn start_screen(is_dark: bool) -> Html {
-    let choice = |testid: &'static str, href: String, title: &'static str, text: &'static str| {
-        html! { <a {href} data-testid={testid}><b>{ title }</b><span>{ text }</span></a> }
-    };
     html! {
         <div class="start">
-            <h2>{ "Rumormill is a gossip cluster that you can watch in a browser." }</h2>
-            <Animation {is_dark} />
-            <nav aria-label="Ways to begin">
-                { choice("start-demo", demo_address(), "Break and repair a cluster", "Five nodes run in this tab. There is nothing to install.") }
-                { choice("start-cards", Route::to(Section::Cards, "").to_string(), "Learn how gossip works", "Six pictures and a short lesson, with the real engine.") }
-                { choice("start-live", Route::to(Section::Live, "").to_string(), "Connect to your own nodes", "See their gossip, configuration and services.") }
-            </nav>
+            <div class="start-text">
+                <h2>{ "Tell one node." }<br />{ " They all find out." }</h2>
+                <p>{ "Rumormill is a key-value store without a leader. This cluster runs its real engine in your browser. Click a node to write there." }</p>
+                <nav aria-label="Ways to begin">
+                    <a class="button button-primary" href={Route::to(Section::Learn, "").to_string()} data-testid="start-learn">
+                        { "Learn how gossip works" }
+                    </a>
+                    <a href={demo_address()} data-testid="start-demo">{ "Break a shop" }</a>
+                    <a href={Route::to(Section::Live, "").to_string()} data-testid="start-live">{ "Connect your own nodes" }</a>
+                </nav>
+            </div>
+            <Cluster {is_dark} />
         </div>
     }
 }

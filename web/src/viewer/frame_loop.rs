@@ -70,8 +70,7 @@ impl Driver {
             shown_us: self.pace.shown_us(viewer.latest.now_us, self.frame.next_us),
             is_dark: self.is_dark,
             reduced_motion: self.reduced_motion,
-            is_guided: overlay.is_guided,
-            theory: overlay.chart_theory(),
+            theory: overlay.theory.as_deref(),
             band: overlay.band.as_deref(),
             revision: self.revision,
         }

@@ -10,7 +10,7 @@ use super::panel::inspector::inspector;
 use super::panel::message_panel::message;
 use super::panel::node_state::state_word;
 use super::panel::node_table::{RowActions, node_table};
-use super::panel::picture_panel::PicturePanel;
+use super::panel::picture_panel::{Headline, PicturePanel};
 use super::panel::statistics_panel::figures;
 use super::panel::time_bar::{TimeBarSlots, time_bar};
 use super::panel::view_options::options;
@@ -18,6 +18,7 @@ use super::picture::overlay::Overlay;
 use crate::browser::page;
 use crate::browser::time::now_ms;
 use crate::draw::views::ViewKind;
+use crate::format::group;
 use crate::protocol::paths::PathSymbols;
 use crate::ui::share::Intent;
 use crate::ui::{Announcer, Button, ButtonKind, IconName, Notice, SourceBar, Tone};
@@ -93,7 +94,7 @@ impl Driver {
                         onclick={on.reform(|()| ViewAction::Help(true))} />
                 </SourceBar>
                 { slots.banner }
-                <div class={classes!("lab-body", is_home.then_some("at-home"), overlay.is_guided.then_some("in-story"))}>
+                <div class={classes!("lab-body", is_home.then_some("at-home"))}>
                     { self.notices(view, labels, slots.notices) }
                     { self.picture(view, slots.picture, on) }
                     { side(view, overlay, slots.side, on) }
@@ -151,7 +152,7 @@ impl Driver {
         html! {
             <PicturePanel {view_kind} {fault_symbols} has_unknown={view.latest.has_unknown} knows_truth={!view.is_of_real_nodes()}
                 uplinks={self.frame.uplinks.clone()} has_failing_service={view.failing_count() > 0}
-                nodes={view.nodes()} source={slots.title} hint={hint.map(AttrValue::from)}
+                nodes={view.nodes()} headline={headline(view)} source={slots.title} hint={hint.map(AttrValue::from)}
                 caption={view.caption(self.canvases.rows()).map(AttrValue::from)} options={options(view, slots.zones, on)}
                 selection={selection(view)} canvases={self.canvases.canvases.clone()} {table}
                 on_pointer={self.on_message.reform(|(pointer, at)| ViewerMsg::Pointer(pointer, at))} />
@@ -196,6 +197,16 @@ fn side(view: &Viewer, overlay: &Overlay, slots: SideSlots, on: &Callback<ViewAc
             </div>
         </div>
     }
+}
+
+/// Returns the number of nodes that have the write, or `None` before the first write.
+fn headline(view: &Viewer) -> Option<Headline> {
+    let spread = &view.latest.spread;
+    spread.since_us?;
+    Some(Headline {
+        count: format!("{} of {}", group(spread.informed), group(spread.up)),
+        detail: if view.latest.has_unknown { "are known to have the write" } else { "nodes have the write" },
+    })
 }
 
 fn selection(view: &Viewer) -> String {

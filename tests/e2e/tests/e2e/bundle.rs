@@ -1,5 +1,6 @@
 //! Loading of the bundle from a static host and from a node.
 
+use crate::learn::wait_for_result;
 use crate::page_checks::{check, with_axe};
 use rumormill_e2e::{Browser, BundleCopy, Cluster, FileServer, settings, temp_dir, until};
 use std::{fs, time::Duration};
@@ -10,9 +11,9 @@ async fn bundle_loads_under_any_path() {
     for mount in ["/", "/some/folder/"] {
         let server = FileServer::start(&settings::dist(), mount);
         browser.open(&server.url()).await;
-        browser.click("[data-testid=start-cards]").await;
-        browser.click("[data-testid=cards-story]").await;
-        browser.text("[data-testid=status-chip]", |text| text == "Propagating, 1 of 5").await;
+        browser.click("[data-testid=start-learn]").await;
+        browser.click("[data-testid=learn-simulator]").await;
+        browser.text("[data-testid=covered]", |text| text.contains("of 50")).await;
         browser.assert_quiet_console().await;
     }
 }
@@ -22,12 +23,12 @@ async fn start_page_announces_real_nodes_only_while_they_are_built() {
     let server = FileServer::start(&settings::dist(), "/");
     let browser = Browser::start().await;
     browser.open(&server.url()).await;
-    browser.text("[data-testid=start-pause]", |text| text == "Pause").await;
+    browser.text("[data-testid=stage-pause]", |text| text == "Pause").await;
     browser.text("body", |text| !text.contains("being built")).await;
 
     browser.open(&format!("{}?building", server.url())).await;
     browser.text("[data-testid=building]", |text| text.starts_with("Real nodes are being built")).await;
-    browser.text("[data-testid=start-pause]", |text| text == "Pause").await;
+    browser.text("[data-testid=stage-pause]", |text| text == "Pause").await;
     with_axe(&browser).await;
     check(&browser, "start-building").await;
     browser.click("[data-testid=start-demo]").await;
@@ -40,7 +41,7 @@ async fn start_page_announces_real_nodes_only_while_they_are_built() {
 }
 
 #[tokio::test]
-async fn exported_dashboard_runs_the_demo_and_is_never_overwritten() {
+async fn exported_dashboard_runs_the_demo_and_the_article_and_is_never_overwritten() {
     let directory = temp_dir("export");
     let export = || {
         settings::node_binary()
@@ -59,6 +60,8 @@ async fn exported_dashboard_runs_the_demo_and_is_never_overwritten() {
     browser.open(&server.url()).await;
     browser.click("[data-testid=start-demo]").await;
     browser.slow_text("[data-testid=live-figure-instances]", |text| text == "5 of 5").await;
+    browser.click("[data-testid=place-learn]").await;
+    wait_for_result(&browser, "random", "8 of 8").await;
     fs::remove_dir_all(directory).expect("failed to remove the export");
 }
 
@@ -69,7 +72,7 @@ async fn first_screen_moves_without_the_module_of_the_demo_and_its_absence_is_re
     let server = FileServer::start(copy.folder(), "/");
     let browser = Browser::start().await;
     browser.open(&server.url()).await;
-    browser.text("[data-testid=start-pause]", |text| text == "Pause").await;
+    browser.text("[data-testid=stage-pause]", |text| text == "Pause").await;
     let picture =
         async || browser.script("return document.querySelector('canvas').toDataURL()", vec![]).await;
     let first = picture().await;
@@ -106,8 +109,8 @@ async fn missing_module_offers_a_reload_and_the_other_keeps_working() {
     with_axe(&browser).await;
     check(&browser, "missing-module").await;
 
-    browser.open(&format!("{}#/lab?story=1", server.url())).await;
-    browser.text("[data-testid=status-chip]", |text| text == "Propagating, 1 of 5").await;
+    browser.open(&format!("{}#/lab?view=ring", server.url())).await;
+    browser.text("[data-testid=status-chip]", |text| text == "No writes yet").await;
     browser.text("body", |text| !text.contains("Failed to load")).await;
 
     fs::rename(&away, &code).expect("failed to restore the module");
@@ -116,12 +119,12 @@ async fn missing_module_offers_a_reload_and_the_other_keeps_working() {
     browser.text("[data-testid=status-chip]", |text| text == "Not connected").await;
 }
 
-/// Covers everything that is fetched before the Lab or Live is usable.
+/// Covers everything that is fetched before the simulator or Live is usable.
 #[tokio::test]
 async fn first_visit_fetches_only_its_own_module_and_each_file_once_and_compressed() {
     let cluster = Cluster::demo(1, &[]).await;
     for (hash, status, module) in
-        [("#/lab?story=1", "Propagating, 1 of 5", "lab"), ("", "1 real node, up", "live")]
+        [("#/lab?view=ring", "No writes yet", "lab"), ("", "1 real node, up", "live")]
     {
         let browser = Browser::start().await;
         browser.open(&format!("{}{hash}", cluster.url(0))).await;

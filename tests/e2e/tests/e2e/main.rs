@@ -13,8 +13,10 @@ mod cross_origin;
 mod quick_start;
 /// Tests of the test harness.
 mod harness;
-/// The Lab.
+/// The simulator.
 mod lab;
+/// The start page and the article.
+mod learn;
 /// The Live view with real nodes.
 mod live;
 /// Accessibility and layout checks.

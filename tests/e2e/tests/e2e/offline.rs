@@ -1,5 +1,6 @@
 //! Offline use and installation of the dashboard, and the hosts that it contacts.
 
+use crate::learn::wait_for_result;
 use rumormill_e2e::{Browser, BundleCopy, Cluster, FileServer, settings, until};
 use serde_json::json;
 use std::{fs, time::Duration};
@@ -53,6 +54,9 @@ async fn dashboard_is_installable_and_works_offline_under_any_path() {
     browser.click("[data-testid=play]").await;
     browser.text("[data-testid=status-chip]", |text| text == "Converged, 50 of 50").await;
     browser.screenshot("lab-offline").await;
+    browser.open(&format!("{url}#/learn?section=tree")).await;
+    browser.reload().await;
+    wait_for_result(&browser, "tree", "8 of 14").await;
 }
 
 #[tokio::test]

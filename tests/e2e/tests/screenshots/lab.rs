@@ -26,10 +26,11 @@ const HOME: &str = "\u{E011}";
 const RIGHT: &str = "\u{E014}";
 
 #[tokio::test]
-async fn cards() {
-    let (browser, _server) = open_at("#/cards", Viewport::DESKTOP).await;
-    wait_for(&browser, "[data-testid=cards] canvas").await;
-    save_page(&browser, "cards").await;
+async fn learn() {
+    let (browser, _server) = open_at("#/learn?section=both", Viewport::DESKTOP).await;
+    browser.slow_text("[data-testid=figure-both]", |text| text.contains("by repair within")).await;
+    browser.script("document.activeElement.blur()", vec![]).await;
+    save_page(&browser, "learn").await;
 }
 
 #[tokio::test]

@@ -8,22 +8,6 @@ use rumormill_e2e::{Cluster, FileServer, settings, shell, until};
 use serde_json::json;
 use tokio::task::LocalSet;
 
-/// A part of the final caption of each scene of the story.
-const CAPTIONS: [&str; 12] = [
-    "Five computers",
-    "directly to the other four nodes",
-    "All 50 have it after 2 hops",
-    "n20 has crashed",
-    "9 nodes are still waiting",
-    "fault tolerance",
-    "SWIM",
-    "The other half receives nothing",
-    "diverged",
-    "all 49 nodes agree",
-    "With the earlier heal",
-    "eventual consistency",
-];
-
 const EDITOR: &str = "[data-testid=live-content]";
 
 #[tokio::test]
@@ -65,9 +49,7 @@ async fn steps(page: Page) {
     break_and_repair_the_demo(&page).await;
     page.assert_no_errors().await;
     page.open(&server.url()).await;
-    page.click("[data-testid=start-cards]").await;
-    page.click("[data-testid=cards-story]").await;
-    play_story(&page).await;
+    read_the_article(&page).await;
     let cluster = Cluster::with_key(2, &[]).await;
     sign_in(&page, &cluster).await;
     edit(&page, &cluster).await;
@@ -87,14 +69,13 @@ async fn break_and_repair_the_demo(page: &Page) {
     page.wait_for_text("[data-testid=live-open-incidents]", "Stopped on n1").await;
 }
 
-async fn play_story(page: &Page) {
-    for (index, caption) in CAPTIONS.into_iter().enumerate() {
-        if index > 0 {
-            page.click("[data-testid=story-next]").await;
-        }
-        page.wait_for_text("[data-testid=story-text]", caption).await;
-    }
-    page.wait_for_text("[data-testid=story-curves][data-done=true]", "worst").await;
+async fn read_the_article(page: &Page) {
+    page.click("[data-testid=start-learn]").await;
+    page.wait_for_text("[data-testid=figure-random]", "8 of 8").await;
+    page.click("[data-testid=contents-both]").await;
+    page.wait_for_text("[data-testid=figure-both]", "by repair within").await;
+    page.click("[data-testid=learn-simulator]").await;
+    page.wait_for_text("[data-testid=covered]", "50 of 50").await;
 }
 
 async fn sign_in(page: &Page, cluster: &Cluster) {

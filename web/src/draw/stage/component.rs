@@ -3,7 +3,7 @@
 //! The canvas is a single tab stop, and contains a list of the nodes for screen readers. Animation frames only paint it,
 //! unless the headline has changed.
 
-use super::layers::{body, layers};
+use super::layers::layers;
 use super::ring::Ring;
 use super::scene::{Dot, LegendItem, Scene, StageNode};
 use crate::browser::time::{Frames, now_ms};
@@ -13,8 +13,6 @@ use crate::draw::layout::Point;
 use crate::draw::painter::Painter;
 use crate::draw::symbols::to_svg;
 use yew::prelude::*;
-
-const CANVAS_ID: &str = "stage-canvas";
 
 /// The time for which the stage requests a scene.
 #[derive(Debug, Clone, Copy, PartialEq)]
@@ -38,6 +36,15 @@ pub struct StageProps {
     pub scene: Callback<Moment, Scene>,
     /// Returns the menu of the node with this name.
     pub menu: Callback<String, Vec<MenuItem>>,
+    /// Whether a click performs the first entry of the menu instead of opening it.
+    #[prop_or_default]
+    pub acts_on_click: bool,
+    /// The start of the HTML IDs, which distinguishes the stages of one page.
+    #[prop_or(AttrValue::Static("stage"))]
+    pub id: AttrValue,
+    /// Whether the headline is that of the page, and so is a heading.
+    #[prop_or(true)]
+    pub has_heading: bool,
     pub canvas: NodeRef,
     /// Identifies what the stage shows. A new subject ends a pause.
     #[prop_or_default]
@@ -109,20 +116,20 @@ impl Component for Stage {
                 self.is_paused = false;
                 self.read_scene(ctx.props());
             }
-            Msg::TogglePause => self.is_paused = !self.is_paused,
+            Msg::TogglePause => self.is_paused = !self.is_paused && !self.scene.is_at_rest,
             Msg::Hover(_) | Msg::Leave if self.has_menu => return false,
             Msg::Hover(event) => return self.select(self.node_at(&event)),
             Msg::Leave => return self.select(None),
             Msg::Click(event) => {
                 self.select(self.node_at(&event));
-                self.open_menu();
+                self.activate(ctx.props());
             }
-            Msg::Key(event) => return self.on_key(&event),
+            Msg::Key(event) => return self.on_key(ctx.props(), &event),
             Msg::MenuKey(position, event) => return self.on_menu_key(ctx.props(), position, &event),
             Msg::CloseMenu => {
                 // The effect of the entry must be visible.
                 self.is_paused = false;
-                self.close_menu();
+                self.close_menu(ctx.props());
             }
         }
         true
@@ -132,27 +139,35 @@ impl Component for Stage {
         let link = ctx.link();
         let scene = &self.scene;
         let selected = self.selected_index();
-        let option = |(index, node): (usize, &StageNode)| self.option(index, node, selected == Some(index));
+        let id = &ctx.props().id;
+        let option =
+            |(index, node): (usize, &StageNode)| self.option(id, index, node, selected == Some(index));
+        let headline_tag = if ctx.props().has_heading { "h2" } else { "b" };
+        let label = match ctx.props().acts_on_click {
+            true => "Nodes. The arrow keys select a node, and Enter writes there.",
+            false => "Nodes. The arrow keys select a node, and Enter opens its menu.",
+        };
         html! {
             <div class="stage" data-testid="gossip-stage" data-playing={scene.is_playing.to_string()}>
                 <header class="stage-head">
                     <div class="stage-title" aria-live="polite" aria-atomic="true" aria-busy={scene.is_playing.to_string()}>
-                        <h2 data-testid="stage-headline">{ &scene.headline }</h2>
+                        <@{headline_tag} data-testid="stage-headline">{ &scene.headline }</@>
                         <p data-testid="stage-detail">{ &scene.detail }</p>
                     </div>
                     <div class="stage-controls">
                         if !self.is_still {
                             { ctx.props().children.clone() }
                             <button type="button" class="button button-quiet" data-testid="stage-pause"
+                                aria-disabled={scene.is_at_rest.then_some("true")}
                                 onclick={link.callback(|_| Msg::TogglePause)}>{ if self.is_paused { "Resume" } else { "Pause" } }</button>
                         }
                     </div>
                 </header>
                 <div class="stage-picture">
-                    <canvas ref={ctx.props().canvas.clone()} id={CANVAS_ID} tabindex="0" role="listbox"
+                    <canvas ref={ctx.props().canvas.clone()} id={format!("{id}-canvas")} tabindex="0" role="listbox"
                         class={selected.map(|_| "is-pointing")} title={selected.map(|index| describe(&scene.nodes[index]))}
-                        aria-label="Nodes. The arrow keys select a node, and Enter opens its menu."
-                        aria-activedescendant={selected.map(|index| format!("stage-node-{index}"))}
+                        aria-label={label}
+                        aria-activedescendant={selected.map(|index| format!("{id}-node-{index}"))}
                         data-testid="stage-canvas" data-dots={self.list_dots()}
                         onpointermove={link.callback(Msg::Hover)} onpointerleave={link.callback(|_| Msg::Leave)}
                         onclick={link.callback(Msg::Click)} onkeydown={link.callback(Msg::Key)}>
@@ -172,7 +187,7 @@ impl Component for Stage {
         let props = ctx.props();
         let on_frame = ctx.link().callback(|()| Msg::Frame);
         self.painter.attach(&props.canvas, Some(on_frame.clone()));
-        let is_moving = props.is_active && !self.is_paused && !self.is_still;
+        let is_moving = props.is_active && !self.is_paused && !self.is_still && !self.scene.is_at_rest;
         if is_moving != self.frames.is_some() {
             self.frames = is_moving.then(|| Frames::new(move |_| on_frame.emit(())));
         }
@@ -186,21 +201,22 @@ impl Component for Stage {
 }
 
 impl Stage {
-    /// Requests the current scene unless the stage is paused. Returns `true` if its texts have changed.
+    /// Requests the current scene unless the stage is paused. Returns `true` if its texts have changed, or if it has started or stopped.
     fn read_scene(&mut self, props: &StageProps) -> bool {
         if self.is_paused {
             return false;
         }
         let scene = props.scene.emit(Moment { now_ms: now_ms(), is_still: self.is_still });
         let has_new_text = scene.headline != self.scene.headline || scene.detail != self.scene.detail;
+        let has_new_motion = scene.is_at_rest != self.scene.is_at_rest;
         self.scene = scene;
-        has_new_text
+        has_new_text || has_new_motion
     }
 
     fn paint(&mut self, props: &StageProps) {
         self.painter.fit();
         if !self.ring.is_for(self.painter.size(), &self.scene.nodes) {
-            self.ring = Ring::new(self.painter.size(), &self.scene.nodes);
+            self.ring = Ring::new(self.painter.size(), self.scene.arrangement, &self.scene.nodes);
         }
         self.painter.paint(layers(&self.scene, &self.ring, self.selected_index()), props.is_dark);
     }
@@ -221,20 +237,30 @@ impl Stage {
         std::mem::replace(&mut self.selected, name) != self.selected
     }
 
-    fn open_menu(&mut self) {
-        self.has_menu = self.selected.is_some();
-        self.focus = self.has_menu.then(|| menu_item_id(0));
+    /// Opens the menu of the selected node, or performs its first entry.
+    fn activate(&mut self, props: &StageProps) {
+        let Some(name) = self.selected.clone() else {
+            self.has_menu = false;
+            return;
+        };
+        if !props.acts_on_click {
+            self.has_menu = true;
+            self.focus = Some(menu_item_id(&props.id, 0));
+        } else if let Some(item) = props.menu.emit(name).first() {
+            self.is_paused = false;
+            item.onclick.emit(());
+        }
     }
 
-    fn close_menu(&mut self) {
+    fn close_menu(&mut self, props: &StageProps) {
         self.has_menu = false;
-        self.focus = Some(CANVAS_ID.to_owned());
+        self.focus = Some(format!("{}-canvas", props.id));
     }
 
-    fn on_key(&mut self, event: &KeyboardEvent) -> bool {
+    fn on_key(&mut self, props: &StageProps, event: &KeyboardEvent) -> bool {
         let key = event.key();
         if matches!(key.as_str(), "Enter" | " ") && self.selected.is_some() {
-            self.open_menu();
+            self.activate(props);
         } else {
             let selected = self.selected_index().map(|index| index as u32);
             let Some(next) = step(&key, selected, self.scene.nodes.len() as u32, 1) else { return false };
@@ -248,9 +274,9 @@ impl Stage {
         let count = self.selected.clone().map_or(0, |name| props.menu.emit(name).len());
         let key = event.key();
         if matches!(key.as_str(), "Escape" | "Tab") {
-            self.close_menu();
+            self.close_menu(props);
         } else if let Some(Some(next)) = step(&key, Some(position as u32), count as u32, 1) {
-            self.focus = Some(menu_item_id(next as usize));
+            self.focus = Some(menu_item_id(&props.id, next as usize));
         } else {
             return false;
         }
@@ -258,11 +284,11 @@ impl Stage {
         true
     }
 
-    fn option(&self, index: usize, node: &StageNode, is_selected: bool) -> Html {
+    fn option(&self, id: &str, index: usize, node: &StageNode, is_selected: bool) -> Html {
         let trail = self.scene.trails.iter().find(|trail| trail.to == index && trail.progress >= 1.0);
         let sender = trail.map(|trail| self.scene.nodes[trail.from].name.clone());
         html! {
-            <div key={index} id={format!("stage-node-{index}")} role="option" aria-selected={is_selected.to_string()}
+            <div key={index} id={format!("{id}-node-{index}")} role="option" aria-selected={is_selected.to_string()}
                 data-testid="stage-node" data-member={node.name.clone()} data-look={node.look.as_str()}
                 data-label={node.label.clone()} data-from={sender}>
                 { describe(node) }
@@ -301,7 +327,7 @@ impl Stage {
             let onclick = item.onclick.reform(move |_: MouseEvent| close.emit(()));
             let onkeydown = ctx.link().callback(move |event| Msg::MenuKey(position, event));
             html! {
-                <button type="button" role="menuitem" id={menu_item_id(position)} tabindex="-1" data-testid={item.testid}
+                <button type="button" role="menuitem" id={menu_item_id(&ctx.props().id, position)} tabindex="-1" data-testid={item.testid}
                     {onclick} {onkeydown}>{ item.label }</button>
             }
         };
@@ -320,10 +346,10 @@ fn describe(node: &StageNode) -> String {
     format!("{}: {}", node.name, node.description)
 }
 
-fn menu_item_id(position: usize) -> String {
-    format!("stage-menu-{position}")
+fn menu_item_id(stage_id: &str, position: usize) -> String {
+    format!("{stage_id}-menu-{position}")
 }
 
 fn legend_item(item: &LegendItem) -> Html {
-    html! { <li>{ to_svg(&body(item.look, Point::new(8.0, 8.0), 5.5)) }<span>{ &item.text }</span></li> }
+    html! { <li>{ to_svg(&item.look.layers(vec![Point::new(8.0, 8.0)], 5.5)) }<span>{ &item.text }</span></li> }
 }

@@ -1,8 +1,9 @@
 //! Turns a scene into shapes. Later layers cover earlier ones.
 
 use super::ring::Ring;
-use super::scene::{Dot, Look, Scene, StageNode, Tokens, Trail};
+use super::scene::{Arrangement, Dot, Scene, StageNode, Tokens, Trail};
 use crate::draw::layout::Point;
+use crate::draw::looks::Look;
 use crate::draw::shapes::{Color, Ink, Label, Layer, Shapes, arrowhead, layer};
 use std::f32::consts::{FRAC_PI_2, TAU};
 
@@ -25,14 +26,15 @@ const QUEUE_MAX: u32 = 9;
 const LABELLED_RADIUS_MIN: f32 = 7.0;
 
 pub(super) fn layers(scene: &Scene, ring: &Ring, selected: Option<usize>) -> Vec<Layer> {
+    let tail_length = if scene.is_at_rest { 0.0 } else { TAIL };
     let mut layers = Vec::new();
     layers.extend(scene.split_before.map(|first| partition(ring, first)));
     for dot in scene.dots.iter().filter(|dot| dot.color.is_none()) {
-        layers.extend(message(ring, dot));
+        layers.extend(message(ring, dot, tail_length));
     }
     layers.extend(scene.trails.iter().flat_map(|trail| line(ring, trail)));
     for dot in scene.dots.iter().filter(|dot| dot.color.is_some()) {
-        layers.extend(message(ring, dot));
+        layers.extend(message(ring, dot, tail_length));
     }
     for (index, node) in scene.nodes.iter().enumerate() {
         draw_node(&mut layers, ring, index, node);
@@ -41,27 +43,6 @@ pub(super) fn layers(scene: &Scene, ring: &Ring, selected: Option<usize>) -> Vec
         layers.push(circle(Color::Focus, 1.0, Ink::Stroke(2.0), at, ring.node_radius + 4.0));
     }
     layers
-}
-
-/// Returns the shapes of a node without its label. The legend uses them too.
-pub(super) fn body(look: Look, at: Point, radius: f32) -> Vec<Layer> {
-    let width = (radius * 0.09).clamp(1.0, 2.0);
-    let outline = |color, alpha, ink| circle(color, alpha, ink, at, radius - width / 2.0);
-    match look {
-        Look::Hollow => vec![outline(Color::Left, 1.0, Ink::Stroke(width))],
-        Look::Filled(color) => vec![circle(color, 1.0, Ink::Fill, at, radius)],
-        Look::Outlined(color) => {
-            vec![circle(color, 0.12, Ink::Fill, at, radius), outline(color, 1.0, Ink::Stroke(width))]
-        }
-        Look::Suspect => {
-            vec![layer(Color::Suspect, 1.0, Ink::Stroke(width * 1.25), Shapes::Diamonds(radius, vec![at]))]
-        }
-        Look::Down => vec![
-            outline(Color::Down, 1.0, Ink::Stroke(width)),
-            layer(Color::Down, 1.0, Ink::Stroke(width * 1.3), Shapes::Crosses(radius * 0.36, vec![at])),
-        ],
-        Look::Unknown => vec![circle(Color::Left, 0.8, Ink::Dashed(1.0), at, radius * 0.85)],
-    }
 }
 
 fn draw_node(layers: &mut Vec<Layer>, ring: &Ring, index: usize, node: &StageNode) {
@@ -76,7 +57,7 @@ fn draw_node(layers: &mut Vec<Layer>, ring: &Ring, index: usize, node: &StageNod
             radius * (1.1 + 0.3 * progress),
         ));
     }
-    layers.extend(body(node.look, at, radius));
+    layers.extend(node.look.layers(vec![at], radius));
     if !node.label.is_empty() && radius >= LABELLED_RADIUS_MIN {
         let height = radius * (2.4 / node.label.chars().count() as f32).min(0.85);
         let color = match node.look {
@@ -86,6 +67,10 @@ fn draw_node(layers: &mut Vec<Layer>, ring: &Ring, index: usize, node: &StageNod
         };
         let label = Label::new(Point::new(at.x, at.y + 1.0), node.label.clone());
         layers.push(layer(color, 1.0, Ink::Fill, Shapes::Text(height, label)));
+        if ring.arrangement != Arrangement::NamedRing && !node.remark.is_empty() {
+            let remark = Label::new(Point::new(at.x, at.y + radius * 0.45), node.remark.to_owned());
+            layers.push(layer(color, 1.0, Ink::Fill, Shapes::Text(radius * 0.3, remark)));
+        }
     }
     if let Some(tokens) = node.tokens {
         layers.extend(token_arcs(tokens, at, radius));
@@ -147,13 +132,13 @@ fn line(ring: &Ring, trail: &Trail) -> [Layer; 2] {
     ]
 }
 
-fn message(ring: &Ring, dot: &Dot) -> [Layer; 2] {
+fn message(ring: &Ring, dot: &Dot, tail_length: f32) -> [Layer; 2] {
     let curve = Curve::new(ring, dot.from, dot.to);
     let (color, radius, opacity) = match dot.color {
         Some(color) => (color, (ring.node_radius * 0.28).clamp(3.0, 6.5), 1.0),
         None => (Color::ControlMessage, 2.2, 0.7),
     };
-    let tail = tapered(&curve.points((dot.progress - TAIL).max(0.0), dot.progress, 4), radius * 0.6);
+    let tail = tapered(&curve.points((dot.progress - tail_length).max(0.0), dot.progress, 4), radius * 0.6);
     [
         layer(color, opacity * 0.35, Ink::Fill, Shapes::Area(tail)),
         circle(color, opacity, Ink::Fill, curve.point(dot.progress), radius),
@@ -191,7 +176,12 @@ impl Curve {
         let middle = from.toward(to, 0.5);
         // Between neighbours, the full bend would be much longer than the gap.
         let bend = BEND.min(from.distance(to) * 0.8 / middle.distance(ring.center).max(1.0));
-        let control = middle.toward(ring.center, bend);
+        let control = match ring.arrangement {
+            // A straight line between two leaves would cross the leaves between them.
+            Arrangement::Tree if from.y == to.y => Point::new(middle.x, middle.y + ring.node_radius * 3.0),
+            Arrangement::Tree => middle,
+            Arrangement::NamedRing | Arrangement::Ring => middle.toward(ring.center, bend),
+        };
         let edge = |node: Point| {
             node.toward(control, ((ring.node_radius + 3.0) / node.distance(control).max(1.0)).min(1.0))
         };

@@ -9,5 +9,6 @@ mod ring;
 mod layers;
 mod component;
 
+pub use super::looks::Look;
 pub use component::{MenuItem, Moment, Stage};
-pub use scene::{Dot, LegendItem, Look, Scene, StageNode, Tokens, Trail};
+pub use scene::{Arrangement, Dot, LegendItem, Scene, StageNode, Tokens, Trail};

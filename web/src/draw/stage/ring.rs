@@ -1,7 +1,7 @@
 //! Places the nodes of the stage on a ring, and their names outside it.
 
 use super::names::shorten;
-use super::scene::StageNode;
+use super::scene::{Arrangement, StageNode};
 use crate::browser::canvas::Size;
 use crate::draw::layout::Point;
 use crate::draw::shapes::Anchor;
@@ -12,6 +12,9 @@ const CHAR_WIDTH: f32 = 0.64;
 
 /// The distance between a node and its name, in pixels. It leaves space for the node's tokens.
 const NAME_GAP: f32 = 11.0;
+
+/// The space around nodes that have no names, in pixels.
+const MARGIN: f32 = 14.0;
 
 /// Maximum number of nodes that all get a name. On a larger ring, a name that would overlap another is omitted.
 const NAMED_MAX: usize = 32;
@@ -24,6 +27,7 @@ const REACH: f32 = 20.0;
 
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(super) struct Ring {
+    pub(super) arrangement: Arrangement,
     pub(super) size: Size,
     pub(super) center: Point,
     pub(super) radius: f32,
@@ -73,32 +77,59 @@ impl Bounds {
 }
 
 impl Ring {
-    pub(super) fn new(size: Size, nodes: &[StageNode]) -> Self {
-        let is_narrow = size.width < NARROW_WIDTH;
-        let font = if is_narrow { 11.0 } else { 13.0 };
+    pub(super) fn new(size: Size, arrangement: Arrangement, nodes: &[StageNode]) -> Self {
+        let mut ring = Self {
+            arrangement,
+            size,
+            center: Point::new(size.width / 2.0, size.height / 2.0),
+            font: if size.width < NARROW_WIDTH { 11.0 } else { 13.0 },
+            names: vec![None; nodes.len()],
+            texts: nodes.iter().map(|node| (node.name.clone(), node.remark)).collect(),
+            ..Self::default()
+        };
+        match arrangement {
+            Arrangement::NamedRing => ring.place_nodes_and_names(nodes),
+            Arrangement::Ring => {
+                ring.place_nodes((size.width.min(size.height) / 2.0 - MARGIN).max(8.0), nodes.len())
+            }
+            Arrangement::Tree => ring.place_tree(nodes.len() as u32),
+        }
+        ring
+    }
+
+    fn place_nodes_and_names(&mut self, nodes: &[StageNode]) {
+        let Self { size, font, .. } = *self;
         let chars_max = ((size.width * 0.17 / (font * CHAR_WIDTH)) as usize).clamp(4, 20);
         let names = shorten(&nodes.iter().map(|node| node.name.as_str()).collect::<Vec<_>>(), chars_max);
         let longest = names.iter().map(|name| name.chars().count()).max().unwrap_or(0);
         let widest = longest as f32 * font * CHAR_WIDTH;
-        let mut ring = Self {
-            size,
-            center: Point::new(size.width / 2.0, size.height / 2.0),
-            font,
-            texts: nodes.iter().map(|node| (node.name.clone(), node.remark)).collect(),
-            ..Self::default()
-        };
         let mut outer_radius =
             (size.width / 2.0 - widest).min(size.height / 2.0 - font * 1.4) - NAME_GAP - 4.0;
         // Long names stack up at the top and at the bottom, for which a smaller ring makes room.
         for _ in 0..12 {
-            ring.place_nodes(outer_radius.max(8.0), nodes.len());
-            ring.place_names(&names, nodes);
-            if ring.is_crowded() || ring.names.iter().all(Option::is_some) {
+            self.place_nodes(outer_radius.max(8.0), nodes.len());
+            self.place_names(&names, nodes);
+            if self.is_crowded() || self.names.iter().all(Option::is_some) {
                 break;
             }
             outer_radius -= font * 0.5;
         }
-        ring
+    }
+
+    /// Places the nodes level by level. The children of node `n` are `2n + 1` and `2n + 2`.
+    fn place_tree(&mut self, count: u32) {
+        let last_level = count.max(2).ilog2();
+        let width = (self.size.width - 2.0 * MARGIN).min(self.size.height * 1.7);
+        self.node_radius = (width / (1 << last_level) as f32 * 0.34).min(22.0);
+        let top = MARGIN + self.node_radius;
+        let height = self.size.height - top - self.node_radius * 2.5;
+        for node in 0..count {
+            let level = (node + 1).ilog2();
+            let level_size = 1 << level;
+            let across = ((node + 1 - level_size) as f32 + 0.5) / level_size as f32 - 0.5;
+            let down = level as f32 / last_level as f32;
+            self.places.push(Point::new(self.center.x + across * width, top + down * height));
+        }
     }
 
     pub(super) fn is_for(&self, size: Size, nodes: &[StageNode]) -> bool {
@@ -201,7 +232,7 @@ mod tests {
                 for pattern in patterns {
                     let node = |index| StageNode { name: pattern(index), ..StageNode::default() };
                     let nodes: Vec<StageNode> = (0..count).map(node).collect();
-                    let ring = Ring::new(size, &nodes);
+                    let ring = Ring::new(size, Arrangement::NamedRing, &nodes);
                     let shown: BTreeSet<&str> = ring.names.iter().flatten().map(|name| &*name.text).collect();
                     assert_eq!(shown.len(), count, "{size:?}, {}", pattern(0));
                     for (index, place) in ring.places.iter().enumerate() {

@@ -1,5 +1,6 @@
 //! The content of the stage at one moment. Nodes are identified by their position in [`Scene::nodes`].
 
+use crate::draw::looks::Look;
 use crate::draw::shapes::Color;
 
 #[derive(Debug, Clone, Default, PartialEq)]
@@ -11,6 +12,9 @@ pub struct Scene {
     pub note: String,
     /// Whether the headline is still changing.
     pub is_playing: bool,
+    /// Whether nothing will move until the user acts.
+    pub is_at_rest: bool,
+    pub arrangement: Arrangement,
     /// The nodes, clockwise from the top.
     pub nodes: Vec<StageNode>,
     pub trails: Vec<Trail>,
@@ -26,7 +30,7 @@ pub struct StageNode {
     pub look: Look,
     /// A short value, which is drawn inside the node.
     pub label: String,
-    /// A few words below the name.
+    /// A few words below the name, or below the label if the arrangement has no names.
     pub remark: &'static str,
     /// The node's state in words, without its name.
     pub description: String,
@@ -37,29 +41,16 @@ pub struct StageNode {
     pub ripple: Option<f32>,
 }
 
+/// Where the nodes are.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub enum Look {
-    /// The node runs, and lacks the write.
+pub enum Arrangement {
+    /// On a ring, with their names around it.
     #[default]
-    Hollow,
-    Filled(Color),
-    Outlined(Color),
-    Suspect,
-    Down,
-    Unknown,
-}
-
-impl Look {
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Hollow => "hollow",
-            Self::Filled(_) => "filled",
-            Self::Outlined(_) => "outlined",
-            Self::Suspect => "suspect",
-            Self::Down => "down",
-            Self::Unknown => "unknown",
-        }
-    }
+    NamedRing,
+    /// On a ring, without names.
+    Ring,
+    /// In the levels of a binary tree, without names.
+    Tree,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -3,7 +3,6 @@
 use crate::handoff::Handoff;
 use crate::lab::link::Opened;
 use crate::lab::model::faults::Fault;
-use crate::lab::model::story_state::Move;
 use crate::protocol::Operation;
 use crate::setup::Edit;
 use crate::viewer::model::action::ViewAction;
@@ -33,8 +32,6 @@ pub enum Action {
     TakeOver(Box<Handoff>),
     /// Opens the simulation encoded in a shared URL, or reports why the URL is invalid.
     OpenLink(Result<Box<Opened>, String>),
-    /// Opens, advances or closes the step-by-step tutorial.
-    Story(Move),
     /// Loads the predefined simulation (preset) with this name.
     Preset(String),
     Edit(Edit),

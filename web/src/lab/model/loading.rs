@@ -4,7 +4,6 @@ use crate::handoff::Handoff;
 use crate::lab::link::{Opened, Recipe};
 use crate::lab::model::presets;
 use crate::lab::model::state::{LinkNote, OWN, Simulation};
-use crate::lab::model::story_state::Move;
 use crate::protocol::{Command, Operation, SimCommand, TimedOperation};
 use crate::setup::Setup;
 use crate::viewer::model::pace::REAL_TIME;
@@ -149,13 +148,5 @@ impl Simulation {
             }
             .into(),
         ]
-    }
-
-    /// Restarts the simulation or the current tutorial step after a failed worker has been replaced.
-    pub fn restart(&mut self) -> Vec<Command> {
-        match self.story_step() {
-            Some(step) => self.move_story(Move::To(step)),
-            None => self.start(),
-        }
     }
 }

@@ -10,9 +10,6 @@ pub mod keys;
 pub mod loading;
 pub mod presets;
 pub mod state;
-pub mod scenes;
-pub mod story;
-pub mod story_state;
 pub(crate) mod setup_history;
 #[cfg(test)]
 mod viewer_tests;

@@ -55,8 +55,8 @@ pub fn find(name: &str) -> Option<&'static Preset> {
     all().iter().find(|preset| preset.name == name)
 }
 
-/// Returns the name of the card that draws the idea of a preset.
-pub fn card_of(name: &str) -> Option<&'static str> {
+/// Returns the name of the section of Learn that explains the idea of a preset.
+pub fn section_of(name: &str) -> Option<&'static str> {
     match name {
         "tree-against-random" => Some("tree"),
         "tokens" => Some("bucket"),

@@ -4,14 +4,11 @@
 use super::action::{Action, Form};
 use super::presets;
 use super::setup_history::History;
-use super::story_state::{Move, Story};
 use crate::protocol::{Command, Frame, Operation, SimCommand, TimedOperation};
 use crate::setup::{Errors, Field, Setup};
-use crate::viewer::model::action::ViewAction;
 use crate::viewer::model::apply_frame::FrameSink;
 use crate::viewer::model::pace::REAL_TIME;
 use crate::viewer::model::state::Viewer;
-use crate::viewer::model::view_query::ViewQuery;
 use crate::worker::batch::Plan;
 
 /// The simulated time at which automatic playback starts when the Lab opens. It is just before the default
@@ -42,8 +39,6 @@ pub struct Simulation {
     pub linked_run: Option<u32>,
     /// The notice that reports the result of opening a shared URL.
     pub link_note: Option<LinkNote>,
-    /// The user's progress in the step-by-step tutorial, while it is open.
-    pub story: Option<Story>,
     pub form: Form,
 }
 
@@ -88,11 +83,8 @@ impl Simulation {
     pub fn dispatch(&mut self, action: impl Into<Action>) -> Vec<Command> {
         let action = action.into();
         self.viewer.dismiss_error();
-        self.leave_story_for(&action);
         match action {
-            Action::View(ViewAction::ViewQuery(view_query)) => return self.apply_query(view_query),
             Action::View(action) => return self.viewer.dispatch(action),
-            Action::Story(movement) => return self.move_story(movement),
             Action::Preset(name) => return self.take_preset(&name),
             Action::OpenLink(Ok(opened)) => return self.open_link(*opened),
             Action::OpenLink(Err(why)) => self.link_note = Some(LinkNote::Refused(why)),
@@ -165,19 +157,6 @@ impl Simulation {
             self.sync_settings();
         }
         needs_render
-    }
-
-    /// Applies the story step, or else the visualisation and selection, from a URL query.
-    fn apply_query(&mut self, view_query: ViewQuery) -> Vec<Command> {
-        let mut commands = Vec::new();
-        if view_query.story != self.story_step() {
-            commands = self.move_story(view_query.story.map_or(Move::Close, Move::To));
-            if self.story.is_some() {
-                return commands;
-            }
-        }
-        commands.extend(self.viewer.dispatch(ViewAction::ViewQuery(view_query)));
-        commands
     }
 
     /// Returns the parameters for repeating the current simulation with many random seeds.

@@ -9,6 +9,7 @@ use crate::protocol::event_text::{Filter, Topic};
 use crate::protocol::paths::PathSymbols;
 use crate::protocol::{Flight, Frame, Mark, NodeState, PlaybackCommand, Report, Request, TimedOperation};
 use crate::setup::{Edit, LimiterKind};
+use crate::viewer::model::action::ViewAction;
 use crate::viewer::model::log::LINES_MAX;
 use crate::viewer::model::status::ClusterStatus;
 use crate::viewer::model::view_query::ViewQuery;
@@ -694,5 +695,8 @@ fn linked_run_shows_settings_at_link_time() {
 #[test]
 fn simulation_restarts_after_worker_failure() {
     let (mut sim, _) = Simulation::new();
-    assert!(matches!(sim.restart()[..], [Command::Simulation(SimCommand::Start { run: 2, .. })]));
+    assert!(matches!(
+        sim.dispatch(Action::StartOver)[..],
+        [Command::Simulation(SimCommand::Start { run: 2, .. })]
+    ));
 }

@@ -9,7 +9,7 @@ use yew::prelude::*;
 pub const HELP: SourceHelp = SourceHelp {
     title: "Simulator help",
     introduction: Some(
-        "The Lab simulates a cluster in this tab. Each node runs the real engine on a simulated network. \
+        "The simulator runs a cluster in this tab. Each node runs the real engine on a simulated network. \
          The same setup and seed always produce the same run.",
     ),
     shortcuts,

@@ -49,8 +49,8 @@ pub fn HomePanel(props: &HomePanelProps) -> Html {
                         { preset.text }
                     </p>
                 }
-                if let Some(card) = presets::card_of(props.preset) {
-                    <a class="way" href={Route::to(Section::Cards, &format!("card={card}")).to_string()} data-testid="preset-card">{ "See this idea on a card" }</a>
+                if let Some(section) = presets::section_of(props.preset) {
+                    <a class="way" href={Route::to(Section::Learn, &format!("section={section}")).to_string()} data-testid="preset-learn">{ "Read about this idea in Learn" }</a>
                 }
                 { props.service.as_ref().map(service_changes) }
                 <div class="trials">

@@ -29,7 +29,7 @@ pub(crate) fn preset_selector(sim: &Simulation, on: &Callback<Action>) -> Html {
             <Select testid="preset" id="preset" value={sim.origin.preset} options={own.into_iter().chain(presets).collect::<Vec<_>>()}
                 {common_count} onchange={on.reform(Action::Preset)} />
             <Button label="Restart run" icon={IconName::Restart} icon_only=true kind={ButtonKind::Quiet} testid="start-over"
-                title="Restart the run and discard your actions. Those of the preset, link or story are replayed"
+                title="Restart the run and discard your actions. Those of the preset or link are replayed"
                 onclick={on.reform(|()| Action::StartOver)} />
         </div>
     }

@@ -80,24 +80,3 @@ pub enum ViewAction {
     Help(bool),
     Meter,
 }
-
-impl ViewAction {
-    /// Returns `true` if the action only changes the visualisation, the panel, the speed or the inspected item.
-    pub fn only_inspects(&self) -> bool {
-        matches!(
-            self,
-            Self::ViewQuery(_)
-                | Self::ViewKind(_)
-                | Self::Window(_)
-                | Self::Side(_)
-                | Self::Back
-                | Self::Help(_)
-                | Self::Select(_)
-                | Self::SelectBy(_)
-                | Self::SelectByRows(_)
-                | Self::Message(_)
-                | Self::MessageOf(..)
-                | Self::Speed(_)
-        )
-    }
-}

@@ -66,7 +66,6 @@ impl Viewer {
             selected: self.selection.node,
             write: self.selection.write,
             member_statuses: self.display.member_statuses,
-            story: None,
         }
     }
 

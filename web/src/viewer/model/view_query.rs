@@ -14,13 +14,10 @@ pub struct ViewQuery {
     pub write: Option<u64>,
     /// `beliefs=on`: whether nodes are drawn with their status in the selected node's member list.
     pub member_statuses: bool,
-    /// `story=`: the tutorial step. If it is set, the step determines the view and the other parameters are
-    /// omitted.
-    pub story: Option<u8>,
 }
 
 /// The names of the URL query parameters that `ViewQuery` reads and writes.
-const PARTS: [&str; 5] = ["view", "sel", "write", "beliefs", "story"];
+const PARTS: [&str; 4] = ["view", "sel", "write", "beliefs"];
 
 impl ViewQuery {
     /// Parses a query, ignoring invalid values.
@@ -31,15 +28,11 @@ impl ViewQuery {
             selected: value("sel").and_then(|node| node.parse().ok()),
             write: value("write").and_then(|number| number.parse().ok()),
             member_statuses: value("beliefs") == Some("on"),
-            story: value("story").and_then(|step| step.parse().ok()),
         }
     }
 
     /// Returns `query` with its visualisation and selection parameters replaced by these values.
     pub fn write(&self, query: &str) -> String {
-        if let Some(step) = self.story {
-            return format!("story={step}");
-        }
         let mut parts: Vec<String> =
             route::partition(query, &PARTS).1.into_iter().map(str::to_owned).collect();
         if let Some(view_kind) = self.view_kind.filter(|view_kind| *view_kind != ViewKind::Ring) {
@@ -77,7 +70,6 @@ mod tests {
             selected: Some(1),
             write: Some(3),
             member_statuses: true,
-            story: None,
         };
         let query = "run=abc&view=matrix&sel=1&write=3&beliefs=on";
         assert_eq!((all.write("run=abc"), ViewQuery::parse(query)), (query.to_owned(), all));

@@ -22,6 +22,13 @@ pub enum Pointer {
     Click,
 }
 
+/// The result that the picture shows, in the style of the stage's headline.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Headline {
+    pub count: String,
+    pub detail: &'static str,
+}
+
 #[derive(Clone, Debug, PartialEq, Properties)]
 pub struct PicturePanelProps {
     pub view_kind: ViewKind,
@@ -36,6 +43,7 @@ pub struct PicturePanelProps {
     /// only the statuses that the nodes reported.
     pub knows_truth: bool,
     pub nodes: u32,
+    pub headline: Option<Headline>,
     /// The preset selector or the recording's file name, shown in the top left corner.
     pub source: Html,
     /// A hint that tells the user what to do next. If present, it is shown instead of `caption`.
@@ -55,6 +63,7 @@ pub struct PicturePanelProps {
 
 #[component]
 pub fn PicturePanel(props: &PicturePanelProps) -> Html {
+    let has_free_corner = matches!(props.view_kind, ViewKind::Ring | ViewKind::Tree | ViewKind::Propagation);
     let is_table = props.view_kind == ViewKind::Table;
     html! {
         <section class={classes!("panel", "lab-picture", format!("of-{}", props.view_kind.as_str()))}
@@ -65,6 +74,9 @@ pub fn PicturePanel(props: &PicturePanelProps) -> Html {
             </header>
             <div class="picture-body" hidden={is_table}>
                 { picture(props) }
+                if has_free_corner && let Some(Headline { count, detail }) = &props.headline {
+                    <p class="stage-title picture-title" data-testid="headline"><b>{ count }</b>{ " " }<span>{ *detail }</span></p>
+                }
                 if let Some(hint) = &props.hint {
                     <p class="picture-hint" data-testid="hint">{ hint }</p>
                 } else if let Some(caption) = &props.caption {

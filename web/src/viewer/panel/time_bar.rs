@@ -40,7 +40,7 @@ pub fn time_bar(
     achieved_speed_ratio: Option<f64>,
     on: &Callback<ViewAction>,
 ) -> Html {
-    let theory = overlay.chart_theory().map(|theory| theory.summary.as_str());
+    let theory = overlay.theory.as_ref().map(|theory| theory.summary.as_str());
     let (state, label, icon) = if view.playback.playing {
         ("playing", "Pause", IconName::Pause)
     } else {
@@ -65,13 +65,11 @@ pub fn time_bar(
     };
     let zone = view.epoch_us().map(|_| html! { <small class="muted">{ " " }{ zone() }</small> });
     let zoom = view.recording().map(|_| zoom_controls(view.range(), view.scale_us(), on));
-    // While the story is open, its own button is the main action.
-    let kind = if overlay.is_guided { ButtonKind::Plain } else { ButtonKind::Primary };
     TimeBar {
         prefix: "",
         state,
         scale: Html::from_iter([chart_with_slider(view, chart, theory, slots.chart_values, on), slots.branches]),
-        play: PlayButton { label, icon, kind },
+        play: PlayButton { label, icon, kind: ButtonKind::Primary },
         on_play: on.reform(|()| ViewAction::PlayPause),
         clock: html! { <><span class="sr-only">{ "Time " }</span>{ view.time(view.latest.now_us) }{ zone }</> },
         shows_steps: view.display.shows_step_buttons,

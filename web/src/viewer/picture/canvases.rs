@@ -75,8 +75,6 @@ pub struct PaintOptions<'a> {
     pub is_dark: bool,
     /// Whether animation is disabled.
     pub reduced_motion: bool,
-    /// Whether a tutorial is open.
-    pub is_guided: bool,
     pub theory: Option<&'a TheoryLine>,
     /// The shaded band in the chart, which shows how write propagation varies across simulations with
     /// different random seeds.
@@ -111,9 +109,6 @@ impl Canvases {
         slack: f32,
     ) -> Option<Hit> {
         match view.display.view_kind.form() {
-            // The tutorial asks the user to click a node, and hundreds of messages would be in the way. While
-            // it is open, therefore, only nodes can be clicked.
-            Form::Positions if paint_options.is_guided => self.figure.layout.hit(place, slack).map(Hit::Node),
             Form::Positions => self.scene(view, frame, paint_options).hit(&self.figure, place, slack),
             Form::Lanes => match self.diagram(view, frame, paint_options).hit(place)? {
                 Hit::Node(lane) => self.lanes.get(lane as usize).copied().map(Hit::Node),

@@ -33,6 +33,20 @@ fn places(layers: &[Layer], color: Color) -> Vec<Point> {
     of.collect()
 }
 
+/// Returns the positions of the grey circles whose ink satisfies `has_ink`.
+fn circles(layers: &[Layer], has_ink: fn(&Ink) -> bool) -> Vec<Point> {
+    let matching: Vec<Layer> = layers.iter().filter(|layer| has_ink(&layer.ink)).cloned().collect();
+    places(&matching, Color::Left)
+}
+
+fn is_hollow(ink: &Ink) -> bool {
+    matches!(ink, Ink::Stroke(_))
+}
+
+fn is_departed(ink: &Ink) -> bool {
+    matches!(ink, Ink::Dashed(_))
+}
+
 const UP: (NodeState, bool) = (NodeState::Alive, false);
 const FRESH: (NodeState, bool) = (NodeState::Alive, true);
 const DOWN: (NodeState, bool) = (NodeState::Down, false);
@@ -42,9 +56,9 @@ fn each_state_has_its_colour_and_shape() {
     let layout = Layout::ring(5, 400.0, 400.0);
     let frame = frame(&[UP, FRESH, DOWN, (NodeState::Left, false), (NodeState::Joining, false)], vec![]);
     let layers = shown(&layout, &frame, 1_050);
-    assert_eq!(places(&layers, Color::Alive), [layout.nodes[0], layout.nodes[4]]);
+    assert_eq!(circles(&layers, is_hollow), [layout.nodes[0]]);
     assert_eq!(places(&layers, Color::Fresh), [layout.nodes[1]]);
-    assert_eq!(places(&layers, Color::Left), [layout.nodes[3]]);
+    assert_eq!(circles(&layers, is_departed), [layout.nodes[3]]);
     let down = layers.iter().rfind(|layer| layer.color == Color::Down).expect("one node is down");
     assert!(matches!(&down.shapes, Shapes::Crosses(_, places) if *places == [layout.nodes[2]]));
     let is_joining = |layer: &&Layer| layer.color == Color::Alive && matches!(layer.ink, Ink::Dashed(_));
@@ -115,8 +129,8 @@ fn membership_view_replaces_actual_states() {
     let frame = frame(&[UP, UP, DOWN], vec![]);
     let member_statuses = [Some(Status::Alive), None, Some(Status::Alive)];
     let layers = scene(&layout, &frame, Some(&member_statuses), false, 0).layers(&figure(&layout)).concat();
-    assert_eq!(places(&layers, Color::Alive), [layout.nodes[0], layout.nodes[2]]);
-    assert_eq!(places(&layers, Color::Left), [layout.nodes[1]]);
+    assert_eq!(circles(&layers, is_hollow), [layout.nodes[0], layout.nodes[2]]);
+    assert_eq!(circles(&layers, |ink| matches!(ink, Ink::Fill)), [layout.nodes[1]]);
 }
 
 #[test]

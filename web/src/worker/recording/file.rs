@@ -27,8 +27,8 @@ const FOREIGN_LINES: u64 = 100;
 const NAMED_MAX: usize = 3;
 
 /// A description of the accepted file formats, which is appended to error messages.
-pub const ACCEPTED: &str = "Replay opens recordings from the Lab's Share dialog, from “rumormill sim run FILE --trace OUT” and \
-    from a node's /api/v1/trace. Scenario files saved by the Lab open in the Lab.";
+pub const ACCEPTED: &str = "Replay opens recordings from the simulator's Share dialog, from “rumormill sim run FILE --trace OUT” and \
+    from a node's /api/v1/trace. Scenario files that the simulator has saved open there.";
 
 /// The writes that one node applied, with times on the recording's clock.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -58,7 +58,7 @@ pub(super) fn rerun(
     to_us: u64,
     with_lines: bool,
 ) -> Result<Replayed, String> {
-    let header = scenario.trace_header("the Lab");
+    let header = scenario.trace_header("the simulator");
     let mut run = Run::new(scenario)?;
     run.sim.set_hashing(true);
     run.sim.keep_trace(if with_lines { TRACE_RECORDS_MAX } else { 0 });

@@ -1,4 +1,4 @@
-//! A first visit: the user watches a write propagate, crashes a node, partitions the network, shares the run
+//! A first visit: the user watches a write propagate, opens the simulator, partitions the network, shares the run
 //! and compares strategies. Controls are located by their visible text, not by test IDs. Each step is saved
 //! as a screenshot.
 
@@ -23,7 +23,7 @@ const FIND_CONTROL: &str = "const [words, kinds] = arguments;
 
 /// Clicks the control whose text starts with `words`.
 async fn press(browser: &Browser, words: &str) {
-    let values = vec![json!(words), json!("button, nav a, label, summary")];
+    let values = vec![json!(words), json!("button, a, label, summary")];
     let place = until(&format!("a control labelled “{words}”"), LIMIT, async || {
         let place = browser.script(FIND_CONTROL, values.clone()).await;
         Some((place.get(0)?.as_f64()?, place.get(1)?.as_f64()?))
@@ -56,20 +56,15 @@ async fn new_user_can_navigate_by_visible_text() {
         browser.viewport(viewport).await;
         browser.open(&server.url()).await;
         press(&browser, "Learn how gossip works").await;
-        press(&browser, "Lesson in eight steps").await;
-        read(&browser, "hollow nodes do not yet").await;
+        read(&browser, "How does every node find out").await;
         browser.screenshot(&format!("{name}-1-arrived")).await;
-        press(&browser, "Spread the write").await;
-        read(&browser, "directly to the other four nodes").await;
-        press(&browser, "Try 50 nodes").await;
-        read(&browser, "All 50 have it after 2 hops").await;
+        press(&browser, "Crash none").await;
+        read(&browser, "12 of 12").await;
         browser.screenshot(&format!("{name}-2-played")).await;
 
-        press(&browser, "Crash").await;
-        read(&browser, "No other node knows yet").await;
-        read(&browser, "49 of 49").await;
-        browser.screenshot(&format!("{name}-3-crashed")).await;
-        press(&browser, "Close the story").await;
+        press(&browser, "Open the simulator").await;
+        read(&browser, "50 of 50").await;
+        browser.screenshot(&format!("{name}-3-simulator")).await;
         press(&browser, "Partition network").await;
         read(&browser, "Partitioned").await;
         browser.screenshot(&format!("{name}-4-cut")).await;

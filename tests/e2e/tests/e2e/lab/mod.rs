@@ -3,7 +3,7 @@
 
 /// Accessibility and keyboard use.
 mod accessibility;
-mod cards;
+mod embedding;
 /// A new user's first visit.
 mod first_visit;
 pub(crate) mod page;
@@ -13,7 +13,6 @@ mod replay;
 mod share;
 /// The preset that compares a plain write with a rollout.
 mod rollout;
-mod story;
 /// The Lab on a phone.
 mod touch;
 

@@ -106,7 +106,7 @@ async fn each_link_has_one_meaning_whatever_preceded_it() {
         assert_eq!(texts(&browser, ".places a").await, ["Learn", "Simulator", "Shop", "Live"]);
     };
     follow("place-lab", "preset").await;
-    follow("place-cards", "cards").await;
+    follow("place-learn", "learn").await;
     follow("place-demo", "stage").await;
     click(&browser, "place-start").await;
     follow("start-live", "live-connect").await;

@@ -73,8 +73,8 @@ async fn sign_in_and_unsaved_input_survive_a_change_of_module_without_storage() 
     wait_for_script(&browser, CONTENT, json!("teal")).await;
     fill(&browser, &by_testid("live-content"), "unsaved").await;
 
-    browser.script("location.hash = '#/lab?story=1'", vec![]).await;
-    wait_for_text(&browser, "lab", &["Propagating, 1 of 5"]).await;
+    browser.script("location.hash = '#/lab?view=ring'", vec![]).await;
+    wait_for_text(&browser, "lab", &["No writes yet"]).await;
     click(&browser, "place-live").await;
     wait_for_script(&browser, CONTENT, json!("unsaved")).await;
     click(&browser, "live-write-send").await;

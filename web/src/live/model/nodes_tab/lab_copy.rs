@@ -72,7 +72,9 @@ pub(in crate::live) fn handoff(view: &View) -> Option<Handoff> {
         0 => String::new(),
         count => {
             let count = counted(count, "entry", "entries");
-            format!(" Omitted: {count}, because the Lab copies at most {WRITES_MAX} writes, in key order.")
+            format!(
+                " Omitted: {count}, because the simulator copies at most {WRITES_MAX} writes, in key order."
+            )
         }
     };
     let down = match nodes.down.len() {
