@@ -61,8 +61,14 @@ async fn wait_for_motion(browser: &Browser, canvas: &str) {
 #[tokio::test]
 async fn start_page_spreads_writes_unasked_and_writes_at_the_chosen_node() {
     let (browser, _server) = open("", Viewport::DESKTOP).await;
-    browser.slow_text(&by_testid("stage-headline"), |text| text == "40 of 40").await;
-    browser.slow_text(&by_testid("stage-headline"), |text| text != "40 of 40").await;
+    let filled_count =
+        "return document.querySelectorAll('[data-testid=stage-node][data-look=filled]').length";
+    for (event, is_complete) in [("one write to reach all nodes", true), ("the next write to start", false)] {
+        until(event, LIMIT, async || {
+            ((browser.script(filled_count, vec![]).await == 40) == is_complete).then_some(())
+        })
+        .await;
+    }
     with_axe(&browser).await;
     check(&browser, "start").await;
 
