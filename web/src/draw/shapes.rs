@@ -129,12 +129,6 @@ pub fn trimmed(Segment { from, to }: Segment, margin: f32) -> Segment {
     Segment::new(from.toward(to, trim), to.toward(from, trim))
 }
 
-/// Returns outlined circles with the outer radius `radius`.
-pub fn ring(color: Color, radius: f32, places: Vec<Point>) -> Layer {
-    let width = (radius * 0.26).clamp(1.25, 2.5);
-    layer(color, 1.0, Ink::Stroke(width), Shapes::Circles(radius - width / 2.0, places))
-}
-
 /// Returns the two strokes of an arrowhead.
 pub fn arrowhead(from: Point, to: Point, size: f32) -> [Segment; 2] {
     let angle = (to.y - from.y).atan2(to.x - from.x);

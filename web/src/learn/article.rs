@@ -56,7 +56,9 @@ pub fn Article(&ArticleProps { ref query, is_dark }: &ArticleProps) -> Html {
     });
     use_effect_with(requested, |requested| go_to(*requested));
 
-    if let Some(chapter) = card.filter(|_| page::is_embedded()) {
+    if page::is_embedded()
+        && let Some(chapter) = card
+    {
         return html! { <div class="learn-card" data-testid="card"><Figure key={chapter} {chapter} {is_dark} /></div> };
     }
     let contents_entry = |(index, chapter): (usize, &Chapter)| {

@@ -22,7 +22,7 @@ const PATIENCE: Duration = Duration::from_secs(60);
 const SLOW_PACE: f32 = 220.0;
 const FAST_PACE: f32 = 800.0;
 
-/// What distinguishes the runs of one chapter.
+/// The behaviour that is specific to one chapter.
 pub(crate) struct Rules {
     /// Returns `true` if the result will not change.
     pub is_finished: fn(&Run) -> bool,
@@ -36,14 +36,14 @@ pub(crate) struct Rules {
     pub describe: fn(&Run, &mut Scene),
 }
 
-/// An action of the experiment's script, and what it waits for.
+/// An action of the experiment's script, with the condition for performing it.
 pub(crate) enum Step {
     /// This time must have passed since the previous action.
     After(Duration, Act),
     When(fn(&Run) -> bool, Act),
 }
 
-/// What the user can do at a node.
+/// An action of the user at a node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum NodeAction {
     Write,

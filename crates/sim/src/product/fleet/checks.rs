@@ -154,7 +154,8 @@ impl Checker {
         let now = operator.cluster.now;
         let has_trial = operator.machines.iter().any(|node| is_on_trial(*node, operator));
         let ready = operator.machines.iter().find(|node| self.is_ready(**node, operator));
-        let Some(ready) = ready.filter(|_| !has_trial && !is_stopped(view)) else {
+        let is_idle = !has_trial && !is_stopped(view);
+        let (Some(ready), true) = (ready, is_idle) else {
             self.idle_since = None;
             return;
         };

@@ -66,7 +66,7 @@ pub(crate) fn resolve_replaceable_file(given: &Path) -> anyhow::Result<PathBuf> 
     let name = given.display();
     for _ in 0..LINKS_MAX {
         let Ok(target) = fs::read_link(&path) else { break };
-        // Replacing the target of a link such as `/dev/fd/3` would discard what is written to the descriptor.
+        // Replacing the target of a link such as `/dev/fd/3` would discard the output that goes to the descriptor.
         let is_in_proc =
             path.with_file_name(".").canonicalize().is_ok_and(|directory| directory.starts_with("/proc"));
         ensure!(!is_in_proc, "{name} refers to an open file descriptor; pass the path of the file itself");
