@@ -1,8 +1,7 @@
 //! Benchmarks of the most frequent operations of a node: digests, deltas, merges, tree lookups, the codecs
 //! and message handling.
 //!
-//! `cargo xtask bench` runs them to generate the table in `docs/internals/benchmarks.md`. To run only these, use `cargo
-//! bench -p rumormill-core`.
+//! Run them with `cargo bench -p rumormill-core`.
 
 use bytes::Bytes;
 use criterion::{BatchSize, Criterion, criterion_group, criterion_main};

@@ -9,6 +9,7 @@ use core::cmp::Ordering;
 use core::fmt;
 use core::hash::{Hash, Hasher};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
+use xxhash_rust::xxh3::xxh3_64;
 
 /// Maximum length of a node name, in bytes. It is small enough for a thousand members to fit in one frame.
 pub const NODE_ID_BYTES_MAX: usize = 64;
@@ -59,6 +60,12 @@ impl NodeId {
     /// Returns the name as a string slice.
     pub fn as_str(&self) -> &str {
         &self.name
+    }
+
+    /// Returns a hash for tables in memory. It can differ between targets, so it must not influence any output.
+    #[inline]
+    pub(crate) fn table_hash(&self) -> u64 {
+        if self.prefix.is_whole_name() { xxh3_64(&self.prefix.0) } else { xxh3_64(self.name.as_bytes()) }
     }
 }
 

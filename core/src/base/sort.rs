@@ -1,6 +1,6 @@
 //! A stable sort that is optimised for code size.
 //!
-//! The dashboard's WebAssembly bundle has a size limit (`BYTES_MAX` in `xtask/src/bundle.rs`), and the
+//! The dashboard's WebAssembly bundle has a size limit (see `xtask/src/bundle_size.rs`), and the
 //! standard library's sort adds 4 to 5 kB for each combination of item type and comparator. This module sorts
 //! indices through a `dyn` comparator, so the standard library's sort is instantiated only once.
 

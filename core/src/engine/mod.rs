@@ -300,6 +300,13 @@ impl<S: State> Engine<S> {
         self.membership.intern_record(id, pool);
     }
 
+    /// Shares the member list with other engines in this process that have an equal one. Only the simulator calls this, and it
+    /// is not part of the stable interface.
+    #[doc(hidden)]
+    pub fn share_member_list(&mut self, pool: &mut MemberMap) {
+        self.membership.intern_list(pool);
+    }
+
     /// Returns this node's name.
     pub fn id(&self) -> &NodeId {
         &self.config.id

@@ -81,6 +81,7 @@ impl<S: State> Engine<S> {
         }
         while let Some(id) = self.outboxes.next_peer_to_flush() {
             self.flush_peer(&id, now);
+            self.outboxes.remove_if_unused(&id);
         }
         if self.broadcast.throttle.dial_deadline(self.throttle_inputs(), self.now).is_some_and(|at| now >= at)
         {

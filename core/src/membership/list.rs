@@ -8,7 +8,7 @@ use super::member::{Member, Status};
 use crate::hash::{self, StateHash};
 use crate::id::NodeId;
 use crate::sort::sort_by;
-use alloc::sync::Arc;
+use alloc::sync::{Arc, Weak};
 use alloc::vec::Vec;
 use hashbrown::hash_table::{Entry, HashTable};
 
@@ -24,6 +24,9 @@ pub const PARTS_MAX: usize = 1_024;
 /// match while fifty nodes join a cluster of a thousand.
 const PART_MEMBERS: usize = 4;
 
+/// Number of lists that a pool remembers. One failure gives rise to far fewer versions of a list.
+const POOLED_LISTS_MAX: usize = 1_024;
+
 /// Returns `true` if `parts` is a valid number of parts. It must be a power of two, so that each part of a
 /// coarse division is a union of parts of a finer one.
 pub(crate) fn is_valid_bucket_count(parts: usize) -> bool {
@@ -32,11 +35,7 @@ pub(crate) fn is_valid_bucket_count(parts: usize) -> bool {
 
 /// Returns the index of the member's hash bucket when the list is divided into `PARTS_MAX` parts.
 fn hash_bucket_of(id: &NodeId) -> u16 {
-    (hash_of(id) % PARTS_MAX as u64) as u16
-}
-
-fn hash_of(id: &NodeId) -> u64 {
-    hash::part(id.as_str(), &[])
+    (hash::part(id.as_str(), &[]) % PARTS_MAX as u64) as u16
 }
 
 fn may_have_instances(member: &Member) -> bool {
@@ -67,13 +66,15 @@ struct MemberList {
     record_buckets: Vec<u16>,
     /// Each record's hash. It is cached because lists are compared much more often than they change.
     record_hashes: Vec<u64>,
-    /// An index of the records by name. In a large cluster, lookups are much more frequent than changes.
-    by_name: MemberMap,
+    /// The index of each record, by the hash of its name. In a large cluster, lookups are much more frequent than changes.
+    indices_by_name: HashTable<u16>,
     /// The ring: indices of the active records that have an address, in ascending order.
     ring_record_indices: Vec<u32>,
     /// The number of active records, and the number of records that have tags.
     active_count: u32,
     tagged_count: u32,
+    /// The number of records with another status than `Alive`.
+    not_alive_count: u32,
     /// The number of records that have services or an instance list.
     with_instances_count: u32,
     /// Hash of all records except those that are down or have left. Nodes purge those at different times,
@@ -89,7 +90,7 @@ struct MemberList {
 impl Members {
     /// Returns a member's record.
     pub fn member(&self, id: &NodeId) -> Option<&Member> {
-        self.0.by_name.get(id).map(|member| &**member)
+        self.0.record(id).map(Arc::as_ref)
     }
 
     /// Returns a member's status, or `None` if the member is unknown.
@@ -105,6 +106,13 @@ impl Members {
     /// Returns all records, sorted by name.
     pub fn iter(&self) -> impl DoubleEndedIterator<Item = &Member> + ExactSizeIterator {
         self.0.records.iter().map(|member| &**member)
+    }
+
+    /// Returns the records with another status than `Alive`, sorted by name. It reads no record after the last of them, so it
+    /// costs nothing in a healthy cluster.
+    pub(crate) fn not_alive(&self) -> impl Iterator<Item = &Member> {
+        let others = self.iter().filter(|member| member.status != Status::Alive);
+        others.take(self.0.not_alive_count as usize)
     }
 
     /// Returns the number of records.
@@ -219,7 +227,7 @@ impl Members {
 
     /// Merges a record. Returns the previous and the resulting record, or `None` if the list did not change.
     pub fn merge(&mut self, member: Member) -> Option<News> {
-        let before = self.0.by_name.get(&member.id).cloned();
+        let before = self.0.record(&member.id).cloned();
         let after = match &before {
             Some(before) => {
                 let joined = before.joined(&member);
@@ -237,14 +245,15 @@ impl Members {
             Ok(at) => {
                 list.remove_from_indexes(at);
                 list.record_hashes[at] = after.hash();
-                list.replace(at, after.clone());
+                list.records[at] = after.clone();
                 list.add_to_indexes(at);
             }
             Err(at) => {
                 list.records.insert(at, after.clone());
                 list.record_buckets.insert(at, hash_bucket_of(&after.id));
                 list.record_hashes.insert(at, after.hash());
-                list.by_name.put(after.clone());
+                list.shift_name_indices(at, 1);
+                list.add_name_index(at);
                 list.ring_indices_from(at).iter_mut().for_each(|place| *place += 1);
                 list.add_to_indexes(at);
             }
@@ -255,67 +264,106 @@ impl Members {
     /// Replaces this list's record with the pool's copy if the two are equal. Otherwise stores this list's
     /// record in the pool.
     pub(crate) fn intern_record(&mut self, id: &NodeId, pool: &mut MemberMap) {
-        let Some(record) = self.0.by_name.get(id) else { return };
+        let Some(at) = self.0.index_of(id) else { return };
+        let record = &self.0.records[at];
         match pool.get(id) {
             Some(shared) if shared == record => {
-                if !Arc::ptr_eq(shared, record)
-                    && let Ok(at) = self.position(id)
-                {
-                    Arc::make_mut(&mut self.0).replace(at, shared.clone());
+                if !Arc::ptr_eq(shared, record) {
+                    Arc::make_mut(&mut self.0).records[at] = shared.clone();
                 }
             }
             _ => pool.put(record.clone()),
         }
     }
 
+    /// Replaces this list with an equal one from the pool, or else offers it to other users of the pool.
+    pub(crate) fn intern_list(&mut self, pool: &mut MemberMap) {
+        // A change leaves the list without other references, so a list that has some is already shared or offered.
+        if Arc::strong_count(&self.0) > 1 || Arc::weak_count(&self.0) > 0 {
+            return;
+        }
+        let hash = self.0.live_members_hash.0 ^ u64::from(self.0.down_members_hash);
+        pool.recent_lists.resize(POOLED_LISTS_MAX, Weak::new());
+        let slot = &mut pool.recent_lists[(hash % POOLED_LISTS_MAX as u64) as usize];
+        match slot.upgrade() {
+            Some(shared) if shared.records == self.0.records => self.0 = shared,
+            _ => *slot = Arc::downgrade(&self.0),
+        }
+    }
+
     /// Removes a member's record.
     pub fn forget(&mut self, id: &NodeId) {
-        if let Ok(at) = self.position(id) {
+        if let Some(at) = self.0.index_of(id) {
             let list = Arc::make_mut(&mut self.0);
             list.remove_from_indexes(at);
             list.records.remove(at);
             list.record_buckets.remove(at);
             list.record_hashes.remove(at);
-            list.by_name.remove(id);
+            if let Ok(entry) =
+                list.indices_by_name.find_entry(id.table_hash(), |index| usize::from(*index) == at)
+            {
+                entry.remove();
+            }
+            list.shift_name_indices(at, -1);
             list.ring_indices_from(at).iter_mut().for_each(|place| *place -= 1);
         }
     }
 
+    /// Returns the index of a member's record, or the index at which it would be inserted.
     fn position(&self, id: &NodeId) -> Result<usize, usize> {
+        if let Some(at) = self.0.index_of(id) {
+            return Ok(at);
+        }
         self.0.records.binary_search_by(|member| member.id.cmp(id))
     }
 }
 
-/// A set of member records, indexed by name.
+/// A pool through which the engines of one process share equal member records and equal member lists.
 #[derive(Debug, Clone, Default)]
-pub struct MemberMap(HashTable<Arc<Member>>);
+pub struct MemberMap {
+    records: HashTable<Arc<Member>>,
+    /// The latest list with each remainder of the hash. The references are weak, so that they force no copy of a list.
+    recent_lists: Vec<Weak<MemberList>>,
+}
 
 impl MemberMap {
     fn get(&self, id: &NodeId) -> Option<&Arc<Member>> {
-        self.0.find(hash_of(id), |member| member.id == *id)
+        self.records.find(id.table_hash(), |member| member.id == *id)
     }
 
     /// Inserts a record, replacing any record of the same member.
     fn put(&mut self, member: Arc<Member>) {
         let is_it = |other: &Arc<Member>| other.id == member.id;
-        match self.0.entry(hash_of(&member.id), is_it, |other| hash_of(&other.id)) {
+        match self.records.entry(member.id.table_hash(), is_it, |other| other.id.table_hash()) {
             Entry::Occupied(mut there) => *there.get_mut() = member,
             Entry::Vacant(place) => drop(place.insert(member)),
-        }
-    }
-
-    fn remove(&mut self, id: &NodeId) {
-        if let Ok(there) = self.0.find_entry(hash_of(id), |member| member.id == *id) {
-            there.remove();
         }
     }
 }
 
 impl MemberList {
-    /// Replaces the record at index `at` with another record of the same member.
-    fn replace(&mut self, at: usize, member: Arc<Member>) {
-        self.by_name.put(member.clone());
-        self.records[at] = member;
+    fn index_of(&self, id: &NodeId) -> Option<usize> {
+        let has_name = |index: &u16| self.records[usize::from(*index)].id == *id;
+        self.indices_by_name.find(id.table_hash(), has_name).map(|index| usize::from(*index))
+    }
+
+    fn record(&self, id: &NodeId) -> Option<&Arc<Member>> {
+        self.index_of(id).map(|at| &self.records[at])
+    }
+
+    fn add_name_index(&mut self, at: usize) {
+        let hash_at = |index: &u16| self.records[usize::from(*index)].id.table_hash();
+        let index = u16::try_from(at).expect("`MEMBERS_MAX` fits in 16 bits");
+        self.indices_by_name.insert_unique(hash_at(&index), index, hash_at);
+    }
+
+    /// Moves the indices from `at` on, after a record has been inserted or removed there.
+    fn shift_name_indices(&mut self, at: usize, distance: i16) {
+        for index in &mut self.indices_by_name {
+            if usize::from(*index) >= at {
+                *index = index.wrapping_add_signed(distance);
+            }
+        }
     }
 
     /// Returns the entries of `ring_record_indices` that refer to index `at` or later.
@@ -328,6 +376,7 @@ impl MemberList {
     fn add_to_indexes(&mut self, at: usize) {
         let member = &self.records[at];
         self.active_count += u32::from(member.status.is_active());
+        self.not_alive_count += u32::from(member.status != Status::Alive);
         self.tagged_count += u32::from(!member.metadata.tags.is_empty());
         self.with_instances_count += u32::from(may_have_instances(member));
         if member.is_in_tree()
@@ -343,6 +392,7 @@ impl MemberList {
     fn remove_from_indexes(&mut self, at: usize) {
         self.toggle_record_in_hashes(at);
         self.active_count -= u32::from(self.records[at].status.is_active());
+        self.not_alive_count -= u32::from(self.records[at].status != Status::Alive);
         self.tagged_count -= u32::from(!self.records[at].metadata.tags.is_empty());
         self.with_instances_count -= u32::from(may_have_instances(&self.records[at]));
         if let Ok(place) = self.ring_record_indices.binary_search(&(at as u32)) {
@@ -377,129 +427,15 @@ impl FromIterator<Member> for Members {
         for member in &list.records {
             list.record_buckets.push(hash_bucket_of(&member.id));
             list.record_hashes.push(member.hash());
-            list.by_name.put(member.clone());
         }
-        (0..list.records.len()).for_each(|at| list.add_to_indexes(at));
+        for at in 0..list.records.len() {
+            list.add_name_index(at);
+            list.add_to_indexes(at);
+        }
         Self(Arc::new(list))
     }
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::id::{Address, Generation};
-    use crate::membership::Metadata;
-    use crate::rng::Rng;
-
-    fn member(name: &str, incarnation: u64, status: Status) -> Member {
-        let address = Some(Address::new("ws://somewhere/gossip").expect("valid"));
-        Member::new(NodeId::new(name).expect("a valid name"), Generation(incarnation), status, address)
-    }
-
-    fn suspect(name: &str, accuser: &str) -> Member {
-        let accusers = alloc::vec![NodeId::new(accuser).expect("a valid name")];
-        Member { accusers, ..member(name, 3, Status::Suspect) }
-    }
-
-    fn offering(name: &str, version: u64) -> Member {
-        let metadata = Metadata { generation: Generation(1), version, ..Metadata::default() };
-        Member { metadata, ..member(name, 1, Status::Alive) }
-    }
-
-    #[test]
-    fn merge_order_does_not_affect_the_list() {
-        let mut news = Vec::new();
-        for name in ["a", "b", "c"] {
-            for incarnation in 1..3 {
-                news.extend(Status::ALL.iter().map(|s| member(name, incarnation, *s)));
-            }
-            news.extend(["e", "d", "f", "h", "g", "i"].map(|accuser| suspect(name, accuser)));
-            news.extend([3, 1, 2].map(|version| offering(name, version)));
-        }
-        let expected: Members = news.iter().cloned().collect();
-        let mut rng = Rng::new(5);
-        for _ in 0..50 {
-            let mut list = Members::default();
-            for at in rng.sample(news.len() as u32, news.len() as u32) {
-                list.merge(news[at as usize].clone());
-                list.merge(news[at as usize].clone());
-            }
-            assert_eq!(list.0.records, expected.0.records);
-            assert_eq!(list.hash(), expected.hash());
-            assert_eq!(list.0.active_count, expected.0.active_count);
-        }
-    }
-
-    #[test]
-    fn accusers_are_capped_and_metadata_merges_independently() {
-        let mut list = Members::default();
-        list.merge(member("a", 3, Status::Alive));
-        for accuser in ["e", "d", "f", "h", "g", "i"] {
-            list.merge(suspect("a", accuser));
-        }
-        list.merge(offering("a", 7));
-        let a = list.member(&NodeId::new("a").expect("valid")).expect("known");
-        assert_eq!(a.accusers.iter().map(NodeId::as_str).collect::<Vec<_>>(), ["d", "e", "f", "g"]);
-        assert_eq!(
-            (a.status, a.metadata.version),
-            (Status::Suspect, 7),
-            "metadata merges across incarnations"
-        );
-        let denied = member("a", 4, Status::Alive);
-        assert!(list.merge(denied).is_some());
-        assert!(list.merge(suspect("a", "b")).is_none(), "the suspicion was refuted");
-    }
-
-    #[test]
-    fn cached_part_hashes_match_the_records() {
-        let names = (0..100).map(|number| alloc::format!("n{number}"));
-        let mut list: Members = names.map(|name| member(&name, 1, Status::Alive)).collect();
-        list.merge(member("n7", 2, Status::Suspect));
-        list.merge(member("n8", 1, Status::Down));
-        list.forget(&NodeId::new("n9").expect("valid"));
-        for parts in [1, 4, 64, PARTS_MAX] {
-            let mut hashes = alloc::vec![0; parts];
-            for member in list.iter().filter(|member| !member.status.is_gone()) {
-                hashes[usize::from(hash_bucket_of(&member.id)) % parts] ^= member.hash() as u32;
-            }
-            assert_eq!(list.bucket_hashes(parts), hashes, "{parts} parts");
-        }
-    }
-
-    #[test]
-    fn down_and_purged_members_do_not_affect_the_hash() {
-        let mut knows: Members = ["a", "b"].map(|name| member(name, 1, Status::Alive)).into_iter().collect();
-        let never_knew = knows.clone();
-        knows.merge(member("c", 1, Status::Alive));
-        assert_ne!(knows.hash(), never_knew.hash());
-        knows.merge(member("c", 1, Status::Down));
-        assert_eq!(knows.hash(), never_knew.hash());
-        knows.forget(&NodeId::new("c").expect("valid"));
-        assert_eq!((knows.hash(), knows.len()), (never_knew.hash(), 2));
-    }
-
-    #[test]
-    fn member_without_address_is_active_but_not_on_the_ring() {
-        let client = Member { address: None, ..member("b", 1, Status::Alive) };
-        let list: Members = [member("a", 1, Status::Alive), client].into_iter().collect();
-        assert_eq!((list.active_count(), list.tree_count()), (2, 1));
-        assert_eq!(list.tree_position(&NodeId::new("b").expect("valid")), None);
-    }
-
-    #[test]
-    fn later_incarnation_supersedes_down_and_left() {
-        let mut list = Members::default();
-        assert!(list.merge(member("a", 1, Status::Down)).is_some());
-        assert!(list.merge(member("a", 2, Status::Alive)).is_some());
-        assert!(list.merge(member("a", 1, Status::Left)).is_none(), "the record is outdated");
-        assert_eq!(list.tree_position(&NodeId::new("a").expect("valid")), Some(0));
-    }
-
-    #[test]
-    fn clone_is_unaffected_by_later_changes() {
-        let mut list: Members = [member("a", 1, Status::Alive)].into_iter().collect();
-        let copy = list.clone();
-        list.merge(member("a", 1, Status::Down));
-        assert_eq!((copy.active_count(), list.active_count()), (1, 0));
-    }
-}
+#[path = "list_tests.rs"]
+mod tests;

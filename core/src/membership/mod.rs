@@ -71,7 +71,7 @@ impl Membership {
             name_claim_refuted_with: None,
             last_status_request_target: None,
         };
-        for member in membership.list.clone().iter() {
+        for member in membership.list.clone().not_alive() {
             membership.track_status(member, now);
         }
         membership
@@ -80,6 +80,11 @@ impl Membership {
     /// Shares a record's memory with other engines in this process.
     pub(crate) fn intern_record(&mut self, id: &NodeId, pool: &mut MemberMap) {
         self.list.intern_record(id, pool);
+    }
+
+    /// Shares the whole list's memory with other engines in this process.
+    pub(crate) fn intern_list(&mut self, pool: &mut MemberMap) {
+        self.list.intern_list(pool);
     }
 
     /// Merges a record. Returns the previous and the resulting record, or `None` if nothing changed.

@@ -86,7 +86,7 @@ impl Membership {
     /// knowing a live peer.
     pub(crate) fn pick_lost_member(&self, round: u64, rng: &mut Rng) -> Option<NodeId> {
         let wanted = if round.is_multiple_of(LEFT_TRIED_EVERY) { Status::Left } else { Status::Down };
-        let lost = self.list().iter().filter(|member| member.status == wanted && !member.is_client());
+        let lost = self.list().not_alive().filter(|member| member.status == wanted && !member.is_client());
         let lost: Vec<&NodeId> = lost.map(|member| &member.id).collect();
         let pick = rng.below(lost.len() as u64) as usize;
         let is_due = rng.below(u64::from(self.list().prober_count())) < lost.len() as u64 * LOST_PROBERS;
@@ -107,7 +107,8 @@ impl Membership {
                 && !member.is_client()
                 && !member.accusers.contains(&self.own_id)
         };
-        let suspects: Vec<&NodeId> = self.list().iter().filter(doubted).map(|member| &member.id).collect();
+        let suspects: Vec<&NodeId> =
+            self.list().not_alive().filter(doubted).map(|member| &member.id).collect();
         // This node's share of the probes that the whole cluster should send.
         let active = u64::from(self.list().prober_count());
         let share = suspects.len() as u64 * PROBERS_PER_SUSPECT + rng.below(active);

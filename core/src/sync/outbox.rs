@@ -109,6 +109,14 @@ impl<S: State> Outbox<S> {
         !self.needs_repair_token() && !self.needs_eager_token() && !self.is_status_request_pending
     }
 
+    /// Returns `true` if the outbox is empty, and holds nothing that affects later messages.
+    pub(super) fn is_unused(&self) -> bool {
+        self.is_empty()
+            && self.awaited_limiter_token.is_none()
+            && self.member_forwarding_range_end.is_none()
+            && self.instances.broadcast_base_versions.is_empty()
+    }
+
     /// Queues a summary. A summary with the state hash supersedes one without it.
     pub(crate) fn queue_summary(&mut self, summary: PendingSummary) {
         self.summary_counts_as_probe |= summary.counts_as_probe();

@@ -67,6 +67,13 @@ impl<S: State> Outboxes<S> {
         self.by_peer.remove(peer);
     }
 
+    /// Frees the outbox of `peer` if a new one would be equal to it. Most links are idle most of the time.
+    pub(crate) fn remove_if_unused(&mut self, peer: &NodeId) {
+        if self.get(peer).is_some_and(Outbox::is_unused) {
+            self.remove(peer);
+        }
+    }
+
     /// Replaces all pending updates with summaries, so that anti-entropy repair delivers those writes.
     pub(crate) fn replace_updates_with_summaries(&mut self) {
         for (id, outbox) in self.by_peer.iter_mut() {

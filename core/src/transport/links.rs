@@ -141,6 +141,10 @@ pub(crate) struct Links {
     /// The links are boxed, so that a search reads few cache lines.
     table: Map<LinkId, Box<Link>>,
     by_peer: Map<NodeId, PeerLinks>,
+    /// The outgoing links that are not yet established. This and the next two fields spare each dial a scan of all links.
+    pending_dials: Map<LinkId, DialTarget>,
+    browser_links: Set<LinkId>,
+    outbound_only_links: Set<LinkId>,
     dial_count: u64,
     /// The number of links that have ever been established.
     established_count: u64,
@@ -159,12 +163,12 @@ impl Links {
 
     /// Returns the number of links to browser clients, which have a separate limit.
     pub(crate) fn browser_link_count(&self) -> u32 {
-        self.table.values().filter(|link| link.browser_peer.is_some()).count() as u32
+        self.browser_links.len() as u32
     }
 
     /// Returns the number of links to outbound-only peers, which have a separate limit.
     pub(crate) fn outbound_only_link_count(&self) -> u32 {
-        self.table.values().filter(|link| link.peer_feature_bits & wire::OUTBOUND_ONLY != 0).count() as u32
+        self.outbound_only_links.len() as u32
     }
 
     /// Returns `true` if the peer is connected and outbound-only.
@@ -249,14 +253,15 @@ impl Links {
     }
 
     pub(crate) fn is_dialing(&self, target: &DialTarget) -> bool {
-        self.table.values().any(|link| link.target.as_ref() == Some(target) && link.peer().is_none())
+        self.pending_dials.values().any(|pending| pending == target)
     }
 
     /// Adds an outgoing link and returns its ID.
     pub(crate) fn dial(&mut self, target: DialTarget, now: Instant) -> LinkId {
         self.dial_count += 1;
         let id = LinkId::Dialed(self.dial_count);
-        self.insert(id, Some(target), now);
+        self.insert(id, Some(target.clone()), now);
+        self.pending_dials.insert(id, target);
         id
     }
 
@@ -266,6 +271,7 @@ impl Links {
     }
 
     fn insert(&mut self, id: LinkId, target: Option<DialTarget>, now: Instant) {
+        self.remove_from_indexes(id);
         let codec = Codec::default();
         let state = LinkState::Dialing;
         let unsent = VecDeque::new();
@@ -311,6 +317,7 @@ impl Links {
     pub(crate) fn mark_as_browser_client(&mut self, id: LinkId, name: NodeId) {
         if let Some(link) = self.table.get_mut(&id) {
             link.browser_peer = Some(name);
+            self.browser_links.insert(id);
         }
     }
 
@@ -362,6 +369,10 @@ impl Links {
             link.state = LinkState::Established { peer: peer.clone(), incarnation };
             link.establishment_order = self.established_count;
             link.peer_feature_bits = features;
+            self.pending_dials.remove(&id);
+            if features & wire::OUTBOUND_ONLY != 0 {
+                self.outbound_only_links.insert(id);
+            }
         }
         self.dial_backoff_until.remove(peer);
         self.addresses_taken_by_other_nodes.remove(peer);
@@ -420,6 +431,7 @@ impl Links {
 
     pub(crate) fn remove(&mut self, id: LinkId) -> Option<Link> {
         let link = self.table.remove(&id)?;
+        self.remove_from_indexes(id);
         if let Some(peer) = link.peer() {
             let mut links = self.established_to(peer).to_vec();
             links.retain(|other| *other != id);
@@ -428,9 +440,18 @@ impl Links {
         Some(*link)
     }
 
+    fn remove_from_indexes(&mut self, id: LinkId) {
+        self.pending_dials.remove(&id);
+        self.browser_links.remove(&id);
+        self.outbound_only_links.remove(&id);
+    }
+
     /// Removes all links and returns their IDs.
     pub(crate) fn drain(&mut self) -> Vec<LinkId> {
         self.by_peer.clear();
+        self.pending_dials.clear();
+        self.browser_links.clear();
+        self.outbound_only_links.clear();
         core::mem::take(&mut self.table).into_keys().collect()
     }
 
@@ -571,6 +592,33 @@ mod tests {
             links.remove(expected);
             assert!(links.preferred(&id(peer)).is_some_and(|other| other != expected));
         }
+    }
+
+    #[test]
+    fn counts_and_pending_dials_follow_the_links() {
+        let mut links = Links::default();
+        let target = DialTarget::Peer(id("a"));
+        let failed = links.dial(target.clone(), at(0));
+        assert!(links.is_dialing(&target));
+        links.remove(failed);
+        assert!(!links.is_dialing(&target));
+        established(&mut links, None, "a", at(0));
+        assert!(!links.is_dialing(&target));
+
+        let browser = LinkId::Accepted(1);
+        links.accept(browser, at(0));
+        links.mark_as_browser_client(browser, id("tab"));
+        let site = LinkId::Accepted(2);
+        links.accept(site, at(0));
+        links.establish(site, &id("m"), &id("site"), Incarnation(1), wire::OUTBOUND_ONLY);
+        let counts = |links: &Links| {
+            [links.node_link_count(), links.browser_link_count(), links.outbound_only_link_count()]
+        };
+        assert_eq!(counts(&links), [1, 1, 1]);
+        links.remove(browser);
+        assert_eq!(counts(&links), [1, 0, 1]);
+        links.drain();
+        assert_eq!(counts(&links), [0, 0, 0]);
     }
 
     #[test]

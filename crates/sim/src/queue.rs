@@ -2,8 +2,8 @@
 //! other events, and remaining ties are broken by insertion order, so the order is always deterministic.
 
 use rumormill_core::Instant;
-use std::cmp::Reverse;
-use std::collections::BinaryHeap;
+use rumormill_core::sort::sort;
+use std::collections::{BTreeMap, VecDeque};
 
 /// A scheduled event.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -89,11 +89,26 @@ const RANK_EVENT: u8 = 0;
 const RANK_CONDITION: u8 = 1;
 const RANK_ACT: u8 = 2;
 
-type Entry = Reverse<(Instant, u8, u64, Scheduled)>;
+/// Length of the periods into which the queue divides the future, in microseconds.
+const PERIOD_US: u64 = 1_024;
 
+/// An event and its position in the queue. The fields are in the order in which they are compared.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+struct Entry {
+    at: Instant,
+    rank: u8,
+    insertion_number: u64,
+    what: Scheduled,
+}
+
+/// Only the earliest period is kept in order, because one heap of all events of a large cluster exceeds the processor's cache.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct EventQueue {
-    heap: BinaryHeap<Entry>,
+    /// The events of `current_period`, in order. It is empty only if there are no events at all.
+    current: VecDeque<Entry>,
+    current_period: u64,
+    /// The events of each later period, in no particular order.
+    later: BTreeMap<u64, Vec<Entry>>,
     last_insertion_number: u64,
 }
 
@@ -105,20 +120,69 @@ impl EventQueue {
             _ => RANK_EVENT,
         };
         self.last_insertion_number += 1;
-        self.heap.push(Reverse((at, rank, self.last_insertion_number, what)));
+        let entry = Entry { at, rank, insertion_number: self.last_insertion_number, what };
+        let period = at.as_micros() / PERIOD_US;
+        if self.current.is_empty() {
+            self.current_period = period;
+        } else if period < self.current_period {
+            // The current period can be far ahead, as when the first event is a late action.
+            self.later.insert(self.current_period, std::mem::take(&mut self.current).into());
+            self.current_period = period;
+        }
+        if period == self.current_period {
+            let index = self.current.partition_point(|other| *other < entry);
+            self.current.insert(index, entry);
+        } else {
+            self.later.entry(period).or_default().push(entry);
+        }
     }
 
     pub(crate) fn peek(&self) -> Option<(Instant, Scheduled)> {
-        self.heap.peek().map(|Reverse((at, _, _, what))| (*at, *what))
+        self.current.front().map(|entry| (entry.at, entry.what))
     }
 
     pub(crate) fn pop(&mut self) -> Option<(Instant, Scheduled)> {
-        self.heap.pop().map(|Reverse((at, _, _, what))| (at, what))
+        let entry = self.current.pop_front()?;
+        if self.current.is_empty()
+            && let Some((period, mut entries)) = self.later.pop_first()
+        {
+            self.current_period = period;
+            sort(&mut entries);
+            self.current = entries.into();
+        }
+        Some((entry.at, entry.what))
     }
 
     /// Returns the time of the next event, or `None` if the queue is empty or the next event is an action.
     pub(crate) fn next_time_unless_act(&self) -> Option<Instant> {
-        let Reverse((at, rank, _, _)) = self.heap.peek()?;
-        (*rank != RANK_ACT).then_some(*at)
+        let entry = self.current.front()?;
+        (entry.rank != RANK_ACT).then_some(entry.at)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use rumormill_core::rng::Rng;
+    use std::collections::BTreeSet;
+
+    #[test]
+    fn events_leave_by_time_then_rank_then_insertion() {
+        let mut rng = Rng::new(1);
+        let mut queue = EventQueue::default();
+        let mut expected = BTreeSet::new();
+        for number in 0..20_000 {
+            if rng.below(2) == 0 {
+                let first = expected.pop_first().map(|(at, _, _, what)| (at, what));
+                assert_eq!(queue.pop(), first);
+                continue;
+            }
+            let at = Instant::from_micros(rng.below(40) * PERIOD_US / 4);
+            let is_act = rng.below(4) == 0;
+            let what =
+                if is_act { Scheduled::Act { index: number } } else { Scheduled::Inbox { node: number } };
+            queue.push(at, what);
+            expected.insert((at, is_act, number, what));
+        }
     }
 }

@@ -62,7 +62,7 @@ impl Connections {
         queue: &mut EventQueue,
     ) -> Option<SendOutcome> {
         let end = 1 - from_end;
-        let ends = self.links.get(&link)?.ends;
+        let ends = self.links.get(link)?.ends;
         let from = ends[usize::from(from_end)].node;
         let to = ends[usize::from(end)].node;
         let read_delay = self.paths.read_delay(to).map(|by| by.draw(&mut self.latency_rng));
@@ -72,7 +72,7 @@ impl Connections {
         let unlucky = happens(&mut self.loss_rng, self.network.loss_ppm);
         let is_reordered = happens(&mut self.reorder_rng, self.network.reorder_ppm);
         let twice = happens(&mut self.duplicate_rng, self.network.duplicate_ppm);
-        let lost = match (self.paths.is_cut(from, to), unlucky || self.links.get(&link)?.has_lost_nat_mapping)
+        let lost = match (self.paths.is_cut(from, to), unlucky || self.links.get(link)?.has_lost_nat_mapping)
         {
             (true, _) => Some(Fate::Cut),
             (false, true) => Some(Fate::Loss),
@@ -83,7 +83,7 @@ impl Connections {
         if passage.end.since(passage.start) > PROGRESS_INTERVAL {
             queue.push(
                 passage.start + travel + PROGRESS_INTERVAL,
-                Scheduled::Progress { flight: self.last_frame_id + 1 },
+                Scheduled::Progress { flight: self.frames_in_flight.next_number() },
             );
         }
         let arrives_at = if is_reordered {
@@ -123,9 +123,9 @@ impl Connections {
     }
 
     fn schedule_arrival(&mut self, flight: FrameInFlight, queue: &mut EventQueue) {
-        self.last_frame_id += 1;
-        queue.push(flight.arrives_at, Scheduled::Frame { flight: self.last_frame_id });
-        self.frames_in_flight.insert(self.last_frame_id, flight);
+        let arrives_at = flight.arrives_at;
+        let number = self.frames_in_flight.push(flight);
+        queue.push(arrives_at, Scheduled::Frame { flight: number });
     }
 
     /// Reserves bandwidth for a frame towards `end`. Returns the time at which the frame departs and the time
@@ -139,7 +139,7 @@ impl Connections {
         now: Instant,
     ) -> (Instant, Option<Instant>) {
         let bandwidth = self.network.bandwidth_bytes_per_s;
-        let Some(connection) = self.links.get_mut(&link) else { return (now, Some(now)) };
+        let Some(connection) = self.links.get_mut(link) else { return (now, Some(now)) };
         let end = usize::from(end);
         let start = now.max(connection.transmitting_until[end]);
         let takes_us = match bandwidth {
@@ -156,7 +156,7 @@ impl Connections {
     /// Adds `bytes` to the receive buffer at one end of a link, for a frame that the process has not read
     /// yet.
     pub(crate) fn add_to_receive_buffer(&mut self, link: u64, end: u8, bytes: usize) {
-        if let Some(connection) = self.links.get_mut(&link) {
+        if let Some(connection) = self.links.get_mut(link) {
             connection.unread_bytes[usize::from(end)] += bytes as u64;
         }
     }
@@ -171,7 +171,7 @@ impl Connections {
         now: Instant,
         queue: &mut EventQueue,
     ) {
-        let Some(connection) = self.links.get_mut(&link) else { return };
+        let Some(connection) = self.links.get_mut(link) else { return };
         let at = usize::from(end);
         connection.unread_bytes[at] = connection.unread_bytes[at].saturating_sub(bytes as u64);
         if connection.unread_bytes[at] < RECEIVE_BUFFER_BYTES {
@@ -193,7 +193,7 @@ impl Connections {
         at: Instant,
         lost: bool,
     ) -> Instant {
-        let Some(connection) = self.links.get_mut(&link) else { return at };
+        let Some(connection) = self.links.get_mut(link) else { return at };
         let last = &mut connection.last_arrival[usize::from(end)];
         let arrives = at.max(*last);
         if !lost {
@@ -205,8 +205,8 @@ impl Connections {
     /// Removes an arriving frame from the network. The frame is marked as lost if its receiving end is
     /// closed.
     pub(crate) fn take_arrived_frame(&mut self, flight: u64) -> Option<(FrameInFlight, LinkId)> {
-        let mut flight = self.frames_in_flight.remove(&flight)?;
-        let end = self.links.get(&flight.link).map(|link| link.ends[usize::from(flight.receiving_end)]);
+        let mut flight = self.frames_in_flight.remove(flight)?;
+        let end = self.links.get(flight.link).map(|link| link.ends[usize::from(flight.receiving_end)]);
         let listening = end.filter(|end| end.is_open);
         if listening.is_none() && flight.drop_reason.is_none() {
             flight.drop_reason = Some(Fate::Gone);
@@ -217,7 +217,7 @@ impl Connections {
     /// Marks a frame in flight as dropped. It remains in the list of frames in flight until it would have
     /// arrived.
     pub(crate) fn drop_frame(&mut self, frame: u64) -> Result<(), ActError> {
-        let flight = self.frames_in_flight.get_mut(&frame).filter(|flight| flight.drop_reason.is_none());
+        let flight = self.frames_in_flight.get_mut(frame).filter(|flight| flight.drop_reason.is_none());
         let flight = flight.ok_or(ActError::NotUnderWay(frame))?;
         if flight.metadata.kind == MessageKind::Hello {
             return Err(ActError::Greeting(frame));

@@ -22,6 +22,7 @@
 
 mod frames;
 mod nat;
+mod numbered;
 mod paths;
 mod uplinks;
 
@@ -30,12 +31,12 @@ pub(crate) use frames::{FrameInFlight, FrameMetadata};
 use crate::latency::Latency;
 use crate::queue::{CloseReason, EventQueue, Scheduled};
 use crate::scenario::{Act, Network};
+use numbered::Numbered;
 use paths::NetworkPaths;
 use rumormill_core::event::Fate;
 use rumormill_core::rng::Rng;
 use rumormill_core::wire::Refusal;
 use rumormill_core::{Duration, Instant, LinkId};
-use std::collections::BTreeMap;
 
 /// Timeout of an unanswered connection request. It equals TCP's initial retransmission timeout (RFC 6298,
 /// §2).
@@ -90,10 +91,8 @@ pub(crate) struct Connections {
     loss_rng: Rng,
     duplicate_rng: Rng,
     reorder_rng: Rng,
-    links: BTreeMap<u64, Link>,
-    last_link_id: u64,
-    frames_in_flight: BTreeMap<u64, FrameInFlight>,
-    last_frame_id: u64,
+    links: Numbered<Link>,
+    frames_in_flight: Numbered<FrameInFlight>,
 }
 
 impl Connections {
@@ -109,23 +108,21 @@ impl Connections {
             loss_rng: rng("loss"),
             duplicate_rng: rng("duplicate"),
             reorder_rng: rng("reorder"),
-            links: BTreeMap::new(),
-            last_link_id: 0,
-            frames_in_flight: BTreeMap::new(),
-            last_frame_id: 0,
+            links: Numbered::default(),
+            frames_in_flight: Numbered::default(),
         }
     }
 
     pub(crate) fn link(&self, link: u64) -> Option<&Link> {
-        self.links.get(&link)
+        self.links.get(link)
     }
 
     pub(crate) fn frames_in_flight(&self) -> impl Iterator<Item = (u64, &FrameInFlight)> {
-        self.frames_in_flight.iter().map(|(id, flight)| (*id, flight))
+        self.frames_in_flight.iter()
     }
 
     pub(crate) fn frame_in_flight(&self, id: u64) -> Option<&FrameInFlight> {
-        self.frames_in_flight.get(&id)
+        self.frames_in_flight.get(id)
     }
 
     /// Sends a connection request from node `from` to node `to`, and returns the number of the new link. `to`
@@ -139,8 +136,6 @@ impl Connections {
         now: Instant,
         queue: &mut EventQueue,
     ) -> u64 {
-        self.last_link_id += 1;
-        let link = self.last_link_id;
         let arrives = now + self.draw_latency(from, to.unwrap_or(from));
         let other = LinkEnd { node: to.unwrap_or(from), id: LinkId::Accepted(0), is_open: false };
         let ends = [LinkEnd { node: from, id, is_open: true }, other];
@@ -156,7 +151,7 @@ impl Connections {
             has_lost_nat_mapping: false,
             close_reason: None,
         };
-        self.links.insert(link, connection);
+        let link = self.links.push(connection);
         match to {
             None => queue.push(arrives, Scheduled::Refused { link, timed_out: false }),
             Some(to) if self.paths.is_cut(from, to) => self.schedule_dial_timeout(link, now, queue),
@@ -173,9 +168,9 @@ impl Connections {
         now: Instant,
         queue: &mut EventQueue,
     ) {
-        let Some([dialer, other]) = self.links.get(&link).map(|connection| connection.ends) else { return };
+        let Some([dialer, other]) = self.links.get(link).map(|connection| connection.ends) else { return };
         let back = now + self.draw_latency(other.node, dialer.node);
-        let Some(connection) = self.links.get_mut(&link) else { return };
+        let Some(connection) = self.links.get_mut(link) else { return };
         match accepted {
             Some(id) => {
                 connection.ends[1].id = id;
@@ -189,14 +184,14 @@ impl Connections {
 
     /// Marks a link as established, once the dialling end has learned that its request was accepted.
     pub(crate) fn mark_established(&mut self, link: u64) {
-        if let Some(connection) = self.links.get_mut(&link) {
+        if let Some(connection) = self.links.get_mut(link) {
             connection.is_established = true;
         }
     }
 
     /// Schedules the timeout of a connection request that will not be answered in time.
     pub(crate) fn schedule_dial_timeout(&mut self, link: u64, now: Instant, queue: &mut EventQueue) {
-        let Some(connection) = self.links.get(&link) else { return };
+        let Some(connection) = self.links.get(link) else { return };
         let at = (connection.dialed_at + CONNECT_TIMEOUT).max(now);
         queue.push(at, Scheduled::Refused { link, timed_out: true });
     }
@@ -211,10 +206,10 @@ impl Connections {
         queue: &mut EventQueue,
     ) {
         let other = 1 - end;
-        let Some(ends) = self.links.get(&link).map(|connection| connection.ends) else { return };
+        let Some(ends) = self.links.get(link).map(|connection| connection.ends) else { return };
         let travel = self.draw_latency(ends[usize::from(end)].node, ends[usize::from(other)].node);
         let why = if refusal.is_some() { CloseReason::Closed } else { CloseReason::Reset };
-        let Some(connection) = self.links.get_mut(&link) else { return };
+        let Some(connection) = self.links.get_mut(link) else { return };
         connection.close_reason = refusal;
         if why == CloseReason::Reset {
             // A crashed host discards the frames that it had not finished writing, so the reset has to wait
@@ -246,7 +241,7 @@ impl Connections {
         now: Instant,
         queue: &mut EventQueue,
     ) -> Option<(LinkEnd, Option<Refusal>)> {
-        let connection = self.links.get(&link)?;
+        let connection = self.links.get(link)?;
         let notified = connection.ends[usize::from(end)];
         let other = connection.ends[usize::from(1 - end)];
         if !notified.is_open {
@@ -264,7 +259,7 @@ impl Connections {
     /// Closes the dialling end of a link whose connection request failed. Returns that end if it was still
     /// open.
     pub(crate) fn close_failed_dial(&mut self, link: u64) -> Option<LinkEnd> {
-        let connection = self.links.get(&link).filter(|connection| !connection.is_established)?;
+        let connection = self.links.get(link).filter(|connection| !connection.is_established)?;
         let dialer = connection.ends[0];
         self.mark_end_closed(link, 0);
         dialer.is_open.then_some(dialer)
@@ -272,10 +267,10 @@ impl Connections {
 
     /// Marks an end as closed, and removes the link once both ends are closed.
     fn mark_end_closed(&mut self, link: u64, end: u8) {
-        let Some(connection) = self.links.get_mut(&link) else { return };
+        let Some(connection) = self.links.get_mut(link) else { return };
         connection.ends[usize::from(end)].is_open = false;
         if connection.ends.iter().all(|end| !end.is_open) {
-            self.links.remove(&link);
+            self.links.remove(link);
         }
     }
 
@@ -337,7 +332,7 @@ impl Connections {
             !self.paths.is_cut(a, b) && !self.paths.is_cut(b, a)
         };
         let will_break = self.links.iter().filter(|(_, link)| link.is_break_scheduled && open(link));
-        let will_break: Vec<_> = will_break.map(|(id, link)| (*id, link.ends.map(|end| end.node))).collect();
+        let will_break: Vec<_> = will_break.map(|(id, link)| (id, link.ends.map(|end| end.node))).collect();
         for (link, [a, b]) in will_break {
             let at = now + self.draw_latency(a, b);
             Self::break_both_ends_at(link, at, queue);
@@ -345,7 +340,7 @@ impl Connections {
     }
 
     fn schedule_break(&mut self, link: u64, now: Instant, queue: &mut EventQueue) {
-        if let Some(connection) = self.links.get_mut(&link)
+        if let Some(connection) = self.links.get_mut(link)
             && !core::mem::replace(&mut connection.is_break_scheduled, true)
         {
             Self::break_both_ends_at(link, now + LINK_TIMEOUT, queue);

@@ -11,22 +11,22 @@ impl Connections {
     /// Puts nodes behind one router, and breaks the links that could no longer be dialled.
     pub(crate) fn put_behind_nat(&mut self, nodes: &[u32], now: Instant, queue: &mut EventQueue) {
         self.paths.put_behind_nat(nodes);
-        for (id, link) in &self.links {
+        for (id, link) in self.links.iter() {
             let [dialler, acceptor] = link.ends;
             if !self.paths.can_dial(dialler.node, acceptor.node) {
-                Self::break_both_ends_at(*id, now, queue);
+                Self::break_both_ends_at(id, now, queue);
             }
         }
     }
 
     /// Makes a node's established links to other sites lose all further frames.
     pub(crate) fn drop_nat_mappings(&mut self, node: u32, now: Instant, queue: &mut EventQueue) {
-        for (id, link) in &mut self.links {
+        for (id, link) in self.links.iter_mut() {
             let [dialler, acceptor] = link.ends.map(|end| end.node);
             let leaves_site = self.paths.nat_router_of(dialler) != self.paths.nat_router_of(acceptor);
             if link.is_established && leaves_site && [dialler, acceptor].contains(&node) {
                 link.has_lost_nat_mapping = true;
-                Self::break_both_ends_at(*id, now + UNMAPPED_TIMEOUT, queue);
+                Self::break_both_ends_at(id, now + UNMAPPED_TIMEOUT, queue);
             }
         }
     }

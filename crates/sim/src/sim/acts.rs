@@ -175,6 +175,7 @@ impl Sim {
                 watch.on_node_recovered(node, &engine, self.now);
             }
         }
+        self.running_count += u32::from(host.engine.is_none());
         host.engine = Some(engine);
         host.started_at = now;
         self.on_node_started(node);
@@ -239,6 +240,7 @@ impl Sim {
 
     /// Stops a node and resets its remaining links.
     pub(super) fn stop_node(&mut self, node: u32) {
+        self.running_count -= u32::from(self.hosts[node].engine.is_some());
         let ends = self.hosts[node].stop_and_take_link_ends();
         self.connections.lose_frames_of_stopped_node(node, self.now);
         for end in ends {

@@ -88,7 +88,11 @@ impl Sim {
         let now = self.now;
         loop {
             let Some(engine) = &mut self.hosts[node].engine else { return };
-            let Some(output) = engine.poll() else { break };
+            let Some(output) = engine.poll() else {
+                // Otherwise one crash among ten thousand nodes would leave each with its own copy of the list.
+                engine.share_member_list(&mut self.shared_member_records);
+                break;
+            };
             match output {
                 Output::Event(Event::Stopped) => {
                     let left_behind = engine.left_behind();

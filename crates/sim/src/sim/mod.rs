@@ -152,6 +152,7 @@ pub struct Sim {
     queue: EventQueue,
     connections: Connections,
     hosts: Hosts,
+    running_count: u32,
     /// The function that determines what a restarting node recovers from its disk. `None` if the scenario has
     /// no power cuts.
     disk_recovery: Option<Storage>,
@@ -226,6 +227,7 @@ impl Sim {
             queue: EventQueue::default(),
             connections: Connections::new(scenario.network, scenario.seed),
             hosts,
+            running_count: 0,
             disk_recovery: storage,
             tuning: scenario.tuning,
             batch_size: BatchSize::Fixed,
@@ -492,7 +494,7 @@ impl Sim {
 
     /// Returns the number of running nodes.
     pub fn up(&self) -> u32 {
-        self.running_engines().count() as u32
+        self.running_count
     }
 
     /// Returns the counters of the run so far.
