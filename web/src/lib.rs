@@ -1,6 +1,16 @@
 //! The dashboard: an in-browser cluster simulator and a viewer for live nodes.
 //!
-//! The modules are listed lowest layer first.
+//! # Where to start
+//!
+//! | To see | Read |
+//! |---|---|
+//! | Random gossip, the tree and the token bucket at work | `random.rs`, `tree.rs` and `bucket.rs` in `learn/model`. Each is a section of [`learn`], with a test of its claim. |
+//! | How a page starts | `main.rs`, and then [`app`], the shell, which loads each section through the [`bridge`] |
+//! | How engines run in a browser | [`lab`] controls a simulation, which [`worker`] runs in a Web Worker. [`protocol`] has their messages. |
+//! | How a cluster is painted | [`draw`] |
+//! | How the dashboard follows real nodes | [`live`] |
+//!
+//! The gossip protocol itself is in `rumormill-core`. The modules below are listed lowest layer first.
 
 #![allow(missing_docs, reason = "only the dashboard binaries use this library")]
 

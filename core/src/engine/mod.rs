@@ -4,6 +4,7 @@
 //!
 //! | modules | responsibility |
 //! |---|---|
+//! | `rounds`, `random_gossip` | the steps of a round, and the choice of its gossip partners; start here |
 //! | `io`, `dispatch`, `settings` | inputs and outputs, the calls of a driver, seeds and tuning |
 //! | `links`, `handshake`, `name_conflict`, `redial` | link lifecycle, handshake, name conflicts, reconnecting |
 //! | `congestion`, `grown_batches` | receipts, timeouts on slow links, large batches on fast ones |
@@ -11,12 +12,12 @@
 //! | `comparison_pause`, `digest_patches` | fewer and smaller digests from an outbound-only node while many nodes write |
 //! | `down_members`, `challenge` | replicating `Down` records, and making unreachable members refute them |
 //! | `exchange`, `members`, `merge` | received messages, member records, detecting merged clusters |
-//! | `rounds`, `detect`, `deadline` | gossip rounds, failure detection, timers |
+//! | `detect`, `missing_members`, `deadline` | failure detection, probing suspects and lost members, timers |
 //! | `commands`, `services`, `instances` | local writes, tags and services, replicating instance lists |
 //! | `dissemination`, `send`, `acks` | choosing recipients, building messages, acknowledgements |
 //! | `readiness`, `leave`, `save` | first sync, graceful leave, persistence |
 //! | `event`, `notice`, `introspection`, `stats`, `status` | reporting to the driver and to observers |
-//! | `guard_hooks` | the calls with which the agent holds back old data |
+//! | `guard_hooks`, `preview` | the calls with which the agent holds back old data, imitating a future version |
 //! | `compat`, `instantiate` | released methods that wrap newer ones, shorter debug builds |
 
 mod membership;
@@ -33,6 +34,8 @@ mod instantiate;
 mod introspection;
 mod io;
 mod notice;
+mod preview;
+mod random_gossip;
 mod rounds;
 mod save;
 mod send;

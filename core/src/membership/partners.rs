@@ -1,24 +1,11 @@
-//! Selects the members to contact in a gossip round (random partners, some suspects and one lost member), and
-//! the targets of the next status request.
+//! Selects the members to probe in a gossip round (some suspects and one lost member), and the targets of the next
+//! status request.
 
 use super::data::Membership;
 use super::member::{ACCUSERS_MAX, Member, Status};
 use crate::id::NodeId;
 use crate::rng::Rng;
-use crate::sort::sort;
 use alloc::vec::Vec;
-
-/// One gossip partner in this many is drawn from all members, and the rest from connected peers. This applies
-/// only to strategies that keep links open.
-///
-/// A handshake costs more than a hundred summaries, and anti-entropy over open links finds differences just
-/// as reliably. With this value an idle node dials once in ten rounds, which matches how long it keeps an
-/// unused link (`link_idle_us`).
-const DRAWN_FROM_ALL: u64 = 10;
-
-/// Raises the probability of drawing a gossip partner from all members while some are suspected. The
-/// probability is this factor times the suspected fraction of the cluster, and at most one half.
-const SUSPECTS_COUNT: u64 = 4;
 
 /// Average number of members that dial each down member in a round, so that a member that has come back is
 /// usually found within one round.
@@ -36,49 +23,6 @@ const SUSPECTS_PROBED_MAX: u64 = 4;
 const LEFT_TRIED_EVERY: u64 = 8;
 
 impl Membership {
-    /// Returns up to `count` distinct random active members other than this node.
-    ///
-    /// If `keeps_links` is set, most are drawn from `linked`. A client node draws only from `linked`.
-    pub(crate) fn pick_gossip_partners(
-        &self,
-        count: u32,
-        linked: &[NodeId],
-        keeps_links: bool,
-        rng: &mut Rng,
-    ) -> Vec<NodeId> {
-        let members = self.list();
-        if self.own().is_client() {
-            let drawn = rng.sample(linked.len() as u32, count);
-            return drawn.into_iter().map(|at| linked[at as usize].clone()).collect();
-        }
-        // If many members are suspected, others may have failed unnoticed, because all peers that were
-        // connected to them failed too.
-        let suspects = self.detector.suspicions.suspects().count() as u64;
-        let active = u64::from(members.prober_count());
-        let mut partners = Vec::new();
-        for _ in 0..if keeps_links && !linked.is_empty() { count } else { 0 } {
-            if rng.below(DRAWN_FROM_ALL) > 0
-                && rng.below(active) >= (suspects * SUSPECTS_COUNT).min(active / 2)
-            {
-                partners.push(linked[rng.below(linked.len() as u64) as usize].clone());
-            }
-        }
-        partners.extend(self.sample_ring_members(count - partners.len() as u32, rng));
-        sort(&mut partners);
-        partners.dedup();
-        partners
-    }
-
-    /// Returns up to `count` distinct random members of the ring, other than this node.
-    fn sample_ring_members(&self, count: u32, rng: &mut Rng) -> Vec<NodeId> {
-        let members = self.list();
-        let own = members.tree_position(&self.own_id);
-        let others = members.tree_count() - u32::from(own.is_some());
-        let drawn = rng.sample(others, count);
-        let positions = drawn.into_iter().map(|at| at + u32::from(own.is_some_and(|own| at >= own)));
-        positions.filter_map(|at| members.tree_at(at)).map(|member| member.id.clone()).collect()
-    }
-
     /// Returns a member to dial that is down or, occasionally, one that has left. Returns `None` in most
     /// rounds.
     ///

@@ -7,6 +7,7 @@ pub(super) mod instances;
 pub(super) mod leave;
 pub(super) mod members;
 pub(super) mod merge;
+pub(super) mod missing_members;
 pub(super) mod name_conflict;
 pub(super) mod redial;
 pub(super) mod services;
